@@ -29,7 +29,7 @@ import { ScheduleHandle } from './schedules/handle.ts';
 import { workerSignerOf } from './signature/worker-signer.ts';
 import { Msg, type MsgOptions } from './transactions/msg.ts';
 import { Saga, type SagaOptions } from './transactions/saga.ts';
-import { Tcc } from './transactions/tcc.ts';
+import { Tcc, Xa } from './transactions/tcc-xa.ts';
 import { checkGid } from './transactions/transaction.ts';
 import type {
   TransactionRecord,
@@ -37,7 +37,6 @@ import type {
   TransactionType,
 } from './transactions/transaction-record.ts';
 import { runAndSubmit } from './transactions/two-phase.ts';
-import { Xa } from './transactions/xa.ts';
 import type { Signals, Workflow } from './typed-workflows/definition.ts';
 import { WorkflowHandle } from './typed-workflows/handle.ts';
 import {

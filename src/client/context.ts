@@ -3,14 +3,15 @@
 import type { BranchCaller } from './branches/branch-caller.ts';
 import type { CallOptions, Coordinator } from './coordinator/coordinator.ts';
 import { checkStartOptions, type FieldsOf } from './core/arguments.ts';
-import type { Claim } from './core/attempt.ts';
+import type { RequestId } from './core/attempt.ts';
 import type { CallTracker } from './core/calls.ts';
 import type { Clock } from './core/clock.ts';
 import { type MissingIds, requestId } from './core/default-ids.ts';
 import { type Outcome, RefusedError } from './core/errors.ts';
 import type { BranchIds } from './core/gid.ts';
-import type { RequestId } from './core/request-id.ts';
 import { claimOn } from './legacy/claim.ts';
+import type { Claim } from './legacy/positions.ts';
+import { type Prepared, prepareByPosition } from './legacy/restarts.ts';
 import { isStored } from './legacy/stored-gids.ts';
 import {
   checkGid,
@@ -124,17 +125,21 @@ export async function submitNew(
   );
 }
 
-/**
- * The protocol for branches whose URL does not imply one. Undefined for nested branches, because
- * only the initiator knows it.
- */
-export function branchProtocolOf(
-  { coordinator }: Context,
-  { options }: TransactionSpec,
-  parent: string | undefined,
-): string | undefined {
-  if (parent !== undefined) return undefined;
-  return coordinator.protocol === 'grpc' ? 'grpc' : (options.branchProtocol ?? 'http');
+/** Prepares a TCC, an XA transaction or a message. */
+export async function prepareNew(
+  context: Context,
+  id: RequestId,
+  request: NewTransaction,
+  options: CallOptions,
+  mayRestart = true,
+): Promise<Prepared> {
+  if (id.settle !== undefined) await id.settle();
+  if (id.attempt !== undefined)
+    return await prepareByPosition(context, [id, id.attempt], request, options, mayRestart);
+  return await id.send(async (isRemembered, gid) => {
+    await context.coordinator.prepare(remembered({ ...request, gid }, isRemembered), options);
+    return { gid, noteRollback: () => undefined, reportRollback: async (error) => error };
+  });
 }
 
 /**

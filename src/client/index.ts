@@ -42,9 +42,9 @@ export {
 } from './client.ts';
 export type { StartOptions } from './context.ts';
 export type { CallOptions, Subscription } from './coordinator/coordinator.ts';
-export { AlreadyEndedError } from './core/already-ended.ts';
 export type { Duration } from './core/duration.ts';
 export {
+  AlreadyEndedError,
   BranchError,
   CancelledError,
   CommitUnknownError,
@@ -55,6 +55,7 @@ export {
   FailureError,
   GidTakenError,
   InvalidRequestError,
+  KeyHeldError,
   LeaseLostError,
   NondeterminismError,
   OngoingError,
@@ -66,8 +67,7 @@ export {
   XaOutcomeError,
 } from './core/errors.ts';
 export type { InexactNumbers } from './core/exact-json.ts';
-export { newGid } from './core/gid.ts';
-export { KeyHeldError } from './core/key-held.ts';
+export { newGid, scheduledTimeOf } from './core/gid.ts';
 export type { Payload } from './core/payload.ts';
 export { type Schema, type Serialized, typed } from './core/schema.ts';
 export type {
@@ -76,10 +76,10 @@ export type {
   WorkflowFunction,
   WorkflowOptions,
 } from './dtm-workflows/engine.ts';
+export type { StepValue } from './dtm-workflows/progress.ts';
 export type {
   BranchOptions,
   Phase2Function,
-  StepValue,
   WorkflowBranch,
   WorkflowCall,
   WorkflowRun,
@@ -106,7 +106,6 @@ export type {
   ScheduleHandle,
   TriggerOptions,
 } from './schedules/handle.ts';
-export { scheduledTimeOf } from './schedules/scheduled-time.ts';
 export { verifiedGrpcService } from './signature/grpc.ts';
 export type { KeySource } from './signature/key-source.ts';
 export {
@@ -128,7 +127,7 @@ export type { Saga, SagaOptions, SagaStep } from './transactions/saga.ts';
 export type { RunOptions, SagaResult } from './transactions/saga-result.ts';
 export type { StepResult } from './transactions/step-options.ts';
 export type { StepRefusal } from './transactions/step-refusal.ts';
-export type { Tcc, TccBranch } from './transactions/tcc.ts';
+export type { Tcc, TccBranch, Xa, XaBranch } from './transactions/tcc-xa.ts';
 export type { ConcurrencyOptions, TransactionOptions } from './transactions/transaction.ts';
 export type {
   BranchRecord,
@@ -137,7 +136,6 @@ export type {
   TransactionStatus,
   TransactionType,
 } from './transactions/transaction-record.ts';
-export type { Xa, XaBranch } from './transactions/xa.ts';
 export { defineWorkflow } from './typed-workflows/check-definition.ts';
 export {
   createWorkflow,

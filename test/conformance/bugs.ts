@@ -115,7 +115,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     what: 'a TCC is confirmed after a failed try that its function has caught',
-    file: `${CLIENT}/transactions/tcc.ts`,
+    file: `${CLIENT}/transactions/tcc-xa.ts`,
     from: 'mustSucceed: true',
     to: 'mustSucceed: false',
     caughtBy: 'patterns: a TCC is cancelled although its function ignores a failed try',

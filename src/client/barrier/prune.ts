@@ -8,7 +8,7 @@
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { type Duration, durationMs } from '../core/duration.ts';
 import { UsageError } from '../core/errors.ts';
-import { isJsonObject } from '../transactions/transaction-record.ts';
+import { isJsonObject } from '../core/realms.ts';
 import type { Barrier } from './barrier.ts';
 import { literal } from './literals.ts';
 import { type PlainStatements, SqlTableBarrier } from './sql-barrier.ts';

@@ -145,9 +145,7 @@ export class RedisBarrier {
     return this.#start(branch, key, async (rows) => {
       const adjusted = await this.#adjust(branch, { key, amount, storesResult: true, ...rows });
       if (adjusted.kind === 'done') return adjusted.value;
-      const found = String(
-        await this.#onServerOrCluster(() => this.#setIfAbsent(keyOf(rows.own), '')),
-      );
+      const found = String(await this.#getOrSet(keyOf(rows.own)));
       const number = found.startsWith(RESULT_PREFIX)
         ? Number(found.slice(RESULT_PREFIX.length))
         : undefined;
@@ -180,10 +178,8 @@ export class RedisBarrier {
   }
 
   async #wouldUndo({ origin, own }: BarrierRows): Promise<boolean> {
-    const read = (row: BarrierRow) =>
-      this.#onServerOrCluster(() => this.#setIfAbsent(keyOf(row), ''));
-    const done = origin && (await read(origin));
-    return (done ?? ROLLBACK) !== ROLLBACK && (await read(own)) === null;
+    const done = origin && (await this.#getOrSet(keyOf(origin)));
+    return (done ?? ROLLBACK) !== ROLLBACK && (await this.#getOrSet(keyOf(own))) === null;
   }
 
   #mayHaveExpired(branch: Branch): boolean {
@@ -196,16 +192,14 @@ export class RedisBarrier {
     own: BarrierRow,
     amountKey: string,
   ): Promise<RefusalOutcome> {
-    const set = (key: string, value: string) =>
-      this.#onServerOrCluster(() => this.#setIfAbsent(key, value));
     if (isNote(own)) {
       // First, so that whoever finds the note also finds its parts.
-      for (const part of own.parts ?? []) await set(keyOf(part), part.reason);
-      const found = await set(this.#noteKeyOf(own, amountKey), own.reason);
+      for (const part of own.parts ?? []) await this.#getOrSet(keyOf(part), part.reason);
+      const found = await this.#getOrSet(this.#noteKeyOf(own, amountKey), own.reason);
       return found === null ? 'stored' : { found };
     }
-    const wasRefused = (await set(refusalKeyOf(own), REFUSED)) !== null;
-    const found = await set(keyOf(own), ROLLBACK);
+    const wasRefused = (await this.#getOrSet(refusalKeyOf(own), REFUSED)) !== null;
+    const found = await this.#getOrSet(keyOf(own), ROLLBACK);
     if (found === null) return 'stored';
     // A pivot has no compensation, so only a refusal can have written that value.
     return { found: found === ROLLBACK && (hints.isPivot || wasRefused) ? REFUSED : found };
@@ -226,16 +220,14 @@ export class RedisBarrier {
   }
 
   async #isRefused(row: BarrierRow): Promise<boolean> {
-    const read = (key: string) => this.#onServerOrCluster(() => this.#setIfAbsent(key, ''));
+    const read = (key: string) => this.#getOrSet(key);
     return (await read(refusalKeyOf(row))) !== null && (await read(keyOf(row))) === ROLLBACK;
   }
 
   async queryPrepared(branch: Branch): Promise<void> {
     const own = checkBackRow(branch);
     const isOld = this.#mayHaveExpired(branch);
-    const found = await this.#onServerOrCluster(() =>
-      this.#setIfAbsent(keyOf(own), isOld ? '' : ROLLBACK),
-    );
+    const found = await this.#getOrSet(keyOf(own), isOld ? '' : ROLLBACK);
     if (isOld && found === null) throw lostRecordError(branch, { own, origin: undefined });
     if ((found ?? ROLLBACK) === ROLLBACK) {
       throw new FailureError('the local transaction did not commit');
@@ -256,6 +248,10 @@ export class RedisBarrier {
           checkBack: () => this.queryPrepared(branch),
         }),
     );
+  }
+
+  #getOrSet(key: string, value = ''): Promise<unknown> {
+    return this.#onServerOrCluster(() => this.#setIfAbsent(key, value));
   }
 
   async #onServerOrCluster(run: () => Promise<unknown>): Promise<unknown> {

@@ -1,7 +1,9 @@
-// The transport-independent interface of a coordinator: the transaction manager, Assent or dtm.
+// The transport-independent part of a coordinator: the transaction manager, Assent or dtm.
 
 import type { Outcome } from '../core/errors.ts';
 import type { BranchRegistration, TransactionRequest } from '../transactions/transaction.ts';
+import type { Failover } from './failover.ts';
+import type { Mutation } from './refusal.ts';
 
 export interface CallOptions {
   /** Stops waiting. The request may still take effect. */
@@ -44,19 +46,48 @@ export interface Subscription {
   readonly remark?: string;
 }
 
-export interface Coordinator {
-  readonly protocol: 'http' | 'grpc';
+export abstract class Coordinator {
+  abstract readonly protocol: 'http' | 'grpc';
+  protected readonly failover: Failover;
+
+  constructor(failover: Failover) {
+    this.failover = failover;
+  }
+
   /** The current endpoint. It is passed to branches, which register nested branches there. */
-  readonly address: string;
-  newGid(options?: CallOptions): Promise<string>;
-  prepare(request: TransactionRequest, options?: CallOptions): Promise<void>;
-  /** This and `abort` return the outcome of a rollback, if the cluster has stated one. */
-  submit(request: TransactionRequest, options?: CallOptions): Promise<Outcome | undefined>;
-  abort(request: TransactionRequest, options?: CallOptions): Promise<Outcome | undefined>;
-  registerBranch(registration: BranchRegistration, options?: AttemptOptions): Promise<void>;
-  prepareWorkflow(request: TransactionRequest, options?: CallOptions): Promise<WorkflowRecord>;
-  subscribe(subscription: Subscription, options?: CallOptions): Promise<void>;
-  unsubscribe(subscription: Subscription, options?: CallOptions): Promise<void>;
-  deleteTopic(topic: string, options?: CallOptions): Promise<void>;
-  close(): void;
+  get address(): string {
+    return this.failover.current;
+  }
+
+  async prepare(request: TransactionRequest, options: CallOptions = {}): Promise<void> {
+    await this.mutate('prepare', request, options);
+  }
+
+  submit(request: TransactionRequest, options: CallOptions = {}): Promise<Outcome | undefined> {
+    return this.mutate('submit', request, options);
+  }
+
+  abort(request: TransactionRequest, options: CallOptions = {}): Promise<Outcome | undefined> {
+    return this.mutate('abort', request, options);
+  }
+
+  /** Returns the outcome of a rollback, if the cluster has stated one. */
+  protected abstract mutate(
+    mutation: Mutation,
+    request: TransactionRequest,
+    options: CallOptions,
+  ): Promise<Outcome | undefined>;
+  abstract newGid(options?: CallOptions): Promise<string>;
+  abstract registerBranch(
+    registration: BranchRegistration,
+    options?: AttemptOptions,
+  ): Promise<void>;
+  abstract prepareWorkflow(
+    request: TransactionRequest,
+    options?: CallOptions,
+  ): Promise<WorkflowRecord>;
+  abstract subscribe(subscription: Subscription, options?: CallOptions): Promise<void>;
+  abstract unsubscribe(subscription: Subscription, options?: CallOptions): Promise<void>;
+  abstract deleteTopic(topic: string, options?: CallOptions): Promise<void>;
+  abstract close(): void;
 }

@@ -7,20 +7,20 @@ import {
   combineOutcomes,
   type DtmError,
   InvalidRequestError,
+  KeyHeldError,
   OngoingError,
   type Outcome,
   RefusedError,
   statedOutcome,
   UsageError,
 } from '../core/errors.ts';
-import { KeyHeldError } from '../core/key-held.ts';
 import type { BranchRegistration, TransactionRequest } from '../transactions/transaction.ts';
-import type {
-  AttemptOptions,
-  CallOptions,
+import {
+  type AttemptOptions,
+  type CallOptions,
   Coordinator,
-  Subscription,
-  WorkflowRecord,
+  type Subscription,
+  type WorkflowRecord,
 } from './coordinator.ts';
 import {
   AttemptError,
@@ -121,9 +121,8 @@ export function grpcEndpoint(endpoint: string): string {
   return endpoint;
 }
 
-export class GrpcCoordinator implements Coordinator {
+export class GrpcCoordinator extends Coordinator {
   readonly protocol = 'grpc';
-  readonly #failover: Failover;
   readonly #channels: GrpcChannels;
   readonly #metadata: HeaderSource;
   readonly #token: Token | undefined;
@@ -136,33 +135,14 @@ export class GrpcCoordinator implements Coordinator {
     },
     deps: FailoverDeps,
   ) {
-    this.#failover = new Failover(
-      { ...options, endpoints: options.endpoints.map(grpcEndpoint) },
-      deps,
-    );
+    super(new Failover({ ...options, endpoints: options.endpoints.map(grpcEndpoint) }, deps));
     this.#channels = options.channels;
     this.#metadata = options.metadata ?? {};
     this.#token = options.token;
   }
 
-  get address(): string {
-    return this.#failover.current;
-  }
-
   async newGid(options: CallOptions = {}): Promise<string> {
     return parseGid((await this.#call('NewGid', EMPTY, options)).message);
-  }
-
-  async prepare(request: TransactionRequest, options: CallOptions = {}): Promise<void> {
-    await this.#mutate('prepare', request, options);
-  }
-
-  submit(request: TransactionRequest, options: CallOptions = {}): Promise<Outcome | undefined> {
-    return this.#mutate('submit', request, options);
-  }
-
-  abort(request: TransactionRequest, options: CallOptions = {}): Promise<Outcome | undefined> {
-    return this.#mutate('abort', request, options);
   }
 
   async registerBranch(
@@ -197,7 +177,7 @@ export class GrpcCoordinator implements Coordinator {
     this.#channels.close();
   }
 
-  async #mutate(
+  protected async mutate(
     mutation: Mutation,
     request: TransactionRequest,
     options: CallOptions,
@@ -224,7 +204,7 @@ export class GrpcCoordinator implements Coordinator {
     { waitsForResult = false, refused = refusedCall }: ErrorMapping = {},
   ): Promise<Exclude<GrpcResponse, Refusal>> {
     const metadata = withToken(this.#metadata, this.#token);
-    return this.#failover.run(
+    return this.failover.run(
       async ({ endpoint, signal, earlierOutcome }) => {
         const method = `/dtmgimp.Dtm/${name}`;
         const call = { target: endpoint, method, message, metadata, signal };

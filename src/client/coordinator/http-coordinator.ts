@@ -12,19 +12,19 @@ import {
   statedOutcome,
   UsageError,
 } from '../core/errors.ts';
+import { isJsonObject, type JsonObject } from '../core/realms.ts';
 import type { ClientDeps } from '../deps.ts';
 import type { BranchRegistration, TransactionRequest } from '../transactions/transaction.ts';
 import {
-  isJsonObject,
   parseTransactionRecord,
   type TransactionRecord,
 } from '../transactions/transaction-record.ts';
-import type {
-  AttemptOptions,
-  CallOptions,
+import {
+  type AttemptOptions,
+  type CallOptions,
   Coordinator,
-  Subscription,
-  WorkflowRecord,
+  type Subscription,
+  type WorkflowRecord,
 } from './coordinator.ts';
 import { Failover, type FailoverOptions } from './failover.ts';
 import { registrationBody, transactionBody } from './http-body.ts';
@@ -38,8 +38,6 @@ import { parseWorkflowRecord } from './workflow-record.ts';
 const PREFIX = '/api/dtmsvr';
 /** Like fetch, close idle connections before the server does, to avoid racing with a request. */
 const IDLE_MS = 4_000;
-
-type JsonObject = Readonly<Record<string, unknown>>;
 
 export interface SendOptions extends AttemptOptions {
   /** Replaces the route in every attempt after the first. */
@@ -71,9 +69,8 @@ export function httpEndpoint(endpoint: string): string {
   return bare.endsWith(PREFIX) ? bare : bare + PREFIX;
 }
 
-export class HttpCoordinator implements Coordinator {
+export class HttpCoordinator extends Coordinator {
   readonly protocol = 'http';
-  readonly #failover: Failover;
   readonly #headers: HeaderSource;
   readonly #token: Token | undefined;
   readonly #agent: Agent | undefined;
@@ -87,35 +84,18 @@ export class HttpCoordinator implements Coordinator {
     },
     deps: ClientDeps,
   ) {
+    super(new Failover({ ...options, endpoints: options.endpoints.map(httpEndpoint) }, deps));
     const { secureContext } = options;
-    const endpoints = options.endpoints.map(httpEndpoint);
-    this.#failover = new Failover({ ...options, endpoints }, deps);
     this.#transport = deps.transport;
     this.#headers = options.headers ?? {};
     this.#token = options.token;
     this.#agent = secureContext && new Agent({ secureContext, keepAlive: true, timeout: IDLE_MS });
   }
 
-  get address(): string {
-    return this.#failover.current;
-  }
-
   async newGid(options: CallOptions = {}): Promise<string> {
     const { gid } = await this.#json({ method: 'GET', route: 'newGid', ...options });
     if (typeof gid !== 'string' || gid === '') throw malformed('newGid without a gid');
     return gid;
-  }
-
-  async prepare(request: TransactionRequest, options: CallOptions = {}): Promise<void> {
-    await this.#mutate('prepare', request, options);
-  }
-
-  submit(request: TransactionRequest, options: CallOptions = {}): Promise<Outcome | undefined> {
-    return this.#mutate('submit', request, options);
-  }
-
-  abort(request: TransactionRequest, options: CallOptions = {}): Promise<Outcome | undefined> {
-    return this.#mutate('abort', request, options);
   }
 
   async registerBranch(
@@ -139,22 +119,14 @@ export class HttpCoordinator implements Coordinator {
 
   async subscribe(subscription: Subscription, options: CallOptions = {}): Promise<void> {
     const { topic, url, remark = '' } = subscription;
-    const query = new URLSearchParams({ topic, url, remark });
-    await this.#expectSuccess({
-      method: 'GET',
-      route: `subscribe?${query.toString()}`,
-      ...options,
-    });
+    const route = `subscribe?${new URLSearchParams({ topic, url, remark }).toString()}`;
+    await this.#expectSuccess({ method: 'GET', route, ...options });
   }
 
   async unsubscribe(subscription: Subscription, options: CallOptions = {}): Promise<void> {
     const { topic, url } = subscription;
-    const query = new URLSearchParams({ topic, url });
-    await this.#expectSuccess({
-      method: 'GET',
-      route: `unsubscribe?${query.toString()}`,
-      ...options,
-    });
+    const route = `unsubscribe?${new URLSearchParams({ topic, url }).toString()}`;
+    await this.#expectSuccess({ method: 'GET', route, ...options });
   }
 
   async deleteTopic(topic: string, options: CallOptions = {}): Promise<void> {
@@ -187,7 +159,7 @@ export class HttpCoordinator implements Coordinator {
     // Idle connections end by themselves, and do not keep the process alive.
   }
 
-  async #mutate(
+  protected async mutate(
     mutation: Mutation,
     request: TransactionRequest,
     options: CallOptions,
@@ -262,7 +234,7 @@ export class HttpCoordinator implements Coordinator {
     const { method, body, hasStoredData = false } = call;
     let { route } = call;
     const headers = withToken(this.#headers, this.#token);
-    return this.#failover.run(
+    return this.failover.run(
       async ({ endpoint, signal, earlierOutcome }) => {
         const url = route.startsWith('/')
           ? endpoint.slice(0, -PREFIX.length) + route

@@ -3,17 +3,17 @@
 // Source: docs/protocol.md §1.2, and docs/errors.md for what is retryable.
 
 import type { Echo } from '../../shared/credentials/redaction.ts';
-import { AlreadyEndedError, ENDINGS } from '../core/already-ended.ts';
 import {
+  AlreadyEndedError,
   CoordinatorError,
   combineOutcomes,
   InvalidRequestError,
+  KeyHeldError,
   OngoingError,
   type Outcome,
   RefusedError,
 } from '../core/errors.ts';
-import { KeyHeldError } from '../core/key-held.ts';
-import { isJsonObject } from '../transactions/transaction-record.ts';
+import { isJsonObject, type JsonObject } from '../core/realms.ts';
 import { AttemptError, OverloadError } from './failover.ts';
 
 export interface HttpResponse {
@@ -65,6 +65,13 @@ export function rawPartsOf(
 /** dtm's prefix for a branch's response or error. */
 const RESULT_HINT = 'your http/grpc result should be specified as in:';
 
+/** By the `code` of the response (docs/errors.md). */
+const ENDINGS: ReadonlyMap<unknown, AlreadyEndedError['ending']> = new Map([
+  ['ALREADY_SUCCEEDED', 'succeeded'],
+  ['ALREADY_ROLLED_BACK', 'rolled-back'],
+  ['ALREADY_FAILED', 'failed'],
+]);
+
 /** The request is invalid or too large. */
 const INVALID_STATUSES: ReadonlySet<number> = new Set([400, 413, 431]);
 
@@ -85,7 +92,7 @@ const NO_EFFECT_CODES: ReadonlySet<unknown> = new Set([
 ]);
 
 /** The body as a JSON object, or undefined for anything else, such as a proxy's page. */
-export function jsonOf(text: string): Readonly<Record<string, unknown>> | undefined {
+export function jsonOf(text: string): JsonObject | undefined {
   try {
     const value: unknown = JSON.parse(text);
     return isJsonObject(value) ? value : undefined;
@@ -95,7 +102,7 @@ export function jsonOf(text: string): Readonly<Record<string, unknown>> | undefi
 }
 
 function messageOf(
-  json: Readonly<Record<string, unknown>> | undefined,
+  json: JsonObject | undefined,
   { status, text }: HttpResponse,
   request: string,
 ): string {

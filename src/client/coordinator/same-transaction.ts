@@ -4,9 +4,7 @@
 // Source: docs/protocol.md §1.3, §1.5. An absent, empty, zero or false field is unspecified, as in
 // src/engine/execution/resubmit.ts.
 
-import { isJsonObject } from '../transactions/transaction-record.ts';
-
-type JsonObject = Readonly<Record<string, unknown>>;
+import { isJsonObject, type JsonObject } from '../core/realms.ts';
 
 /**
  * `unclear`: the record is incomplete. dtm's SQL stores keep neither steps nor payloads, and Assent

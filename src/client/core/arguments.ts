@@ -2,7 +2,7 @@
 // message names the option, what is allowed, and the value.
 
 import { UsageError } from './errors.ts';
-import { isDate } from './realms.ts';
+import { isDate, isJsonObject, type JsonObject } from './realms.ts';
 
 const SHOWN_CHARS_MAX = 80;
 
@@ -23,10 +23,6 @@ function formatValue(value: unknown): string {
 
 export function invalidOption(option: string, allowed: string, value: unknown): UsageError {
   return new UsageError(`${option} must be ${allowed}, got ${formatValue(value)}`);
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 export function checkString(value: unknown, option: string, allowed = 'text'): void {
@@ -71,20 +67,17 @@ export type FieldsOf<T> = Readonly<Record<keyof T, true>>;
 /**
  * Rejects unknown fields: a step with `compensation` instead of `compensate` would never be undone.
  */
-export function checkFields(
-  input: object,
-  what: string,
-  known: Readonly<Record<string, true>>,
-): void {
-  const unknown = Object.keys(input).find((name) => !Object.hasOwn(known, name));
-  if (unknown === undefined) return;
+export function checkFields(input: unknown, what: string, known: FieldsOf<JsonObject>): JsonObject {
+  const fields = checkObject(input, what);
+  const unknown = Object.keys(fields).find((name) => !Object.hasOwn(known, name));
+  if (unknown === undefined) return fields;
   throw new UsageError(
     `${what}: unknown field "${unknown}"; there are ${Object.keys(known).join(', ')}`,
   );
 }
 
-export function checkObject(value: unknown, option: string): Readonly<Record<string, unknown>> {
-  if (!isObject(value)) throw invalidOption(option, 'an object', value);
+export function checkObject(value: unknown, option: string): JsonObject {
+  if (!isJsonObject(value)) throw invalidOption(option, 'an object', value);
   return value;
 }
 
@@ -114,8 +107,7 @@ function checkOneOf(value: unknown, option: string, allowed: readonly string[]):
 
 /** Validates the options of a transaction of any pattern. */
 export function checkStartOptions(input: unknown, fields: Readonly<Record<string, true>>): void {
-  const options = checkObject(input, 'the options of a transaction');
-  checkFields(options, 'the options of a transaction', fields);
+  const options = checkFields(input, 'the options of a transaction', fields);
   for (const option of [
     'timeoutToFailSeconds',
     'requestTimeoutSeconds',
@@ -126,12 +118,7 @@ export function checkStartOptions(input: unknown, fields: Readonly<Record<string
   ]) {
     checkNonNegativeInteger(options[option], option);
   }
-  for (const option of ['waitResult', 'concurrent']) {
-    const value = options[option];
-    if (value !== undefined && typeof value !== 'boolean') {
-      throw invalidOption(option, 'true or false', value);
-    }
-  }
+  for (const option of ['waitResult', 'concurrent']) flagOf(options[option], option);
   const timeouts = checkObject(options['stepTimeoutSeconds'] ?? {}, 'stepTimeoutSeconds');
   for (const [call, seconds] of Object.entries(timeouts)) {
     if (!Number.isSafeInteger(seconds) || (seconds as number) < 1)
@@ -145,7 +132,7 @@ export function checkStartOptions(input: unknown, fields: Readonly<Record<string
   checkOneOf(options['branchProtocol'], 'branchProtocol', ['http', 'grpc', 'json-rpc']);
 }
 
-function checkDeliverAt({ deliverAt, delaySeconds }: Readonly<Record<string, unknown>>): void {
+function checkDeliverAt({ deliverAt, delaySeconds }: JsonObject): void {
   if (deliverAt === undefined) return;
   if (!isDate(deliverAt) || Number.isNaN(deliverAt.getTime()))
     throw invalidOption('deliverAt', 'a valid Date', deliverAt);
@@ -160,12 +147,11 @@ export function checkStepNumbers(value: unknown, option: string): void {
 
 /** Checks the field names of a step or branch. Its pattern checks the values. */
 export function checkStep<T extends object>(input: T, what: string, fields: FieldsOf<T>): void {
-  checkFields(checkObject(input, what), what, fields);
+  checkFields(input, what, fields);
 }
 
 export function checkClientOptions(input: unknown, fields: Readonly<Record<string, true>>): void {
-  const options = checkObject(input, 'the options of the client');
-  checkFields(options, 'the options of the client', fields);
+  const options = checkFields(input, 'the options of the client', fields);
   const { endpoints } = options;
   if (!Array.isArray(endpoints) || endpoints.length === 0) {
     throw invalidOption(
@@ -184,7 +170,7 @@ export function checkClientOptions(input: unknown, fields: Readonly<Record<strin
   const { tls } = options;
   if (tls === undefined) return;
   // The error omits the value, because it may be a private key.
-  if (!isObject(tls))
+  if (!isJsonObject(tls))
     throw new UsageError('tls must be an object, which may have ca, cert and key');
   checkFields(tls, 'tls', { ca: true, cert: true, key: true });
   const plain = (endpoints as string[]).find((endpoint) => /^http:/i.test(endpoint));

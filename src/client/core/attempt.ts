@@ -1,14 +1,15 @@
 // One attempt of a call: of a handler, a step, a barrier's function or a workflow's function. It
-// follows the async context, and holds the state of ids by position (legacy/id-sequence.ts).
+// follows the async context, and holds the state of ids by position (legacy/positions.ts).
 //
 // Invariants
 //   DI2. Code that outlives a failed attempt sends nothing, because the repeat does that work.
-//   DI3. A start that follows a rollback may be its fallback. It is sent only once the cluster has
+//   DI3. A request that follows a rollback may be its fallback. It is sent only once the cluster has
 //        recorded that no repeat starts the rolled-back transaction anew.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { ADVICE, notSent, type Position, Sequence } from '../legacy/id-sequence.ts';
+import { ADVICE, notSent } from '../legacy/id-sequence.ts';
 import { followsFrom } from '../legacy/passed-on.ts';
+import { type Claim, type PositionalId, Positions } from '../legacy/positions.ts';
 import { SYSTEM_CLOCK } from './clock.ts';
 import { withDoubt } from './doubt.ts';
 import {
@@ -29,8 +30,6 @@ const NO_RETENTION =
   /(a gid retention|options of steps), and this needs cluster version|no field \W*gid_retention_ms_min/;
 const POLL_WARNING = `a call that polls has started a transaction or sent a signal without an id, so all its polls count as one. ${ADVICE}`;
 const CALL_FAILED = 'the call that it belongs to has failed';
-/** The target of the gids that the application reads before their request is sent. */
-const READ_GIDS = 'read';
 
 /**
  * Copies of the client in one process share it, as when a library brings its own. They may be of
@@ -42,17 +41,21 @@ const attempts = shared[SHARED] ?? new AsyncLocalStorage<Attempt | undefined>();
 shared[SHARED] = attempts;
 const warnOnce = onceWarner();
 
-/**
- * Stores at `position` that its request has the gid `gid`, or with an empty one that it has no
- * request. Throws a GidTakenError if the position holds something else.
- */
-export type Claim = (position: string, gid: string, isRemembered: boolean) => Promise<void>;
+export type DerivedId = PositionalId & { readonly attempt?: Attempt };
 
-/** Has only `send` if that rejects. An Attempt of 0.29 passes no id to the request. */
-export interface DerivedId {
-  readonly value?: string;
-  readonly attempt?: Attempt;
-  send<T>(request: (isRemembered: boolean, id?: string) => Promise<T>): Promise<T>;
+/** `isRemembered`: the request must ask for a long retention. */
+export type Request<T> = (isRemembered: boolean, id: string) => Promise<T>;
+
+/** The gid of a transaction, or the id of a signal, on its way to the cluster. */
+export interface RequestId {
+  /** Reading it fixes it. A request gets its id as an argument instead. */
+  readonly value: string;
+  /** Set if the id follows from its position. */
+  readonly attempt?: Attempt | undefined;
+  /** If present, `attempt` is known only once this has resolved. */
+  settle?(): Promise<void>;
+  /** Wraps the request that first stores the id. */
+  send<T>(request: Request<T>): Promise<T>;
 }
 
 interface Rollback {
@@ -102,7 +105,7 @@ export function isInAttempt(): boolean {
   return attempts.getStore()?.isOver === false;
 }
 
-/** For a start or a signal that needs no RequestId. */
+/** For a transaction or a signal that needs no RequestId. */
 export function doubtIfRepeated(error: unknown): never {
   throw isInAttempt() ? withDoubt(error) : error;
 }
@@ -134,14 +137,12 @@ export class Attempt {
   readonly #catcher: Attempt | undefined;
   readonly #key: readonly string[];
   readonly #problem: string | undefined;
-  readonly #sequences = new Map<string, Sequence>();
   /** The rollbacks at its failure, for the requests that were waiting then. */
   #lastRollbacks: readonly (readonly [string, Rollback])[] = [];
   /** No request may overtake them, because it would make their rollbacks final. */
   readonly #releases: Promise<void>[] = [];
   #hasPassedOn = false;
-  #createdGids = 0;
-  #lastClaim: Claim | undefined;
+  #positions: Positions | undefined;
   #lateUntilMs: number | undefined;
 
   /** `key` begins with a gid. */
@@ -209,7 +210,7 @@ export class Attempt {
     this.rollbacks.clear();
     const isRepeated = refusalIn(error) === undefined;
     this.end(isRepeated);
-    if (this.#sequences.size > 0 && isRepeated && error instanceof OngoingError)
+    if ((this.#positions?.sequences.size ?? 0) > 0 && isRepeated && error instanceof OngoingError)
       warnOnce(POLL_WARNING);
     await Promise.all(this.#releases);
   }
@@ -222,72 +223,10 @@ export class Attempt {
     if (this.isOver) return undefined;
     const problem = this.#lateUntilMs === undefined ? this.#problem : CALL_FAILED;
     if (problem !== undefined) return withheld(problem);
-    return this.#derive(target, claim);
-  }
-
-  /**
-   * The position is taken when the request is sent, so that none stays empty (DI1). A gid that is
-   * read before cannot be that of a position, so the position stores a claim for it.
-   */
-  #derive(target: string, claim: Claim | undefined): DerivedId {
-    let position: Position | undefined;
-    let readGid: string | undefined;
-    let isClaimed = false;
-    if (target === '') this.#createdGids += 1;
-    const created = target === '' ? this.#createdGids : 0;
-    this.#lastClaim = claim ?? this.#lastClaim;
-    const nextPosition = (of = target): Position => this.#sequenceOf(of).nextPosition();
-    const send: DerivedId['send'] = (request) => {
-      if (position === undefined) this.#fillBefore(created);
-      else position.isFixed = true;
-      position ??= nextPosition();
-      const own = position;
-      const sendNow = async (isRemembered: boolean) => {
-        if (readGid !== undefined && !isClaimed) await claim?.(own.id, readGid, isRemembered);
-        isClaimed = true;
-        return await request(isRemembered, readGid ?? own.id);
-      };
-      return this.#sequenceOf(target).send(own, () =>
-        this.send(() => rememberedIfPossible(sendNow), readGid ?? own.id),
-      );
-    };
-    return {
-      attempt: this,
-      send,
-      get value(): string {
-        if (position === undefined && claim !== undefined) readGid ??= nextPosition(READ_GIDS).id;
-        if (readGid !== undefined) return readGid;
-        position ??= nextPosition();
-        position.isFixed = true;
-        return position.id;
-      },
-    };
-  }
-
-  /**
-   * 0.29 takes the position when a start is created, and may have stored the start there. So it
-   * must not be sent at an earlier one, and empty claims fill the gap.
-   */
-  #fillBefore(created: number): void {
-    const claim = this.#lastClaim;
-    if (claim === undefined || created === 0) return;
-    const sequence = this.#sequenceOf('');
-    while (sequence.count + 1 < created) {
-      const position = sequence.nextPosition();
-      const fill = (): Promise<void> =>
-        rememberedIfPossible((isRemembered) => claim(position.id, '', isRemembered));
-      // The start that follows reports a failure (DI1).
-      sequence.send(position, () => this.send(fill, position.id)).catch(() => undefined);
-    }
-  }
-
-  #sequenceOf(target: string): Sequence {
-    // Transactions in flight have these gids, so the derivation must never change.
-    const idAt = (count: number): string =>
-      gidFrom([...this.#key, count, ...(target === '' ? [] : [target])]);
-    const sequence = this.#sequences.get(target) ?? new Sequence(idAt);
-    this.#sequences.set(target, sequence);
-    return sequence;
+    this.#positions ??= new Positions(this.#key, (request, id) =>
+      this.send(() => rememberedIfPossible(request), id),
+    );
+    return Object.assign(this.#positions.derive(target, claim), { attempt: this });
   }
 
   /** Keeps DI3. What the request starts in this process, such as a workflow, is not part of the call. */

@@ -2,19 +2,20 @@
 // workflow functions they are random.
 
 import { ADVICE } from '../legacy/id-sequence.ts';
+import type { Claim } from '../legacy/positions.ts';
 import { randomUnlessStored } from '../legacy/stored-gids.ts';
 import {
   type Attempt,
-  type Claim,
   currentAttempt,
   type DerivedId,
+  type Request,
+  type RequestId,
   rememberedIfPossible,
   withheld,
 } from './attempt.ts';
 import { withDoubt } from './doubt.ts';
 import { onceWarner } from './errors.ts';
 import { newGid } from './gid.ts';
-import type { Request, RequestId } from './request-id.ts';
 
 const RANDOM = `a handler or a step has started a transaction or sent a signal without an id, so a repeat of the call does that again. ${ADVICE}`;
 const DEPRECATED = `a handler or a step has started a transaction or sent a signal without an id. If a repeat skips it, as in a loop over unpaid items, the next can be taken for it, so the client of createClient rejects this. ${ADVICE}`;

@@ -1,16 +1,16 @@
 // What the error of a request proves in a handler or a step, where another attempt may send it too.
 
-import { AlreadyEndedError } from './already-ended.ts';
 import {
+  AlreadyEndedError,
   CancelledError,
   CoordinatorError,
   GidTakenError,
+  KeyHeldError,
   markOutcomeUnknown,
   OngoingError,
   RefusedError,
   UnavailableError,
 } from './errors.ts';
-import { KeyHeldError } from './key-held.ts';
 
 const SIGNAL_CONFLICT = /^the signal \S+ was sent before with /;
 const NOT_ROLLED_BACK = /^current status '(prepared|succeed|submitted)', cannot /;

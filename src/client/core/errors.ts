@@ -261,6 +261,28 @@ export class CoordinatorError extends DtmError {
   }
 }
 
+/**
+ * The transaction with this gid has ended, and was erased or has expired. This call ran nothing. The
+ * input and the result are deleted, so it may or may not have been the same transaction.
+ */
+export class AlreadyEndedError extends CoordinatorError {
+  /** After `failed`, some of the transaction's effects may remain. */
+  readonly ending: 'succeeded' | 'rolled-back' | 'failed';
+
+  constructor(message: string, status: number, ending: AlreadyEndedError['ending']) {
+    super(message, status, ending === 'rolled-back' ? 'none' : 'unknown');
+    this.ending = ending;
+  }
+}
+
+/**
+ * Another transaction holds the concurrency key. If the outcome is `unknown`, an earlier attempt of
+ * this call may still be accepted, so repeat it with the same gid.
+ */
+export class KeyHeldError extends CoordinatorError {
+  readonly isKeyHeld = true;
+}
+
 /** Within `totalTimeoutMs`, every attempt got no response or a retryable error, such as 503. */
 export class UnavailableError extends DtmError {
   override readonly name = 'UnavailableError';
@@ -431,6 +453,14 @@ function isDtmErrorClass(type: unknown): boolean {
 extendInstanceOf(DtmError, (value) => codeOfAnyCopy(value) !== undefined);
 for (const [code, type] of Object.entries(CLASSES))
   extendInstanceOf(type, (value) => codeOfAnyCopy(value) === code);
+extendInstanceOf(
+  AlreadyEndedError,
+  (value) => value instanceof CoordinatorError && 'ending' in value,
+);
+extendInstanceOf(
+  KeyHeldError,
+  (value) => value instanceof CoordinatorError && 'isKeyHeld' in value,
+);
 extendInstanceOf(
   ServiceFailure,
   (value) => value instanceof FailureError && isUint8Array(Reflect.get(value, 'recorded')),

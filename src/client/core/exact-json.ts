@@ -3,6 +3,7 @@
 // JSON.parse rounds 64-bit ids and long decimals, which services in Go and Java send. Node 20 gives
 // a reviver no source text, so such numbers are found by a scan.
 
+import { invalidOption } from './arguments.ts';
 import { guardValues } from './guarded-values.ts';
 
 /**
@@ -108,4 +109,9 @@ function normalized(number: string): string {
   let end = digits.length;
   while (digits[end - 1] === '0') end -= 1;
   return `${digits.slice(first, end)}e${Number(exponent) + whole.length - first}`;
+}
+
+export function checkInexactNumbers(option: InexactNumbers | undefined): void {
+  if (!['throw', 'string', 'round', undefined].includes(option))
+    throw invalidOption('inexactNumbers', "'throw', 'string' or 'round'", option);
 }

@@ -5,15 +5,13 @@
 // Undefined fields are dropped, because optional fields are ordinary TypeScript.
 
 import { messageOf, UsageError } from './errors.ts';
-import { isUint8Array } from './realms.ts';
+import { isUint8Array, type JsonObject } from './realms.ts';
 
 /** A branch's request body. Bytes are sent unchanged, anything else as JSON. */
 export type Payload = unknown;
 
 const PATH_CHARS_MAX = 200;
 const PLAIN_KEY = /^[\p{L}_$][\p{L}\p{N}_$]*$/u;
-
-type Holder = Readonly<Record<string, unknown>>;
 
 /** Why JSON cannot represent the value, or undefined if it can. */
 function whyNotJson(original: unknown, value: unknown): string | undefined {
@@ -101,7 +99,7 @@ export function jsonText(
 ): string {
   const paths = new PathTracker();
   try {
-    return JSON.stringify(payload, function check(this: Holder, key: string, value: unknown) {
+    return JSON.stringify(payload, function check(this: JsonObject, key: string, value: unknown) {
       if (this[key] === undefined && paths.isRecord(this)) return undefined;
       if (this[key] === undefined && inLists === 'null' && Array.isArray(this)) return null;
       const why = whyNotJson(this[key], value);
@@ -141,4 +139,25 @@ export function asciiJson(json: string): string {
     /[^ -~]/g,
     (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );
+}
+
+/** Global, because a program may have two copies of the SDK. It survives a spread, but not JSON. */
+const DIFFERENCES = Symbol.for('assent.fingerprintedFields');
+
+/**
+ * Returns `sent`, which a step's fingerprint takes for `fingerprinted`, so that a preset can correct
+ * its request while older workers replay the step. Later changes to `sent` still count.
+ */
+export function fingerprintedAs(sent: JsonObject, fingerprinted: JsonObject): JsonObject {
+  const differences = Object.keys({ ...sent, ...fingerprinted })
+    .filter((name) => sent[name] !== fingerprinted[name])
+    .map((name): [string, unknown] => [name, fingerprinted[name]]);
+  return { ...sent, [DIFFERENCES]: Object.fromEntries(differences) };
+}
+
+/** Undefined: the payload is fingerprinted as it is sent. */
+export function fingerprintedPayload(payload: unknown): JsonObject | undefined {
+  if (typeof payload !== 'object' || payload === null || !(DIFFERENCES in payload))
+    return undefined;
+  return { ...payload, ...(payload[DIFFERENCES] as JsonObject) };
 }

@@ -21,3 +21,9 @@ export function isPromise(value: unknown): value is Promise<unknown> {
   // The application may have replaced the global class with a library's.
   return types.isPromise(value) || value instanceof Promise;
 }
+
+export type JsonObject = Readonly<Record<string, unknown>>;
+
+export function isJsonObject(value: unknown): value is JsonObject {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}

@@ -46,8 +46,8 @@ import {
 } from '../transactions/transaction.ts';
 import { hasStepWithoutRollback } from '../transactions/transaction-record.ts';
 import { Lease } from './lease.ts';
-import { Progress } from './progress.ts';
-import { type StepValue, stepBytes, WorkflowRun } from './run.ts';
+import { Progress, type StepValue, stepBytes } from './progress.ts';
+import { WorkflowRun } from './run.ts';
 import { sourceHash } from './step-identity.ts';
 import { callbackProblem, PROBE } from './verify.ts';
 

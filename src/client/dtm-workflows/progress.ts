@@ -1,10 +1,11 @@
-// The recorded steps of a dtm-style workflow, for replay. Pure.
+// The recorded steps of a dtm-style workflow: their encoding, and their index for replay. Pure.
 //
 // Source: docs/protocol.md §10.5. Steps are indexed by `<branch_id>-<op>`. A failed step's bytes
 // are its reason: the HTTP body, the gRPC error as Go prints it, or a local step's message.
 
 import type { WorkflowProgress } from '../coordinator/coordinator.ts';
-import { type FailureError, ServiceFailure } from '../core/errors.ts';
+import { FailureError, messageOf, ServiceFailure, UsageError } from '../core/errors.ts';
+import { isUint8Array } from '../core/realms.ts';
 import { parseIdentity, type StepIdentity } from './step-identity.ts';
 
 /** A `business` record is not a call. It marks a branch as started, or as in doubt. */
@@ -73,4 +74,57 @@ export class Progress {
 export function resultData(result: StepResult): Uint8Array {
   if (result.kind === 'failed') throw result.error;
   return result.data;
+}
+
+/** Bytes, a string, or nothing. Encode other values yourself. */
+export type StepValue = Uint8Array | string | undefined;
+
+export function stepBytes(value: StepValue): Uint8Array {
+  if (value === undefined) return new Uint8Array();
+  if (typeof value === 'string') return Buffer.from(value);
+  if (isUint8Array(value)) return value;
+  throw new UsageError(
+    `data and results of a workflow are text or bytes, not ${typeof value}: use JSON.stringify`,
+  );
+}
+
+/** The prefix of the record of a step that has succeeded with a result that cannot be recorded. */
+const UNRECORDED_PREFIX = Buffer.from('\0assent: unrecorded\0');
+/**
+ * At three bytes per character, a substitute result fits in the 768 bytes that the coordinator
+ * records even for a workflow at its size limit.
+ */
+const CAUSE_CHARS_MAX = 200;
+
+/** Never throws: without a recorded result, each resumed run would repeat the step's effect. */
+export function recordOf(value: StepValue): Uint8Array {
+  try {
+    return stepBytes(value);
+  } catch (error) {
+    return unrecorded(error);
+  }
+}
+
+function unrecorded(cause: unknown): Uint8Array {
+  return Buffer.concat([UNRECORDED_PREFIX, Buffer.from(shortMessageOf(cause))]);
+}
+
+function shortMessageOf(cause: unknown): string {
+  return messageOf(cause).slice(0, CAUSE_CHARS_MAX);
+}
+
+export function substituteFor({ kind }: StepResult, cause: unknown): StepResult {
+  if (kind === 'succeed') return { kind, data: unrecorded(cause) };
+  const reason = `the step has failed, and its reason cannot be recorded: ${shortMessageOf(cause)}`;
+  return { kind, error: new FailureError(reason) };
+}
+
+export function failureBytes(error: FailureError): Uint8Array {
+  return error instanceof ServiceFailure ? error.recorded : Buffer.from(error.message);
+}
+
+/** Undefined if the data is the step's own result. */
+export function whyUnrecorded(data: Uint8Array): string | undefined {
+  if (!UNRECORDED_PREFIX.equals(data.subarray(0, UNRECORDED_PREFIX.length))) return undefined;
+  return Buffer.from(data.subarray(UNRECORDED_PREFIX.length)).toString();
 }

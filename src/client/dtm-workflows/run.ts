@@ -19,25 +19,28 @@ import type { Clock } from '../core/clock.ts';
 import {
   FailureError,
   InvalidRequestError,
-  messageOf,
   NondeterminismError,
   type Outcome,
   refusalIn,
-  ServiceFailure,
   UsageError,
 } from '../core/errors.ts';
 import { BranchIds } from '../core/gid.ts';
 import { type Payload, payloadBytes } from '../core/payload.ts';
 import { unscoped } from '../core/promise-scope.ts';
-import { isUint8Array } from '../core/realms.ts';
 import type { XaResource } from '../xa/resource.ts';
 import type { Lease } from './lease.ts';
 import {
+  failureBytes,
   IN_DOUBT_SUFFIX,
   type Progress,
+  recordOf,
   resultData,
   type StepOp,
   type StepResult,
+  type StepValue,
+  stepBytes,
+  substituteFor,
+  whyUnrecorded,
 } from './progress.ts';
 import { Replay } from './replay.ts';
 import { callIdentity, codeIdentity, identityBytes, type StepIdentity } from './step-identity.ts';
@@ -79,10 +82,6 @@ export interface RunContext {
   readonly lease: Lease;
   readonly options: RunOptions;
   readonly signal: AbortSignal | undefined;
-}
-
-function failureBytes(error: FailureError): Uint8Array {
-  return error instanceof ServiceFailure ? error.recorded : Buffer.from(error.message);
 }
 
 /** One execution of a dtm-style workflow's function, which replays the recorded steps. */
@@ -297,9 +296,6 @@ export class WorkflowRun {
   }
 }
 
-/** Bytes, a string, or nothing. Encode other values yourself. */
-export type StepValue = Uint8Array | string | undefined;
-
 export interface WorkflowCall {
   /** http(s)://… or host:port/package.Service/Method. */
   readonly url: string;
@@ -307,50 +303,6 @@ export interface WorkflowCall {
   /** HTTP only. Default: POST. */
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
-}
-
-export function stepBytes(value: StepValue): Uint8Array {
-  if (value === undefined) return new Uint8Array();
-  if (typeof value === 'string') return Buffer.from(value);
-  if (isUint8Array(value)) return value;
-  throw new UsageError(
-    `data and results of a workflow are text or bytes, not ${typeof value}: use JSON.stringify`,
-  );
-}
-
-/** The prefix of the record of a step that has succeeded with a result that cannot be recorded. */
-const UNRECORDED_PREFIX = Buffer.from('\0assent: unrecorded\0');
-/**
- * At three bytes per character, a substitute result fits in the 768 bytes that the coordinator
- * records even for a workflow at its size limit.
- */
-const CAUSE_CHARS_MAX = 200;
-
-/** Never throws: without a recorded result, each resumed run would repeat the step's effect. */
-function recordOf(value: StepValue): Uint8Array {
-  try {
-    return stepBytes(value);
-  } catch (error) {
-    return unrecorded(error);
-  }
-}
-
-function unrecorded(cause: unknown): Uint8Array {
-  return Buffer.concat([UNRECORDED_PREFIX, Buffer.from(shortMessageOf(cause))]);
-}
-
-function shortMessageOf(cause: unknown): string {
-  return messageOf(cause).slice(0, CAUSE_CHARS_MAX);
-}
-
-function substituteFor({ kind }: StepResult, cause: unknown): StepResult {
-  if (kind === 'succeed') return { kind, data: unrecorded(cause) };
-  const reason = `the step has failed, and its reason cannot be recorded: ${shortMessageOf(cause)}`;
-  return { kind, error: new FailureError(reason) };
-}
-
-function isUnrecorded(data: Uint8Array): boolean {
-  return UNRECORDED_PREFIX.equals(data.subarray(0, UNRECORDED_PREFIX.length));
 }
 
 type StepRequest = Pick<BranchCall, 'url' | 'method' | 'payload' | 'headers'>;
@@ -439,8 +391,8 @@ export class WorkflowBranch {
     const data = await this.#run.recorded(this.id, 'action', async (branch) =>
       recordOf(await execute(branch)),
     );
-    if (isUnrecorded(data)) {
-      const reason = Buffer.from(data.subarray(UNRECORDED_PREFIX.length)).toString();
+    const reason = whyUnrecorded(data);
+    if (reason !== undefined) {
       throw new UsageError(
         `the step of branch ${this.id} has run, and is not repeated, but ${reason}`,
       );

@@ -53,12 +53,14 @@ export async function callbackProblem(
       : await coordinator.prepareWorkflow(probe, {});
     const error = record?.lastError;
     if (record?.status === 'succeed' || OLDER_ENGINE.test(error ?? '')) return undefined;
-    if (
-      clock.nowMs() - startedMs >=
-      (error === undefined ? TIMEOUT_WITHOUT_ERROR_MS : TIMEOUT_WITH_ERROR_MS)
-    ) {
-      const silent = `no callback reached a workflow engine within ${TIMEOUT_WITHOUT_ERROR_MS / 1000} s`;
-      return error?.replace(/^callback of the workflow: /, '') ?? silent;
-    }
+    const problem = probeProblem(clock.nowMs() - startedMs, error);
+    if (problem !== undefined) return problem;
   }
+}
+
+/** What is wrong with a probe that has not ended, or undefined while it may still. */
+export function probeProblem(ageMs: number, error: string | undefined): string | undefined {
+  if (ageMs < (error === undefined ? TIMEOUT_WITHOUT_ERROR_MS : TIMEOUT_WITH_ERROR_MS))
+    return undefined;
+  return error?.replace(/^callback of the workflow: /, '') ?? 'it was not called in time';
 }

@@ -2,7 +2,7 @@
 
 import type { Branch, QuerySource } from '../branches/branch.ts';
 import { type BranchHttpAnswer, httpAnswerOf, serveBranch } from '../branches/branch-response.ts';
-import { checkFields, checkObject, flagOf } from '../core/arguments.ts';
+import { checkFields, flagOf } from '../core/arguments.ts';
 import { UsageError } from '../core/errors.ts';
 import { outputOfExpired } from '../core/past-validation.ts';
 import { isSchema, type OutputOf, type Schema, typed, validate } from '../core/schema.ts';
@@ -51,8 +51,7 @@ export function branchHandler(...given: readonly unknown[]): BranchHandler {
     );
   }
   const execute = handler as (branch: Branch, payload: unknown) => unknown;
-  const fields = checkObject(options, 'the options of branchHandler');
-  checkFields(fields, 'the options of branchHandler', { idempotent: true });
+  const fields = checkFields(options, 'the options of branchHandler', { idempotent: true });
   flagOf(fields['idempotent'], 'idempotent');
   return {
     async serve(query, payload, onError) {

@@ -8,6 +8,7 @@ import { type BranchHttpAnswer, httpAnswerOf, logError } from '../branches/branc
 import { checkFields, checkObject, invalidOption } from '../core/arguments.ts';
 import { messageOf, onceWarner, UsageError } from '../core/errors.ts';
 import {
+  checkInexactNumbers,
   guardUnsafeIntegers,
   hasInexactNumber,
   hasUnsafeInteger,
@@ -109,15 +110,13 @@ export class Router {
       signature: true,
       ...adapterOptions,
     } as const;
-    checkFields(checkObject(options, 'options'), 'the options of the routes', known);
+    checkFields(options, 'the options of the routes', known);
     const { bodyBytesMax = BODY_BYTES_MAX, inexactNumbers, onError } = options;
     if (!Number.isSafeInteger(bodyBytesMax) || bodyBytesMax < 1) {
       throw invalidOption('bodyBytesMax', 'a positive integer', bodyBytesMax);
     }
     this.#bodyBytesMax = bodyBytesMax;
-    if (!['throw', 'string', 'round', undefined].includes(inexactNumbers)) {
-      throw invalidOption('inexactNumbers', "'throw', 'string' or 'round'", inexactNumbers);
-    }
+    checkInexactNumbers(inexactNumbers);
     this.#inexactNumbers = inexactNumbers;
     this.#onError = onError;
     // `signature: undefined` is probably a missing setting, so it must not leave the routes open.

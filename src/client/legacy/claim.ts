@@ -1,14 +1,13 @@
-// Stores at a position of a repeated call (id-sequence.ts) which gid its start has. The claim is
+// Stores at a position of a repeated call (id-sequence.ts) which gid its request has. The claim is
 // a saga that calls nothing, so the cluster compares its payload with a repeat's.
 
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
-import { AlreadyEndedError } from '../core/already-ended.ts';
-import type { Claim } from '../core/attempt.ts';
-import { GidTakenError, RefusedError } from '../core/errors.ts';
+import { AlreadyEndedError, GidTakenError, RefusedError } from '../core/errors.ts';
 import { payloadBytes } from '../core/payload.ts';
 import { remembered } from '../transactions/transaction.ts';
 import { notSent } from './id-sequence.ts';
+import type { Claim } from './positions.ts';
 
 const NONE = new Uint8Array();
 

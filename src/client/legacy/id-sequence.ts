@@ -5,9 +5,14 @@
 //        position may hold other content, or may have stayed empty. So a repeat that takes another
 //        order cannot send a known request under a new id.
 
-import { AlreadyEndedError } from '../core/already-ended.ts';
 import { isPositionSafe, isTaken, withDoubt } from '../core/doubt.ts';
-import { GidTakenError, markOutcomeUnknown, messageOf, UsageError } from '../core/errors.ts';
+import {
+  AlreadyEndedError,
+  GidTakenError,
+  markOutcomeUnknown,
+  messageOf,
+  UsageError,
+} from '../core/errors.ts';
 
 const UNCOMPARED = /^gid \S+ was already used/;
 const DELETED =
@@ -132,7 +137,7 @@ export class Sequence {
 
   /** Returns the error to throw. */
   #noteFailure({ id }: Position, thrown: unknown): unknown {
-    // The ending may be that of another start.
+    // The result may be that of another transaction.
     const isDeleted = thrown instanceof AlreadyEndedError && this.#hasOverlapped;
     const error = isDeleted ? notSent(DELETED) : thrown;
     if (isTaken(error))

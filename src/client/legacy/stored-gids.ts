@@ -3,7 +3,7 @@
 
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
-import type { Attempt } from '../core/attempt.ts';
+import type { Attempt, RequestId } from '../core/attempt.ts';
 import {
   CoordinatorError,
   InvalidRequestError,
@@ -11,7 +11,6 @@ import {
   RefusedError,
 } from '../core/errors.ts';
 import { newGid } from '../core/gid.ts';
-import type { RequestId } from '../core/request-id.ts';
 import type { TransactionType } from '../transactions/transaction-record.ts';
 
 const NO_SUCH_TYPE = 'lookup' as TransactionType;

@@ -2,7 +2,7 @@
 
 import { checkFields, checkObject, checkStringMap, invalidOption } from '../core/arguments.ts';
 import { UsageError } from '../core/errors.ts';
-import { fingerprintedAs } from '../core/fingerprinted-payload.ts';
+import { fingerprintedAs } from '../core/payload.ts';
 import { typed } from '../core/schema.ts';
 import type { SagaStep } from '../transactions/saga.ts';
 import type { StepResult } from '../transactions/step-options.ts';
@@ -85,7 +85,7 @@ function checkOptions(
   more: Readonly<Record<string, true>>,
 ): void {
   const what = `the options of ${name}`;
-  checkFields(checkObject(options, what), what, {
+  checkFields(options, what, {
     payload: true,
     headers: true,
     acceptPending: true,

@@ -74,7 +74,7 @@ export class SignatureVerifier {
     options: SignatureOptions,
     clock: Pick<typeof SYSTEM_CLOCK, 'nowMs' | 'wallMs'> = SYSTEM_CLOCK,
   ) {
-    checkFields(checkObject(options, 'signature'), 'signature', OPTIONS);
+    checkFields(options, 'signature', OPTIONS);
     const { keys, workerKeys = {}, audience, callers } = options;
     if (callers !== 'any' && !isStringList(callers)) {
       throw invalidOption('signature.callers', "a list of the names of tokens, or 'any'", callers);

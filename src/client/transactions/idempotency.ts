@@ -2,7 +2,7 @@
 //
 // Source: docs/protocol.md §15.
 
-import { checkFields, checkObject, checkString, invalidOption } from '../core/arguments.ts';
+import { checkFields, checkString, invalidOption } from '../core/arguments.ts';
 import { type Duration, durationMs } from '../core/duration.ts';
 import type { FieldRule, FieldValue, JsonPointer } from './outcome-rule.ts';
 
@@ -111,7 +111,7 @@ export function idempotencyOnWire(
   if (typeof options !== 'object')
     throw invalidOption('idempotency', "'key' or an object", options);
   const fields = kind === 'call' ? CALL_FIELDS : ({ lifetime: true } as const);
-  checkFields(checkObject(options, 'idempotency'), 'idempotency', fields);
+  checkFields(options, 'idempotency', fields);
   const { header, lifetime, lookup } = options;
   return {
     header,
@@ -122,7 +122,7 @@ export function idempotencyOnWire(
 
 function lookupOnWire(lookup: NonNullable<CallKeyOptions['lookup']>): IdempotencyOnWire['lookup'] {
   const option = 'idempotency.lookup';
-  checkFields(checkObject(lookup, option), option, LOOKUP_FIELDS);
+  checkFields(lookup, option, LOOKUP_FIELDS);
   checkString(lookup.url, `${option}.url`);
   const { settleTime, notFound, ...same } = lookup;
   return { ...same, not_found: notFound, settle_ms: msOf(settleTime, `${option}.settleTime`) };

@@ -7,12 +7,14 @@ import {
   abortAfter,
   type Context,
   newTransaction,
+  prepareNew,
   type StartOptions,
   submitNew,
   type TransactionSpec,
 } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { checkStep, checkString, checkUrl } from '../core/arguments.ts';
+import type { RequestId } from '../core/attempt.ts';
 import {
   CommitUnknownError,
   DtmError,
@@ -26,11 +28,10 @@ import {
   UsageError,
 } from '../core/errors.ts';
 import { type Payload, payloadBytes } from '../core/payload.ts';
-import type { RequestId } from '../core/request-id.ts';
+import type { Prepared } from '../legacy/restarts.ts';
 import { declareSchedule, type ScheduleOptions } from '../schedules/declare.ts';
 import type { ScheduleHandle } from '../schedules/handle.ts';
 import { LocalTransaction } from './local-transaction.ts';
-import { type Prepared, prepareNew } from './prepare.ts';
 import { STEP_OPTIONS, type StepOptions, stepOptionsOnWire } from './step-options.ts';
 import type { NewTransaction, Step, TransactionRequest } from './transaction.ts';
 

@@ -12,9 +12,9 @@ import {
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
 import { checkDuration, checkStep, checkStepNumbers, checkUrl } from '../core/arguments.ts';
+import type { RequestId } from '../core/attempt.ts';
 import { RefusedError, UsageError } from '../core/errors.ts';
 import { type Payload, payloadBytes } from '../core/payload.ts';
-import type { RequestId } from '../core/request-id.ts';
 import { declareSchedule, type ScheduleOptions } from '../schedules/declare.ts';
 import type { ScheduleHandle } from '../schedules/handle.ts';
 import { awaitSaga, type RunOptions, type SagaResult } from './saga-result.ts';

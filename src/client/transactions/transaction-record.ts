@@ -2,6 +2,8 @@
 //
 // Source: docs/protocol.md §1.5.
 
+import { isJsonObject, type JsonObject } from '../core/realms.ts';
+
 export type TransactionType = 'saga' | 'tcc' | 'msg' | 'xa' | 'workflow';
 
 /** `succeed` and `failed` are final; `failed` means rolled back, or stopped by an operator. */
@@ -64,8 +66,6 @@ export interface BranchRecord {
   readonly responseBody?: string;
 }
 
-type JsonObject = Readonly<Record<string, unknown>>;
-
 const TYPES: readonly TransactionType[] = ['saga', 'tcc', 'msg', 'xa', 'workflow'];
 const STATUSES: readonly TransactionStatus[] = [
   'prepared',
@@ -75,10 +75,6 @@ const STATUSES: readonly TransactionStatus[] = [
   'failed',
 ];
 const BRANCH_STATUSES = ['prepared', 'succeed', 'failed'] as const;
-
-export function isJsonObject(value: unknown): value is JsonObject {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
 
 function oneOf<Choice extends string>(
   choices: readonly Choice[],

@@ -5,11 +5,12 @@ import {
   type BranchContext,
   type Context,
   newTransaction,
+  prepareNew,
   type StartOptions,
   type TransactionSpec,
 } from '../context.ts';
 import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
-import { isInAttempt } from '../core/attempt.ts';
+import { isInAttempt, type RequestId } from '../core/attempt.ts';
 import { CallTracker } from '../core/calls.ts';
 import { isRolledBack } from '../core/doubt.ts';
 import {
@@ -22,9 +23,7 @@ import {
   withOutcome,
 } from '../core/errors.ts';
 import { BranchIds } from '../core/gid.ts';
-import type { RequestId } from '../core/request-id.ts';
 import { inTurn } from '../legacy/turns.ts';
-import { prepareNew } from './prepare.ts';
 import { leavesEffects, outcomeOfRollback } from './transaction-record.ts';
 
 const NOT_ABORTED = {

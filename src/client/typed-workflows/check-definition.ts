@@ -9,6 +9,7 @@ import {
 } from '../core/arguments.ts';
 import { durationMs } from '../core/duration.ts';
 import { UsageError } from '../core/errors.ts';
+import { checkInexactNumbers } from '../core/exact-json.ts';
 import type { InputOf, OutputOf, Schema, Serialized } from '../core/schema.ts';
 import {
   checkName,
@@ -51,7 +52,7 @@ export function checkedDefinition<Declared extends Signals>(
   definition: Omit<Workflow<never, never, Declared>, 'types'>,
   isAlwaysStrict: boolean,
 ): Workflow<never, never, Declared, never> {
-  checkFields(checkObject(definition, 'a workflow'), 'a workflow', FIELDS);
+  checkFields(definition, 'a workflow', FIELDS);
   const { name, input, signals = {}, timeout, retryInterval, changedSteps = [], run } = definition;
   checkName(name, 'the name of a workflow');
   if (typeof run !== 'function') throw invalidOption('run', 'a function', run);
@@ -72,12 +73,7 @@ export function checkedDefinition<Declared extends Signals>(
     throw new UsageError('a workflow of createWorkflow is always strict');
   if (typeof (definition.strict ?? false) !== 'boolean')
     throw invalidOption('strict', 'true or false', definition.strict);
-  if (!['throw', 'string', 'round', undefined].includes(definition.inexactNumbers))
-    throw invalidOption(
-      'inexactNumbers',
-      "'throw', 'string' or 'round'",
-      definition.inexactNumbers,
-    );
+  checkInexactNumbers(definition.inexactNumbers);
   checkStringMap(definition.headers, 'headers');
   return { ...definition };
 }

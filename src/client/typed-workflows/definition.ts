@@ -427,7 +427,7 @@ export function workflowsByName(workflows: readonly Workflow[]): ReadonlyMap<str
 
 export function checkWorkflow(workflow: Workflow): void {
   if (typeof checkObject(workflow, 'a workflow')['run'] !== 'function')
-    throw invalidOption('a workflow', 'the result of defineWorkflow', workflow);
+    throw invalidOption('a workflow', 'the result of createWorkflow', workflow);
 }
 
 export function checkName(name: unknown, what: string): string {

@@ -3,11 +3,16 @@
 
 import type { Context } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
-import { AlreadyEndedError } from '../core/already-ended.ts';
 import { checkString, invalidOption } from '../core/arguments.ts';
 import { outsideAttempt } from '../core/attempt.ts';
 import { pause } from '../core/clock.ts';
-import { CancelledError, GidTakenError, markOutcomeUnknown, UsageError } from '../core/errors.ts';
+import {
+  AlreadyEndedError,
+  CancelledError,
+  GidTakenError,
+  markOutcomeUnknown,
+  UsageError,
+} from '../core/errors.ts';
 import { outputOfExpired } from '../core/past-validation.ts';
 import { type InputOf, type Schema, validate } from '../core/schema.ts';
 import { checkGid } from '../transactions/transaction.ts';

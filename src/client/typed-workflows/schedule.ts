@@ -1,11 +1,11 @@
 // Declares a schedule that starts a typed workflow.
 
 import type { Context } from '../context.ts';
-import { checkFields, checkObject } from '../core/arguments.ts';
-import { UsageError } from '../core/errors.ts';
+import { checkFields } from '../core/arguments.ts';
 import { declareSchedule, SCHEDULE_OPTIONS, type ScheduleOptions } from '../schedules/declare.ts';
 import type { ScheduleHandle } from '../schedules/handle.ts';
 import { checkWorkflow, type Workflow } from './definition.ts';
+import { checkInput } from './start.ts';
 import {
   checkCallback,
   type RemoteStartOptions,
@@ -13,8 +13,7 @@ import {
   START_OPTIONS,
   type WorkflowStartOptions,
 } from './start-request.ts';
-import { validateTwice } from './validation.ts';
-import { canonical, fromJson, toJson } from './wire.ts';
+import { canonical, toJson } from './wire.ts';
 import { isServerless } from './worker/serverless.ts';
 
 export interface WorkflowScheduleOptions
@@ -32,13 +31,11 @@ export async function scheduleWorkflow(
   input: unknown,
   options: RemoteScheduleOptions,
 ): Promise<ScheduleHandle> {
-  checkFields(checkObject(options, 'options'), 'the options of a schedule', OPTIONS);
+  checkFields(options, 'the options of a schedule', OPTIONS);
   checkWorkflow(workflow);
   checkCallback(options.callback);
   const json = canonical(toJson(input));
-  const checked = workflow.input && (await validateTwice(workflow.input, () => fromJson(json)));
-  if (checked !== undefined && 'problem' in checked)
-    throw new UsageError(`the input of workflow ${workflow.name} is invalid: ${checked.problem}`);
+  await checkInput(workflow, json);
   const serverless = isServerless(options.serverless);
   const request = rootStartRequest(workflow, json, { ...options, gid: options.id, serverless });
   const own = Object.entries(options).filter(([option]) => option in SCHEDULE_OPTIONS);

@@ -1,7 +1,7 @@
 // Starts a typed workflow from a process that does not run it.
 
 import { type Context, gidOf } from '../context.ts';
-import { checkFields, checkObject, type FieldsOf } from '../core/arguments.ts';
+import { checkFields, type FieldsOf } from '../core/arguments.ts';
 import { isInAttempt } from '../core/attempt.ts';
 import { UsageError } from '../core/errors.ts';
 import { checkGid } from '../transactions/transaction.ts';
@@ -38,7 +38,7 @@ export async function startRemotely<Result, Declared extends Signals, Progress>(
   input: unknown,
   options: RemoteStartOptions,
 ): Promise<WorkflowHandle<Result, Declared, Progress>> {
-  checkFields(checkObject(options, 'options'), 'the options of startWorkflow', REMOTE_OPTIONS);
+  checkFields(options, 'the options of startWorkflow', REMOTE_OPTIONS);
   checkWorkflow(workflow);
   checkCallback(options.callback);
   const { coordinator, newRunId } = context;
@@ -64,7 +64,7 @@ export async function signalWithStart(
   { input, name, data }: { readonly input: unknown; readonly name: string; readonly data: unknown },
   options: RemoteSignalWithStartOptions,
 ): Promise<void> {
-  checkFields(checkObject(options, 'options'), 'the options of signalWithStart', SIGNAL_OPTIONS);
+  checkFields(options, 'the options of signalWithStart', SIGNAL_OPTIONS);
   checkWorkflow(workflow);
   checkCallback(options.callback);
   const gid = checkGid(options.gid);
@@ -80,7 +80,7 @@ export async function signalWithStart(
   });
 }
 
-async function checkInput({ name, input }: Workflow, json: string): Promise<void> {
+export async function checkInput({ name, input }: Workflow, json: string): Promise<void> {
   const checked = input && (await validateTwice(input, () => fromJson(json)));
   if (checked !== undefined && 'problem' in checked)
     throw new UsageError(`the input of workflow ${name} is invalid: ${checked.problem}`);

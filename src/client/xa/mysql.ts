@@ -20,7 +20,13 @@ import { xaRow } from '../barrier/rules.ts';
 import { insertIfAbsent } from '../barrier/sql-barrier.ts';
 import { DEFAULT_TABLE } from '../barrier/table.ts';
 import { FailureError, UsageError } from '../core/errors.ts';
-import { checkOutcome, type XaBranchId, type XaResource, xidOf } from './resource.ts';
+import {
+  checkOutcome,
+  type XaBranchId,
+  type XaOptions,
+  type XaResource,
+  xidOf,
+} from './resource.ts';
 import { copyMysqlPool, withSecondPhaseSession } from './spare-pool.ts';
 
 const XID_BYTES_MAX = 64;
@@ -51,95 +57,85 @@ function xidLiteral(branch: XaBranchId): string {
   return `X'${bytes.toString('hex')}'`;
 }
 
-export class MysqlXaResource<Connection extends MysqlConnection> implements XaResource<Connection> {
-  readonly #pool: MysqlPool<Connection>;
-  readonly #secondPhasePool: MysqlPool<Connection>;
-  readonly #table: string;
+export function mysqlXa<Connection extends MysqlConnection = MysqlConnection>(
+  pool: MysqlPool<NoInfer<Connection>>,
+  { table = DEFAULT_TABLE, secondPhasePool = pool }: XaOptions<MysqlPool<NoInfer<Connection>>> = {},
+): XaResource<Connection> {
+  const open = (from = pool) => openMysqlSession<Connection>(from, table);
+  return {
+    prepare: (branch, business) => prepare(open, branch, business),
+    finish: (branch, decision) =>
+      withSecondPhaseSession(secondPhasePool, copyMysqlPool, open, (session) =>
+        finish(session, branch, decision),
+      ),
+  };
+}
 
-  constructor(
-    pool: MysqlPool<Connection>,
-    table: string,
-    secondPhasePool: MysqlPool<Connection> = pool,
-  ) {
-    this.#pool = pool;
-    this.#secondPhasePool = secondPhasePool;
-    this.#table = table;
+async function prepare<Connection extends MysqlConnection, T>(
+  open: () => Promise<MysqlSession<Connection>>,
+  branch: XaBranchId,
+  business: (connection: Connection) => Promise<T>,
+): Promise<T> {
+  const xid = xidLiteral(branch);
+  const session = await open();
+  const { connection } = session;
+  try {
+    // A statement that is queued behind a deadlock's victim must not commit by itself.
+    await connection.query('SET autocommit = 0');
+    await connection.query(`XA START ${xid}`);
+    if (!(await session.insert(xaRow(branch, 'action')))) {
+      throw new FailureError(`the branch ${xidOf(branch)} was executed or rolled back before`);
+    }
+    const value = await session.runGuarded(business);
+    await connection.query(DETACH_ON_PREPARE);
+    await connection.query(`XA END ${xid}`);
+    await connection.query(`XA PREPARE ${xid}`);
+    return value;
+  } finally {
+    // Closing the connection detaches a prepared transaction, and rolls back an unprepared one.
+    connection.destroy();
   }
+}
 
-  async prepare<T>(
-    branch: XaBranchId,
-    business: (connection: Connection) => Promise<T>,
-  ): Promise<T> {
-    const xid = xidLiteral(branch);
-    const session = await openMysqlSession(this.#pool, this.#table);
-    const { connection } = session;
+async function finish<Connection extends MysqlConnection>(
+  session: MysqlSession<Connection>,
+  branch: XaBranchId,
+  decision: 'commit' | 'rollback',
+): Promise<void> {
+  const { connection } = session;
+  await connection.query(SAVE_SETTINGS);
+  // Without autocommit, a connection cannot end the XA transaction of another.
+  await connection.query(`SET autocommit = 1, innodb_lock_wait_timeout = ${LOCK_WAIT_SECONDS}`);
+  const wasPrepared = await end(connection, branch, decision);
+  // The rollback's barrier row blocks an action that arrives late.
+  const reason = await (decision === 'rollback'
+    ? insertIfAbsent(session, xaRow(branch, 'rollback'))
+    : reasonAfterCommit(session, branch, wasPrepared)
+  ).catch((error: unknown) => {
+    throw hasErrno(error, LOCK_WAIT_TIMEOUT) ? stillLocked(branch, decision, error) : error;
+  });
+  // Another client may have prepared the branch without a row in this table.
+  if (!wasPrepared || reason !== undefined) checkOutcome(branch, decision, reason);
+  await connection.query(RESTORE_SETTINGS);
+}
+
+/** Returns false if the database has no such prepared transaction. */
+async function end(
+  connection: MysqlConnection,
+  branch: XaBranchId,
+  decision: 'commit' | 'rollback',
+): Promise<boolean> {
+  const statement = `XA ${decision === 'commit' ? 'COMMIT' : 'ROLLBACK'} ${xidLiteral(branch)}`;
+  for (let tried = 1; ; tried += 1) {
     try {
-      // A statement that is queued behind a deadlock's victim must not commit by itself.
-      await connection.query('SET autocommit = 0');
-      await connection.query(`XA START ${xid}`);
-      if (!(await session.insert(xaRow(branch, 'action')))) {
-        throw new FailureError(`the branch ${xidOf(branch)} was executed or rolled back before`);
-      }
-      const value = await session.runGuarded(business);
-      await connection.query(DETACH_ON_PREPARE);
-      await connection.query(`XA END ${xid}`);
-      await connection.query(`XA PREPARE ${xid}`);
-      return value;
-    } finally {
-      // Closing the connection detaches a prepared transaction, and rolls back an unprepared one.
-      connection.destroy();
+      await connection.query(statement);
+      return true;
+    } catch (error) {
+      if (!hasErrno(error, UNKNOWN_XID)) throw error;
+      if (!(await stillPrepared(connection, xidOf(branch)))) return false;
+      if (tried > ATTACHED_RETRIES) throw error;
     }
-  }
-
-  async finish(branch: XaBranchId, decision: 'commit' | 'rollback'): Promise<void> {
-    await withSecondPhaseSession(
-      this.#secondPhasePool,
-      copyMysqlPool,
-      (pool) => openMysqlSession(pool, this.#table),
-      (session) => this.#finish(session, branch, decision),
-    );
-  }
-
-  async #finish(
-    session: MysqlSession<Connection>,
-    branch: XaBranchId,
-    decision: 'commit' | 'rollback',
-  ): Promise<void> {
-    const { connection } = session;
-    await connection.query(SAVE_SETTINGS);
-    // Without autocommit, a connection cannot end the XA transaction of another.
-    await connection.query(`SET autocommit = 1, innodb_lock_wait_timeout = ${LOCK_WAIT_SECONDS}`);
-    const wasPrepared = await this.#end(connection, branch, decision);
-    // The rollback's barrier row blocks an action that arrives late.
-    const reason = await (decision === 'rollback'
-      ? insertIfAbsent(session, xaRow(branch, 'rollback'))
-      : reasonAfterCommit(session, branch, wasPrepared)
-    ).catch((error: unknown) => {
-      throw hasErrno(error, LOCK_WAIT_TIMEOUT) ? stillLocked(branch, decision, error) : error;
-    });
-    // Another client may have prepared the branch without a row in this table.
-    if (!wasPrepared || reason !== undefined) checkOutcome(branch, decision, reason);
-    await connection.query(RESTORE_SETTINGS);
-  }
-
-  /** Returns false if the database has no such prepared transaction. */
-  async #end(
-    connection: Connection,
-    branch: XaBranchId,
-    decision: 'commit' | 'rollback',
-  ): Promise<boolean> {
-    const statement = `XA ${decision === 'commit' ? 'COMMIT' : 'ROLLBACK'} ${xidLiteral(branch)}`;
-    for (let tried = 1; ; tried += 1) {
-      try {
-        await connection.query(statement);
-        return true;
-      } catch (error) {
-        if (!hasErrno(error, UNKNOWN_XID)) throw error;
-        if (!(await stillPrepared(connection, xidOf(branch)))) return false;
-        if (tried > ATTACHED_RETRIES) throw error;
-      }
-      await new Promise((resolve) => setTimeout(resolve, ATTACHED_RETRY_MS));
-    }
+    await new Promise((resolve) => setTimeout(resolve, ATTACHED_RETRY_MS));
   }
 }
 
@@ -187,18 +183,4 @@ async function detachesOnPrepare(connection: MysqlConnection): Promise<boolean> 
     // No such variable: an older MySQL, or MariaDB.
     return false;
   }
-}
-
-export function mysqlXa<Connection extends MysqlConnection = MysqlConnection>(
-  pool: MysqlPool<NoInfer<Connection>>,
-  {
-    table = DEFAULT_TABLE,
-    secondPhasePool = pool,
-  }: {
-    readonly table?: string;
-    /** For commits and rollbacks, if `pool` is a wrapper or leads to a pooler. */
-    readonly secondPhasePool?: MysqlPool<NoInfer<Connection>>;
-  } = {},
-): XaResource<Connection> {
-  return new MysqlXaResource(pool, table, secondPhasePool);
 }

@@ -12,7 +12,13 @@ import { committedReason, rollBackAfter } from '../barrier/sql-barrier.ts';
 import { DEFAULT_TABLE } from '../barrier/table.ts';
 import { CommitUnknownError, FailureError, UsageError } from '../core/errors.ts';
 import { isError } from '../core/realms.ts';
-import { checkOutcome, type XaBranchId, type XaResource, xidOf } from './resource.ts';
+import {
+  checkOutcome,
+  type XaBranchId,
+  type XaOptions,
+  type XaResource,
+  xidOf,
+} from './resource.ts';
 import { copyPostgresPool, withSecondPhaseSession } from './spare-pool.ts';
 
 const XID_BYTES_MAX = 199;
@@ -36,76 +42,70 @@ function isUnknownXid(error: unknown): boolean {
   return isError(error) && 'code' in error && error.code === UNDEFINED_OBJECT;
 }
 
-export class PostgresXaResource<Connection extends PgConnection> implements XaResource<Connection> {
-  readonly #pool: PgPool<Connection>;
-  readonly #secondPhasePool: PgPool<Connection>;
-  readonly #table: string;
+export function postgresXa<Connection extends PgConnection = PgConnection>(
+  pool: PgPool<NoInfer<Connection>>,
+  { table = DEFAULT_TABLE, secondPhasePool = pool }: XaOptions<PgPool<NoInfer<Connection>>> = {},
+): XaResource<Connection> {
+  ignoreErrorEvents(pool);
+  ignoreErrorEvents(secondPhasePool);
+  const open = (from = pool) => openPostgresSession<Connection>(from, table);
+  return {
+    prepare: (branch, business) => prepare(open, branch, business),
+    finish: (branch, decision) =>
+      withSecondPhaseSession(secondPhasePool, copyPostgresPool, open, (session) =>
+        finish(session, branch, decision),
+      ),
+  };
+}
 
-  constructor(pool: PgPool<Connection>, table: string, secondPhasePool: PgPool<Connection> = pool) {
-    ignoreErrorEvents(pool);
-    ignoreErrorEvents(secondPhasePool);
-    this.#pool = pool;
-    this.#secondPhasePool = secondPhasePool;
-    this.#table = table;
-  }
-
-  async prepare<T>(
-    branch: XaBranchId,
-    handler: (connection: Connection) => Promise<T>,
-  ): Promise<T> {
-    const xid = xidLiteral(branch);
-    const session = await openPostgresSession(this.#pool, this.#table);
-    const { connection } = session;
-    let broken = true;
+async function prepare<Connection extends PgConnection, T>(
+  open: () => Promise<PostgresSession<Connection>>,
+  branch: XaBranchId,
+  handler: (connection: Connection) => Promise<T>,
+): Promise<T> {
+  const xid = xidLiteral(branch);
+  const session = await open();
+  const { connection } = session;
+  let broken = true;
+  try {
+    await session.begin();
     try {
-      await session.begin();
-      try {
-        if (!(await insertWithLockTimeout(session, xaRow(branch, 'action')))) {
-          throw new FailureError(`the branch ${xidOf(branch)} was executed or rolled back before`);
-        }
-        const value = await session.runGuarded(handler);
-        if (!(await session.isStillOpen())) throw endedEarlyError();
-        const { command } = await connection.query(`PREPARE TRANSACTION ${xid}`);
-        // As with COMMIT, a swallowed statement error turns this into a rollback.
-        if (command === 'ROLLBACK') throw new CommitUnknownError('PostgreSQL did not prepare');
-        broken = false;
-        return value;
-      } catch (error) {
-        broken = !(await rollBackAfter(session, error));
-        throw error;
+      if (!(await insertWithLockTimeout(session, xaRow(branch, 'action')))) {
+        throw new FailureError(`the branch ${xidOf(branch)} was executed or rolled back before`);
       }
-    } finally {
-      session.release(broken);
+      const value = await session.runGuarded(handler);
+      if (!(await session.isStillOpen())) throw endedEarlyError();
+      const { command } = await connection.query(`PREPARE TRANSACTION ${xid}`);
+      // As with COMMIT, a swallowed statement error turns this into a rollback.
+      if (command === 'ROLLBACK') throw new CommitUnknownError('PostgreSQL did not prepare');
+      broken = false;
+      return value;
+    } catch (error) {
+      broken = !(await rollBackAfter(session, error));
+      throw error;
     }
+  } finally {
+    session.release(broken);
   }
+}
 
-  async finish(branch: XaBranchId, decision: 'commit' | 'rollback'): Promise<void> {
-    await withSecondPhaseSession(
-      this.#secondPhasePool,
-      copyPostgresPool,
-      (pool) => openPostgresSession(pool, this.#table),
-      (session) => this.#finish(session, branch, decision),
-    );
-  }
-
-  async #finish(
-    session: PostgresSession<Connection>,
-    branch: XaBranchId,
-    decision: 'commit' | 'rollback',
-  ): Promise<void> {
-    const { connection } = session;
-    const verb = decision === 'commit' ? 'COMMIT' : 'ROLLBACK';
-    const wasPrepared = await connection.query(`${verb} PREPARED ${xidLiteral(branch)}`).then(
-      () => true,
-      (error: unknown) => {
-        if (!isUnknownXid(error)) throw error;
-        return false;
-      },
-    );
-    if (decision === 'rollback') await blockLateAction(session, branch);
-    if (!wasPrepared) {
-      checkOutcome(branch, decision, await committedReason(session, xaRow(branch, 'action')));
-    }
+async function finish<Connection extends PgConnection>(
+  session: PostgresSession<Connection>,
+  branch: XaBranchId,
+  decision: 'commit' | 'rollback',
+): Promise<void> {
+  const { connection } = session;
+  const verb = decision === 'commit' ? 'COMMIT' : 'ROLLBACK';
+  const wasPrepared = await connection.query(`${verb} PREPARED ${xidLiteral(branch)}`).then(
+    () => true,
+    (error: unknown) => {
+      if (!isUnknownXid(error)) throw error;
+      return false;
+    },
+  );
+  if (decision === 'rollback') await blockLateAction(session, branch);
+  if (!wasPrepared) {
+    checkOutcome(branch, decision, await committedReason(session, xaRow(branch, 'action')));
   }
 }
 
@@ -133,18 +133,4 @@ async function blockLateAction<Connection extends PgConnection>(
   await session.connection.query(`SET LOCAL lock_timeout = '${LOCK_TIMEOUT}'`);
   await session.insert(xaRow(branch, 'rollback'));
   await session.commit();
-}
-
-export function postgresXa<Connection extends PgConnection = PgConnection>(
-  pool: PgPool<NoInfer<Connection>>,
-  {
-    table = DEFAULT_TABLE,
-    secondPhasePool = pool,
-  }: {
-    readonly table?: string;
-    /** For commits and rollbacks, if `pool` is a wrapper or leads to a pooler. */
-    readonly secondPhasePool?: PgPool<NoInfer<Connection>>;
-  } = {},
-): XaResource<Connection> {
-  return new PostgresXaResource(pool, table, secondPhasePool);
 }

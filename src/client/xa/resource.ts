@@ -24,6 +24,12 @@ export interface XaResource<Connection> {
   finish(branch: XaBranchId, decision: 'commit' | 'rollback'): Promise<void>;
 }
 
+export interface XaOptions<Pool> {
+  readonly table?: string;
+  /** For commits and rollbacks, if `pool` is a wrapper or leads to a pooler. */
+  readonly secondPhasePool?: Pool;
+}
+
 /** The same xid as in dtm's clients, so that any of them can finish what another has prepared. */
 export function xidOf({ gid, branchId }: XaBranchId): string {
   return `${gid}-${branchId}`;

@@ -1,9 +1,8 @@
 // Calls whose attempts, or parts of one attempt, run on release 0.29 of the client.
 
 import { expect, it } from 'vitest';
-import { Attempt } from '../../../src/client/core/attempt.ts';
+import { Attempt, type RequestId } from '../../../src/client/core/attempt.ts';
 import { gidFrom } from '../../../src/client/core/gid.ts';
-import type { RequestId } from '../../../src/client/core/request-id.ts';
 import { lossOnce, started, TCC } from './lib/repeated-calls.ts';
 import { S } from './typed-workflows/world.ts';
 

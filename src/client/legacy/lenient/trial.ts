@@ -4,7 +4,9 @@
 import { isListedAsChanged } from '../../typed-workflows/replay/changes.ts';
 import { endingOfError } from '../../typed-workflows/replay/ending.ts';
 import { NO_HOST } from '../../typed-workflows/replay/host.ts';
+import { Journal } from '../../typed-workflows/replay/journal.ts';
 import { Replayer, SKIPPED_MAX } from '../../typed-workflows/replay/replayer.ts';
+import type { JournalRow } from '../../typed-workflows/wire.ts';
 import { type Lookahead, nextForPlaceholder } from './lookahead.ts';
 
 export async function trialReplay(
@@ -12,7 +14,7 @@ export async function trialReplay(
   placeholder: unknown,
   endsAtInsertion: boolean,
 ): Promise<Lookahead> {
-  const trial = new Replayer(workflow, gid, NO_HOST, journal.copy());
+  const trial = new Replayer(workflow, gid, NO_HOST, copyOf(journal));
   let isGuessed = false;
   await trial.start(inputJson).catch((error: unknown) => trial.end(endingOfError(error)));
   await trial.replayAll();
@@ -37,4 +39,25 @@ export async function trialReplay(
     isComplete: isEndless || trial.ending?.kind === 'returned',
     isGuessed,
   };
+}
+
+/** A result of this run that has no timestamp yet gets the latest known time. */
+function copyOf(original: Journal): Journal {
+  // Sets `has_compensation` on every row, so that the replay checks only the order of steps.
+  const journal = Array.from(
+    original.recorded.values(),
+    (row): JournalRow => ({ ...row, has_compensation: true }),
+  );
+  for (const [name, data] of original.signals)
+    journal.push({ op: 'signal', name, status: 'succeed', data });
+  for (const result of original.results.values()) {
+    const nowMs =
+      original.times.get(result.name) ?? (result as JournalRow).now_ms ?? original.latestMs;
+    journal.push({ ...result, op: 'result', now_ms: nowMs });
+  }
+  const copy = new Journal();
+  copy.merge({ status: 'prepared', generation: original.generation, run: { journal } });
+  copy.startMs = original.startMs;
+  copy.scheduledMs = original.scheduledMs;
+  return copy;
 }

@@ -22,7 +22,7 @@
 //   CM6. A pivot's success commits all earlier steps. So it begins only while no other branch is
 //        half done: running a step that a rollback acts on, or waiting after one.
 
-import { checkFields, checkObject, invalidOption } from '../../core/arguments.ts';
+import { checkFields, flagOf } from '../../core/arguments.ts';
 import { UsageError } from '../../core/errors.ts';
 import type { CommitOptions, Workflow } from '../definition.ts';
 import { isPivot, mattersToRollback } from '../steps/pivots.ts';
@@ -42,11 +42,8 @@ interface Commit extends Deferred<void> {
 
 /** @throws UsageError */
 export function allBranchesOf(options: CommitOptions, what: string): boolean {
-  checkFields(checkObject(options, what), what, { allBranches: true });
-  const { allBranches = false } = options;
-  if (typeof allBranches !== 'boolean')
-    throw invalidOption('allBranches', 'true or false', allBranches);
-  return allBranches;
+  checkFields(options, what, { allBranches: true });
+  return flagOf(options.allBranches, 'allBranches') ?? false;
 }
 
 /** The error for a parallel branch that continue-as-new would abandon (CM5). */

@@ -2,7 +2,7 @@
 // and hands that to the replayer (replayer.ts), which runs it or replays its recorded result.
 
 import { UsageError } from '../../core/errors.ts';
-import { scheduledTimeOf } from '../../schedules/scheduled-time.ts';
+import { scheduledTimeOf } from '../../core/gid.ts';
 import {
   type FanOutOptions,
   type Flow,
@@ -26,7 +26,6 @@ import { canonical, toJson } from '../wire.ts';
 import { allBranchesOf } from './commit-points.ts';
 import { fanOut } from './fan-out.ts';
 import type { FlowHost } from './host.ts';
-import { silencedWhile } from './logger.ts';
 import { REJECTED } from './settlement.ts';
 
 export function flowOf(host: FlowHost): Flow {
@@ -152,4 +151,21 @@ async function closeSignal(
 
 function never(): Promise<never> {
   return new Promise(() => undefined);
+}
+
+/** The levels of the console, pino, winston and NestJS. */
+const LEVELS = /^(log|silly|trace|debug|verbose|http|info|warn|error|fatal)$/;
+
+function silencedWhile<Logger extends object>(isSilent: () => boolean, logger: Logger): Logger {
+  return new Proxy(logger, {
+    get(target, key): unknown {
+      const member: unknown = Reflect.get(target, key);
+      if (typeof member !== 'function') return member;
+      return (...args: unknown[]): unknown => {
+        if (LEVELS.test(String(key)) && isSilent()) return undefined;
+        const result: unknown = Reflect.apply(member, target, args);
+        return key === 'child' ? silencedWhile(isSilent, result as object) : result;
+      };
+    },
+  });
 }

@@ -63,27 +63,4 @@ export class Journal {
     this.results.set(row.name, row);
     this.undelivered.push(row);
   }
-
-  /**
-   * A copy for a second replay from the start, which checks changed code (lenient/trial.ts). A
-   * result of this run that has no timestamp yet gets the latest known time.
-   */
-  copy(): Journal {
-    // Sets `has_compensation` on every row, so that the replay checks only the order of steps.
-    const journal = Array.from(
-      this.recorded.values(),
-      (row): JournalRow => ({ ...row, has_compensation: true }),
-    );
-    for (const [name, data] of this.signals)
-      journal.push({ op: 'signal', name, status: 'succeed', data });
-    for (const result of this.results.values()) {
-      const nowMs = this.times.get(result.name) ?? (result as JournalRow).now_ms ?? this.latestMs;
-      journal.push({ ...result, op: 'result', now_ms: nowMs });
-    }
-    const copy = new Journal();
-    copy.merge({ status: 'prepared', generation: this.generation, run: { journal } });
-    copy.startMs = this.startMs;
-    copy.scheduledMs = this.scheduledMs;
-    return copy;
-  }
 }

@@ -1,7 +1,7 @@
 // Replays running workflows against the code that is about to be deployed. It only reads.
 
 import type { CallOptions } from '../../coordinator/coordinator.ts';
-import { checkFields, checkObject, type FieldsOf, invalidOption } from '../../core/arguments.ts';
+import { checkFields, type FieldsOf, invalidOption } from '../../core/arguments.ts';
 import { messageOf, RefusedError } from '../../core/errors.ts';
 import { checkGid } from '../../transactions/transaction.ts';
 import { type Workflow, workflowsByName } from '../definition.ts';
@@ -45,7 +45,7 @@ export async function replayWorkflows(
   workflows: readonly Workflow[],
   options: ReplayOptions,
 ): Promise<ReplayReport> {
-  checkFields(checkObject(options, 'options'), 'the options of replayWorkflows', OPTIONS);
+  checkFields(options, 'the options of replayWorkflows', OPTIONS);
   const { gids, signal } = options;
   if (gids !== undefined && !Array.isArray(gids))
     throw invalidOption('gids', 'a list of gids', gids);

@@ -3,7 +3,7 @@
 
 import { createHash } from 'node:crypto';
 import { transactionBody } from '../../coordinator/http-body.ts';
-import { checkFields, checkObject, type FieldsOf, invalidOption } from '../../core/arguments.ts';
+import { checkFields, type FieldsOf, invalidOption } from '../../core/arguments.ts';
 import { checkGid } from '../../transactions/transaction.ts';
 import { type ChildOptions, checkWorkflow, type Workflow } from '../definition.ts';
 import { checkCallback, rootStartRequest, startRequest } from '../start-request.ts';
@@ -31,7 +31,7 @@ export function childStep(
   options: ChildOptions & { readonly [SLICE_CONCURRENCY]?: number },
 ): Step {
   checkWorkflow(child);
-  checkFields(checkObject(options, 'its options'), 'its options', OPTIONS);
+  checkFields(options, 'its options', OPTIONS);
   if (options.callback !== undefined) checkCallback(options.callback);
   const { optional: isOptional = false } = options;
   if (typeof isOptional !== 'boolean') throw invalidOption('optional', 'true or false', isOptional);

@@ -80,7 +80,7 @@ export function slicesOf(
   rawItems: readonly unknown[],
   options: FanOutOptions,
 ): readonly Slice[] {
-  checkFields(checkObject(options, 'its options'), 'its options', OPTIONS);
+  checkFields(options, 'its options', OPTIONS);
   const { concurrency = CONCURRENCY, labels } = options;
   const isIndependent = flagOf(options.independent, 'independent') === true;
   if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > CONCURRENCY_MAX)

@@ -2,16 +2,10 @@
 
 import { createHash } from 'node:crypto';
 import type { Branch } from '../../branches/branch.ts';
-import {
-  checkFields,
-  checkObject,
-  checkStringMap,
-  type FieldsOf,
-  invalidOption,
-} from '../../core/arguments.ts';
+import { checkFields, checkStringMap, type FieldsOf, invalidOption } from '../../core/arguments.ts';
 import { type Duration, durationMs } from '../../core/duration.ts';
 import { UsageError } from '../../core/errors.ts';
-import { fingerprintedPayload } from '../../core/fingerprinted-payload.ts';
+import { fingerprintedPayload } from '../../core/payload.ts';
 import { isDate } from '../../core/realms.ts';
 import type { Schema } from '../../core/schema.ts';
 import { idempotencyOnWire, keyInBody } from '../../transactions/idempotency.ts';
@@ -138,7 +132,7 @@ export function callStep(
   name: string,
   given: CallStep & { readonly result?: Schema },
 ): Step {
-  checkFields(checkObject(given, 'its options'), 'its options', CALL_FIELDS);
+  checkFields(given, 'its options', CALL_FIELDS);
   const options = withEffectChecked(workflow, given);
   const { url, method = 'POST', headers, refusedBy = [], result, compensate, timeout } = options;
   const path = pathOf(url);
@@ -251,7 +245,7 @@ export function codeStep(
   given: StepOptions<unknown> = {},
 ): Step {
   if (typeof execute !== 'function') throw invalidOption('its code', 'a function', execute);
-  checkFields(checkObject(given, 'its options'), 'its options', STEP_FIELDS);
+  checkFields(given, 'its options', STEP_FIELDS);
   const options = withProviderApplied(withEffectChecked(workflow, given));
   const { compensate, retry, timeout = CODE_TIMEOUT_MS } = options;
   const isCode = typeof compensate === 'function';
@@ -311,7 +305,7 @@ function dateMs(date: Date, what: string): number {
 
 export function cleanupStep(name: string, cleanup: Cleanup): Step {
   if (typeof cleanup !== 'function') {
-    checkFields(checkObject(cleanup, 'its cleanup'), 'its cleanup', { url: true, payload: true });
+    checkFields(cleanup, 'its cleanup', { url: true, payload: true });
     return {
       name,
       begin: { type: 'cleanup', name, compensation: compensationOf(cleanup, '{}', undefined) },
@@ -353,7 +347,7 @@ export function waitStep(
   options: WaitOptions,
   occurrence?: number,
 ): Step {
-  checkFields(checkObject(options, 'its options'), 'its options', { key: true, timeout: true });
+  checkFields(options, 'its options', { key: true, timeout: true });
   const { name: bare, schema } = signalOf(workflow, signal, options.key);
   const name = occurrence === undefined ? bare : `${bare}#${occurrence}`;
   const { timeout } = options;
@@ -388,7 +382,7 @@ function compensationOf(
 ): Compensation {
   if (typeof compensate !== 'object')
     throw invalidOption('compensate', '{ url, payload }', compensate);
-  checkFields(checkObject(compensate, 'compensate'), 'compensate', COMPENSATION_FIELDS);
+  checkFields(compensate, 'compensate', COMPENSATION_FIELDS);
   const { url, method, encoding = keyed?.encoding, inputs, outcome, alreadyUndone } = compensate;
   if (typeof url !== 'string' || url === '') throw invalidOption('compensate.url', 'a URL', url);
   const payload = bodyOf(compensate, stepBody);
@@ -435,7 +429,7 @@ function timeoutMsOf(timeout: Duration): number {
 }
 
 function retriesOf(policy: RetryPolicy): Retries {
-  checkFields(checkObject(policy, 'retry'), 'retry', RETRY_FIELDS);
+  checkFields(policy, 'retry', RETRY_FIELDS);
   const { maxAttempts = Number.POSITIVE_INFINITY, backoffCoefficient: coefficient = 2 } = policy;
   if (!(maxAttempts >= 1) || Math.floor(maxAttempts) !== maxAttempts)
     throw invalidOption('retry.maxAttempts', 'a whole number from 1', maxAttempts);

@@ -13,7 +13,6 @@ import { isError } from '../../core/realms.ts';
 import { CredentialsError } from '../../credentials/credential.ts';
 import type { Refusal } from '../errors.ts';
 import { recordOfBody, recordOfValue } from '../steps/results.ts';
-import { stepKeyOf } from '../steps/step-key.ts';
 import type { Code, HttpCall, Retries, Work } from '../steps/steps.ts';
 import { type AttemptEvent, type IssuedIdempotencyKey, type ResultEvent, toJson } from '../wire.ts';
 import { exchange } from './exchange.ts';
@@ -377,4 +376,16 @@ function backoffMs(
     createHash('sha256').update(`${gid} ${name} ${number}`).digest().readUInt16BE() / 0xffff;
   const fullMs = Math.min(maxMs, initialMs * coefficient ** (number - 1));
   return Math.max(1, Math.round(fullMs * (1 - JITTER * jitter)));
+}
+
+/** Alipay's and WeChat Pay's order numbers take 32 letters and digits. */
+const KEY_CHARS = 32;
+
+/**
+ * The idempotency key of a step in code that names no provider (docs/workflow-protocol.md §11).
+ * Like a barrier's record, it follows from the gid. Providers have seen it, so it must never change.
+ */
+export function stepKeyOf(workflow: string, gid: string, branchId: string, op: string): string {
+  const text = ['assent-step-key', workflow, gid, branchId, op].join('\n');
+  return createHash('sha256').update(text).digest('hex').slice(0, KEY_CHARS);
 }

@@ -18,7 +18,7 @@ import type { Context } from '../../context.ts';
 import { InvalidRequestError, NondeterminismError, UsageError } from '../../core/errors.ts';
 import type { TransactionRequest } from '../../transactions/transaction.ts';
 import type { Workflow } from '../definition.ts';
-import { exhaustedText, WorkflowNotFoundError } from '../errors.ts';
+import { WorkflowNotFoundError } from '../errors.ts';
 import { Batch, EVENTS_MAX } from '../replay/batch.ts';
 import { whyNotCompensable } from '../replay/changes.ts';
 import type { Ending } from '../replay/ending.ts';
@@ -26,6 +26,7 @@ import { Execution } from '../replay/execution.ts';
 import { hasEffect, type Step } from '../steps/steps.ts';
 import type { OpenStep, WorkflowEvent, WorkflowView, WorkflowWire } from '../wire.ts';
 import { type AttemptEnd, attempt, type Task, thrownText } from './attempt.ts';
+import { isDueSoon, OpenSteps } from './open-steps.ts';
 import { substituteFor } from './rejected-ends.ts';
 import { traceOf } from './stack-trace.ts';
 import { actionTask, rollbackTask, type StepTask } from './tasks.ts';
@@ -53,11 +54,6 @@ const BLOCKED_MS_MAX = 60_000;
  * suspending, because a replay would be expensive.
  */
 const CHILD_POLL = { rowsMin: 100, msMin: 20, forMsPerRow: 10 };
-/** A suspension lists at most this many retries, because the cluster needs only the earliest. */
-const RETRIES_LISTED_MAX = 5;
-const QUEUED_MS_MAX = 500;
-/** The cluster accepts a result of this length even if the workflow is over its size limits. */
-const DETAIL_CHARS_MAX = 100;
 
 /** Drives a workflow under one lease: executes its steps, and checkpoints them to the cluster. */
 export class Run {
@@ -75,7 +71,7 @@ export class Run {
   >();
   readonly #ended: AttemptEnd[] = [];
   #eventsMax = EVENTS_MAX;
-  #open = new Map<string, OpenStep>();
+  #open: OpenSteps;
   #view: WorkflowView | undefined;
   #trace: Task['trace'];
   #seq = 0;
@@ -94,6 +90,7 @@ export class Run {
   constructor(deps: RunDeps) {
     this.#deps = deps;
     this.#execution = this.#newExecution();
+    this.#open = new OpenSteps(this.#execution, []);
   }
 
   /** Creates the workflow with its first steps. Rejects if it is not known to exist. */
@@ -193,7 +190,7 @@ export class Run {
       return this.#checkpoint(events, defersTimers);
     await this.#startAttempts();
     const heartbeatMs = this.#leaseMs / HEARTBEATS_PER_LEASE;
-    const waits = [...this.#open.values(), this.#view?.run?.compensation];
+    const waits = [...this.#open.byName.values(), this.#view?.run?.compensation];
     const retryMs = waits.map((open) => open?.retry_in_ms ?? 0).filter((ms) => ms > 0);
     const dueMs = Math.min(
       this.#childPollMs() ?? heartbeatMs,
@@ -220,10 +217,10 @@ export class Run {
       this.#running.delete(end.name);
       if (end.type === 'result') this.#execution.accept(end);
       else batch.add(end);
-      if (end.type === 'attempt') this.#noteFailure(end);
+      if (end.type === 'attempt') this.#open.noteFailure(end);
     }
     await this.#execution.advance(batch);
-    this.#giveUpOptionalSteps(batch);
+    if (this.#view?.status === 'prepared') this.#open.giveUpOptionalSteps(batch, this.#running);
     if (batch.events.some(({ type }) => type === 'child')) this.#childStartedMs = this.#now();
     this.#isNotified = this.#ended.length > 0;
     const hasStoppedEarly = batch.isFull || this.#execution.ending?.kind === 'broken';
@@ -231,54 +228,6 @@ export class Run {
     const last = isIdle ? await this.#terminalEvents(hasNewEvents || batch.events.length > 0) : [];
     const defersTimers = hasStoppedEarly && this.#execution.hasPendingSignal();
     return { events: [...batch.events, ...last], defersTimers };
-  }
-
-  #noteFailure({ name, op, detail, retry_in_ms }: AttemptEnd & { readonly type: 'attempt' }): void {
-    if (op !== 'action') return;
-    const open = this.#open.get(name);
-    const exhausted = open?.exhausted && { exhausted: open.exhausted };
-    this.#open.set(name, { name, attempts: (open?.attempts ?? 0) + 1, retry_in_ms, ...exhausted });
-    const step = this.#execution.openSteps().find((one) => one.name === name);
-    if (step !== undefined) this.#failIfExhausted(step, detail);
-  }
-
-  #isExhausted({ name, work }: Step): boolean {
-    const { attempts = 0, exhausted } = this.#open.get(name) ?? {};
-    return work !== undefined && attempts >= work.retries.maxAttempts && exhausted === undefined;
-  }
-
-  /**
-   * Fails the workflow. The function cannot catch this: the step may have taken effect, which only
-   * a rollback undoes.
-   */
-  #failIfExhausted(step: Step, detail?: string): void {
-    if (step.work?.isOptional === true || !this.#isExhausted(step)) return;
-    const attempts = this.#open.get(step.name)?.attempts ?? 0;
-    const reason = `exhausted: ${exhaustedText(step.name, { attempts, detail })}`;
-    this.#execution.end({ kind: 'failed', reason, isEarly: true });
-  }
-
-  /**
-   * Reports the optional steps that have used up their attempts. The cluster decides whether to
-   * give one up, as only it knows whether its idempotency key was sent. The response has the
-   * result.
-   */
-  #giveUpOptionalSteps(batch: Batch): void {
-    if (this.#view?.status !== 'prepared' || this.#execution.ending?.kind === 'broken') return;
-    for (const step of this.#open.size === 0 ? [] : this.#execution.openSteps()) {
-      const { name, work } = step;
-      if (
-        work?.isOptional !== true ||
-        this.#running.has(name) ||
-        batch.isFull ||
-        !this.#isExhausted(step)
-      )
-        continue;
-      const last = batch.events.find((event) => event.type === 'attempt' && event.name === name);
-      const detail = last?.type === 'attempt' ? last.detail.slice(0, DETAIL_CHARS_MAX) : undefined;
-      const attempts = this.#open.get(name)?.attempts;
-      batch.add({ type: 'exhausted', name, data: JSON.stringify({ attempts, detail }) });
-    }
   }
 
   /** The events that end this run, if nothing is left to start (RU3). */
@@ -291,13 +240,13 @@ export class Run {
   async #terminalEventsOfSteps(): Promise<readonly WorkflowEvent[]> {
     const open = this.#execution.openSteps();
     const steps = open.filter(({ work }) => work !== undefined);
-    for (const step of steps) this.#failIfExhausted(step);
+    for (const step of steps) this.#open.failIfExhausted(step);
     const { ending } = this.#execution;
     if (ending !== undefined && ending.kind !== 'returned')
       return this.#eventsOf(this.#execution.finalEnding(ending));
     const compensation = this.#view?.run?.compensation;
     if (!this.#isClosing) {
-      if (steps.some(({ name }) => this.#isDue(name)) || this.#pollsFor(open)) return [];
+      if (steps.some(({ name }) => this.#open.isDue(name)) || this.#pollsFor(open)) return [];
       if (compensation !== undefined && isDueSoon(compensation))
         return await this.#stopUnlessCompensable(compensation);
     }
@@ -308,7 +257,7 @@ export class Run {
     if (ending !== undefined && !mustWait)
       return this.#eventsOf(this.#execution.finalEnding(ending));
     return open.length > 0 || mustWait || this.#isClosing
-      ? [this.#suspension(this.#earliestRetries(steps))]
+      ? [this.#suspension(this.#open.earliestRetries(steps))]
       : this.#stopIfBlocked();
   }
 
@@ -410,20 +359,6 @@ export class Run {
     return { type: 'suspend', retries, ...unchecked };
   }
 
-  #earliestRetries(steps: readonly Step[]): readonly string[] {
-    const inMs = (name: string): number => this.#open.get(name)?.retry_in_ms ?? 0;
-    const names = steps.map(({ name }) => name);
-    return names.sort((a, b) => inMs(a) - inMs(b)).slice(0, RETRIES_LISTED_MAX);
-  }
-
-  /**
-   * Whether the step was due in the last response. No local clock is needed, because the run sends
-   * a heartbeat when a retry becomes due.
-   */
-  #isDue(name: string): boolean {
-    return isDueSoon(this.#open.get(name));
-  }
-
   /** Starts the steps that the last response shows as open (RU1). */
   async #startAttempts(): Promise<void> {
     if (this.#isClosing) return;
@@ -439,9 +374,10 @@ export class Run {
       await this.#compensate(compensation);
     for (const step of this.#execution.openSteps()) {
       const { name, work } = step;
-      const open = this.#open.get(name);
+      const open = this.#open.byName.get(name);
       if (work === undefined || open?.retry_in_ms !== 0 || this.#running.has(name)) continue;
-      if (!this.#isExhausted(step)) this.#start(actionTask(this.#deps.workflow, step, work, open));
+      if (!this.#open.isExhausted(step))
+        this.#start(actionTask(this.#deps.workflow, step, work, open));
     }
   }
 
@@ -522,7 +458,7 @@ export class Run {
 
   /** A wait's result is not an attempt's end, because a replay consumes its signal again. */
   #isAttemptEnd(event: WorkflowEvent): event is AttemptEnd {
-    if (event.type === 'result') return this.#open.has(event.name);
+    if (event.type === 'result') return this.#open.byName.has(event.name);
     return event.type === 'attempt' || event.type === 'compensated';
   }
 
@@ -555,7 +491,7 @@ export class Run {
     this.#view = isOutdated ? rest : view;
     this.#respondedMs = this.#now();
     if (run === undefined || isOutdated) return;
-    this.#open = new Map(run.open.map((open) => [open.name, open]));
+    this.#open = new OpenSteps(this.#execution, run.open);
     this.#trace ??= run.trace;
     this.#execution.merge(view);
     if (status !== 'aborting') return;
@@ -591,12 +527,4 @@ export class Run {
   #now(): number {
     return this.#deps.context.clock.nowMs();
   }
-}
-
-/**
- * Whether the step is due, or queued only briefly for a rate or concurrency limit of its target
- * service. Such a wait is not worth a suspension and a callback.
- */
-function isDueSoon(open: OpenStep | undefined): boolean {
-  return (open?.retry_in_ms ?? 0) <= (open?.queued === true ? QUEUED_MS_MAX : 0);
 }

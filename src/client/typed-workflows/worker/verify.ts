@@ -4,6 +4,7 @@
 
 import { type Clock, pause } from '../../core/clock.ts';
 import { UsageError } from '../../core/errors.ts';
+import { probeProblem } from '../../dtm-workflows/verify.ts';
 import type { Flow, Workflow } from '../definition.ts';
 import type { WorkflowHandle } from '../handle.ts';
 
@@ -15,16 +16,6 @@ export const PROBE_WORKFLOW: Workflow = {
   run: (flow: Flow) => flow.sleep('callback', 1),
 };
 
-/**
- * The timeout if callbacks fail. It allows three, because one may reach an instance that is
- * shutting down.
- */
-const TIMEOUT_WITH_ERROR_MS = 8_000;
-/**
- * The timeout if no error is reported. It is longer, because an election, a slow disk or a paused
- * target service can delay the callback.
- */
-const TIMEOUT_WITHOUT_ERROR_MS = 30_000;
 const POLL_MS_MIN = 5;
 const POLL_MS_MAX = 500;
 
@@ -39,15 +30,11 @@ export async function verifyCallback(
     await pause(clock, pauseMs);
     const { status, error } = await probe.status();
     if (status === 'succeed') return;
-    if (
-      clock.nowMs() - startedMs <
-      (error === undefined ? TIMEOUT_WITHOUT_ERROR_MS : TIMEOUT_WITH_ERROR_MS)
-    )
-      continue;
+    const problem = probeProblem(clock.nowMs() - startedMs, error);
+    if (problem === undefined) continue;
     await probe.cancel('the callback failed').catch(() => undefined);
-    const why = error?.replace(/^callback of the workflow: /, '') ?? 'it was not called in time';
     throw new UsageError(
-      `the cluster cannot resume workflows at the callback URL ${callback.replace(/\?.*/s, '')}: ${why}`,
+      `the cluster cannot resume workflows at the callback URL ${callback.replace(/\?.*/s, '')}: ${problem}`,
     );
   }
 }

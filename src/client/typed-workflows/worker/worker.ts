@@ -91,7 +91,7 @@ export class Worker {
 
   /** @internal */
   constructor(context: Context, options: WorkerOptions) {
-    checkFields(checkObject(options, 'options'), 'the options of a worker', OPTIONS);
+    checkFields(options, 'the options of a worker', OPTIONS);
     const { callback, formerCallbacks: former = [], workflows, runsMax = RUNS_MAX } = options;
     checkCallback(callback);
     const isList = Array.isArray(former) && former.every((url) => typeof url === 'string');
@@ -126,7 +126,7 @@ export class Worker {
     input: NoInfer<Input>,
     options: WorkflowStartOptions = {},
   ): Promise<WorkflowHandle<Result, Declared, Progress>> {
-    checkFields(checkObject(options, 'options'), 'the options of start', START_OPTIONS);
+    checkFields(options, 'the options of start', START_OPTIONS);
     this.#checkRegistered(workflow);
     const id = gidOf(this.#context, options.gid);
     const json = canonical(toJson(input));
@@ -187,12 +187,7 @@ export class Worker {
     gid: string,
   ): WorkflowHandle<Result, Declared, Progress> {
     this.#checkRegistered(workflow);
-    return new WorkflowHandle(gid, {
-      wire: this.#wire,
-      context: this.#context,
-      workflow,
-      host: this.#host,
-    });
+    return new WorkflowHandle(gid, { ...this.#handleDeps, workflow });
   }
 
   /** Has the cluster call the callback URL, and throws if that does not reach a worker. */
@@ -259,6 +254,10 @@ export class Worker {
     for (const run of this.#runs.keys()) run.halt();
   }
 
+  get #handleDeps() {
+    return { wire: this.#wire, context: this.#context, host: this.#host };
+  }
+
   async #verifyOnce(): Promise<void> {
     // On a serverless host, every new instance would pay for the check.
     if (this.#state === 'open' && (this.#options.verifyCallback ?? !this.#isServerless))
@@ -298,13 +297,7 @@ export class Worker {
     const created = run.create(request, input, signal);
     const ended = this.#drive(gid, run, created);
     await created;
-    return new WorkflowHandle(gid, {
-      wire: this.#wire,
-      context: this.#context,
-      workflow,
-      host: this.#host,
-      run: ended,
-    });
+    return new WorkflowHandle(gid, { ...this.#handleDeps, workflow, run: ended });
   }
 
   /**

@@ -13,7 +13,7 @@ import {
   typed,
   UnavailableError,
 } from '../../../../src/client/index.ts';
-import { stepKeyOf } from '../../../../src/client/typed-workflows/steps/step-key.ts';
+import { stepKeyOf } from '../../../../src/client/typed-workflows/worker/attempt.ts';
 import { operatorOf } from './operator.ts';
 import { S, undoable, type World, world } from './world.ts';
 

@@ -14,9 +14,9 @@ import {
 } from '../../../../../src/client/index.ts';
 import { Journal } from '../../../../../src/client/typed-workflows/replay/journal.ts';
 import { ReplayClock } from '../../../../../src/client/typed-workflows/replay/replay-clock.ts';
-import { stepKeyOf } from '../../../../../src/client/typed-workflows/steps/step-key.ts';
 import { callStep } from '../../../../../src/client/typed-workflows/steps/steps.ts';
 import { canonical } from '../../../../../src/client/typed-workflows/wire.ts';
+import { stepKeyOf } from '../../../../../src/client/typed-workflows/worker/attempt.ts';
 import { WORKFLOW_ROUTES, WORKFLOW_VIEW } from '../../../../../src/contract/index.ts';
 import { serve, startDevNode, startWorker } from '../../node/dev-node.ts';
 

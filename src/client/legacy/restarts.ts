@@ -1,5 +1,5 @@
-// Prepares a TCC, an XA transaction or a message. With a derived gid, a repeated call starts it
-// anew after a rollback, unless a fallback may have paid in its place.
+// Prepares a TCC, an XA transaction or a message that has a gid by position. A repeated call starts
+// it anew after a rollback, unless a fallback may have paid in its place.
 //
 // Invariants
 //   DI4. The application learns of a rollback only once the cluster has recorded that. A repeat
@@ -8,12 +8,11 @@
 //        the rollback of another one. So either a repeat gets such a rollback, or another one of them
 //        follows it, and never both.
 
-import type { Context } from '../context.ts';
-import type { CallOptions } from '../coordinator/coordinator.ts';
-import { AlreadyEndedError } from '../core/already-ended.ts';
-import type { Attempt } from '../core/attempt.ts';
+import type { CallOptions, Coordinator } from '../coordinator/coordinator.ts';
+import type { Attempt, RequestId } from '../core/attempt.ts';
 import { isRolledBack } from '../core/doubt.ts';
 import {
+  AlreadyEndedError,
   GidTakenError,
   markOutcomeUnknown,
   messageOf,
@@ -21,15 +20,19 @@ import {
   UnavailableError,
 } from '../core/errors.ts';
 import { gidFrom } from '../core/gid.ts';
-import type { RequestId } from '../core/request-id.ts';
-import { notSent } from '../legacy/id-sequence.ts';
-import { followsFrom } from '../legacy/passed-on.ts';
-import { type NewTransaction, remembered } from './transaction.ts';
+import { type NewTransaction, remembered } from '../transactions/transaction.ts';
+import { notSent } from './id-sequence.ts';
+import { followsFrom } from './passed-on.ts';
 
 const DERIVED_ATTEMPTS_MAX = 100;
 
 const SEVERAL =
   'its call has several TCCs or XA transactions, and a repeat cannot tell which one has rolled back';
+
+interface Deps {
+  readonly coordinator: Coordinator;
+  readonly onHiddenError: (error: unknown, operation: string) => void;
+}
 
 /** Whether an attempt has seen the rollback, whether it is final, and whether a TCC follows it. */
 type Question = 'seen' | 'final' | 'followed';
@@ -62,7 +65,7 @@ export interface Prepared {
  * Decides a question about `gid` once, for all attempts of a call. The record is a TCC without
  * branches, which commits for yes: every coordinator and protocol can do that atomically.
  */
-function deciderOf({ coordinator }: Context, gid: string, isRemembered: boolean): Decide {
+function deciderOf({ coordinator }: Deps, gid: string, isRemembered: boolean): Decide {
   const decide: Decide = async (question, proposal) => {
     const record = { gid: gidFrom([gid, question]), transactionType: 'tcc', options: {} } as const;
     try {
@@ -81,25 +84,24 @@ function deciderOf({ coordinator }: Context, gid: string, isRemembered: boolean)
   return (question, proposal) =>
     decide(question, proposal).catch((error: unknown) => {
       if (!(error instanceof RefusedError)) throw error;
-      // The record's refusal would pass for the rollback of the start that waits for it (DI1).
+      // The record's refusal would pass for the rollback of the request that waits for it (DI1).
       const message = `whether the rollback of ${gid} is ${question} could not be recorded (${error.message})`;
       throw new UnavailableError(message, 'unknown', error);
     });
 }
 
 function preparedOf(
-  { onHiddenError }: Context,
-  { attempt }: RequestId,
+  { onHiddenError }: Deps,
+  attempt: Attempt,
   [firstGid, gid]: readonly [string, string],
   [decide, hasContent]: readonly [Decide, boolean],
 ): Prepared {
   const noteUnfollowed = (): void => {
-    if (attempt !== undefined && !hasContent)
-      unfollowed.set(attempt, [...(unfollowed.get(attempt) ?? []), decide]);
+    if (!hasContent) unfollowed.set(attempt, [...(unfollowed.get(attempt) ?? []), decide]);
   };
   const noteRollback = (isCertain = true): void => {
     noteUnfollowed();
-    attempt?.rollbacks.set(firstGid, { isCertain, makeFinal: () => decide('final', true) });
+    attempt.rollbacks.set(firstGid, { isCertain, makeFinal: () => decide('final', true) });
   };
   const release = async (): Promise<void> => {
     await decide('final', false).catch((error: unknown) => {
@@ -107,7 +109,6 @@ function preparedOf(
     });
   };
   async function reportRollback(error: unknown, ensureAborted?: () => Promise<unknown>) {
-    if (attempt === undefined) return error;
     noteUnfollowed();
     const makeFinal = async (): Promise<boolean> => {
       await ensureAborted?.();
@@ -147,29 +148,27 @@ async function followRollbacks(attempt: Attempt): Promise<void> {
 }
 
 /** With `mayRestart`, a repeated call passes over the derived gids whose rollback is not final. */
-export async function prepareNew(
-  context: Context,
-  id: RequestId,
+export async function prepareByPosition(
+  context: Deps,
+  [id, attempt]: readonly [RequestId, Attempt],
   request: NewTransaction,
   options: CallOptions,
-  mayRestart = true,
+  mayRestart: boolean,
 ): Promise<Prepared> {
-  if (id.settle !== undefined) await id.settle();
-  const { attempt } = id;
   const hasContent = request.steps !== undefined;
   return await id.send(async (isRemembered, firstGid) => {
-    if (attempt !== undefined && !hasContent) await followRollbacks(attempt);
+    if (!hasContent) await followRollbacks(attempt);
     for (let count = 0; ; count += 1) {
       const gid = count === 0 ? firstGid : gidFrom([firstGid, count]);
       const decide = deciderOf(context, gid, isRemembered);
-      const prepared = preparedOf(context, id, [firstGid, gid], [decide, hasContent]);
-      attempt?.rollbacks.delete(firstGid);
+      const prepared = preparedOf(context, attempt, [firstGid, gid], [decide, hasContent]);
+      attempt.rollbacks.delete(firstGid);
       try {
         await context.coordinator.prepare(remembered({ ...request, gid }, isRemembered), options);
-        attempt?.firstGids.set(gid, firstGid);
+        attempt.firstGids.set(gid, firstGid);
         return prepared;
       } catch (error) {
-        if (attempt === undefined || !hasFailed(error)) throw error;
+        if (!hasFailed(error)) throw error;
         let [isFinal, isFollowed] = [true, false];
         try {
           const isLast = !mayRestart || count + 1 === DERIVED_ATTEMPTS_MAX;
