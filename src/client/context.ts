@@ -2,12 +2,13 @@
 
 import type { BranchCaller } from './branches/branch-caller.ts';
 import type { CallOptions, Coordinator } from './coordinator/coordinator.ts';
+import { HttpCoordinator } from './coordinator/http-coordinator.ts';
 import { checkStartOptions, type FieldsOf } from './core/arguments.ts';
 import type { RequestId } from './core/attempt.ts';
 import type { CallTracker } from './core/calls.ts';
 import type { Clock } from './core/clock.ts';
 import { type MissingIds, requestId } from './core/default-ids.ts';
-import { type Outcome, RefusedError } from './core/errors.ts';
+import { type Outcome, RefusedError, type Remains } from './core/errors.ts';
 import type { BranchIds } from './core/gid.ts';
 import { claimOn } from './legacy/claim.ts';
 import type { Claim } from './legacy/positions.ts';
@@ -21,7 +22,11 @@ import {
   type TransactionOptions,
   withOptionHeaders,
 } from './transactions/transaction.ts';
-import type { TransactionType } from './transactions/transaction-record.ts';
+import {
+  leavesEffects,
+  outcomeOfRollback,
+  type TransactionType,
+} from './transactions/transaction-record.ts';
 
 /** dtm cannot store more than 1024 characters in an SQL database (docs/protocol.md §12.23). */
 const REASON_CHARS_MAX = 1_023;
@@ -163,4 +168,26 @@ export async function abortAfter(
     const isSubmitted = error instanceof RefusedError && IS_SUBMITTED.test(error.message);
     return { end: isSubmitted ? 'submitted' : 'unknown' };
   }
+}
+
+/**
+ * dtm and older nodes state no outcome. `own` follows from the branches that this client knows.
+ * Only the record shows the participants' branches, and what a restore has left in doubt.
+ */
+export async function remainsOfRollback(
+  { coordinator }: Context,
+  { gid, transactionType }: TransactionSpec,
+  stated: Outcome | undefined,
+  own: Remains,
+): Promise<Remains> {
+  if (stated === 'none' || transactionType === 'xa') return stated ?? 'none';
+  const isTcc = transactionType === 'tcc';
+  if (!(coordinator instanceof HttpCoordinator) || (stated === undefined && !isTcc))
+    return own === 'none' ? (stated ?? own) : own;
+  const record = await coordinator.query(gid).catch(() => undefined);
+  if (record === undefined || record.effects?.some(({ step }) => step === '*')) return 'unknown';
+  // A workflow's client has run its compensations itself.
+  const branches = record.branches.filter(({ url }) => isTcc && url !== '');
+  if (own === 'unknown' || leavesEffects({ ...record, branches })) return 'unknown';
+  return (stated ?? outcomeOfRollback(record)) === 'none' ? own : 'uncompensated';
 }

@@ -12,7 +12,7 @@ import {
   type QuerySource,
 } from '../branches/branch.ts';
 import { type BranchHttpAnswer, grpcStatusOf, httpAnswerOf } from '../branches/branch-response.ts';
-import type { Context } from '../context.ts';
+import { type Context, remainsOfRollback } from '../context.ts';
 import type { CallOptions, WorkflowRecord } from '../coordinator/coordinator.ts';
 import { parseWorkflowData } from '../coordinator/grpc-messages.ts';
 import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
@@ -31,7 +31,6 @@ import {
   markOutcomeUnknown,
   messageOf,
   OngoingError,
-  type Outcome,
   RefusedError,
   type Remains,
   UsageError,
@@ -281,8 +280,15 @@ export class WorkflowEngine {
     try {
       checkIsOwn(request, record);
       isOwn = true;
-      const ended = endedResult(record);
-      if (ended !== undefined) return ended;
+      if (record.status === 'succeed') return record.result;
+      if (record.status === 'failed') {
+        const remains = await this.#remains(
+          request,
+          record,
+          hasStepWithoutRollback(record.progresses),
+        );
+        throw withOutcome(new FailureError(record.rollbackReason), remains);
+      }
       if (record.lease !== undefined && granted === undefined) return undefined;
       const { signal } = options;
       const run = new WorkflowRun({
@@ -335,11 +341,21 @@ export class WorkflowEngine {
       await run.finish('rollback');
       const end = { reason: failureText(error), result: NO_DATA };
       const ended = await this.#submit(request, 'failed', end, run);
-      throw withOutcome(error, remainsOf(ended, run.outcomeOfRollback()));
+      throw withOutcome(error, await this.#remains(request, ended, run.hasUncompensatedStep()));
     }
     promises.close();
     await run.finish('commit');
     return (await this.#submit(request, 'succeed', { reason: '', result }, run)).result;
+  }
+
+  #remains(
+    request: TransactionRequest,
+    { outcome, rollbackReason }: Pick<WorkflowRecord, 'outcome' | 'rollbackReason'>,
+    hasUncompensatedStep: boolean,
+  ): Promise<Remains> {
+    const left = hasUncompensatedStep ? 'uncompensated' : 'none';
+    const own = NOT_ROLLED_BACK.test(rollbackReason) ? 'unknown' : left;
+    return remainsOfRollback(this.#context, request, outcome, own);
   }
 
   /**
@@ -420,22 +436,4 @@ function checkIsOwn({ gid, customData = '' }: TransactionRequest, record: Workfl
   if (requested === undefined || recorded === undefined) return;
   if (recorded[0] !== requested[0]) throw gidTaken(gid, record, 'name');
   if (recorded[1] !== requested[1]) throw gidTaken(gid, record, 'data');
-}
-
-/** `derived` is for dtm and older nodes, which state no outcome. */
-function remainsOf(
-  end: Pick<WorkflowRecord, 'outcome' | 'rollbackReason'>,
-  derived: Outcome,
-): Remains {
-  if (NOT_ROLLED_BACK.test(end.rollbackReason)) return end.outcome ?? 'unknown';
-  return (end.outcome ?? derived) === 'none' ? 'none' : 'uncompensated';
-}
-
-/** Undefined if the workflow has not finished. */
-function endedResult(record: WorkflowRecord): Uint8Array | undefined {
-  if (record.status === 'failed') {
-    const derived = hasStepWithoutRollback(record.progresses) ? 'unknown' : 'none';
-    throw withOutcome(new FailureError(record.rollbackReason), remainsOf(record, derived));
-  }
-  return record.status === 'succeed' ? record.result : undefined;
 }

@@ -20,7 +20,6 @@ import {
   FailureError,
   InvalidRequestError,
   NondeterminismError,
-  type Outcome,
   refusalIn,
   UsageError,
 } from '../core/errors.ts';
@@ -278,12 +277,12 @@ export class WorkflowRun {
     await this.#runPhase2('commit', this.#items.commit.filter(shouldCommit));
   }
 
-  /** For dtm and older nodes, which state no outcome. @internal */
-  outcomeOfRollback(): Outcome {
+  /** @internal */
+  hasUncompensatedStep(): boolean {
     const isUndone = (id: string): boolean =>
       this.#failedBranches.has(id) || this.#items.rollback.some(({ branchId }) => branchId === id);
     const begun = [...this.#begunBranches, ...this.context.progress.started.keys()];
-    return begun.every(isUndone) ? 'none' : 'unknown';
+    return !begun.every(isUndone);
   }
 
   async #runPhase2(phase: Phase2, items: readonly Phase2Item[]): Promise<void> {

@@ -6,25 +6,22 @@ import {
   type Context,
   newTransaction,
   prepareNew,
+  remainsOfRollback,
   type StartOptions,
   type TransactionSpec,
 } from '../context.ts';
-import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
 import { isInAttempt, type RequestId } from '../core/attempt.ts';
 import { CallTracker } from '../core/calls.ts';
 import { isRolledBack } from '../core/doubt.ts';
 import {
   markOutcomeUnknown,
   messageOf,
-  type Outcome,
   RefusedError,
-  type Remains,
   UnavailableError,
   withOutcome,
 } from '../core/errors.ts';
 import { BranchIds } from '../core/gid.ts';
 import { inTurn } from '../legacy/turns.ts';
-import { leavesEffects, outcomeOfRollback } from './transaction-record.ts';
 
 const NOT_ABORTED = {
   submitted: 'another call with this gid has submitted it',
@@ -32,24 +29,6 @@ const NOT_ABORTED = {
 };
 
 type Execute<T> = (transaction: TransactionSpec, branches: BranchContext) => Promise<T>;
-
-/** dtm and older nodes state no outcome. `own` follows from the branches that this client has called. */
-async function remainsAfterAbort(
-  { coordinator }: Context,
-  { gid, transactionType }: TransactionSpec,
-  stated: Outcome | undefined,
-  own: Remains,
-): Promise<Remains> {
-  if (stated === 'none' || transactionType === 'xa') return stated ?? 'none';
-  // Over gRPC, the abort of a force-stopped transaction fails, so every cancel is due.
-  if (!(coordinator instanceof HttpCoordinator)) return stated ? 'uncompensated' : own;
-  // Only the record has the branches that participants have added.
-  const record = await coordinator.query(gid).catch(() => undefined);
-  if (record === undefined) return 'unknown';
-  const branches = record.branches.filter(({ url }) => url !== '');
-  if (leavesEffects({ ...record, branches })) return 'unknown';
-  return (stated ?? outcomeOfRollback(record)) === 'none' ? own : 'uncompensated';
-}
 
 /** The cluster aborts if an earlier attempt with this gid has left other branches. */
 function branchCount(count: number): { readonly requestExtra: Record<string, string> } {
@@ -75,7 +54,7 @@ async function prepareAndRun<T>(
     const { end, stated } = await abortAfter(context, transaction, messageOf(error));
     const own = branches.withoutCancel.size > 0 ? 'uncompensated' : 'none';
     if (end === 'aborted') {
-      const remains = await remainsAfterAbort(context, transaction, stated, own);
+      const remains = await remainsOfRollback(context, transaction, stated, own);
       throw await prepared.reportRollback(withOutcome(error, remains));
     }
     if (id.attempt !== undefined)

@@ -26,6 +26,7 @@ class SoldOut extends FailureError {
   }
 }
 const SOLD_OUT = new SoldOut('sold out');
+const RESTORED = { outcome: 'unknown', effects: [{ gid: 'g', step: '*', state: 'in_doubt' }] };
 
 afterEach(stopServers);
 
@@ -122,6 +123,7 @@ it('a handler and its repeat refuse with the failure of a dtm workflow whose ste
 it.each([
   ['a cancel was never sent', { trans_type: 'tcc', status: 'failed' }],
   ['the cluster lists a branch', { trans_type: 'tcc', status: 'aborting', not_undone: ['02'] }],
+  ['a restore leaves it in doubt', { trans_type: 'tcc', status: 'aborting', ...RESTORED }],
   ['the record is missing', null],
 ])('a handler does not refuse with the failure of a TCC if %s', async (_, transaction) => {
   const client = await clientOfDtm({
@@ -140,9 +142,13 @@ it.each([
   }
 });
 
-it('a handler does not refuse with the failure of a force-stopped dtm workflow', async () => {
+it.each([
+  ['force-stopped', { rollback_reason: 'force stopped by ann' }],
+  ['restored', RESTORED],
+])('a handler does not refuse with the failure of a %s dtm workflow', async (_, fields) => {
   const client = await clientOfDtm({
-    transaction: { gid: 'g', status: 'failed', rollback_reason: 'force stopped by ann' },
+    transaction: { gid: 'g', trans_type: 'workflow', status: 'failed', ...fields },
+    progresses: [{ branch_id: '01', op: 'action', status: 'succeed' }],
   });
   const engine = client.workflows({ callback: S }).register('order', () => Promise.resolve(''));
   expect(await serveBranch(QUERY, () => engine.execute('order', 'g'))).toMatchObject({
