@@ -190,7 +190,7 @@ describe('what the answer of a branch means', () => {
     const run = client.tcc((tcc) => tcc.callBranch(branch));
     if (expected === undefined) expect((await run).text).toBe('fine');
     else await expect(run).rejects.toBeInstanceOf(expected);
-    expect(dtm.routes.at(-1)).toBe(expected === undefined ? 'submit' : 'abort');
+    expect(dtm.routes.slice(2)).toEqual(expected === undefined ? ['submit'] : ['abort', 'query']);
   });
 
   it.each([

@@ -349,6 +349,6 @@ describe('an answer that is not the coordinator’s', () => {
       tcc.callBranch({ try: service.url, confirm: '', cancel: '' }),
     );
     await expect(tried).rejects.toMatchObject({ code: 'BRANCH' });
-    expect(dtm.routes.at(-1)).toBe('abort');
+    expect(dtm.routes.slice(2)).toEqual(['abort', 'query']);
   });
 });
