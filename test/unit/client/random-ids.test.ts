@@ -81,6 +81,7 @@ it('every client is an AssentClient and a DtmClient', () => {
   const options = { endpoints: [S] };
   const clients: (AssentClient & DtmClient)[] = [
     createClient(options),
+    // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment -- Programs use either name as the type.
     new DtmClient(options),
     new AssentClient(options),
   ];
