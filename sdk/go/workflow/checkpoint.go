@@ -73,7 +73,6 @@ func (r *run) failIfExhausted(s *step, detail string) {
 	if !s.isOptional && r.isExhausted(s) {
 		err := &ExhaustedError{Step: s.name, Attempts: r.open[s.name].Attempts, Detail: detail}
 		r.execution.end(&ending{reason: rollbackReason(err), isEarly: true})
-		r.execution.warnOfUncompensated(s)
 	}
 }
 

@@ -4,11 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"log/slog"
 	"reflect"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"assent.example/assent"
@@ -40,9 +37,6 @@ type definition struct {
 	// isSafe says that package durable has defined it.
 	isSafe          bool
 	hasStrictErrors bool
-	// logger is that of the last worker with this workflow, and warned has the kinds of warnings that it has got.
-	logger atomic.Pointer[slog.Logger]
-	warned sync.Map
 	// err is reported by the first use, so that a workflow can be a package's variable.
 	err error
 }
@@ -68,8 +62,8 @@ func Define[In, Out any](name string, run func(*Flow, In) (Out, error), options 
 		input, err := decode[In](text)
 		var isAccepted, isRollingBack bool
 		flow.e.co.inside(func() { isAccepted, isRollingBack = len(flow.e.journal.steps) > 0, flow.e.journal.isRollingBack })
-		if err = excuse(err, isAccepted, isRollingBack); err == nil && !isVoid[In]() {
-			err = w.def.checkFields("it", text, input, flow.e.isCheck)
+		if err = excuse(err, isAccepted, isRollingBack); err == nil && flow.e.isCheck && !isVoid[In]() {
+			err = checkFields("it", text, input)
 		}
 		if err != nil {
 			return &ending{err: usagef("the input of workflow %s is invalid: %v", name, err)}

@@ -207,7 +207,7 @@ func (e *execution) take(s *step) bool {
 	case recorded != nil:
 		err = e.compare(s, recorded)
 	case !e.journal.isRollingBack && !slices.Contains(e.journal.cleanups, s.name):
-		err = e.def.checkNew(s)
+		err = s.checkNew()
 	}
 	if err != nil {
 		e.end(&ending{err: err})

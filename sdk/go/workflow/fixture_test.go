@@ -34,27 +34,11 @@ type program struct {
 
 	mu     sync.Mutex
 	ledger []string
-	log    strings.Builder
-}
-
-func (p *program) Write(line []byte) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.log.Write(line)
-}
-
-func (p *program) expectLog(text string) {
-	p.t.Helper()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if strings.Count(p.log.String(), text) != 1 {
-		p.t.Fatalf("the log must have %q once, and is %q", text, p.log.String())
-	}
 }
 
 func newProgram(t *testing.T, node *assenttest.Node) *program {
 	p := &program{t: t, node: node}
-	p.client = node.NewClient(assent.Options{Logger: slog.New(slog.NewTextHandler(p, nil))})
+	p.client = node.NewClient(assent.Options{Logger: slog.New(slog.DiscardHandler)})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		p.worker.Load().ServeHTTP(w, r)
 	}))

@@ -28,15 +28,3 @@ func (h replayFilter) WithAttrs(attrs []slog.Attr) slog.Handler {
 func (h replayFilter) WithGroup(name string) slog.Handler {
 	return replayFilter{h.Handler.WithGroup(name), h.e}
 }
-
-// warnOnce is for a hazard that cannot be an error, because some programs work with it. kind bounds the log.
-func (d *definition) warnOnce(kind, message string) {
-	if _, isWarned := d.warned.LoadOrStore(kind, true); isWarned {
-		return
-	}
-	logger := d.logger.Load()
-	if logger == nil {
-		logger = slog.Default()
-	}
-	logger.Warn(message, "workflow", d.name)
-}

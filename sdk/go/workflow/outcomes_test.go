@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -86,12 +87,15 @@ func TestWhatCountsAsAFailure(t *testing.T) {
 		})
 	}
 
-	scene("a refund in defer is warned of when the attempts are used up", func(t *testing.T, p *program) {
-		_ = awaitFailure(t, p.start(func(f flow) error {
+	scene("a step without a compensation is listed when the attempts are used up", func(t *testing.T, p *program) {
+		err := awaitFailure(t, p.start(func(f flow) error {
 			_ = f.Step("charge", p.note("charge"))
 			return f.Step("ship", func(context.Context) error { return errors.New("down") }, workflow.Retry{MaxAttempts: 1})
 		}))
-		p.expectLog("step charge stays, because it has no compensation")
+		var failed *workflow.FailedError
+		if !errors.As(err, &failed) || !slices.Contains(failed.Effects, assent.Effect{GID: p.gid(), Step: "charge", State: "done"}) {
+			t.Fatalf("got %#v", err)
+		}
 	})
 }
 

@@ -163,11 +163,6 @@ func TestNoValueChangesSilently(t *testing.T) {
 		p.expectLedger(`{"Unused":{}}`)
 	})
 
-	scene("a compensation of code without a payload is warned of", func(t *testing.T, p *program) {
-		expectSuccess(t, p.start(func(f flow) error { return f.Step("charge", p.note("charge"), workflow.Compensation{URL: p.url}) }))
-		p.expectLog("has no Payload")
-	})
-
 	scene("Replay reports a renamed field", func(t *testing.T, p *program) {
 		before, after := chargeAndWait(p, struct{ Amount int }{4900}), chargeAndWait(p, struct{ Cents int }{4900})
 		h, err := before.Start(t.Context(), p.deploy(before), p.gid(), void{})
@@ -182,7 +177,6 @@ func TestNoValueChangesSilently(t *testing.T) {
 		p.deploy(after)
 		must(t, proceed.Send(t.Context(), h, void{}))
 		expectSuccess(t, h)
-		p.expectLog("would drop")
 	})
 
 	for name, data := range map[string]string{"a number": `10.50`, "numbered keys": `{"9":1,"10":2}`} {

@@ -109,9 +109,9 @@ func (e *execution) valueOf(s *step, result *row) (value any, end *ending, failu
 	if problem = excuse(problem, s.op == opWait || (result.isPassed && !isWaived), e.journal.isRollingBack); problem != nil {
 		return nil, &ending{err: usagef(succeeded+"does not fit its type: %v. Fix the type or its Validate, or cancel the workflow", s.name, problem)}, nil
 	}
-	if s.hasOwnResult {
-		if err := e.def.checkResultFields(s.name, data, value, e.isCheck); err != nil {
-			return nil, &ending{err: err}, nil
+	if e.isCheck && s.hasOwnResult && !isWaived {
+		if err := checkFields("the result of step "+s.name, data, value); err != nil {
+			return nil, &ending{err: usagef("%v, or list the step in ChangedSteps if the field is not needed", err)}, nil
 		}
 	}
 	return value, nil, nil

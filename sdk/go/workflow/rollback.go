@@ -45,17 +45,6 @@ func (e *execution) checkCompensable(due *openStep) error {
 	return e.nondeterminism("%s. Deploy the earlier code, or do it by hand and mark it as done", what)
 }
 
-// warnOfUncompensated is for a function that expects to see every error, and to undo its steps by itself. In
-// package durable, a step has said that it needs no compensation.
-func (e *execution) warnOfUncompensated(exhausted *step) {
-	for _, name := range e.succeeded {
-		if s := e.find(name); !e.def.isSafe && s.op == opAction && s.begin.Compensation == nil && !s.begin.ReadOnly && !s.isPivot() {
-			e.def.warnOnce("uncompensated", fmt.Sprintf("step %s has used up its attempts, and step %s stays, because it has no compensation. The function does not get this error, so a deferred step does not run", exhausted.name, name))
-			return
-		}
-	}
-}
-
 // mayLackCompensation reports whether a deploy may have added one that is in no checkpoint yet.
 func (e *execution) mayLackCompensation() bool {
 	return len(e.additions) > 0 || len(e.unreachedWithoutCompensation()) > 0

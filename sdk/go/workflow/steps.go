@@ -46,8 +46,6 @@ type step struct {
 	values []any
 	// hasOwnResult says that this program writes the result, from the type that it is read into.
 	hasOwnResult bool
-	// warning is logged when it begins.
-	warning string
 
 	promise     *promise
 	isBegun     bool
@@ -124,13 +122,9 @@ func codeStep[T any](name string, code func(context.Context) (T, error), source 
 		}
 		return recordOfValue(value), nil
 	}
-	var warning string
-	if s.compensation != nil && s.compensation.Payload == nil {
-		warning = "is code, and its Compensation has no Payload, so the service gets {}"
-	}
 	return &step{
 		op: opAction, begin: begin, decode: decoderOf[T](), isOptional: s.isOptional,
-		values: []any{s.compensation.payload()}, hasOwnResult: true, warning: warning,
+		values: []any{s.compensation.payload()}, hasOwnResult: true,
 		work: &work{code: run, source: source, compensate: s.compensate, usesKey: s.usesKey || s.idempotency != nil, retry: s.retry, timeout: cmp.Or(s.timeout, codeTimeout)},
 	}, s.markEffect(begin, "")
 }

@@ -33,42 +33,20 @@ func excuse(err error, isAccepted, isRollingBack bool) error {
 }
 
 // checkFields is for a record that was written from the same type, so a field that the type lacks has been renamed
-// or removed by a deploy. That is an error only in Replay, because a deploy that adds a field must be revertible.
-func (d *definition) checkFields(what, text string, value any, isCheck bool) error {
-	field := core.DroppedField([]byte(text), value)
-	if field == "" {
-		return nil
-	}
-	err := fmt.Errorf("%s is on record with the field %s, which %T would drop. Keep that name in a json tag until such workflows have ended", what, field, value)
-	if isCheck {
-		return err
-	}
-	if core.LacksField([]byte(text), value) {
-		d.warnOnce("dropped field", err.Error())
-	}
-	return nil
-}
-
-// checkResultFields is checkFields for a step's result.
-func (d *definition) checkResultFields(step, text string, value any, isCheck bool) error {
-	if d.isWaived(step) {
-		return nil
-	}
-	if err := d.checkFields("the result of step "+step, text, value, isCheck); err != nil {
-		return usagef("%v, or list the step in ChangedSteps if the field is not needed", err)
+// or removed by a deploy. Only Replay calls it, because a deploy that adds a field must be revertible.
+func checkFields(what, text string, value any) error {
+	if field := core.DroppedField([]byte(text), value); field != "" {
+		return fmt.Errorf("%s is on record with the field %s, which %T would drop. Keep that name in a json tag until such workflows have ended", what, field, value)
 	}
 	return nil
 }
 
 // checkNew is for a step that is not on record. It must not stop a replay, which may be that of a rollback.
-func (d *definition) checkNew(s *step) error {
+func (s *step) checkNew() error {
 	for _, value := range s.values {
 		if err := core.CheckContent(value); err != nil {
 			return usagef("step %s: %v", s.name, err)
 		}
-	}
-	if s.warning != "" {
-		d.warnOnce(s.warning, "step "+s.name+" "+s.warning)
 	}
 	return nil
 }

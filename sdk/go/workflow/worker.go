@@ -86,9 +86,6 @@ func NewWorker(client *assent.Client, options WorkerOptions) (*Worker, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, def := range workflows {
-		def.logger.Store(core.Of(client).Logger())
-	}
 	workflows[probe.Name()] = probe.def
 	for _, name := range []string{fanOutName, fanOutIndependentName} {
 		workflows[name] = sliceWorkflow(name, workflows)
