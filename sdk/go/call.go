@@ -110,7 +110,7 @@ func (c *Client) call(ctx context.Context, call core.Call, query url.Values, red
 	for name, value := range call.Header {
 		own.Set(name, value)
 	}
-	c.traceOf(ctx).AddTo(own)
+	conn{c}.Trace(ctx).AddTo(own)
 	credential, withheld := c.targets.Choose(first, own)
 	var grant *targets.Grant
 	if credential != nil {

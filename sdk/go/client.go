@@ -181,5 +181,4 @@ func init() {
 }
 
 func (c conn) CallTimeout() time.Duration { return c.options.CallTimeout }
-func (c conn) NewID() string              { return NewGID() }
 func (c conn) Logger() *slog.Logger       { return c.options.Logger }

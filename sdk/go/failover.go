@@ -132,7 +132,7 @@ func (c *Client) attempt(ctx context.Context, timeout time.Duration, method, add
 	}
 	header := http.Header{}
 	maps.Copy(header, c.options.Header)
-	c.traceOf(ctx).AddTo(header)
+	conn{c}.Trace(ctx).AddTo(header)
 	if c.token != nil {
 		header.Set("Authorization", "Bearer "+c.token.Get())
 	}

@@ -79,7 +79,7 @@ func Handler[In, Out any](fn func(ctx context.Context, in In) (Out, error), opti
 		}
 		ctx := core.WithBranch(WithTrace(r.Context(), r.Header), branch)
 		var result []byte
-		err = within(core.ScopeFrom(ctx), func() error {
+		err = core.ScopeFrom(ctx).Run(ErrUsage, func() error {
 			out, err := fn(ctx, in)
 			if err != nil {
 				return err

@@ -90,7 +90,7 @@ func (c *Client) DoAndSubmit(ctx context.Context, gid string, msg Msg, fn func(c
 	branch := &Branch{GID: gid, TransType: "msg", BranchID: "00", Op: "msg"}
 	inBranch := core.WithBranch(ctx, branch)
 	scope := core.ScopeFrom(inBranch)
-	err = within(scope, func() error { return fn(inBranch) })
+	err = scope.Run(ErrUsage, func() error { return fn(inBranch) })
 
 	// The message must follow the local transaction, even if the caller has gone.
 	ctx = context.WithoutCancel(ctx)
@@ -190,7 +190,7 @@ func (m Msg) body(gid string) (txBody, error) {
 	case m.Delay > 0 && !m.DeliverAt.IsZero():
 		return body, usagef("a message takes a Delay or DeliverAt, but not both")
 	case m.Delay > 0:
-		body.CustomData = fmt.Sprintf(`{"delay":%d}`, roundUp(m.Delay, time.Second))
+		body.CustomData = fmt.Sprintf(`{"delay":%d}`, core.RoundUp(m.Delay, time.Second))
 	case !m.DeliverAt.IsZero():
 		body.CustomData = fmt.Sprintf(`{"deliver_at":%d}`, m.DeliverAt.UnixMilli())
 	}

@@ -90,7 +90,7 @@ func declareSchedule(ctx context.Context, c core.Conn, s Schedule, transaction a
 		Paused          bool                       `json:"paused"`
 		Version         int64                      `json:"version"`
 		Transaction     map[string]json.RawMessage `json:"transaction"`
-	}{s.Cron, s.TimeZone, roundUp(s.Every, time.Millisecond), roundUp(s.Offset, time.Millisecond), s.Overlap, roundUp(s.CatchupWindow, time.Millisecond), s.Paused, s.Version, fields}
+	}{s.Cron, s.TimeZone, core.RoundUp(s.Every, time.Millisecond), core.RoundUp(s.Offset, time.Millisecond), s.Overlap, core.RoundUp(s.CatchupWindow, time.Millisecond), s.Paused, s.Version, fields}
 	var reply struct{ Warnings []string }
 	err = (&ScheduleHandle{s.ID, c}).send(ctx, "", body, &reply)
 	for _, warning := range reply.Warnings {

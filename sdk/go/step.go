@@ -69,7 +69,7 @@ func (t *txBody) addStep(step MsgStep) (*stepBody, error) {
 		if err := cmp.Or(checkDuration(place+"Idempotency.Lifetime", key.Lifetime), checkDuration(place+"Idempotency.LookupSettleTime", key.LookupSettleTime)); err != nil {
 			return nil, err
 		}
-		lookup := lookupBody{key.LookupURL, roundUp(key.LookupSettleTime, time.Millisecond), key.LookupRule}
+		lookup := lookupBody{key.LookupURL, core.RoundUp(key.LookupSettleTime, time.Millisecond), key.LookupRule}
 		body.Idempotency = &idempotencyBody{Header: key.Header, LifetimeMs: key.Lifetime.Milliseconds(), Lookup: lookup, AlreadyUndone: key.AlreadyUndone}
 		body.RefusedBy, body.Method, body.Encoding = key.RefusedBy, key.Method, key.Encoding
 		body.UnlistedErrors.value, body.UndoneIf.value = key.UnlistedErrors, key.UndoneIf

@@ -62,7 +62,7 @@ func (c *Client) RunTCC(ctx context.Context, gid string, options TxOptions, fn f
 			_ = c.abortAfter(ctx, body, errors.New("the initiator's function did not return")) // The panic goes on.
 		}
 	}()
-	err = within(tcc.scope, func() error { return fn(ctx, tcc) })
+	err = tcc.scope.Run(ErrUsage, func() error { return fn(ctx, tcc) })
 	hasReturned = true
 	if err == nil {
 		err = ctx.Err()
@@ -76,19 +76,6 @@ func (c *Client) RunTCC(ctx context.Context, gid string, options TxOptions, fn f
 		return afterEffect(err)
 	}
 	return err
-}
-
-// within waits for the calls that fn has left running, so that nothing is decided before they end.
-func within(scope *core.Scope, fn func() error) (err error) {
-	scope.Watch()
-	defer func() {
-		if misuse := scope.EndChecked(); err == nil && misuse != nil {
-			err = usagef("%v", misuse)
-		}
-		err = scope.Settle(err)
-	}()
-	err = core.ErrPanicked
-	return fn()
 }
 
 // JoinTCC lets the handler of a try add nested branches to its transaction, which must be in this client's

@@ -17,8 +17,8 @@ func WithTrace(ctx context.Context, incoming http.Header) context.Context {
 // InjectTrace adds the trace context of a handler, a step or [WithTrace] to a request that you make yourself.
 func InjectTrace(ctx context.Context, outgoing http.Header) { core.TraceFrom(ctx).AddTo(outgoing) }
 
-// traceOf takes no other header from the tracer, because baggage must not reach a provider.
-func (c *Client) traceOf(ctx context.Context) core.Trace {
+// Trace takes no other header from the tracer, because baggage must not reach a provider.
+func (c conn) Trace(ctx context.Context) core.Trace {
 	if c.options.InjectTrace == nil {
 		return core.TraceFrom(ctx)
 	}
@@ -26,5 +26,3 @@ func (c *Client) traceOf(ctx context.Context) core.Trace {
 	c.options.InjectTrace(ctx, header)
 	return cmp.Or(core.TraceIn(header), core.TraceFrom(ctx))
 }
-
-func (c conn) Trace(ctx context.Context) core.Trace { return c.traceOf(ctx) }

@@ -104,7 +104,7 @@ func newTxBody(transType, gid string, o TxOptions) (txBody, error) {
 		if o.StepTimeouts[call] < time.Millisecond {
 			return txBody{}, tooShort(fmt.Sprintf("StepTimeouts[%q]", call), o.StepTimeouts[call])
 		}
-		timeouts = append(timeouts, fmt.Sprintf("%s=%d", call, roundUp(o.StepTimeouts[call], time.Second)))
+		timeouts = append(timeouts, fmt.Sprintf("%s=%d", call, core.RoundUp(o.StepTimeouts[call], time.Second)))
 	}
 	if timeouts != nil {
 		headers["Assent-Step-Timeouts"] = strings.Join(timeouts, ",")
@@ -114,9 +114,9 @@ func newTxBody(transType, gid string, o TxOptions) (txBody, error) {
 		GID: gid, Type: transType, Protocol: cmp.Or(o.BranchProtocol, "http"),
 		Name: o.Name, Labels: o.Labels, Outcome: o.Outcome, BranchHeaders: headers,
 		WaitResult: o.WaitResult, RetryLimit: o.RetryLimit,
-		TimeoutToFail:  roundUp(o.Timeout, time.Second),
-		RequestTimeout: roundUp(o.CallTimeout, time.Second),
-		RetryInterval:  roundUp(o.RetryInterval, time.Second),
+		TimeoutToFail:  core.RoundUp(o.Timeout, time.Second),
+		RequestTimeout: core.RoundUp(o.CallTimeout, time.Second),
+		RetryInterval:  core.RoundUp(o.RetryInterval, time.Second),
 	}, nil
 }
 
@@ -130,13 +130,6 @@ func checkDuration(field string, d time.Duration) error {
 
 func tooShort(field string, d time.Duration) error {
 	return usagef("%s must be at least a millisecond, such as 30*time.Second, got %v", field, d)
-}
-
-func roundUp(d, unit time.Duration) int64 {
-	if d%unit > 0 {
-		return int64(d/unit) + 1
-	}
-	return int64(d / unit)
 }
 
 // wireURL checks a URL, and returns it as the cluster takes it.

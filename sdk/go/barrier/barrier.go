@@ -99,9 +99,6 @@ func (b *Barrier[Tx]) transact(ctx context.Context, work func(Tx, entry) error) 
 	defer func() { end(committed) }()
 
 	key := core.BarrierKey{Database: b.database, Table: b.table.name, Number: number}
-	if err := checkHandled(scope, key); err != nil {
-		return err
-	}
 	if err := settleFailed(ctx, scope, key); err != nil {
 		return err
 	}

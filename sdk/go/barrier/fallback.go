@@ -24,9 +24,6 @@ func DeclareFallback(ctx context.Context) error {
 		return usagef("DeclareFallback must follow a refused barrier call of a request that is still running")
 	}
 	Handled(call.Err)
-	if err := checkHandled(scope, key); err != nil {
-		return err
-	}
 	if err := settleFailed(ctx, scope, key); err != nil {
 		return err
 	}

@@ -60,7 +60,8 @@ func (b *Barrier[Tx]) runMarked(ctx context.Context, own row, key core.BarrierKe
 	earlier := scope.Refusals(key)
 	// Only the end of a function releases a marker.
 	if !scope.IsWatched() || own.op == opMsg || earlier == markersMax {
-		return b.runUnmarked(ctx, own, work)
+		err := b.run(ctx, own, nil, work)
+		return refusal{err: err, wasStored: errors.Is(err, errRefusedBefore)}
 	}
 	s := slot{own: own, generation: 1}
 	if earlier > 0 {
@@ -95,11 +96,6 @@ func (b *Barrier[Tx]) runMarked(ctx context.Context, own row, key core.BarrierKe
 	}
 	scope.NoteRefusal(key, b.pending(r, isFinal))
 	return r
-}
-
-func (b *Barrier[Tx]) runUnmarked(ctx context.Context, own row, work func(Tx, entry) error) refusal {
-	err := b.run(ctx, own, nil, work)
-	return refusal{err: err, wasStored: errors.Is(err, errRefusedBefore)}
 }
 
 // pending returns what the end of the request needs of the marker.

@@ -25,6 +25,9 @@ var (
 // settleFailed keeps the other failed calls of this request from taking effect in a redelivery, which would
 // do both a call and its fallback. A retry needs none of this: it has the same row.
 func settleFailed(ctx context.Context, scope *core.Scope, own core.BarrierKey) error {
+	if err := scope.CheckHandled(own); err != nil {
+		return usagef("%v", err)
+	}
 	failed := scope.Failed()
 	delete(failed, own)
 	for key, call := range failed {
@@ -73,7 +76,6 @@ func (b *Barrier[Tx]) noteOutcome(ctx context.Context, own row, key core.Barrier
 		branch, _ := core.BranchFrom(ctx)
 		outcome.err = err
 		call.Refusal = refusedCall[Tx]{b, own, outcome, storesAtOnce(ctx), core.IsRefusalFinal(branch)}
-		scope.SetLastRefused(key, call)
 		core.ProbeFrom(ctx).Refused(scope)
 	}
 	scope.SetFailed(key, call)

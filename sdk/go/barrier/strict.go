@@ -27,13 +27,3 @@ func (b *Barrier[Tx]) tracked(err error) error {
 	}
 	return &core.StrictError{Err: err}
 }
-
-// checkHandled lets a call begin if no other has an error that was dropped.
-func checkHandled(scope *core.Scope, own core.BarrierKey) error {
-	for key, call := range scope.Failed() {
-		if err := call.CheckHandled(key.Number); err != nil && key != own {
-			return usagef("%v", err)
-		}
-	}
-	return nil
-}

@@ -73,17 +73,13 @@ func (i *interceptor) intercept(ctx context.Context, request any, info *grpc.Una
 	}
 	ctx = assent.WithBranch(assent.WithTrace(verified.Context(), verified.Header), branch)
 	scope := core.ScopeFrom(ctx)
-	scope.Watch()
-	defer func() {
-		if misuse := scope.EndChecked(); err == nil && misuse != nil {
-			err = fmt.Errorf("%w: %v", assent.ErrUsage, misuse)
-		}
-		err = statusOf(scope.Settle(err))
-		// It fails only if the method has sent the header itself. A receipt is optional.
-		_ = grpc.SetHeader(ctx, metadata.Pairs(core.ReceiptHeader, scope.Receipt()))
-	}()
-	err = core.ErrPanicked
-	return handler(ctx, request)
+	// It fails only if the method has sent the header itself. A receipt is optional.
+	defer func() { _ = grpc.SetHeader(ctx, metadata.Pairs(core.ReceiptHeader, scope.Receipt())) }()
+	err = scope.Run(assent.ErrUsage, func() (err error) {
+		reply, err = handler(ctx, request)
+		return err
+	})
+	return reply, statusOf(err)
 }
 
 // verify passes the call to the verifier as the HTTP request that it is, with dtm's metadata as its query.

@@ -16,6 +16,7 @@ import (
 
 	"assent.example/assent"
 	"assent.example/assent/internal/core"
+	"assent.example/assent/internal/exchange"
 )
 
 const (
@@ -32,22 +33,19 @@ const (
 
 // An attempt runs a step once, or its compensation in code.
 type attempt struct {
-	def          *definition
-	step         *step
-	op           string
-	branch       core.Branch
-	hints        map[string]string
-	beganAsPivot bool
-	// number counts from 1.
-	number int
-	key    *handedKey
+	def    *definition
+	step   *step
+	op     string
+	branch core.Branch
+	// open is the cluster's entry for the step when the attempt began.
+	open openStep
+	key  *handedKey
 	// result is for a compensation: the data of the action's result, or nil.
 	result    *string
 	isInDoubt bool
 	// waited is the time since the run asked for the response that has the key.
-	waited   time.Duration
-	isWaived bool
-	strays   *strays
+	waited time.Duration
+	strays *strays
 	// stepContext is the hook of the worker, or nil.
 	stepContext func(context.Context) context.Context
 }
@@ -58,7 +56,7 @@ type attemptKey struct{}
 // crash has cut short or kept from starting. It is 0 outside a step.
 func Attempt(ctx context.Context) int {
 	if a, ok := ctx.Value(attemptKey{}).(*attempt); ok {
-		return a.number
+		return a.open.Attempts + 1
 	}
 	return 0
 }
@@ -187,7 +185,7 @@ func (a *attempt) runCode(ctx context.Context, ended chan<- outcome) {
 		err = stray
 	}
 	err = checkedError(err)
-	if misuse := core.ScopeFrom(ctx).EndChecked(); misuse != nil && err == nil {
+	if misuse := core.ScopeFrom(ctx).End(); misuse != nil && err == nil {
 		err = usagef("%v", misuse)
 	}
 	// What is joined with the refusal of a step without an effect cannot hide one.
@@ -219,7 +217,7 @@ func (a *attempt) call(ctx context.Context, conn core.Conn) outcome {
 	if a.key != nil && a.key.Request != nil {
 		call = a.recordedCall()
 	}
-	call.Branch, call.BarrierHints, call.Pivot = a.branch, a.hints, a.beganAsPivot || a.step.isPivot()
+	call.Branch, call.BarrierHints, call.Pivot = a.branch, a.open.BarrierHints, a.open.Pivot || a.step.isPivot()
 	end := outcome{Response: conn.Call(ctx, call)}
 	if end.Verdict == core.Success && a.step.work.keepsBody {
 		end.data = recordOfBody(end.Body)
@@ -238,7 +236,7 @@ func (a *attempt) recordedCall() core.Call {
 	for name, value := range recorded.Headers {
 		header[http.CanonicalHeaderKey(name)] = value
 	}
-	if originOf(recorded.URL) == originOf(current.URL) {
+	if routeOf(recorded.URL).origin == routeOf(current.URL).origin {
 		for name, value := range current.Header {
 			if !fixedHeaders[name] && !strings.EqualFold(name, a.key.Header) {
 				header[name] = value
@@ -265,7 +263,7 @@ func (a *attempt) whyNotSent() string {
 		return ""
 	case a.waited >= milliseconds(a.key.ExpiresInMs):
 		return keyExpired
-	case a.key.Request == nil || call == nil || a.isWaived:
+	case a.key.Request == nil || call == nil || a.def.isWaived(a.step.name):
 		return ""
 	// Any client of the cluster can write a record, but only the code decides where this program's credentials go.
 	case a.key.Request.Method != call.Method || routeOf(a.key.Request.URL) != routeOf(call.URL):
@@ -274,21 +272,15 @@ func (a *attempt) whyNotSent() string {
 	return ""
 }
 
-func originOf(text string) string {
-	parsed, err := url.Parse(text)
-	if err != nil {
-		return text
-	}
-	defaultPort := map[string]string{"http": ":80", "https": ":443"}[parsed.Scheme]
-	return parsed.Scheme + "://" + strings.TrimSuffix(strings.ToLower(parsed.Host), defaultPort)
-}
+// A route is a URL without its query.
+type route struct{ origin, path string }
 
-func routeOf(text string) string {
+func routeOf(text string) route {
 	parsed, err := url.Parse(text)
 	if err != nil {
-		return text
+		return route{origin: text}
 	}
-	return originOf(text) + cmp.Or(parsed.EscapedPath(), "/")
+	return route{exchange.Origin(parsed), cmp.Or(parsed.EscapedPath(), "/")}
 }
 
 // backoff has a hash as its jitter, so that a test repeats exactly.
@@ -296,7 +288,7 @@ func (a *attempt) backoff() time.Duration {
 	retry := a.step.work.retry
 	initial := cmp.Or(retry.InitialInterval, time.Second)
 	limit := min(backoffMax, cmp.Or(retry.MaxInterval, max(initial, 5*time.Minute)))
-	full := min(float64(limit), float64(initial)*math.Pow(cmp.Or(retry.BackoffCoefficient, 2), float64(a.number-1)))
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %d", a.branch.GID, a.step.name, a.number))
+	full := min(float64(limit), float64(initial)*math.Pow(cmp.Or(retry.BackoffCoefficient, 2), float64(a.open.Attempts)))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %d", a.branch.GID, a.step.name, a.open.Attempts+1))
 	return time.Duration(full * (1 - backoffJitter*float64(binary.BigEndian.Uint16(sum[:]))/0xffff))
 }

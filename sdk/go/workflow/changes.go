@@ -5,9 +5,7 @@ package workflow
 // A new step that comes before recorded ones may be one of them under a new name, which a barrier would
 // take for new work. So it runs only if ChangedSteps lists it, and the recorded ones still follow.
 
-import (
-	"slices"
-)
+import "slices"
 
 const (
 	wayOut               = "Deploy the earlier code, or list the step in ChangedSteps"

@@ -24,19 +24,10 @@ type Definition interface {
 type definition struct {
 	name string
 	// run is nil for a workflow that another program implements.
-	run    func(flow *Flow, input string) *ending
-	source any
+	run func(flow *Flow, input string) *ending
 	// encodeInput also validates.
 	encodeInput func(input any) (string, error)
-
-	timeout       time.Duration
-	retryInterval time.Duration
-	gidRetention  time.Duration
-	header        map[string]string
-	changedSteps  []string
-	// isSafe says that package durable has defined it.
-	isSafe          bool
-	hasStrictErrors bool
+	defineSettings
 	// err is reported by the first use, so that a workflow can be a package's variable.
 	err error
 }
@@ -77,10 +68,8 @@ func Define[In, Out any](name string, run func(*Flow, In) (Out, error), options 
 		if err != nil {
 			return flow.e.endingOfReturn(err)
 		}
-		if text, err = encode(result); err == nil {
-			err = core.CheckContent(result)
-		}
-		if err != nil {
+		text, err = encode(result)
+		if err = cmp.Or(err, core.CheckContent(result)); err != nil {
 			return &ending{err: usagef("the result of workflow %s is not JSON: %v", name, err)}
 		}
 		return &ending{last: &event{Type: "complete", Result: text}}
@@ -116,18 +105,7 @@ func Declare[In, Out any](name string, options ...Option) *Workflow[In, Out] {
 	if err != nil {
 		err = usagef("workflow %s: %v", name, err)
 	}
-	def := &definition{
-		name:            name,
-		isSafe:          s.isSafe,
-		hasStrictErrors: s.hasStrictErrors,
-		source:          s.source,
-		timeout:         s.timeout,
-		retryInterval:   s.retryInterval,
-		gidRetention:    s.gidRetention,
-		header:          s.header,
-		changedSteps:    s.changedSteps,
-		err:             cmp.Or(checkName(name, "the name of a workflow"), err),
-	}
+	def := &definition{name: name, defineSettings: s.defineSettings, err: cmp.Or(checkName(name, "the name of a workflow"), err)}
 	def.encodeInput = func(input any) (string, error) { return encodeInput[In](def, input) }
 	return &Workflow[In, Out]{def}
 }

@@ -15,10 +15,7 @@ import (
 // child that is not [Optional], it must return, or pass the error to [Flow.Handled]. If it comes to a new step, a commit
 // point or a successful end instead, the workflow is rolled back with that error.
 func StrictErrors() Option {
-	return option{"StrictErrors", forDefine, func(s *settings) error {
-		s.hasStrictErrors = true
-		return nil
-	}}
+	return plainOption("StrictErrors", forDefine, func(s *settings) { s.hasStrictErrors = true })
 }
 
 // Handled says that the function goes on after this error on purpose, as with a fallback. The error may be wrapped or

@@ -8,15 +8,9 @@ import (
 
 func init() {
 	core.SafeDefaults = func(function any) any {
-		return option{"SafeDefaults", forDefine, func(s *settings) error {
-			s.isSafe, s.source = true, function
-			return nil
-		}}
+		return plainOption("SafeDefaults", forDefine, func(s *settings) { s.isSafe, s.source = true, function })
 	}
-	core.UsesKey = option{"UsesKey", forStep, func(s *settings) error {
-		s.usesKey = true
-		return nil
-	}}
+	core.UsesKey = plainOption("UsesKey", forStep, func(s *settings) { s.usesKey = true })
 	core.ReplayAfterEveryStep = func(worker any) { worker.(interface{ replayAfterEveryStep() }).replayAfterEveryStep() }
 	core.InvalidOption = func(problem string) any { return invalidOption(problem) }
 }

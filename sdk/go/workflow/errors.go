@@ -1,6 +1,7 @@
 package workflow
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -102,10 +103,7 @@ func (e *FailedError) Error() string {
 	case e.generation > 1:
 		end += fmt.Sprintf(" to the start of its run %d", e.generation)
 	}
-	reason := e.Reason
-	if reason == "" {
-		reason = string(e.Kind)
-	}
+	reason := cmp.Or(e.Reason, string(e.Kind))
 	if end == "rolled back" && len(e.Effects) > 0 {
 		more := ""
 		if len(e.Effects) > 1 {

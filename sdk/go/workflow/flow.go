@@ -5,6 +5,8 @@ import (
 	"errors"
 	"runtime"
 	"time"
+
+	"assent.example/assent/internal/core"
 )
 
 // A Flow takes the steps of one workflow. Each step needs a name that is unique in the workflow.
@@ -128,7 +130,7 @@ func (f *Flow) wait(timer *Future[Void]) {
 // Timer starts a [Flow.Sleep], and does not wait for it.
 func (f *Flow) Timer(name string, d time.Duration) *Future[Void] {
 	return begin[Void](f, name, func() (*step, error) {
-		return &step{op: opSleep, begin: &event{Type: opSleep, DurationMs: max(1, roundUp(d, time.Millisecond))}}, nil
+		return &step{op: opSleep, begin: &event{Type: opSleep, DurationMs: max(1, core.RoundUp(d, time.Millisecond))}}, nil
 	})
 }
 

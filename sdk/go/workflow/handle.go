@@ -226,12 +226,16 @@ func (h *handle) cancel(ctx context.Context, route string, body map[string]strin
 	if err := h.host.cluster().Send(ctx, core.Request{Route: route, Body: body}, &reply); err != nil {
 		return "", err
 	}
+	h.refreshLiveRun()
+	return cmp.Or(reply.Cancellation, CancelAccepted), nil
+}
+
+func (h *handle) refreshLiveRun() {
 	if worker := h.host.workerOf(h.def); worker != nil {
 		if live := worker.liveRun(h.gid); live != nil {
 			live.refresh()
 		}
 	}
-	return cmp.Or(reply.Cancellation, CancelAccepted), nil
 }
 
 func (h *handle) query(ctx context.Context, flag string) (*view, error) {

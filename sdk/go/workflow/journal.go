@@ -1,6 +1,9 @@
 package workflow
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // A journal is what an execution knows of its workflow: the cluster's rows, and its own run's results.
 type journal struct {
@@ -43,9 +46,7 @@ func (j *journal) merge(v *view) {
 	j.isCreated = true
 	j.isRollingBack = v.Status != statusPrepared
 	j.generation = max(1, v.Generation)
-	if j.startMs == 0 {
-		j.startMs = v.Run.StartMs
-	}
+	j.startMs = cmp.Or(j.startMs, v.Run.StartMs)
 	if j.scheduledMs == 0 && v.Run.ScheduledMs != 0 {
 		j.scheduledMs = v.Run.ScheduledMs
 	}

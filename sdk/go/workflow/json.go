@@ -1,7 +1,6 @@
 package workflow
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -35,13 +34,8 @@ func isVoid[T any]() bool {
 
 func marshal(value any) (text string, err error) {
 	defer recoverInto(&err)
-	var buffer bytes.Buffer
-	encoder := json.NewEncoder(&buffer)
-	encoder.SetEscapeHTML(false)
-	if err := encoder.Encode(value); err != nil {
-		return "", err
-	}
-	return strings.TrimSuffix(buffer.String(), "\n"), nil
+	data, err := core.Marshal(value)
+	return string(data), err
 }
 
 // encode returns an empty text for Void.

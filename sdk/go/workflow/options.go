@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"assent.example/assent"
+	"assent.example/assent/internal/core"
 )
 
 // An Option configures a workflow, a step, a wait or a request. Each function lists the ones that it takes.
@@ -35,21 +36,24 @@ const (
 	forSend
 )
 
-type settings struct {
-	isGIDRemembered bool
-
-	use use
-
+// defineSettings are those that a definition keeps.
+type defineSettings struct {
 	timeout         time.Duration
-	deadline        time.Time
 	retryInterval   time.Duration
 	gidRetention    time.Duration
+	header          map[string]string
 	changedSteps    []string
 	hasStrictErrors bool
-	isSafe          bool
-	source          any
-	header          map[string]string
+	// isSafe says that package durable has defined it.
+	isSafe bool
+	source any
+}
 
+type settings struct {
+	use use
+	defineSettings
+
+	deadline     time.Time
 	retry        Retry
 	isOptional   bool
 	compensation *Compensation
@@ -62,7 +66,7 @@ type settings struct {
 	isReadOnly   bool
 
 	method       string
-	isForm       bool
+	encoding     string
 	refusedBy    []json.RawMessage
 	unlisted     *assent.UnlistedErrors
 	outcome      *assent.OutcomeField
@@ -73,8 +77,9 @@ type settings struct {
 	labels   map[string]string
 	signalID string
 
-	concurrencyKey string
-	refuseIfHeld   bool
+	concurrencyKey  string
+	refuseIfHeld    bool
+	isGIDRemembered bool
 }
 
 func settingsOf(u use, options []Option) (*settings, error) {
@@ -104,6 +109,14 @@ func (o option) apply(s *settings) error {
 		return fmt.Errorf("the option %s %w", o.name, err)
 	}
 	return nil
+}
+
+// plainOption is one that has no invalid value.
+func plainOption(name string, uses use, set func(*settings)) Option {
+	return option{name, uses, func(s *settings) error {
+		set(s)
+		return nil
+	}}
 }
 
 // require returns nil if the condition holds.
@@ -142,10 +155,7 @@ func RetryInterval(d time.Duration) Option {
 // ChangedSteps lists the steps that a deploy has changed, removed or inserted on purpose. They do not stop
 // older workflows. Their results must still fit their types.
 func ChangedSteps(names ...string) Option {
-	return option{"ChangedSteps", forDefine, func(s *settings) error {
-		s.changedSteps = append(s.changedSteps, names...)
-		return nil
-	}}
+	return plainOption("ChangedSteps", forDefine, func(s *settings) { s.changedSteps = append(s.changedSteps, names...) })
 }
 
 // Header adds a header to a call, or to every call, compensation and callback of a workflow. Those of a
@@ -184,10 +194,7 @@ func (r Retry) apply(s *settings) error {
 // Optional lets the workflow go on. A step that has used up Retry.MaxAttempts returns an [*ExhaustedError],
 // and is compensated alone. A child returns its [*FailedError] even if steps of it stand.
 func Optional() Option {
-	return option{"Optional", forStep | forCall | forChild, func(s *settings) error {
-		s.isOptional = true
-		return nil
-	}}
+	return plainOption("Optional", forStep|forCall|forChild, func(s *settings) { s.isOptional = true })
 }
 
 // A Compensation is a call that undoes a step. The cluster makes it in a rollback, even while the program is
@@ -277,10 +284,10 @@ type Idempotency struct {
 
 func (i Idempotency) apply(s *settings) error {
 	return option{"Idempotency", forStep | forCall, func(s *settings) error {
-		s.idempotency = &idempotency{Header: i.Header, LifetimeMs: roundUp(i.Lifetime, time.Millisecond)}
+		s.idempotency = &idempotency{Header: i.Header, LifetimeMs: core.RoundUp(i.Lifetime, time.Millisecond)}
 		s.unlisted = i.UnlistedErrors
 		if i.LookupURL != "" || i.LookupSettleTime != 0 || i.LookupRule != nil {
-			s.idempotency.Lookup = &lookup{URL: i.LookupURL, SettleMs: roundUp(i.LookupSettleTime, time.Millisecond), LookupRule: i.LookupRule}
+			s.idempotency.Lookup = &lookup{URL: i.LookupURL, SettleMs: core.RoundUp(i.LookupSettleTime, time.Millisecond), LookupRule: i.LookupRule}
 		}
 		return require(i.Lifetime >= 0 && i.LookupSettleTime >= 0, "has a negative duration")
 	}}.apply(s)
@@ -307,10 +314,7 @@ func Method(method string) Option {
 
 // Form sends the payload as application/x-www-form-urlencoded. It needs [Idempotency].
 func Form() Option {
-	return option{"Form", forCall, func(s *settings) error {
-		s.isForm = true
-		return nil
-	}}
+	return plainOption("Form", forCall, func(s *settings) { s.encoding = "form" })
 }
 
 // RefusedBy lists statuses that refuse a call, besides 409. With [Idempotency], 409 means that the key is in
@@ -344,18 +348,12 @@ func Refusals(refusals ...assent.Refusal) Option {
 
 // Outcome lets a field of the response decide what a 2xx means. It needs [Idempotency].
 func Outcome(field assent.OutcomeField) Option {
-	return option{"Outcome", forCall, func(s *settings) error {
-		s.outcome = &field
-		return nil
-	}}
+	return plainOption("Outcome", forCall, func(s *settings) { s.outcome = &field })
 }
 
 // TrustAnyPage lets an HTML page, or any response behind a redirect, decide a call. It may be a login page.
 func TrustAnyPage() Option {
-	return option{"TrustAnyPage", forCall, func(s *settings) error {
-		s.trustAnyPage = true
-		return nil
-	}}
+	return plainOption("TrustAnyPage", forCall, func(s *settings) { s.trustAnyPage = true })
 }
 
 // GID is the id of a child. By default it is made of the parent's gid and the step's name.
@@ -377,10 +375,7 @@ func Callback(url string) Option {
 
 // Labels lets operators search for a workflow.
 func Labels(labels map[string]string) Option {
-	return option{"Labels", forStart | forChild, func(s *settings) error {
-		s.labels = maps.Clone(labels)
-		return nil
-	}}
+	return plainOption("Labels", forStart|forChild, func(s *settings) { s.labels = maps.Clone(labels) })
 }
 
 // SignalID makes a repeatable signal arrive only once, however often it is sent. Use a webhook's event id.
@@ -402,8 +397,5 @@ func ConcurrencyKey(key string) Option {
 
 // RefuseIfHeld makes Start return [assent.ErrKeyHeld] instead of waiting for the [ConcurrencyKey].
 func RefuseIfHeld() Option {
-	return option{"RefuseIfHeld", forStart, func(s *settings) error {
-		s.refuseIfHeld = true
-		return nil
-	}}
+	return plainOption("RefuseIfHeld", forStart, func(s *settings) { s.refuseIfHeld = true })
 }

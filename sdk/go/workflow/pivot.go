@@ -13,26 +13,17 @@ const typePivot = "pivot_step"
 // It is repeated only with [Idempotency] or [UsesBarrier]. Otherwise it runs at most once, and an attempt
 // without a result waits for an operator.
 func Pivot() Option {
-	return option{"Pivot", forStep | forCall, func(s *settings) error {
-		s.isPivot = true
-		return nil
-	}}
+	return plainOption("Pivot", forStep|forCall, func(s *settings) { s.isPivot = true })
 }
 
 // UsesBarrier says that the code or service of a [Pivot] uses a barrier, so it may be repeated.
 func UsesBarrier() Option {
-	return option{"UsesBarrier", forStep | forCall, func(s *settings) error {
-		s.usesBarrier = true
-		return nil
-	}}
+	return plainOption("UsesBarrier", forStep|forCall, func(s *settings) { s.usesBarrier = true })
 }
 
 // ReadOnly marks a step without an effect, so it never makes the outcome of a failed workflow unknown.
 func ReadOnly() Option {
-	return option{"ReadOnly", forStep | forCall, func(s *settings) error {
-		s.isReadOnly = true
-		return nil
-	}}
+	return plainOption("ReadOnly", forStep|forCall, func(s *settings) { s.isReadOnly = true })
 }
 
 // markEffect adds these options to a step's event. body is that of a call, which the cluster stores for a

@@ -4,6 +4,7 @@ package workflow
 // recorded in its place, at which every replay stops.
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -36,10 +37,7 @@ func bounded(data string) string {
 
 func recordOfValue(value any) string {
 	data, err := encode(value)
-	if err == nil {
-		err = core.CheckContent(value)
-	}
-	if err != nil {
+	if err = cmp.Or(err, core.CheckContent(value)); err != nil {
 		return unrecorded(err.Error())
 	}
 	return bounded(data)

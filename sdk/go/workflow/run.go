@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"assent.example/assent"
 	"assent.example/assent/internal/core"
 )
 
@@ -104,7 +105,7 @@ func (i *inbox) drain() {
 
 func newRun(ctx context.Context, w wire, def *definition, gid string) *run {
 	r := &run{
-		wire: w, def: def, gid: gid, id: w.NewID(),
+		wire: w, def: def, gid: gid, id: assent.NewGID(),
 		done:       make(chan struct{}),
 		inbox:      inbox{wake: make(chan struct{}, 1)},
 		running:    map[string]runningAttempt{},
@@ -113,6 +114,16 @@ func newRun(ctx context.Context, w wire, def *definition, gid string) *run {
 	r.ctx, r.halt = context.WithCancel(runContext(ctx, w, def))
 	r.execution = r.newExecution()
 	return r
+}
+
+// runContext takes only the trace from the request that begins a run. Its other values would be missing in a replay,
+// and a step that looks for a database transaction there must not find its caller's.
+func runContext(request context.Context, w wire, def *definition) context.Context {
+	ctx := core.WithTrace(context.Background(), w.Trace(request))
+	if def.isSafe {
+		return core.WithEarlyRefusals(ctx)
+	}
+	return ctx
 }
 
 func (r *run) newExecution() *execution {
@@ -321,11 +332,10 @@ func (r *run) compensate(due *openStep) {
 
 func (r *run) start(a *attempt, open *openStep) {
 	name := a.step.name
-	a.number, a.key, a.waited, a.isWaived = open.Attempts+1, open.Key, r.sinceSent(), r.def.isWaived(name)
+	a.open, a.key, a.waited = *open, open.Key, r.sinceSent()
 	a.def, a.strays, a.stepContext = r.def, &r.execution.strays, r.stepContext
 	a.branch = core.Branch{GID: r.gid, TransType: "workflow", BranchID: cmp.Or(open.BranchID, name), Op: a.op}
-	a.hints, a.beganAsPivot = open.BarrierHints, open.Pivot
-	a.branch = core.WithHints(a.branch, func(name string) string { return a.hints[name] })
+	a.branch = core.WithHints(a.branch, func(name string) string { return open.BarrierHints[name] })
 	// A barrier would skip a compensation that has had no action.
 	if a.step.op == opCleanup {
 		a.branch.Op = opAction

@@ -110,7 +110,7 @@ func (e *execution) takeClosing(signal string, decode decoder) (waits []*promise
 
 func waitStep[T any](options []Option) (*step, error) {
 	s, err := settingsOf(forWait, options)
-	begin := &event{Type: opWait, DurationMs: roundUp(s.timeout, time.Millisecond)}
+	begin := &event{Type: opWait, DurationMs: core.RoundUp(s.timeout, time.Millisecond)}
 	if !s.deadline.IsZero() {
 		err = cmp.Or(err, require(s.timeout == 0, "it has both a Timeout and a Deadline"))
 		begin = &event{Type: "wait_until", UntilMs: unixMs(s.deadline)}
@@ -164,10 +164,7 @@ func (e *execution) deliverSignal(b *batch) bool {
 			return false
 		}
 		wait := e.find(name)
-		if wait == nil || wait.op != opWait {
-			continue
-		}
-		if e.holdsBack(wait) {
+		if wait == nil || wait.op != opWait || e.holdsBack(wait) {
 			continue
 		}
 		own := &event{Type: "result", Name: name, Status: statusSucceed}
@@ -247,7 +244,7 @@ func (e *execution) unreadWaits() *[]string {
 // shortest form, so send an amount as a string if 10.50 must not become 10.5.
 func (s Signal[T]) Send(ctx context.Context, to Receiver, data T, options ...Option) error {
 	h := to.receiver()
-	fields, err := s.fields(h, data, options)
+	fields, err := s.fields(data, options)
 	if err != nil {
 		return err
 	}
@@ -267,7 +264,7 @@ func (h *handle) withSignalID(ctx context.Context, fields *signalFields, send fu
 	})
 }
 
-func (s Signal[T]) fields(h *handle, data T, options []Option) (*signalFields, error) {
+func (s Signal[T]) fields(data T, options []Option) (*signalFields, error) {
 	given, err := settingsOf(forSend, options)
 	text, problem := encodeCanonical(data)
 	if text = cmp.Or(text, "null"); problem == nil {

@@ -10,12 +10,12 @@ import (
 
 // A SignalData is a signal with its data, for [Workflow.SignalWithStart].
 type SignalData struct {
-	fields func(*handle) (*signalFields, error)
+	fields func() (*signalFields, error)
 }
 
 // With takes the data and the options of [Signal.Send], and sends nothing.
 func (s Signal[T]) With(data T, options ...Option) SignalData {
-	return SignalData{func(h *handle) (*signalFields, error) { return s.fields(h, data, options) }}
+	return SignalData{func() (*signalFields, error) { return s.fields(data, options) }}
 }
 
 // SignalWithStart sends a signal to the workflow with this gid, and in the same commit starts that if it does not
@@ -27,7 +27,7 @@ func (w *Workflow[In, Out]) SignalWithStart(ctx context.Context, host Host, gid 
 	}
 	h := w.Handle(host, gid)
 	text, err := w.def.encodeInput(input)
-	fields, problem := signal.fields(&h.handle)
+	fields, problem := signal.fields()
 	if err = cmp.Or(w.def.err, checkGID(gid), err, problem); err != nil {
 		return nil, err
 	}
@@ -52,10 +52,6 @@ func (w *Workflow[In, Out]) SignalWithStart(ctx context.Context, host Host, gid 
 	if err != nil && !errors.Is(err, assent.ErrOutcomeUnknown) {
 		return nil, err
 	}
-	if worker != nil {
-		if live := worker.liveRun(gid); live != nil {
-			live.refresh()
-		}
-	}
+	h.refreshLiveRun()
 	return h, err
 }

@@ -112,7 +112,8 @@ func (e *execution) sliceStep(part slice, concurrency int, recorded *row, decode
 	if part.isIndependent {
 		name = fanOutIndependentName
 	}
-	s := childStep(&definition{name: name, header: e.def.header, retryInterval: e.def.retryInterval}, input, &settings{}, decode)
+	inherited := defineSettings{header: e.def.header, retryInterval: e.def.retryInterval}
+	s := childStep(&definition{name: name, defineSettings: inherited}, input, &settings{}, decode)
 	s.begin.Fingerprint, s.hasOwnResult = part.fingerprint(part.Items), true
 	if recorded != nil && !strings.HasPrefix(recorded.Data, s.begin.Fingerprint) {
 		unsorted := make([]json.RawMessage, len(part.Items))

@@ -162,7 +162,7 @@ func callStep[T any](def *definition, target string, payload any, options []Opti
 		s.idempotency.InBody = core.HasKeyPlaceholder(body)
 		begin.Type, keyed = "keyed_step", &begin.request
 		*keyed = request{
-			URL: target, Payload: body, Idempotency: s.idempotency, Method: s.method, Encoding: encodingOf(s.isForm),
+			URL: target, Payload: body, Idempotency: s.idempotency, Method: s.method, Encoding: s.encoding,
 			Headers: s.header, RefusedBy: s.refusedBy, UnlistedErrors: s.unlisted, Outcome: outcomeRule(s.outcome),
 		}
 	} else if core.HasKeyPlaceholder(body) && placeholderAsKey.MatchString(body) {
@@ -187,7 +187,7 @@ func (s *settings) checkCall() error {
 	switch {
 	case s.idempotency != nil && s.trustAnyPage:
 		return errors.New("TrustAnyPage is not for a step with Idempotency")
-	case s.idempotency == nil && (s.isForm || s.outcome != nil || slices.ContainsFunc(s.refusedBy, isRule)):
+	case s.idempotency == nil && (s.encoding != "" || s.outcome != nil || slices.ContainsFunc(s.refusedBy, isRule)):
 		return errors.New("the options Form, Outcome and Refusals need Idempotency")
 	}
 	return nil
@@ -223,13 +223,6 @@ func outcomeRule(field *assent.OutcomeField) any {
 	return map[string]assent.OutcomeField{"field": *field}
 }
 
-func encodingOf(isForm bool) string {
-	if isForm {
-		return "form"
-	}
-	return ""
-}
-
 func (c *Compensation) payload() any {
 	if c == nil {
 		return nil
@@ -250,11 +243,8 @@ func (c *Compensation) request(stepBody string, keyed *request) (*request, error
 		return nil, fmt.Errorf("its compensation: %w", err)
 	}
 	if keyed == nil {
-		if c.Method != "" || c.Encoding != "" || c.Inputs != nil || c.Outcome != nil || c.AlreadyUndone != nil {
-			return nil, errors.New("the Method, Encoding, Inputs, Outcome and AlreadyUndone of a Compensation need a call with Idempotency")
-		}
-		if c.UndoneIf != nil {
-			return nil, errors.New("the UndoneIf of a Compensation needs a call with Idempotency")
+		if c.Method != "" || c.Encoding != "" || c.Inputs != nil || c.Outcome != nil || c.AlreadyUndone != nil || c.UndoneIf != nil {
+			return nil, errors.New("the Method, Encoding, Inputs, Outcome, AlreadyUndone and UndoneIf of a Compensation need a call with Idempotency")
 		}
 		return &request{URL: c.URL, Payload: payload}, nil
 	}

@@ -7,12 +7,16 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+
+	"assent.example/assent"
 )
 
 const (
 	framesMax  = 20
 	callersMax = 3 * framesMax
 )
+
+var modulePath = reflect.TypeFor[assent.Client]().PkgPath()
 
 // A trace says where an error came from. "assent stuck" groups workflows by ThrownAt.
 type trace struct {

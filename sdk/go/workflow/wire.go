@@ -257,8 +257,8 @@ func newStartRequest(def *definition, gid, input string, s *settings) *startRequ
 		// A name needs no escaping.
 		CustomData:    fmt.Sprintf(`{"data":"%s","name":"%s"}`, base64.StdEncoding.EncodeToString([]byte(input)), def.name),
 		Callback:      s.callback,
-		TimeoutToFail: roundUp(def.timeout, time.Second),
-		RetryInterval: roundUp(def.retryInterval, time.Second),
+		TimeoutToFail: core.RoundUp(def.timeout, time.Second),
+		RetryInterval: core.RoundUp(def.retryInterval, time.Second),
 		BranchHeaders: core.WithGIDRetention(def.header, def.gidRetention),
 		Labels:        s.labels,
 	}
@@ -273,13 +273,6 @@ func newRootRequest(def *definition, gid, input string, s *settings) *startReque
 	}
 	r.BranchHeaders = core.WithConcurrencyKey(r.BranchHeaders, s.concurrencyKey, s.refuseIfHeld)
 	return r
-}
-
-func roundUp(d, unit time.Duration) int64 {
-	if d%unit > 0 {
-		return int64(d/unit) + 1
-	}
-	return int64(d / unit)
 }
 
 func milliseconds(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }

@@ -16,6 +16,16 @@ var Of func(client any) Conn
 // DeclareSchedule takes an assent.Schedule, and the body of a start or a submit. Package assent sets it.
 var DeclareSchedule func(ctx context.Context, conn Conn, schedule, transaction any) error
 
+// What package durable needs of package workflow, which sets these. Each is or returns a workflow.Option.
+var (
+	// SafeDefaults marks a definition as one of package durable. Its errors are attributed to the user's function.
+	SafeDefaults func(function any) any
+	// UsesKey says that the code of a step takes its idempotency key.
+	UsesKey any
+	// InvalidOption stops the workflow before its step.
+	InvalidOption func(problem string) any
+)
+
 // A Conn reaches the cluster and the services.
 type Conn interface {
 	// Send fails over between the nodes, and decodes the JSON of a success into reply, unless that is
@@ -25,8 +35,6 @@ type Conn interface {
 	Call(ctx context.Context, call Call) Response
 	// CallTimeout is the default for one attempt. Call does not apply it.
 	CallTimeout() time.Duration
-	// NewID returns a random id, for a gid or a run.
-	NewID() string
 	// WithID calls send with the id for a request that has none: a derived one in a handler or a step, and otherwise a
 	// random one. Target is empty for a gid.
 	WithID(ctx context.Context, target string, send func(id string, isRemembered bool) error) error

@@ -18,24 +18,13 @@ type StrictError struct {
 func (e *StrictError) Error() string { return e.Err.Error() }
 func (e *StrictError) Unwrap() error { return e.Err }
 
-// CheckHandled returns an error if the function must not go on after this failed call.
-func (call FailedBarrier) CheckHandled(number int) error {
-	var strict *StrictError
-	if errors.As(call.Err, &strict) && !strict.IsHandled.Load() {
-		// Not wrapped: it may be a failure, and the function may have paid in another way.
-		return fmt.Errorf("the function went on although barrier call %d had failed. Return its error, or pass that to barrier.Handled: %v", number, call.Err)
-	}
-	return nil
-}
-
-// EndChecked is [Scope.End], and also reports a barrier call whose error a success would hide.
-func (s *Scope) EndChecked() error {
-	if err := s.End(); err != nil {
-		return err
-	}
+// CheckHandled returns an error if the function has dropped that of a barrier call, other than the one that it retries.
+func (s *Scope) CheckHandled(retried BarrierKey) error {
 	for key, call := range s.Failed() {
-		if err := call.CheckHandled(key.Number); err != nil {
-			return err
+		var strict *StrictError
+		if key != retried && errors.As(call.Err, &strict) && !strict.IsHandled.Load() {
+			// Not wrapped: it may be a failure, and the function may have paid in another way.
+			return fmt.Errorf("the function went on although barrier call %d had failed. Return its error, or pass that to barrier.Handled: %v", key.Number, call.Err)
 		}
 	}
 	return nil

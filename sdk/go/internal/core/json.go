@@ -37,3 +37,10 @@ func CheckContent(value any) error {
 	}
 	return fmt.Errorf("%v has no exported fields, so JSON would lose its content. Use a type with such fields, or with MarshalJSON and UnmarshalJSON", v.Type())
 }
+
+// A FingerprintedPayload lets a preset correct its request without changing the fingerprint by which a replay
+// recognizes the step. Workers of different releases can then replay each other's steps.
+type FingerprintedPayload struct{ Sent, Fingerprinted any }
+
+// MarshalJSON writes what is sent.
+func (p FingerprintedPayload) MarshalJSON() ([]byte, error) { return Marshal(p.Sent) }

@@ -70,3 +70,11 @@ func WithConcurrencyKey(headers map[string]string, key string, refuseIfHeld bool
 	}
 	return headers
 }
+
+// RoundUp counts the units of a duration, so that a short one does not become 0, which selects a default.
+func RoundUp(d, unit time.Duration) int64 {
+	if d%unit > 0 {
+		return int64(d/unit) + 1
+	}
+	return int64(d / unit)
+}

@@ -4,7 +4,6 @@ package core
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,9 +11,6 @@ import (
 )
 
 const settleTimeout = 10 * time.Second
-
-// ErrPanicked stands for the result of a function until it returns, so that a panic is not settled as a success.
-var ErrPanicked = errors.New("the function did not return")
 
 // VerdictOf classifies the error that a handler or a step has returned. Package assent sets it.
 var VerdictOf func(error) Verdict
@@ -59,7 +55,11 @@ func (s *Scope) SetFailed(key BarrierKey, failed *FailedBarrier) {
 		s.failed = map[BarrierKey]FailedBarrier{}
 	}
 	s.failed[key] = *failed
-	s.hasFallback = s.hasFallback || failed.HasFallback
+	if failed.HasFallback {
+		s.hasFallback = true
+	} else if failed.Refusal != nil {
+		s.lastKey, s.lastRefused = key, failed
+	}
 }
 
 // Failed returns a copy of what [Scope.SetFailed] has recorded.
@@ -69,14 +69,8 @@ func (s *Scope) Failed() map[BarrierKey]FailedBarrier {
 	return maps.Clone(s.failed)
 }
 
-// SetLastRefused and [Scope.LastRefused] keep the call that a declaration applies to, also after later calls.
-func (s *Scope) SetLastRefused(key BarrierKey, call *FailedBarrier) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.lastKey, s.lastRefused = key, call
-}
-
-// LastRefused returns nil if no call was refused, or if the function has returned.
+// LastRefused returns the call that a declaration applies to, also after later calls. It is nil if no call was
+// refused, or if the function has returned.
 func (s *Scope) LastRefused() (BarrierKey, *FailedBarrier) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

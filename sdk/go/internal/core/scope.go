@@ -1,11 +1,13 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 // A Scope follows the barrier calls and tries that a user's function starts. Otherwise a goroutine that
@@ -31,7 +33,7 @@ type Scope struct {
 	lastKey     BarrierKey
 	lastRefused *FailedBarrier
 	hasFallback bool
-	isWatched   bool
+	isWatched   atomic.Bool
 	local       Local
 	ids         ids
 }
@@ -54,6 +56,9 @@ type Local struct {
 }
 
 var errEnded = errors.New("the function that this call belongs to has returned")
+
+// errPanicked stands for the result of a function until it returns, so that a panic is not settled as a success.
+var errPanicked = errors.New("the function did not return")
 
 // StartBarrier claims a barrier number. A call that does not commit gives it back, so that its retry
 // is deduplicated against a redelivery.
@@ -87,18 +92,10 @@ func (s *Scope) StartBarrier(number int, checkBack func(context.Context) error) 
 }
 
 // Watch promises a call of [Scope.Settle].
-func (s *Scope) Watch() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.isWatched = true
-}
+func (s *Scope) Watch() { s.isWatched.Store(true) }
 
 // IsWatched reports whether [Scope.Watch] was called.
-func (s *Scope) IsWatched() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.isWatched
-}
+func (s *Scope) IsWatched() bool { return s.isWatched.Load() }
 
 // StartTry numbers a TCC branch, from 1.
 func (s *Scope) StartTry() (number int, end func(error), err error) {
@@ -110,11 +107,7 @@ func (s *Scope) StartTry() (number int, end func(error), err error) {
 	s.tries++
 	s.enter()
 	return s.tries, func(err error) {
-		s.leave(func() {
-			if s.failedTry == nil {
-				s.failedTry = err
-			}
-		})
+		s.leave(func() { s.failedTry = cmp.Or(s.failedTry, err) })
 	}, nil
 }
 
@@ -153,7 +146,21 @@ func (s *Scope) End() error {
 		// Not wrapped: it may be a failure.
 		return fmt.Errorf("the function returned no error although a try had failed: %v", s.failedTry)
 	}
-	return nil
+	return s.CheckHandled(BarrierKey{})
+}
+
+// Run calls fn, and waits for the calls that it has left running, so that nothing is decided before they end. The
+// error of a misuse wraps errUsage.
+func (s *Scope) Run(errUsage error, fn func() error) (err error) {
+	s.Watch()
+	defer func() {
+		if misuse := s.End(); err == nil && misuse != nil {
+			err = fmt.Errorf("%w: %v", errUsage, misuse)
+		}
+		err = s.Settle(err)
+	}()
+	err = errPanicked
+	return fn()
 }
 
 // Local is final after [Scope.End].

@@ -84,8 +84,6 @@ func (r Rule) ForRepeat() Rule {
 	return repeat
 }
 
-func (r Rule) refusesOnlyFirst(status int) bool { return slices.Contains(r.firstOnly, status) }
-
 // refuses ranks an unlisted error's code below a refusal that names it, and above one that names only the status.
 func (r Rule) refuses(status int, body string) bool {
 	var code any

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -134,7 +135,7 @@ func Doubt(response Response, rule Rule) string {
 		return " with a body that is too large or cannot be decompressed"
 	case response.Redirect != nil:
 		return " after a redirect"
-	case rule.refusesOnlyFirst(response.Status):
+	case slices.Contains(rule.firstOnly, response.Status):
 		return `, which refuses only a first attempt, and this may be a repeat (if the provider has declined it, record that with "assent txn resolve")`
 	case response.Status >= 300:
 		return ""
