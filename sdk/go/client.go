@@ -53,7 +53,7 @@ type Options struct {
 	// They go with requests to the cluster and with calls to services. Default: those of [WithTrace].
 	InjectTrace func(ctx context.Context, header http.Header)
 
-	// RequireIDs rejects a workflow's start without a gid, and a repeatable signal without an id, in a handler or a step.
+	// RequireIDs rejects a workflow without a gid, and a repeatable signal without an id, in a handler or a step.
 	// It also has the cluster remember the gids that such code starts for 90 days.
 	// Without it, they get an id from their position in the call. NewClient of package durable always sets it.
 	RequireIDs bool

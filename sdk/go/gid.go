@@ -47,7 +47,7 @@ const idAdvice = "Give it an id from your own data that differs for each payment
 func (c conn) WithID(ctx context.Context, target string, send func(id string, isRemembered bool) error) error {
 	// Another attempt may send it, so the caller must not pay in another way.
 	unsent := func(why any) error {
-		return afterEffect(usagef("a start or a signal without an id was not sent, because %v. %s", why, idAdvice))
+		return afterEffect(usagef("a workflow or a signal without an id was not sent, because %v. %s", why, idAdvice))
 	}
 	if c.options.RequireIDs && !core.IsRunning(ctx) {
 		return send(NewGID(), false)

@@ -23,7 +23,7 @@ func statusOf(t *testing.T, node *assenttest.Node, gid string) assent.Status {
 	return found.Status
 }
 
-// losingReplies returns a client whose first endpoint passes requests on, and loses the responses of a route.
+// losingReplies returns a client whose first endpoint forwards requests, and loses the responses of a route.
 func losingReplies(t *testing.T, node *assenttest.Node, route string) *assent.Client {
 	target, _ := url.Parse(node.URL)
 	proxy := httputil.NewSingleHostReverseProxy(target)

@@ -9,7 +9,7 @@ import (
 )
 
 // WithTrace returns a context with the W3C trace context of an incoming request. Requests to the cluster and calls to
-// services carry it on. Handlers and a worker's callback do that for you. With OpenTelemetry, set Options.InjectTrace.
+// services propagate it. Handlers and a worker's callback do that for you. With OpenTelemetry, set Options.InjectTrace.
 func WithTrace(ctx context.Context, incoming http.Header) context.Context {
 	return core.WithTrace(ctx, core.TraceIn(incoming))
 }

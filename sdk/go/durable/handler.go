@@ -10,7 +10,7 @@ import (
 	"assent.example/assent/internal/core"
 )
 
-// A Verifier passes on only the calls that may be served. It is a *signature.Verifier, or [Unsigned].
+// A Verifier admits only the calls that may be served. It is a *signature.Verifier, or [Unsigned].
 type Verifier interface {
 	Middleware(next http.Handler) http.Handler
 }

@@ -120,7 +120,7 @@ func Callers(ctx context.Context) []string {
 	return callers
 }
 
-// Middleware passes on only the requests that were signed for this service, with this method, URL and body.
+// Middleware admits only the requests that were signed for this service, with this method, URL and body.
 // Others get 401, which is no refusal: the cluster retries.
 //
 // The query that next gets names the signed branch, even for a step with an idempotency key, which sends none.

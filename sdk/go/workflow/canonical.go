@@ -12,7 +12,7 @@ import (
 	"unicode/utf16"
 )
 
-// encodeCanonical gives equal values equal texts in every SDK, so that each recognizes the other's start.
+// encodeCanonical gives equal values equal texts in every SDK, so that each recognizes the other's input.
 func encodeCanonical(value any) (string, error) {
 	text, err := encode(value)
 	if err != nil || text == "" {

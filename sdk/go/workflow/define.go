@@ -88,7 +88,7 @@ func continuation(next *continued, returned error) *ending {
 }
 
 // GIDRetention is how long after its end a workflow's gid and outcome are remembered. Children inherit it.
-// A Start with a remembered gid runs nothing, and its error matches [assent.ErrAlreadyEnded].
+// With a remembered gid, Start runs nothing, and its error matches [assent.ErrAlreadyEnded].
 func GIDRetention(d time.Duration) Option {
 	return option{"GIDRetention", forDefine, func(s *settings) error {
 		s.gidRetention = d

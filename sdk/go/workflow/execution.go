@@ -75,7 +75,7 @@ type execution struct {
 	isCheck bool
 }
 
-// An ending has one of its three fields.
+// An ending is how an execution terminates. It has one of its three fields.
 type ending struct {
 	// last is the complete or continue of a function that has returned.
 	last *event

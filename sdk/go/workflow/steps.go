@@ -38,7 +38,7 @@ type step struct {
 	// work is nil for a timer, a wait and a child.
 	work       *work
 	isOptional bool
-	// isItem says that a slice runs this child, and passes its result on even if that is unrecorded.
+	// isItem says that a slice runs this child, and forwards its result even if that is unrecorded.
 	isItem bool
 	// slot counts the waits for a repeatable signal from 1.
 	slot int

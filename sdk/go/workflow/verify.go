@@ -49,7 +49,7 @@ func (w *Worker) verifyOnce(ctx context.Context) error {
 }
 
 func (w *Worker) verify(ctx context.Context, isForced bool) error {
-	// Starts that come meanwhile share the result, also an error.
+	// Calls of Start that come meanwhile share the result, also an error.
 	w.mu.Lock()
 	check := w.verifying
 	if check == nil {

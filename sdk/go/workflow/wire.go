@@ -315,7 +315,7 @@ func (w wire) start(ctx context.Context, r *startRequest) (*view, error) {
 	return v, inTermsOfStep(err, r.Events)
 }
 
-// signalWithStart has its own route, because an older node would ignore the signal of a start.
+// signalWithStart has its own route, because an older node would ignore a signal in a start request.
 func (w wire) signalWithStart(ctx context.Context, r *startRequest) error {
 	_, err := w.send(ctx, core.Request{Route: "signalWithStartWorkflow", Body: r})
 	if reply := (*assent.Error)(nil); errors.As(err, &reply) && reply.Status == http.StatusNotFound {

@@ -13,7 +13,7 @@ import (
 // Of returns the inside of an *assent.Client. Package assent sets it.
 var Of func(client any) Conn
 
-// DeclareSchedule takes an assent.Schedule, and the body of a start or a submit. Package assent sets it.
+// DeclareSchedule takes an assent.Schedule, and the body of a start or submit request. Package assent sets it.
 var DeclareSchedule func(ctx context.Context, conn Conn, schedule, transaction any) error
 
 // What package durable needs of package workflow, which sets these. Each is or returns a workflow.Option.

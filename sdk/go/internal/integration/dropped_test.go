@@ -78,7 +78,7 @@ func testDroppedErrors[Tx any](t *testing.T, b bank[Tx]) {
 		equal(t, b.balance(t.Name()), 1)
 	})
 
-	t.Run("with strict errors, passes on a refusal", func(t *testing.T) {
+	t.Run("with strict errors, propagates a refusal", func(t *testing.T) {
 		for range 2 {
 			equal(t, statusOf(t, func(ctx context.Context) error { return strict.Call(ctx, refuse) }), http.StatusConflict)
 		}

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// checkGIDs looks for a transaction that repeated code starts under a random gid. It follows no calls.
+// checkGIDs looks for a transaction that a handler or a step starts under a random gid. It follows no calls.
 func (c *checker) checkGIDs(node ast.Node) {
 	call, ok := node.(*ast.CallExpr)
 	if !ok || strings.HasSuffix(c.Fset.Position(call.Pos()).Filename, "_test.go") {
