@@ -1,0 +1,34 @@
+package main
+
+// The same workflows with the API of 1.0.0-rc.2.
+
+import (
+	"context"
+	"time"
+
+	"assent.example/assent"
+	"assent.example/assent/durable"
+)
+
+func init() {
+	workflows = append(workflows, durableOrder, durableParcel)
+	starters["durableOrder"] = func(ctx context.Context, host durable.Host, o Order) {
+		must(durableOrder.Start(ctx, host, o.ID, o, durable.ConcurrencyKey(o.ID)))
+	}
+}
+
+var durableParcel = durable.Define("durableParcel", func(flow *durable.Flow, o Order) (int, error) {
+	return o.Cents, flow.Call("pack", o.url("pack"), o, durable.Compensation{URL: o.url("unpack")})
+})
+
+var durableOrder = durable.Define("durableOrder", func(flow *durable.Flow, o Order) (int, error) {
+	must(durable.Step(flow, "hold", o.hold, durable.Compensate(o.release), durable.Idempotency{}, durable.SafeToRepeat()))
+	check(flow.Call("charge", o.url("charge"), o, durable.Compensation{URL: o.url("refund")}, durable.Idempotency{}))
+	cents := must(durable.Child(flow, "first", durableParcel, o))
+	cents += must(durable.FanOutIndependent(flow, "rest", durableParcel, []Order{o}, 1))[0].Value
+	flow.Sleep("review", time.Hour)
+	if !must(durable.NewSignal[bool]("approval").Wait(flow)) {
+		return 0, assent.Fail("not approved")
+	}
+	return cents, flow.Call("ship", o.url("ship"), o, durable.Pivot{})
+}, durable.StrictErrors())
