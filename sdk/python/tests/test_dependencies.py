@@ -129,6 +129,44 @@ async def test_a_dependency_cannot_change_the_response_to_a_repeat(async_bank, s
     assert [(one.status_code, one.text) for one in responses] == [(200, "7")] * 2
 
 
+@pytest.mark.parametrize("scope", ["function", "request"])
+@pytest.mark.parametrize("raised", [None, HTTPException(409), HTTPException(500), OSError()])
+async def test_a_repeat_logs_only_a_dependencys_own_failure(async_bank, caplog, scope, raised):
+    async def session():
+        async with AsyncSession(async_bank.engine) as own:
+            try:
+                yield own
+                await own.commit()
+            except Exception as error:
+                await own.rollback()
+                raise (raised or error) from None
+
+    async def handler(own: Annotated[AsyncSession, Depends(session, scope=scope)]) -> None:
+        await own.run_sync(async_bank.book)
+
+    statuses = [(await async_bank.call(handler)).status_code for _ in range(2)]
+    assert (statuses, async_bank.amounts()) == ([200, 200], [1])
+    assert async_bank.engine.pool.checkedout() == 0
+    assert ("has failed" in caplog.text) == isinstance(raised, OSError)
+
+
+async def test_a_repeat_releases_the_connection_of_a_session_that_is_never_closed(async_bank):
+    kept = []
+
+    async def session():
+        kept.append(AsyncSession(async_bank.engine))
+        await kept[-1].run_sync(read)
+        yield kept[-1]
+        await kept[-1].close()
+
+    async def handler(own: Annotated[AsyncSession, Depends(session)]) -> None:
+        await own.run_sync(async_bank.book)
+
+    statuses = [(await async_bank.call(handler)).status_code for _ in range(2)]
+    assert (statuses, async_bank.amounts()) == ([200, 200], [1])
+    assert async_bank.engine.pool.checkedout() == 0
+
+
 async def test_without_a_barrier_no_exception_handler_hides_a_failed_commit(async_bank):
     async_bank.app.add_exception_handler(HTTPException, lambda *_: JSONResponse({}))
 

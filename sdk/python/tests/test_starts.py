@@ -59,12 +59,15 @@ async def test_a_gid_that_names_a_running_call_is_remembered_on_any_thread(async
     client, sent = cluster
 
     async def handler(call: Call) -> None:
-        for gid in (f"{call.gid}-01-payout", call.derive_gid("payout"), f"{call.gid}0", "other"):
+        own = (f"{call.gid}-01", f"{call.gid}-01-payout", call.derive_gid("payout"))
+        for gid in (*own, f"{call.gid}-refund", f"{call.gid}-012"):
             await on_a_plain_thread(STARTS["saga"], client, gid)
 
+    # A derived gid has only the beginning of a long one.
+    async_bank.gid = async_bank.gid.ljust(70, "x")
     await async_bank.call(handler)
-    STARTS["saga"](client, f"{async_bank.gid}-later")
-    assert ["gid_retention" in str(one) for one in sent] == [True, True, False, False, False]
+    STARTS["saga"](client, f"{async_bank.gid}-01-later")
+    assert ["gid_retention" in str(one) for one in sent] == [True] * 3 + [False] * 3
 
 
 @pytest.mark.parametrize(
@@ -108,8 +111,8 @@ async def test_a_handler_cannot_rule_out_that_its_retry_pays(async_bank, lost):
 
     async def handler(call: Call) -> None:
         pay("payout")
-        await on_a_plain_thread(pay, f"{call.gid}-payout")
-        await on_a_plain_thread(pay, "other")
+        await on_a_plain_thread(pay, call.derive_gid("payout"))
+        await on_a_plain_thread(pay, f"{call.gid}-refund")
 
     await async_bank.call(handler)
     pay("outside")

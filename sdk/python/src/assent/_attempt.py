@@ -25,7 +25,8 @@ class Attempt:
     session: object = None
     """The application's session, if the barrier is to run in its transaction."""
     barrier: object = None
-    gid: str | None = None
+    gid_prefixes: set[str] = field(default_factory=set)
+    """Its gid with its branch id, and its derived gids. Any request may extend the gid alone."""
     is_open: bool = True
     has_committed: bool = False
     """Its function has committed with the barrier, or has succeeded without one."""
@@ -75,7 +76,7 @@ def is_repeatable(gid: str = "") -> bool:
         return not attempt.has_committed
     # A plain thread has no context, but a gid can name the call to which it belongs.
     return any(
-        one.gid and not one.has_committed and gid.startswith(f"{one.gid}-")
+        not one.has_committed and f"{gid}-".startswith(tuple(one.gid_prefixes))
         for one in _running.copy()
     )
 

@@ -77,7 +77,9 @@ class Call:
         parts = (self.gid, self.branch_id, self.op, _checks.text(name, "name"))
         prefix = self.gid.encode()[:_GID_PREFIX_BYTES_MAX].decode(errors="ignore")
         digest = hashlib.sha256("\0".join(parts).encode()).hexdigest()
-        return f"{prefix}-{digest[:32]}"
+        derived = f"{prefix}-{digest[:32]}"
+        self._attempt.gid_prefixes.add(derived)
+        return derived
 
     def on_commit(self, callback: Callable[[], object]) -> None:
         """Run it after this call's commit, and not after a failure or a repeat.
@@ -160,7 +162,7 @@ class Handler:
     ) -> Response:
         """It suspends only if the function is async."""
         branch = incoming.branch
-        attempt.gid = branch.gid
+        attempt.gid_prefixes.add(f"{branch.gid}-{branch.branch_id}-")
         with in_trace_of(incoming.headers):
             core = None
             try:

@@ -12,6 +12,7 @@ from fastapi import APIRouter, BackgroundTasks, Request, Response, params
 from fastapi.concurrency import run_in_threadpool
 from fastapi.routing import APIRoute
 from starlette import background
+from starlette.exceptions import HTTPException
 from starlette.types import Message, Receive, Scope, Send
 
 from . import _handler, _http
@@ -242,7 +243,7 @@ def _route_class(gate: Gate, barrier: object) -> type[APIRoute]:
             try:
                 with attempt.running():
                     await super().handle(scope, replay, discard)
-                if not served.is_complete:
+                if not served.is_complete and (served.response is None or attempt.has_committed):
                     raise UsageError("a dependency has failed, and an exception handler has run")
             except _NotCommittedError:
                 pass
@@ -261,7 +262,10 @@ def _note_failure(served: _Served, error: Exception, *, has_barrier: bool) -> No
         served.response = _handler.failed(error, branch)
         if not has_barrier:
             served.attempt.has_committed = False
-    elif not isinstance(error, _NotCommittedError):
+        return
+    # Many dependencies turn whatever they get at their `yield` into an HTTPException.
+    is_translated = isinstance(error, HTTPException) and not served.attempt.has_committed
+    if not is_translated and not isinstance(error, _NotCommittedError):
         _log.error("a dependency or background task has failed after %s", branch, exc_info=error)
 
 

@@ -68,7 +68,9 @@ public final class Call {
     // The encoder stops before the first character that does not fit.
     CharBuffer prefix = CharBuffer.wrap(gid());
     StandardCharsets.UTF_8.newEncoder().encode(prefix, ByteBuffer.allocate(GID_PREFIX_BYTES), true);
-    return prefix.flip() + "-" + HexFormat.of().formatHex(digest, 0, GID_DIGEST_BYTES);
+    String derived = prefix.flip() + "-" + HexFormat.of().formatHex(digest, 0, GID_DIGEST_BYTES);
+    attempt.gidPrefixes.add(derived);
+    return derived;
   }
 
   /** Returns the call's W3C {@code traceparent} and {@code tracestate}, if it has them. */

@@ -239,7 +239,7 @@ public final class Handlers {
       Branch branch = incoming.branch();
       String name = String.join("\n", branch.gid(), branch.id(), branch.op());
       return new Attempt(name, hasBarrier, incoming.traceHeaders())
-          .serve(branch.gid(), () -> serve.apply(incoming));
+          .serve(branch.gid(), branch.id(), () -> serve.apply(incoming));
     };
   }
 }

@@ -3,16 +3,15 @@ package assent.internal;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.util.Map;
+import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 
 /** One run of a handler, which a retry may repeat. */
 public final class Attempt {
   private static final ThreadLocal<Attempt> CURRENT = new ThreadLocal<>();
-  private static final Map<Attempt, String> RUNNING_PREFIXES = new ConcurrentHashMap<>();
-  private static final AtomicBoolean HAS_WARNED = new AtomicBoolean();
+  private static final Set<Attempt> RUNNING = ConcurrentHashMap.newKeySet();
 
   /** Work that throws at most {@code E}. */
   @FunctionalInterface
@@ -25,6 +24,9 @@ public final class Attempt {
 
   /** The test kit compares the gids and signal ids of two attempts. */
   public volatile Consumer<String> onId = id -> {};
+
+  /** Its gid with its branch id, and its derived gids. Any request may extend the gid alone. */
+  public final Set<String> gidPrefixes = ConcurrentHashMap.newKeySet();
 
   private final String branch;
   private final Map<String, Integer> signals = new ConcurrentHashMap<>();
@@ -49,16 +51,20 @@ public final class Attempt {
    * not know its call, the gid can name it.
    */
   public static boolean mayRepeat(String gid) {
-    return isInCall() || RUNNING_PREFIXES.values().stream().anyMatch(gid::startsWith);
+    return isInCall()
+        || RUNNING.stream()
+            .flatMap(one -> one.gidPrefixes.stream())
+            .anyMatch((gid + "-")::startsWith);
   }
 
-  /** Runs the whole call, whose transaction has this gid. */
-  public <T, E extends Throwable> T serve(String gid, Work<T, E> work) throws E {
-    RUNNING_PREFIXES.put(this, gid + "-");
+  /** Runs the whole call. */
+  public <T, E extends Throwable> T serve(String gid, String branchId, Work<T, E> work) throws E {
+    gidPrefixes.add(gid + "-" + branchId + "-");
+    RUNNING.add(this);
     try {
       return with(this, work);
     } finally {
-      RUNNING_PREFIXES.remove(this);
+      RUNNING.remove(this);
     }
   }
 
@@ -84,15 +90,6 @@ public final class Attempt {
   public static String nextSignalId(String workflow, String name) {
     Attempt attempt = current();
     if (attempt == null) {
-      // A pool's thread may serve any request, whose signal a handler's id could suppress.
-      if (!RUNNING_PREFIXES.isEmpty() && !HAS_WARNED.getAndSet(true)) {
-        System.getLogger("assent")
-            .log(
-                System.Logger.Level.WARNING,
-                "the signal {0} has no id. If a task of a handler sends it, a retry sends it again:"
-                    + " use RepeatableSignal, or call.executor(pool)",
-                name);
-      }
       return UUID.randomUUID().toString();
     }
     String signal = attempt.branch + "\n" + workflow + "\n" + name;

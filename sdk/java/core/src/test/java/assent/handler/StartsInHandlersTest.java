@@ -17,6 +17,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -71,11 +72,21 @@ class StartsInHandlersTest {
 
   @Test
   void aGidThatNamesARunningCallIsRememberedOnAnyThread() throws IOException {
-    for (String gid : List.of("g-01-action", "g2", "other")) {
+    for (String gid : List.of("g-01", "g-01-action", "g-012", "g-refund")) {
       serveOnAnotherThread(() -> client.message(gid).add(STEP).submit());
     }
-    client.message("g-later").add(STEP).submit();
-    assertEquals(List.of(true, false, false, false), remembered);
+    client.message("g-01-later").add(STEP).submit();
+    assertEquals(List.of(true, true, false, false, false), remembered);
+  }
+
+  @Test
+  void aDerivedGidIsRememberedOnAnyThread() throws IOException {
+    serve(
+        call ->
+            CompletableFuture.runAsync(
+                    () -> client.message(call.deriveGid("fee")).add(STEP).submit())
+                .join());
+    assertEquals(List.of(true), remembered);
   }
 
   @ParameterizedTest
@@ -92,7 +103,7 @@ class StartsInHandlersTest {
                           throw new IllegalStateException("no funds");
                         });
     serve(() -> assertThrows(OutcomeUnknownException.class, pay.apply("payout")));
-    serveOnAnotherThread(() -> assertThrows(OutcomeUnknownException.class, pay.apply("g-payout")));
+    serveOnAnotherThread(() -> assertThrows(OutcomeUnknownException.class, pay.apply("g-01-pay")));
     assertFalse(
         assertThrows(RuntimeException.class, pay.apply("payout"))
             instanceof OutcomeUnknownException);
@@ -116,11 +127,15 @@ class StartsInHandlersTest {
   }
 
   private static void serve(Runnable work) throws IOException {
+    serve(call -> work.run());
+  }
+
+  private static void serve(Consumer<Call> work) throws IOException {
     Response response =
         Handlers.unverified()
             .handleWithoutBarrier(
                 call -> {
-                  work.run();
+                  work.accept(call);
                   return null;
                 })
             .serve(
