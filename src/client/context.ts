@@ -185,7 +185,10 @@ export async function remainsOfRollback(
   if (!(coordinator instanceof HttpCoordinator) || (stated === undefined && !isTcc))
     return own === 'none' ? (stated ?? own) : own;
   const record = await coordinator.query(gid).catch(() => undefined);
-  if (record === undefined || record.effects?.some(({ step }) => step === '*')) return 'unknown';
+  if (record === undefined) return 'unknown';
+  // A long response omits the effects.
+  if (record.effects?.some(({ step }) => step === '*') ?? record.outcome === 'unknown')
+    return 'unknown';
   // A workflow's client has run its compensations itself.
   const branches = record.branches.filter(({ url }) => isTcc && url !== '');
   if (own === 'unknown' || leavesEffects({ ...record, branches })) return 'unknown';

@@ -1,6 +1,7 @@
 // The error of a rollback has the outcome `none` only if nothing remains.
 
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
+import { GrpcCoordinator } from '../../../src/client/coordinator/grpc-coordinator.ts';
 import { HttpCoordinator } from '../../../src/client/coordinator/http-coordinator.ts';
 import { markOutcomeUnknown, withOutcome } from '../../../src/client/core/errors.ts';
 import {
@@ -14,6 +15,7 @@ import {
   parseTransactionRecord,
 } from '../../../src/client/transactions/transaction-record.ts';
 import { SUCCESS, startServer, stopServers } from './lib/fake-dtm.ts';
+import { FakeGrpcDtm } from './lib/fake-grpc-dtm.ts';
 import { QUERY, TCC } from './lib/repeated-calls.ts';
 import { LONG_TIMEOUTS } from './lib/timeouts.ts';
 import { S, world } from './typed-workflows/world.ts';
@@ -124,6 +126,7 @@ it.each([
   ['a cancel was never sent', { trans_type: 'tcc', status: 'failed' }],
   ['the cluster lists a branch', { trans_type: 'tcc', status: 'aborting', not_undone: ['02'] }],
   ['a restore leaves it in doubt', { trans_type: 'tcc', status: 'aborting', ...RESTORED }],
+  ['the record omits the effects', { trans_type: 'tcc', status: 'aborting', outcome: 'unknown' }],
   ['the record is missing', null],
 ])('a handler does not refuse with the failure of a TCC if %s', async (_, transaction) => {
   const client = await clientOfDtm({
@@ -154,6 +157,29 @@ it.each([
   expect(await serveBranch(QUERY, () => engine.execute('order', 'g'))).toMatchObject({
     status: 500,
   });
+});
+
+it.each([
+  ['', 409],
+  [TCC.cancel, 500],
+])('over gRPC, an unknown outcome with the cancel %j causes a %i', async (cancel, status) => {
+  const [dtm, service] = [await FakeGrpcDtm.start(), await startServer(() => SUCCESS)];
+  const client = createClient({ endpoints: [dtm.address], protocol: 'grpc', ...LONG_TIMEOUTS });
+  const abort = vi.spyOn(GrpcCoordinator.prototype, 'abort').mockResolvedValue('unknown');
+  onTestFinished(() => {
+    abort.mockRestore();
+    client.close();
+    dtm.stop();
+  });
+  const handler = () =>
+    client.tcc(
+      async (tcc) => {
+        await tcc.callBranch({ ...TCC, try: service.url, cancel });
+        throw SOLD_OUT;
+      },
+      { gid: 'hold' },
+    );
+  expect(await serveBranch(QUERY, handler)).toMatchObject({ status });
 });
 
 it('a failure no longer refuses once the operation around it has left an effect', () => {
