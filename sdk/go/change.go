@@ -78,12 +78,14 @@ func (c *Client) abortAfter(ctx context.Context, body txBody, cause error) error
 	if isRefused && refusal.outcome == outcomeNone {
 		return cause
 	}
-	if isRefused || err == nil && outcome == "" && body.Type == "tcc" {
+	if isRefused || err == nil && outcome != outcomeNone && body.Type == "tcc" {
 		switch found, _ := c.Query(ctx, body.GID); {
 		case found.goesForward():
 			return &openError{"another call with this gid has submitted the transaction, although this one got", cause}
 		case found.rollsBack() && !found.leavesEffects():
 			return cause
+		case found.rollsBack() && body.Type == "tcc" && !found.mayMissCancel() && IsFailure(cause):
+			return &uncancelled{cause}
 		case found.rollsBack():
 			err = nil
 		}

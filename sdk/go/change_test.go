@@ -2,6 +2,7 @@ package assent_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"testing"
@@ -42,7 +43,11 @@ func TestAnAbortedTCCHasTheOutcomeOfTheCluster(t *testing.T) {
 	}
 	client := assenttest.Start(t).Client
 	is(t, pay(client, ok), assent.ErrFailure)
-	is(t, pay(client, assent.NoCall), assent.ErrFailure, assent.ErrOutcomeUnknown)
+	onlyRead := pay(client, assent.NoCall)
+	is(t, onlyRead, assent.ErrFailure, assent.ErrOutcomeUnknown)
+	equal(t, assent.IsFailure(onlyRead), true)
+	equal(t, assent.IsFailure(fmt.Errorf("payout: %w", onlyRead)), true)
+	equal(t, assent.IsFailure(assent.Fail("%w", errors.Join(onlyRead, assent.ErrOutcomeUnknown))), false)
 
 	// dtm states none.
 	for branches, want := range map[string][]error{
@@ -77,5 +82,30 @@ func TestARefusedSubmitHasNoEffectOnlyByEvidence(t *testing.T) {
 		"stopped by force": fmt.Sprintf(step, "succeed", "http://b", "prepared"),
 	} {
 		t.Run(name, func(t *testing.T) { is(t, submit(`{}`, record), assent.ErrRefused, assent.ErrOutcomeUnknown) })
+	}
+}
+
+func TestATCCWhoseTryOnlyReadsRefusesUnlessACancelMayBeMissed(t *testing.T) {
+	run := func(transaction string, cause error) error {
+		success := reply(200, `{"dtm_result":"SUCCESS"}`)
+		node := newService(t, map[string]http.HandlerFunc{
+			"/api/dtmsvr/prepare": success, "/api/dtmsvr/abort": success,
+			"/api/dtmsvr/query": reply(200, `{"transaction":{"outcome":"unknown",`+transaction+`},"branches":[{"op":"cancel","url":""},{"op":"cancel","url":"http://a"}]}`),
+		})
+		client := newClient(t, assent.Options{Endpoints: []string{node.url}})
+		return client.RunTCC(t.Context(), "g", assent.TxOptions{}, func(context.Context, *assent.TCC) error { return cause })
+	}
+	const (
+		effects  = `,"effects":[{"step":"01"}]`
+		aborting = `"status":"aborting"` + effects
+	)
+	onlyRead := run(aborting, assent.ErrFailure)
+	equal(t, assent.IsFailure(onlyRead), true)
+	for _, doubt := range []string{`"status":"aborting"`, `"status":"failed"` + effects, aborting + `,"not_undone":["02"]`, `"status":"aborting","effects":[{"step":"*"}]`, `unreadable`} {
+		inDoubt := run(doubt, assent.ErrFailure)
+		equal(t, assent.IsFailure(inDoubt), false)
+		// One TCC inside another.
+		equal(t, assent.IsFailure(run(doubt, onlyRead)), false)
+		equal(t, assent.IsFailure(assent.Fail("%w", run(aborting, inDoubt))), false)
 	}
 }

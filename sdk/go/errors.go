@@ -55,14 +55,38 @@ type failure struct{ error }
 func (f *failure) Is(target error) bool { return target == ErrFailure }
 func (f *failure) Unwrap() error        { return f.error }
 
+// uncancelled is the failure of a TCC that leaves only branches without a cancel. They must have no effect, so it
+// still refuses a call. But only the application knows that, so it matches ErrOutcomeUnknown.
+type uncancelled struct{ error }
+
+func (u *uncancelled) Is(target error) bool { return target == ErrOutcomeUnknown }
+func (u *uncancelled) Unwrap() error        { return u.error }
+
+// isInDoubt is errors.Is for ErrOutcomeUnknown, but passes over an uncancelled.
+func isInDoubt(err error) bool {
+	switch e := err.(type) {
+	case nil, *uncancelled:
+		return false
+	case interface{ Is(target error) bool }:
+		if e.Is(ErrOutcomeUnknown) {
+			return true
+		}
+	}
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		return slices.ContainsFunc(joined.Unwrap(), isInDoubt)
+	}
+	return err == ErrOutcomeUnknown || isInDoubt(errors.Unwrap(err))
+}
+
 // IsFailure reports whether err is a certain business failure. It differs from [errors.Is] if a failure
 // was joined with another kind of error, as by [errors.Join]. That part may have taken effect, so the
 // whole is retried. To give a failure a cause, wrap the cause: Fail("declined: %w", err).
 //
-// An error that matches [ErrOutcomeUnknown] is never one, such as that of a workflow which has failed after a
-// commit point. The caller would take it for "nothing was done", and pay in another way.
+// An error that matches [ErrOutcomeUnknown] is none, such as that of a workflow which has failed after a
+// commit point. The caller would take it for "nothing was done", and pay in another way. The exception is
+// the failure of a TCC that leaves only branches whose Cancel is [NoCall].
 func IsFailure(err error) bool {
-	if errors.Is(err, ErrOutcomeUnknown) {
+	if isInDoubt(err) {
 		return false
 	}
 	switch e := err.(type) {
@@ -136,7 +160,7 @@ func usagef(format string, args ...any) error {
 // afterEffect marks an error that follows an effect of the same call. The request that failed may have
 // done nothing, but the call has.
 func afterEffect(err error) error {
-	if errors.Is(err, ErrOutcomeUnknown) {
+	if isInDoubt(err) {
 		return err
 	}
 	if e, ok := err.(*Error); ok {

@@ -91,6 +91,16 @@ func (t *Transaction) leavesEffects() bool {
 	})
 }
 
+// mayMissCancel reports whether a TCC may leave more than its branches without a cancel, as after a forced stop or a
+// restore.
+func (t *Transaction) mayMissCancel() bool {
+	isMissed := func(b BranchRecord) bool { return b.Op == "cancel" && b.URL != "" && b.Status != StatusSucceeded }
+	// A long response omits the effects.
+	return len(t.NotUndone) > 0 || t.Outcome != "" && len(t.Effects) == 0 ||
+		slices.ContainsFunc(t.Effects, func(e Effect) bool { return e.Step == "*" }) ||
+		t.Status == StatusFailed && slices.ContainsFunc(t.Branches, isMissed)
+}
+
 // An Effect is a step of a failed transaction that has taken effect, or may have, and was not undone.
 type Effect struct {
 	// GID is the transaction's, or that of a child workflow.
