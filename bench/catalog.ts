@@ -51,6 +51,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   benchmark('payout', PROGRAMS, 'A payout to 100,000 sellers while leaders and workers are killed'),
   benchmark('production', PROGRAMS, 'Slow services, TLS, distant nodes, slow disks, a full store'),
   benchmark('release', PROGRAMS, 'The bulk release of sleeping workflows after a restore'),
+  benchmark('restarts', PROGRAMS, 'What a leader kill and a rolling restart refuse under load'),
   benchmark('search', PROGRAMS, 'The search by name and label among millions of transactions'),
   benchmark('sleepers', PROGRAMS, 'The CPU and memory that sleeping workflows take'),
   benchmark('slow-services', PROGRAMS, 'Services that are slow, hang or collapse'),

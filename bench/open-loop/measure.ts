@@ -19,7 +19,7 @@ interface Window {
   readonly round: number;
 }
 
-interface Served {
+export interface Served {
   /** The sagas a second that succeeded within the client's timeout. */
   readonly goodput: number;
   readonly refusedShare: number;
@@ -27,6 +27,8 @@ interface Served {
   readonly failedShare: number;
   readonly addedP50Ms: number;
   readonly addedP99Ms: number;
+  /** Of all successful sagas, however late, that started `SUSTAINED_MS` or more into the window. */
+  readonly sustainedP99Ms: number;
 }
 
 export interface Sample extends Served {
@@ -43,12 +45,14 @@ export interface Sample extends Served {
 }
 
 const CLIENT_TIMEOUT_MS = 5_000;
+/** Admission control has told an overload from a burst by then. */
+const SUSTAINED_MS = 15_000;
 const HTTP_CONNECTIONS_MAX = 4_000;
 const GRPC_CONNECTIONS = 16;
 const WARMUP = { clients: 200, measureMs: 40_000 };
 const RECOVERY = { afterMs: 5_000, perSecond: 150, seconds: 2, round: 0 };
 
-async function withClients<T>(
+export async function withClients<T>(
   target: Target,
   load: Load,
   use: (clients: Clients) => Promise<T>,
@@ -82,12 +86,13 @@ export async function warmUp(target: Target, load: Load): Promise<void> {
 }
 
 /** A saga's time counts from its planned start. Resolves when all have ended or timed out. */
-async function offer(
+export async function offer(
   { send, refusals }: Clients,
   { perSecond, seconds, round }: Window,
 ): Promise<Served> {
   const random = new SeededRandom(perSecond + round);
-  const addedMicros = createHistogram();
+  const [addedMicros, sustainedMicros] = [createHistogram(), createHistogram()];
+  const sustainedFromMs = performance.now() + SUSTAINED_MS;
   const [refusalsBefore, endMs] = [refusals(), performance.now() + 1000 * seconds];
   let [sent, ended] = [0, 0];
   for (let dueMs = performance.now(); dueMs < endMs; sent += 1) {
@@ -97,8 +102,9 @@ async function offer(
     void send(sent).then((isOk) => {
       const tookMs = performance.now() - startMs;
       ended += 1;
-      if (isOk && tookMs <= CLIENT_TIMEOUT_MS)
-        addedMicros.record(Math.max(1, Math.round(1000 * (tookMs - SERVICES_MS))));
+      const micros = Math.max(1, Math.round(1000 * (tookMs - SERVICES_MS)));
+      if (isOk && tookMs <= CLIENT_TIMEOUT_MS) addedMicros.record(micros);
+      if (isOk && startMs >= sustainedFromMs) sustainedMicros.record(micros);
     });
     dueMs -= (1000 * Math.log(1 - random.next())) / perSecond;
   }
@@ -110,6 +116,7 @@ async function offer(
     failedShare: (sent - refused - addedMicros.count) / sent,
     addedP50Ms: addedMicros.percentile(50) / 1000,
     addedP99Ms: addedMicros.percentile(99) / 1000,
+    sustainedP99Ms: sustainedMicros.percentile(99) / 1000,
   };
 }
 

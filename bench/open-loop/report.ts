@@ -13,6 +13,7 @@ const COLUMNS: readonly (readonly [Figure, title: string, factor?: number])[] = 
   ['failedShare', 'late or failed, %', 100],
   ['addedP50Ms', 'added p50, ms'],
   ['addedP99Ms', 'added p99, ms'],
+  ['sustainedP99Ms', 'added p99 from 15 s on, ms'],
   ['cpuMicros', 'CPU µs each'],
   ['statusMs', 'slowest status, ms'],
   ['elections', 'elections'],
