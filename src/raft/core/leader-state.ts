@@ -33,6 +33,8 @@ interface Race {
   readonly index: LogIndex;
   readonly startedAtMs: MonotonicMs;
   isDecided: boolean;
+  /** When each entry after `index` was appended. */
+  readonly appendedAtMs: MonotonicMs[];
 }
 
 export interface RemoteRead {

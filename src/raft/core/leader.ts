@@ -170,6 +170,7 @@ export function propose(state: CoreState, offer: EntryOffer): ProposeResult {
 export function appendOwn(state: CoreState, leader: LeaderState, entry: Entry): void {
   const bytes = entryBytes(entry);
   state.append(entry, bytes);
+  leader.race?.appendedAtMs.push(state.nowMs);
   // Only commands are limited. The leader's own entries are never refused or counted.
   leader.uncommitted.append(entry.index, entry.kind === 'commands' ? bytes : 0);
 }

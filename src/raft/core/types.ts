@@ -463,7 +463,7 @@ export interface RaftConfig {
    * voters there is no delay.
    */
   readonly refusedDelayMsMax: number;
-  /** The longest batching delay for followers that a commit does not need. 0 disables it. */
+  /** How long a commit may wait before the spares get its entry too. 0: there are no spares. */
   readonly spareDelayMsMax: number;
   /** Bytes of payload in one AppendEntries; one entry is always allowed. */
   readonly appendBytesMax: number;

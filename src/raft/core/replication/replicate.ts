@@ -93,7 +93,7 @@ export function resume(state: CoreState, peer: Progress): void {
   }
   replicateTo(state, peer);
   // Sent entries may be lost silently. An empty append reveals that: the peer then rejects it.
-  if (peer.matchIndex < state.lastIndex) sendEmptyAppend(state, peer);
+  if (peer.matchIndex < (peer.sparedAfterIndex ?? state.lastIndex)) sendEmptyAppend(state, peer);
 }
 
 /** Sends a peer the entries that were read from disk for it. A stale read is ignored. */

@@ -3,12 +3,13 @@
 // race, and those outside the first quorum are spares until the next. To Raft, a spare is just a
 // follower on a slow network.
 //
-// Example, with `spareDelayMsMax` 20 and an entry per millisecond: node 2 wins the race for entry
-// 100, and alone gets 101 to 114. The next race is 115, and node 3 gets 101 to 115 in one append.
+// Example, with an entry per millisecond: node 2 wins the race for entry 100, and alone gets 101 to
+// 174. The next race is 175, and node 3 gets 101 to 175 in one append.
 //
 // Invariants
-//   SP1. No entry is withheld from a spare for longer than `spareDelayMsMax`. This is also the
-//        longest that a commit waits because the wrong follower was chosen.
+//   SP1. No entry is withheld from a spare for longer than `BATCH_MS_MAX`, and no uncommitted one
+//        for longer than `spareDelayMsMax`. So that is the longest that a commit waits because the
+//        wrong follower was chosen.
 //   SP2. A node whose clients have just waited for a commit or a read is no spare, and there are
 //        none during a leadership transfer.
 
@@ -19,22 +20,27 @@ import type { MonotonicMs } from '../types.ts';
 import type { Progress } from './progress.ts';
 import { replicateTo, replicateToAll } from './replicate.ts';
 
+const BATCH_MS_MAX = 100;
 /** The next race comes before the deadline, so that the delayed entries travel with it. */
-const RACE_AFTER_FRACTION = 0.75;
+const RACE_INTERVAL_MS = 0.75 * BATCH_MS_MAX;
 /** A node that had a client this recently will probably have another soon. */
 const CLIENTS_REMEMBERED_MS = 100;
 
 /** Sends the entry that the leader has just appended. */
 export function replicateNewEntry(state: CoreState, leader: LeaderState): void {
   const { race } = leader;
-  const intervalMs = RACE_AFTER_FRACTION * state.config.spareDelayMsMax;
-  if (race !== undefined && state.nowMs < race.startedAtMs + intervalMs) {
+  if (race !== undefined && state.nowMs < race.startedAtMs + RACE_INTERVAL_MS) {
     replicateToAll(state, leader);
     return;
   }
   endSparing(state, leader);
-  if (intervalMs === 0) return;
-  leader.race = { index: state.lastIndex, startedAtMs: state.nowMs, isDecided: false };
+  if (state.config.spareDelayMsMax === 0) return;
+  leader.race = {
+    index: state.lastIndex,
+    startedAtMs: state.nowMs,
+    isDecided: false,
+    appendedAtMs: [],
+  };
 }
 
 /** A follower has acknowledged entries. If that decides the race, the slower ones become spares. */
@@ -65,7 +71,12 @@ export function noteClients(state: CoreState, peer: Progress): void {
 /** When withheld entries must be sent (SP1); Infinity if there are none. */
 export function sparingDeadlineMs(state: CoreState, { race }: LeaderState): MonotonicMs {
   if (race?.isDecided !== true || race.index === state.lastIndex) return Number.POSITIVE_INFINITY;
-  return race.startedAtMs + state.config.spareDelayMsMax;
+  const uncommittedSinceMs =
+    race.appendedAtMs[Math.max(0, state.commitIndex - race.index)] ?? Number.POSITIVE_INFINITY;
+  return Math.min(
+    race.startedAtMs + BATCH_MS_MAX,
+    uncommittedSinceMs + state.config.spareDelayMsMax,
+  );
 }
 
 /** All followers get what was held back, and the next entry is a race. */

@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { Cluster, CONFIG, type Node } from './cluster.ts';
 
 const DELAY_MS = 20;
+const BATCH_MS = 100;
 
 /** A race has been run, and three more entries are committed. */
 function afterRace(nodes = 3, spareDelayMsMax = DELAY_MS) {
@@ -46,7 +47,9 @@ describe('a follower that a commit does not need', () => {
   test('SP1: gets what was kept back in one write when the time is over', () => {
     const { cluster, spare, lagOf } = afterRace();
     spare.effects.length = 0;
-    cluster.run(DELAY_MS);
+    cluster.run(BATCH_MS / 2);
+    expect(lagOf(spare)).toBe(3);
+    cluster.run(BATCH_MS / 2);
     expect(lagOf(spare)).toBe(0);
     expect(spare.effects.filter(({ kind }) => kind === 'persist')).toHaveLength(1);
   });
@@ -62,9 +65,21 @@ describe('a follower that a commit does not need', () => {
     }
   });
 
+  test('SP1: later entries do not postpone the deadline of an uncommitted one', () => {
+    const { cluster, leader, fast, commit } = afterRace();
+    cluster.run(30);
+    fast.crash();
+    commit();
+    cluster.run(DELAY_MS / 2);
+    commit();
+    expect(leader.status.commitIndex).toBe(leader.status.lastIndex - 2);
+    cluster.run(DELAY_MS / 2);
+    expect(leader.status.commitIndex).toBe(leader.status.lastIndex);
+  });
+
   test('takes the place of a slower one by winning the next race', () => {
     const { cluster, leader, followers, commit, lagOf } = afterRace();
-    cluster.run(DELAY_MS - 1);
+    cluster.run(BATCH_MS - 1);
     leader.propose(1);
     cluster.messages.reverse();
     cluster.settle();
@@ -77,7 +92,7 @@ describe('a follower that a commit does not need', () => {
     leader.step({ kind: 'notifyOnCommit', peer: spare.id, index: leader.status.lastIndex });
     cluster.settle();
     expect(spare.commitIndex).toBe(leader.status.lastIndex);
-    cluster.run(DELAY_MS);
+    cluster.run(0.8 * BATCH_MS);
     commit();
     commit();
     expect(lagOf(spare)).toBe(0);
