@@ -6,7 +6,6 @@ import { createWriteStream, mkdirSync, rmSync } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
 import { encodeBackup } from '../../src/engine/backup/backup-file.ts';
 import { ChangedPairs } from '../../src/engine/backup/changed-pairs.ts';
-import { INTEGRITY_VERSION } from '../../src/engine/commands/index.ts';
 import { transactionWriter } from '../../src/engine/execution/index.ts';
 import type { HistoryFile } from '../../src/engine/history/history-file.ts';
 import {
@@ -25,7 +24,11 @@ import {
   SEARCH_START_KEY,
   WATERMARK_KEY,
 } from '../../src/engine/state/index.ts';
-import { draftOf, type Transaction } from '../../src/engine/transaction/index.ts';
+import {
+  draftOf,
+  INTEGRITY_VERSION,
+  type Transaction,
+} from '../../src/engine/transaction/index.ts';
 import { CLUSTER_VERSION_MAX } from '../../src/raft/index.ts';
 import { advanceOf, configurationOf, gidOf, openSession, submitOf } from '../micro/samples.ts';
 

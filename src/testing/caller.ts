@@ -6,7 +6,7 @@ import type { Clock, Random } from '../base/ports.ts';
 import type { BranchCall, ParticipantCaller } from '../engine/targets/index.ts';
 import type { Config } from '../server/config/index.ts';
 import { rejectedCall } from '../server/participants/call-error.ts';
-import type { DispatchedCall } from '../server/participants/http/call.ts';
+import type { DispatchedCall } from '../server/participants/http/ports.ts';
 import {
   DEFAULT_PARTICIPANTS_CONFIG,
   HttpCaller,

@@ -9,12 +9,7 @@ import {
   type AlertSender,
   type AlertsConfig,
 } from '../../src/engine/alerts/index.ts';
-import {
-  ADMIN_VERSION,
-  type AppliedEntry,
-  type Command,
-  type OperationRequest,
-} from '../../src/engine/commands/index.ts';
+import type { AppliedEntry, Command, OperationRequest } from '../../src/engine/commands/index.ts';
 import { Machine, type MachineFeature } from '../../src/engine/machine/index.ts';
 import { Admin } from '../../src/engine/operations/index.ts';
 import { createPatterns, type Patterns } from '../../src/engine/patterns/index.ts';
@@ -47,6 +42,7 @@ import type {
   TransactionDefaults,
   TransactionInput,
 } from '../../src/engine/transaction/index.ts';
+import { ADMIN_VERSION } from '../../src/engine/transaction/index.ts';
 import type { ClockSkew } from '../../src/raft/index.ts';
 import { moveIndexKeys } from './index-keys.ts';
 import { SILENT } from './raft-memory.ts';

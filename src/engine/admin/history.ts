@@ -3,7 +3,7 @@
 // still in the live state (LevelDB): those that ended before the history began, and large ones
 // (execution/deferred-history.ts).
 
-import { type AdminOutcome, HISTORY_VERSION, LARGE_HISTORY_VERSION } from '../commands/index.ts';
+import type { AdminOutcome } from '../commands/index.ts';
 import type { AdminContext } from '../execution/index.ts';
 import { clearDeferredHistory, deferredExpiryMs } from '../execution/index.ts';
 import {
@@ -16,7 +16,11 @@ import {
   WATERMARK_KEY,
   watermarkOf,
 } from '../state/index.ts';
-import { LONG_WORKFLOWS_VERSION } from '../transaction/index.ts';
+import {
+  HISTORY_VERSION,
+  LARGE_HISTORY_VERSION,
+  LONG_WORKFLOWS_VERSION,
+} from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 import { hasArchive } from './settings.ts';
 

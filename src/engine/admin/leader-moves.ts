@@ -7,9 +7,10 @@
 //        ones are needed. So whatever drives leadership out of the zone again, it cannot flap.
 //   LM2. A leader that an operator has chosen is not moved for `HOLD_MS`.
 
-import { type AdminOutcome, ROUTES_VERSION, refuse } from '../commands/index.ts';
+import { type AdminOutcome, refuse } from '../commands/index.ts';
 import type { AdminContext } from '../execution/index.ts';
 import { Catalog, type ReadableState } from '../state/index.ts';
+import { ROUTES_VERSION } from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 
 const MINUTE_MS = 60_000;

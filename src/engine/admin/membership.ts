@@ -7,9 +7,10 @@
 //   DM2. A declaration counts only in the cluster that made it. One restored from a backup would
 //        otherwise take over the empty nodes of the original.
 
-import { type AdminOutcome, MANAGEMENT_VERSION, refuse } from '../commands/index.ts';
+import { type AdminOutcome, refuse } from '../commands/index.ts';
 import type { AdminContext } from '../execution/index.ts';
 import { Catalog, type ReadableState } from '../state/index.ts';
+import { MANAGEMENT_VERSION } from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 
 /** The last time that an empty node (one without data) was found at the address of a member. */

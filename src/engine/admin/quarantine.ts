@@ -2,7 +2,8 @@
 // directories were only moved, and so nothing was lost.
 
 import { type AdminOutcome, refuse } from '../commands/index.ts';
-import { COPY_QUARANTINE_VERSION, restorePointOf, revokeCopyQuarantine } from '../state/index.ts';
+import { restorePointOf, revokeCopyQuarantine } from '../state/index.ts';
+import { COPY_QUARANTINE_VERSION } from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 
 /**

@@ -3,13 +3,8 @@
 
 import type { AdminOutcome, OperationId } from '../commands/index.ts';
 import type { AdminContext } from '../execution/index.ts';
-import {
-  ERASURE_VERSION,
-  getUnexpired,
-  historyKey,
-  type ReadableState,
-  stateKey,
-} from '../state/index.ts';
+import { getUnexpired, historyKey, type ReadableState, stateKey } from '../state/index.ts';
+import { ERASURE_VERSION } from '../transaction/index.ts';
 import { ALERTS, type Alert } from './alerts.ts';
 import { adminCommand } from './command.ts';
 

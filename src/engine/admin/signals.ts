@@ -1,6 +1,6 @@
 // The admin command with which an operator signals a typed (durable) workflow. It is audited.
 
-import { type AdminOutcome, AUTHORING_VERSION, refuse } from '../commands/index.ts';
+import { type AdminOutcome, refuse } from '../commands/index.ts';
 import {
   type AdminContext,
   applyOutcome,
@@ -12,7 +12,7 @@ import {
 } from '../execution/index.ts';
 import { isDurable, openTimers } from '../patterns/index.ts';
 import { restorePointOf } from '../state/index.ts';
-import { withoutFailure } from '../transaction/index.ts';
+import { AUTHORING_VERSION, withoutFailure } from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 
 interface SignalInput {

@@ -6,7 +6,7 @@
 //        replicated collection of records) is full, an old record is evicted, but never one that
 //        has a pause or a limit.
 
-import { type AdminOutcome, CLUSTER_ACTOR, ROUTES_VERSION, refuse } from '../commands/index.ts';
+import { type AdminOutcome, CLUSTER_ACTOR, refuse } from '../commands/index.ts';
 import type { AdminContext } from '../execution/index.ts';
 import {
   allRulesOf,
@@ -20,6 +20,7 @@ import {
   targetAsOf,
 } from '../execution/index.ts';
 import { Catalog, type ReadableState } from '../state/index.ts';
+import { ROUTES_VERSION } from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 
 export interface TargetEvent {

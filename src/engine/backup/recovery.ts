@@ -15,7 +15,7 @@
 import { Buffer } from 'node:buffer';
 import type { TimeSlice } from '../../base/time-slice.ts';
 import { repairTransaction, suspendRestored } from '../admin/index.ts';
-import { INTEGRITY_VERSION, type OperationRequest, type Requester } from '../commands/index.ts';
+import type { OperationRequest, Requester } from '../commands/index.ts';
 import { unfinishedOf } from '../descriptions/index.ts';
 import { isHeld, isUncertain, mayBeUncommitted, unparked } from '../execution/index.ts';
 import type { OperationOutcome, Read, RefusalCode } from '../operations/index.ts';
@@ -31,6 +31,7 @@ import {
 import { readListed, readTransaction, StoreError } from '../store/index.ts';
 import {
   error,
+  INTEGRITY_VERSION,
   success,
   type Transaction,
   type TransactionDefaults,

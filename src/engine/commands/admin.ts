@@ -1,28 +1,4 @@
-// The types that admin commands share, and the cluster versions that features need.
-//
-// The cluster version is a replicated number that selects which formats may be stored and
-// replicated. Finalizing an upgrade raises it. docs/formats.md lists what each version enables.
-
-/** Enables admin commands, replicated JSON documents, and an `Actor` in requests. */
-export const ADMIN_VERSION = 3;
-/** Enables the additions of 0.8, such as tracing, webhooks and archiving expired transactions. */
-export const PLATFORM_VERSION = 4;
-/** Enables the additions of 0.9, such as mandatory peer authentication and workflow leases. */
-export const INTEGRITY_VERSION = 5;
-/** Enables the history: immutable files of finished transactions. */
-export const HISTORY_VERSION = 6;
-/** Enables the additions of 0.12, such as managed membership. */
-export const MANAGEMENT_VERSION = 7;
-/** Enables the additions of 0.13, such as the import from dtm. */
-export const IMPORT_VERSION = 8;
-/** Enables the additions of 0.14, such as typed workflows, names and labels. */
-export const AUTHORING_VERSION = 9;
-/** Enables the additions of 0.16, such as pauses and limits for single URL paths. */
-export const ROUTES_VERSION = 11;
-/** Enables the additions of 0.17, such as idempotency keys for payment providers. */
-export const PROVIDERS_VERSION = 12;
-/** Large transactions, which are stored in several chunks, go to history files too. */
-export const LARGE_HISTORY_VERSION = 11;
+// The types that admin commands share.
 
 export type Role = 'viewer' | 'service' | 'operator' | 'admin';
 

@@ -3,21 +3,11 @@
 
 export {
   type Actor,
-  ADMIN_VERSION,
   type AdminOutcome,
   type AdminRefusal,
-  AUTHORING_VERSION,
   type AuditEvent,
   CLUSTER_ACTOR,
-  HISTORY_VERSION,
-  IMPORT_VERSION,
-  INTEGRITY_VERSION,
-  LARGE_HISTORY_VERSION,
-  MANAGEMENT_VERSION,
-  PLATFORM_VERSION,
-  PROVIDERS_VERSION,
   type Requester,
-  ROUTES_VERSION,
   type Role,
   refuse,
 } from './admin.ts';

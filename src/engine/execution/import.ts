@@ -5,8 +5,9 @@ import { createPatterns } from '../patterns/index.ts';
 import { isLarge, type MutableState } from '../state/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 import { CommandBudget } from './command-budget.ts';
+import { TransactionCache } from './transaction-cache.ts';
 import { PartsCache } from './transaction-parts.ts';
-import { type TableDeps, TransactionCache, TransactionTable } from './transaction-table.ts';
+import { type TableDeps, TransactionTable } from './transaction-table.ts';
 
 /** Gids must be new to `state`. A transaction without a due time gets one as of `timeMs`. */
 export function transactionWriter(

@@ -71,8 +71,9 @@ export {
   subscribersProblem,
   TopicTable,
 } from './topics.ts';
+export { TransactionCache } from './transaction-cache.ts';
 export { type IsLarge, PartsCache } from './transaction-parts.ts';
-export { type TableDeps, TransactionCache, TransactionTable } from './transaction-table.ts';
+export { type TableDeps, TransactionTable } from './transaction-table.ts';
 export {
   isFromClient,
   isHeld,

@@ -12,13 +12,14 @@
 //   PR5. Whoever has subscribed a URL to a topic is a principal of the calls to it, and of no
 //        others. An admin who subscribes does not become one, for the reason in PR4.
 
-import { type Actor, PROVIDERS_VERSION } from '../commands/index.ts';
+import type { Actor } from '../commands/index.ts';
 import type { RequestOutcome } from '../patterns/index.ts';
 import type {
   Transaction,
   TransactionDefinition,
   TransactionOptions,
 } from '../transaction/index.ts';
+import { PROVIDERS_VERSION } from '../transaction/index.ts';
 
 export const PRINCIPALS_MAX = 16;
 /** Stands for all principals beyond the limit. None of these three is a valid token name. */

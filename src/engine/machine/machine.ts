@@ -21,7 +21,6 @@ import type {
   OperationId,
   TransactionChange,
 } from '../commands/index.ts';
-import { PROVIDERS_VERSION } from '../commands/index.ts';
 import {
   advance,
   CommandBudget,
@@ -56,7 +55,12 @@ import {
   type MutableState,
   quarantineCopy,
 } from '../state/index.ts';
-import { ACCEPTED_BEFORE, error, type OperationResult } from '../transaction/index.ts';
+import {
+  ACCEPTED_BEFORE,
+  error,
+  type OperationResult,
+  PROVIDERS_VERSION,
+} from '../transaction/index.ts';
 import { sizeOfCommand } from '../wire/index.ts';
 import { commandsByName } from './admin-commands.ts';
 import { type FindPlanned, findPlannedOf, type MachineFeature } from './feature.ts';

@@ -5,8 +5,9 @@
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { isJoint, type LogIndex, type NodeId, type RaftNode } from '../../raft/index.ts';
 import { recordLeaderMove, whyTransferMustWait } from '../admin/index.ts';
-import { CLUSTER_ACTOR, ROUTES_VERSION } from '../commands/index.ts';
+import { CLUSTER_ACTOR } from '../commands/index.ts';
 import { type Admin, notFinalized, type PeerRpc } from '../operations/index.ts';
+import { ROUTES_VERSION } from '../transaction/index.ts';
 import {
   type Candidacy,
   type Candidate,

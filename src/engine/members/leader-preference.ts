@@ -4,7 +4,8 @@
 
 import type { BootId, NodeId } from '../../raft/index.ts';
 import { holdLeader } from '../admin/index.ts';
-import { CLUSTER_ACTOR, ROUTES_VERSION } from '../commands/index.ts';
+import { CLUSTER_ACTOR } from '../commands/index.ts';
+import { ROUTES_VERSION } from '../transaction/index.ts';
 import type { Candidacy } from './candidates.ts';
 import { LeaderMover, type LeaderMoverDeps, type PreferenceStatus } from './leader-mover.ts';
 

@@ -5,9 +5,10 @@
 import type { Cancel } from '../../base/ports.ts';
 import { type Configuration, highestId, membersOf } from '../../raft/index.ts';
 import { DECLARATION, type Declaration, declarationOf, declareMembers } from '../admin/index.ts';
-import { CLUSTER_ACTOR, MANAGEMENT_VERSION } from '../commands/index.ts';
+import { CLUSTER_ACTOR } from '../commands/index.ts';
 import type { Identity } from '../log/index.ts';
 import type { Admin, PeerRpc } from '../operations/index.ts';
+import { MANAGEMENT_VERSION } from '../transaction/index.ts';
 import { differencesOf, type PendingAddress, validateAddressList } from './declared.ts';
 import type { MembersConsensus } from './leader-steps.ts';
 import { type PlanReport, Reconciler, type ReconcilerDeps } from './reconciler.ts';

@@ -14,6 +14,7 @@ import {
   type NodeId,
   wasRemoved,
 } from '../../raft/index.ts';
+import { MEMBERS_VERSION } from '../transaction/index.ts';
 import type { Finalization, MembershipRequest, RefusedOutcome } from './types.ts';
 
 export type RolesChange = Omit<MembersChange, 'catchUpMsMax'>;
@@ -25,9 +26,6 @@ export type Step =
   | Finalization
   | { readonly kind: 'transferLeadership'; readonly to: NodeId | undefined }
   | RefusedOutcome;
-
-/** From this cluster version on, the members can change, and nodes report their status. */
-const MEMBERS_VERSION = 2;
 
 const WILDCARD = /^(0[.]0[.]0[.]0|\[::\]):|:0$/;
 const LOOPBACK = /^(localhost|127[.][\d.]+|\[::1\]):/;

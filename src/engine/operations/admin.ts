@@ -3,15 +3,10 @@
 import type { Cancel } from '../../base/ports.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
 import { type AdminCommand, decodeAdminResult } from '../admin/index.ts';
-import {
-  type Actor,
-  ADMIN_VERSION,
-  type AdminRefusal,
-  type OperationRequest,
-  type Requester,
-} from '../commands/index.ts';
+import type { Actor, AdminRefusal, OperationRequest, Requester } from '../commands/index.ts';
 import type { ReadableState } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
+import { ADMIN_VERSION } from '../transaction/index.ts';
 import { type LocalCoordinator, notFinalized } from './coordinator.ts';
 import type { RefusalCode } from './types.ts';
 

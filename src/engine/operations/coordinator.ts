@@ -4,10 +4,10 @@
 import { messageOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { CLUSTER_VERSION_MAX } from '../../raft/index.ts';
-import { ADMIN_VERSION, type AppliedEntry, type OperationRequest } from '../commands/index.ts';
+import type { AppliedEntry, OperationRequest } from '../commands/index.ts';
 import { IncompleteTransactionError, type RememberedGid, type TopicPage } from '../state/index.ts';
 import { isHistoryDamaged, isStateDamaged, StoreError } from '../store/index.ts';
-import { FROZEN, headerOptionsOf, type Transaction } from '../transaction/index.ts';
+import { ADMIN_VERSION, FROZEN, headerOptionsOf, type Transaction } from '../transaction/index.ts';
 import type { AdmissionStatus } from './admission-queue.ts';
 import { AdmittedOperations } from './admitted-operations.ts';
 import {

@@ -8,11 +8,9 @@
 import { Buffer } from 'node:buffer';
 import type { Clock } from '../../base/ports.ts';
 import type { NodeId } from '../../raft/index.ts';
+import { RPC_VERSION } from '../transaction/index.ts';
 import { type ForwardTransport, RPC_FORMAT } from './forwarding.ts';
 import type { Consensus } from './types.ts';
-
-/** Nodes that support this cluster version serve RPCs. */
-const RPC_VERSION = 2;
 
 /** The other fields may come from a newer version, so the handler validates them. */
 type RpcRequest = Readonly<Record<string, unknown>> & { readonly kind: string };

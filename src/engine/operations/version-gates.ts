@@ -1,9 +1,10 @@
 // The features of requests that need a cluster version, because an older leader would ignore them.
 
-import { AUTHORING_VERSION, type OperationRequest, PROVIDERS_VERSION } from '../commands/index.ts';
+import type { OperationRequest } from '../commands/index.ts';
 import {
   ADDED_COMPENSATION_VERSION,
   ALL_OR_NOTHING_VERSION,
+  AUTHORING_VERSION,
   COMMIT_POINT_VERSION,
   CONCURRENCY_KEYS_VERSION,
   EVIDENCE_VERSION,
@@ -11,6 +12,7 @@ import {
   isPivotEvent,
   LONG_WORKFLOWS_VERSION,
   PROGRESS_VERSION,
+  PROVIDERS_VERSION,
   type ProviderCall,
   SIGNAL_NUMBER_SEPARATOR,
   type TransactionInput,

@@ -22,6 +22,7 @@ import {
   failure,
   REASON_BYTES_MAX,
   type RegisterRequest,
+  STEP_END_VERSION,
   success,
   type Transaction,
   type TransactionInput,
@@ -48,8 +49,6 @@ const STEP_OPS = [
   'business',
 ] as const satisfies readonly BranchOp[];
 
-/** The cluster version that enables WR3: a started step can record its end beyond the limits. */
-const STEP_END_VERSION = 10;
 /**
  * The branch id suffix of an in-doubt marker: a `business` row which says that a step failed on a
  * retry, so an earlier attempt may have taken effect.

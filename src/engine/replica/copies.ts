@@ -25,8 +25,9 @@ import {
 } from '../../raft/index.ts';
 import { sessionBootOf } from '../execution/index.ts';
 import type { Consensus } from '../operations/index.ts';
-import { COPY_QUARANTINE_VERSION, type CopiedState, restorePointOf } from '../state/index.ts';
+import { type CopiedState, restorePointOf } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
+import { COPY_QUARANTINE_VERSION } from '../transaction/index.ts';
 
 /** One boot (process start) of a node whose data directory is marked as a copy. */
 export interface Copy {

@@ -16,12 +16,16 @@ import {
   migrationVersionOf,
   restartHistoryMigration,
 } from '../admin/index.ts';
-import { CLUSTER_ACTOR, HISTORY_VERSION, LARGE_HISTORY_VERSION } from '../commands/index.ts';
+import { CLUSTER_ACTOR } from '../commands/index.ts';
 import { hasDeferredHistory } from '../execution/index.ts';
 import type { Admin } from '../operations/index.ts';
 import { expiryRange, gidOfExpiryKey, hasSearchIndex, watermarkOf } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
-import { LONG_WORKFLOWS_VERSION } from '../transaction/index.ts';
+import {
+  HISTORY_VERSION,
+  LARGE_HISTORY_VERSION,
+  LONG_WORKFLOWS_VERSION,
+} from '../transaction/index.ts';
 import { firstExpiredMs, historyHorizonMs } from './history-horizon.ts';
 import type { Leader, LeaderTask, RunningTask } from './leader-tasks.ts';
 

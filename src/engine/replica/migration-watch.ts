@@ -5,10 +5,10 @@
 import { messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import { HISTORY_MIGRATION, migrationCursorOf, migrationVersionOf } from '../admin/index.ts';
-import { LARGE_HISTORY_VERSION } from '../commands/index.ts';
 import type { Admin } from '../operations/index.ts';
 import { type ReadableState, transactionsRange } from '../state/index.ts';
 import { type Store, StoreError } from '../store/index.ts';
+import { LARGE_HISTORY_VERSION } from '../transaction/index.ts';
 
 export class MigrationWatch {
   readonly #store: Store;

@@ -6,8 +6,9 @@ import { alertsWithStaleExample, dropQuotes } from '../admin/index.ts';
 import { CLUSTER_ACTOR, type OperationId } from '../commands/index.ts';
 import { lastOperationWithText } from '../execution/index.ts';
 import type { Admin } from '../operations/index.ts';
-import { DamagedRecordError, ERASURE_VERSION } from '../state/index.ts';
+import { DamagedRecordError } from '../state/index.ts';
 import { type Store, StoreError } from '../store/index.ts';
+import { ERASURE_VERSION } from '../transaction/index.ts';
 import type { LeaderTask } from './leader-tasks.ts';
 
 interface Deps {

@@ -19,7 +19,7 @@ import {
 } from '../../raft/index.ts';
 import { hasArchive } from '../admin/index.ts';
 import { AlertManager } from '../alerts/index.ts';
-import { type Command, INTEGRITY_VERSION } from '../commands/index.ts';
+import type { Command } from '../commands/index.ts';
 import { aheadOfWallUntilMsOf } from '../execution/index.ts';
 import type { Identity, SegmentedLog } from '../log/index.ts';
 import { findPlannedOf, Machine } from '../machine/index.ts';
@@ -44,7 +44,7 @@ import {
   type TransactionObserver,
   type TransactionSource,
 } from '../scheduler/index.ts';
-import { COPY_QUARANTINE_VERSION, definitionKey } from '../state/index.ts';
+import { definitionKey } from '../state/index.ts';
 import {
   isHistoryDamaged,
   isStateDamaged,
@@ -53,6 +53,7 @@ import {
   StoreError,
 } from '../store/index.ts';
 import { Targets } from '../targets/index.ts';
+import { COPY_QUARANTINE_VERSION, INTEGRITY_VERSION } from '../transaction/index.ts';
 import { sizeOfCommand } from '../wire/index.ts';
 import type { Copies } from './copies.ts';
 import { manageDiskSpace } from './disk-space.ts';

@@ -12,7 +12,6 @@ import { Catalog, type ReadableState } from './collections.ts';
 import { catalogKey, gidBytes, type KeyRange } from './keyspace.ts';
 import type { Key, MutableState } from './types.ts';
 
-export const ERASURE_VERSION = 16;
 export const ERASURE_MARKERS: KeyRange = { gte: '\x17', lt: '\x18' };
 
 interface ErasureTotals {

@@ -176,7 +176,6 @@ export {
 } from './response-codec.ts';
 export {
   addRestorePoint,
-  COPY_QUARANTINE_VERSION,
   type CopiedState,
   decodeRestorePoint,
   encodeRestorePoint,

@@ -13,9 +13,6 @@ import { packVersioned, unpackVersioned } from './format.ts';
 import { catalogKey, RESTORE_POINT_KEY } from './keyspace.ts';
 import type { MutableState } from './types.ts';
 
-/** From this cluster version on, every node notices a quarantine that begins while it runs. */
-export const COPY_QUARANTINE_VERSION = 10;
-
 /** Identifies the old cluster's state that this cluster started from. */
 export interface CopiedState {
   /** The id of the old cluster. */

@@ -3,9 +3,6 @@
 
 import type { Transaction } from './types.ts';
 
-export const CONCURRENCY_KEYS_VERSION = 15;
-/** Older nodes would derive other index keys from a record with `keepsKey`. */
-export const KEPT_HOLDERS_VERSION = 17;
 export const CONCURRENCY_KEY_LENGTH_MAX = 256;
 /** The code of the result for a transaction that would rather be refused than wait. */
 export const KEY_HELD = 'KEY_HELD';

@@ -4,25 +4,8 @@
 // progress in checkpoints. A generation is the part of a workflow between two continue-as-news.
 
 import type { StackTrace } from './lineage.ts';
-import type { AttemptError, ProviderCall, TransactionInput } from './types.ts';
-
-/**
- * From this cluster version on, a compensation may be recorded after its step, and a rollback waits
- * for that.
- */
-export const ADDED_COMPENSATION_VERSION = 10;
-
-/** From this cluster version on, a workflow may have commit points (the `commit` event). */
-export const COMMIT_POINT_VERSION = 12;
-
-/** From this cluster version on, a workflow may store `Lineage` and `RowDetails` (lineage.ts). */
-export const LONG_WORKFLOWS_VERSION = 13;
-
-/** From this cluster version on, steps can be pivots, and more evidence about their effects is stored. */
-export const EVIDENCE_VERSION = 14;
-
-/** The cluster version from which a client can ask for an all-or-nothing cancellation. */
-export const ALL_OR_NOTHING_VERSION = 17;
+import type { ProviderCall } from './step-types.ts';
+import type { AttemptError, TransactionInput } from './types.ts';
 
 /** A compensation without a URL is code that the worker runs. */
 export interface Compensation {

@@ -2,11 +2,9 @@
 // (docs/protocol.md §13). Most transactions have none, and pay one property read for that.
 
 import { headerOptionsOf } from './header-options.ts';
+import type { OutcomeRule, StepOptions, StepValues } from './step-types.ts';
 import type {
   Extensions,
-  OutcomeRule,
-  StepOptions,
-  StepValues,
   Transaction,
   TransactionDefinition,
   TransactionOptions,

@@ -1,7 +1,7 @@
 // Who may have sent an idempotency key: the typed view of `IdempotencyKey.sender`, and its
 // transitions. Only this file knows how that is stored.
 
-import type { IdempotencyKey, ProviderCall } from './types.ts';
+import type { IdempotencyKey, ProviderCall } from './step-types.ts';
 
 export type KeyState =
   | { readonly kind: 'unsent' }

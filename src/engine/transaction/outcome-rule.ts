@@ -1,7 +1,8 @@
 // Applies a client's rule for which HTTP responses of a service mean success, failure or "ongoing"
 // (docs/protocol.md §13.3).
 
-import type { Attempt, OutcomeRule } from './types.ts';
+import type { OutcomeRule } from './step-types.ts';
+import type { Attempt } from './types.ts';
 
 type Verdict = Exclude<Attempt['outcome'], 'unknown'>;
 

@@ -3,7 +3,8 @@
 // index of a branch row (docs/glossary.md).
 
 import { hashPayload } from './payloads.ts';
-import type { IdempotencyKey, ProviderCall, Transaction } from './types.ts';
+import type { IdempotencyKey, ProviderCall } from './step-types.ts';
+import type { Transaction } from './types.ts';
 
 export const KEY_HEADER = 'Idempotency-Key';
 /** By default, a provider is assumed to remember an idempotency key for this long. */

@@ -9,7 +9,8 @@ import {
   parsedValueAt,
   verdictByField,
 } from '../../shared/responses/body-rules.ts';
-import type { Attempt, LookupRule, ProviderRefusal } from './types.ts';
+import type { LookupRule, ProviderRefusal } from './step-types.ts';
+import type { Attempt } from './types.ts';
 
 const NOT_FOUND = [404];
 /** Where APIs put an error's code. */

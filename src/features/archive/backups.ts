@@ -10,7 +10,7 @@
 import { addAbortListener } from 'node:events';
 import { itemsOf } from '../../base/parse.ts';
 import { type Packing, packed, suffixOf } from '../../engine/backup/index.ts';
-import { MANAGEMENT_VERSION } from '../../engine/commands/index.ts';
+import { MANAGEMENT_VERSION } from '../../engine/transaction/index.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
 import type { ExportContext } from './context.ts';
 import { DestinationError, type StoredFile, stampOf } from './destination.ts';

@@ -11,14 +11,10 @@
 //        is final (state/history.ts HR3).
 
 import { adminCommand, OTHER_TERM, raiseWatermark } from '../../engine/admin/index.ts';
-import {
-  type AdminOutcome,
-  HISTORY_VERSION,
-  PLATFORM_VERSION,
-} from '../../engine/commands/index.ts';
+import type { AdminOutcome } from '../../engine/commands/index.ts';
 import { type AdminContext, purge, timeJumpsOf } from '../../engine/execution/index.ts';
 import { Catalog, type ReadableState } from '../../engine/state/index.ts';
-import { hashPayload } from '../../engine/transaction/index.ts';
+import { HISTORY_VERSION, hashPayload, PLATFORM_VERSION } from '../../engine/transaction/index.ts';
 
 /** The kind of export: the archive of expired transactions, or scheduled backups. */
 export type ExportKind = 'archive' | 'backup';

@@ -2,9 +2,9 @@
 // due next. Any node computes it from its state.
 
 import type { ResponseOf } from '../../contract/index.ts';
-import { PLATFORM_VERSION } from '../../engine/commands/index.ts';
 import { firstExpiredMs, type LocalReplica } from '../../engine/replica/index.ts';
 import { historyExpiryRange } from '../../engine/state/index.ts';
+import { PLATFORM_VERSION } from '../../engine/transaction/index.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
 import { readSchedule } from '../../server/config/archive.ts';
 import type { Config } from '../../server/config/index.ts';

@@ -9,8 +9,7 @@ import { adminCommand } from '../../engine/admin/index.ts';
 import { type AdminOutcome, refuse } from '../../engine/commands/index.ts';
 import { type AdminContext, load } from '../../engine/execution/index.ts';
 import { outcomeOf } from '../../engine/patterns/index.ts';
-import { ERASURE_VERSION } from '../../engine/state/index.ts';
-import { isFinal, type Transaction } from '../../engine/transaction/index.ts';
+import { ERASURE_VERSION, isFinal, type Transaction } from '../../engine/transaction/index.ts';
 
 /** The creation time tells the transaction from a later one with its gid. */
 export type Member = readonly [gid: string, createTimeMs: number];

@@ -2,9 +2,10 @@
 
 import type { CheckedInputOf, ResponseOf } from '../../contract/index.ts';
 import { searchTransactions } from '../../engine/queries/index.ts';
-import { ERASURE_VERSION, gidProblem, isErasedGid } from '../../engine/state/index.ts';
+import { gidProblem, isErasedGid } from '../../engine/state/index.ts';
 import { readTransaction } from '../../engine/store/index.ts';
 import type { Transaction } from '../../engine/transaction/index.ts';
+import { ERASURE_VERSION } from '../../engine/transaction/index.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
 import { ConcurrencyLimit, requestSlice } from '../../server/http/pacing.ts';
 import { eraseTransactions, obstacleText } from './commands.ts';

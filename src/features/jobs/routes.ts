@@ -4,13 +4,13 @@
 
 import { randomBytes } from 'node:crypto';
 import type { CheckedInputOf, ResponseOf } from '../../contract/index.ts';
+import { notFinalized } from '../../engine/operations/index.ts';
+import type { ReadableState, RestorePoint } from '../../engine/state/index.ts';
 import {
   AUTHORING_VERSION,
   INTEGRITY_VERSION,
   ROUTES_VERSION,
-} from '../../engine/commands/index.ts';
-import { notFinalized } from '../../engine/operations/index.ts';
-import type { ReadableState, RestorePoint } from '../../engine/state/index.ts';
+} from '../../engine/transaction/index.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
 import { Previews, previewKey } from '../../server/admin/previews.ts';
 import { repairContextOf } from '../../server/admin/repairs.ts';

@@ -12,7 +12,7 @@
 
 import type { InputOf, ResponseOf } from '../../contract/index.ts';
 import { adminCommand } from '../../engine/admin/index.ts';
-import { type AdminOutcome, IMPORT_VERSION, refuse } from '../../engine/commands/index.ts';
+import { type AdminOutcome, refuse } from '../../engine/commands/index.ts';
 import {
   type AdminContext,
   refusalIfUncallable,
@@ -25,7 +25,12 @@ import {
   type Patterns,
 } from '../../engine/patterns/index.ts';
 import { Catalog, isErasedGid, type ReadableState, type Topic } from '../../engine/state/index.ts';
-import { isFinal, type Transaction } from '../../engine/transaction/index.ts';
+import {
+  IMPORT_VERSION,
+  isFinal,
+  MIGRATION_ID_VERSION,
+  type Transaction,
+} from '../../engine/transaction/index.ts';
 import { CLOCK_SKEW_MS_MIN, differenceOf } from './comparison.ts';
 
 /**
@@ -35,9 +40,6 @@ import { CLOCK_SKEW_MS_MIN, differenceOf } from './comparison.ts';
  */
 type Phase = ResponseOf<'GET /v1/migration'>['phase'];
 type RouterReport = InputOf<'POST /v1/migration/router'>;
-
-/** The first cluster version in which the migration has an id. */
-export const MIGRATION_ID_VERSION = 10;
 
 interface Migration {
   /** dtm's store records the same id (cli/migration/pairing.ts). */

@@ -5,6 +5,7 @@ import type { CheckedInputOf, ResponseOf } from '../../contract/index.ts';
 import { subscribersProblem } from '../../engine/execution/index.ts';
 import { createPatterns, type ImportedRecord } from '../../engine/patterns/index.ts';
 import type { Transaction } from '../../engine/transaction/index.ts';
+import { MIGRATION_ID_VERSION } from '../../engine/transaction/index.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
 import { checkAllowed } from '../../server/dtm/allowed-urls.ts';
 import { TransactionInputs, validateGid } from '../../server/dtm/index.ts';
@@ -14,7 +15,6 @@ import {
   importTopic,
   importTransactions,
   isLive,
-  MIGRATION_ID_VERSION,
   migrationOf,
   problemOf,
   reportRouter,

@@ -15,7 +15,12 @@ import { adminCommand } from '../../engine/admin/index.ts';
 import type { AdminOutcome } from '../../engine/commands/index.ts';
 import { type AdminContext, load } from '../../engine/execution/index.ts';
 import { IncompleteTransactionError } from '../../engine/state/index.ts';
-import { isFinal, isQueued, type TransactionDefaults } from '../../engine/transaction/index.ts';
+import {
+  isFinal,
+  isQueued,
+  SCHEDULES_VERSION,
+  type TransactionDefaults,
+} from '../../engine/transaction/index.ts';
 import { assertThat } from '../../raft/index.ts';
 import { stateAt, withSpan } from './gaps.ts';
 import { revocationOf } from './owner.ts';
@@ -32,7 +37,6 @@ import {
   type Run,
   restoredMsOf,
   restoreIndexOf,
-  SCHEDULES_VERSION,
   type Schedule,
   saveSchedule,
   scheduleOf,

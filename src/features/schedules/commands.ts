@@ -18,7 +18,7 @@ import {
   scheduleTemplateKey,
   writeDocument,
 } from '../../engine/state/index.ts';
-import { FROZEN } from '../../engine/transaction/index.ts';
+import { DERIVED_GIDS_VERSION, FROZEN, SCHEDULES_VERSION } from '../../engine/transaction/index.ts';
 import { RESTORED } from './advance.ts';
 import { stateAt, withSpan } from './gaps.ts';
 import { needsTimedGid } from './legacy/timed-gids.ts';
@@ -36,7 +36,6 @@ import {
   restoredMsOf,
   restoreIndexOf,
   SCHEDULES_MAX,
-  SCHEDULES_VERSION,
   type Schedule,
   type ScheduleContext,
   type Spec,
@@ -49,7 +48,7 @@ import {
   withEvent,
 } from './schedule.ts';
 import { takeTombstone, writeTombstone } from './tombstone.ts';
-import { DERIVED_GIDS_VERSION, derivedGidOf, recordUse } from './trigger-ids.ts';
+import { derivedGidOf, recordUse } from './trigger-ids.ts';
 import { deleteExpiredKeys, forgetTriggers, rememberTrigger, triggeredGidOf } from './triggers.ts';
 
 export const IN_QUARANTINE =

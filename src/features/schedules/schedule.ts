@@ -20,7 +20,6 @@ import type { TransactionInput } from '../../engine/transaction/index.ts';
 import { assertThat } from '../../raft/index.ts';
 import { type Gap, withSpan } from './gaps.ts';
 
-export const SCHEDULES_VERSION = 16;
 export const SCHEDULES_MAX = 50_000;
 /** The most occurrences of one backfill, and the most that wait in a schedule's queue. */
 export const QUEUE_LENGTH_MAX = 400;

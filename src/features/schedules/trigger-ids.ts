@@ -16,7 +16,6 @@ import {
 } from '../../engine/state/index.ts';
 import type { ScheduleContext } from './schedule.ts';
 
-export const DERIVED_GIDS_VERSION = 17;
 /** As long as the gids that a handler starts are remembered. */
 export const REPEAT_MS = 90 * 86_400_000;
 /** More than one, so that the keys of a past burst are deleted faster than new ones come. */

@@ -4,10 +4,10 @@
 import { hostname } from 'node:os';
 import type { Counter } from 'prom-client';
 import { systemClock, systemRandom } from '../../base/system.ts';
-import { PLATFORM_VERSION } from '../../engine/commands/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import { recordedTraceOf } from '../../engine/state/index.ts';
 import type { TransactionTrace } from '../../engine/transaction/index.ts';
+import { PLATFORM_VERSION } from '../../engine/transaction/index.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
 import type { FeatureDeps } from '../../server/admin/feature.ts';
 import { readContext } from './context.ts';

@@ -5,15 +5,14 @@
 // (delivery.ts).
 
 import { adminCommand } from '../../engine/admin/index.ts';
-import {
-  type AdminOutcome,
-  MANAGEMENT_VERSION,
-  PLATFORM_VERSION,
-  refuse,
-} from '../../engine/commands/index.ts';
+import { type AdminOutcome, refuse } from '../../engine/commands/index.ts';
 import type { AdminContext } from '../../engine/execution/index.ts';
 import { Catalog, type ReadableState } from '../../engine/state/index.ts';
-import { redactedUrl } from '../../engine/transaction/index.ts';
+import {
+  MANAGEMENT_VERSION,
+  PLATFORM_VERSION,
+  redactedUrl,
+} from '../../engine/transaction/index.ts';
 import { DEAD_QUEUE, NEW_QUEUE, Outbox, WEBHOOKS, type Webhook } from './outbox.ts';
 
 /**

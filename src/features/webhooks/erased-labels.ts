@@ -7,7 +7,8 @@ import { adminCommand } from '../../engine/admin/index.ts';
 import { type AdminOutcome, CLUSTER_ACTOR } from '../../engine/commands/index.ts';
 import type { AdminContext } from '../../engine/execution/index.ts';
 import type { Leader, RunningTask } from '../../engine/replica/index.ts';
-import { ERASURE_VERSION, ERASURES, hasErasures, isErasedGid } from '../../engine/state/index.ts';
+import { ERASURES, hasErasures, isErasedGid } from '../../engine/state/index.ts';
+import { ERASURE_VERSION } from '../../engine/transaction/index.ts';
 import { Outbox, WEBHOOKS } from './outbox.ts';
 
 interface Events {

@@ -3,7 +3,7 @@
 
 import { randomBytes } from 'node:crypto';
 import type { CheckedInputOf } from '../../contract/index.ts';
-import { MANAGEMENT_VERSION, PLATFORM_VERSION } from '../../engine/commands/index.ts';
+import { MANAGEMENT_VERSION, PLATFORM_VERSION } from '../../engine/transaction/index.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
 import { withAudit } from '../../server/admin/audited.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';

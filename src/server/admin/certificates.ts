@@ -4,7 +4,7 @@
 import type { X509Certificate } from 'node:crypto';
 import type { ResponseOf } from '../../contract/index.ts';
 import { recordNote } from '../../engine/admin/index.ts';
-import { INTEGRITY_VERSION } from '../../engine/commands/index.ts';
+import { INTEGRITY_VERSION } from '../../engine/transaction/index.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
 import { isLoopback } from '../config/checks.ts';
 import { exposureWarnings } from '../config/index.ts';

@@ -9,12 +9,7 @@ import {
   refusalOfDiscard,
   repairTransaction,
 } from '../../engine/admin/index.ts';
-import {
-  INTEGRITY_VERSION,
-  PROVIDERS_VERSION,
-  type RepairContext,
-  type RepairRequest,
-} from '../../engine/commands/index.ts';
+import type { RepairContext, RepairRequest } from '../../engine/commands/index.ts';
 import { findLeftoverKeys } from '../../engine/queries/index.ts';
 import {
   planMismatch,
@@ -23,7 +18,12 @@ import {
   repairReport,
 } from '../../engine/repairs/index.ts';
 import { readTransaction } from '../../engine/store/index.ts';
-import { redactedUrl, type Transaction } from '../../engine/transaction/index.ts';
+import {
+  INTEGRITY_VERSION,
+  PROVIDERS_VERSION,
+  redactedUrl,
+  type Transaction,
+} from '../../engine/transaction/index.ts';
 import { checkCorrection, checkHeaderChanges, lostRegistration, shownValue } from '../dtm/index.ts';
 import { inputLimits } from '../dtm/input-defaults.ts';
 import { InvalidRequestError } from '../listener/errors.ts';

@@ -10,14 +10,14 @@ import {
   settingChanges,
 } from '../../engine/admin/index.ts';
 import { isInvalidRecipient } from '../../engine/backup/index.ts';
+import { settingsDenial } from '../../engine/commands/index.ts';
+import type { LocalReplica } from '../../engine/replica/index.ts';
+import type { ReadableState } from '../../engine/state/index.ts';
 import {
   MANAGEMENT_VERSION,
   PLATFORM_VERSION,
   ROUTES_VERSION,
-  settingsDenial,
-} from '../../engine/commands/index.ts';
-import type { LocalReplica } from '../../engine/replica/index.ts';
-import type { ReadableState } from '../../engine/state/index.ts';
+} from '../../engine/transaction/index.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
 import { configProblems } from '../config/checks.ts';
 import { type Config, SETTINGS } from '../config/schema.ts';

@@ -7,11 +7,12 @@ import { isDeepStrictEqual } from 'node:util';
 import { addressText } from '../../base/addresses.ts';
 import { itemsOf } from '../../base/parse.ts';
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
-import { IMPORT_VERSION, PLATFORM_VERSION } from '../../engine/commands/index.ts';
 import { EGRESS_REFUSAL, type EgressPolicy } from '../../engine/targets/index.ts';
 import {
+  IMPORT_VERSION,
   isHttpUrl,
   isSupportedByVersion012,
+  PLATFORM_VERSION,
   parseServiceUrl,
   withoutPlainScheme,
 } from '../../engine/transaction/index.ts';

@@ -7,7 +7,7 @@
 // connection.
 
 import { itemsOf } from '../../base/parse.ts';
-import { INTEGRITY_VERSION } from '../../engine/commands/index.ts';
+import { INTEGRITY_VERSION } from '../../engine/transaction/index.ts';
 import type { Config } from '../config/index.ts';
 import type { InitialConfig } from './handshake.ts';
 import type { Secrets } from './sealing.ts';

@@ -3,6 +3,7 @@
 import type { Cancel } from '../../../base/ports.ts';
 import type { Condition } from '../../../engine/alerts/index.ts';
 import type { LeaderTask, LocalReplica } from '../../../engine/replica/index.ts';
+import { PROBLEM_ALERTS_VERSION } from '../../../engine/transaction/index.ts';
 import {
   type AreaReport,
   CHECK_FAILED,
@@ -12,8 +13,6 @@ import {
   summaryOf,
 } from './source.ts';
 
-/** An older leader would take these alerts for stuck transactions, and resolve them. */
-const PROBLEM_ALERTS_VERSION = 17;
 const INTERVAL_MS = 10_000;
 
 export function problemAlertsTask(

@@ -11,8 +11,8 @@ import type { Deadlines } from '../deadlines.ts';
 import type { Endpoint, HealthObservation } from '../discovery/endpoint.ts';
 import { type EndpointDeps, Endpoints } from '../discovery/endpoints.ts';
 import { RESOLVED_ADDRESSES_MAX } from '../discovery/resolve.ts';
-import type { DispatchedCall, HttpConnections, Route, RoutedCall, Routes } from './call.ts';
 import { ConnectionRace, type RaceOwner } from './connection-race.ts';
+import type { DispatchedCall, HttpConnections, Route, RoutedCall, Routes } from './ports.ts';
 
 interface BalancerDeps {
   readonly endpointDeps: EndpointDeps;

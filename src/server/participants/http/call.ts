@@ -5,7 +5,6 @@
 
 import { errors } from 'undici';
 import {
-  type BranchCall,
   type CallOutcome,
   EGRESS_REFUSAL,
   type EgressPolicy,
@@ -36,59 +35,17 @@ import {
   whyNoResult,
 } from '../call-error.ts';
 import type { Deadline } from '../deadlines.ts';
-import type { Endpoint, HealthObservation } from '../discovery/endpoint.ts';
-import type { Endpoints } from '../discovery/endpoints.ts';
+import type { HealthObservation } from '../discovery/endpoint.ts';
 import type { CallCredentials, CallWithCredentials, Sign } from '../grant.ts';
-import type { Connections, QueuedCall, Target } from '../target.ts';
+import type { QueuedCall, Target } from '../target.ts';
 import { type NotSent, QUEUE_FULL, type Reachability } from '../target-table.ts';
 import { virtualHostIn, withHeaders, withSignature } from './call-headers.ts';
 import { DISCOVERY_PROTOCOL } from './call-url.ts';
 import { type HttpBody, type HttpCallFormat, type HttpRequest, readByRule } from './form.ts';
-import type { RequestController, ResponseHandler } from './http1-connection.ts';
+import type { RequestController } from './http1-connection.ts';
+import type { Route, RoutedCall, Routes } from './ports.ts';
 import type { ResponseDecoder } from './response-coding.ts';
 import { type ResponseBody, type ResponseMemory, ResponseText } from './response-text.ts';
-
-/** One connection per call in flight, so a request never waits behind another. */
-export interface HttpConnections extends Connections {
-  /** From now on the connection reports to the call. */
-  dispatch(call: DispatchedCall): void;
-}
-
-export interface DispatchedCall extends ResponseHandler {
-  /** The gid is only used in log lines. */
-  readonly gid: string | undefined;
-  /** For the test kit, which cannot identify the step from a request without dtm's query string. */
-  readonly call?: BranchCall | undefined;
-  readonly path: string;
-  readonly method: HttpMethod;
-  /** Names and values, alternating. */
-  readonly headers: string[];
-  readonly body: HttpBody;
-}
-
-/**
- * A route in the network sense: the connection pool of one address of a target service. Each
- * `dispatch` is followed by one `ended`.
- */
-export interface Route {
-  readonly endpoint: Endpoint;
-  dispatch(call: DispatchedCall): void;
-  ended(observation: HealthObservation | undefined): void;
-}
-
-export interface RoutedCall extends DispatchedCall {
-  readonly isSettled: boolean;
-  /** Set before `onRequestStart`. From then on, the call reports its end to the route. */
-  route: Route | undefined;
-}
-
-/** The connections to all addresses of a target. */
-export interface Routes extends Connections {
-  readonly endpoints: Endpoints;
-  dispatch(call: RoutedCall): void;
-  /** Nothing was written to `tried`. If there is no other address, the call gets `error` again. */
-  failOver(call: RoutedCall, tried: Route, error: Error): void;
-}
 
 export type HttpTarget = Target<Routes, HttpCall>;
 

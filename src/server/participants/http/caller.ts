@@ -23,13 +23,7 @@ import { markedForRedirect } from '../own-calls.ts';
 import { type Done, OutcomeReporter } from '../report-once.ts';
 import { QUEUE_FULL, TargetTable } from '../target-table.ts';
 import { HttpBalancer } from './balancer.ts';
-import {
-  HttpCall,
-  type HttpCallOwner,
-  type HttpConnections,
-  type HttpTarget,
-  type Routes,
-} from './call.ts';
+import { HttpCall, type HttpCallOwner, type HttpTarget } from './call.ts';
 import {
   CallHeaders,
   withAuthorization,
@@ -41,6 +35,7 @@ import { authorizationOf, type CallUrl, CallUrlCache, DAPR_APP_KEY } from './cal
 import { ConnectionBudget } from './connection-budget.ts';
 import { branchCallFormat, type HttpCallFormat } from './form.ts';
 import { Http1Pool } from './http1-pool.ts';
+import type { HttpConnections, Routes } from './ports.ts';
 import { ResponseDecoder } from './response-coding.ts';
 import { ResponseMemory } from './response-text.ts';
 import { ReusePolicy } from './reuse-policy.ts';

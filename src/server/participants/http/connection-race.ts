@@ -10,7 +10,8 @@ import type { Clock } from '../../../base/ports.ts';
 import type { Deadline, Deadlines } from '../deadlines.ts';
 import { choose, type Endpoint, FALLBACK_DELAY_MS } from '../discovery/endpoint.ts';
 import type { Endpoints } from '../discovery/endpoints.ts';
-import { ABORTED, type DispatchedCall, isLocalAbort, type Route, type RoutedCall } from './call.ts';
+import { ABORTED, isLocalAbort } from './call.ts';
+import type { DispatchedCall, Route, RoutedCall } from './ports.ts';
 
 export interface RaceOwner {
   readonly clock: Clock;

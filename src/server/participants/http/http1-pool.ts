@@ -10,7 +10,6 @@ import { errors } from 'undici';
 import type { HttpProxy } from '../../../base/addresses.ts';
 import type { Cancel, Clock } from '../../../base/ports.ts';
 import type { ParticipantsConfig } from '../config.ts';
-import type { DispatchedCall, HttpConnections } from './call.ts';
 import type { ConnectionBudget, IdleConnectionHolder } from './connection-budget.ts';
 import { lengthOf } from './form.ts';
 import {
@@ -19,6 +18,7 @@ import {
   RequestHeads,
   type WrittenRequest,
 } from './http1-connection.ts';
+import type { DispatchedCall, HttpConnections } from './ports.ts';
 import type { ReusePolicy } from './reuse-policy.ts';
 import type { ThreadConnections } from './thread-connections.ts';
 

@@ -5,11 +5,11 @@ import { AUDIT_LOG, repairTransaction } from '../../../../src/engine/admin/index
 import { bootstrapCluster, Recovery } from '../../../../src/engine/backup/index.ts';
 import {
   CLUSTER_ACTOR,
-  INTEGRITY_VERSION,
   type OperationRequest,
   type RepairRequest,
 } from '../../../../src/engine/commands/index.ts';
 import type { LocalReplica } from '../../../../src/engine/replica/index.ts';
+import { INTEGRITY_VERSION } from '../../../../src/engine/transaction/index.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
 import {
   bareInput,

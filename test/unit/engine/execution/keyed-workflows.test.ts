@@ -2,11 +2,12 @@
 
 import { describe, expect, it } from 'vitest';
 import { repairTransaction } from '../../../../src/engine/admin/index.ts';
-import { PROVIDERS_VERSION, type RepairRequest } from '../../../../src/engine/commands/index.ts';
+import type { RepairRequest } from '../../../../src/engine/commands/index.ts';
 import { blockersOf } from '../../../../src/engine/descriptions/index.ts';
 import { createPatterns, providerRequestOf } from '../../../../src/engine/patterns/index.ts';
 import { NO_UNCOMMITTED_PROGRESS } from '../../../../src/engine/patterns/saga-compensation.ts';
 import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
+import { PROVIDERS_VERSION } from '../../../../src/engine/transaction/index.ts';
 import { runView } from '../../../../src/server/dtm/http/workflow-view.ts';
 import { bareInput, DAY_MS, DEFAULTS, Replica } from '../machine/fixtures.ts';
 import { HOUR_MS, keyedStep, restore } from '../machine/keyed-fixtures.ts';

@@ -1,13 +1,10 @@
 import { expect, it } from 'vitest';
-import {
-  type Actor,
-  type OperationRequest,
-  PROVIDERS_VERSION,
-} from '../../../../src/engine/commands/index.ts';
+import type { Actor, OperationRequest } from '../../../../src/engine/commands/index.ts';
 import { PRINCIPALS_MAX } from '../../../../src/engine/execution/principals.ts';
 import { createPatterns } from '../../../../src/engine/patterns/index.ts';
 import { branchCall } from '../../../../src/engine/scheduler/branch-call.ts';
 import type { TransactionInput, WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
+import { PROVIDERS_VERSION } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, bytes, DEFAULTS, Replica, sagaInput } from '../machine/fixtures.ts';
 import { HOUR_MS, keyedStep } from '../machine/keyed-fixtures.ts';
 

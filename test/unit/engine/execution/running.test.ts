@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { TransactionCache } from '../../../../src/engine/execution/transaction-table.ts';
+import { TransactionCache } from '../../../../src/engine/execution/transaction-cache.ts';
 import {
   allocateBytes,
   SHARED_BLOCK_BYTES,

@@ -4,6 +4,7 @@ import { type AdminCommand, decodeAdminResult } from '../../../../src/engine/adm
 import { changeToken } from '../../../../src/engine/authorization/index.ts';
 import { type Actor, CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import { encodeRestorePoint, RESTORE_POINT_KEY } from '../../../../src/engine/state/index.ts';
+import { SCHEDULES_VERSION } from '../../../../src/engine/transaction/index.ts';
 import { advanceSchedules, type Step } from '../../../../src/features/schedules/advance.ts';
 import { occurrencesFrom } from '../../../../src/features/schedules/calendar.ts';
 import {
@@ -14,7 +15,6 @@ import {
 import { SCHEDULES_MACHINE } from '../../../../src/features/schedules/engine.ts';
 import {
   gidOfOccurrence,
-  SCHEDULES_VERSION,
   type Schedule,
   scheduleOf,
 } from '../../../../src/features/schedules/schedule.ts';

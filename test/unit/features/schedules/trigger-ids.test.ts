@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
+import { DERIVED_GIDS_VERSION } from '../../../../src/engine/transaction/index.ts';
 import {
   type Declaration,
   pauseSchedule,
   triggerSchedule,
 } from '../../../../src/features/schedules/commands.ts';
-import { DERIVED_GIDS_VERSION } from '../../../../src/features/schedules/trigger-ids.ts';
 import { DAY_MS } from '../../engine/machine/fixtures.ts';
 import { ID, ScheduledReplica } from './fixture.ts';
 

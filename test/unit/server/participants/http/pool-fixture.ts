@@ -9,12 +9,12 @@ import {
   type ParticipantsConfig,
 } from '../../../../../src/server/participants/config.ts';
 import { FairScheduler } from '../../../../../src/server/participants/fair-scheduler.ts';
+import type { RequestController } from '../../../../../src/server/participants/http/http1-connection.ts';
+import { Http1Pool } from '../../../../../src/server/participants/http/http1-pool.ts';
 import type {
   DispatchedCall,
   HttpConnections,
-} from '../../../../../src/server/participants/http/call.ts';
-import type { RequestController } from '../../../../../src/server/participants/http/http1-connection.ts';
-import { Http1Pool } from '../../../../../src/server/participants/http/http1-pool.ts';
+} from '../../../../../src/server/participants/http/ports.ts';
 import { ReusePolicy } from '../../../../../src/server/participants/http/reuse-policy.ts';
 import { ThreadConnections } from '../../../../../src/server/participants/http/thread-connections.ts';
 import { THREADS_OF_CALLERS } from '../../../../helpers/chosen-threads.ts';
