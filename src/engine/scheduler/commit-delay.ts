@@ -3,10 +3,12 @@
 //
 // Invariant
 //   CD1. The delay is short unless many calls are in flight, whose results can share an entry, and it
-//        is a small part of a typical call. So light load and fast services are not delayed.
+//        is a fraction of a typical call. So light load and fast services are not delayed.
 
 const MS_PER_CALL_IN_FLIGHT = 0.3;
-const FRACTION_OF_CALL = 0.2;
+/** With shorter calls, commits are most of a transaction's time, so they are delayed less. */
+const SLOW_CALL_MS = 25;
+const FRACTION_OF_CALL = { fast: 0.2, slow: 0.4 };
 /** The median is estimated by moving it this much towards each sample, within these bounds. */
 const MEDIAN = { step: 1.05, msMin: 1, msMax: 1_000 };
 
@@ -21,6 +23,7 @@ export class CommitDelay {
   }
 
   ms(inflightCount: number): number {
-    return Math.min(MS_PER_CALL_IN_FLIGHT * inflightCount, FRACTION_OF_CALL * this.#medianCallMs);
+    const fraction = FRACTION_OF_CALL[this.#medianCallMs < SLOW_CALL_MS ? 'fast' : 'slow'];
+    return Math.min(MS_PER_CALL_IN_FLIGHT * inflightCount, fraction * this.#medianCallMs);
   }
 }

@@ -61,7 +61,7 @@ export function raftNodeConfig(
     admissionWaitMsMax: 4_000,
     largeCommandBytesMin: MIB / 4,
     appendSliceMsMax: 5,
-    commitDelayMsMax: 10,
+    commitDelayMsMax: 20,
     progressReserveBytes: Math.floor(raft.uncommittedBytesMax / 4),
     persistBytesMax: 8 * MIB,
     applyBytesMax: MIB,

@@ -144,10 +144,10 @@ export const CLUSTER_SECTIONS = {
       "Followers outside the commit quorum get their entries in batches, up to 100 ms later, which saves CPU and fsyncs. A commit can take this much longer when the fastest follower or the leader's disk stalls. 0 sends every entry to all at once.",
     ),
     commitDelayMsMax: ms(
-      10,
+      20,
       0,
       100,
-      'While many calls to slow services are in flight, the leader waits up to this long between two log entries, which saves CPU and fsyncs. It never waits longer than a fifth of a typical call. 0 turns this off.',
+      'While many calls to slow services are in flight, the leader waits up to this long between two log entries, which saves CPU and fsyncs. It never waits longer than two fifths of a typical call. 0 turns this off.',
     ),
     warmFollowers: flag(true, 'Has no effect. It is accepted so that older files stay valid.'),
     pendingReadsMax: count(

@@ -7,11 +7,15 @@ function fed(durationsMs: readonly number[], delay = new CommitDelay()) {
 }
 
 describe('the commit delay (CD1)', () => {
-  it('grows with the calls in flight, up to a fifth of the median call', () => {
+  it('grows with the calls in flight, up to two fifths of a slow call', () => {
     const delay = fed([50]);
     expect([0, 2, 20].map((count) => delay.ms(count))).toEqual([0, 0.6, 6]);
-    expect(delay.ms(1_000)).toBeGreaterThan(9);
-    expect(delay.ms(1_000)).toBeLessThan(11);
+    expect(delay.ms(1_000)).toBeGreaterThan(18);
+    expect(delay.ms(1_000)).toBeLessThan(22);
+  });
+
+  it('is at most a fifth of a fast call', () => {
+    expect(fed([15]).ms(1_000)).toBeCloseTo(3, 0);
   });
 
   it('spares fast services, also beside some calls that time out', () => {
