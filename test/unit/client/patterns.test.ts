@@ -357,3 +357,16 @@ describe('topics', () => {
     });
   });
 });
+
+it("a TCC's signal stops its branches, but not its abort", async () => {
+  const caller = new AbortController();
+  const failed = client.tcc(
+    (tcc) => {
+      caller.abort();
+      return tcc.callBranch({ try: service.url, confirm: service.url, cancel: service.url });
+    },
+    { gid: 'gone', signal: caller.signal },
+  );
+  await expect(failed).rejects.toMatchObject({ code: 'CANCELLED' });
+  expect(dtm.received.slice(0, 2).map(({ route }) => route)).toEqual(['prepare', 'abort']);
+});
