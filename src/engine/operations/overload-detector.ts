@@ -13,11 +13,18 @@ const OVERLOAD = { durationMs: 12_000, delayMs: 800 };
 const SHEDDING = { delayMs: 60, lengthMin: 64 };
 /** The overload has ended after this long without a refusal. */
 const CALM_MS = 2_000;
+/**
+ * Refusals soon after the queue was idle are of a burst, and do not prolong the overload. Otherwise
+ * regular bursts would overflow the short queue, and so keep it short, for ever.
+ */
+const BURST = { idleMs: 250, durationMs: 500 };
 
 export class OverloadDetector {
   isShedding = false;
   #drainedAtMs: number;
   #shedAtMs = 0;
+  #queuedAtMs = 0;
+  #idleAtMs = 0;
   #windowStartMs: number;
   #admittedInWindow = 0;
   #hasShed = false;
@@ -48,7 +55,9 @@ export class OverloadDetector {
     const isSustained = nowMs - this.#drainedAtMs >= OVERLOAD.durationMs;
     if (isSustained && delayMs > OVERLOAD.delayMs) this.shedFrom(nowMs);
     else if (nowMs - this.#shedAtMs >= CALM_MS) this.isShedding = false;
-    if (this.#hasShed) this.#shedAtMs = nowMs;
+    if (delayMs > 0) this.#queuedAtMs = nowMs;
+    else if (nowMs - this.#queuedAtMs >= BURST.idleMs) this.#idleAtMs = nowMs;
+    if (this.#hasShed && nowMs - this.#idleAtMs >= BURST.durationMs) this.#shedAtMs = nowMs;
     this.#hasShed = false;
     const elapsedMs = nowMs - this.#windowStartMs;
     if (elapsedMs < WINDOW_MS) return;

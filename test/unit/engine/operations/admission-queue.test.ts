@@ -153,6 +153,28 @@ describe('an overload', () => {
     expect(offer(2, {}).filter(({ isShed }) => isShed)).toEqual([]);
   });
 
+  it.each([0.5, 1, 1.5])('is not prolonged by a small burst every %f s', (seconds) => {
+    const { offer, arrive, queue } = node();
+    const shedOfBurst = () => {
+      const before = queue.status().shedCount;
+      for (let count = 0; count < CAPACITY / 10; count += 1) arrive();
+      offer(seconds, { shop: CAPACITY / 10 });
+      return queue.status().shedCount - before;
+    };
+    offer(15, { flood: 3 * CAPACITY });
+    expect(Array.from({ length: 10 }, shedOfBurst).slice(-3)).toEqual([0, 0, 0]);
+  });
+
+  it('goes on although its clients pause now and then', () => {
+    const { offer } = node();
+    offer(15, { flood: 3 * CAPACITY });
+    const ended = [0.4, 1, 0.4].flatMap((seconds) => {
+      offer(seconds, {});
+      return offer(1, { flood: 3 * CAPACITY });
+    });
+    expect(ended.filter(({ waitedMs }) => waitedMs > 150)).toEqual([]);
+  });
+
   it('sheds only the client that causes it (AQ2)', () => {
     const others = node()
       .offer(20, { flood: 5 * CAPACITY, shop: 0.3 * CAPACITY })
