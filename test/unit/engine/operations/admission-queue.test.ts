@@ -175,6 +175,16 @@ describe('an overload', () => {
     expect(ended.filter(({ waitedMs }) => waitedMs > 150)).toEqual([]);
   });
 
+  it('has its backlog refused over many turns (AQ4)', () => {
+    const { arrive, turn, offer, queue } = node();
+    for (let count = 0; count < LENGTH_MAX; count += 1) arrive();
+    queue.leaderIsShedding();
+    turn();
+    expect(queue.status().shedCount).toBeLessThan(LENGTH_MAX / 20);
+    offer(1, {});
+    expect(queue.status().queued).toBe(0);
+  });
+
   it('sheds only the client that causes it (AQ2)', () => {
     const others = node()
       .offer(20, { flood: 5 * CAPACITY, shop: 0.3 * CAPACITY })
@@ -247,10 +257,20 @@ describe('what drains is absorbed (AQ1)', () => {
     expect(at.queue.status()).toMatchObject({ queued: 0, shedCount: 0 });
   });
 
+  it('a burst on a node that was idle, although its first turn is long', () => {
+    const { arrive, freeze, turn, offer, queue } = node();
+    freeze(60_000);
+    turn();
+    for (let count = 0; count < CAPACITY; count += 1) arrive();
+    freeze(300);
+    offer(3, {});
+    expect(queue.status()).toMatchObject({ queued: 0, shedCount: 0 });
+  });
+
   it('a closed loop with many clients', () => {
     const { arrive, turn, ended, queue } = node();
     for (let sent = 0; ended.length < 20 * CAPACITY; ) {
-      for (; sent < ended.length + 1_500; sent += 1) arrive();
+      for (const due = ended.length + 1_500; sent < due; sent += 1) arrive();
       turn();
     }
     expect(queue.status().shedCount).toBe(0);
@@ -365,6 +385,12 @@ describe('on a busy node', () => {
     turn();
     expect(await outcome).toMatchObject({ kind: 'refused', code: 'OVERLOADED' });
     expect(started).toEqual([submit('flood')]);
+  });
+
+  it('a flood leaves a quarter of the slots to others', () => {
+    const { operations, execute } = busy();
+    for (let count = 0; count < 8_000; count += 1) void execute(submit('flood'));
+    expect(operations.status().queued).toBe(6_000);
   });
 
   it('the wait counts against the timeout', () => {

@@ -77,6 +77,35 @@ describe('a follower that a commit does not need', () => {
     expect(leader.status.commitIndex).toBe(leader.status.lastIndex);
   });
 
+  test("SP1: stands in for the leader's disk, if that stalls during a race", () => {
+    const { cluster, leader, fast, spare, lagOf } = afterRace();
+    cluster.run(BATCH_MS);
+    const deliverAll = (): void => {
+      while (cluster.messages.length > 0) cluster.deliver(0);
+    };
+    leader.propose(1);
+    deliverAll();
+    fast.persist();
+    deliverAll();
+    leader.propose(1);
+    deliverAll();
+    expect(lagOf(spare)).toBe(1);
+    cluster.nowMs += DELAY_MS;
+    cluster.fireTimers();
+    deliverAll();
+    expect(lagOf(spare)).toBe(0);
+  });
+
+  test('gets a lost append again, although no entry follows', () => {
+    const { cluster, leader, spare, lagOf } = afterRace();
+    cluster.run(BATCH_MS);
+    leader.propose(1);
+    cluster.settle(({ to }) => to !== spare.id);
+    expect(lagOf(spare)).toBe(1);
+    cluster.run(CONFIG.heartbeatIntervalMs);
+    expect(lagOf(spare)).toBe(0);
+  });
+
   test('takes the place of a slower one by winning the next race', () => {
     const { cluster, leader, followers, commit, lagOf } = afterRace();
     cluster.run(BATCH_MS - 1);
