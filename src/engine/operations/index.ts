@@ -13,6 +13,7 @@ export {
   forwardComparisonResponse,
   forwardLateResult,
 } from './forwarding.ts';
+export { OverloadDetector } from './overload-detector.ts';
 export { PeerRpc } from './peer-rpc.ts';
 export type * from './types.ts';
 export type { Consensus } from './types.ts';

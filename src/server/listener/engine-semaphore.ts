@@ -3,9 +3,12 @@
 // limit on requests in flight (admission.ts), so a burst of them would otherwise exceed the
 // engine's limit on open operations, and starve all other requests.
 //
-// Invariant: permits are granted in FIFO order, and none is free while a request is queued.
+// Invariants: permits are granted in FIFO order, and none is free while a request is queued. A
+// sustained backlog is shed by the rule of the admission queue, which cannot see it: a fast node
+// serves all permits too quickly for that queue to detect an overload.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
+import { OverloadDetector } from '../../engine/operations/index.ts';
 
 /**
  * The fraction of its timeout for which a request may queue. The rest is for its commit, as in the
@@ -14,6 +17,7 @@ import type { Cancel, Clock } from '../../base/ports.ts';
 const QUEUE_TIMEOUT_FRACTION = 0.8;
 
 interface QueuedRequest {
+  readonly sinceMs: number;
   readonly untilMs: number;
   readonly cancelTimer: Cancel;
   readonly resolve: (remainingMs: number) => void;
@@ -23,10 +27,12 @@ interface QueuedRequest {
 export class EngineSemaphore {
   readonly #clock: Clock;
   readonly #queue = new Set<QueuedRequest>();
+  readonly #detector: OverloadDetector;
   #freeCount: number;
 
   constructor(clock: Clock, count: number) {
     this.#clock = clock;
+    this.#detector = new OverloadDetector(clock.monotonicMs());
     this.#freeCount = count;
   }
 
@@ -39,15 +45,22 @@ export class EngineSemaphore {
 
   /**
    * Queues for a permit, which the caller must `release`. Resolves to the time left, or to
-   * undefined, without a permit, on timeout.
+   * undefined, without a permit, on timeout or in a sustained overload.
    */
   acquire(timeoutMs: number): Promise<number | undefined> {
+    const sinceMs = this.#clock.monotonicMs();
+    const [oldest] = this.#queue;
+    this.#detector.observe(sinceMs, sinceMs - (oldest?.sinceMs ?? sinceMs));
+    if (this.#queue.size >= this.#detector.lengthMax) {
+      this.#detector.countShed();
+      return Promise.resolve(undefined);
+    }
     return new Promise((resolve) => {
       const cancelTimer = this.#clock.after(QUEUE_TIMEOUT_FRACTION * timeoutMs, () => {
         this.#queue.delete(queued);
         resolve(undefined);
       });
-      const queued = { untilMs: this.#clock.monotonicMs() + timeoutMs, cancelTimer, resolve };
+      const queued = { sinceMs, untilMs: sinceMs + timeoutMs, cancelTimer, resolve };
       this.#queue.add(queued);
     });
   }
@@ -59,6 +72,7 @@ export class EngineSemaphore {
       return;
     }
     this.#queue.delete(next);
+    this.#detector.countAdmission();
     next.cancelTimer();
     next.resolve(Math.max(1, next.untilMs - this.#clock.monotonicMs()));
   }

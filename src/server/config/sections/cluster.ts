@@ -141,7 +141,7 @@ export const CLUSTER_SECTIONS = {
       20,
       0,
       100,
-      "Followers outside the commit quorum get their entries in batches, up to 100 ms later, which saves CPU and fsyncs. A commit can take this much longer when the fastest follower or the leader's disk stalls. 0 sends every entry to all at once.",
+      "Followers outside the commit quorum get their entries in batches, up to 100 ms later, which saves CPU and fsyncs. This setting bounds how much longer a commit takes when the fastest follower or the leader's disk stalls. 0 sends every entry to all at once.",
     ),
     commitDelayMsMax: ms(
       20,

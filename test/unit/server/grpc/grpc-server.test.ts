@@ -262,6 +262,7 @@ describe('the status codes (docs/protocol.md §3.3)', () => {
     const { metadata } = await call('Submit', saga());
     expect(metadata.get('assent-code')).toEqual(['NO_LEADER']);
     expect(metadata.get('retry-after-ms')).toEqual(['1500']);
+    expect(metadata.get('grpc-retry-pushback-ms')).toEqual(['1500']);
   });
 
   it('3.3, 12.11 errors of topics and registerBranch are Unknown, others and those of workflows Internal', async () => {

@@ -1,0 +1,35 @@
+import { expect, it } from 'vitest';
+import { EngineSemaphore } from '../../../../src/server/listener/engine-semaphore.ts';
+import { ManualClock } from '../../../helpers/manual-clock.ts';
+
+const TIMEOUT_MS = 5_000;
+
+/** All permits are taken, and 20 are released in each tick of 100 ms. Resolves to each tick's waits. */
+async function offer(arrivals: readonly number[]) {
+  const clock = new ManualClock();
+  const semaphore = new EngineSemaphore(clock, 0);
+  const ticks = [];
+  for (const length of [...arrivals, ...repeated(0, 50)]) {
+    ticks.push(Promise.all(Array.from({ length }, () => semaphore.acquire(TIMEOUT_MS))));
+    await clock.advance(100);
+    for (let count = 0; count < 20; count += 1) semaphore.release();
+  }
+  return (await Promise.all(ticks)).map((tick) =>
+    tick.flatMap((leftMs) => (leftMs === undefined ? [] : TIMEOUT_MS - leftMs)),
+  );
+}
+
+function repeated(count: number, length: number) {
+  return Array.from({ length }, () => count);
+}
+
+it('serves at its capacity within 1 s, from 15 s into an overload', async () => {
+  const waitsMs = (await offer(repeated(60, 300))).slice(150).flat();
+  expect(Math.max(...waitsMs)).toBeLessThan(1_000);
+  expect(waitsMs.length).toBeGreaterThan(0.9 * 20 * 150);
+});
+
+it('queues a whole burst, also after an overload', async () => {
+  const ticks = await offer([600, ...repeated(60, 200), ...repeated(0, 50), 600]);
+  expect([ticks[0]?.length, ticks[251]?.length]).toEqual([600, 600]);
+});
