@@ -8,7 +8,7 @@ import type { RequestId } from './core/attempt.ts';
 import type { CallTracker } from './core/calls.ts';
 import type { Clock } from './core/clock.ts';
 import { type MissingIds, requestId } from './core/default-ids.ts';
-import { type Outcome, RefusedError, type Remains } from './core/errors.ts';
+import { RefusedError, type Remains } from './core/errors.ts';
 import type { BranchIds } from './core/gid.ts';
 import { claimOn } from './legacy/claim.ts';
 import type { Claim } from './legacy/positions.ts';
@@ -157,7 +157,7 @@ export async function abortAfter(
   rollbackReason: string,
 ): Promise<{
   readonly end: 'aborted' | 'submitted' | 'unknown';
-  readonly stated?: Outcome | undefined;
+  readonly stated?: Remains | undefined;
 }> {
   try {
     const reason = rollbackReason.slice(0, REASON_CHARS_MAX);
@@ -172,18 +172,18 @@ export async function abortAfter(
 
 /**
  * dtm and older nodes state no outcome. `own` follows from the branches that this client knows.
- * Only the record shows the participants' branches, and what a restore has left in doubt.
+ * Over HTTP, only the record shows the participants' branches, and a restore's doubt.
  */
 export async function remainsOfRollback(
   { coordinator }: Context,
   { gid, transactionType }: TransactionSpec,
-  stated: Outcome | undefined,
+  stated: Remains | undefined,
   own: Remains,
 ): Promise<Remains> {
   if (stated === 'none' || transactionType === 'xa') return stated ?? 'none';
   const isTcc = transactionType === 'tcc';
   if (!(coordinator instanceof HttpCoordinator) || (stated === undefined && !isTcc))
-    return own === 'none' ? (stated ?? own) : own;
+    return own === 'unknown' ? own : (stated ?? own);
   const record = await coordinator.query(gid).catch(() => undefined);
   if (record === undefined) return 'unknown';
   // A long response omits the effects.

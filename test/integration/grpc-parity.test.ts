@@ -3,7 +3,8 @@
 // docs/protocol.md.
 
 import { status as Status } from '@grpc/grpc-js';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { createClient, FailureError, serveBranch } from '../../src/client/index.ts';
 import { grpcCallOf } from '../helpers/dtm-grpc.ts';
 import { until } from '../helpers/local-cluster.ts';
 import { freshGid } from './lib/client.ts';
@@ -168,6 +169,8 @@ describe.each(['none', 'unknown'])('both protocols state the outcome %s', (outco
     const { metadata } = await grpc.call(method, message);
     const trailers = ['assent-subcode', 'assent-outcome'].map((name) => metadata.get(name)[0]);
     expect(trailers).toEqual([json['code'], json['outcome'] ?? headers.get('assent-outcome')]);
+    const isUncompensated = json['code'] === undefined && outcome === 'unknown';
+    expect(metadata.get('assent-remains')).toEqual(isUncompensated ? ['uncompensated'] : []);
     return trailers;
   }
 
@@ -194,4 +197,28 @@ describe.each(['none', 'unknown'])('both protocols state the outcome %s', (outco
     const end = { ...workflow, req_extra: { status: 'failed' } };
     expect(await stated('submit', end)).toEqual([undefined, outcome]);
   });
+});
+
+it('over gRPC, the rethrown failure of a TCC whose try only reads refuses a call', {
+  tags: ['smoke'],
+}, async () => {
+  const client = createClient({ endpoints: [on.cluster.node(1).grpcAddress], protocol: 'grpc' });
+  onTestFinished(() => client.close());
+  const gid = freshGid();
+  const handler = () =>
+    client.tcc(
+      async () => {
+        await on.client.post('registerBranch', {
+          gid,
+          trans_type: 'tcc',
+          branch_id: '01',
+          confirm: '',
+          cancel: '',
+        });
+        throw new FailureError('sold out');
+      },
+      { gid },
+    );
+  const query = { gid: freshGid(), trans_type: 'saga', branch_id: '01', op: 'action' };
+  expect(await serveBranch(query, handler)).toMatchObject({ status: 409 });
 });

@@ -1,6 +1,6 @@
 // The transport-independent part of a coordinator: the transaction manager, Assent or dtm.
 
-import type { Outcome } from '../core/errors.ts';
+import type { Remains } from '../core/errors.ts';
 import type { BranchRegistration, TransactionRequest } from '../transactions/transaction.ts';
 import type { Failover } from './failover.ts';
 import type { Mutation } from './refusal.ts';
@@ -21,7 +21,7 @@ export interface WorkflowRecord {
   readonly rollbackReason: string;
   readonly result: Uint8Array;
   /** Stated by the cluster once a rollback has begun. */
-  readonly outcome?: Outcome | undefined;
+  readonly outcome?: Remains | undefined;
   /** The type of the transaction with this gid. Empty if not reported, as by dtm over gRPC. */
   readonly transactionType: string;
   readonly customData: string;
@@ -63,11 +63,11 @@ export abstract class Coordinator {
     await this.mutate('prepare', request, options);
   }
 
-  submit(request: TransactionRequest, options: CallOptions = {}): Promise<Outcome | undefined> {
+  submit(request: TransactionRequest, options: CallOptions = {}): Promise<Remains | undefined> {
     return this.mutate('submit', request, options);
   }
 
-  abort(request: TransactionRequest, options: CallOptions = {}): Promise<Outcome | undefined> {
+  abort(request: TransactionRequest, options: CallOptions = {}): Promise<Remains | undefined> {
     return this.mutate('abort', request, options);
   }
 
@@ -76,7 +76,7 @@ export abstract class Coordinator {
     mutation: Mutation,
     request: TransactionRequest,
     options: CallOptions,
-  ): Promise<Outcome | undefined>;
+  ): Promise<Remains | undefined>;
   abstract newGid(options?: CallOptions): Promise<string>;
   abstract registerBranch(
     registration: BranchRegistration,

@@ -26,7 +26,12 @@ export interface GrpcCall {
 }
 
 export type GrpcResponse =
-  | { readonly kind: 'ok'; readonly message: Uint8Array; readonly outcome?: string | undefined }
+  | {
+      readonly kind: 'ok';
+      readonly message: Uint8Array;
+      readonly outcome?: string | undefined;
+      readonly remains?: string | undefined;
+    }
   | {
       readonly kind: 'status';
       readonly code: number;
@@ -193,7 +198,8 @@ function unary(client: Client, call: GrpcCall, metadata: Metadata): Promise<Grpc
         // The trailers follow the reply at once.
         running.once('status', ({ metadata: trailers }: { readonly metadata: Metadata }) => {
           const outcome = trailerOf(trailers, 'assent-outcome');
-          resolve({ kind: 'ok', message: reply ?? new Uint8Array(), outcome });
+          const remains = trailerOf(trailers, 'assent-remains');
+          resolve({ kind: 'ok', message: reply ?? new Uint8Array(), outcome, remains });
         });
       }
     };

@@ -10,6 +10,7 @@ import {
   KeyHeldError,
   OngoingError,
   type Outcome,
+  type Remains,
   RefusedError,
   statedOutcome,
   UsageError,
@@ -109,6 +110,10 @@ interface ErrorMapping {
   readonly refused?: (refusal: Refusal, earlier: Outcome) => DtmError;
 }
 
+function statedRemains({ outcome, remains }: Exclude<GrpcResponse, Refusal>): Remains | undefined {
+  return remains === 'uncompensated' ? remains : statedOutcome(outcome);
+}
+
 function refusedCall({ details, outcome }: Refusal): RefusedError {
   return new RefusedError(details, refusedOutcome(outcome));
 }
@@ -158,7 +163,7 @@ export class GrpcCoordinator extends Coordinator {
   ): Promise<WorkflowRecord> {
     const message = transactionMessage(request);
     const reply = await this.#call('PrepareWorkflow', message, options);
-    return { ...parseWorkflowReply(reply.message), outcome: statedOutcome(reply.outcome) };
+    return { ...parseWorkflowReply(reply.message), outcome: statedRemains(reply) };
   }
 
   async subscribe(subscription: Subscription, options: CallOptions = {}): Promise<void> {
@@ -181,7 +186,7 @@ export class GrpcCoordinator extends Coordinator {
     mutation: Mutation,
     request: TransactionRequest,
     options: CallOptions,
-  ): Promise<Outcome | undefined> {
+  ): Promise<Remains | undefined> {
     const { gid, transactionType } = request;
     const waitsForResult = mutation === 'submit' && request.options.waitResult === true;
     const refused = (refusal: Refusal, earlier: Outcome) =>
@@ -194,7 +199,7 @@ export class GrpcCoordinator extends Coordinator {
       waitsForResult,
       refused,
     });
-    return statedOutcome(reply.outcome);
+    return statedRemains(reply);
   }
 
   #call(

@@ -62,6 +62,15 @@ export function outcomeOf(transaction: Transaction): 'none' | 'unknown' {
   return hasOpenJoins(transaction) || leavesSteps(transaction) ? 'unknown' : 'none';
 }
 
+/** Whether the rollback of a TCC or a dtm workflow leaves branches, all without a compensation. */
+export function leavesOnlyUncompensated(transaction: Transaction): boolean {
+  const { type } = transaction.state;
+  const mayOmitUndo = type === 'tcc' || (type === 'workflow' && !isDurable(transaction));
+  if (!mayOmitUndo || mayLackSteps(transaction)) return false;
+  const steps = remainingSteps(transaction);
+  return steps.length > 0 && steps.every(({ undo }) => undo.kind === 'none');
+}
+
 /** Whether anything remains, apart from the children that have yet to roll back. */
 export function leavesSteps(transaction: Transaction): boolean {
   const isPartial =

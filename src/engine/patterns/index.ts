@@ -26,7 +26,14 @@ export {
 } from './barrier-proof.ts';
 export { hasOpenJoins } from './children.ts';
 export { asDurable, dueJoins, returnedText, rollingBack, withReplayPlanned } from './durable.ts';
-export { EFFECTS_MAX, effectsOf, leavesSteps, notUndone, outcomeOf } from './effects.ts';
+export {
+  EFFECTS_MAX,
+  effectsOf,
+  leavesOnlyUncompensated,
+  leavesSteps,
+  notUndone,
+  outcomeOf,
+} from './effects.ts';
 export { type ImportContext, type ImportedRecord, importedTransaction } from './imported.ts';
 export {
   awaitsReplay,

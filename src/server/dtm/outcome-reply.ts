@@ -2,13 +2,16 @@
 // message. They come from this node's state, so they do not depend on the leader's release.
 
 import type { Coordinator, OperationOutcome } from '../../engine/operations/index.ts';
-import { outcomeOf } from '../../engine/patterns/index.ts';
+import { leavesOnlyUncompensated, outcomeOf } from '../../engine/patterns/index.ts';
 import { isRollback, type Transaction } from '../../engine/transaction/index.ts';
 import { operationReply, type Reply, type TransactionFacts } from '../listener/reply.ts';
 
 export function factsOf(transaction: Transaction): TransactionFacts {
   const { status } = transaction.state;
-  return { status, outcome: isRollback(status) ? outcomeOf(transaction) : 'unknown' };
+  if (!isRollback(status)) return { status, outcome: 'unknown' };
+  if (leavesOnlyUncompensated(transaction))
+    return { status, outcome: 'unknown', remains: 'uncompensated' };
+  return { status, outcome: outcomeOf(transaction) };
 }
 
 /** Reads only for a refusal, and for the success of a request that `rollsBack` the transaction. */

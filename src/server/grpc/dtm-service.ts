@@ -18,7 +18,7 @@ import { type FieldLimits, hasTooManyFields } from './message-scan.ts';
 import type { Method, StandaloneMethod } from './method.ts';
 import type { CallHead, GrpcRequest } from './protocol.ts';
 import type { LoadedService } from './protos.ts';
-import { type CallStatus, errorStatus } from './status.ts';
+import { type CallStatus, errorStatus, successTrailers, type Trailers } from './status.ts';
 import { UnaryCall, type UnaryMethod } from './unary-call.ts';
 
 export interface DtmServiceLimits {
@@ -46,7 +46,7 @@ interface Route extends UnaryMethod {
 export interface Responder {
   /** The client has cancelled the call, or its deadline has passed. */
   readonly isGone: boolean;
-  succeed(message: Buffer, outcome?: string): void;
+  succeed(message: Buffer, trailers?: Trailers): void;
   fail(status: CallStatus): void;
 }
 
@@ -203,7 +203,7 @@ export class DtmService {
 
   #respond(active: ActiveCall, { method, message }: UnadmittedRequest, reply: Reply<object>): void {
     if (reply.kind === 'success') {
-      this.#succeed(active, reply.value, reply.outcome);
+      this.#succeed(active, reply.value, successTrailers(reply));
       return;
     }
     const status = errorStatus(reply, method.invalid(message));
@@ -211,8 +211,8 @@ export class DtmService {
     this.#recordResponse(active, status.code, status.errorCode);
   }
 
-  #succeed(active: ActiveCall, value: object, outcome?: string): void {
-    active.call.succeed(active.route.codec.responseSerialize(value), outcome);
+  #succeed(active: ActiveCall, value: object, trailers?: Trailers): void {
+    active.call.succeed(active.route.codec.responseSerialize(value), trailers);
     this.#recordResponse(active, Status.OK, undefined);
   }
 

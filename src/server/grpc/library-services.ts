@@ -110,7 +110,7 @@ export class LibraryServices {
       get isGone(): boolean {
         return served.cancelled;
       },
-      succeed: (message, outcome) => respond(null, message, libraryTrailers(outcome)),
+      succeed: (message, trailers) => respond(null, message, libraryTrailers(trailers)),
       fail: (status) => respond(libraryStatus(status)),
     });
   };

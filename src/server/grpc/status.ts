@@ -9,6 +9,7 @@ import {
   GID_TAKEN,
   NOT_FINISHED,
   OUTCOME_HEADER,
+  type TransactionFacts,
   type Reply,
 } from '../listener/reply.ts';
 import { subcodeOfTransaction } from '../listener/subcodes.ts';
@@ -99,11 +100,16 @@ export function libraryStatus(status: CallStatus): StatusObject {
   return { code, details: shortened(wellFormed(status.message)), metadata };
 }
 
+export type Trailers = Readonly<Record<string, string>>;
+
+export function successTrailers({ outcome, remains }: TransactionFacts): Trailers | undefined {
+  if (outcome === undefined) return undefined;
+  return { [OUTCOME_HEADER]: outcome, ...(remains && { 'assent-remains': remains }) };
+}
+
 /** The trailers of a success, for the gRPC library to send. */
-export function libraryTrailers(outcome: string | undefined): Metadata | undefined {
-  return outcome === undefined
-    ? undefined
-    : Metadata.fromHttp2Headers({ [OUTCOME_HEADER]: outcome });
+export function libraryTrailers(trailers: Trailers | undefined): Metadata | undefined {
+  return trailers && Metadata.fromHttp2Headers(trailers);
 }
 
 function metadataOf(status: CallStatus): Record<string, string | undefined> {

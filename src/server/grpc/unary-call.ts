@@ -14,9 +14,8 @@ import {
   type StreamReader,
   sendMessage,
 } from '../http2/index.ts';
-import { OUTCOME_HEADER } from '../listener/reply.ts';
 import { checkFlag, secondMessageError, timeoutMsOf } from './request-checks.ts';
-import { ACCEPTED_ENCODINGS, type CallStatus, sendStatus } from './status.ts';
+import { ACCEPTED_ENCODINGS, type CallStatus, sendStatus, type Trailers } from './status.ts';
 import { Transfer, type TransferHost } from './transfer.ts';
 
 export interface UnaryMethod {
@@ -70,14 +69,10 @@ export class UnaryCall implements StreamReader {
   }
 
   /** Like `fail`, it does nothing if the call has ended. */
-  succeed(message: Uint8Array, outcome?: string): void {
+  succeed(message: Uint8Array, trailers?: Trailers): void {
     clearTimeout(this.#deadline);
     this.#stream.respond(RESPONSE_HEADERS);
-    sendMessage(
-      this.#stream,
-      message,
-      outcome === undefined ? OK : { ...OK, [OUTCOME_HEADER]: outcome },
-    );
+    sendMessage(this.#stream, message, trailers === undefined ? OK : { ...OK, ...trailers });
     this.#transfer.responded(message.length);
   }
 

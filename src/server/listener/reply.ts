@@ -20,6 +20,8 @@ export interface TransactionFacts {
   readonly status?: TransactionStatus;
   /** `none`: it will never succeed, and its rollback leaves nothing. */
   readonly outcome?: 'none' | 'unknown';
+  /** The only reason why the outcome is unknown. For gRPC, whose clients cannot query the record. */
+  readonly remains?: 'uncompensated';
 }
 
 /** The HTTP header of a success, and the gRPC trailer. */

@@ -160,27 +160,33 @@ it.each([
 });
 
 it.each([
-  ['', 409],
-  [TCC.cancel, 500],
-])('over gRPC, an unknown outcome with the cancel %j causes a %i', async (cancel, status) => {
-  const [dtm, service] = [await FakeGrpcDtm.start(), await startServer(() => SUCCESS)];
-  const client = createClient({ endpoints: [dtm.address], protocol: 'grpc', ...LONG_TIMEOUTS });
-  const abort = vi.spyOn(GrpcCoordinator.prototype, 'abort').mockResolvedValue('unknown');
-  onTestFinished(() => {
-    abort.mockRestore();
-    client.close();
-    dtm.stop();
-  });
-  const handler = () =>
-    client.tcc(
-      async (tcc) => {
-        await tcc.callBranch({ ...TCC, try: service.url, cancel });
-        throw SOLD_OUT;
-      },
-      { gid: 'hold' },
-    );
-  expect(await serveBranch(QUERY, handler)).toMatchObject({ status });
-});
+  ['uncompensated', '', 409],
+  ['uncompensated', TCC.cancel, 409],
+  ['unknown', '', 500],
+  ['unknown', TCC.cancel, 500],
+  [undefined, '', 409],
+] as const)(
+  'over gRPC, a stated %s with the cancel %j causes a %i',
+  async (stated, cancel, status) => {
+    const [dtm, service] = [await FakeGrpcDtm.start(), await startServer(() => SUCCESS)];
+    const client = createClient({ endpoints: [dtm.address], protocol: 'grpc', ...LONG_TIMEOUTS });
+    const abort = vi.spyOn(GrpcCoordinator.prototype, 'abort').mockResolvedValue(stated);
+    onTestFinished(() => {
+      abort.mockRestore();
+      client.close();
+      dtm.stop();
+    });
+    const handler = () =>
+      client.tcc(
+        async (tcc) => {
+          await tcc.callBranch({ ...TCC, try: service.url, cancel });
+          throw SOLD_OUT;
+        },
+        { gid: 'hold' },
+      );
+    expect(await serveBranch(QUERY, handler)).toMatchObject({ status });
+  },
+);
 
 it('a failure no longer refuses once the operation around it has left an effect', () => {
   const failure = withOutcome(SOLD_OUT, 'uncompensated');

@@ -2,7 +2,11 @@
 
 import { expect, it } from 'vitest';
 import { repairTransaction } from '../../../../src/engine/admin/index.ts';
-import { effectsOf, outcomeOf } from '../../../../src/engine/patterns/index.ts';
+import {
+  effectsOf,
+  leavesOnlyUncompensated,
+  outcomeOf,
+} from '../../../../src/engine/patterns/index.ts';
 import { EVIDENCE_VERSION } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, DAY_MS, DEFAULTS, Replica, sagaInput } from '../machine/fixtures.ts';
 import { restore } from '../machine/keyed-fixtures.ts';
@@ -34,3 +38,30 @@ it('the client of a stopped dtm workflow may have run a step that it has not rec
   propose(node, repairTransaction, { action: 'force-stop', gid: 'g' });
   expect(effectsOf(node.get('g'))).toEqual([{ gid: 'g', step: '*', state: 'in_doubt' }]);
 });
+
+it.each([
+  ['abort', false, true],
+  ['abort', true, false],
+  ['force-stop', false, false],
+] as const)(
+  'after %s (restored: %s), a TCC leaves only its branch without a cancel: %s',
+  (action, isRestored, expected) => {
+    const node = new Replica();
+    node.clusterVersion = EVIDENCE_VERSION;
+    node.prepare(bareInput('g', { type: 'tcc' }));
+    for (const [at, cancel] of ['', 'http://app/cancel'].entries()) {
+      const registration = { kind: 'tcc', confirm: '', cancel } as const;
+      node.operate({
+        kind: 'registerBranch',
+        gid: 'g',
+        branchId: `0${at}`,
+        registration,
+        payload: new Uint8Array(),
+      });
+    }
+    if (isRestored) restore(node.state, node.nowMs, () => undefined);
+    propose(node, repairTransaction, { action, gid: 'g' });
+    expect(outcomeOf(node.get('g'))).toBe('unknown');
+    expect(leavesOnlyUncompensated(node.get('g'))).toBe(expected);
+  },
+);
