@@ -41,11 +41,13 @@ interface Waiter extends Applicant {
 
 /** Shorter turns would batch less. A saga takes about ten of them. */
 const TURN_MS_TARGET = 20;
+/** Refusals take a part of each turn, and would otherwise crowd out the admissions. */
+const TURN_MS_WHILE_SHEDDING = 40;
 /**
  * Most of a transaction's work comes many turns after its admission. With `max` alone, an overloaded
  * node would admit a wave, and then almost nothing until the wave has passed.
  */
-const PER_TURN = { min: 4, first: 16, max: 64, maxWhileShedding: 16, decrease: 0.8 };
+const PER_TURN = { min: 4, first: 16, max: 64, maxWhileShedding: 32, decrease: 0.8 };
 /** Refusing a whole backlog in one turn would delay heartbeats, and look like a retry storm. */
 const TRIMMED_PER_TURN_MAX = 128;
 /** A retry storm: so many consecutive turns are this long and shed this much, at the least limit. */
@@ -143,7 +145,7 @@ export class AdmissionQueue {
   #endTurn(): void {
     const nowMs = this.#clock.monotonicMs();
     const turnMs = nowMs - (this.#turnStartMs ?? nowMs);
-    const isLong = turnMs > TURN_MS_TARGET;
+    const isLong = turnMs > (this.#detector.isShedding ? TURN_MS_WHILE_SHEDDING : TURN_MS_TARGET);
     this.#watchForStorm(turnMs, nowMs);
     // The limit rises only while it is reached, or an overload would begin with a flood.
     const wanted = isLong
