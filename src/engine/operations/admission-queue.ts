@@ -50,8 +50,8 @@ const TURN_MS_WHILE_SHEDDING = 40;
 const PER_TURN = { min: 4, first: 16, max: 64, maxWhileShedding: 32, decrease: 0.8 };
 /** Refusing a whole backlog in one turn would delay heartbeats, and look like a retry storm. */
 const TRIMMED_PER_TURN_MAX = 128;
-/** A retry storm: so many consecutive turns are this long and shed this much, at the least limit. */
-const STORM = { turns: 12, turnMs: 3 * TURN_MS_TARGET, shedCount: 500 };
+/** A retry storm: so many consecutive turns are this long and shed this much, at so low a limit. */
+const STORM = { turns: 12, turnMs: 3 * TURN_MS_TARGET, shedCount: 500, perTurn: 8 };
 
 export class AdmissionQueue {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'defer'>;
@@ -170,7 +170,7 @@ export class AdmissionQueue {
   #watchForStorm(turnMs: number, nowMs: number): void {
     const isOfRefusals =
       this.#detector.isShedding &&
-      this.#perTurn <= PER_TURN.min &&
+      this.#perTurn <= STORM.perTurn &&
       this.#shedCount - this.#shedBeforeTurn >= STORM.shedCount;
     this.#stormTurns = isOfRefusals && turnMs > STORM.turnMs ? this.#stormTurns + 1 : 0;
     if (this.#stormTurns >= STORM.turns) this.#detector = new OverloadDetector(nowMs);
