@@ -86,6 +86,7 @@ export class MemoryApi {
         head: { socket: UNCONNECTED, headers: Object.fromEntries(headers) },
         ticket: UNLIMITED,
         isOverloaded: false,
+        shedEarly: () => undefined,
         isGone: () => false,
         reserveBytes: ignore,
       });

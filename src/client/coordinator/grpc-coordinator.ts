@@ -10,8 +10,8 @@ import {
   KeyHeldError,
   OngoingError,
   type Outcome,
-  type Remains,
   RefusedError,
+  type Remains,
   statedOutcome,
   UsageError,
 } from '../core/errors.ts';

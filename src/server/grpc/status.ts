@@ -9,8 +9,8 @@ import {
   GID_TAKEN,
   NOT_FINISHED,
   OUTCOME_HEADER,
-  type TransactionFacts,
   type Reply,
+  type TransactionFacts,
 } from '../listener/reply.ts';
 import { subcodeOfTransaction } from '../listener/subcodes.ts';
 import { wellFormed } from '../listener/text.ts';

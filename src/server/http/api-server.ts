@@ -313,7 +313,7 @@ export class ApiServer {
     const reserveBytes = (): void => undefined;
     const request = { route, exchange, permit, body: undefined, reserveBytes, isOverloaded: false };
     void this.#pipeline
-      .execute({ ...request, ticket: UNLIMITED })
+      .execute({ ...request, ticket: UNLIMITED, shedEarly: () => undefined })
       .then((apiResponse) => this.#send(exchange, apiResponse));
   }
 
@@ -390,12 +390,13 @@ export class ApiServer {
         throw new OverloadedError('too many bytes in flight');
       bytes += count;
     };
+    const shedEarly: HttpRequest['shedEarly'] = (gid) => this.#pipeline.shedEarly(permit, gid);
     const enqueue = (body: Buffer | undefined): void => {
       // Samples the load now: by the time the request is dequeued, newer requests would make the
       // node look overloaded.
       const { isOverloaded } = this.#admission;
       this.#pipeline.enqueue(
-        { route, exchange, permit, body, ticket, reserveBytes, isOverloaded },
+        { route, exchange, permit, body, ticket, reserveBytes, isOverloaded, shedEarly },
         finish,
       );
     };

@@ -11,7 +11,7 @@ import type { ApiRequest, Route } from './route.ts';
 /** A fully received request, with its admission state (see `ApiRequest`). */
 export interface HttpRequest
   extends PermittedRequest,
-    Pick<ApiRequest, 'ticket' | 'reserveBytes' | 'isOverloaded'> {
+    Pick<ApiRequest, 'ticket' | 'reserveBytes' | 'isOverloaded' | 'shedEarly'> {
   readonly route: Route;
   readonly exchange: Exchange;
   readonly body: Buffer | undefined;
@@ -41,7 +41,10 @@ export function httpProtocol(
     isStandalone: ({ route }) => route.standalone,
     isGone: ({ exchange }) => exchange.request.socket.destroyed,
     header: ({ exchange }, name) => exchange.request.headers[name],
-    handle: ({ route, exchange, body, permit, ticket, isOverloaded, reserveBytes }, coordinator) =>
+    handle: (
+      { route, exchange, body, permit, ticket, isOverloaded, reserveBytes, shedEarly },
+      coordinator,
+    ) =>
       route.handle({
         coordinator,
         parameters: new Parameters(exchange.query),
@@ -53,6 +56,7 @@ export function httpProtocol(
         isOverloaded,
         isGone: () => exchange.request.socket.destroyed,
         reserveBytes,
+        shedEarly,
       }),
     report: (wrapped, { route }, { status }) => wrapped.onHttpResponse(route, status),
     logFailure: ({ route }, err) =>

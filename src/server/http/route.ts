@@ -4,6 +4,7 @@ import type { Priority } from '../../base/priority.ts';
 import type { Actor } from '../../engine/commands/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { RequestHead } from '../listener/access-control.ts';
+import type { ErrorReply } from '../listener/reply.ts';
 import type { Ticket } from '../listener/ticket.ts';
 import type { Parameters } from './request-body.ts';
 import type { ApiResponse } from './response.ts';
@@ -26,6 +27,8 @@ export interface ApiRequest {
    * transactions, so new work must be refused.
    */
   readonly isOverloaded: boolean;
+  /** The refusal of a request that would create this transaction, if the node sheds it. */
+  readonly shedEarly: (gid: string) => ErrorReply | undefined;
   /** Whether the client has disconnected. */
   readonly isGone: () => boolean;
   /**

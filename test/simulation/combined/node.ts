@@ -176,6 +176,7 @@ export class Node {
       head: { socket: new Socket(), headers: {} },
       ticket: UNLIMITED,
       isOverloaded: false,
+      shedEarly: () => undefined,
       isGone: () => false,
       reserveBytes: () => undefined,
     });

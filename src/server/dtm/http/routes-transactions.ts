@@ -43,10 +43,14 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
   }
 
   /** `ticket` is the request's place under the node's concurrency limits (listener/ticket.ts). */
-  async function submit({ coordinator, text, ticket }: ApiRequest): Promise<ApiResponse> {
-    return replyResponse(
-      await requests.submit(coordinator, reader.readTransaction(text()), ticket),
-    );
+  async function submit({
+    coordinator,
+    text,
+    ticket,
+    shedEarly,
+  }: ApiRequest): Promise<ApiResponse> {
+    const read = reader.readSubmit(text(), shedEarly);
+    return replyResponse('kind' in read ? read : await requests.submit(coordinator, read, ticket));
   }
 
   async function abort({ coordinator, text, ticket }: ApiRequest): Promise<ApiResponse> {

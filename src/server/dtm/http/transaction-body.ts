@@ -2,6 +2,7 @@
 
 import type { TransactionInput } from '../../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../../listener/errors.ts';
+import type { ErrorReply } from '../../listener/reply.ts';
 import { wellFormed } from '../../listener/text.ts';
 import {
   type InputLimits,
@@ -23,6 +24,7 @@ import {
   readText,
   wrongType,
 } from '../json-body.ts';
+import { validateGid } from '../validation.ts';
 
 const NAMES = [
   'gid',
@@ -99,7 +101,27 @@ export class TransactionBodyReader {
 
   /** @throws InvalidRequestError */
   readTransaction(text: string): TransactionInput {
+    return this.#transactionOf(this.#fields.read(text));
+  }
+
+  /**
+   * Lets `shed` refuse a saga before the rest is validated, which makes an overload cheaper.
+   * @throws InvalidRequestError
+   */
+  readSubmit(
+    text: string,
+    shed: (gid: string) => ErrorReply | undefined,
+  ): TransactionInput | ErrorReply {
     const fields = this.#fields.read(text);
+    const gid = this.#gid(readText(fields, 'gid'));
+    const refusal =
+      readText(fields, 'trans_type') === 'saga' && validateGid(gid) === undefined
+        ? shed(gid)
+        : undefined;
+    return refusal ?? this.#transactionOf(fields);
+  }
+
+  #transactionOf(fields: TransactionFields): TransactionInput {
     return this.#inputs.transaction({
       gid: this.#gid(readText(fields, 'gid')),
       type: readText(fields, 'trans_type'),

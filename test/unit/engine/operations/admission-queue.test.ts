@@ -199,7 +199,7 @@ describe('the signs of a retry storm (AQ5)', () => {
   const STORMY: Turn = [70, 600];
   const times = (count: number, turn: Turn) => Array.from({ length: count }, () => turn);
   /** Long enough to lower the limit, and no storm. */
-  const TO_LEAST_LIMIT = times(10, [30, 100]);
+  const TO_LEAST_LIMIT = times(10, [50, 100]);
 
   function isSheddingAfter(at: ReturnType<typeof node>, turns: readonly Turn[]): boolean {
     for (const [turnMs, arrivedCount] of turns) {
@@ -226,7 +226,7 @@ describe('the signs of a retry storm (AQ5)', () => {
     ['while the limit can still fall', times(15, STORMY)],
     ['in long turns with fewer refusals', [...TO_LEAST_LIMIT, ...times(12, [70, 400])]],
     ['in shorter turns with as many refusals', [...TO_LEAST_LIMIT, ...times(12, [50, 600])]],
-    ['if another turn comes between', [...TO_LEAST_LIMIT, ...times(11, STORMY), [30, 100], STORMY]],
+    ['if another turn comes between', [...TO_LEAST_LIMIT, ...times(11, STORMY), [50, 100], STORMY]],
   ])('are not there %s', (_, turns) => {
     expect(isSheddingAfter(overloaded(), turns)).toBe(true);
   });
