@@ -194,6 +194,7 @@ export class Program<Input> {
       parameters,
       text: () => body as string,
       reserveBytes: () => undefined,
+      shedEarly: () => undefined,
       ticket: UNLIMITED,
     };
     const { status, body: text, code } = await handle(request as ApiRequest);

@@ -334,3 +334,13 @@ it("no error of prepareWorkflow parses as a reply in dtm's Go client, which woul
     ['INVALID_REQUEST', 'OVERLOADED', 'OUTCOME_UNKNOWN', '409'].map((code) => `error ${code}`),
   );
 });
+
+it('an overloaded node refuses a new saga before validating it, and no later request', async () => {
+  const { coordinator, post } = testApi();
+  const refusal = { kind: 'refused', code: 'OVERLOADED', message: 'not now', retryAfterMs: 1_000 };
+  Object.assign(coordinator, { shedEarly: () => refusal });
+  expect((await post('submit', saga({ steps: 'no list' }))).status).toBe(503);
+  expect((await post('submit', saga({ gid: 'g'.repeat(200) }))).status).toBe(500);
+  expect(coordinator.requests).toEqual([]);
+  expect((await post('submit', { gid: 't1', trans_type: 'tcc' })).status).toBe(200);
+});
