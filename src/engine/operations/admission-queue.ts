@@ -41,8 +41,11 @@ interface Waiter extends Applicant {
 
 /** Shorter turns would batch less. A saga takes about ten of them. */
 const TURN_MS_TARGET = 20;
-/** Refusals take a part of each turn, and would otherwise crowd out the admissions. */
-const TURN_MS_WHILE_SHEDDING = 40;
+/**
+ * While the node sheds or the queue delays this much, refusals and new connections take a part of each
+ * turn. They would crowd the admissions out of a short one.
+ */
+const CONGESTED = { delayMs: 800, turnMs: 40 };
 /**
  * Most of a transaction's work comes many turns after its admission. With `max` alone, an overloaded
  * node would admit a wave, and then almost nothing until the wave has passed.
@@ -145,7 +148,9 @@ export class AdmissionQueue {
   #endTurn(): void {
     const nowMs = this.#clock.monotonicMs();
     const turnMs = nowMs - (this.#turnStartMs ?? nowMs);
-    const isLong = turnMs > (this.#detector.isShedding ? TURN_MS_WHILE_SHEDDING : TURN_MS_TARGET);
+    const delayMs = this.#delayMs(nowMs);
+    const isCongested = this.#detector.isShedding || delayMs > CONGESTED.delayMs;
+    const isLong = turnMs > (isCongested ? CONGESTED.turnMs : TURN_MS_TARGET);
     this.#watchForStorm(turnMs, nowMs);
     // The limit rises only while it is reached, or an overload would begin with a flood.
     const wanted = isLong
@@ -155,7 +160,7 @@ export class AdmissionQueue {
     this.#perTurn = Math.min(max, Math.max(PER_TURN.min, wanted));
     this.#turnStartMs = undefined;
     this.#admittedInTurn = 0;
-    this.#detector.observe(nowMs, this.#delayMs(nowMs));
+    this.#detector.observe(nowMs, delayMs);
     if (this.#detector.isShedding) this.#trim(nowMs);
     // A client that is put back comes up again in this loop, after the others (AQ2).
     for (const [client, queue] of this.#queues) {
