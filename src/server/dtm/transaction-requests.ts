@@ -120,8 +120,10 @@ export class TransactionRequests {
     const rollsBack = isWorkflow && workflowEnd?.status === 'failed';
     if (!waits)
       return replyTo(coordinator, gid, await this.#execute(coordinator, request), rollsBack);
-    const outcome = await ticket.withSemaphore(operationTimeoutMs, (remainingMs) =>
-      coordinator.execute(request, remainingMs),
+    const outcome = await ticket.withSemaphore(
+      operationTimeoutMs,
+      (remainingMs) => coordinator.execute(request, remainingMs),
+      type === 'saga',
     );
     if (!succeeded(outcome)) return replyTo(coordinator, gid, outcome);
     return waitReply(await coordinator.waitResult(gid), gid, 'submit');

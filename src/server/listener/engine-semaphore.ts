@@ -45,13 +45,13 @@ export class EngineSemaphore {
 
   /**
    * Queues for a permit, which the caller must `release`. Resolves to the time left, or to
-   * undefined, without a permit, on timeout or in a sustained overload.
+   * undefined, without a permit, on timeout or, if it `mayShed`, in a sustained overload.
    */
-  acquire(timeoutMs: number): Promise<number | undefined> {
+  acquire(timeoutMs: number, mayShed = false): Promise<number | undefined> {
     const sinceMs = this.#clock.monotonicMs();
     const [oldest] = this.#queue;
     this.#detector.observe(sinceMs, sinceMs - (oldest?.sinceMs ?? sinceMs));
-    if (this.#queue.size >= this.#detector.lengthMax) {
+    if (mayShed && this.#queue.size >= this.#detector.lengthMax) {
       this.#detector.countShed();
       return Promise.resolve(undefined);
     }

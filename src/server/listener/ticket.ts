@@ -26,11 +26,15 @@ export interface Ticket {
   tryWait(): void;
   /**
    * After `wait`: runs `run` under the semaphore that limits waiting requests' use of the engine
-   * (engine-semaphore.ts), with what is left of `timeoutMs`.
+   * (engine-semaphore.ts), with what is left of `timeoutMs`. Only new work `mayShed`.
    *
    * @throws OverloadedError
    */
-  withSemaphore<T>(timeoutMs: number, run: (remainingMs: number) => Promise<T>): Promise<T>;
+  withSemaphore<T>(
+    timeoutMs: number,
+    run: (remainingMs: number) => Promise<T>,
+    mayShed?: boolean,
+  ): Promise<T>;
 }
 
 const ignore = (): void => undefined;
@@ -86,9 +90,15 @@ export class AdmissionTicket implements Ticket {
     this.#observer?.waitBegan();
   }
 
-  async withSemaphore<T>(timeoutMs: number, run: (remainingMs: number) => Promise<T>): Promise<T> {
+  async withSemaphore<T>(
+    timeoutMs: number,
+    run: (remainingMs: number) => Promise<T>,
+    mayShed?: boolean,
+  ): Promise<T> {
     const { semaphore } = this.#admission;
-    const remainingMs = semaphore.tryAcquire() ? timeoutMs : await semaphore.acquire(timeoutMs);
+    const remainingMs = semaphore.tryAcquire()
+      ? timeoutMs
+      : await semaphore.acquire(timeoutMs, mayShed);
     if (remainingMs === undefined) throw new OverloadedError(TOO_MANY_REQUESTS);
     try {
       return await run(remainingMs);

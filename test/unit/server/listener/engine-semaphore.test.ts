@@ -5,12 +5,12 @@ import { ManualClock } from '../../../helpers/manual-clock.ts';
 const TIMEOUT_MS = 5_000;
 
 /** All permits are taken, and 20 are released in each tick of 100 ms. Resolves to each tick's waits. */
-async function offer(arrivals: readonly number[]) {
+async function offer(arrivals: readonly number[], mayShed = true) {
   const clock = new ManualClock();
   const semaphore = new EngineSemaphore(clock, 0);
   const ticks = [];
   for (const length of [...arrivals, ...repeated(0, 50)]) {
-    ticks.push(Promise.all(Array.from({ length }, () => semaphore.acquire(TIMEOUT_MS))));
+    ticks.push(Promise.all(Array.from({ length }, () => semaphore.acquire(TIMEOUT_MS, mayShed))));
     await clock.advance(100);
     for (let count = 0; count < 20; count += 1) semaphore.release();
   }
@@ -32,4 +32,8 @@ it('serves at its capacity within 1 s, from 15 s into an overload', async () => 
 it('queues a whole burst, also after an overload', async () => {
   const ticks = await offer([600, ...repeated(60, 200), ...repeated(0, 50), 600]);
   expect([ticks[0]?.length, ticks[251]?.length]).toEqual([600, 600]);
+});
+
+it('never sheds the requests of accepted transactions', async () => {
+  expect((await offer([400, ...repeated(20, 200)], false)).flat()).toHaveLength(4_400);
 });
