@@ -7,6 +7,7 @@
 import {
   ALL_STEPS,
   type Effect,
+  FROZEN,
   gidOfRun,
   isQueued,
   stepNameOf,
@@ -52,8 +53,10 @@ export function effectsOf(transaction: Transaction, countMax = EFFECTS_MAX): rea
 
 /** The client of a dtm workflow may record a step only after it has run. */
 function mayLackSteps(transaction: Transaction): boolean {
-  const { type, forced, lineage } = transaction.state;
-  const isStoppedClient = type === 'workflow' && forced !== undefined && !isDurable(transaction);
+  const { type, forced, lineage, rollbackReason } = transaction.state;
+  const isEndedByCluster =
+    forced !== undefined || rollbackReason.startsWith(FROZEN.expiredWithoutCallback);
+  const isStoppedClient = type === 'workflow' && isEndedByCluster && !isDurable(transaction);
   return isStoppedClient || lineage?.mayLackSteps === true;
 }
 
@@ -64,9 +67,9 @@ export function outcomeOf(transaction: Transaction): 'none' | 'unknown' {
 
 /** Whether the rollback of a TCC or a dtm workflow leaves branches, all without a compensation. */
 export function leavesOnlyUncompensated(transaction: Transaction): boolean {
-  const { type } = transaction.state;
+  const { type, forced } = transaction.state;
   const mayOmitUndo = type === 'tcc' || (type === 'workflow' && !isDurable(transaction));
-  if (!mayOmitUndo || mayLackSteps(transaction)) return false;
+  if (!mayOmitUndo || forced !== undefined || mayLackSteps(transaction)) return false;
   const steps = remainingSteps(transaction);
   return steps.length > 0 && steps.every(({ undo }) => undo.kind === 'none');
 }

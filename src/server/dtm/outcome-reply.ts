@@ -23,9 +23,9 @@ export function replyTo(
 ): Reply | Promise<Reply> {
   const reply = operationReply(applied, gid);
   if (reply.kind !== 'failure' && !(rollsBack && reply.kind === 'success')) return reply;
-  return coordinator
-    .readBack(gid)
-    .then((found) =>
-      found.kind === 'value' && found.value ? { ...reply, ...factsOf(found.value) } : reply,
-    );
+  return coordinator.readBack(gid).then((found): Reply => {
+    if (found.kind === 'value') return found.value ? { ...reply, ...factsOf(found.value) } : reply;
+    // Without an outcome, a client would judge the rollback by its own branches, as with dtm.
+    return reply.kind === 'success' ? { ...reply, outcome: 'unknown' } : reply;
+  });
 }

@@ -7,7 +7,7 @@ import {
   leavesOnlyUncompensated,
   outcomeOf,
 } from '../../../../src/engine/patterns/index.ts';
-import { EVIDENCE_VERSION } from '../../../../src/engine/transaction/index.ts';
+import { EVIDENCE_VERSION, FROZEN } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, DAY_MS, DEFAULTS, Replica, sagaInput } from '../machine/fixtures.ts';
 import { restore } from '../machine/keyed-fixtures.ts';
 import { propose } from '../repairs/operated-replica.ts';
@@ -65,3 +65,12 @@ it.each([
     expect(leavesOnlyUncompensated(node.get('g'))).toBe(expected);
   },
 );
+
+it('the client of an expired dtm workflow may have run a step that it has not recorded', () => {
+  const node = new Replica();
+  const transaction = bareInput('g', { type: 'workflow' });
+  node.operate({ kind: 'prepareWorkflow', transaction, defaults: DEFAULTS });
+  node.nowMs += 8 * DAY_MS;
+  node.advance('g', 'prepared', [], { to: 'failed', reason: FROZEN.expiredWithoutCallback });
+  expect(effectsOf(node.get('g'))).toEqual([{ gid: 'g', step: '*', state: 'in_doubt' }]);
+});

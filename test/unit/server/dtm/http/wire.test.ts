@@ -344,3 +344,11 @@ it('an overloaded node refuses a new saga before validating it, and no later req
   expect(coordinator.requests).toEqual([]);
   expect((await post('submit', { gid: 't1', trans_type: 'tcc' })).status).toBe(200);
 });
+
+it('an abort whose transaction cannot be read back has an unknown outcome', async () => {
+  const { coordinator, post } = testApi();
+  const refusal = { kind: 'refused', code: 'DRAINING', message: 'stopping', retryAfterMs: 1_000 };
+  Object.assign(coordinator, { readBack: () => Promise.resolve(refusal) });
+  const { status, headers } = await post('abort', { gid: 't1', trans_type: 'tcc' });
+  expect([status, headers['assent-outcome']]).toEqual([200, 'unknown']);
+});
