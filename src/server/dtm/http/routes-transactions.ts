@@ -43,12 +43,8 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
   }
 
   /** `ticket` is the request's place under the node's concurrency limits (listener/ticket.ts). */
-  async function submit({
-    coordinator,
-    text,
-    ticket,
-    shedEarly,
-  }: ApiRequest): Promise<ApiResponse> {
+  async function submit(request: ApiRequest): Promise<ApiResponse> {
+    const { coordinator, text, ticket, shedEarly } = request;
     const read = reader.readSubmit(text(), shedEarly);
     return replyResponse('kind' in read ? read : await requests.submit(coordinator, read, ticket));
   }

@@ -1,70 +1,10 @@
-// Admission control on a model of an event loop, in which each admitted request makes a turn longer.
+// Admission control on a model of an event loop.
 
 import { describe, expect, it } from 'vitest';
-import { AdmissionQueue } from '../../../../src/engine/operations/admission-queue.ts';
 import { AdmittedOperations } from '../../../../src/engine/operations/admitted-operations.ts';
+import { CAPACITY, LENGTH_MAX, node } from './event-loop-model.ts';
 
-const CAPACITY = 2_000;
-const LENGTH_MAX = 6_000;
 const REFUSAL_MS = 0.04;
-
-function node(
-  shedsEarly = false,
-  refusalMs = 0,
-  capacityAt: (nowMs: number) => number = () => CAPACITY,
-  lengthMax = LENGTH_MAX,
-) {
-  let nowMs = 0;
-  let deferred: (() => void)[] = [];
-  const clock = { monotonicMs: () => nowMs, defer: (run: () => void) => deferred.push(run) };
-  const queue = new AdmissionQueue(clock, lengthMax);
-  const ended: { client: string; isShed: boolean; waitedMs: number }[] = [];
-  const turnsMs: number[] = [];
-  let workMs = 0;
-  const end = (client: string, isShed: boolean, waitedMs: number) => {
-    ended.push({ client, isShed, waitedMs });
-    workMs += isShed ? refusalMs : 1000 / capacityAt(nowMs);
-  };
-  const arrive = (client = '') => {
-    if (queue.tryAdmit()) {
-      end(client, false, 0);
-      return;
-    }
-    if (shedsEarly && queue.isFull(client)) {
-      queue.countShed(client);
-      end(client, true, 0);
-      return;
-    }
-    queue.enqueue({
-      client,
-      waitMsMax: 2_500,
-      done: (verdict, ms) => end(client, verdict === 'shed', ms),
-    });
-  };
-  const turn = () => {
-    turnsMs.push(Math.max(0.1, workMs));
-    nowMs += Math.max(0.1, workMs);
-    workMs = 0;
-    const due = deferred;
-    deferred = [];
-    for (const run of due) run();
-  };
-  /** Offers each client's requests a second. */
-  const offer = (seconds: number, rates: Record<string, number>) => {
-    const [startMs, from, sent] = [nowMs, ended.length, new Map<string, number>()];
-    while (nowMs < startMs + 1000 * seconds) {
-      for (const [client, rate] of Object.entries(rates)) {
-        const due = Math.floor(((nowMs - startMs) * rate) / 1000);
-        for (let count = sent.get(client) ?? 0; count < due; count += 1) arrive(client);
-        sent.set(client, due);
-      }
-      turn();
-    }
-    return ended.slice(from);
-  };
-  const freeze = (ms: number) => (workMs += ms);
-  return { clock, queue, ended, turnsMs, arrive, turn, offer, freeze };
-}
 
 describe('an overload', () => {
   it.each([1.05, 1.3, 2, 3, 10])(
