@@ -39,6 +39,9 @@ const BUFFER_POOL_BYTES = 8 * 1024;
 function tuneV8(): void {
   Buffer.poolSize = BUFFER_POOL_BYTES;
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWING_PERCENT}`);
+  // Queued requests survive scavenges. V8 would then allocate later requests in the old generation too,
+  // where each refused one costs more to collect.
+  setFlagsFromString('--no-allocation-site-pretenuring');
   // After some idle seconds, V8's memory reducer would discard optimized code and shrink the heap, and
   // the next burst would pay for both. Earlier versions do not have the flag.
   if (Number.parseInt(process.versions.node, 10) >= 24)
