@@ -1,44 +1,72 @@
 // Lets a follower refuse most of an overload itself, so that the leader spends its time on what it
-// admits. Pure.
+// admits. A refusal after forwarding costs several times as much as a local one. Pure.
 //
-// Invariant
-//   FB1. For each request that the leader sheds, the follower sheds a few more of the same client. So it
-//        sheds only while the leader does, and the leader's queue stays fed.
+// Invariants
+//   FB1. For each request that the leader sheds, the follower sheds up to a fixed number of the same
+//        client's. So it sheds only while the leader does.
+//   FB2. They are spread between forwarded requests. The leader refuses in batches, and its short queue
+//        would run empty if the follower then forwarded nothing.
 
 import type { Clock } from '../../base/ports.ts';
 
-const SHED_PER_REFUSAL = 3;
-/** The counts are dropped this often, which bounds them. */
-const WINDOW_MS = 200;
+const SHED_PER_REFUSAL = 12;
+/** After each forwarded request, this share of the remaining count is shed. */
+const SHED_FRACTION = 1 / 256;
+const SHED_IN_ROW_MAX = 16;
+/** A client's backoff ends this long after the leader's last refusal. */
+const EXPIRY_MS = 500;
+
+interface Backoff {
+  /** How many requests are still to be shed. */
+  remaining: number;
+  /** How many more are to be shed before the next one is forwarded. */
+  due: number;
+  expiresAtMs: number;
+}
 
 export class ForwardBackoff {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
-  /** By client, how many requests are still to be shed. */
-  readonly #counts = new Map<string, number>();
-  #expiresAtMs = 0;
+  /** By client, the first to expire first. */
+  readonly #backoffs = new Map<string, Backoff>();
 
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
     this.#clock = clock;
   }
 
   leaderRefused(client: string): void {
-    this.#expire();
-    this.#counts.set(client, (this.#counts.get(client) ?? 0) + SHED_PER_REFUSAL);
+    const { remaining = 0, due = 0 } = this.#backoffOf(client) ?? {};
+    this.#backoffs.delete(client);
+    this.#backoffs.set(client, {
+      remaining: Math.min(remaining + SHED_PER_REFUSAL, SHED_IN_ROW_MAX / SHED_FRACTION),
+      due,
+      expiresAtMs: this.#clock.monotonicMs() + EXPIRY_MS,
+    });
   }
 
   isDue(client: string): boolean {
-    if (this.#counts.size > 0) this.#expire();
-    return (this.#counts.get(client) ?? 0) > 0;
+    return (this.#backoffOf(client)?.due ?? 0) >= 1;
   }
 
   shed(client: string): void {
-    if (this.isDue(client)) this.#counts.set(client, (this.#counts.get(client) ?? 0) - 1);
+    const backoff = this.#backoffs.get(client);
+    if (backoff !== undefined && backoff.due >= 1) backoff.due -= 1;
   }
 
-  #expire(): void {
+  forwarded(client: string): void {
+    const backoff = this.#backoffs.get(client);
+    if (backoff === undefined || backoff.due >= 1) return;
+    const count = backoff.remaining * SHED_FRACTION;
+    backoff.remaining -= count;
+    backoff.due += count;
+  }
+
+  #backoffOf(client: string): Backoff | undefined {
+    if (this.#backoffs.size === 0) return undefined;
     const nowMs = this.#clock.monotonicMs();
-    if (nowMs < this.#expiresAtMs) return;
-    this.#counts.clear();
-    this.#expiresAtMs = nowMs + WINDOW_MS;
+    for (const [name, { expiresAtMs }] of this.#backoffs) {
+      if (nowMs < expiresAtMs) break;
+      this.#backoffs.delete(name);
+    }
+    return this.#backoffs.get(client);
   }
 }
