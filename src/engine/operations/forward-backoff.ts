@@ -3,7 +3,7 @@
 //
 // Invariants
 //   FB1. For each request that the leader sheds, the follower sheds up to a fixed number of the same
-//        client's. So it sheds only while the leader does.
+//        client's. It stops soon after the leader does.
 //   FB2. They are spread between forwarded requests. The leader refuses in batches, and its short queue
 //        would run empty if the follower then forwarded nothing.
 

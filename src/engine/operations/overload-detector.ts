@@ -7,11 +7,6 @@
 const WINDOW_MS = 200;
 /** A queue with less delay has drained. */
 const BACKLOG_DELAY_MS = 100;
-/**
- * A queue that has overflowed does not count as drained for this long. Its refusals make the followers
- * back off, so it can run empty while the backlog waits at them.
- */
-const OVERFLOW_MS = 6_000;
 /** A backlog that has lasted this long is an overload once it delays this much. */
 const OVERLOAD = { durationMs: 12_000, delayMs: 800 };
 /** A queue that sheds is as long as it can serve in `delayMs`. */
@@ -27,7 +22,6 @@ const BURST = { idleMs: 250, durationMs: 500 };
 export class OverloadDetector {
   isShedding = false;
   #drainedAtMs: number;
-  #overflowsUntilMs = 0;
   #shedAtMs = 0;
   #queuedAtMs = 0;
   #idleAtMs = 0;
@@ -57,10 +51,7 @@ export class OverloadDetector {
 
   /** `delayMs` is how long the oldest queued request has waited. */
   observe(nowMs: number, delayMs: number): void {
-    if (this.isShedding) this.#overflowsUntilMs = 0;
-    else if (this.#hasShed && delayMs > OVERLOAD.delayMs)
-      this.#overflowsUntilMs = nowMs + OVERFLOW_MS;
-    if (delayMs < BACKLOG_DELAY_MS && nowMs >= this.#overflowsUntilMs) this.#drainedAtMs = nowMs;
+    if (delayMs < BACKLOG_DELAY_MS) this.#drainedAtMs = nowMs;
     const isSustained = nowMs - this.#drainedAtMs >= OVERLOAD.durationMs;
     if (isSustained && delayMs > OVERLOAD.delayMs) this.shedFrom(nowMs);
     else if (nowMs - this.#shedAtMs >= CALM_MS) this.isShedding = false;

@@ -68,18 +68,6 @@ describe('an overload', () => {
     expect(queue.status().isShedding).toBe(true);
   });
 
-  it.each([
-    [3, true],
-    [10, false],
-  ])('that overflows and then pauses for %i s is sustained: %s', (seconds, isShedding) => {
-    const { offer, queue } = node();
-    offer(5, { a: 3 * CAPACITY });
-    offer(seconds, {});
-    expect(queue.status()).toMatchObject({ queued: 0, isShedding: false });
-    offer(5, { a: 3 * CAPACITY });
-    expect(queue.status().isShedding).toBe(isShedding);
-  });
-
   it("does not shed another client's request after a long turn (AQ2)", () => {
     const { offer, arrive, freeze, turn, ended } = node();
     offer(15, { flood: 3 * CAPACITY });
