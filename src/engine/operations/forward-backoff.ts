@@ -2,49 +2,46 @@
 // admits. A refusal after forwarding costs several times as much as a local one. Pure.
 //
 // Invariants
-//   FB1. For each request that the leader sheds, the follower sheds up to a fixed number of the same
-//        client's. It stops soon after the leader does.
-//   FB2. They are spread between forwarded requests. The leader refuses in batches, and its short queue
-//        would run empty if the follower then forwarded nothing.
+//   FB1. While the leader sheds a client's requests, the follower forwards a falling share of them. It
+//        forwards all again within a second of the leader's last refusal.
+//   FB2. As in TCP, the share falls only once for a batch of refusals. It rises faster than it falls, so
+//        the leader refuses something in most intervals. Otherwise its queue would run empty, and it
+//        would take the overload for ended.
 
 import type { Clock } from '../../base/ports.ts';
 
-const SHED_PER_REFUSAL = 12;
-/** After each forwarded request, this share of the remaining count is shed. */
-const SHED_FRACTION = 1 / 256;
-const SHED_IN_ROW_MAX = 16;
-/** A client's backoff ends this long after the leader's last refusal. */
-const EXPIRY_MS = 500;
+const INTERVAL_MS = 100;
+/** The factors apply after an interval with a refusal, and after one without. */
+const SHARE = { min: 1 / 8, decrease: 0.9, increase: 1.3 };
 
 interface Backoff {
-  /** How many requests are still to be shed. */
-  remaining: number;
-  /** How many more are to be shed before the next one is forwarded. */
+  /** Of the client's requests, which is forwarded. */
+  share: number;
+  /** How many requests are to be shed before the next one is forwarded. */
   due: number;
-  expiresAtMs: number;
+  isRefused: boolean;
 }
 
 export class ForwardBackoff {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
-  /** By client, the first to expire first. */
+  /** By client. */
   readonly #backoffs = new Map<string, Backoff>();
+  #interval = 0;
 
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
     this.#clock = clock;
   }
 
   leaderRefused(client: string): void {
-    const { remaining = 0, due = 0 } = this.#backoffOf(client) ?? {};
-    this.#backoffs.delete(client);
-    this.#backoffs.set(client, {
-      remaining: Math.min(remaining + SHED_PER_REFUSAL, SHED_IN_ROW_MAX / SHED_FRACTION),
-      due,
-      expiresAtMs: this.#clock.monotonicMs() + EXPIRY_MS,
-    });
+    this.#adjustShares();
+    const backoff = this.#backoffs.get(client);
+    if (backoff === undefined) this.#backoffs.set(client, { share: 1, due: 0, isRefused: true });
+    else backoff.isRefused = true;
   }
 
   isDue(client: string): boolean {
-    return (this.#backoffOf(client)?.due ?? 0) >= 1;
+    if (this.#backoffs.size > 0) this.#adjustShares();
+    return (this.#backoffs.get(client)?.due ?? 0) >= 1;
   }
 
   shed(client: string): void {
@@ -54,19 +51,19 @@ export class ForwardBackoff {
 
   forwarded(client: string): void {
     const backoff = this.#backoffs.get(client);
-    if (backoff === undefined || backoff.due >= 1) return;
-    const count = backoff.remaining * SHED_FRACTION;
-    backoff.remaining -= count;
-    backoff.due += count;
+    if (backoff !== undefined && backoff.due < 1) backoff.due += 1 / backoff.share - 1;
   }
 
-  #backoffOf(client: string): Backoff | undefined {
-    if (this.#backoffs.size === 0) return undefined;
-    const nowMs = this.#clock.monotonicMs();
-    for (const [name, { expiresAtMs }] of this.#backoffs) {
-      if (nowMs < expiresAtMs) break;
-      this.#backoffs.delete(name);
+  #adjustShares(): void {
+    const interval = Math.floor(this.#clock.monotonicMs() / INTERVAL_MS);
+    const endedCount = interval - this.#interval;
+    if (endedCount === 0) return;
+    this.#interval = interval;
+    for (const [client, backoff] of this.#backoffs) {
+      const share = backoff.share * (backoff.isRefused ? SHARE.decrease : SHARE.increase);
+      backoff.share = Math.max(SHARE.min, share) * SHARE.increase ** (endedCount - 1);
+      backoff.isRefused = false;
+      if (backoff.share >= 1) this.#backoffs.delete(client);
     }
-    return this.#backoffs.get(client);
   }
 }

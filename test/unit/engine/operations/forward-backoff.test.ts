@@ -15,9 +15,13 @@ describe('a follower whose leader has shed requests (FB1)', () => {
     const { clock, turn, freeze } = node();
     const isStored = (gid: string) => gid === 'prepared';
     const operations = new AdmittedOperations({ clock, isStored } as never, 8_000);
+    /** For three seconds, which lowers the share to its minimum. */
     const refuse = (name: string, afterMs: number) => {
-      for (let count = 0; count < 1_000; count += 1)
+      for (let count = 0; count < 30; count += 1) {
+        freeze(100);
+        turn();
         operations.leaderRefused(submit('first', name), afterMs);
+      }
     };
     const kindsOf = async (...requests: never[]) => {
       const run = async () => ({ kind: 'unknown', message: '' }) as const;
@@ -29,11 +33,32 @@ describe('a follower whose leader has shed requests (FB1)', () => {
     return { operations, refuse, kindsOf, turn, freeze };
   }
 
-  it('sheds at most 16 of that client in a row', async () => {
+  it('sheds at most seven of that client in a row', async () => {
     const { operations, kindsOf } = follower();
-    const requests = Array.from({ length: 18 }, (_, at) => submit(`g${at}`));
-    expect(await kindsOf(...requests)).toBe(`${'refused '.repeat(16)}unknown refused`);
-    expect(operations.status().shedCount).toBe(17);
+    const requests = Array.from({ length: 9 }, (_, at) => submit(`g${at}`));
+    expect(await kindsOf(...requests)).toBe(`${'refused '.repeat(7)}unknown refused`);
+    expect(operations.status().shedCount).toBe(8);
+  });
+
+  it('is not sped up by the requests of accepted transactions', async () => {
+    const { refuse, kindsOf } = follower();
+    refuse('shop', 5);
+    expect(await kindsOf(submit('m', 'shop', 'msg'), submit('a', 'shop'))).toBe('unknown unknown');
+  });
+
+  it('sheds as many in a row after a further refusal, or a repeated request', async () => {
+    const { refuse, kindsOf } = follower();
+    refuse('', 5);
+    const requests = Array.from({ length: 8 }, (_, at) => submit(`g${at}`));
+    expect(await kindsOf(...requests.toSpliced(1, 0, submit('prepared')))).toBe(
+      `refused unknown ${'refused '.repeat(6)}unknown`,
+    );
+  });
+
+  it("ends a client's backoff while that of another goes on", async () => {
+    const { refuse, kindsOf } = follower();
+    refuse('shop', 5);
+    expect(await kindsOf(submit('a'), submit('b'))).toBe('unknown unknown');
   });
 
   it('sheds none for requests that have run out of time in a burst', async () => {
@@ -64,40 +89,56 @@ describe('a follower whose leader has shed requests (FB1)', () => {
     expect([states[1], states.at(-1)]).toEqual([true, false]);
   });
 
-  it('forgets them within 500 ms', async () => {
+  it('forgets them within a second', async () => {
     const { kindsOf, turn, freeze } = follower();
-    freeze(500);
+    freeze(1_000);
     turn();
     expect(await kindsOf(submit('a'))).toBe('unknown');
   });
 });
 
-describe.each([1.2, 3, 8])('%f times the capacity, all through a follower (FB2)', (factor) => {
-  it.each([0, 40, 120])('keeps the leader busy with admissions, %i ms away', (roundTripMs) => {
-    const { clock, offer, arrive, turn, ended } = node();
-    offer(15, { '': 3 * CAPACITY });
-    const backoff = new ForwardBackoff(clock);
-    const startMs = clock.monotonicMs();
-    const repliesAtMs: number[] = [];
-    const counts = { sent: 0, admitted: 0, refused: 0 };
-    ended.length = 0;
-    for (let nowMs = 0; nowMs < 20_000; nowMs = clock.monotonicMs() - startMs) {
-      for (; (repliesAtMs[0] ?? Infinity) <= nowMs; repliesAtMs.shift()) backoff.leaderRefused('');
-      for (; counts.sent < (nowMs * factor * CAPACITY) / 1_000; counts.sent += 1) {
-        if (backoff.isDue('')) backoff.shed('');
-        else {
-          backoff.forwarded('');
-          arrive();
-        }
+/** 30 s of an overload at a leader that is shedding, all through one follower. */
+function overload(factor: number, roundTripMs: number, pauseMs: number) {
+  const { clock, queue, offer, arrive, turn, freeze, ended } = node();
+  offer(15, { '': 3 * CAPACITY });
+  const backoff = new ForwardBackoff(clock);
+  const startMs = clock.monotonicMs();
+  const repliesAtMs: number[] = [];
+  const counts = { sent: 0, admitted: 0, refused: 0, turnsWithoutShedding: 0 };
+  let pauseAtMs = 0;
+  ended.length = 0;
+  for (let nowMs = 0; nowMs < 30_000; nowMs = clock.monotonicMs() - startMs) {
+    for (; (repliesAtMs[0] ?? Infinity) <= nowMs; repliesAtMs.shift()) backoff.leaderRefused('');
+    for (; counts.sent < (nowMs * factor * CAPACITY) / 1_000; counts.sent += 1) {
+      if (backoff.isDue('')) backoff.shed('');
+      else {
+        backoff.forwarded('');
+        arrive();
       }
-      const verdicts = ended.splice(0);
-      const refusals = verdicts.filter(({ isShed }) => isShed);
-      counts.admitted += verdicts.length - refusals.length;
-      counts.refused += refusals.length;
-      repliesAtMs.push(...refusals.map(() => nowMs + roundTripMs));
-      turn();
     }
-    expect(counts.admitted / 20).toBeGreaterThan(0.85 * CAPACITY);
-    expect(counts.refused / counts.sent).toBeLessThan(roundTripMs < 100 ? 0.12 : 0.25);
+    const verdicts = ended.splice(0);
+    const refusals = verdicts.filter(({ isShed }) => isShed);
+    counts.admitted += verdicts.length - refusals.length;
+    counts.refused += refusals.length;
+    counts.turnsWithoutShedding += Number(!queue.status().isShedding);
+    repliesAtMs.push(...refusals.map(() => nowMs + roundTripMs));
+    if (nowMs >= pauseAtMs) {
+      freeze(pauseMs);
+      pauseAtMs += 900;
+    }
+    turn();
+  }
+  return counts;
+}
+
+describe.each([1.2, 2, 3, 8])('%f times the capacity, all through a follower (FB2)', (factor) => {
+  it.each([0, 40, 120])('keeps the leader busy with admissions, %i ms away', (roundTripMs) => {
+    const { sent, admitted, refused } = overload(factor, roundTripMs, 0);
+    expect(admitted / 30).toBeGreaterThan(0.95 * CAPACITY);
+    expect(refused / sent).toBeLessThan(0.2);
+  });
+
+  it.each([50, 150])('keeps the leader shedding through GC pauses of %i ms', (pauseMs) => {
+    expect(overload(factor, 80, pauseMs).turnsWithoutShedding).toBe(0);
   });
 });
