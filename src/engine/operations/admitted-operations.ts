@@ -73,7 +73,6 @@ export class AdmittedOperations {
     const gid = isFirstRequest(request) ? newGidOf(request) : undefined;
     const refusal = gid === undefined ? undefined : this.shedEarly(clientOf(request), gid);
     if (refusal !== undefined) return Promise.resolve(refusal);
-    if (gid !== undefined) this.#backoff.forwarded(clientOf(request));
     if (this.#passes(request)) return run(timeoutMs);
     return new Promise((resolve) => {
       this.#queue.enqueue({

@@ -368,3 +368,75 @@ describe('on a busy node', () => {
     ]);
   });
 });
+
+describe('a follower whose leader has shed a request (FB1)', () => {
+  const submit = (gid: string, name = '', type = 'saga') =>
+    ({
+      kind: 'submit',
+      transaction: { gid, type },
+      requester: { actor: { name } },
+    }) as never;
+
+  function follower() {
+    const { clock, turn, freeze } = node();
+    const isStored = (gid: string) => gid === 'prepared';
+    const operations = new AdmittedOperations({ clock, isStored } as never, 8_000);
+    operations.leaderRefused(submit('first'), 5);
+    const kindsOf = async (...requests: never[]) => {
+      const run = async () => ({ kind: 'unknown', message: '' }) as const;
+      const outcomes = requests.map((one) => operations.execute(one, 5_000, undefined, run));
+      return (await Promise.all(outcomes)).map(({ kind }) => kind).join(' ');
+    };
+    return { operations, kindsOf, turn, freeze };
+  }
+
+  it('sheds the next three of that client itself', async () => {
+    const { operations, kindsOf } = follower();
+    expect(await kindsOf(...['a', 'b', 'c', 'd'].map((gid) => submit(gid)))).toBe(
+      'refused refused refused unknown',
+    );
+    expect(operations.status().shedCount).toBe(3);
+  });
+
+  it('sheds none for a request that has run out of time in a burst', async () => {
+    const { operations, kindsOf } = follower();
+    operations.leaderRefused(submit('late', 'shop'), 4_000);
+    expect(await kindsOf(submit('a', 'shop'))).toBe('unknown');
+  });
+
+  it('adds up the refusals of the leader', async () => {
+    const { operations, kindsOf } = follower();
+    operations.leaderRefused(submit('second'), 5);
+    await kindsOf(...'abcdefg'.split('').map((gid) => submit(gid)));
+    expect(operations.status().shedCount).toBe(6);
+  });
+
+  it('forwards those of other tokens, and those of accepted transactions', async () => {
+    const { kindsOf } = follower();
+    const requests = [submit('a', 'shop'), submit('prepared'), { kind: 'abort' } as never];
+    expect(await kindsOf(...requests)).toBe('unknown unknown unknown');
+  });
+
+  it('forwards what may follow a request that it has not applied yet', async () => {
+    const callback = { kind: 'prepareWorkflow', transaction: { gid: 'w' } } as never;
+    expect(await follower().kindsOf(submit('m', '', 'msg'), callback)).toBe('unknown unknown');
+  });
+
+  it('keeps its own queue short, until the leader has been calm for two seconds', () => {
+    const { operations, turn, freeze } = follower();
+    const states = [1_000, 1_100, 0].map((ms) => {
+      const { isShedding } = operations.status();
+      freeze(ms);
+      turn();
+      return isShedding;
+    });
+    expect([states[1], states.at(-1)]).toEqual([true, false]);
+  });
+
+  it('forgets it within 200 ms', async () => {
+    const { kindsOf, turn, freeze } = follower();
+    freeze(200);
+    turn();
+    expect(await kindsOf(submit('a'))).toBe('unknown');
+  });
+});
