@@ -42,6 +42,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   benchmark('micro', NOTHING, 'Encoding, the log, consensus and command execution (the default)'),
   benchmark('new-gid', NOTHING, 'The time to find that a gid is in no history file'),
   benchmark('open-loop', PROGRAMS, 'Goodput, latency and CPU from light load to overload'),
+  benchmark('overload', PROGRAMS, 'Goodput and latency at two and three times the capacity'),
   benchmark('page', NOTHING, 'Writes the results of other benchmarks into docs/benchmarks.md'),
   {
     ...benchmark('patterns', EVERYTHING, 'Every pattern over HTTP and gRPC, beside dtm on Redis'),
