@@ -31,7 +31,8 @@ export function readFirstBytes(socket: Socket, options: FirstBytesOptions): void
 }
 
 function respond(socket: Socket, message: string): void {
-  const body = JSON.stringify({ message });
+  // Without a string in `transaction`, dtm's Go workflow client would panic.
+  const body = JSON.stringify({ message, transaction: 'error 400' });
   socket.end(
     'HTTP/1.1 400 Bad Request\r\ncontent-type: application/json; charset=utf-8\r\n' +
       `content-length: ${Buffer.byteLength(body)}\r\nconnection: close\r\n\r\n${body}`,

@@ -238,7 +238,7 @@ describe('bounds', () => {
       const answer = await fetch(`http://127.0.0.1:${port}/api/dtmsvr/submit`, request);
       expect([answer.status, await answer.json()]).toEqual([
         400,
-        { message: 'This port speaks gRPC. HTTP is on port 4711.' },
+        { message: 'This port speaks gRPC. HTTP is on port 4711.', transaction: 'error 400' },
       ]);
     }
   });
