@@ -23,8 +23,8 @@ export interface AdmissionDeps {
 const WAIT_FRACTION = 0.8;
 /** A queued request holds a slot of its listener. The rest are for other tokens and accepted work. */
 const QUEUED_FRACTION = 0.75;
-/** A leader that sheds refuses at once. A later refusal means that the request's own time was up. */
-const SHED_REPLY_MS_MAX = 1_000;
+/** A leader that sheds refuses early in a request's timeout. A later refusal means that the time was up. */
+const SHED_REPLY_FRACTION = 0.2;
 const SHED: RefusedOutcome = {
   kind: 'refused',
   code: 'OVERLOADED',
@@ -48,8 +48,8 @@ export class AdmittedOperations {
     return this.#queue.status();
   }
 
-  leaderRefused(request: OperationRequest, afterMs: number): void {
-    if (afterMs > SHED_REPLY_MS_MAX) return;
+  leaderRefused(request: OperationRequest, afterMs: number, timeoutMs: number): void {
+    if (afterMs > SHED_REPLY_FRACTION * timeoutMs) return;
     this.#backoff.leaderRefused(clientOf(request));
     this.#queue.leaderIsShedding();
   }

@@ -101,7 +101,7 @@ export class LocalCoordinator implements Coordinator {
     this.#deps = deps;
     this.#config = config;
     const leaderRefused = (request: OperationRequest, afterMs: number): void =>
-      this.#admission?.leaderRefused(request, afterMs);
+      this.#admission?.leaderRefused(request, afterMs, config.waitLeaderMs);
     this.#operations = new OpenOperations(self, { ...deps, leaderRefused }, config);
     this.#waits = new Waits(
       deps.clock,

@@ -23,6 +23,7 @@ export function requestsOptionsOf(config: Config): RequestsOptions {
   return {
     defaults: transactionDefaults(config),
     operationTimeoutMs: config.api.operationTimeoutMs,
+    shedsLoad: config.api.admissionControl,
   };
 }
 

@@ -32,6 +32,7 @@ export interface RequestsOptions {
   readonly newKeySeed?: () => string;
   readonly defaults: TransactionDefaults;
   readonly operationTimeoutMs: number;
+  readonly shedsLoad?: boolean;
 }
 
 /**
@@ -96,7 +97,7 @@ export class TransactionRequests {
     ticket: Ticket,
   ): Promise<Reply> {
     const { gid, type, workflowEnd } = transaction;
-    const { defaults, operationTimeoutMs } = this.#options;
+    const { defaults, operationTimeoutMs, shedsLoad } = this.#options;
     const waits = isWaitingSubmit(transaction);
     if (waits) ticket.wait();
     else ticket.work('admission');
@@ -123,7 +124,7 @@ export class TransactionRequests {
     const outcome = await ticket.withSemaphore(
       operationTimeoutMs,
       (remainingMs) => coordinator.execute(request, remainingMs),
-      type === 'saga',
+      shedsLoad === true && type === 'saga',
     );
     if (!succeeded(outcome)) return replyTo(coordinator, gid, outcome);
     return waitReply(await coordinator.waitResult(gid), gid, 'submit');

@@ -19,6 +19,7 @@ const QUEUE_TIMEOUT_FRACTION = 0.8;
 interface QueuedRequest {
   readonly sinceMs: number;
   readonly untilMs: number;
+  readonly mayShed: boolean;
   readonly cancelTimer: Cancel;
   readonly resolve: (remainingMs: number) => void;
 }
@@ -29,6 +30,8 @@ export class EngineSemaphore {
   readonly #queue = new Set<QueuedRequest>();
   readonly #detector: OverloadDetector;
   #freeCount: number;
+  /** Only these count as the backlog, or a flood of other requests would shut out every saga. */
+  #sheddableCount = 0;
 
   constructor(clock: Clock, count: number) {
     this.#clock = clock;
@@ -51,17 +54,18 @@ export class EngineSemaphore {
     const sinceMs = this.#clock.monotonicMs();
     const [oldest] = this.#queue;
     this.#detector.observe(sinceMs, sinceMs - (oldest?.sinceMs ?? sinceMs));
-    if (mayShed && this.#queue.size >= this.#detector.lengthMax) {
+    if (mayShed && this.#sheddableCount >= this.#detector.lengthMax) {
       this.#detector.countShed();
       return Promise.resolve(undefined);
     }
     return new Promise((resolve) => {
       const cancelTimer = this.#clock.after(QUEUE_TIMEOUT_FRACTION * timeoutMs, () => {
-        this.#queue.delete(queued);
+        this.#remove(queued);
         resolve(undefined);
       });
-      const queued = { sinceMs, untilMs: sinceMs + timeoutMs, cancelTimer, resolve };
+      const queued = { sinceMs, untilMs: sinceMs + timeoutMs, mayShed, cancelTimer, resolve };
       this.#queue.add(queued);
+      if (mayShed) this.#sheddableCount += 1;
     });
   }
 
@@ -71,9 +75,14 @@ export class EngineSemaphore {
       this.#freeCount += 1;
       return;
     }
-    this.#queue.delete(next);
+    this.#remove(next);
     this.#detector.countAdmission();
     next.cancelTimer();
     next.resolve(Math.max(1, next.untilMs - this.#clock.monotonicMs()));
+  }
+
+  #remove(request: QueuedRequest): void {
+    this.#queue.delete(request);
+    if (request.mayShed) this.#sheddableCount -= 1;
   }
 }

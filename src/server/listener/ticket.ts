@@ -26,7 +26,7 @@ export interface Ticket {
   tryWait(): void;
   /**
    * After `wait`: runs `run` under the semaphore that limits waiting requests' use of the engine
-   * (engine-semaphore.ts), with what is left of `timeoutMs`. Only new work `mayShed`.
+   * (engine-semaphore.ts), with what is left of `timeoutMs`. Only a saga's submit `mayShed`.
    *
    * @throws OverloadedError
    */

@@ -85,7 +85,7 @@ export const SERVING_SECTIONS = {
     ),
     admissionControl: flag(
       true,
-      'Queues new transactions while the node is busy, and rejects them with 503 once the queue keeps growing. Without it, an overload delays all requests.',
+      'Queues new transactions while the node is busy, and rejects them with 503 in a sustained overload. Without it, an overload delays all requests.',
     ),
     receiveTimeoutMs: ms(30_000, 100, HOUR_MS, 'Timeout for receiving a request.'),
     headersTimeoutMs: ms(

@@ -381,7 +381,7 @@ describe('a follower whose leader has shed a request (FB1)', () => {
     const { clock, turn, freeze } = node();
     const isStored = (gid: string) => gid === 'prepared';
     const operations = new AdmittedOperations({ clock, isStored } as never, 8_000);
-    operations.leaderRefused(submit('first'), 5);
+    operations.leaderRefused(submit('first'), 5, 5_000);
     const kindsOf = async (...requests: never[]) => {
       const run = async () => ({ kind: 'unknown', message: '' }) as const;
       const outcomes = requests.map((one) => operations.execute(one, 5_000, undefined, run));
@@ -398,15 +398,15 @@ describe('a follower whose leader has shed a request (FB1)', () => {
     expect(operations.status().shedCount).toBe(3);
   });
 
-  it('sheds none for a request that has run out of time in a burst', async () => {
+  it.each([5_000, 500])('sheds none for a request whose %i ms ran out in a burst', async (ms) => {
     const { operations, kindsOf } = follower();
-    operations.leaderRefused(submit('late', 'shop'), 4_000);
+    operations.leaderRefused(submit('late', 'shop'), 0.8 * ms, ms);
     expect(await kindsOf(submit('a', 'shop'))).toBe('unknown');
   });
 
   it('adds up the refusals of the leader', async () => {
     const { operations, kindsOf } = follower();
-    operations.leaderRefused(submit('second'), 5);
+    operations.leaderRefused(submit('second'), 5, 5_000);
     await kindsOf(...'abcdefg'.split('').map((gid) => submit(gid)));
     expect(operations.status().shedCount).toBe(6);
   });

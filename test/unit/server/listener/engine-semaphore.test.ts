@@ -37,3 +37,17 @@ it('queues a whole burst, also after an overload', async () => {
 it('never sheds the requests of accepted transactions', async () => {
   expect((await offer([400, ...repeated(20, 200)], false)).flat()).toHaveLength(4_400);
 });
+
+it('queues sagas behind a flood of requests that it cannot shed', async () => {
+  const clock = new ManualClock();
+  const semaphore = new EngineSemaphore(clock, 0);
+  const sagas = [];
+  for (let tick = 0; tick < 250; tick += 1) {
+    const arrivals = tick === 0 ? 400 : 19;
+    for (let count = 0; count < arrivals; count += 1) void semaphore.acquire(TIMEOUT_MS);
+    if (tick < 200) sagas.push(semaphore.acquire(TIMEOUT_MS, true));
+    await clock.advance(100);
+    for (let count = 0; count < 20; count += 1) semaphore.release();
+  }
+  expect(await Promise.all(sagas)).not.toContain(undefined);
+});
