@@ -52,6 +52,7 @@ export type {
   DtmOperation,
   OperationId,
   OperationRequest,
+  RequestOf,
   StartWorkflow,
   StatusListener,
   TimeJump,

@@ -67,6 +67,11 @@ export type OperationRequest = BareRequest & {
 
 export type DtmOperation = Exclude<OperationRequest, AdminRequest>;
 
+export type RequestOf<K extends OperationRequest['kind']> = Extract<
+  OperationRequest,
+  { readonly kind: K }
+>;
+
 type BareRequest =
   | AdminRequest
   | {

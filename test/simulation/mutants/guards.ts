@@ -50,7 +50,7 @@ export const GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'without its own release',
     edits: [
       {
-        file: 'engine/execution/operations.ts',
+        file: 'engine/execution/submit.ts',
         replace: '  if (stored !== undefined && isHeld(stored) && !isRescue) return HELD_ERROR;\n',
         by: '',
       },
@@ -63,7 +63,7 @@ export const GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'refuses the bare submit of a tcc',
     edits: [
       {
-        file: 'engine/execution/operations.ts',
+        file: 'engine/execution/submit.ts',
         replace: 'hasWork || restorePointOf(state) === undefined',
         by: 'true',
       },

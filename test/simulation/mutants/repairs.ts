@@ -36,7 +36,7 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
     knownSeed: 16,
     edits: [
       {
-        file: 'engine/execution/operations.ts',
+        file: 'engine/execution/submit.ts',
         replace: "!== 'prepared' || differsIn !== undefined)",
         by: "!== 'prepared')",
       },

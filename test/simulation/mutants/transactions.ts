@@ -142,12 +142,12 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     knownSeed: 4,
     edits: [
       {
-        file: 'engine/execution/operations.ts',
+        file: 'engine/execution/submit.ts',
         replace: '      return refused ?? tryAgain(context, stored);\n',
         by: '      return refused ?? create(context, input, defaults, true, stored);\n',
       },
       {
-        file: 'engine/execution/operations.ts',
+        file: 'engine/execution/submit.ts',
         replace: 'return refusalOfRepeat(input, stored) ?? success(stored);',
         by: 'return refusalOfRepeat(input, stored) ?? create(context, input, defaults, true, stored);',
       },

@@ -1,0 +1,293 @@
+// Prepares and submits transactions, and answers the repeats of both. operations.ts has the rules.
+
+import type { RequestOf } from '../commands/index.ts';
+import {
+  endWorkflow,
+  hasPlannedAttempt,
+  isDurable,
+  outcomeOf,
+  retryNow,
+  startWorkflow,
+} from '../patterns/index.ts';
+import { restorePointOf } from '../state/index.ts';
+import {
+  ACCEPTED_BEFORE,
+  draftOf,
+  error,
+  FROZEN,
+  failure,
+  isRollback,
+  type OperationResult,
+  type Protocol,
+  success,
+  type Transaction,
+  type TransactionDefaults,
+  type TransactionDefinition,
+  type TransactionInput,
+  transportOf,
+  urlProblem,
+  withoutFailure,
+  withRows,
+} from '../transaction/index.ts';
+import { abort } from './abort.ts';
+import {
+  applyOutcome,
+  create,
+  keyNotSupported,
+  load,
+  type OperationContext,
+  refusalIfUncallable,
+  validateInput,
+} from './creation.ts';
+import { refusalIfRemembered } from './gid-reuse.ts';
+import { leftoverAtPrepare, leftoverAtSubmit } from './leftover-branches.ts';
+import { principalsWithActor } from './principals.ts';
+import { differingSchedule, differingWork, mergeSubmit, refusalIfOtherKey } from './resubmit.ts';
+import { HELD_ERROR, isHeld } from './uncertain.ts';
+
+export function prepare(
+  context: OperationContext,
+  input: TransactionInput,
+  defaults: TransactionDefaults,
+): OperationResult {
+  const stored = load(context, input.gid);
+  if (input.type === 'workflow' && input.options.extensions?.concurrencyKey !== undefined)
+    return keyNotSupported("dtm's workflow");
+  if (stored === undefined) return create(context, input, defaults, false);
+  if (isHeld(stored)) return HELD_ERROR;
+  const differsIn = differingWork(input, stored.definition);
+  if (stored.state.status !== 'prepared' || differsIn !== undefined) {
+    return cannotPrepare(stored, differsIn);
+  }
+  const aborted = abortForLeftover(context, stored, leftoverAtPrepare(input, stored));
+  if (aborted !== undefined) return cannotPrepare(aborted, undefined);
+  return refusalIfRescheduled(input, stored) ?? success(stored);
+}
+
+function cannotPrepare(stored: Transaction, differsIn: string | undefined): OperationResult {
+  return failure(FROZEN.cannotPrepare(stored.state.status) + effectsNote(stored), differsIn);
+}
+
+/** Tells an older SDK, which reads no `outcome`, that the rollback leaves effects. */
+function effectsNote(stored: Transaction): string {
+  return isRollback(stored.state.status) && outcomeOf(stored) === 'unknown'
+    ? ` ${FROZEN.effectsRemain}`
+    : '';
+}
+
+/**
+ * Rejects a repeated request whose schedule differs from the stored one. The result is an error:
+ * not a success, as the request is ignored, and not dtm's FAILURE, as the work may still be done
+ * (architecture.md P7).
+ */
+function refusalIfRescheduled(
+  input: TransactionInput,
+  stored: Transaction,
+): OperationResult | undefined {
+  const field = differingSchedule(input, stored);
+  if (field === undefined) return refusalIfOtherKey(input, stored);
+  const message = `this transaction was accepted before with another ${field}, which stands. Its status is ${stored.state.status}. Do not send it again under a new gid`;
+  return { kind: 'error', code: ACCEPTED_BEFORE, message };
+}
+
+export function submit(
+  context: OperationContext,
+  { transaction: input, defaults, requester }: RequestOf<'prepare' | 'submit'>,
+): OperationResult {
+  const stored = load(context, input.gid);
+  const isRescue = requester?.isRescue === true;
+  if (stored !== undefined && isHeld(stored) && !isRescue) return HELD_ERROR;
+  const strict = defaults.strictResubmit;
+  if (input.type === 'workflow' || stored?.definition.type === 'workflow')
+    return submitWorkflow(context, stored, input, strict);
+  if (stored === undefined)
+    return refusalIfPrepareLost(context, input) ?? create(context, input, defaults, true);
+  switch (stored.state.status) {
+    case 'prepared': {
+      const aborted = abortForLeftover(context, stored, leftoverAtSubmit(input, stored));
+      if (aborted !== undefined) return cannotSubmit(aborted, false);
+      return submitPrepared(context, stored, input, defaults, isRescue);
+    }
+    case 'submitted': {
+      // A repeated submit keeps the stored rows, and never regenerates them (docs/protocol.md
+      // §12.1).
+      const refused = strict ? refusalIfOtherKey(input, stored) : refusalOfRepeat(input, stored);
+      return refused ?? tryAgain(context, stored);
+    }
+    case 'succeed':
+      if (strict) return cannotSubmit(stored, strict);
+      return refusalOfRepeat(input, stored) ?? success(stored);
+    case 'aborting':
+    case 'failed':
+      return cannotSubmit(stored, strict, differingWork(input, stored.definition));
+  }
+}
+
+/** Returns the aborted transaction, or undefined if it has no such branch. */
+function abortForLeftover(
+  context: OperationContext,
+  stored: Transaction,
+  branchId: string | undefined,
+): Transaction | undefined {
+  if (branchId === undefined) return undefined;
+  const { gid, type } = stored.state;
+  const rollbackReason = `branch ${branchId} is from another attempt with this gid`;
+  abort(context, { kind: 'abort', gid, type, rollbackReason });
+  return load(context, gid);
+}
+
+function submitWorkflow(
+  context: OperationContext,
+  stored: Transaction | undefined,
+  input: TransactionInput,
+  strict: boolean,
+): OperationResult {
+  const { state, timeMs } = context;
+  const refusal = stored ? undefined : refusalIfRemembered(state, input.gid);
+  return refusal ?? applyOutcome(context, stored, endWorkflow(stored, input, { timeMs, strict }));
+}
+
+/**
+ * On a restored cluster, rejects a submit without steps for an unknown gid. It would succeed as a
+ * no-op, although the restore may have lost its prepare.
+ */
+function refusalIfPrepareLost(
+  { state }: OperationContext,
+  { gid, type, steps = [] }: TransactionInput,
+): OperationResult | undefined {
+  const hasWork = steps.length > 0 && (type === 'saga' || type === 'msg');
+  return hasWork || restorePointOf(state) === undefined
+    ? undefined
+    : (refusalIfRemembered(state, gid) ??
+        error(
+          `${FROZEN.unknownGid(gid)}. The submit has no steps, and this cluster was restored, so what was prepared may be lost`,
+        ));
+}
+
+function refusalOfRepeat(
+  input: TransactionInput,
+  stored: Transaction,
+): OperationResult | undefined {
+  const differsIn = differingWork(input, stored.definition);
+  return differsIn === undefined
+    ? refusalIfRescheduled(input, stored)
+    : cannotSubmit(stored, false, differsIn);
+}
+
+/** The submit's fields override those of the prepare (docs/protocol.md §5.3). */
+function submitPrepared(
+  context: OperationContext,
+  stored: Transaction,
+  input: TransactionInput,
+  defaults: TransactionDefaults,
+  isRescue: boolean,
+): OperationResult {
+  const { definition, state } = stored;
+  const strict = defaults.strictResubmit;
+  // The submit must state the prepared type, also with `strict` (docs/protocol.md §12.12).
+  // Otherwise a 200 could be followed by other steps than the request's, or none (architecture.md
+  // P1).
+  const differsIn = differingWork(input, definition);
+  if (differsIn === 'trans_type' || (!strict && differsIn !== undefined)) {
+    return cannotSubmit(stored, strict, differsIn);
+  }
+  const merged = mergeSubmit(definition, input, state.rollbackReason);
+  const refused =
+    refusalIfOtherKey(input, stored) ??
+    validateInput(merged, context.patterns) ??
+    protocolProblem(definition, input.protocol);
+  const pattern = context.patterns[merged.type];
+  if (refused !== undefined || pattern === undefined) return refused ?? cannotSubmit(stored, true);
+  const principals = isRescue
+    ? definition.options.principals
+    : principalsWithActor(definition, context);
+  const { subscribedBy } = definition.options;
+  const { term } = context;
+  const at = { timeMs: state.createTimeMs, term, submitted: true, principals, subscribedBy };
+  // A transaction imported from dtm keeps its retention, because a resumed import must still find
+  // it (features/migration/commands.ts MG2).
+  const { retentionMs } = definition.options.isImported ? definition : defaults;
+  const limits = retentionMs === defaults.retentionMs ? defaults : { ...defaults, retentionMs };
+  const created = pattern.create(merged, limits, at);
+  // The prepared and registered rows are kept, never regenerated (docs/protocol.md §1.4).
+  const { branches, payloads, trace } = definition;
+  const submitted = withRows(created.definition, branches, payloads);
+  const draft = draftOf(created.state);
+  const { intervalMs } = draft;
+  draft.repairs = state.repairs;
+  draft.updateTimeMs = context.timeMs;
+  draft.branches = state.branches.map((progress) =>
+    progress.intervalMs === intervalMs ? progress : { ...progress, intervalMs },
+  );
+  const after = {
+    definition: trace === undefined ? submitted : { trace, ...submitted },
+    state: draft,
+  };
+  return (
+    refusalIfUncallable(after, pattern) ??
+    success(context.table.save(stored, after, { opId: context.opId }))
+  );
+}
+
+/**
+ * Checks the stored rows against the submit's protocol. They were validated for that of the
+ * prepare, and might never succeed with another.
+ */
+function protocolProblem(
+  { branches, protocol: stored }: TransactionDefinition,
+  requested: Protocol | undefined,
+): OperationResult | undefined {
+  if (requested === undefined || requested === stored) return undefined;
+  for (const { url } of branches) {
+    const problem = urlProblem(requested, url);
+    if (problem !== undefined) return error(`protocol: ${problem}`);
+    // Rejects a switch to JSON-RPC, because the payload was never validated as JSON.
+    if (
+      url !== '' &&
+      requested === 'json-rpc' &&
+      transportOf(requested, url) !== transportOf(stored, url)
+    ) {
+      return error(`protocol: ${url} was given to be called by ${stored}, and not by JSON-RPC`);
+    }
+  }
+  return undefined;
+}
+
+/** Makes planned attempts due now. Running calls are left alone. */
+function tryAgain(context: OperationContext, stored: Transaction): OperationResult {
+  const { timeMs: dueMs } = context;
+  const result = success(stored);
+  return hasPlannedAttempt(stored, dueMs)
+    ? applyOutcome(context, stored, { result, after: retryNow(stored, dueMs), dueMs })
+    : result;
+}
+
+/** Also returns an existing workflow in any status, whose progress the client replays. */
+export function prepareWorkflow(
+  context: OperationContext,
+  { transaction: input, defaults }: RequestOf<'prepareWorkflow'>,
+): OperationResult {
+  if (input.options.extensions?.concurrencyKey !== undefined)
+    return keyNotSupported("dtm's workflow");
+  const stored = load(context, input.gid);
+  if (stored !== undefined) {
+    if (isHeld(stored)) return HELD_ERROR;
+    const differsIn = isDurable(stored) ? 'trans_type' : differingWork(input, stored.definition);
+    if (differsIn !== undefined) return cannotPrepare(stored, differsIn);
+    return applyOutcome(context, stored, startWorkflow(stored, input.workflowRun, context));
+  }
+  return input.type === 'workflow'
+    ? create(context, input, defaults, false)
+    : error(`trans type '${input.type}' cannot be prepared as a workflow`);
+}
+
+/** dtm's text, with its spelling mistake, and unless `strict`, the stored reason if any. */
+function cannotSubmit(stored: Transaction, strict: boolean, differsIn?: string): OperationResult {
+  const { state } = stored;
+  const text = FROZEN.cannotSubmit(state.status);
+  if (strict) return failure(text);
+  const reason = withoutFailure(state.rollbackReason);
+  // Older clients expect the reason of a force stop right after dtm's text.
+  const noted = state.forced === undefined ? text + effectsNote(stored) : text;
+  return failure(reason === '' ? noted : `${noted} ${reason}`, differsIn);
+}
