@@ -120,7 +120,11 @@ export const SURFACES: Readonly<Record<string, Names>> = {
   client,
 };
 
-export function versionOf(root: string): string {
-  return (JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { version: string })
-    .version;
+export function goldenFileOf(kind: string): string {
+  return join(import.meta.dirname, '../fixtures/surface', `${kind}.txt`);
+}
+
+/** What any release has offered of a kind. */
+export function releasedNames(kind: string): readonly string[] {
+  return readFileSync(goldenFileOf(kind), 'utf8').trimEnd().split('\n');
 }
