@@ -16,6 +16,7 @@ import {
   isReadableJson,
   LONG_WORKFLOWS_VERSION,
   lastAttempt,
+  needsVersionText,
   type StepResolution,
   type Transaction,
 } from '../transaction/index.ts';
@@ -69,7 +70,7 @@ export function planStepOutcome(
   const { timeMs, aheadOfWallMs = 0 } = context;
   if (!hasStepOutcomes(context))
     return impossible(
-      `the outcome of a step without an idempotency key needs cluster version ${LONG_WORKFLOWS_VERSION}; finalize the upgrade first`,
+      needsVersionText('the outcome of a step without an idempotency key', LONG_WORKFLOWS_VERSION),
     );
   const progress = stored.state.branches[row];
   if (progress === undefined || !openStepRows(stored).includes(row))

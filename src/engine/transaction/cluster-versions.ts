@@ -57,3 +57,8 @@ export const ALL_OR_NOTHING_VERSION = 17;
 export const DERIVED_GIDS_VERSION = 17;
 /** An older leader would take the alerts about problems for stuck transactions, and resolve them. */
 export const PROBLEM_ALERTS_VERSION = 17;
+
+/** For operators. The refusals that SDKs read are in frozen-texts.ts. */
+export function needsVersionText(subject: string, version: number): string {
+  return `${subject} needs cluster version ${version}; upgrade all nodes, and then run "assent upgrade finalize"`;
+}

@@ -36,7 +36,11 @@ import {
   type ReadableState,
   restorePointOf,
 } from '../../engine/state/index.ts';
-import { LONG_WORKFLOWS_VERSION, type Transaction } from '../../engine/transaction/index.ts';
+import {
+  LONG_WORKFLOWS_VERSION,
+  needsVersionText,
+  type Transaction,
+} from '../../engine/transaction/index.ts';
 import { JOB_MEMBERS, type JobMembers, membershipOf } from './members.ts';
 import { type JobWork, planJob } from './plan.ts';
 
@@ -121,7 +125,7 @@ export const startJob = adminCommand({
       const denial = permissionDenial(actor, 'cluster:admin');
       if (denial !== undefined) return refuse('FORBIDDEN', denial);
       if ((context.clusterVersion ?? 0) < LONG_WORKFLOWS_VERSION)
-        return impossible(`a bulk release needs cluster version ${LONG_WORKFLOWS_VERSION}`);
+        return impossible(needsVersionText('a bulk release', LONG_WORKFLOWS_VERSION));
     }
     const known = jobOf(state, id);
     if (known !== undefined) {

@@ -20,6 +20,7 @@ import {
 import { readTransaction } from '../../engine/store/index.ts';
 import {
   INTEGRITY_VERSION,
+  needsVersionText,
   PROVIDERS_VERSION,
   redactedUrl,
   type Transaction,
@@ -74,10 +75,7 @@ export const repairHandlers = (repair = repairHandler(new Previews<string>(PREVI
     },
     'POST /v1/transactions/{gid}/edit-headers': async (input, call) => {
       if (!(await call.read(() => call.replica.admin.isAtLeast(PROVIDERS_VERSION))))
-        throw new ApiError(
-          'NOT_POSSIBLE',
-          `this needs cluster version ${PROVIDERS_VERSION}; finalize the upgrade first`,
-        );
+        throw new ApiError('NOT_POSSIBLE', needsVersionText('this', PROVIDERS_VERSION));
       const { definition } = await find(input.gid, call);
       orBadRequest(() => checkHeaderChanges(input.headers, definition.protocol));
       return repair({ ...input, action: 'edit-headers' }, call);
@@ -128,17 +126,11 @@ function repairHandler(previews: Previews<string>) {
     const hasVersion = () => call.replica.admin.isAtLeast(INTEGRITY_VERSION);
     const isUpgraded = hasVersion() || (await call.read(hasVersion));
     if (!isUpgraded && RESTORE_ACTIONS.has(action))
-      throw new ApiError(
-        'NOT_POSSIBLE',
-        `this needs cluster version ${INTEGRITY_VERSION}; finalize the upgrade first`,
-      );
+      throw new ApiError('NOT_POSSIBLE', needsVersionText('this', INTEGRITY_VERSION));
     // A leader of an older version would ignore `outcome`, and mark the call as succeeded.
     const knowsOutcomes = () => call.replica.admin.isAtLeast(PROVIDERS_VERSION);
     if ('outcome' in request && request.outcome !== undefined && !(await call.read(knowsOutcomes)))
-      throw new ApiError(
-        'NOT_POSSIBLE',
-        `outcome needs cluster version ${PROVIDERS_VERSION}; finalize the upgrade first`,
-      );
+      throw new ApiError('NOT_POSSIBLE', needsVersionText('outcome', PROVIDERS_VERSION));
     const key = previewKey(call.actor, { ...request, rollBackParent: true });
     if (dryRun) {
       // The preview shows what `rollBackParent` would allow.

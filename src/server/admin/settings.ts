@@ -15,6 +15,7 @@ import type { LocalReplica } from '../../engine/replica/index.ts';
 import type { ReadableState } from '../../engine/state/index.ts';
 import {
   MANAGEMENT_VERSION,
+  needsVersionText,
   PLATFORM_VERSION,
   ROUTES_VERSION,
 } from '../../engine/transaction/index.ts';
@@ -154,10 +155,7 @@ function requireClusterVersion(
     const unsupported = changes.find(({ name }) => names.test(name));
     if (unsupported === undefined || clusterVersionOf(store.apply.configuration) >= version)
       continue;
-    throw new ApiError(
-      'NOT_POSSIBLE',
-      `${unsupported.name} needs cluster version ${version}; upgrade all nodes, and then run "assent upgrade finalize"`,
-    );
+    throw new ApiError('NOT_POSSIBLE', needsVersionText(unsupported.name, version));
   }
 }
 
