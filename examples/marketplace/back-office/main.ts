@@ -26,20 +26,31 @@ const nightly = assent.createWorkflow({
   },
 });
 
-const Authorization = { prefix: 'Bearer', env: 'STRIPE_KEY' };
 const endpoints = (process.env['ASSENT_URLS'] ?? 'http://127.0.0.1:36789').split(',');
-// Erasure needs the role `operator`, which cannot start transactions.
-const token = process.env['ASSENT_OPERATOR_TOKEN'];
-const operator = assent.createClient({ endpoints, ...(token !== undefined && { token }) });
+
 const client = assent.createClient({
   endpoints,
   signingKeys: { file: 'shop-keys.json' },
-  targets: [{ target: STRIPE, headers: { Authorization } }],
+  targets: [
+    { target: STRIPE, headers: { Authorization: { prefix: 'Bearer', env: 'STRIPE_KEY' } } },
+  ],
 });
-const workflows = [nightly, batch, payout];
-const worker = client.worker({ callback: `${OFFICE}/internal/callback`, workflows });
-const signature = { keys: { file: 'office-keys.json' }, audience: OFFICE, callers: 'any' } as const;
-const router = assent.createRouter({ '/callback': worker }, { signature });
+
+// Erasure needs the role `operator`, which cannot start transactions.
+const token = process.env['ASSENT_OPERATOR_TOKEN'];
+const operator = assent.createClient({ endpoints, ...(token !== undefined && { token }) });
+
+const worker = client.worker({
+  callback: `${OFFICE}/internal/callback`,
+  workflows: [nightly, batch, payout],
+});
+
+// The cluster signs its callbacks, and the router rejects all others.
+const router = assent.createRouter(
+  { '/callback': worker },
+  { signature: { keys: { file: 'office-keys.json' }, audience: OFFICE, callers: 'any' } },
+);
+
 const app = fastify({ logger: { level: 'error' } });
 app.register(router.fastify, { prefix: '/internal' });
 
@@ -50,13 +61,20 @@ app.delete('/sellers/:seller/history', async ({ params }, reply) => {
 });
 
 await app.listen({ host: '127.0.0.1', port: PORT });
+
 process.once('SIGTERM', () => {
   void worker.close().then(async () => {
     await app.close();
     await db.$client.end();
   });
 });
+
+// Fails now, and not at night, if the cluster cannot reach the callback.
 await worker.verify();
-const times = { cron: process.env['PAYOUT_CRON'] ?? '30 2 * * *', timeZone: 'Europe/Berlin' };
-await worker.schedule(nightly, undefined, { id: 'nightly', ...times });
+
+await worker.schedule(nightly, undefined, {
+  id: 'nightly',
+  cron: process.env['PAYOUT_CRON'] ?? '30 2 * * *',
+  timeZone: 'Europe/Berlin',
+});
 console.log(`ready at ${OFFICE}`);

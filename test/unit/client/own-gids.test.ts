@@ -164,7 +164,7 @@ describe.each([true, false])('with requireIds %s', (requireIds) => {
   });
 });
 
-it("outside repeated code, a lost abort does not hide the function's error", async () => {
+it("outside a handler, a lost abort does not hide the function's error", async () => {
   const { cluster, client } = await started();
   failOnce('abort');
   const error = new FailureError('no funds');
@@ -178,7 +178,7 @@ it.each([
   ['tcc', 'succeed', 200],
   ['xa', 'succeed', 200],
 ] as const)(
-  'outside repeated code, a failed %s whose gid has the status %s has an unknown outcome',
+  'outside a handler, a failed %s whose gid has the status %s has an unknown outcome',
   async (type, status, confirmStatus) => {
     const { cluster, client, answers } = await started();
     answers.set('/confirm', () => Response.json({}, { status: confirmStatus }));

@@ -1,4 +1,4 @@
-// Transactions and signals that repeated code starts without choosing an id.
+// Transactions and signals that a handler or step starts without choosing an id.
 
 import Database from 'libsql';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -199,7 +199,7 @@ it.each([
   expect(await paid()).toEqual(['ann', 'bob', 'confirm', 'try']);
 });
 
-it('a gid is new after the retention outside repeated code, with a short gidRetention, or without requireIds', async () => {
+it('a gid is new after the retention outside a handler, with a short gidRetention, or without requireIds', async () => {
   const { cluster, pay, paid, deliver } = await started({ requireIds: true });
   const step = { action: `${S}/cy`, compensate: '' };
   for (let round = 0; round < 2; round += 1) {

@@ -1,4 +1,4 @@
-// TCCs and messages without a gid that roll back in repeated code.
+// TCCs and messages without a gid that roll back in a handler or step.
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { HttpCoordinator } from '../../../src/client/coordinator/http-coordinator.ts';

@@ -1,4 +1,4 @@
-// Repeated code that may skip a start: the warning, and the option requireIds.
+// A handler or step that may skip a transaction: the warning, and the option requireIds.
 
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { asAttempt } from '../../../src/client/core/attempt.ts';
