@@ -1,6 +1,7 @@
 // What clients that never retry see of a leader kill and a rolling restart, in the open loop.
 //
-//   npm run bench -- restarts --rate 500
+//   npm run bench -- restarts --from 1600     at half of the capacity, whose search starts there
+//   npm run bench -- restarts --rate 500      at a fixed rate
 
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -10,13 +11,20 @@ import { startListener, stopProcess } from '../test/helpers/processes.ts';
 import { short } from './lib/comparison.ts';
 import { conditions, conditionsLine } from './lib/conditions.ts';
 import type { Target } from './lib/systems.ts';
+import { findCapacity } from './open-loop/capacity.ts';
 import { offer, warmUp, withClients } from './open-loop/measure.ts';
 
 const { values } = parseArgs({
-  options: { rate: { type: 'string', default: '400' }, rounds: { type: 'string', default: '3' } },
+  options: {
+    from: { type: 'string', default: '1600' },
+    rate: { type: 'string' },
+    rounds: { type: 'string', default: '3' },
+  },
 });
-const [perSecond, rounds] = [Number(values.rate), Number(values.rounds)];
-if (!(perSecond > 0 && rounds > 0)) throw new Error('--rate and --rounds are numbers above 0');
+const rounds = Number(values.rounds);
+let perSecond = Number(values.rate ?? Number(values.from) / 2);
+if (!(perSecond > 0 && rounds > 0))
+  throw new Error('--from, --rate and --rounds are numbers above 0');
 
 const WINDOW_SECONDS = 20;
 const FAULT_AFTER_MS = 2_000;
@@ -44,17 +52,19 @@ async function restart(node: LocalNode, how: 'kill' | 'stop', round: number): Pr
   );
   const { refusedShare, failedShare, addedP50Ms, addedP99Ms } = served;
   const cells = [100 * refusedShare, 100 * failedShare, addedP50Ms, addedP99Ms].map(short);
-  console.log(`| ${round} | ${how} | ${role} | ${cells.join(' | ')} |`);
+  console.log(`| ${round} | ${perSecond} | ${how} | ${role} | ${cells.join(' | ')} |`);
 }
 
 try {
   await cluster.startAll();
-  console.log(`${conditionsLine(conditions())} · ${perSecond} sagas a second
+  console.log(`${conditionsLine(conditions())}
 
-| round | fault | node | refused, % | late or failed, % | added p50, ms | added p99, ms |
-|--:|---|---|--:|--:|--:|--:|`);
+| round | offered/s | fault | node | refused, % | late or failed, % | added p50, ms | added p99, ms |
+|--:|--:|---|---|--:|--:|--:|--:|`);
   for (let round = 1; round <= rounds; round += 1) {
     await warmUp(targetWithout(), load);
+    if (values.rate === undefined)
+      perSecond = (await findCapacity(targetWithout(), load, 2 * perSecond, round)) / 2;
     await restart(await cluster.leader(), 'kill', round);
     const leader = await cluster.leader();
     for (const node of [...cluster.nodes.filter((one) => one !== leader), leader])
