@@ -15,15 +15,28 @@ const SHARED_WORKERS = {
   maxWorkers: Math.max(2, availableParallelism() - 1),
 };
 
-/** Unit tests with real sockets, threads, processes or LevelDB, and the slowest others. `npm test` leaves them out. */
+/** Unit tests that run thousands of transactions, or many random programs, in virtual time. */
+const SLOW = [
+  'test/unit/client/repeated-programs.test.ts',
+  'test/unit/client/typed-workflows/{children,deploys,limits,long-limits}.test.ts',
+  'test/unit/client/typed-workflows/{limits,programs}.property.test.ts',
+  'test/unit/engine/execution/{parts,statements-states}.test.ts',
+  'test/unit/engine/replica/{copies,distant-nodes}.test.ts',
+  'test/unit/engine/scheduler/{limits,memory,scheduler.property,statements-schedule}.test.ts',
+  'test/unit/engine/store/history.test.ts',
+  'test/unit/engine/targets/{adaptive-limit,lift}.test.ts',
+  'test/unit/features/schedules/cluster.test.ts',
+  'test/unit/testing/concurrency-keys.test.ts',
+];
+
+/** Unit tests with real sockets, threads, processes or LevelDB, and the slow ones. `npm test` leaves them out. */
 const ADAPTERS = [
+  ...SLOW,
   'test/unit/client/{edges,grpc,identity,usage,workflow-recorded}.test.ts',
   'test/unit/cluster/**/*.test.ts',
   'test/unit/engine/backup/data-commands.test.ts',
   'test/unit/engine/log/{crash,damage,model.property,node-files}.test.ts',
-  'test/unit/engine/execution/{parts,statements-states}.test.ts',
   'test/unit/engine/replica/{differing-states,limits,restored-directory,wrong-clocks}.test.ts',
-  'test/unit/engine/scheduler/{memory,scheduler.property}.test.ts',
   'test/unit/engine/store/{level-kv,range-pages}.test.ts',
   'test/unit/features/discovery/*.test.ts',
   'test/unit/server/{hostile-neighbours,operator-mistakes,settings}.test.ts',

@@ -29,7 +29,7 @@ export const REQUIRED: readonly Suite[] = [
   {
     name: 'unit',
     lane: 'quick',
-    seconds: 300,
+    seconds: 170,
     command: 'npm install-test',
     prints: /Tests +\d+ passed \(/,
     files: ['test/unit/', 'test/scenarios/'],
@@ -40,7 +40,7 @@ export const REQUIRED: readonly Suite[] = [
   {
     name: 'adapters',
     lane: 'quick',
-    seconds: 190,
+    seconds: 320,
     vitest: projects('adapters'),
     needs: ['build', 'debian'],
   },
