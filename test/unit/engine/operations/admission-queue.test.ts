@@ -207,6 +207,16 @@ describe('what drains is absorbed (AQ1)', () => {
     expect(queue.status()).toMatchObject({ queued: 0, shedCount: 0 });
   });
 
+  it('a burst, in longer turns once it delays by 0.8 s', () => {
+    const { arrive, offer, turnsMs, queue } = node();
+    for (let count = 0; count < 2 * CAPACITY; count += 1) arrive();
+    offer(0.75, {});
+    expect(Math.max(...turnsMs)).toBeLessThan(25);
+    offer(1, {});
+    expect(turnsMs.at(-1)).toBeGreaterThan(30);
+    expect(queue.status()).toMatchObject({ isShedding: false, shedCount: 0 });
+  });
+
   it('a closed loop with many clients', () => {
     const { arrive, turn, ended, queue } = node();
     for (let sent = 0; ended.length < 20 * CAPACITY; ) {

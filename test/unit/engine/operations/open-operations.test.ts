@@ -63,6 +63,7 @@ class Harness {
   leadershipNow: Leadership = { term: 1, leaderId: 2, isLeader: false, recovering: false };
   readonly log: OpenOperations;
   readonly refusedForLoad: OperationRequest[] = [];
+  readonly refusedAfterMs: number[] = [];
 
   constructor() {
     const offer = (command: Command, priority: string, to: number, answer: Answer) => {
@@ -98,7 +99,10 @@ class Harness {
         consensus,
         forward,
         clock: this.clock,
-        leaderRefused: (one) => this.refusedForLoad.push(one),
+        leaderRefused: (one, afterMs) => {
+          this.refusedForLoad.push(one);
+          this.refusedAfterMs.push(afterMs);
+        },
       },
       CONFIG,
     );
@@ -264,6 +268,17 @@ describe('operations', () => {
     for (const [at, reason] of (['overloaded', 'overloaded', 'notLeader'] as const).entries())
       h.offered[at]?.answer({ accepted: false, reason, term: 1, leaderId: 2 });
     expect(h.refusedForLoad).toEqual([SUBSCRIBE]);
+  });
+
+  it('reports how long after the forwarding the leader has refused', async () => {
+    const h = new Harness();
+    await h.elect(2, undefined);
+    void h.log.execute(SUBSCRIBE, 7000);
+    await h.clock.advance(1000);
+    await h.elect(2, 3);
+    await h.clock.advance(300);
+    h.offered[0]?.answer({ accepted: false, reason: 'overloaded', term: 2, leaderId: 3 });
+    expect(h.refusedAfterMs).toEqual([300]);
   });
 
   it('P8: refuses beyond openOperationsMax, at once; progress has a tenth more room', async () => {

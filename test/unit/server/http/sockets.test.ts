@@ -96,6 +96,17 @@ describe('abuse of connections', () => {
     expect(await spoken(socket)).toMatch(/^HTTP\/1\.1 400 /);
   });
 
+  it("malformed HTTP gets a `transaction`, without which dtm's Go workflow client panics", async () => {
+    const { port } = await listening();
+    const socket = dial(port);
+    socket.write('POST /api/dtmsvr/prepareWorkflow HTTP/1.1\r\nHost: a\r\nno header\r\n\r\n');
+    const [, body = ''] = (await spoken(socket)).split('\r\n\r\n');
+    expect(JSON.parse(body)).toMatchObject({
+      code: 'MALFORMED_HTTP',
+      transaction: 'error MALFORMED_HTTP',
+    });
+  });
+
   it('a client that goes away in the middle of a body leaves nothing behind', async () => {
     const { port, api, metrics, coordinator } = await listening();
     const socket = dial(port);

@@ -29,6 +29,20 @@ it('serves at its capacity within 1 s, from 15 s into an overload', async () => 
   expect(waitsMs.length).toBeGreaterThan(0.9 * 20 * 150);
 });
 
+it('in an overload, queues as many sagas as it serves in 60 ms', async () => {
+  const clock = new ManualClock();
+  const semaphore = new EngineSemaphore(clock, 0);
+  for (let count = 0; count < 400; count += 1) void semaphore.acquire(60_000, true);
+  await clock.advance(12_000);
+  // This arrival finds the overload. Then two requests are served for each millisecond.
+  void semaphore.acquire(TIMEOUT_MS, true);
+  for (let count = 0; count < 400; count += 1) semaphore.release();
+  await clock.advance(200);
+  const sagas = Array.from({ length: 200 }, () => semaphore.acquire(TIMEOUT_MS, true));
+  for (let count = 0; count < 200; count += 1) semaphore.release();
+  expect((await Promise.all(sagas)).filter((leftMs) => leftMs !== undefined)).toHaveLength(120);
+});
+
 it('queues a whole burst, also after an overload', async () => {
   const ticks = await offer([600, ...repeated(60, 200), ...repeated(0, 50), 600]);
   expect([ticks[0]?.length, ticks[251]?.length]).toEqual([600, 600]);
