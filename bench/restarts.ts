@@ -27,6 +27,7 @@ if (!(perSecond > 0 && rounds > 0))
   throw new Error('--from, --rate and --rounds are numbers above 0');
 
 const WINDOW_SECONDS = 20;
+const RECOVERY_SECONDS = 10;
 const FAULT_AFTER_MS = 2_000;
 
 const service = await startListener(join(import.meta.dirname, 'open-loop/service.ts'), ['http']);
@@ -63,8 +64,13 @@ try {
 |--:|--:|---|---|--:|--:|--:|--:|`);
   for (let round = 1; round <= rounds; round += 1) {
     await warmUp(targetWithout(), load);
-    if (values.rate === undefined)
+    if (values.rate === undefined) {
       perSecond = (await findCapacity(targetWithout(), load, 2 * perSecond, round)) / 2;
+      // The search can end with an overload, whose backlog must not count against the first fault.
+      await withClients(targetWithout(), load, (clients) =>
+        offer(clients, { perSecond, seconds: RECOVERY_SECONDS, round }),
+      );
+    }
     await restart(await cluster.leader(), 'kill', round);
     const leader = await cluster.leader();
     for (const node of [...cluster.nodes.filter((one) => one !== leader), leader])
