@@ -1,5 +1,6 @@
 // The rules and the dashboards against three real processes and a real Prometheus. Each test goes on where the one before has ended.
 
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -16,6 +17,13 @@ import { expectFired, namesIn, promtool, RULE_METRICS, RULES } from './rules.ts'
 const LONG_WAIT = { timeout: 150_000, interval: 200 };
 const PACE_MS = 50;
 const PANELS = DASHBOARDS.flatMap(({ panels }) => panels.flatMap(({ targets }) => targets));
+const MANUAL = readFileSync(join(ROOT, 'docs/operations/monitoring.md'), 'utf8');
+const [PROBLEMS_TABLE = ''] = /^\| Area \| Problems .*?\n\n/ms.exec(MANUAL) ?? [];
+/** A kind of problem has a series only while it lasts, so the manual says which exist. */
+const PROBLEM_SERIES = [...PROBLEMS_TABLE.matchAll(/`(\w+_\w+)`/g)].map(([, kind = '']) => ({
+  __name__: 'assent_problems',
+  kind,
+}));
 
 let cluster: LocalCluster;
 let participant: Participant;
@@ -231,7 +239,9 @@ it('every metric, label and value that a rule or a dashboard names exists', asyn
     ({ type }) => type === 'query',
   );
   const unknown = (all: readonly Labels[]) => [
-    ...RULES.flatMap(({ expr, annotations }) => unknownIn(expr, annotations?.summary ?? '', all)),
+    ...RULES.flatMap(({ expr, annotations }) =>
+      unknownIn(expr, annotations?.summary ?? '', [...all, ...PROBLEM_SERIES]),
+    ),
     ...PANELS.flatMap(({ expr, legendFormat }) => unknownIn(expr, legendFormat, all)),
     ...variables.flatMap(({ query }) =>
       unknownIn(query.replace(/, (\w+)\)$/, ') by ($1)'), '', all),

@@ -13,7 +13,7 @@ export const STEP_SECONDS = 30;
 
 /** These describe the machine of the test, and not what the nodes do. */
 const OF_THE_MACHINE =
-  /_duration_seconds|late_timers|write_pending|disk_free|clock_offset|time_adrift/;
+  /_duration_seconds|late_timers|event_loop_utilization|write_pending|disk_free|clock_offset|time_adrift/;
 
 function samplesOf(text: string, cluster: string, instance: string): [string, string][] {
   return [...`up ${text === '' ? 0 : 1}\n${text}`.matchAll(/^((\w+).*) (\S+)$/gm)]

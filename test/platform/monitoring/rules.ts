@@ -25,9 +25,24 @@ export const RULES = (
 const LABEL_LIST = /\b(?:by|without|on|ignoring|group_left|group_right) \(([^)]*)\)/g;
 const OPERATORS = ['and', 'or', 'unless', 'bool', 'offset'];
 
+/** Writes `a_(b|c)` as `a_b|a_c`. */
+function withoutGroups(text: string): string {
+  const expanded = text.replace(
+    /(\w*)\((\w+(?:\|\w+)+)\)((?:\w|\([\w|]+\))*)/,
+    (_, before, words, after) =>
+      String(words)
+        .split('|')
+        .map((word) => `${before}${word}${after}`)
+        .join('|'),
+  );
+  return expanded === text ? text : withoutGroups(expanded);
+}
+
 /** Every word that is neither a function nor an operator is taken for a metric, so that no misspelled one is missed. */
 export function namesIn(query: string) {
-  const bare = query.replace(LABEL_LIST, '').replace(/\[.*?\]|\w+\s*\(/g, ' ');
+  const bare = withoutGroups(query)
+    .replace(LABEL_LIST, '')
+    .replace(/\[.*?\]|\w+\s*\(/g, ' ');
   const selectors = [...bare.matchAll(/\b([a-zA-Z_][\w:]*)(?:\{([^}]*)\})?/g)]
     .map(([, metric = '', matchers = '']) => ({
       metric,
