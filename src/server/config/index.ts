@@ -12,7 +12,14 @@ import { discoveryDefaults, discoveryWarnings, isUnknownDriver } from './discove
 import { DTM_KEYS } from './dtm-keys.ts';
 import { readGoEnvironment } from './proxies.ts';
 import { type Config, SCHEMA, SETTINGS } from './schema.ts';
-import { type Assignment, type Findings, readEnvironment, readFlags, record } from './sources.ts';
+import {
+  type Assignment,
+  type Findings,
+  readEnvironment,
+  readFlags,
+  record,
+  warnOfSingleUnderscores,
+} from './sources.ts';
 import { readOtelEnvironment } from './tracing.ts';
 import { parseSetting, type SettingValue } from './values.ts';
 import { lookalikesIn, readYaml } from './yaml-file.ts';
@@ -140,6 +147,7 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
   readOtelEnvironment(sources.environment, findings);
   readAwsEnvironment(sources.environment, findings);
   readGoEnvironment(sources.environment, findings);
+  warnOfSingleUnderscores(sources.environment, findings);
   const chosen = winners(findings);
   const inherited = discoveryDefaults(sources.environment);
   const invalidPaths: string[] = [];

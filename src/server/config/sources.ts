@@ -100,6 +100,22 @@ export function readEnvironment(
   }
 }
 
+/**
+ * Call after all sources were read. It is no error, because a script may pass a variable of its own,
+ * such as `ASSENT_CLUSTER_SECRET`, on to the setting.
+ */
+export function warnOfSingleUnderscores(
+  environment: Readonly<Record<string, string | undefined>>,
+  { assignments, warnings }: Findings,
+): void {
+  for (const path of SETTINGS.keys()) {
+    const name = environmentName(path);
+    const misspelt = name.replace('__', '_');
+    if (environment[misspelt] && !assignments.some((one) => one.path === path))
+      warnings.push(`environment ${misspelt} has no effect (did you mean "${name}"?)`);
+  }
+}
+
 /** dtm's `-r`, which deletes its data at each start. */
 export const RESET_FLAG = 'r';
 

@@ -273,6 +273,16 @@ describe('what is refused, with its place', () => {
     );
   });
 
+  it('a variable with one underscore after its section is a warning, unless the setting is set', () => {
+    const environment = { ASSENT_API_ADMISSION_CONTROL: 'false', ASSENT_TOKEN: 'for the CLI' };
+    const { config, warnings } = load({ environment });
+    expect(config.api.admissionControl).toBe(true);
+    expect(warnings).toEqual([
+      'environment ASSENT_API_ADMISSION_CONTROL has no effect (did you mean "ASSENT_API__ADMISSION_CONTROL"?)',
+    ]);
+    expect(load({ environment, flags: { 'api.admissionControl': 'false' } }).warnings).toEqual([]);
+  });
+
   it('unknown variables and flags, with what was probably meant', () => {
     expect(problems({ environment: { ASSENT_RAFT__ELECTION_TIMEOUT: '5' } })).toEqual([
       'environment ASSENT_RAFT__ELECTION_TIMEOUT: unknown variable (did you mean "ASSENT_RAFT__ELECTION_TIMEOUT_MS"?)',
