@@ -73,7 +73,7 @@ const NO_FIELDS: ReadonlySet<number> = new Set();
 const OWN_CALL = errorReply('OWN_CALL', ERROR_CODES.OWN_CALL.meaning);
 const TOO_MANY_CALLS = errorReply(
   'OVERLOADED',
-  'this node serves too many calls at the moment',
+  'this node serves too many calls at the moment (api.inflightRequestsMax)',
   RETRY_LATER,
 );
 const UNDECODABLE = { code: Status.INTERNAL, message: 'Error deserializing request' };

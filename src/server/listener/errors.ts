@@ -27,7 +27,7 @@ export const ERROR_CODES = {
     grpc: 3,
     retryable: false,
     outcome: 'none',
-    meaning: 'The bytes are not an HTTP request.',
+    meaning: 'The bytes are not a complete HTTP request.',
   },
   NOT_FOUND: {
     http: 404,

@@ -9,7 +9,9 @@
 import type { Priority } from '../../base/priority.ts';
 import { type Admission, OverloadedError } from './admission.ts';
 
-export const TOO_MANY_REQUESTS = 'this node serves too many requests at the moment';
+export const TOO_MANY_REQUESTS =
+  'this node serves too many requests at the moment (api.inflightRequestsMax)';
+const TOO_MANY_QUEUED = 'too many requests are queued for their commit on this node';
 const TOO_MANY_WAITING =
   'too many requests wait for their transactions on this node (api.waitingRequestsMax)';
 
@@ -99,7 +101,7 @@ export class AdmissionTicket implements Ticket {
     const remainingMs = semaphore.tryAcquire()
       ? timeoutMs
       : await semaphore.acquire(timeoutMs, mayShed);
-    if (remainingMs === undefined) throw new OverloadedError(TOO_MANY_REQUESTS);
+    if (remainingMs === undefined) throw new OverloadedError(TOO_MANY_QUEUED);
     try {
       return await run(remainingMs);
     } finally {

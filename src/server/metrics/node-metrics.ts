@@ -247,7 +247,7 @@ const ADMISSION: readonly Metric<AdmissionStatus>[] = [
 const ADMISSION_TOTALS: readonly Metric<AdmissionStatus>[] = [
   metric(
     'admission_shed_total',
-    'New transactions rejected because of an overload.',
+    'New transactions that the admission queue has rejected because of an overload.',
     (queue) => queue.shedCount,
   ),
 ];
