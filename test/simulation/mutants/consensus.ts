@@ -111,7 +111,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     name: 'staleAckAccepted',
     level: 'raft',
     what: 'acknowledgements of earlier boots and terms count',
-    knownSeed: 6,
+    knownSeed: 7,
     edits: [
       {
         file: 'raft/core/term-check.ts',

@@ -16,7 +16,7 @@ export const COPY_MUTANTS: readonly Mutant[] = [
     name: 'ignoreReportedCopies',
     level: 'copies',
     what: 'a leader that is no copy itself ignores the copies that its voters report',
-    knownSeed: 1,
+    knownSeed: 6,
     edits: [
       {
         file: 'engine/replica/start-check.ts',

@@ -53,7 +53,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
     'if (wakes && !isWorkerFailing(stored)) draft.planCallback(at.timeMs);',
     '',
   ]),
-  mutant('suspendOverSignal', 8, 'a run is suspended although a signal came during its last step', [
+  mutant('suspendOverSignal', 7, 'a run is suspended although a signal came during its last step', [
     CHECKPOINT,
     "=== 'prepared') return !hasUnseenResults;",
     "=== 'prepared') return true;",
@@ -76,11 +76,11 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
   ]),
   mutant(
     'cancelSkipsRunningStep',
-    1,
+    2,
     'a rollback compensates only the steps whose success is recorded',
     [PATTERN, 'due.has(row) ?', "due.has(row) && state.branches[row + 1]?.status === 'succeed' ?"],
   ),
-  mutant('stepAfterCancel', 1, 'a step is recorded after the rollback has begun', [
+  mutant('stepAfterCancel', 2, 'a step is recorded after the rollback has begun', [
     CHECKPOINT,
     IF_RUNNING,
     `return event.type === 'step' || isRunning(draft.state) ? recordProgress`,

@@ -20,7 +20,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'historyNameNotSynced',
     level: 'history',
     what: 'a history file is named by a manifest before its name is durable',
-    knownSeed: 4,
+    knownSeed: 5,
     edits: [
       {
         file: 'engine/history/history.ts',

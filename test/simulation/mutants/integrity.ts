@@ -77,7 +77,7 @@ export const INTEGRITY_MUTANTS: readonly Mutant[] = [
     name: 'dateByClusterTime',
     level: 'integrity',
     what: '`deliver_at` is judged by a cluster time that is ahead of the clocks',
-    knownSeed: 1,
+    knownSeed: 30,
     edits: [
       {
         file: 'engine/scheduler/driver.ts',

@@ -7,7 +7,7 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
     name: 'removeSilentMember',
     level: 'managed',
     what: 'a declared member that is only unreachable is removed (plan.ts ML1)',
-    knownSeed: 6,
+    knownSeed: 1,
     edits: [
       {
         file: 'engine/members/plan.ts',
@@ -46,7 +46,7 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
     name: 'shrinkBelowList',
     level: 'managed',
     what: 'dead members that are not declared are removed before their successors vote (plan.ts ML3)',
-    knownSeed: 6,
+    knownSeed: 3,
     edits: [
       {
         file: 'engine/members/plan.ts',
@@ -72,7 +72,7 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
     name: 'lowerTolerance',
     level: 'managed',
     what: 'a list is shortened although a member that stays is down (plan.ts ML4)',
-    knownSeed: 6,
+    knownSeed: 20,
     edits: [
       {
         file: 'engine/members/plan.ts',
