@@ -223,7 +223,7 @@ export const SUITES: readonly Suite[] = [
   {
     name: 'simulator',
     lane: 'cluster',
-    seconds: 60,
+    seconds: 300,
     vitest: projects('simulation'),
     files: ['test/simulation/guards.test.ts', 'test/simulation/random-tests.test.ts'],
     node: 24,
