@@ -46,7 +46,7 @@ export const COORDINATION_BUGS: readonly (Edit & {
   {
     what: "a run takes its worker's clock for its scheduled time",
     file: `${WORKFLOWS}/replay/flow.ts`,
-    from: 'scheduledTimeOf(gid)',
+    from: 'new Date(host.scheduledMs)',
     to: 'new Date()',
     caughtBy: 'schedules: a backfill runs a past occurrence once',
     symptom: /the runs/,
