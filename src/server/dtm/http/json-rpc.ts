@@ -28,7 +28,6 @@ import {
   successReply,
 } from '../../listener/reply.ts';
 import { subcodeOfTransaction } from '../../listener/subcodes.ts';
-import { TOO_MANY_REQUESTS } from '../../listener/ticket.ts';
 import { isWaitingSubmit, type TransactionRequests } from '../index.ts';
 import { parseJson } from '../json-body.ts';
 import type { TransactionBodyReader } from './transaction-body.ts';
@@ -45,6 +44,8 @@ const INVALID_REQUEST = -32_600;
 const METHOD_NOT_FOUND = -32_601;
 const INTERNAL_ERROR = -32_603;
 const FAILURE = -32_901;
+const OVER_LIMITS =
+  'this node serves too many requests at the moment (api.inflightRequestsMax or api.inflightBytesMax)';
 const SHOWN_LENGTH_MAX = 60;
 /** Bounds the id's JSON text, because it is echoed. */
 const ID_LENGTH_MAX = 1_024;
@@ -130,8 +131,7 @@ export function procedures({ reader, requests }: JsonRpcOptions): ReadonlyMap<st
       'submit',
       async (coordinator, params, { ticket, isOverloaded }) => {
         const transaction = reader.readTransaction(params);
-        if (isOverloaded && !isWaitingSubmit(transaction))
-          throw new OverloadedError(TOO_MANY_REQUESTS);
+        if (isOverloaded && !isWaitingSubmit(transaction)) throw new OverloadedError(OVER_LIMITS);
         return requests.submit(coordinator, transaction, ticket);
       },
     ],
@@ -225,7 +225,7 @@ export function jsonRpcRoute(options: JsonRpcOptions): Route {
     // `ticket` is the request's concurrency slot. A submit takes its slot later, because the kind
     // depends on whether it waits for the result. `isOverloaded`: the node must refuse new work.
     else if (call.method !== 'submit') {
-      if (isOverloaded) throw new OverloadedError(TOO_MANY_REQUESTS);
+      if (isOverloaded) throw new OverloadedError(OVER_LIMITS);
       ticket.work('admission');
     }
     const procedure = byName.get(call.method);
