@@ -12,8 +12,7 @@ it('an operator discards one dead letter, and redelivers the other', async () =>
   });
   await stage.seed.saga(name + MARKUP, [`${bank.url}/pay`]);
   const page = await open('/', { as: 'operator' });
-  const notice = page.locator('.notice', { hasText: `The webhook ${name} ` });
-  await notice.getByText('It has 2 dead letters.').waitFor();
+  const notice = page.locator('.notice', { hasText: `${name} has 2 dead letters.` });
   await notice.getByRole('link').click();
   const card = page.getByRole('region', { name, exact: true });
   await expect.poll(() => card.locator('tbody tr', { hasText: MARKUP }).count()).toBe(2);
