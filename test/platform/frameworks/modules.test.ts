@@ -103,9 +103,9 @@ describe.each(['cjs', 'mjs'])('a .%s file', (extension) => {
   });
 
   it('gets the copy of the client that its test kit has', async () => {
-    const code = `import { DtmClient } from 'assent/client';
+    const code = `import { AssentClient } from 'assent/client';
       import { startCluster } from 'assent/testing';
-      startCluster().then(({ client }) => console.log(client.constructor === DtmClient));`;
+      startCluster().then(({ client }) => console.log(client.constructor === AssentClient));`;
     expect(await node(written(`same.${extension}`, code))).toBe('exit 0\ntrue\n');
   });
 
