@@ -48,7 +48,9 @@ def test_it_leads_to_a_working_saga(tmp_path):
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout
 
-    run(BLOCKS["from-git"] + "python -c 'import assent.fastapi'\npip uninstall -y assent-client")
+    from_git = re.sub(r"git\+[^#]+", f"git+{ROOT.as_uri()}", BLOCKS["from-git"])
+    for install in (BLOCKS["from-clone"], from_git):
+        run(install + "python -c 'import assent.fastapi'\npip uninstall -y assent-client")
     run(BLOCKS["from-wheel"])
     with socket.create_server(("127.0.0.1", 0)) as free:
         env["PORT"] = str(free.getsockname()[1])
