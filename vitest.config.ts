@@ -15,8 +15,31 @@ const SHARED_WORKERS = {
   maxWorkers: Math.max(2, availableParallelism() - 1),
 };
 
-/** Unit tests that run thousands of transactions, or many random programs, in virtual time. */
+/** Unit tests that take over about two seconds for a file. `npm test` leaves them out. */
 const SLOW = [
+  'test/unit/client/providers/in-flight.test.ts',
+  'test/unit/client/repeated-{code,rollbacks}.test.ts',
+  'test/unit/client/typed-workflows/{added-compensation,changes,commit-points,continue-as-new}.test.ts',
+  'test/unit/client/typed-workflows/{cut-branches,effects,fan-out-window,outages,recording}.test.ts',
+  'test/unit/client/typed-workflows/{responses,serverless,stack-traces,unread-signals}.test.ts',
+  'test/unit/engine/execution/{consumed-signals,orphans}.test.ts',
+  'test/unit/engine/history/{files,gid-filter}.test.ts',
+  'test/unit/engine/operations/admission-queue.test.ts',
+  'test/unit/engine/patterns/{saga,two-phase}.property.test.ts',
+  'test/unit/engine/queries/{backlog,search-index,sleepers}.test.ts',
+  'test/unit/engine/replica/{history-horizon,history-repair,key-lifetimes,preferred-zone}.test.ts',
+  'test/unit/engine/scheduler/{due-window,wide}.test.ts',
+  'test/unit/engine/scheduler/{leader-changes,msg,workflow}.property.test.ts',
+  'test/unit/engine/store/{store-model,vacuum}.test.ts',
+  'test/unit/engine/targets/{routes,steady-errors}.test.ts',
+  'test/unit/features/schedules/{transition,triggers}.test.ts',
+  'test/unit/testing/{check-handler,erasure,gid-reuse,keyed-steps,payment-mistakes}.test.ts',
+  'test/unit/testing/{progress,provider-responses}.test.ts',
+  'test/unit/**/*.slow.test.ts',
+];
+
+/** Unit tests that run thousands of transactions, or many random programs, in virtual time. */
+const LONG = [
   'test/unit/client/repeated-programs.test.ts',
   'test/unit/client/typed-workflows/{children,deploys,limits,long-limits}.test.ts',
   'test/unit/client/typed-workflows/{limits,programs}.property.test.ts',
@@ -29,9 +52,8 @@ const SLOW = [
   'test/unit/testing/concurrency-keys.test.ts',
 ];
 
-/** Unit tests with real sockets, threads, processes or LevelDB, and the slow ones. `npm test` leaves them out. */
+/** Unit tests with real sockets, threads, processes or LevelDB. `npm test` leaves them out. */
 const ADAPTERS = [
-  ...SLOW,
   'test/unit/client/{edges,grpc,identity,usage,workflow-recorded}.test.ts',
   'test/unit/cluster/**/*.test.ts',
   'test/unit/engine/backup/data-commands.test.ts',
@@ -104,7 +126,25 @@ export default defineConfig({
         test: {
           name: 'unit',
           include: ['test/unit/**/*.test.ts'],
-          exclude: ADAPTERS,
+          exclude: [...SLOW, ...LONG, ...ADAPTERS],
+          setupFiles: ['test/helpers/property-seed.ts'],
+          ...STEADY,
+          ...SHARED_WORKERS,
+        },
+      },
+      {
+        test: {
+          name: 'slow',
+          include: SLOW,
+          setupFiles: ['test/helpers/property-seed.ts'],
+          ...STEADY,
+          ...SHARED_WORKERS,
+        },
+      },
+      {
+        test: {
+          name: 'long',
+          include: LONG,
           setupFiles: ['test/helpers/property-seed.ts'],
           ...STEADY,
           ...SHARED_WORKERS,

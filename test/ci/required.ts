@@ -29,7 +29,7 @@ export const REQUIRED: readonly Suite[] = [
   {
     name: 'unit',
     lane: 'quick',
-    seconds: 170,
+    seconds: 90,
     command: 'npm install-test',
     prints: /Tests +\d+ passed \(/,
     files: ['test/unit/', 'test/scenarios/'],
@@ -37,6 +37,8 @@ export const REQUIRED: readonly Suite[] = [
     // The README's command must pass without a build.
     load: 'first',
   },
+  { name: 'slow', lane: 'quick', seconds: 130, vitest: projects('slow'), network: 'noPorts' },
+  { name: 'long', lane: 'quick', seconds: 130, vitest: projects('long'), network: 'noPorts' },
   {
     name: 'adapters',
     lane: 'quick',

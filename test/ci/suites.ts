@@ -314,7 +314,7 @@ export const SUITES: readonly Suite[] = [
       name: `node-${node}`,
       lane: 'cluster',
       seconds: 240,
-      vitest: projects('unit', 'scenarios', 'adapters', 'explorations'),
+      vitest: projects('unit', 'scenarios', 'slow', 'long', 'adapters', 'explorations'),
       env: { PROPERTY_SEED: String(node) },
       needs: ['build'],
       node,

@@ -2,6 +2,7 @@
 
 import { existsSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
+import { createVitest } from 'vitest/node';
 import { DEFAULT_RUN, suitesOf, withSetups } from '../../ci/plan.ts';
 import { setupsIn } from '../../ci/setups.ts';
 import type { Step } from '../../ci/step.ts';
@@ -12,7 +13,8 @@ const namesOf = (steps: readonly Step[]): readonly string[] => steps.map(({ name
 
 it('the default run starts with the static checks and the test command of the README', () => {
   expect(namesOf(DEFAULT_RUN).filter((name) => !name.startsWith('smoke-'))).toEqual([
-    ...['static', 'unit', 'adapters', 'sample-seeds', 'conformance', 'conformance-go'],
+    ...['static', 'unit', 'slow', 'long', 'adapters', 'sample-seeds'],
+    ...['conformance', 'conformance-go'],
     ...['conformance-java', 'java-static', 'conformance-python', 'python-static'],
     ...['databases', 'orms', 'host', 'recorded-data', 'rolling-upgrade', 'go-test'],
   ]);
@@ -27,6 +29,17 @@ it('every other suite has a smoke test, or names the suite of the default run th
     return suitesOf(`smoke-${name}`).flatMap(testFilesOf).length === 0;
   });
   expect(namesOf(without)).toEqual([]);
+});
+
+it('`npm test` has a test of each promise', async () => {
+  const vitest = await createVitest('test', { watch: false, project: ['unit', 'scenarios'] });
+  const files = await vitest.globTestSpecifications().finally(() => vitest.close());
+  const titles = files.flatMap(
+    ({ moduleId }) => readFileSync(moduleId, 'utf8').match(/['`].*['`], (?:async )?\(/g) ?? [],
+  );
+  const promises = [1, 2, 3, 4, 5, 6, 7, 8].map((number) => `P${number}`);
+  const isTested = (promise: string) => titles.some((one) => RegExp(`\\b${promise}\\b`).test(one));
+  expect(promises.filter((promise) => !isTested(promise))).toEqual([]);
 });
 
 it('every test file is in a suite', () => {
