@@ -67,6 +67,18 @@ export interface StrictFlow<Declared extends Signals = Signals, Input = unknown,
   step<Result>(
     name: string,
     execute: Code<Result>,
+    options: StrictStepOptions<Serialized<Result>>,
+  ): Promise<Serialized<Result>>;
+  /** Runs code that calls a provider. The compensation always gets the step's result. */
+  step<Result>(
+    name: string,
+    execute: Code<Result>,
+    options: ProviderStepOptions<Serialized<Result>>,
+  ): Promise<Serialized<Result>>;
+  /** Takes options of either kind. TypeScript infers no parameters of `compensate` from this union. */
+  step<Result>(
+    name: string,
+    execute: Code<Result>,
     options: StrictStepOptions<Serialized<Result>> | ProviderStepOptions<Serialized<Result>>,
   ): Promise<Serialized<Result>>;
 }
