@@ -17,7 +17,7 @@ import {
   grpcBranchHandler,
   RefusedError,
   sqliteBarrier,
-} from 'assent-client';
+} from 'assent/client';
 import Database from 'libsql';
 import { expectCluster, grpcAddresses } from './lib/cluster.ts';
 import { given } from './lib/given.ts';

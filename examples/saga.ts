@@ -20,7 +20,7 @@ import {
   RefusedError,
   serveBranch,
   sqliteBarrier,
-} from 'assent-client';
+} from 'assent/client';
 import Database from 'libsql';
 import { expectCluster, httpUrls } from './lib/cluster.ts';
 import { given } from './lib/given.ts';

@@ -22,7 +22,7 @@ import {
   newGid,
   serveBranch,
   sqliteBarrier,
-} from 'assent-client';
+} from 'assent/client';
 import Database from 'libsql';
 import { expectCluster, httpUrls } from './lib/cluster.ts';
 import { given } from './lib/given.ts';

@@ -25,7 +25,7 @@ import {
   postgresXa,
   serveBranch,
   type XaResource,
-} from 'assent-client';
+} from 'assent/client';
 import { createPool, type PoolConnection } from 'mysql2/promise';
 import pg from 'pg';
 import { expectCluster, httpUrls } from './lib/cluster.ts';

@@ -1,7 +1,7 @@
 // The cluster that an example uses: the nodes in --url, or else those of cluster/up.sh. Fails fast
 // if none responds, because the client would retry for 30 s.
 
-import { type AssentClient, CancelledError } from 'assent-client';
+import { type AssentClient, CancelledError } from 'assent/client';
 
 const ANSWER_MS_MAX = 1_500;
 

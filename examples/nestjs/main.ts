@@ -1,6 +1,6 @@
 // A NestJS application that serves a branch and runs a typed workflow.
 //
-// Run: npm install && npm install PATH/assent-client-VERSION.tgz && npx tsc && node dist/main.js
+// Run: npm install && npm install PATH/assent-VERSION.tgz && npx tsc && node dist/main.js
 //      curl -X PUT 127.0.0.1:3000/bookings/7 -H 'content-type: application/json' -d '{"seat":"12A"}'
 
 import 'reflect-metadata';
@@ -23,7 +23,7 @@ import {
   createWorkflow,
   FailureError,
   WorkflowFailedError,
-} from 'assent-client';
+} from 'assent/client';
 import { z } from 'zod';
 
 const PORT = Number(process.env['PORT'] ?? 3000);

@@ -18,7 +18,7 @@ it('the NestJS example compiles, serves its branch, and is called back', async (
   cpSync(join(ROOT, 'examples/nestjs'), cwd, { recursive: true });
   const run = promisify(execFile);
   await run('npm', ['ci', '--ignore-scripts', '--no-audit', '--engine-strict=false'], { cwd });
-  symlinkSync(join(ROOT, 'src/client'), join(cwd, 'node_modules/assent-client'));
+  symlinkSync(ROOT, join(cwd, 'node_modules/assent'));
   const compiled = await run('npx', ['tsc'], { cwd }).catch((error: unknown) => error);
   expect(compiled).toEqual({ stdout: '', stderr: '' });
 
