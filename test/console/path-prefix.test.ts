@@ -1,13 +1,11 @@
-// The console behind a proxy that serves two clusters under path prefixes, with a login at a real
-// OpenID provider.
+// The console behind nginx, which serves two clusters under path prefixes with the block of
+// docs/console.md, and with a login at a real OpenID provider.
 
 import { randomUUID } from 'node:crypto';
-import { once } from 'node:events';
-import { createServer, request as forward } from 'node:http';
-import { pipeline } from 'node:stream';
 import { afterAll, expect, it } from 'vitest';
 import { CONSOLE_PAGES } from '../../src/server/access/index.ts';
 import { freePorts } from '../helpers/free-ports.ts';
+import { startPrefixProxy } from '../platform/proxies/prefix.ts';
 import { startCluster } from '../unit/server/real-nodes.ts';
 import { button } from './lib/changes.ts';
 import { open } from './lib/harness.ts';
@@ -29,46 +27,30 @@ const clusters = {
   }),
   '/other': await startCluster([1], STRICT),
 };
-const asked: string[] = [];
-const strays: string[] = [];
-const proxy = createServer((request, response) => {
-  const { url = '', method } = request;
-  const [prefix, cluster] =
-    Object.entries(clusters).find(([one]) => url.startsWith(`${one}/`)) ?? [];
-  if (prefix === undefined || cluster === undefined) {
-    strays.push(url);
-    response.writeHead(404).end();
-    return;
-  }
-  asked.push(url);
-  const headers = { ...request.headers, 'x-forwarded-prefix': prefix };
-  const to = { host: '127.0.0.1', port: cluster.nodes[0]!.config.listen.httpPort };
-  const passed = forward({ ...to, method, path: url.slice(prefix.length), headers }, (answer) => {
-    // `pipeline` throws if the browser has left already.
-    if (response.destroyed) {
-      answer.destroy();
-      return;
-    }
-    response.writeHead(answer.statusCode!, answer.headers).flushHeaders();
-    pipeline(answer, response, () => undefined);
-  });
-  request.pipe(passed).on('error', () => response.destroy());
-});
-await once(proxy.listen(port, '127.0.0.1'), 'listening');
+const proxy = await startPrefixProxy(
+  port,
+  Object.fromEntries(
+    Object.entries(clusters).map(([prefix, { nodes }]) => [
+      prefix,
+      nodes[0]!.config.listen.httpPort,
+    ]),
+  ),
+);
 
 afterAll(async () => {
-  proxy.close().closeAllConnections();
+  await proxy.stop();
   provider.close();
   await Promise.all(Object.values(clusters).map((cluster) => cluster.close()));
 });
 
 it('logs in, shows every page, searches and downloads without leaving its prefix', async () => {
   const page = await open(`${PREFIX}/transactions?gidPrefix=a`, { base });
+  const events = page.waitForResponse((response) => response.url().includes('/v1/events'));
   await page.getByRole('button', { name: 'single sign-on' }).click();
   await page.getByRole('button', { name: 'Account: ada@example.com' }).waitFor();
   expect(page.url()).toBe(`${base}${PREFIX}/transactions?gidPrefix=a`);
   expect(provider.asked).toContain('/me');
-  await expect.poll(() => asked.some((url) => url.includes('/v1/events'))).toBe(true);
+  expect((await events).status()).toBe(200);
 
   await page.getByRole('link', { name: 'Cluster', exact: true }).click();
   expect(page.url()).toBe(`${base}${PREFIX}/cluster`);
@@ -95,5 +77,5 @@ it('logs in, shows every page, searches and downloads without leaving its prefix
   await page.getByRole('button', { name: 'Account: ada@example.com' }).click();
   await page.getByRole('menuitem', { name: 'Log out' }).click();
   await page.getByRole('heading', { name: 'Log in' }).waitFor();
-  expect([page.url(), strays]).toEqual([`${base}${PREFIX}/login`, []]);
+  expect([page.url(), proxy.strays()]).toEqual([`${base}${PREFIX}/login`, []]);
 });

@@ -11,6 +11,7 @@ import { ROOT } from '../../helpers/pattern-pages.ts';
 import { stopProcess } from '../../helpers/processes.ts';
 import { until } from '../../unit/server/real-nodes.ts';
 import { tool } from '../tools.ts';
+import { nginxConfig } from './nginx.ts';
 
 export const PROXIES = ['haproxy', 'nginx'] as const;
 export type ProxyName = (typeof PROXIES)[number];
@@ -25,12 +26,6 @@ export interface RunningProxy {
 }
 
 const SUBMIT = grpcMethods('dtmgimp.proto', 'dtmgimp.Dtm')['Submit'];
-const NGINX_MAIN = `daemon off; pid nginx.pid; events {}
-http {
-  ${['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((kind) => `${kind}_temp_path ${kind};`).join(' ')}
-  access_log off;
-  include assent.conf;
-}`;
 
 function adapted(file: string, own: Ports, nodes: readonly Ports[]): string {
   const address = (ports: Ports | undefined, usual: string) =>
@@ -54,7 +49,7 @@ export async function startProxy(name: ProxyName, nodes: readonly Ports[]): Prom
   writeFileSync(join(folder, 'haproxy.cfg'), adapted('haproxy.cfg', own, nodes));
   writeFileSync(join(folder, 'assent.conf'), adapted('nginx.conf', own, nodes));
   writeFileSync(join(folder, 'assent-common.conf'), adapted('nginx-common.conf', own, nodes));
-  writeFileSync(join(folder, 'nginx.conf'), NGINX_MAIN);
+  writeFileSync(join(folder, 'nginx.conf'), nginxConfig('include assent.conf;'));
   const args =
     name === 'haproxy' ? ['-f', 'haproxy.cfg'] : ['-p', folder, '-c', 'nginx.conf', '-e', 'stderr'];
   const child = spawn(tool(name), args, { cwd: folder, stdio: ['ignore', 'ignore', 'pipe'] });
