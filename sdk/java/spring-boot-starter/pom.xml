@@ -13,8 +13,8 @@
     <spring-boot.version>3.5.16</spring-boot.version>
     <mybatis.version>3.0.5</mybatis.version>
     <jackson3.version>3.1.3</jackson3.version>
-    <!-- An application on Boot 3 has neither. -->
-    <maven.test.dependency.excludes>tools.jackson.core:jackson-databind,org.springframework.boot:spring-boot-health</maven.test.dependency.excludes>
+    <!-- An application on Boot 3 has neither of the first two. Boot would configure Spring Security. -->
+    <maven.test.dependency.excludes>tools.jackson.core:jackson-databind,org.springframework.boot:spring-boot-health,org.springframework.security:*</maven.test.dependency.excludes>
   </properties>
 
   <dependencyManagement>
@@ -139,6 +139,18 @@
       <artifactId>mysql-connector-j</artifactId>
       <scope>test</scope>
     </dependency>
+
+    <!-- Only the manual's blocks are compiled against these. -->
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-test</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework.security</groupId>
+      <artifactId>spring-security-web</artifactId>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
 
   <profiles>
@@ -150,7 +162,7 @@
         <mybatis.version>4.1.0</mybatis.version>
         <jackson3.version>3.1.8</jackson3.version>
         <maven.main.skip>true</maven.main.skip>
-        <maven.test.dependency.excludes>none:none</maven.test.dependency.excludes>
+        <maven.test.dependency.excludes>org.springframework.security:*</maven.test.dependency.excludes>
       </properties>
       <dependencies>
         <dependency>

@@ -82,7 +82,7 @@ export async function followReadme(stops: Stops): Promise<void> {
     assert.fail(`it has ended: ${command}`);
   }
 
-  // The build also runs the README's test.
+  // The build also runs the README's tests.
   await run('bash', ['-ec', block('setup') + block('build')], options);
   const ports = `--listen.httpPort ${httpPort} --listen.grpcPort 0 --listen.peerPort 0`;
   const keys = '--participants.signingKeysFile cluster-keys.json';

@@ -127,6 +127,7 @@ abstract class BankFixture {
   @AfterAll
   void stop() {
     context.close();
+    NODE.close();
   }
 
   @BeforeEach

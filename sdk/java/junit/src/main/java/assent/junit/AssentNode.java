@@ -31,6 +31,8 @@ import org.jose4j.lang.JoseException;
 import org.junit.jupiter.api.extension.AfterAllCallback;
 import org.junit.jupiter.api.extension.BeforeAllCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
+import org.junit.jupiter.api.extension.ExtensionContext.Namespace;
+import org.junit.jupiter.api.extension.ExtensionContext.Store.CloseableResource;
 import org.junit.jupiter.api.extension.TestWatcher;
 
 /**
@@ -41,7 +43,9 @@ import org.junit.jupiter.api.extension.TestWatcher;
  * @RegisterExtension static final AssentNode NODE = new AssentNode();
  * }</pre>
  *
- * <p>It starts at its first use, and ends with the test class. A failed test prints its log.
+ * <p>It starts at its first use, and ends with the test run, because Spring keeps a context, and
+ * the node's URL in it, for later test classes. For a fresh node in each class, call {@link #close}
+ * in an {@code @AfterAll} method. A failed test prints the node's log.
  */
 public final class AssentNode
     implements BeforeAllCallback, AfterAllCallback, TestWatcher, AutoCloseable {
@@ -55,7 +59,6 @@ public final class AssentNode
   private Process process;
   private Thread killer;
   private String url;
-  private String owner;
 
   /** The flags go to {@code assent-node}, such as {@code --transactions.requestTimeoutMs=30000}. */
   public AssentNode(String... flags) {
@@ -107,26 +110,20 @@ public final class AssentNode
   }
 
   @Override
-  public synchronized void beforeAll(ExtensionContext context) {
-    if (owner == null) {
-      owner = context.getUniqueId();
-    }
+  public void beforeAll(ExtensionContext context) {
+    context.getRoot().getStore(Namespace.GLOBAL).put(this, new EndOfRun(this));
   }
 
-  /** It outlasts the nested classes of its own. */
+  /** Leaves the node running for later test classes. */
   @Override
-  public synchronized void afterAll(ExtensionContext context) {
-    if (context.getUniqueId().equals(owner)) {
-      owner = null;
-      close();
-    }
-  }
+  public void afterAll(ExtensionContext context) {}
 
   @Override
   public void testFailed(ExtensionContext context, Throwable cause) {
     System.err.println("The log of assent-node:\n" + log);
   }
 
+  /** Stops the node and deletes its data. The next use starts a new node, on other ports. */
   @Override
   public synchronized void close() {
     url = null;
@@ -219,5 +216,13 @@ public final class AssentNode
     // The program may be a launcher.
     process.descendants().forEach(ProcessHandle::destroyForcibly);
     process.destroyForcibly().onExit().join();
+  }
+
+  /** JUnit closes a stored CloseableResource up to 5.12, and an AutoCloseable from 5.13 on. */
+  private record EndOfRun(AssentNode node) implements CloseableResource, AutoCloseable {
+    @Override
+    public void close() {
+      node.close();
+    }
   }
 }
