@@ -30,6 +30,9 @@ function runAndSave(bundle: string): void {
   process.on('exit', (code) => {
     if (code === 0) program.saveCache();
   });
+  // On Windows a signal would end the node at once, before it has saved the cache.
+  process.on('message', () => process.emit('SIGTERM', 'SIGTERM'));
+  process.channel?.unref();
   program.run();
 }
 
@@ -38,13 +41,13 @@ async function precompile(cwd: string, bundle: string, ...words: string[]): Prom
     cwd,
     // No setting of this environment may reach the node.
     env: { UV_THREADPOOL_SIZE: '16' },
-    stdio: ['ignore', 'pipe', 'ignore'],
+    stdio: ['ignore', 'pipe', 'ignore', 'ipc'],
     timeout: RUN_MS_MAX,
   });
-  child.stdout.on('data', (text: Buffer) => {
+  child.stdout?.on('data', (text: Buffer) => {
     const url = /Console +(http:\S+)/.exec(text.toString())?.[1];
     if (url === undefined) return;
-    const stop = (): void => void child.kill('SIGTERM');
+    const stop = (): void => void child.send('stop', () => undefined);
     get(`${url}readyz`, { agent: false }, (response) => response.resume().on('end', stop)).on(
       'error',
       stop,

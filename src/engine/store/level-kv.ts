@@ -125,6 +125,8 @@ export class LevelKvOpener implements CopyingKvOpener {
 
   /** Undefined if the disk is full, or has no hard links. */
   async #openCheckpoint(directory: string): Promise<KvSnapshot | undefined> {
+    // Windows may refuse to delete the link to a table while LevelDB has that table open.
+    if (process.platform === 'win32') return undefined;
     let path: string | undefined;
     const discard = async (): Promise<void> => {
       if (path !== undefined) await rm(path, { recursive: true, force: true });

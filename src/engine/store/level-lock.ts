@@ -1,12 +1,13 @@
-// A file lock (fcntl), which works across containers and on most network file systems. Node has no
-// API for it, so this opens an empty LevelDB whose LOCK file is a symlink to the file to be locked.
-// That file is not written.
+// Locks a file as LevelDB locks its own, so that each excludes the other. The file is not written.
 
-import { mkdtemp, rm, symlink } from 'node:fs/promises';
+import { constants, mkdtemp, open, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { Level } from 'level';
 import { classify } from './level-kv.ts';
+
+/** libuv's flag for a file that Windows shares with nobody. Node passes it on, but has no name for it. */
+const UV_FS_O_EXLOCK = 0x1000_0000;
 
 export type FileLock =
   | { readonly kind: 'held'; release(): Promise<void> }
@@ -19,7 +20,24 @@ export type FileLock =
   | { readonly kind: 'unavailable' };
 
 /** Creates the file if it is missing. The lock ends with the process, however that dies. */
-export async function lockFile(path: string): Promise<FileLock> {
+export function lockFile(path: string): Promise<FileLock> {
+  return process.platform === 'win32' ? openExclusively(path) : lockWithFcntl(path);
+}
+
+async function openExclusively(path: string): Promise<FileLock> {
+  try {
+    const handle = await open(path, constants.O_RDWR | constants.O_CREAT | UV_FS_O_EXLOCK);
+    return { kind: 'held', release: () => handle.close() };
+  } catch (error) {
+    return { kind: (error as NodeJS.ErrnoException).code === 'EBUSY' ? 'taken' : 'unavailable' };
+  }
+}
+
+/**
+ * fcntl works across containers and on most network file systems. Node has no API for it, so this
+ * opens an empty LevelDB whose LOCK file is a symlink to the file to be locked.
+ */
+async function lockWithFcntl(path: string): Promise<FileLock> {
   // A container may have no /tmp that can be written, and the data disk may be full.
   for (const parent of [tmpdir(), '/dev/shm', dirname(path)]) {
     const scratch = await mkdtemp(join(parent, 'assent-lock-')).catch(() => undefined);

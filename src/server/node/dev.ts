@@ -110,7 +110,14 @@ export async function prepareDevData(
 function makeTemporary(directory: string): void {
   // This fails if the folder exists, so a folder that is not ours is never deleted.
   mkdirSync(directory, { mode: 0o700 });
-  process.on('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }));
+  process.on('exit', () => {
+    try {
+      rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
+    } catch (error) {
+      // After a failure, files are still open, and Windows cannot delete those. The exit code must stay.
+      standardOutput(2).write(`assent-node: ${directory} was not deleted: ${String(error)}\n`);
+    }
+  });
 }
 
 /** Rethrows the error. If a port is in use, adds how to choose other ports. */
