@@ -18,6 +18,7 @@ fi
 node_live "$id" >/dev/null || die "node $id is not responding"
 
 echo "taking a backup from node $id"
+export_cli_token
 "$CLUSTER_DIR/assent" backup save "$file" --endpoints "127.0.0.1:$(http_port "$id")"
 node "$(program_of "$(node_build "$id")")" data verify "$file" || {
   rm -- "$file"

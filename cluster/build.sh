@@ -8,8 +8,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 usage 1 "cluster/build.sh [RELEASE]" "$@"
 build="$(build_name "${1:-checkout}")"
 cd "$ROOT_DIR"
-node -e 'const [a, b] = process.versions.node.split(".").map(Number); process.exit(a > 20 || (a === 20 && b >= 19) ? 0 : 1)' ||
-  die "Node $(node --version) is too old: 20.19 or newer is needed, 24 is recommended"
+node cluster/check-node.mjs
 if [ ! -f node_modules/.package-lock.json ] || [ package-lock.json -nt node_modules/.package-lock.json ]; then
   echo "installing packages…"
   npm ci --no-audit --no-fund --loglevel=error || die "the packages could not be installed: see above"

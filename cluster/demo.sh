@@ -22,7 +22,7 @@ echo
 "$CLUSTER_DIR/status.sh"
 cat <<EOM
 
-The cluster keeps running. Its web console shows the transfers: http://127.0.0.1:$(http_port "${nodes%%:*}")/
+The cluster keeps running. Its web console shows the transfers: http://127.0.0.1:$(http_port "${nodes%%:*}")/$(login_advice)
 Next things to try:
   cluster/status.sh                         shows the leader, and each node's lag
   cluster/kill.sh leader                    then submit a saga to another node

@@ -9,9 +9,8 @@ require_size "${1:-}"
 require_base_port
 [ -z "$(places)" ] || die "$DATA_DIR already holds a cluster"
 http_port_of() { echo $((BASE_PORT + 10 * ($1 - 1))); }
-random_id() { node -e 'console.log(require("node:crypto").randomBytes(8).toString("hex"))'; }
-cluster_id="$(random_id)"
-secret="$(node -e 'console.log(require("node:crypto").randomBytes(32).toString("hex"))')"
+cluster_id="$(random_hex 8)"
+secret="$(random_hex 32)"
 # A partly formatted cluster has never run, so it is safe to delete.
 give_up() {
   local made
@@ -21,7 +20,7 @@ give_up() {
 size="$1"
 build="$(build_name "${ASSENT_BUILD:-checkout}")"
 voters=()
-for id in $(seq "$size"); do voters+=("$id=$(random_id)"); done
+for id in $(seq "$size"); do voters+=("$id=$(random_hex 8)"); done
 voters_text="$(IFS=,; echo "${voters[*]}")"
 for id in $(seq "$size"); do
   dir="$DATA_DIR/node-$id"

@@ -79,12 +79,15 @@ require_base_port() {
     die "ASSENT_BASE_PORT must be a port from 1024 to 65399, got '$BASE_PORT'"
 }
 
+random_hex() { node -p 'crypto.getRandomValues(Buffer.alloc(Number(process.argv[1]))).toString("hex")' "$1"; }
+
 # A minimal Linux has no ps, and macOS has no /proc.
+has_proc() { [[ "$OSTYPE" = linux* ]]; }
 command_line() {
-  if [[ "$OSTYPE" = linux* ]]; then tr '\0' ' ' <"/proc/$1/cmdline"; else ps -ww -o command= -p "$1"; fi
+  if has_proc; then tr '\0' ' ' <"/proc/$1/cmdline"; else ps -ww -o command= -p "$1"; fi
 }
 process_state() {
-  if [[ "$OSTYPE" = linux* ]]; then sed -n 's/^State:[[:space:]]*//p' "/proc/$1/status"; else ps -o state= -p "$1"; fi
+  if has_proc; then sed -n 's/^State:[[:space:]]*//p' "/proc/$1/status"; else ps -o state= -p "$1"; fi
 }
 
 # Prints the pid in a pid file if that process is alive and has the expected command line.
@@ -117,5 +120,7 @@ is_paused() {
 
 # shellcheck source=cluster/folders.sh
 source "$CLUSTER_DIR/folders.sh"
+# shellcheck source=cluster/admin-token.sh
+source "$CLUSTER_DIR/admin-token.sh"
 # shellcheck source=cluster/ask.sh
 source "$CLUSTER_DIR/ask.sh"

@@ -1,9 +1,19 @@
-// Whether a given process owns a listening port. Reads /proc, so that nothing is sent to an unrelated
-// process, and a paused process is recognized too.
+// Asks the system about a process, so that nothing is sent to an unrelated one, and a paused one is recognized too.
+// Linux has /proc, and may lack lsof and ps. macOS has those two, and no /proc.
 
+import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 
+const HAS_PROC = process.platform === 'linux';
 const LISTEN = '0A';
+const TOOL_MS_MAX = 10_000;
+
+/** Empty if the tool finds nothing. */
+function outputOf(tool, ...words) {
+  const { error, stdout } = spawnSync(tool, words, { encoding: 'utf8', timeout: TOOL_MS_MAX });
+  if (error) throw new Error(`the cluster scripts need ${tool}, which failed: ${error.message}`);
+  return stdout.trim();
+}
 
 /** The sockets that listen on `port`, as /proc/PID/fd names them. */
 function listeners(port) {
@@ -28,6 +38,10 @@ function textOf(file) {
 }
 
 export function listensOn(pid, port) {
+  if (!HAS_PROC) {
+    const selection = ['-a', '-p', `${pid}`, `-iTCP:${port}`, '-sTCP:LISTEN'];
+    return outputOf('lsof', '-nP', '-t', ...selection) === `${pid}`;
+  }
   const sockets = listeners(port);
   try {
     return readdirSync(`/proc/${pid}/fd`).some((fd) =>
@@ -46,6 +60,16 @@ function linkOf(file) {
   }
 }
 
+/** The letter of the process's state, or empty if there is no such process. */
+function stateOf(pid) {
+  if (!HAS_PROC) return outputOf('ps', '-o', 'state=', '-p', `${pid}`).slice(0, 1);
+  return /^State:\s*(\w)/m.exec(textOf(`/proc/${pid}/status`))?.[1] ?? '';
+}
+
 export function isPaused(pid) {
-  return /^State:\s*T/m.test(textOf(`/proc/${pid}/status`));
+  return stateOf(pid) === 'T';
+}
+
+export function hasEnded(pid) {
+  return !pid || stateOf(pid) === '';
 }

@@ -8,7 +8,7 @@ nodes=()
 for argument in "$@"; do
   case "$argument" in
     -h | --help) show_help "cluster/logs.sh [-f] [N …]"; exit 0 ;;
-    -f) follow=(--follow) ;;
+    -f) follow=(-f) ;;
     *) require_node "$argument"; nodes+=("$argument") ;;
   esac
 done

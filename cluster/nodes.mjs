@@ -3,6 +3,7 @@
 // Invariant: nothing is sent to a port unless the process of that pid listens there.
 
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { text } from 'node:stream/consumers';
 // biome-ignore lint/correctness/useImportExtensions: listener.d.mts is only for the type checker
@@ -23,8 +24,17 @@ export function nodeOf(argument) {
 export async function ask(node, path, options = {}) {
   const answer = await send(node, path, options);
   // Only a node that wants a token gets it, because the one in this shell may be that of another cluster.
-  const token = process.env.ASSENT_TOKEN?.trim();
-  return answer?.status === 401 && token ? send(node, path, { ...options, token }) : answer;
+  const token = answer?.status === 401 && (process.env.ASSENT_TOKEN?.trim() || clusterToken());
+  return token ? send(node, path, { ...options, token }) : answer;
+}
+
+/** The token of admin-token.sh, if this cluster has one and this user may read it. */
+function clusterToken() {
+  try {
+    return readFileSync(`${process.env.ASSENT_CLUSTER_DATA}/admin-token`, 'utf8').trim();
+  } catch {
+    return undefined;
+  }
 }
 
 async function send({ pid, port }, path, { method, body, token, timeoutMs = TIMEOUT_MS }) {

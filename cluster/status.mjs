@@ -7,8 +7,9 @@
 //   next            prints the id of the node to restart next: one that is not ready, else a follower
 //   livez, readyz   fails unless every named node passes that probe
 
-import { existsSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
+// biome-ignore lint/correctness/useImportExtensions: listener.d.mts is only for the type checker
+import { hasEnded } from './listener.mjs';
 import { ask, backupSourceOf, leaderOf, look, nodeOf, votersOf } from './nodes.mjs';
 
 const PHASE_WAIT_MS = 5000;
@@ -23,7 +24,7 @@ const probe = (path) =>
 async function phaseOf(node) {
   for (const giveUpAt = performance.now() + PHASE_WAIT_MS; ; await delay(100)) {
     const { phase = '' } = await look(node);
-    const isOver = phase === 'running' || phase === 'waiting' || !existsSync(`/proc/${node.pid}`);
+    const isOver = phase === 'running' || phase === 'waiting' || hasEnded(node.pid);
     if (isOver || performance.now() > giveUpAt) return phase;
   }
 }

@@ -8,6 +8,7 @@ usage 2 "cluster/supervise.sh P DATA_DIR" "$@"
 require_node "new-${1:-}"
 dir="$DATA_DIR/node-$1"
 program="$(program_of "$(node_build "new-$1")")"
+export_admin_token "$dir"
 rm -f "$dir/node.exit"
 echo $$ >"$dir/supervisor.pid"
 

@@ -9,6 +9,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 usage 0 "[NODES=1|3|5] [ASSENT_BASE_PORT=36789] [ASSENT_BUILD=checkout] cluster/up.sh" "$@"
 require_plain_http
 require_base_port
+has_proc || command -v lsof >/dev/null || die "these scripts need lsof on the PATH; macOS has it in /usr/sbin"
 build="$(build_name "${ASSENT_BUILD:-checkout}")"
 read -r -a ids <<<"$(member_ids | xargs)"
 size=${#ids[@]}
@@ -101,7 +102,7 @@ You can send a request to any node. Try a saga (its URLs are empty, so it calls 
   curl -d '{"gid":"first-'\$RANDOM'","trans_type":"saga","steps":[{"action":"","compensate":""}],"payloads":["{}"],"wait_result":true}' \\
     http://127.0.0.1:$(http_port "${ids[0]}")/api/dtmsvr/submit
   curl http://127.0.0.1:$(http_port "${ids[${#ids[@]} - 1]}")/api/dtmsvr/all
-The web console is on every node: http://127.0.0.1:$(http_port "${ids[0]}")/
+The web console is on every node: http://127.0.0.1:$(http_port "${ids[0]}")/$(login_advice)
 Inspect it: cluster/assent txn list · cluster/assent top · cluster/assent --help
 Then: cluster/kill.sh leader · cluster/status.sh · cluster/start.sh N · cluster/down.sh
 EOM

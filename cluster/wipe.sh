@@ -9,5 +9,6 @@ usage 1 "cluster/wipe.sh" "$@"
 "$CLUSTER_DIR/down.sh"
 # Only what the scripts made: ASSENT_CLUSTER_DATA may name a folder with other things in it.
 for place in $(places); do rm -rf "$DATA_DIR/node-$place"; done
+rm -f "$ADMIN_TOKEN_FILE"
 [ ! -d "$DATA_DIR" ] || [ -n "$(ls -A "$DATA_DIR")" ] || rmdir "$DATA_DIR"
 echo "wiped $DATA_DIR"

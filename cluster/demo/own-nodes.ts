@@ -8,12 +8,16 @@ import { readFileSync } from 'node:fs';
 // biome-ignore lint/correctness/useImportExtensions: listener.d.mts is only for the type checker
 import { listensOn } from '../listener.mjs';
 
+/** Without /proc, a check runs lsof, during which all clients of the demo stand still. */
+const CHECK_EVERY_MS = 250;
+
 export class DemoNode {
   readonly id: number;
   readonly url: string;
   readonly #port: number;
   readonly #pidFile: string;
   #believed = false;
+  #nextCheckAtMs = 0;
 
   constructor(directory: string, id: number, port: number) {
     this.id = id;
@@ -23,9 +27,10 @@ export class DemoNode {
   }
 
   isOurs(): boolean {
-    if (this.#believed) return true;
+    if (this.#believed || performance.now() < this.#nextCheckAtMs) return this.#believed;
     const pid = this.#pid();
     this.#believed = pid !== undefined && listensOn(pid, this.#port);
+    if (!this.#believed) this.#nextCheckAtMs = performance.now() + CHECK_EVERY_MS;
     return this.#believed;
   }
 

@@ -41,6 +41,8 @@ needs nginx /usr/sbin/nginx
 needs etcd-server etcd
 needs etcd-client etcdctl
 needs systemd systemd-analyze
+needs lsof lsof
+needs procps ps
 
 # An interrupted install leaves programs whose packages are not configured, or lack their libraries.
 if [ "${#wanted[@]}" -eq 0 ] && [ -z "$(dpkg --audit)" ]; then

@@ -1,4 +1,5 @@
-// The scripts of cluster/ keep to what macOS has: bash 3.2 and BSD tools.
+// The scripts of cluster/ keep to what macOS has: bash 3.2 and BSD tools. The imitation of macOS, under
+// which test/platform/package runs them, has the bash and the tools of Linux.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
@@ -6,7 +7,7 @@ import { expect, it } from 'vitest';
 const LINES = readdirSync('cluster')
   .filter((name) => name.endsWith('.sh') || name === 'assent')
   .flatMap((name) => readFileSync(`cluster/${name}`, 'utf8').split('\n'))
-  .filter((line) => !/^\s*#|OSTYPE/.test(line));
+  .filter((line) => !/^\s*#|if has_proc; then/.test(line));
 
 it.each([
   [
