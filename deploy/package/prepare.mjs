@@ -1,5 +1,6 @@
 // npm's `prepare` hook. Builds when this folder is being installed from elsewhere, as from a git URL.
 // An `npm install` in a checkout builds nothing, because the tests run the source.
+// With the argument `pack` it always builds, so that `npm pack` works on a fresh clone.
 
 import { execFileSync } from 'node:child_process';
 import { existsSync, realpathSync } from 'node:fs';
@@ -22,13 +23,14 @@ if (isCalledHere && isGlobal === 'true' && isGitClone && installsLinks !== 'true
   );
   process.exit(1);
 }
-if (!isCalledHere || isGlobal === 'true') {
+if (process.argv[2] === 'pack' || !isCalledHere || isGlobal === 'true') {
+  await import('../../cluster/check-node.mjs');
   const local = ['--global=false', '--install-links=false', `--prefix=${here}`];
   // On Windows, `npm` is a batch file, which needs a shell. Its script does not.
   const [program, ...script] = /npm-cli\.js$/.test(npmPath) ? [process.execPath, npmPath] : ['npm'];
   const npm = (...words) =>
     execFileSync(program, [...script, ...words, ...local], { stdio: ['ignore', 2, 2] });
-  // With --global, npm has not installed the build tools.
+  // A fresh clone has no build tools, and with --global npm has not installed them.
   if (!existsSync('node_modules/esbuild')) npm('ci', '--include=dev', '--ignore-scripts');
   // npm may run this twice in one clone.
   if (!isGitClone || !existsSync('dist/console')) npm('run', 'build');

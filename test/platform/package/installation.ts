@@ -53,7 +53,7 @@ export function copyCheckout(to: string): void {
   for (const path of ['package-lock.json', '.gitignore', ...(own.files ?? [])]) {
     if (existsSync(join(ROOT, path))) cpSync(join(ROOT, path), join(to, path), { recursive: true });
   }
-  const scripts = { ...own.scripts, build: 'true' };
+  const scripts = { ...own.scripts, prepack: 'node deploy/package/pin.mjs' };
   writeFileSync(join(to, 'package.json'), JSON.stringify({ ...own, scripts }));
 }
 
@@ -127,7 +127,7 @@ export async function freePortFlags() {
   return { flags, url: `http://127.0.0.1:${ports[0]!}`, peer: `127.0.0.1:${ports[2]!}` };
 }
 
-/** A process that ends with the test at the latest. */
+/** A process that ends with the test at the latest. If it is `detached`, its children get its signals too. */
 export function start([program, ...args]: readonly string[], options: SpawnOptionsWithoutStdio) {
   const child = spawn(program!, args, options);
   const ended = once(child, 'close').then(([code]) => code as number | null);
@@ -138,7 +138,9 @@ export function start([program, ...args]: readonly string[], options: SpawnOptio
     });
   }
   const stop = (signal: NodeJS.Signals) => {
-    child.kill(signal);
+    const isRunning = child.exitCode === null && child.signalCode === null;
+    if (options.detached === true && isRunning) process.kill(-child.pid!, signal);
+    else child.kill(signal);
     return ended;
   };
   onTestFinished(async () => {

@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ROOT } from '../../helpers/pattern-pages.ts';
-import { followFirstFiveMinutes } from './first-five-minutes.ts';
 import { freePortFlags, manifest, packedArchive, run, start } from './installation.ts';
+import { freshClone } from './reader.ts';
 
 const INSTALL_MS_MAX = 600_000;
 const PAGE = readFileSync(join(ROOT, 'docs/install.md'), 'utf8');
@@ -15,25 +15,13 @@ const COMMANDS = [...PAGE.matchAll(/(?<=\| `)npm install [^`]+/g)].map(([command
 const CONSUMER = readFileSync(join(ROOT, 'test/fixtures/package-consumer.ts'), 'utf8');
 
 const directory = mkdtempSync(join(tmpdir(), 'assent-ways-'));
-const repository = join(directory, 'repository');
 const { version } = manifest(ROOT);
 let archive: string;
+let repository: string;
 
 beforeAll(async () => {
   archive = await packedArchive(directory);
-  // The files as they are now, committed or not.
-  const paths = await run(
-    'git',
-    ['ls-files', '-z', '--cached', '--others', '--exclude-standard'],
-    ROOT,
-  );
-  for (const path of paths.split('\0')) {
-    if (path !== '' && existsSync(join(ROOT, path)))
-      cpSync(join(ROOT, path), join(repository, path), { verbatimSymlinks: true });
-  }
-  const commit =
-    'git -c user.name=test -c user.email=test@example.com commit -qm all --no-gpg-sign';
-  await run('sh', ['-c', `git init -q && git add -A && ${commit}`], repository);
+  repository = await freshClone(directory);
 });
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
@@ -46,7 +34,7 @@ function newProject(): string {
 function install(command: string, folder: string): Promise<string> {
   const words = command
     .replace('./assent-VERSION.tgz', join(directory, `assent-${version}.tgz`))
-    .replace('git+URL', `git+file://${repository}`)
+    .replace(/git\+\S+/, `git+file://${repository}`)
     .split(' ');
   const flags = ['--no-audit', '--no-fund', '--prefer-offline', `--prefix=${folder}`];
   // `npm run --silent` would pass its level on, and hide the errors.
@@ -82,7 +70,7 @@ it('the page names four ways', () => expect(COMMANDS).toHaveLength(4));
 for (const command of COMMANDS) {
   const isGlobal = command.includes('--global');
   // Each build from git takes minutes.
-  const tags = isGlobal && command.includes('git+URL') ? ['release'] : [];
+  const tags = command.includes('git+') ? ['release'] : [];
   it(command, { tags, timeout: INSTALL_MS_MAX }, async () => {
     const folder = newProject();
     await install(command, folder);
@@ -116,13 +104,4 @@ it('the archive needs no Node and no registry, and has checksums and licences', 
   const tools = join(project, 'tools');
   cpSync('/usr/bin/readlink', join(tools, 'readlink'));
   await expectSaga(join(unpacked, 'bin'), project, 'assent-client', tools);
-});
-
-it('the first five minutes work from a git URL', {
-  tags: ['release'],
-  timeout: INSTALL_MS_MAX,
-}, async () => {
-  const project = newProject();
-  await install('npm install git+URL', project);
-  await followFirstFiveMinutes(project);
 });
