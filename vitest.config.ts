@@ -72,8 +72,9 @@ const ADAPTERS = [
   'test/unit/**/*.adapter.test.ts',
 ];
 
-/** They try every combination of failures in the test kit, and take minutes. */
+/** They try every combination, or many seeds, and take minutes. Only `.ci/run full` has them. */
 const EXPLORATIONS = [
+  'test/unit/**/*.full.test.ts',
   'test/unit/docs/payments.adapter.test.ts',
   'test/unit/testing/{explore,payment-keys}.adapter.test.ts',
 ];
@@ -126,7 +127,7 @@ export default defineConfig({
         test: {
           name: 'unit',
           include: ['test/unit/**/*.test.ts'],
-          exclude: [...SLOW, ...LONG, ...ADAPTERS],
+          exclude: [...SLOW, ...LONG, ...ADAPTERS, ...EXPLORATIONS],
           setupFiles: ['test/helpers/property-seed.ts'],
           ...STEADY,
           ...SHARED_WORKERS,

@@ -15,6 +15,7 @@ const NEXT_COMMANDS: Readonly<Record<Finding['name'], string>> = {
   endpoints: 'raft status',
   cluster: 'member list',
   transactions: 'stuck',
+  workflows: 'stuck',
   targets: 'target list',
   keys: 'concurrency-key list',
   schedules: 'schedule list',

@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { dryRun, type Endpoints, limit, NO_INPUT, raftIndex, reason } from './endpoint.ts';
 import { filterFields, transactionStatus, transactionType } from './filter.ts';
-import { rollBackParent } from './repairs.ts';
+import { allOrNothing, rollBackParent } from './repairs.ts';
 
 const id = z
   .string()
@@ -70,6 +70,7 @@ export const JOB_ENDPOINTS = {
           'The count from a dry run. The job is rejected if more match, and never changes more.',
         ),
       rollBackParent,
+      allOrNothing,
       notUndoneMax: z
         .int()
         .min(0)

@@ -6,6 +6,7 @@ import { type Endpoints, limit } from './endpoint.ts';
 export const problemArea = z.enum([
   'cluster',
   'transactions',
+  'workflows',
   'targets',
   'keys',
   'schedules',
@@ -18,7 +19,7 @@ const problem = z.object({
   area: problemArea,
   kind: z.string().describe('Such as key_kept. Later releases can add kinds and areas.'),
   severity: z.enum(['warning', 'problem']),
-  subject: z.string().nullable().describe('The target, key, schedule or webhook.'),
+  subject: z.string().nullable().describe('The workflow, target, key, schedule or webhook.'),
   message: z.string(),
   gids: z.array(z.string()).describe('Up to five transactions to look at.'),
 });

@@ -31,6 +31,11 @@ export const rollBackParent = z
   .optional()
   .describe('Allows a repair of a child workflow that can roll back its ancestors.');
 
+export const allOrNothing = z
+  .boolean()
+  .optional()
+  .describe('Lets a typed workflow run on if a pivot has succeeded, or does so later.');
+
 const branch = {
   branchId: text(1_024).describe('Such as 01. The check-back of a message is 00.'),
   op: text(20).describe('Such as action, compensate, confirm or cancel.'),
@@ -114,8 +119,21 @@ export const REPAIR_ENDPOINTS = {
   'POST /v1/transactions/{gid}/abort': {
     needs: 'txn:operate',
     summary: 'Roll back a running saga or typed workflow, or an undecided transaction.',
-    input: z.strictObject({ gid, rollBackParent, reason: reason.optional(), planHash, dryRun }),
+    input: z.strictObject({
+      gid,
+      rollBackParent,
+      allOrNothing,
+      reason: reason.optional(),
+      planHash,
+      dryRun,
+    }),
     response: repairResult,
+  },
+  'POST /v1/transactions/{gid}/acknowledge': {
+    needs: 'txn:operate',
+    summary: 'Take a workflow whose timeout or abort has met a pivot off the list of problems.',
+    input: z.strictObject({ gid, reason: reason.optional() }),
+    response: z.object({ gid: z.string(), index: raftIndex }),
   },
   'POST /v1/transactions/{gid}/signal': {
     needs: 'txn:operate',

@@ -205,8 +205,9 @@ it.each(['people', 'scripts'])(
       body: JSON.stringify(workflow),
     });
     await step('txn signal w-1 approval --data true', /which was waiting for it/);
-    await step('txn abort w-1 --reason withdrawn --yes', /Done/);
+    await step('txn abort w-1 --all-or-nothing --reason withdrawn --yes', /Done/);
     await becomes('w-1', 'failed');
+    await step('txn acknowledge w-1', /has no workflow "w-1"/, 6);
     for (const gid of ['k-1', 'k-2']) {
       const headers = { 'Assent-Options': '{"concurrency_key":"account/42"}' };
       const steps = [{ action, compensate: bank.url('undo') }];

@@ -6,6 +6,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { createClient, createWorkflow } from '../../src/client/index.ts';
 import { assent } from '../helpers/command.ts';
 import { type RealCluster, type RealNode, startCluster } from '../unit/server/real-nodes.ts';
 import { saga } from './lib/client.ts';
@@ -83,6 +84,37 @@ it('a kept key and stopped schedules are reported until an operator acts', async
   await node.v1('POST /v1/concurrency-keys/{key}/release', { key: 'account:7', holder: 'holder' });
   for (const id of ['digest', 'leap']) await node.v1('POST /v1/schedules/{id}/pause', { id });
   await service.called('next');
+  expect(await listed()).toEqual([]);
+}, 120_000);
+
+it('a plain abort after a pivot is reported until an operator acknowledges it', async () => {
+  const payout = createWorkflow({
+    name: 'payout',
+    async run(flow) {
+      await flow.call('pay', { url: service.on('pay', {}), idempotency: 'key', pivot: true });
+      await flow.sleep('settlement', '1d');
+    },
+  });
+  const client = createClient({ endpoints: [`http://127.0.0.1:${node.config.listen.httpPort}`] });
+  const callback = service.on('callback', {});
+  const worker = client.worker({ callback, workflows: [payout], verifyCallback: false });
+  onTestFinished(() => worker.close());
+  const handle = await worker.start(payout, undefined, { gid: 'payout-1' });
+  await expect.poll(async () => (await handle.status()).committed, LONG_WAIT).toEqual(['pay']);
+
+  const abort = 'txn abort --reason asked --yes';
+  expect(await run(`${abort} payout-1 --all-or-nothing`)).toMatch(/^7 .*too late/);
+  expect(await run(`${abort} --gid-prefix payout- --all-or-nothing`)).toMatch(/too late/);
+  expect(await listed()).toEqual([]);
+  expect(await run(`${abort} payout-1`)).toMatch(/^0 Done/);
+  await expect.poll(listed, LONG_WAIT).toEqual(['workflow_interrupted payout-1']);
+  expect(await run('check')).toMatch(/^5 .*problem workflows .*An abort ended .* payout-1/);
+  expect(await run('stuck')).toMatch(/^0 .*payout-1 after a pivot/);
+  await expect
+    .poll(() => service.callsOf('alerts').map(({ body }): unknown => JSON.parse(body)), LONG_WAIT)
+    .toContainEqual(expect.objectContaining({ event: 'open', area: 'workflows', gid: 'payout-1' }));
+
+  expect(await run('txn acknowledge payout-1 --reason booked')).toMatch(/^0 Acknowledged/);
   expect(await listed()).toEqual([]);
 }, 120_000);
 

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"assent.example/assent"
+	"assent.example/assent/durable"
 )
 
 func TestAWorkflowThatNeverStarted(t *testing.T) {
@@ -20,4 +22,24 @@ func TestAWorkflowThatNeverStarted(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestATimeoutAfterAPivot(t *testing.T) {
+	scene := scenes(t)
+	for name, option := range map[string]durable.DefineOption{"ends it": nil, "lets it book": durable.TryCancelOnTimeout()} {
+		scene(name, func(t *testing.T, p *program) {
+			w := define(func(f flow) error {
+				if err := f.Step("pay", p.does("pay"), durable.Pivot{}); err != nil {
+					return err
+				}
+				f.Sleep("settlement", 2*time.Hour)
+				return f.Step("book", p.does("book"), durable.CompensateVoid(p.does("unbook")))
+			}, durable.Timeout(time.Hour), option)
+			h := must(w.Start(t.Context(), p.deploy(w), p.gid, void{}))
+			p.node.Skip(3 * time.Hour)
+			if _, err := h.Result(t.Context()); (err == nil) != (option != nil) {
+				t.Fatalf("got %v", err)
+			}
+		})
+	}
 }

@@ -79,6 +79,10 @@ func Timeout(d time.Duration) interface {
 // Deadline ends a wait at a time.
 func Deadline(t time.Time) WaitOption { return option{workflow.Deadline(t)} }
 
+// TryCancelOnTimeout makes the workflow's [Timeout] all or nothing: the workflow runs on if a pivot of its family has
+// succeeded. Otherwise a timeout also ends a workflow that has paid. It needs cluster version 18.
+func TryCancelOnTimeout() DefineOption { return option{workflow.TryCancelOnTimeout()} }
+
 // RetryInterval is the first backoff of callbacks and of the cluster's compensations, in whole seconds.
 func RetryInterval(d time.Duration) DefineOption { return option{workflow.RetryInterval(d)} }
 

@@ -36,7 +36,7 @@ func (d *definition) isWaived(name string) bool { return slices.Contains(d.chang
 
 // Define makes a workflow of a function. The name is stored with each workflow, so it must stay the same.
 //
-// Options: [Timeout], [RetryInterval], [GIDRetention], [Header], [ChangedSteps], [StrictErrors].
+// Options: [Timeout], [TryCancelOnTimeout], [RetryInterval], [GIDRetention], [Header], [ChangedSteps], [StrictErrors].
 //
 // Deprecated: Use durable.Define, whose steps must say what a rollback does about them. It resumes the workflows
 // that this one has begun.
@@ -85,6 +85,12 @@ func continuation(next *continued, returned error) *ending {
 		}
 	}
 	return &ending{err: usagef("%v", returned)}
+}
+
+// TryCancelOnTimeout makes the workflow's [Timeout] all or nothing: the workflow runs on if a pivot of its family has
+// succeeded. Otherwise a timeout also ends a workflow that has paid. It needs cluster version 18.
+func TryCancelOnTimeout() Option {
+	return plainOption("TryCancelOnTimeout", forDefine, func(s *settings) { s.triesCancelOnTimeout = true })
 }
 
 // GIDRetention is how long after its end a workflow's gid and outcome are remembered. Children inherit it.

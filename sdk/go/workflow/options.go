@@ -44,6 +44,8 @@ type defineSettings struct {
 	header          map[string]string
 	changedSteps    []string
 	hasStrictErrors bool
+
+	triesCancelOnTimeout bool
 	// isSafe says that package durable has defined it.
 	isSafe bool
 	source any

@@ -250,6 +250,10 @@ type startRequest struct {
 }
 
 func newStartRequest(def *definition, gid, input string, s *settings) *startRequest {
+	headers := core.WithGIDRetention(def.header, def.gidRetention)
+	if def.triesCancelOnTimeout && def.timeout > 0 {
+		headers = core.WithTryCancelOnTimeout(headers)
+	}
 	return &startRequest{
 		GID:       gid,
 		TransType: "workflow",
@@ -259,7 +263,7 @@ func newStartRequest(def *definition, gid, input string, s *settings) *startRequ
 		Callback:      s.callback,
 		TimeoutToFail: core.RoundUp(def.timeout, time.Second),
 		RetryInterval: core.RoundUp(def.retryInterval, time.Second),
-		BranchHeaders: core.WithGIDRetention(def.header, def.gidRetention),
+		BranchHeaders: headers,
 		Labels:        s.labels,
 	}
 }

@@ -4,6 +4,7 @@ import { command } from '../definition.ts';
 import { choice } from '../parameters.ts';
 import type { Definition } from '../session.ts';
 import { ACCESS_COMMANDS } from './access.ts';
+import { ACKNOWLEDGE_COMMAND } from './acknowledge.ts';
 import { AUDIT_COMMANDS } from './audit.ts';
 import { CERTIFICATE_COMMANDS } from './certificates.ts';
 import { CHECK_COMMANDS } from './check.ts';
@@ -83,6 +84,7 @@ export const COMMANDS: readonly Definition[] = [
   ...TRANSACTION_COMMANDS,
   SIGNAL_COMMAND,
   ...REPAIR_COMMANDS,
+  ACKNOWLEDGE_COMMAND,
   DISCARD_COMMAND,
   ERASE_COMMAND,
   ...JOB_COMMANDS,

@@ -34,6 +34,10 @@ const ROLL_BACK_PARENT = flag(
   'Allow this for a child workflow, although it can roll back its ancestors.',
 );
 
+const ALL_OR_NOTHING = flag(
+  'Let a typed workflow run on if a pivot has succeeded, or does so later.',
+);
+
 const OPTIONS = {
   ...FILTER_OPTIONS,
   all: flag('Select all unfinished transactions.'),
@@ -130,7 +134,7 @@ async function requireUnusedJobId(id: string, { cluster }: Session): Promise<voi
 async function runBulkRepair(
   work: Pick<
     InputOf<'POST /v1/jobs'>,
-    'action' | 'oldClusterStoppedMs' | 'includeWaiting' | 'rollBackParent'
+    'action' | 'oldClusterStoppedMs' | 'includeWaiting' | 'rollBackParent' | 'allOrNothing'
   >,
   input: Values<typeof OPTIONS>,
   session: Session,
@@ -201,22 +205,29 @@ function exitOfEither(result: JobResponse | RepairResponse): Exit {
 function repairCommand(action: Action, summary: string, example: string) {
   const endpoint = `POST /v1/transactions/{gid}/${action}` as const;
   const familyOptions = { rollBackParent: ROLL_BACK_PARENT, ...OPTIONS };
+  const options = {
+    retry: OPTIONS,
+    abort: { allOrNothing: ALL_OR_NOTHING, ...familyOptions },
+    'force-stop': familyOptions,
+  };
   return command({
     name: `txn ${action}`,
     summary,
     details: `With a filter instead of a gid, shows the matches, prompts, and starts a job.${action === 'retry' ? '' : ' Requires --reason.'}`,
     example,
     args: { gid: optional(GID) },
-    options: action === 'retry' ? OPTIONS : familyOptions,
+    options: options[action],
     prints: [endpoint, 'POST /v1/jobs'],
     run(input, session) {
       const { gid, reason } = input;
       checkSelection(action, input);
       if (action !== 'retry' && reason === undefined && !input.dryRun)
         throw usageFailure('--reason must be given, because this cannot be undone');
-      // It is omitted unless it is set, because older nodes do not know the field.
-      const allowed =
-        'rollBackParent' in input && input.rollBackParent === true ? { rollBackParent: true } : {};
+      // A flag is omitted unless it is set, because older nodes do not know the field.
+      const allowed = {
+        ...('rollBackParent' in input && input.rollBackParent && { rollBackParent: true }),
+        ...('allOrNothing' in input && input.allOrNothing && { allOrNothing: true }),
+      };
       if (gid === undefined) return runBulkRepair({ action, ...allowed }, input, session);
       if (action === 'retry')
         return session.cluster.call(endpoint, { gid, reason, dryRun: input.dryRun });
@@ -459,7 +470,7 @@ export const REPAIR_COMMANDS = [
   repairCommand(
     'abort',
     'Roll back a transaction, compensating what may have run.',
-    'order-8 --reason "the customer has cancelled"',
+    'order-8 --all-or-nothing --reason "the customer has cancelled"',
   ),
   repairCommand(
     'force-stop',

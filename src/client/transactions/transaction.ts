@@ -154,13 +154,20 @@ const GID_RETENTION_MS_MIN = 90 * 86_400_000;
 export function withGidRetentionMin(
   headers: Readonly<Record<string, string>> = {},
 ): Readonly<Record<string, string>> {
+  return withHeaderOptions(headers, { gid_retention_ms_min: GID_RETENTION_MS_MIN });
+}
+
+/** Adds options to the header Assent-Options, unless it has them. */
+export function withHeaderOptions(
+  headers: Readonly<Record<string, string>>,
+  options: object,
+): Readonly<Record<string, string>> {
   const [name, own] = Object.entries(headers).find(
     ([one]) => one.toLowerCase() === 'assent-options',
   ) ?? ['Assent-Options', '{}'];
   const fields = jsonOf(own);
   // The cluster says what is wrong with an invalid header.
-  const merged =
-    fields && JSON.stringify({ gid_retention_ms_min: GID_RETENTION_MS_MIN, ...fields });
+  const merged = fields && JSON.stringify({ ...options, ...fields });
   return { ...headers, [name]: asciiJson(merged ?? own) };
 }
 

@@ -26,6 +26,7 @@ const FIELDS: FieldsOf<WorkflowDefinition<Schema, Signals, unknown>> = {
   signals: true,
   progress: true,
   timeout: true,
+  onTimeout: true,
   retryInterval: true,
   gidRetention: true,
   inexactNumbers: true,
@@ -67,6 +68,9 @@ export function checkedDefinition<Declared extends Signals>(
     if (value !== undefined && durationMs(value, option) === 0)
       throw invalidOption(option, 'above 0', value);
   }
+  const onTimeout: unknown = definition.onTimeout ?? 'cancel';
+  if (onTimeout !== 'cancel' && onTimeout !== 'tryCancel')
+    throw invalidOption('onTimeout', "'cancel' or 'tryCancel'", onTimeout);
   if (!Array.isArray(changedSteps))
     throw invalidOption('changedSteps', 'a list of names', changedSteps);
   if (isAlwaysStrict && definition.strict === false)

@@ -352,6 +352,12 @@ interface Settings {
    */
   readonly timeout?: Duration;
   /**
+   * With `'tryCancel'`, the timeout is all or nothing: the workflow runs on if a pivot of its family
+   * has succeeded. The default, `'cancel'`, also ends a workflow that has paid, and skips its
+   * remaining steps. `'tryCancel'` needs cluster version 18.
+   */
+  readonly onTimeout?: 'cancel' | 'tryCancel';
+  /**
    * The initial backoff, rounded up to seconds, of the cluster's callbacks to workers and of the
    * compensations that it sends.
    */

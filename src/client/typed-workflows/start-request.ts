@@ -9,6 +9,7 @@ import {
   type TransactionOptions,
   type TransactionRequest,
   withGidRetentionMin,
+  withHeaderOptions,
 } from '../transactions/transaction.ts';
 import type { SignalOptions, Workflow } from './definition.ts';
 import { CALLBACK_TIMEOUT_SECONDS } from './worker/serverless.ts';
@@ -86,16 +87,32 @@ function transactionOptionsOf(
   options: Partial<RemoteStartOptions>,
 ): TransactionOptions {
   const { labels, serverless } = options;
-  const { timeout, retryInterval, headers, gidRetention } = workflow;
+  const { timeout, retryInterval } = workflow;
   const seconds = (duration: NonNullable<typeof timeout>): number =>
     Math.ceil(durationMs(duration, 'a duration') / 1_000);
   return {
     ...(timeout === undefined ? {} : { timeoutToFailSeconds: seconds(timeout) }),
     ...(retryInterval === undefined ? {} : { retryIntervalSeconds: seconds(retryInterval) }),
     ...(serverless === true ? { requestTimeoutSeconds: CALLBACK_TIMEOUT_SECONDS } : {}),
-    ...(headers === undefined ? {} : { branchHeaders: headers }),
-    ...(gidRetention === undefined ? {} : { gidRetention }),
+    ...headerOptionsOf(workflow),
     ...(labels === undefined ? {} : { labels }),
     ...concurrencyOptionsOf(options),
   };
+}
+
+/** The options that travel in the branch headers, where an older node rejects those that it lacks. */
+function headerOptionsOf(
+  workflow: Omit<Workflow, 'run'>,
+): Pick<TransactionOptions, 'branchHeaders' | 'gidRetention'> {
+  const { headers, gidRetention, timeout, onTimeout } = workflow;
+  if (timeout === undefined || onTimeout !== 'tryCancel')
+    return {
+      ...(headers === undefined ? {} : { branchHeaders: headers }),
+      ...(gidRetention === undefined ? {} : { gidRetention }),
+    };
+  const branchHeaders = withHeaderOptions(headers ?? {}, {
+    on_timeout: 'try_cancel',
+    gid_retention_ms: gidRetention && durationMs(gidRetention, 'gidRetention'),
+  });
+  return { branchHeaders };
 }

@@ -56,3 +56,4 @@ export {
 } from './targets.ts';
 export { sweepTombstones, tombstoneExpiry } from './tombstones.ts';
 export { wakeQueuedWorkflows } from './wake-queued.ts';
+export { acknowledgeWorkflow, expireWorkflowProblems } from './workflow-problems.ts';

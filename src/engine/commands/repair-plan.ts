@@ -60,6 +60,8 @@ export type JobAction = 'retry' | 'abort' | 'force-stop' | 'release';
 export type RepairRequest = RepairAction & {
   /** Allows a repair of a child workflow that can roll back its ancestors. */
   readonly rollBackParent?: boolean | undefined;
+  /** An abort lets a typed workflow run on if a pivot stands. Requires cluster version 18. */
+  readonly allOrNothing?: boolean | undefined;
 };
 
 type RepairAction =

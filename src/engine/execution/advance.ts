@@ -37,6 +37,7 @@ import {
 } from '../transaction/index.ts';
 import { recordResult } from './branch-progress.ts';
 import { notifyChildren } from './durable/children.ts';
+import { timedOut } from './durable/timeouts.ts';
 import { expiresMs } from './index-keys.ts';
 import { withKeysInDoubt, withSendIntents, withUnsent } from './keys.ts';
 import { withLateResults } from './late-results.ts';
@@ -86,8 +87,7 @@ export function advance(
             timeMs,
           )
         : undefined;
-    if (decision !== undefined)
-      after = withReplayPlanned(after, decide(after, decision, timeMs), context);
+    if (decision !== undefined) after = withDecision(context, after, decision);
     if (keys !== undefined && after.state.status === command.expectStatus)
       after = withSendIntents(after, keys, context);
     if (command.retries > 0 && after !== stored) {
@@ -111,6 +111,17 @@ export function advance(
     if (parked !== stored) table.save(stored, parked);
     return error;
   }
+}
+
+function withDecision(
+  context: AdvanceContext,
+  stored: Transaction,
+  decision: Decision,
+): Transaction {
+  const decided = withReplayPlanned(stored, decide(stored, decision, context.timeMs), context);
+  // The leader begins the rollback of a typed workflow only at its timeout.
+  const isTimeout = decision.to === 'aborting' && isDurable(stored);
+  return isTimeout ? timedOut(context, stored, decided) : decided;
 }
 
 function recordResults(

@@ -19,6 +19,7 @@ export { rowsOfWorker } from './durable/keyed.ts';
 export { NOT_DURABLE } from './durable/operations.ts';
 export { ORPHAN_QUEUE, orphanQueuedChildren, splitQueuedChildren } from './durable/orphans.ts';
 export { resolveStep } from './durable/resolutions.ts';
+export { mayLackPivot } from './durable/restore-doubt.ts';
 export { recordSignal } from './durable/signal.ts';
 export { repeatableNameOf } from './durable/signal-slots.ts';
 export { forceStopped } from './force-stop.ts';

@@ -65,6 +65,7 @@ import { reportToParent } from './durable/child-reports.ts';
 import { orphanChildren } from './durable/orphans.ts';
 import { withRestoreDoubt } from './durable/restore-doubt.ts';
 import { withUnprovenCompensationsHeld } from './durable/reused-gids.ts';
+import { deleteWorkflowProblem, updateWorkflowProblem } from './durable/workflow-problems.ts';
 import { writeErasure } from './erasure.ts';
 import { writeTombstone } from './gid-reuse.ts';
 import { expiresMs, historyIndexesOf, indexesOf } from './index-keys.ts';
@@ -278,6 +279,7 @@ export class TransactionTable {
     // Listeners get the payloads that came with the command, even those stored out of line.
     this.#report(before, saved, by.opId);
     if (saved.state.type === 'workflow') {
+      updateWorkflowProblem(this.#state, before, saved, this.#timeMs);
       reportToParent(this, before, saved, this.#timeMs);
       if (saved.state.forced !== undefined && before?.state.forced === undefined)
         orphanChildren({ table: this, state: this.#state }, saved);
@@ -425,6 +427,7 @@ export class TransactionTable {
   erase(transaction: Transaction): void {
     const { gid } = transaction.definition;
     writeErasure(this.#state, transaction);
+    deleteWorkflowProblem(this.#state, transaction);
     if (this.#records(gid) !== undefined) this.remove(transaction);
     else this.#report(transaction, undefined, undefined);
   }

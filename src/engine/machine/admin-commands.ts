@@ -2,6 +2,7 @@
 
 import type { AdminCommand, AdminCommands } from '../admin/index.ts';
 import {
+  acknowledgeWorkflow,
   changeSettings,
   changeTarget,
   changeTargetPath,
@@ -10,6 +11,7 @@ import {
   dropQuotes,
   endQuarantineAfterMove,
   expireHistory,
+  expireWorkflowProblems,
   holdLeader,
   migrateHistory,
   propagateForceStops,
@@ -56,6 +58,8 @@ const BUILT_IN_COMMANDS: readonly AdminCommand[] = [
   signalWorkflow,
   wakeQueuedWorkflows,
   releaseConcurrencyKey,
+  acknowledgeWorkflow,
+  expireWorkflowProblems,
 ];
 
 /** @throws if two commands have the same name. */

@@ -3,6 +3,7 @@
 import type { OperationRequest } from '../commands/index.ts';
 import {
   ADDED_COMPENSATION_VERSION,
+  ALL_OR_NOTHING_TIMEOUT_VERSION,
   ALL_OR_NOTHING_VERSION,
   AUTHORING_VERSION,
   COMMIT_POINT_VERSION,
@@ -27,6 +28,12 @@ interface VersionGate {
 }
 
 export const VERSION_GATES: readonly VersionGate[] = [
+  {
+    version: ALL_OR_NOTHING_TIMEOUT_VERSION,
+    feature: 'it has an all-or-nothing timeout',
+    isUsedBy: (request) =>
+      startsOf(request).some(({ options }) => options.extensions?.isTimeoutAllOrNothing === true),
+  },
   {
     version: ALL_OR_NOTHING_VERSION,
     feature: 'it is an all-or-nothing cancellation',

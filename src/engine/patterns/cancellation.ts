@@ -5,12 +5,14 @@
 //   PV6. It begins a rollback only while no pivot of the family has succeeded or is in doubt, which
 //        includes one that a restore may have lost.
 //   PV7. While a pivot is in doubt, it is pending. The command that removes the doubt drops it or
-//        begins the rollback, before the workflow records anything further.
+//        begins the rollback, before any member of the family records anything further.
 
 import {
+  ALL_OR_NOTHING_TIMEOUT_VERSION,
   ALL_OR_NOTHING_VERSION,
   error,
   isRollback,
+  type Lineage,
   REASON_BYTES_MAX,
   success,
   type Transaction,
@@ -41,14 +43,39 @@ export function cancelAllOrNothing(
   if (isPending || status !== 'prepared' || pivotStateOf(stored.state) === 'passed')
     return { result: success(stored) };
   if (mayLackPivot) return { result: error(RESTORED) };
-  const pending = withPending(stored, truncateText(reason || 'cancelled', REASON_BYTES_MAX));
-  const after = withCancellationDecided(pending, timeMs);
+  const after = withCancellationRequested(stored, reason || 'cancelled', timeMs);
   return { result: success(after), after };
 }
 
-/** The reason of a pending cancellation that no pivot holds back any more (PV6). */
-export function dueCancellationOf(state: TransactionState): string | undefined {
-  const reason = state.lineage?.pendingCancellation;
+/** The workflow rolls back, waits for its pivot, or runs on. An earlier request keeps its reason. */
+export function withCancellationRequested(
+  workflow: Transaction,
+  reason: string,
+  timeMs: number,
+): Transaction {
+  const pending =
+    workflow.state.lineage?.pendingCancellation ?? truncateText(reason, REASON_BYTES_MAX);
+  return withCancellationDecided(withPending(workflow, pending), timeMs);
+}
+
+/** Records what has just begun the workflow's rollback. A workflow that runs on stays as it is. */
+export function interruptedBy(
+  cause: NonNullable<Lineage['interruptedBy']>,
+  workflow: Transaction,
+  { clusterVersion = 0 }: { readonly clusterVersion?: number | undefined },
+): Transaction {
+  const { definition, state } = workflow;
+  if (state.status !== 'aborting' || clusterVersion < ALL_OR_NOTHING_TIMEOUT_VERSION)
+    return workflow;
+  return { definition, state: { ...state, lineage: { ...state.lineage, interruptedBy: cause } } };
+}
+
+/**
+ * The reason of a pending cancellation that no pivot holds back any more (PV6). `inherited` is the
+ * reason for an ancestor's cancellation that waits only for this workflow's pivots.
+ */
+export function dueCancellationOf(state: TransactionState, inherited?: string): string | undefined {
+  const reason = state.lineage?.pendingCancellation ?? inherited;
   if (reason === undefined || state.status !== 'prepared') return undefined;
   return pivotStateOf(state) === 'passed' || hasPivotInDoubt(state) ? undefined : reason;
 }

@@ -274,8 +274,14 @@ function callAtMs(transaction: Transaction): number | undefined {
   return earliest([plannedMs, openTimers(transaction)[0]?.endMs]);
 }
 
-function deadlineOf({ definition: { timeoutMs }, state }: Transaction): number | undefined {
-  return timeoutMs === undefined || !isRunning(state) ? undefined : state.createTimeMs + timeoutMs;
+/** When the workflow's timeout takes effect. Undefined: it has none, or that has happened. */
+export function deadlineOf({ definition: { timeoutMs }, state }: Transaction): number | undefined {
+  if (timeoutMs === undefined || !isRunning(state) || state.lineage?.hasTimedOut) return undefined;
+  return state.createTimeMs + timeoutMs;
+}
+
+export function hasAllOrNothingTimeout({ definition }: Transaction): boolean {
+  return definition.options.extensions?.isTimeoutAllOrNothing === true;
 }
 
 /** The decision that follows from the state and the time alone. */

@@ -25,7 +25,15 @@ export {
   unprovenCompensations,
 } from './barrier-proof.ts';
 export { hasOpenJoins } from './children.ts';
-export { asDurable, dueJoins, returnedText, rollingBack, withReplayPlanned } from './durable.ts';
+export {
+  asDurable,
+  deadlineOf,
+  dueJoins,
+  hasAllOrNothingTimeout,
+  returnedText,
+  rollingBack,
+  withReplayPlanned,
+} from './durable.ts';
 export {
   EFFECTS_MAX,
   effectsOf,
@@ -73,6 +81,7 @@ export { freshProgress } from './new-transaction.ts';
 export {
   awaitedPivotRow,
   cancellationOf,
+  hasPivotBeside,
   isPivot,
   pivotStateOf,
   withPivotsCommitted,
@@ -144,5 +153,7 @@ export {
   cancelAllOrNothing,
   cancellationResultOf,
   dueCancellationOf,
+  interruptedBy,
   withCancellationDecided,
+  withCancellationRequested,
 } from './cancellation.ts';

@@ -62,6 +62,12 @@ export function hasPivotInDoubt(state: TransactionState): boolean {
   return has({ ...state, status: 'aborting' }, 'open');
 }
 
+/** Whether a pivot has passed or is open, other than those of this child and its descendants. */
+export function hasPivotBeside(state: TransactionState, childGid: string): boolean {
+  const branches = state.branches.filter(({ details }) => details?.child !== childGid);
+  return pivotStateOf({ ...state, branches }) !== undefined;
+}
+
 /** How pivots limit a rollback that has begun. Undefined: they do not. */
 export function cancellationOf(state: TransactionState): 'pending' | 'too_late' | undefined {
   if (awaitedPivotRow(state) !== undefined) return 'pending';

@@ -21,12 +21,14 @@ import { isUncertain } from '../execution/index.ts';
 import {
   awaitedPivotRow,
   committedSteps,
+  deadlineOf,
   effectsOf,
+  hasAllOrNothingTimeout,
   ignoresLimits,
   isDurable,
   isHeldBack,
-  isRunning,
   openTimers,
+  pivotStateOf,
   plannerOf,
   sagaPivotOf,
 } from '../patterns/index.ts';
@@ -323,7 +325,8 @@ function withAlternatives({ definition, state }: Transaction, wait: Wait): Wait 
   }
   const { timeoutMs } = definition;
   const isTimed = isDurable({ definition })
-    ? isRunning(state)
+    ? deadlineOf({ definition, state }) !== undefined &&
+      !(hasAllOrNothingTimeout({ definition, state }) && pivotStateOf(state) === 'passed')
     : state.type === 'saga' &&
       state.status === 'submitted' &&
       !ignoresLimits(sagaPivotOf({ definition, state }));

@@ -57,11 +57,12 @@ export function withFamily(
   if (risk !== undefined && request.rollBackParent !== true)
     return impossible(`this ${risk}. To go ahead, add --roll-back-parent (rollBackParent)`);
   family.addAncestors(ancestors);
+  const isPendingAbort = request.action === 'abort' && plan.after.state.status === 'prepared';
   if (request.action === 'force-stop') family.stopChildren(stored);
-  else if (isRefusal)
+  else if (isRefusal || isPendingAbort)
     family.rollBackChildren(family.rolledBack(plan.after), 'descendant', 'may-roll-back');
   const partial =
-    request.action === 'abort'
+    request.action === 'abort' && !isPendingAbort
       ? family.rollBackChildren(plan.after, 'descendant', 'rolled-back')
       : [];
   for (const ancestor of ancestors)

@@ -19,14 +19,17 @@ import {
   refuseAsEnded,
   unchanged,
 } from '../commands/index.ts';
-import { decide, forceStopped, withKeysUpdated } from '../execution/index.ts';
+import { decide, forceStopped, mayLackPivot, withKeysUpdated } from '../execution/index.ts';
 import {
   awaitedPivotRow,
+  cancelAllOrNothing,
+  cancellationResultOf,
   committedSteps,
   compensationsOfAnyLeader,
   createPatterns,
   hasOpenJoins,
   ignoresLimits,
+  interruptedBy,
   isDurable,
   isPastPivot,
   notUndone,
@@ -45,7 +48,11 @@ import { keptKeyWarnings } from './kept-key.ts';
 
 const PATTERNS = createPatterns();
 
-export function planAbort(stored: Transaction, context: RepairContext): Plan {
+export function planAbort(
+  stored: Transaction,
+  context: RepairContext,
+  isAllOrNothing = false,
+): Plan {
   const { type, status, forced } = stored.state;
   if (status === 'aborting') return unchanged(stored, 'it is being rolled back already');
   if (status === 'failed' && forced === undefined)
@@ -65,6 +72,9 @@ export function planAbort(stored: Transaction, context: RepairContext): Plan {
       stored,
       'its rollback is pending already, until the outcome of its pivot is known',
     );
+  const heldBack =
+    isAllOrNothing && isDurable(stored) ? planIfHeldBack(stored, context) : undefined;
+  if (heldBack !== undefined) return heldBack;
   const after = aborted(stored, context);
   if (after === undefined) {
     return impossible(
@@ -75,7 +85,30 @@ export function planAbort(stored: Transaction, context: RepairContext): Plan {
   if (risk !== undefined && context.jobId !== undefined) {
     return impossible(`${risk}; find that out, and abort it on its own`);
   }
-  return abortPlan(withKeysUpdated(context.state, after, context.timeMs), risk);
+  const marked = isDurable(after) ? interruptedBy('abort', after, context) : after;
+  return abortPlan(withKeysUpdated(context.state, marked, context.timeMs), risk);
+}
+
+/** An all-or-nothing abort of a typed workflow. Undefined: no pivot is in the way of a plain abort. */
+function planIfHeldBack(stored: Transaction, context: RepairContext): Plan | undefined {
+  const reason = attributionText('aborted', context);
+  const mayHavePaid = mayLackPivot(context.state, stored);
+  const { result, after = stored } =
+    cancelAllOrNothing(stored, reason, context.timeMs, mayHavePaid) ?? {};
+  if (result?.kind === 'error') return impossible(result.message);
+  if (result === undefined || after.state.status !== 'prepared') return undefined;
+  if (cancellationResultOf(after.state) === 'too_late')
+    return impossible(
+      'it is too late: a pivot of this workflow has succeeded, so it runs on; retry it, or correct or resolve its step',
+    );
+  if (after === stored)
+    return unchanged(
+      stored,
+      'its cancellation is pending already, until the outcome of a pivot is known',
+    );
+  const summary =
+    'The abort is pending until the outcome of a pivot is known. If the pivot succeeds, the workflow runs on. Otherwise, the workflow is rolled back.';
+  return { kind: 'planned', after, summary };
 }
 
 function abortPlan(after: Transaction, risk: string | undefined): Plan {

@@ -111,7 +111,7 @@ function planOfAction(stored: Transaction, request: RepairRequest, context: Repa
     case 'retry':
       return planRetry(stored, context);
     case 'abort':
-      return planAbort(stored, context);
+      return planAbort(stored, context, request.allOrNothing);
     case 'force-stop':
       return planForceStop(stored, context);
     case 'edit-branch':

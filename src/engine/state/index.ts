@@ -226,3 +226,4 @@ export {
 } from './tombstones.ts';
 export { decodeTopic, encodeTopic, type Topic } from './topic-codec.ts';
 export type * from './types.ts';
+export * from './workflow-problems.ts';

@@ -32,6 +32,7 @@
 //   0x15 kind (key | gid)                 the holder and waiters of a concurrency key (concurrency-keys.ts)
 //   0x16 kind [due] id                    schedules (schedule-keys.ts)
 //   0x17 gid                              the marker of an erased transaction (erasures.ts)
+//   0x18 gid                              a workflow on the list of problems (workflow-problems.ts)
 //
 // When a transaction ends, it moves from these keys to the history (docs/glossary.md), unless it
 // changes afterwards.

@@ -57,6 +57,8 @@ export const ALL_OR_NOTHING_VERSION = 17;
 export const DERIVED_GIDS_VERSION = 17;
 /** An older leader would take the alerts about problems for stuck transactions, and resolve them. */
 export const PROBLEM_ALERTS_VERSION = 17;
+/** Timeouts and aborts can be all or nothing, and those that meet a pivot are listed. */
+export const ALL_OR_NOTHING_TIMEOUT_VERSION = 18;
 
 /** For operators. The refusals that SDKs read are in frozen-texts.ts. */
 export function needsVersionText(subject: string, version: number): string {

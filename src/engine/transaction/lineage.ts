@@ -43,6 +43,10 @@ export interface Lineage {
   readonly isPastPivot?: true | undefined;
   /** The reason of an all-or-nothing cancellation that waits for a pivot. Older nodes ignore it. */
   readonly pendingCancellation?: string | undefined;
+  /** Its all-or-nothing timeout has passed. This and the following require cluster version 18. */
+  readonly hasTimedOut?: true | undefined;
+  /** What has begun its rollback, or that of a child after whose failure it began no step. */
+  readonly interruptedBy?: 'timeout' | 'abort' | undefined;
   /** How many signals of each name the earlier runs have rejected. */
   readonly rejectedSignals?: SignalCounts | undefined;
   /** How many they have taken, but not read. Nodes before 0.23 keep this and the following. */

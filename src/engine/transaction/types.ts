@@ -88,6 +88,8 @@ export interface Extensions {
   readonly isRefusedIfHeld?: true;
   /** A payload. Requires cluster version 16. */
   readonly progress?: WorkflowProgress;
+  /** A typed workflow's timeout respects its pivots. Requires cluster version 18. */
+  readonly isTimeoutAllOrNothing?: true;
 }
 
 /**

@@ -10,14 +10,15 @@ export interface JobWork {
   /** Only for the action `release`, which resumes transactions that are on hold after a restore. */
   readonly release?: ReleaseOptions | undefined;
   readonly rollBackParent?: boolean | undefined;
+  readonly allOrNothing?: boolean | undefined;
 }
 
 export function planJob(
   stored: Transaction,
-  { action, release = {}, rollBackParent }: JobWork,
+  { action, release = {}, rollBackParent, allOrNothing }: JobWork,
   repairContext: RepairContext,
 ): ReturnType<typeof planRepair> {
   return action === 'release'
     ? planBulkRelease(stored, release, repairContext)
-    : planRepair(stored, { action, rollBackParent }, repairContext);
+    : planRepair(stored, { action, rollBackParent, allOrNothing }, repairContext);
 }

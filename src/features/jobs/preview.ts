@@ -46,8 +46,9 @@ export async function previewJob(
     action,
     release,
     rollBackParent,
+    allOrNothing,
     filter,
-  }: Pick<JobSpec, 'action' | 'release' | 'rollBackParent' | 'filter'>,
+  }: Pick<JobSpec, 'action' | 'release' | 'rollBackParent' | 'allOrNothing' | 'filter'>,
   repairContext: RepairContext,
   timeSlice: TimeSlice,
 ): Promise<JobPreview | undefined> {
@@ -76,7 +77,11 @@ export async function previewJob(
     for (const transaction of page.transactions) {
       await timeSlice.yieldIfOver();
       const { gid, type, status, createTimeMs } = transaction.state;
-      const plan = planJob(transaction, { action, release, rollBackParent }, repairContext);
+      const plan = planJob(
+        transaction,
+        { action, release, rollBackParent, allOrNothing },
+        repairContext,
+      );
       preview.count += 1;
       preview.newestMs = Math.max(preview.newestMs, Math.floor(createTimeMs));
       if (plan.kind === 'refused') addRefusal(preview, gid, plan.message);

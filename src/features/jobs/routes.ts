@@ -13,7 +13,7 @@ import {
 } from '../../engine/transaction/index.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
 import { Previews, previewKey } from '../../server/admin/previews.ts';
-import { repairContextOf } from '../../server/admin/repairs.ts';
+import { repairContextOf, requireAllOrNothing } from '../../server/admin/repairs.ts';
 import { withTargetName } from '../../server/admin/targets.ts';
 import { requestSlice } from '../../server/http/pacing.ts';
 import {
@@ -98,9 +98,13 @@ async function start(
     oldClusterStoppedMs,
     includeWaiting,
     rollBackParent,
+    allOrNothing,
     ...rawFilter
   } = input;
   checkFilter(rawFilter, all);
+  if (allOrNothing === true && action !== 'abort')
+    throw new ApiError('BAD_REQUEST', 'allOrNothing is only for the action abort');
+  if (allOrNothing === true) await requireAllOrNothing('an all-or-nothing abort', call);
   const restored = await checkRelease({ action, oldClusterStoppedMs, includeWaiting }, call);
   const release = restored?.options;
   await checkNameFilterIsSupported(rawFilter, call);
@@ -115,7 +119,10 @@ async function start(
     );
   }
   const scope = restored === undefined ? filter : limitToRestored(filter, restored.origin);
-  const preview = await previewOf({ id, action, release, rollBackParent, filter: scope }, call);
+  const preview = await previewOf(
+    { id, action, release, rollBackParent, allOrNothing, filter: scope },
+    call,
+  );
   const { count, notUndoneCount, refusals, samples, newestMs, hash } = preview;
   const agreed = { countMax, notUndoneMax: notUndoneMax ?? notUndoneCount };
   const spec = {
@@ -123,6 +130,7 @@ async function start(
     action,
     release,
     rollBackParent,
+    allOrNothing,
     filter,
     ratePerSecond,
     ...agreed,
@@ -137,7 +145,7 @@ async function start(
     samples,
     planHash: hash,
   };
-  const key = previewKey(call.actor, { action, release, rollBackParent, filter });
+  const key = previewKey(call.actor, { action, release, rollBackParent, allOrNothing, filter });
   if (dryRun) {
     for (const name of action === 'retry' ? [] : [key, hash]) previews.set(name, preview);
     return { ...report, job: null, index: null };
@@ -237,7 +245,7 @@ async function checkPathFilterIsSupported({ path }: JobSpec['filter'], call: Cal
 }
 
 async function previewOf(
-  spec: Pick<JobSpec, 'id' | 'action' | 'release' | 'rollBackParent' | 'filter'>,
+  spec: Pick<JobSpec, 'id' | 'action' | 'release' | 'rollBackParent' | 'allOrNothing' | 'filter'>,
   call: Call,
 ): Promise<JobPreview> {
   const timeSlice = requestSlice();

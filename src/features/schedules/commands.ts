@@ -18,7 +18,13 @@ import {
   scheduleTemplateKey,
   writeDocument,
 } from '../../engine/state/index.ts';
-import { DERIVED_GIDS_VERSION, FROZEN, SCHEDULES_VERSION } from '../../engine/transaction/index.ts';
+import {
+  ALL_OR_NOTHING_TIMEOUT_VERSION,
+  DERIVED_GIDS_VERSION,
+  FROZEN,
+  needsVersionText,
+  SCHEDULES_VERSION,
+} from '../../engine/transaction/index.ts';
 import { RESTORED } from './advance.ts';
 import { stateAt, withSpan } from './gaps.ts';
 import { needsTimedGid } from './legacy/timed-gids.ts';
@@ -121,8 +127,14 @@ export const declareSchedule: ScheduleCommand<Declaration, Change> = {
   needs: 'txn:write',
   since: SCHEDULES_VERSION,
   run(context, declaration) {
-    const { state, actor } = context;
+    const { state, actor, clusterVersion = 0 } = context;
     const { id, version, template } = declaration;
+    const isAllOrNothing = template.options.extensions?.isTimeoutAllOrNothing === true;
+    if (isAllOrNothing && clusterVersion < ALL_OR_NOTHING_TIMEOUT_VERSION)
+      return refuse(
+        'NOT_POSSIBLE',
+        needsVersionText('an all-or-nothing timeout', ALL_OR_NOTHING_TIMEOUT_VERSION),
+      );
     if (!isAllowedGid(actor, id)) return refuse('FORBIDDEN', prefixText(actor, 'ids'));
     if (isQuarantined(state)) return refuse('NOT_POSSIBLE', IN_QUARANTINE);
     const stored = scheduleOf(state, id);

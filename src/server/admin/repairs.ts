@@ -4,6 +4,7 @@
 
 import type { CheckedInputOf, ResponseOf } from '../../contract/index.ts';
 import {
+  acknowledgeWorkflow,
   denialOfPlan,
   discardTransaction,
   refusalOfDiscard,
@@ -19,6 +20,7 @@ import {
 } from '../../engine/repairs/index.ts';
 import { readTransaction } from '../../engine/store/index.ts';
 import {
+  ALL_OR_NOTHING_TIMEOUT_VERSION,
   INTEGRITY_VERSION,
   needsVersionText,
   PROVIDERS_VERSION,
@@ -49,8 +51,14 @@ export const repairHandlers = (repair = repairHandler(new Previews<string>(PREVI
     'POST /v1/transactions/{gid}/discard': discard,
     'POST /v1/transactions/{gid}/retry': (input, call) =>
       repair({ ...input, action: 'retry' }, call),
-    'POST /v1/transactions/{gid}/abort': (input, call) =>
-      repair({ ...input, action: 'abort' }, call),
+    'POST /v1/transactions/{gid}/abort': async (input, call) => {
+      if (input.allOrNothing === true) await requireAllOrNothing('an all-or-nothing abort', call);
+      return repair({ ...input, action: 'abort' }, call);
+    },
+    'POST /v1/transactions/{gid}/acknowledge': async ({ gid, reason }, call) => {
+      const { index } = await call.propose(acknowledgeWorkflow, { gid }, reason);
+      return { gid, index };
+    },
     'POST /v1/transactions/{gid}/force-stop': (input, call) =>
       repair({ ...input, action: 'force-stop' }, call),
     'POST /v1/transactions/{gid}/resolve-branch': (input, call) => {
@@ -97,6 +105,12 @@ export const repairHandlers = (repair = repairHandler(new Previews<string>(PREVI
       return { ...result, summary: `${result.summary} It calls ${to} in the place of ${from}.` };
     },
   }) satisfies Partial<Handlers>;
+
+/** An older leader would ignore the option, and end the workflow after its pivot. */
+export async function requireAllOrNothing(subject: string, call: Call): Promise<void> {
+  if (await call.read(() => call.replica.admin.isAtLeast(ALL_OR_NOTHING_TIMEOUT_VERSION))) return;
+  throw new ApiError('NOT_POSSIBLE', needsVersionText(subject, ALL_OR_NOTHING_TIMEOUT_VERSION));
+}
 
 /** Runs a validator of dtm's API, and turns its error into a `BAD_REQUEST` of the admin API. */
 export function orBadRequest<T>(check: () => T): T {

@@ -39,6 +39,7 @@ const OPTION_FIELDS = [
   'gid_retention_ms_min',
   'concurrency_key',
   'on_conflict',
+  'on_timeout',
 ];
 
 const EXTENSIONS_BYTES_MAX = 128 * 1024;
@@ -107,6 +108,7 @@ export function extensionsOf(
     gidRetentionMs: gidRetentionOf(sourceOf('gid_retention_ms'), 'gid_retention_ms'),
     gidRetentionMsMin: gidRetentionOf(sourceOf('gid_retention_ms_min'), 'gid_retention_ms_min'),
     ...concurrencyOf(sourceOf('concurrency_key')),
+    isTimeoutAllOrNothing: isTimeoutAllOrNothing(inHeader['on_timeout'], type),
   });
   if (Object.keys(extensions).length === 0) return undefined;
   const bytes = Buffer.byteLength(extensionsText(extensions));
@@ -165,6 +167,16 @@ function gidRetentionOf({ options, prefix }: OptionSource, field: string): numbe
   if (isInteger && value > 0 && value <= GID_RETENTION_MS_MAX) return value;
   const expected = `an integer from 1 to ${GID_RETENTION_MS_MAX}`;
   throw wrongType(prefix + field, expected, value);
+}
+
+/** The option exists only in the header, where an older node rejects it instead of ignoring it. */
+function isTimeoutAllOrNothing(value: unknown, type: TransactionType): true | undefined {
+  const field = `${OPTIONS_HEADER}.on_timeout`;
+  if (value === undefined) return undefined;
+  if (type !== 'workflow') throw new InvalidRequestError(`${field} is only for a workflow`);
+  if (value !== 'cancel' && value !== 'try_cancel')
+    throw wrongType(field, '"cancel" or "try_cancel"', value);
+  return value === 'try_cancel' || undefined;
 }
 
 function concurrencyOf({ options, prefix }: OptionSource): {

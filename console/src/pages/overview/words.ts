@@ -17,6 +17,7 @@ export const useWords = defineWords(
       'There were too many transactions to scan completely, so the counts may be too low.',
     areas: {
       cluster: 'The members need attention.',
+      workflows: 'A timeout or an abort has met a pivot.',
       targets: 'Targets need attention.',
       keys: 'Concurrency keys are blocked.',
       schedules: 'Schedules need attention.',
@@ -91,6 +92,7 @@ export const useWords = defineWords(
     incomplete: '事务过多，未能全部检查，实际数量可能更高。',
     areas: {
       cluster: '集群成员需要关注。',
+      workflows: '有工作流在不可撤销的步骤之后超时或被中止。',
       targets: '目标服务需要关注。',
       keys: '有并发键受阻。',
       schedules: '定时计划需要关注。',

@@ -71,6 +71,11 @@ func WithConcurrencyKey(headers map[string]string, key string, refuseIfHeld bool
 	return headers
 }
 
+// WithTryCancelOnTimeout makes a workflow's timeout all or nothing.
+func WithTryCancelOnTimeout(headers map[string]string) map[string]string {
+	return withOption(headers, "on_timeout", "try_cancel")
+}
+
 // RoundUp counts the units of a duration, so that a short one does not become 0, which selects a default.
 func RoundUp(d, unit time.Duration) int64 {
 	if d%unit > 0 {

@@ -4,7 +4,7 @@
 //   PV5. No pivot begins once an ancestor is rolling back or was stopped. A cancellation takes time
 //        to reach a child, and the ancestor may be compensating by then.
 
-import { isRunning } from '../../patterns/index.ts';
+import { hasPivotBeside, isRunning, pivotStateOf } from '../../patterns/index.ts';
 import { type Checkpoint, isPivotEvent, type Transaction } from '../../transaction/index.ts';
 import type { Relatives } from './child-reports.ts';
 
@@ -26,6 +26,35 @@ export function affectedAncestors(table: Loader, child: Transaction): readonly T
   if (ended < 0) return ancestors;
   // A rollback further up reaches all of them anyway.
   return ancestors[ended]?.state.status === 'aborting' ? [] : ancestors.slice(0, ended);
+}
+
+/** The nearest ancestors that have no pivot apart from those of this workflow and its descendants. */
+function beforeOtherPivots(
+  child: Transaction,
+  ancestors: readonly Transaction[],
+): readonly Transaction[] {
+  const at = ancestors.findIndex(({ state }, depth) =>
+    hasPivotBeside(state, (ancestors[depth - 1] ?? child).state.gid),
+  );
+  return at < 0 ? ancestors : ancestors.slice(0, at);
+}
+
+/** Whether the family has a passed or open pivot outside this workflow and its descendants. */
+export function hasPivotElsewhere(table: Loader, child: Transaction): boolean {
+  const ancestors = ancestorsOf(table, child);
+  return beforeOtherPivots(child, ancestors).length < ancestors.length;
+}
+
+/**
+ * The rollback reason for this child, if an ancestor's pending cancellation waits for no other pivot
+ * than the child's (patterns/cancellation.ts PV7).
+ */
+export function inheritedCancellationOf(table: Loader, child: Transaction): string | undefined {
+  if (pivotStateOf(child.state) !== 'open') return undefined;
+  const isPending = beforeOtherPivots(child, ancestorsOf(table, child)).some(
+    ({ state }) => state.lineage?.pendingCancellation !== undefined,
+  );
+  return isPending ? parentRollbackReason(child) : undefined;
 }
 
 export function parentRollbackReason({ state }: Transaction): string {

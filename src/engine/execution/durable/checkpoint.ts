@@ -76,6 +76,7 @@ export function recordCheckpoint(
   stored: Transaction,
   checkpoint: Checkpoint,
   { rowsMax, ...at }: LogTime & { readonly rowsMax: number },
+  inheritedCancellation?: string,
 ): RequestOutcome {
   const { run, seq, events } = checkpoint;
   const mismatch = mismatchOf(stored, checkpoint);
@@ -95,7 +96,7 @@ export function recordCheckpoint(
     const problem = record(draft, event);
     if (problem !== undefined) return { result: error(problem) };
     // Otherwise a fallback could follow the refusal of a pivot (patterns/cancellation.ts PV7).
-    const cancellation = dueCancellationOf(draft.state);
+    const cancellation = dueCancellationOf(draft.state, inheritedCancellation);
     if (cancellation !== undefined) draft.rollBack(cancellation);
   }
   const excess = draft.excess(rowsMax);

@@ -9,6 +9,7 @@ import {
   committedSteps,
   EFFECTS_MAX,
   effectsOf,
+  isRunning,
   notUndone,
   pivotStateOf,
   REGISTERED_BYTES_MAX,
@@ -93,6 +94,7 @@ function report(
   const flags = familyFlagsOf(child);
   if (flags !== undefined) draft.state.lineage = { ...draft.state.lineage, ...flags };
   if (hasConcurrencyKeys) noteForceStop(draft, child);
+  if (isFailed && pivot !== 'passed') noteInterruption(draft, child);
   if (isFinal(status)) draft.close(join, 'succeed');
   if (isFailed || pivot === 'passed') recordEffects(draft, join, child);
   // The failed child has left effects that a rollback of the parent cannot undo, so its step is
@@ -108,6 +110,13 @@ function report(
       checkedForMs: checkedForParentMs(child),
     });
   }
+}
+
+/** The failure may end an ancestor after a pivot, which is then listed (workflow-problems.ts PV9). */
+function noteInterruption({ state }: WorkflowDraft, child: Transaction): void {
+  const interruptedBy = child.state.lineage?.interruptedBy;
+  if (interruptedBy !== undefined && isRunning(state))
+    state.lineage = { ...state.lineage, interruptedBy };
 }
 
 function noteForceStop({ state }: WorkflowDraft, child: Transaction): void {

@@ -97,6 +97,7 @@ function nextRun(context: OperationContext, ended: Transaction, input: string): 
         parent: state.lineage?.parent,
         isOrphan: state.lineage?.isOrphan,
         hasStoppedChild: state.lineage?.hasStoppedChild,
+        hasTimedOut: state.lineage?.hasTimedOut,
         isPastPivot: pivotStateOf(state) === 'passed' || undefined,
         ...lostSignalsOf(ended),
         generation,

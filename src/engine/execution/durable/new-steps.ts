@@ -21,6 +21,9 @@ export function begin(draft: WorkflowDraft, event: Event<BeginEventType>): strin
   const { name } = event;
   if (draft.find(name, 'action', 'sleep', 'wait', 'child', 'compensate', 'rollback') >= 0)
     return `step ${name} is recorded already`;
+  // The function has handled its child's failure.
+  if (draft.state.lineage?.interruptedBy !== undefined)
+    draft.state.lineage = { ...draft.state.lineage, interruptedBy: undefined };
   if (event.type === 'child') {
     const { fingerprint: data, start, concurrency, knowsEffects } = event;
     draft.add({ op: 'join', name, details: { child: start.gid, concurrency, knowsEffects } });

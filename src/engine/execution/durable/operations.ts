@@ -37,7 +37,7 @@ import { refusalIfRemembered, refusalIfReusedWithKey } from '../gid-reuse.ts';
 import { withAuthorRecorded } from '../principals.ts';
 import { differingWork, refusalIfOtherKey } from '../resubmit.ts';
 import { HELD_ERROR, isHeld } from '../uncertain.ts';
-import { withPivotChecked } from './ancestors.ts';
+import { inheritedCancellationOf, withPivotChecked } from './ancestors.ts';
 import { recordCheckpoint } from './checkpoint.ts';
 import { newChildren } from './children.ts';
 import { continueAsNew } from './continuation.ts';
@@ -153,7 +153,8 @@ function checkpointOutcome(
     checkpointAsOf(sent, context.clusterVersion),
   );
   if (typeof checkpoint === 'string') return { result: error(checkpoint) };
-  return withAuthorRecorded(context, stored, recordCheckpoint(stored, checkpoint, at));
+  const inherited = inheritedCancellationOf(context.table, stored);
+  return withAuthorRecorded(context, stored, recordCheckpoint(stored, checkpoint, at, inherited));
 }
 
 /** The events that were recorded: none for a retry, or for a request for the lease. */

@@ -7,6 +7,8 @@
 //        approval arrived when the wait had timed out.
 
 import {
+  deadlineOf,
+  hasAllOrNothingTimeout,
   isRunning,
   isWorkerFailing,
   leaseHolder,
@@ -153,15 +155,16 @@ function refusalIfTooLate(
   name: string,
   acceptsLateSignal: boolean,
 ): string | undefined {
-  const { status, createTimeMs } = draft.state;
+  const { status } = draft.state;
   if (status === 'aborting') return 'the workflow is being rolled back';
   if (!isRunning(draft.state))
     return `the workflow has ended as ${status === 'failed' ? 'failed' : 'a success'}`;
   if (isClosed(draft, name)) return `the workflow has closed the signal ${repeatableNameOf(name)}`;
   if (acceptsLateSignal && draft.progressOf(wait)?.status !== 'failed') return undefined;
   const { timeMs } = draft.at;
-  const { timeoutMs = Number.POSITIVE_INFINITY } = draft.transaction.definition;
-  if (timeMs >= createTimeMs + timeoutMs) return 'the workflow has timed out';
+  const deadlineMs = deadlineOf(draft.transaction) ?? Number.POSITIVE_INFINITY;
+  if (timeMs >= deadlineMs && !hasAllOrNothingTimeout(draft.transaction))
+    return 'the workflow has timed out';
   const progress = draft.progressOf(wait);
   const endMs = progress && timerEndMs(progress);
   return endMs !== undefined && endMs <= timeMs

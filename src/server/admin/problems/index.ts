@@ -8,12 +8,17 @@ import { problemAlertsTask } from './alerts.ts';
 import { KEY_PROBLEMS } from './keys.ts';
 import { problemHandlers } from './routes.ts';
 import { CHECK_FAILED, checkAll } from './source.ts';
+import { WORKFLOW_PROBLEM_EXPIRY, WORKFLOW_PROBLEMS } from './workflows.ts';
 
 export function problemList(
   features: readonly Feature[],
   { registry, replica }: Pick<FeatureDeps, 'registry' | 'replica'>,
 ): Feature {
-  const sources = [KEY_PROBLEMS, ...features.flatMap(({ problems = [] }) => problems)];
+  const sources = [
+    WORKFLOW_PROBLEMS,
+    KEY_PROBLEMS,
+    ...features.flatMap(({ problems = [] }) => problems),
+  ];
   const latest = new StaleWhileRevalidate(systemClock, async () => {
     const open = replica();
     return open && (await checkAll(sources, open));
@@ -32,5 +37,8 @@ export function problemList(
         for (const { kind, severity } of problems) this.inc({ area, kind, severity });
     },
   });
-  return { routes: problemHandlers(sources), leaderTasks: [problemAlertsTask(sources, replica)] };
+  return {
+    routes: problemHandlers(sources),
+    leaderTasks: [problemAlertsTask(sources, replica), WORKFLOW_PROBLEM_EXPIRY],
+  };
 }

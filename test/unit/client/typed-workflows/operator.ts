@@ -23,7 +23,7 @@ export function operatorOf({ cluster }: Pick<World, 'cluster'>, service = S) {
     });
     const result = outcome.kind === 'applied' ? outcome.result : outcome;
     if (result.kind !== 'success') throw new Error(result.message);
-    return (decodeAdminResult(result)[1] as { summary?: string }).summary;
+    return (decodeAdminResult(result)[1] as { summary?: string } | null)?.summary;
   };
   const change = (how: TargetChange, path?: string) =>
     command('changeTargetPath', { target: `${service}:80`, change: how, path });
@@ -42,6 +42,7 @@ export function operatorOf({ cluster }: Pick<World, 'cluster'>, service = S) {
     resume: () => change({ kind: 'resume' }),
     repair: (gid: string, action: string, more = {}) =>
       command('repairTransaction', { gid, action, ...more }),
+    acknowledge: (gid: string) => command('acknowledgeWorkflow', { gid }),
     signal: (name: string, data: unknown) =>
       command('signalWorkflow', { gid: 'g', name, data: JSON.stringify(data), rowsMax: 2_000 }),
     retry: (gid = 'g') => command('repairTransaction', { gid, action: 'retry' }),

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { repairTransaction, suspendRestored } from '../../../../src/engine/admin/index.ts';
 import { isHeld } from '../../../../src/engine/execution/index.ts';
 import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
-import { DAY_MS } from '../machine/fixtures.ts';
+import { bareInput, DAY_MS, DEFAULTS, Replica } from '../machine/fixtures.ts';
 import { HOUR_MS, restore } from '../machine/keyed-fixtures.ts';
 import { propose } from '../repairs/operated-replica.ts';
 import { SUSPEND, Workflows } from './lineage-fixtures.ts';
@@ -59,4 +59,33 @@ it('a pending cancellation waits for the release', () => {
   expect([node.get('g').state.status, isHeld(node.get('g'))]).toEqual(['prepared', true]);
   propose(node, repairTransaction, { action: 'release', gid: 'g' });
   expect(node.get('g').state.status).toBe('aborting');
+});
+
+it.each([
+  [true, 'prepared'],
+  [undefined, 'aborting'],
+] as const)('PV8: with isTimeoutAllOrNothing %s, a timeout leaves it %s', (option, status) => {
+  const node = new Replica();
+  const options = {
+    timeoutToFailS: 7_200,
+    extensions: option && { isTimeoutAllOrNothing: option },
+  };
+  const transaction = bareInput('g', { type: 'workflow', queryPrepared: 'http://app/', options });
+  const events = [{ type: 'sleep', name: 'nap', durationMs: HOUR_MS }, SUSPEND] as const;
+  node.operate({ kind: 'startWorkflow', transaction, defaults: DEFAULTS, run: '0', events });
+  const backupMs = node.nowMs;
+  node.nowMs += DAY_MS;
+  restore(node.state, backupMs, () => {
+    propose(node, repairTransaction, { action: 'release', gid: 'g' });
+  });
+  const decision = { to: 'aborting', reason: '', compensate: [] } as const;
+  node.advance('g', 'prepared', [], decision);
+  expect(node.get('g').state.status).toBe(status);
+});
+
+it('PV6: an all-or-nothing abort is refused if the old cluster may have paid', () => {
+  const node = restored(HOUR_MS);
+  const abort = { action: 'abort', gid: 'g', allOrNothing: true } as const;
+  expect(() => propose(node, repairTransaction, abort)).toThrow('was restored');
+  expect(node.get('g').state.status).toBe('prepared');
 });

@@ -1,0 +1,105 @@
+// Timeouts and aborts that meet a pivot. endings.full.test.ts has all combinations.
+
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { createWorkflow, typed } from '../../../../src/client/index.ts';
+import { Admin } from '../../../../src/engine/operations/index.ts';
+import { begin, checkEnding, type Ending } from './endings.ts';
+import { bank, named, PIVOT } from './payouts.ts';
+import { S, undoable } from './world.ts';
+
+const TIMEOUT: Ending = {
+  by: 'timeout',
+  form: 'plain',
+  stand: 'paid',
+  family: 'the root pays and books',
+  target: 'root',
+};
+
+it('PV8: an all-or-nothing timeout lets a workflow book its payout', () =>
+  checkEnding({ ...TIMEOUT, form: 'all or nothing' }));
+
+it('PV7: a pending abort stops the fallback of a grandchild', () =>
+  checkEnding({
+    by: 'abort',
+    form: 'all or nothing',
+    stand: 'in doubt, then refused',
+    family: 'a grandchild pays',
+    target: 'root',
+  }));
+
+it('PV9: a plain timeout after a payout is listed until it is acknowledged', async () => {
+  const { at, listed } = await begin(TIMEOUT);
+  await at.cluster.crashLeader();
+  await at.cluster.skip('1m');
+  expect(await listed()).toEqual(['workflow_interrupted']);
+  await at.operator.acknowledge('g');
+  expect(await listed()).toEqual([]);
+  await expect(at.operator.acknowledge('g')).rejects.toThrow('has no workflow "g"');
+});
+
+it('PV9: the entry ends with the retention of its workflow', async () => {
+  const { at, listed } = await begin(TIMEOUT);
+  await at.cluster.skip('22h');
+  expect(await listed()).toEqual(['workflow_interrupted']);
+  await at.cluster.skip('2h');
+  expect(await listed()).toEqual([]);
+});
+
+it("PV7: a child takes its fallback while a sibling's pivot keeps the cancellation pending", async () => {
+  const at = await bank();
+  at.respond(504, '/other');
+  const payer = named('payer', (flow) =>
+    flow.call('payout', PIVOT).catch(() => flow.call('second', { ...PIVOT, url: `${S}/second` })),
+  );
+  const other = named('other', (flow) => flow.call('payout', { ...PIVOT, url: `${S}/other` }));
+  const root = named('w', (flow) =>
+    Promise.all([flow.executeChild('a', payer, null), flow.executeChild('b', other, null)]),
+  );
+  const handle = await at.start(root, payer, other);
+  expect(await at.cluster.run(handle.tryCancel())).toEqual({ state: 'pending' });
+  at.respond(402);
+  await at.cluster.skip('10m');
+  at.respond(200, '/other');
+  expect(await at.failure(handle)).toHaveProperty('succeeded');
+  expect(at.count('/second')).toBe(1);
+});
+
+const approved = createWorkflow({
+  name: 'approved',
+  signals: { receipt: typed<string>() },
+  timeout: '1m',
+  onTimeout: 'tryCancel',
+  gidRetention: '2d',
+  async run(flow) {
+    await flow.call('payout', PIVOT);
+    await flow.call('book', undoable('book', await flow.waitFor('receipt')));
+  },
+});
+
+it('a workflow that runs on after its timeout takes signals', async () => {
+  const at = await bank();
+  at.respond(200);
+  const handle = await at.cluster.run(at.deploy(approved).start(approved, undefined, { gid: 'g' }));
+  await at.cluster.skip('1h');
+  await at.cluster.run(handle.signal('receipt', 'r-1'));
+  await at.cluster.run(handle.result());
+  expect(at.count('/book')).toBe(1);
+  expect((await at.operator.read()).definition.options.extensions).toMatchObject({
+    gidRetentionMs: 2 * 86_400_000,
+  });
+});
+
+it('the option is rejected while an older leader could ignore it', async () => {
+  const at = await bank();
+  const version = vi.spyOn(Admin.prototype, 'clusterVersion', 'get').mockReturnValue(17);
+  onTestFinished(() => version.mockRestore());
+  const started = at.deploy(approved).start(approved, undefined, { gid: 'g' });
+  await expect(at.cluster.run(started)).rejects.toThrow('needs cluster version 18');
+});
+
+it('names the values of onTimeout', () => {
+  const run = () => Promise.resolve();
+  expect(() => createWorkflow({ name: 'w', onTimeout: 'try' as never, run })).toThrow(
+    "'cancel' or 'tryCancel'",
+  );
+});
