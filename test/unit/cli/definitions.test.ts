@@ -90,7 +90,7 @@ it('bash completes commands, options and values', async () => {
   ];
   const trials = lines.map(
     (line) =>
-      `COMP_WORDS=(assent ${line}); COMP_CWORD=${line.split(' ').length}; _assent assent "\${COMP_WORDS[-1]}"; echo "\${COMPREPLY[*]}"`,
+      `COMP_WORDS=(assent ${line}); COMP_CWORD=${line.split(' ').length}; _assent assent "\${COMP_WORDS[COMP_CWORD]}"; echo "\${COMPREPLY[*]}"`,
   );
   const script = (await assent('completion bash')).stdout + trials.join('\n');
   expect(execFileSync('bash', ['-c', script]).toString()).toBe(

@@ -14,7 +14,7 @@ it('a script goes on if a pid file is deleted just before it is read', () => {
   writeFileSync(file, `${process.pid}\n`);
   // The trap runs before each command, and deletes the file before the one that opens it.
   const script = `set -euo pipefail -T; source ./lib.sh; file="$1"
-    trap '[[ "$BASH_COMMAND" != pid=* ]] || rm --force "$file"' DEBUG
+    trap '[[ "$BASH_COMMAND" != pid=* ]] || rm -f "$file"' DEBUG
     live_pid "$file" node || echo ended`;
   const outcome = spawnSync('bash', ['-c', script, 'test', file], {
     cwd: CLUSTER,
