@@ -33,10 +33,6 @@ beforeEach(async ({ onTestFinished }) => {
   clone = await freshClone(directory);
 });
 
-it("the tutorial has the README's install commands", () => {
-  expect(FROM_CLONE).toBe(`npm init -y\n${block('README.md', 'install')}`);
-});
-
 it('the quick start runs on macOS with npm 12', { timeout }, async () => {
   await followQuickStartOnMacOs(clone, { PATH: await pathWith(directory, NPM[12]) });
 });

@@ -20,6 +20,13 @@ it.each(['../tutorial.md', '../handlers.md', '../testing-applications.md'])(
   },
 );
 
+it("the tutorial and the Chinese README have the README's install commands", () => {
+  const install = blocksOf('../../README.md').find(({ comment }) => comment === 'install')!.text;
+  const texts = (page: string) => blocksOf(page).map(({ text }) => text);
+  expect(texts('../tutorial.md')).toContain(`npm init -y\n${install}`);
+  expect(texts('../../README.zh-CN.md')).toContain(install);
+});
+
 it('the tutorial shows all code of examples/orders', () => {
   const code = (text: string) => text.split('\n').filter((line) => !/^(\/\/|$)/.test(line));
   const files = tutorialFiles();
