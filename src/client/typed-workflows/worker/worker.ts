@@ -206,10 +206,11 @@ export class Worker {
 
   /**
    * Handles the cluster's request to resume a workflow. Responds once the run has begun, or if
-   * `serverless` once it has ended. Nothing of the request but the gid is trusted.
+   * `serverless` once it has ended. Nothing of the request but the gid is trusted. `query` may be
+   * the `url` of a request of node:http, whose type includes undefined.
    */
-  async serveCallback(query: QuerySource): Promise<BranchHttpAnswer> {
-    const answer = await this.#answerCallback(query);
+  async serveCallback(query: QuerySource | undefined): Promise<BranchHttpAnswer> {
+    const answer = await this.#answerCallback(query ?? '');
     // Otherwise a balancer of connections would send the cluster's next callbacks here too.
     return this.#state === 'open'
       ? answer
