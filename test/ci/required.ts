@@ -99,6 +99,23 @@ export const REQUIRED: readonly Suite[] = [
     files: ['test/host/'],
     needs: ['build', 'debian', 'host-packages'],
   },
+  {
+    name: 'blocks',
+    lane: 'system',
+    seconds: 70,
+    vitest: projects('platform'),
+    files: ['test/platform/blocks/'],
+    needs: [
+      'build',
+      'debian',
+      'helm',
+      'orm-packages',
+      'host-packages',
+      'go-drivers',
+      'java-libraries',
+      'python-packages',
+    ],
+  },
   integration(
     'recorded-data',
     110,

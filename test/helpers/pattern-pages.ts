@@ -2,20 +2,14 @@
 // that says where it comes from.
 
 import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, posix } from 'node:path';
+import { type Block, blocksIn, ROOT } from './manual.ts';
 
-export const ROOT = join(import.meta.dirname, '../..');
+export { ROOT };
+
 const PAGES = join(ROOT, 'docs/patterns');
 /** It shows what each example prints. Relative to docs/patterns, like the other pages. */
 export const EXAMPLES_PAGE = '../../examples/README.md';
-
-export interface Block {
-  readonly page: string;
-  /** `excerpt: FILE NAME`, `output: FILE`, `run`, `prints`; empty: no comment. */
-  readonly comment: string;
-  readonly language: string;
-  readonly text: string;
-}
 
 export function pages(): readonly string[] {
   return readdirSync(PAGES).filter((name) => name.endsWith('.md'));
@@ -26,13 +20,7 @@ export function pageText(page: string): string {
 }
 
 export function blocksOf(page: string): readonly Block[] {
-  const block = /(?:<!-- (.*?) -->\n)?^```(\w*)\n(.*?)^```$/gms;
-  return [...pageText(page).matchAll(block)].map(([, comment = '', language = '', text = '']) => ({
-    page,
-    comment,
-    language,
-    text,
-  }));
+  return blocksIn(posix.join('docs/patterns', page));
 }
 
 /** What stands between `// excerpt: NAME` and `// excerpt end`, moved to the left margin. */

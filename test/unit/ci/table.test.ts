@@ -16,7 +16,7 @@ it('the default run starts with the static checks and the test command of the RE
     ...['static', 'unit', 'slow', 'long', 'adapters', 'sample-seeds'],
     ...['conformance', 'conformance-go'],
     ...['conformance-java', 'java-static', 'conformance-python', 'python-static'],
-    ...['databases', 'orms', 'host', 'recorded-data', 'rolling-upgrade', 'go-test'],
+    ...['databases', 'orms', 'host', 'blocks', 'recorded-data', 'rolling-upgrade', 'go-test'],
   ]);
   expect(readFileSync('README.md', 'utf8')).toContain(`\n${DEFAULT_RUN[1]!.command}\n`);
   expect(DEFAULT_RUN.filter(({ isRequired }) => !isRequired)).toEqual([]);

@@ -1,16 +1,9 @@
-// The pages of docs/patterns quote the examples; what they quote is what is there.
+// The pages of docs/patterns show only code and output of the examples. blocks.test.ts compares each excerpt.
 
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import {
-  blocksOf,
-  EXAMPLES_PAGE,
-  excerptOf,
-  pages,
-  pageText,
-  ROOT,
-} from '../../helpers/pattern-pages.ts';
+import { blocksOf, EXAMPLES_PAGE, pages, pageText, ROOT } from '../../helpers/pattern-pages.ts';
 
 const MARKED = new Map([
   ['ts', /^excerpt: /],
@@ -20,13 +13,6 @@ const MARKED = new Map([
 
 describe.each(pages())('docs/patterns/%s', (page) => {
   const blocks = blocksOf(page);
-
-  it('quotes the examples word for word', () => {
-    for (const { comment, text } of blocks) {
-      const [kind, file = '', name = ''] = comment.split(' ');
-      if (kind === 'excerpt:') expect(text).toBe(excerptOf(file, name));
-    }
-  });
 
   it('has no code that nothing tests', () => {
     for (const { language, comment, text } of blocks) {

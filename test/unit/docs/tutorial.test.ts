@@ -1,24 +1,12 @@
-// The tutorial and other pages quote the examples; what they quote is what is there.
+// The tutorial shows the whole of examples/orders. blocks.test.ts compares each excerpt.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import ts from 'typescript';
 import { expect, it } from 'vitest';
-import { blocksOf, excerptOf, ROOT, tutorialFiles } from '../../helpers/pattern-pages.ts';
+import { blocksOf, ROOT, tutorialFiles } from '../../helpers/pattern-pages.ts';
 
 const FOLDER = join(ROOT, 'examples/orders');
-
-it.each(['../tutorial.md', '../handlers.md', '../testing-applications.md'])(
-  '%s quotes the examples word for word',
-  (page) => {
-    const excerpts = blocksOf(page).filter(({ comment }) => comment.startsWith('excerpt: '));
-    expect(excerpts).not.toEqual([]);
-    for (const { comment, text } of excerpts) {
-      const [, file = '', name = ''] = comment.split(' ');
-      expect(text).toBe(excerptOf(file, name));
-    }
-  },
-);
 
 it("the tutorial and the Chinese README have the README's install commands", () => {
   const install = blocksOf('../../README.md').find(({ comment }) => comment === 'install')!.text;

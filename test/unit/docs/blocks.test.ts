@@ -1,0 +1,83 @@
+// No fenced block of the manual escapes its check, and quoted code is what its file has.
+// test/platform/blocks has the checks that need a compiler or a program.
+
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import {
+  type Block,
+  blocksIn,
+  checkOf,
+  FRAGMENT_LINES_MAX,
+  manualBlocks,
+  manualPages,
+  markerOf,
+  placeOf,
+  ROOT,
+  RUN_ELSEWHERE,
+} from '../../helpers/manual.ts';
+import { excerptOf } from '../../helpers/pattern-pages.ts';
+
+const BLOCKS = manualBlocks();
+const placesOf = (isWrong: (block: Block) => boolean) => BLOCKS.filter(isWrong).map(placeOf);
+
+it('finds the pages by itself', () => {
+  expect(manualPages()).toEqual(
+    expect.arrayContaining([
+      ...['README.md', 'README.zh-CN.md', 'CONTRIBUTING.md', 'docs/operations/backup.md'],
+      ...['sdk/go/docs/services.md', 'deploy/helm/assent/README.md', 'src/client/README.md'],
+    ]),
+  );
+});
+
+it('finds a block in any fence, also in a list, with the comments directly above it', () => {
+  const page = [
+    ...['<!-- far -->', '', '1. Item', '   ~~~go', '   a', '     b', '   ~~~'],
+    ...[
+      '<!-- context:',
+      'c',
+      '-->',
+      '<!-- run -->',
+      '````text title',
+      '```',
+      '````',
+      '```rust',
+      'd',
+      '```',
+    ],
+  ];
+  const blocks = blocksIn('page.md', page.join('\n'));
+  expect(blocks).toMatchObject([
+    { line: 5, comment: '', language: 'go', text: 'a\n  b\n' },
+    { line: 13, comment: 'run', context: 'c', language: 'text', text: '```\n' },
+    { line: 16, comment: '', language: 'rust', text: 'd\n' },
+  ]);
+  expect(blocks.map(checkOf)).toEqual(['go', 'not code', undefined]);
+});
+
+it('every block has a language that is checked, or is marked as a fragment', () => {
+  expect(placesOf((block) => checkOf(block) === undefined)).toEqual([]);
+});
+
+it(`a fragment has at most ${FRAGMENT_LINES_MAX} lines, and says why it is not checked`, () => {
+  const isWrong = (block: Block) =>
+    block.text.trimEnd().split('\n').length > FRAGMENT_LINES_MAX ||
+    markerOf(block, 'fragment') === '';
+  expect(placesOf((block) => checkOf(block) === 'fragment' && isWrong(block))).toEqual([]);
+});
+
+it.each(Object.entries(RUN_ELSEWHERE))('%s exists, and has blocks to run', (test, runs) => {
+  expect(existsSync(join(ROOT, test))).toBe(true);
+  expect(placesOf(runs)).not.toEqual([]);
+});
+
+it('excerpts and files of the repository are quoted word for word', () => {
+  expect.hasAssertions();
+  for (const block of BLOCKS) {
+    const [source, name = ''] = markerOf(block, 'excerpt')?.split(' ') ?? [];
+    if (source !== undefined) expect(block.text, placeOf(block)).toBe(excerptOf(source, name));
+    const file = markerOf(block, 'file');
+    if (file?.startsWith('examples/'))
+      expect(block.text, placeOf(block)).toBe(readFileSync(join(ROOT, file), 'utf8'));
+  }
+});
