@@ -85,7 +85,6 @@ export class MemoryApi {
         actor: TEST,
         head: { socket: UNCONNECTED, headers: Object.fromEntries(headers) },
         ticket: UNLIMITED,
-        isOverloaded: false,
         shedEarly: () => undefined,
         isGone: () => false,
         reserveBytes: ignore,

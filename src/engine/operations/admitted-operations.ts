@@ -9,7 +9,8 @@ import type { ProposeResult } from '../../raft/index.ts';
 import type { Command, OperationRequest } from '../commands/index.ts';
 import { AdmissionQueue, type AdmissionStatus } from './admission-queue.ts';
 import { ForwardBackoff } from './forward-backoff.ts';
-import { IS_OVERLOADED, priorityOf } from './open-operations.ts';
+import { IS_OVERLOADED } from './open-operations.ts';
+import { priorityOf } from './priority.ts';
 import type { Consensus, OperationOutcome, RefusedOutcome } from './types.ts';
 
 export interface AdmissionDeps {
@@ -31,6 +32,7 @@ const SHED: RefusedOutcome = {
   message: `this node ${IS_OVERLOADED}`,
   retryAfterMs: 1_000,
 };
+const NO_GIDS = {};
 const SHED_FOR_LEADER: RefusedOutcome = { ...SHED, message: `the leader ${IS_OVERLOADED}` };
 
 export class AdmittedOperations {
@@ -117,7 +119,7 @@ export class AdmittedOperations {
 
 /** The gid, if the request can create its transaction. */
 function newGidOf(request: OperationRequest): string | undefined {
-  const canCreate = 'transaction' in request && priorityOf(request) === 'admission';
+  const canCreate = 'transaction' in request && priorityOf(request, NO_GIDS) === 'admission';
   return canCreate ? request.transaction.gid : undefined;
 }
 

@@ -154,6 +154,10 @@ export class LocalCoordinator implements Coordinator {
     return this.#admission?.shedEarly(client, gid);
   }
 
+  isStored(gid: string): boolean {
+    return this.#deps.isStored?.(gid) === true;
+  }
+
   leadershipChanged(): void {
     this.#operations.leadershipChanged();
     this.#waits.leadershipChanged(this.#deps.consensus.leadership().leaderId !== undefined);

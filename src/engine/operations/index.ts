@@ -15,6 +15,7 @@ export {
 } from './forwarding.ts';
 export { OverloadDetector } from './overload-detector.ts';
 export { PeerRpc } from './peer-rpc.ts';
+export { priorityOf, priorityOfGid } from './priority.ts';
 export type * from './types.ts';
 export type { Consensus } from './types.ts';
 export { unfinishedReasonOf } from './wait-rule.ts';

@@ -18,14 +18,21 @@ import type { Priority } from '../../base/priority.ts';
 import { SlotMap } from '../../base/slot-map.ts';
 import type { ProposeResult } from '../../raft/index.ts';
 import type { AppliedEntry, Command, OperationRequest } from '../commands/index.ts';
-import type { TransactionType } from '../transaction/index.ts';
 import { encodeCommand } from '../wire/index.ts';
 import { decodeForwardReply, encodeForward, type ForwardTransport } from './forwarding.ts';
-import type { Consensus, OperationOutcome, OperationsConfig, RefusalCode } from './types.ts';
+import { priorityOf } from './priority.ts';
+import type {
+  Consensus,
+  Coordinator,
+  OperationOutcome,
+  OperationsConfig,
+  RefusalCode,
+} from './types.ts';
 
 interface OpenOperation {
   readonly seq: number;
   readonly request: OperationRequest;
+  readonly priority: Priority;
   readonly isQuarantined: (() => boolean) | undefined;
   readonly startedAtMs: number;
   readonly deadlineMs: number;
@@ -56,6 +63,7 @@ export class OpenOperations {
   readonly #consensus: Consensus;
   readonly #forward: ForwardTransport;
   readonly #clock: Clock;
+  readonly #gids: Pick<Coordinator, 'isStored'>;
   readonly #leaderRefused: ((request: OperationRequest, afterMs: number) => void) | undefined;
   readonly #config: OperationsConfig;
   readonly #open = new SlotMap<number, OpenOperation>();
@@ -72,7 +80,7 @@ export class OpenOperations {
 
   constructor(
     self: { readonly nodeId: number; readonly bootId: number },
-    deps: {
+    deps: Pick<Coordinator, 'isStored'> & {
       readonly consensus: Consensus;
       readonly forward: ForwardTransport;
       readonly clock: Clock;
@@ -86,6 +94,7 @@ export class OpenOperations {
     this.#consensus = deps.consensus;
     this.#forward = deps.forward;
     this.#clock = deps.clock;
+    this.#gids = deps;
     this.#leaderRefused = deps.leaderRefused;
     this.#config = config;
   }
@@ -123,8 +132,9 @@ export class OpenOperations {
       return Promise.resolve(refused('DRAINING', 'this node is stopping'));
     }
     const { openOperationsMax } = this.#config;
+    const priority = priorityOf(request, this.#gids);
     const capacity =
-      priorityOf(request) === 'admission' ? openOperationsMax : progressCapacity(openOperationsMax);
+      priority === 'admission' ? openOperationsMax : progressCapacity(openOperationsMax);
     if (this.#open.size >= capacity) {
       return Promise.resolve(
         refused('OVERLOADED', `${this.#open.size} operations are waiting on this node`),
@@ -135,6 +145,7 @@ export class OpenOperations {
       const operation: OpenOperation = {
         seq: this.#nextSeq,
         request,
+        priority,
         isQuarantined,
         startedAtMs: now,
         deadlineMs: now + timeoutMs,
@@ -279,7 +290,7 @@ export class OpenOperations {
       lowestOpenSeq: this.#lowestOpenSeq(),
       request: operation.request,
     };
-    this.#propose(command, priorityOf(operation.request), (reply) => {
+    this.#propose(command, operation.priority, (reply) => {
       if (this.#open.get(operation.seq) !== operation) return;
       if (operation.attempt === attempt) this.#onReply(operation, reply);
       else if (typeof reply === 'string' || reply.accepted) operation.maybeAppended = true;
@@ -395,41 +406,6 @@ export class OpenOperations {
     }
     return refused('NO_LEADER', 'no leader is known; a majority of the nodes may be down');
   }
-}
-
-/**
- * Overload refuses new work (`admission`) before requests that advance running work
- * (`progress`). A client whose branch, abort or workflow end was refused could only wait for the
- * timeout (docs/architecture.md §Transactions, priorities).
- */
-export function priorityOf(request: OperationRequest): Priority {
-  switch (request.kind) {
-    case 'abort':
-    case 'forceStop':
-    case 'registerBranch':
-    case 'changeWorkflow':
-    case 'resetNextCronTime':
-    case 'releaseQuarantine':
-    case 'directive':
-      return 'progress';
-    case 'submit':
-      return isNewBySubmit(request.transaction.type) ? 'admission' : 'progress';
-    case 'prepare':
-    case 'prepareWorkflow':
-    case 'startWorkflow':
-    case 'subscribe':
-    case 'unsubscribe':
-    case 'deleteTopic':
-      return 'admission';
-  }
-}
-
-/**
- * Whether a submit can create the transaction. For other types it follows a prepare, without which
- * TCC and XA have no branches.
- */
-function isNewBySubmit(type: TransactionType): boolean {
-  return type === 'saga' || type === 'msg';
 }
 
 function isRefusedForLoad(reply: ProposeResult | 'notSent' | 'lost'): boolean {

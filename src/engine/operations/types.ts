@@ -101,6 +101,8 @@ export interface Coordinator {
    * It spares an overloaded node the request's validation. `client` is the token's name, or ''.
    */
   shedEarly?(client: string, gid: string): RefusedOutcome | undefined;
+  /** Whether this node has applied the transaction's creation. It decides a request's priority. */
+  isStored?(gid: string): boolean;
   /**
    * Waits, across leader changes, until the transaction ends or is idle, or for the timeout. A
    * workflow's progress with a version above `progressAfter` also ends the wait.

@@ -71,7 +71,7 @@ export class TargetQueue {
   lastRespondingUrl: string | undefined;
   readonly #config: TargetQueueConfig;
   /** The routes that hold back transactions, in round-robin order. */
-  readonly #waitingRoutes = new Set<Route>();
+  readonly #overflowRoutes = new Set<Route>();
   #record: TargetRecord;
   #waitingCount = 0;
   #isDown: boolean;
@@ -120,7 +120,9 @@ export class TargetQueue {
 
   /** What workflow steps must leave of the operator's limits. */
   ownCalls(nowMs: number): OwnCalls {
-    const waiting = [...this.#waitingRoutes].filter((route) => this.#needsOnlyBudget(route, nowMs));
+    const waiting = [...this.#overflowRoutes].filter((route) =>
+      this.#needsOnlyBudget(route, nowMs),
+    );
     return this.budget.ownCalls(waiting, nowMs);
   }
 
@@ -166,7 +168,7 @@ export class TargetQueue {
     if (route.held.has(gid)) return;
     route.held.set(gid, nowMs);
     this.#waitingCount += 1;
-    this.#waitingRoutes.add(route);
+    this.#overflowRoutes.add(route);
   }
 
   /** The scheduler has evaluated the transaction, so its reservation ends. */
@@ -176,7 +178,7 @@ export class TargetQueue {
     route.backlog.delete(gid);
     route.limitQueue.delete(gid);
     this.#waitingCount -= 1;
-    if (route.held.size === 0) this.#waitingRoutes.delete(route);
+    if (route.held.size === 0) this.#overflowRoutes.delete(route);
   }
 
   /** Returns the transactions to wake, and reserves capacity for each. */
@@ -185,8 +187,8 @@ export class TargetQueue {
     for (let route = this.#next(nowMs); route !== undefined; route = this.#next(nowMs)) {
       const isFromBacklog = this.#wakeInMs(route, route.backlog, nowMs) === 0;
       gids.push(route.reserve(isFromBacklog ? route.backlog : route.limitQueue));
-      this.#waitingRoutes.delete(route);
-      this.#waitingRoutes.add(route);
+      this.#overflowRoutes.delete(route);
+      this.#overflowRoutes.add(route);
     }
     return gids;
   }
@@ -194,7 +196,7 @@ export class TargetQueue {
   /** Returns infinity if no transaction can be woken until something else happens. */
   nextWakeInMs(nowMs: number): number {
     let wakeInMs = this.budget.nextChangeInMs(nowMs);
-    for (const route of this.#waitingRoutes)
+    for (const route of this.#overflowRoutes)
       wakeInMs = Math.min(wakeInMs, this.#nextWakeOfRouteInMs(route, nowMs));
     return wakeInMs;
   }
@@ -220,7 +222,7 @@ export class TargetQueue {
   circuitRefused(url: string, retryAfterMs: number, nowMs: number): void {
     if (!this.#isDown && !this.matchesLastRespondingAuthority(url)) return;
     if (!this.#isDown && nowMs - this.#upMs >= DEBOUNCE_MS) this.#downMs = nowMs;
-    if (!this.#isDown) for (const route of this.#waitingRoutes) route.moveLimitQueueToBacklog();
+    if (!this.#isDown) for (const route of this.#overflowRoutes) route.moveLimitQueueToBacklog();
     this.#isDown = true;
     this.#probeAtMs = nowMs + Math.max(retryAfterMs, this.#config.probeIntervalMs());
   }
@@ -271,7 +273,7 @@ export class TargetQueue {
     );
     const releasing = isPaced ? route.releasingGate : undefined;
     if (shared.length === 0 && releasing === undefined) return false;
-    for (const other of this.#waitingRoutes) {
+    for (const other of this.#overflowRoutes) {
       if (other.backlog.size > 0 && other.releasingGate === releasing) return true;
       if (other.limitQueue.size > 0 && shared.some((gate) => other.gates.includes(gate)))
         return true;
@@ -282,7 +284,7 @@ export class TargetQueue {
   #next(nowMs: number): Route | undefined {
     let next: Route | undefined;
     let leastLoad = UNLIMITED;
-    for (const route of this.#waitingRoutes) {
+    for (const route of this.#overflowRoutes) {
       const competes =
         this.#isContended ||
         route.gates.some(hasConcurrency) ||

@@ -60,6 +60,10 @@ export class TracedRequest implements WrappedRequest {
     return this.#execute(traced, timeoutMs, transaction.gid, trace);
   }
 
+  isStored(gid: string): boolean {
+    return this.#engine.isStored?.(gid) === true;
+  }
+
   onHttpResponse(route: { readonly method: string; readonly path: string }, status: number): void {
     const parent = this.#parent();
     if (parent === undefined) return;

@@ -42,6 +42,8 @@ export function actingAs(
         result: { kind: 'error', code: 'FORBIDDEN', message },
       });
     },
+    // A refusal for load must not tell whether a foreign gid exists.
+    isStored: (gid) => isAllowedGid(actor, gid) && engine.isStored?.(gid) === true,
     query: (gid) =>
       isAllowedGid(actor, gid)
         ? engine.query(gid)

@@ -22,6 +22,7 @@ import type { LiveSettings } from '../config/index.ts';
 import type { Egress } from '../egress/index.ts';
 import type { ApiRequest } from '../http/route.ts';
 import type { Stream } from '../http/stream.ts';
+import { ClientCoordinator } from '../listener/client-coordinator.ts';
 import type { ErrorCode } from '../listener/errors.ts';
 import type { Health } from '../metrics/health.ts';
 import type { NodeStatusSource } from '../metrics/status-source.ts';
@@ -132,8 +133,9 @@ export class Call {
    * @throws ApiError
    */
   coordinator(reason = ''): Coordinator {
-    const { replica, actor } = this;
-    return actingAs(replica.coordinator, replica, { actor, reason });
+    const { replica, actor, request } = this;
+    const own = new ClientCoordinator(replica.coordinator, () => false, request.writes);
+    return actingAs(own, replica, { actor, reason });
   }
 
   /**
@@ -159,6 +161,7 @@ export class Call {
       reason,
     });
     if (proposed.kind === 'failed') throw new ApiError(proposed.code, proposed.message);
+    if (command.name !== recordNote.name) this.request.writes?.record();
     return proposed;
   }
 }

@@ -20,7 +20,6 @@ export {
   type TransactionRef,
 } from './transaction-input.ts';
 export {
-  isWaitingSubmit,
   type RequestsOptions,
   TransactionRequests,
 } from './transaction-requests.ts';

@@ -5,7 +5,11 @@
 
 import type { OperationRequest } from '../../engine/commands/index.ts';
 import { validateInput } from '../../engine/execution/index.ts';
-import type { Coordinator, OperationOutcome } from '../../engine/operations/index.ts';
+import {
+  type Coordinator,
+  type OperationOutcome,
+  priorityOf,
+} from '../../engine/operations/index.ts';
 import type {
   Transaction,
   TransactionDefaults,
@@ -61,7 +65,7 @@ function problemOf(transaction: TransactionInput): ErrorReply | undefined {
  * The `wait_result` of the request counts, and not the stored one. The submit of a workflow never
  * waits (docs/protocol.md §5.4, §11.7).
  */
-export function isWaitingSubmit({ type, options }: TransactionInput): boolean {
+function isWaitingSubmit({ type, options }: TransactionInput): boolean {
   return options.waitResult === true && type !== 'workflow';
 }
 
@@ -99,8 +103,12 @@ export class TransactionRequests {
     const { gid, type, workflowEnd } = transaction;
     const { defaults, operationTimeoutMs, shedsLoad } = this.#options;
     const waits = isWaitingSubmit(transaction);
-    if (waits) ticket.wait();
-    else ticket.work('admission');
+    const request = { kind: 'submit', transaction, defaults } as const;
+    const priority = priorityOf(request, coordinator);
+    // An accepted transaction commits in the reserve if it can, instead of queueing behind new ones.
+    const isQueued = waits && !(priority === 'progress' && ticket.tryUseReserve());
+    if (isQueued) ticket.wait();
+    else ticket.work(priority);
     const isWorkflow = type === 'workflow';
     if (isWorkflow && workflowEnd === undefined) {
       return invalidReply('req_extra.status must be succeed or failed to submit a workflow');
@@ -117,16 +125,14 @@ export class TransactionRequests {
     const problem =
       isWorkflow || transaction.steps === undefined ? undefined : problemOf(transaction);
     if (problem !== undefined) return problem;
-    const request = { kind: 'submit', transaction, defaults } as const;
     const rollsBack = isWorkflow && workflowEnd?.status === 'failed';
-    if (!waits)
-      return replyTo(coordinator, gid, await this.#execute(coordinator, request), rollsBack);
-    const outcome = await ticket.withSemaphore(
-      operationTimeoutMs,
-      (remainingMs) => coordinator.execute(request, remainingMs),
-      shedsLoad === true && type === 'saga',
-    );
-    if (!succeeded(outcome)) return replyTo(coordinator, gid, outcome);
+    const execute = (timeoutMs: number): Promise<OperationOutcome> =>
+      coordinator.execute(request, timeoutMs);
+    const outcome = await (isQueued
+      ? ticket.withSemaphore(operationTimeoutMs, execute, shedsLoad === true && type === 'saga')
+      : execute(operationTimeoutMs));
+    if (!waits || !succeeded(outcome)) return replyTo(coordinator, gid, outcome, rollsBack);
+    ticket.tryWait();
     return waitReply(await coordinator.waitResult(gid), gid, 'submit');
   }
 
@@ -170,8 +176,12 @@ export class TransactionRequests {
   async prepareWorkflow(
     coordinator: Coordinator,
     transaction: TransactionInput,
+    ticket: Ticket,
   ): Promise<Reply<Transaction>> {
     const { gid, type } = transaction;
+    const { defaults } = this.#options;
+    const request = { kind: 'prepareWorkflow', transaction, defaults } as const;
+    ticket.work(priorityOf(request, coordinator));
     if (type !== 'workflow') {
       return invalidReply(`trans_type must be workflow to prepare a workflow, got '${type}'`);
     }
@@ -183,8 +193,6 @@ export class TransactionRequests {
     if (refusal !== undefined) return refusal;
     const problem = problemOf(transaction);
     if (problem !== undefined) return problem;
-    const { defaults } = this.#options;
-    const request = { kind: 'prepareWorkflow', transaction, defaults } as const;
     const outcome = await this.#execute(coordinator, request);
     const reply = await replyTo(coordinator, gid, outcome);
     if (reply.kind !== 'success') return reply;

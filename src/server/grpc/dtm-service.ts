@@ -9,6 +9,7 @@ import type { Priority } from '../../base/priority.ts';
 import { systemClock } from '../../base/system.ts';
 import type { Headers, Http2Stream } from '../http2/index.ts';
 import type { Permit } from '../listener/access-control.ts';
+import { priorityOfBody } from '../listener/admission.ts';
 import { ERROR_CODES } from '../listener/errors.ts';
 import { type PipelineDeps, type RequestPipeline, TOO_MANY_BYTES } from '../listener/pipeline.ts';
 import { errorReply, invalidReply, RETRY_LATER, type Reply } from '../listener/reply.ts';
@@ -105,7 +106,11 @@ export class DtmService {
         fieldLimits: { fieldsMax: limits.jsonValuesMax, messages },
       };
     };
-    const routes = [routeOf(deps.newGid), ...deps.methods.map((one) => routeOf(one, one.priority))];
+    // A message's length is not known while it arrives, so `#admit` checks the limit of its priority.
+    const routes = [
+      routeOf(deps.newGid),
+      ...deps.methods.map((one) => routeOf(one, priorityOfBody(one, 0))),
+    ];
     this.#routes = new Map(routes.map((route) => [route.path, route]));
   }
 
@@ -175,10 +180,10 @@ export class DtmService {
       this.#respond(active, request, refusal);
       return;
     }
-    // Without a free slot, a small call is still read in an overflow slot, to see whether it will
-    // just wait for a transaction's result (listener/admission.ts).
+    // Without a free slot, a small call is still read in an overflow slot, to see whether it just
+    // waits, or may use the reserve (listener/admission.ts).
     const hasSlot = admission.enter(priority);
-    if (!hasSlot && !(method.mayWait === true && admission.enterOverflow(length))) {
+    if (!hasSlot && !(method.mayOverflow === true && admission.enterOverflow(length))) {
       this.#respond(active, request, TOO_MANY_CALLS);
       return;
     }
@@ -187,7 +192,8 @@ export class DtmService {
       hasSlot ? 'slot' : { bodyBytes: length },
       active.connection,
     );
-    const hasCapacity = admission.tryReserveBytes(length, priority);
+    const hasCapacity = admission.tryReserveBytes(length, priorityOfBody(method, length));
+    ticket.received();
     const finish = (reply: Reply<object>): void => {
       this.#pipeline.leave(ticket, hasCapacity ? length : 0);
       this.#respond(active, request, reply);

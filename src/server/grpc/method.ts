@@ -1,20 +1,14 @@
 // A unary method, as the gRPC server needs it.
 
-import type { Priority } from '../../base/priority.ts';
 import type { Actor } from '../../engine/commands/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
+import type { AdmissionRule } from '../listener/admission.ts';
 import type { Reply } from '../listener/reply.ts';
 import type { Ticket } from '../listener/ticket.ts';
 import type { InvalidStatus } from './status.ts';
 
-export interface Method<Message = never> {
+export interface Method<Message = never> extends AdmissionRule {
   readonly name: string;
-  readonly priority: Priority;
-  /**
-   * The method's calls may wait for a transaction to finish. Its handler then declares, through the
-   * call's `Ticket` (its admission slot), whether the call works or waits.
-   */
-  readonly mayWait?: boolean;
   /** The gid, if the call is its transaction's first request. The message is not validated yet. */
   readonly newGid?: (message: Message) => string | undefined;
   /** The gRPC status that dtm returns if this request is invalid. */

@@ -44,6 +44,9 @@ export function grpcProtocol(logger: Logger): Protocol<CallHead, GrpcRequest, Re
     logFailure: ({ method }, err) =>
       logger.error({ err, type: method.name }, 'an error occurred while a gRPC call was served'),
     fromError: (reply) => reply,
-    codeOf: (reply) => (reply.kind === 'error' ? reply.code : undefined),
+    errorOf: (reply) =>
+      reply.kind === 'error' && reply.code !== undefined
+        ? { code: reply.code, message: reply.message }
+        : undefined,
   };
 }

@@ -7,13 +7,17 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import type { AddressInfo, Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
-import type { Priority } from '../../base/priority.ts';
 import { systemClock } from '../../base/system.ts';
 import { TimeSlicedQueue } from '../../base/time-sliced-queue.ts';
 import { HEADERS_MAX, hasBranchCallQuery, NO_ROUTE, ruleOf } from '../access/index.ts';
 import { acceptInBatches } from '../listener/accept-batch.ts';
 import type { Permit } from '../listener/access-control.ts';
-import { Admission, type AdmissionLimits, OverloadedError } from '../listener/admission.ts';
+import {
+  Admission,
+  type AdmissionLimits,
+  OverloadedError,
+  priorityOfBody,
+} from '../listener/admission.ts';
 import { ERROR_CODES } from '../listener/errors.ts';
 import { BACKLOG, Connections } from '../listener/listening.ts';
 import { type PipelineDeps, RequestPipeline, TOO_MANY_BYTES } from '../listener/pipeline.ts';
@@ -38,7 +42,7 @@ import {
 } from './response.ts';
 import type { Route } from './route.ts';
 import { sendStream } from './stream.ts';
-import { Uploads } from './uploads.ts';
+import { bodyBytesOf, Uploads } from './uploads.ts';
 
 export interface ApiServerLimits extends AdmissionLimits {
   readonly stack: 'builtin' | 'libraries';
@@ -111,7 +115,12 @@ export class ApiServer {
   constructor(limits: ApiServerLimits, deps: ApiServerDeps) {
     this.#limits = limits;
     this.#deps = deps;
-    const protocol = httpProtocol(limits, deps.logger, this.#send.bind(this));
+    const protocol = httpProtocol(
+      limits,
+      deps.logger,
+      this.#send.bind(this),
+      this.#reserveUntilSent.bind(this),
+    );
     this.#pipeline = new RequestPipeline(limits, deps, protocol);
     this.#admission = this.#pipeline.admission;
     this.#uploads = new Uploads(this.#admission);
@@ -311,7 +320,14 @@ export class ApiServer {
 
   #probe(route: Route, exchange: Exchange, permit: Permit): void {
     const reserveBytes = (): void => undefined;
-    const request = { route, exchange, permit, body: undefined, reserveBytes, isOverloaded: false };
+    const request = {
+      route,
+      exchange,
+      permit,
+      body: undefined,
+      reserveBytes,
+      releaseBytes: reserveBytes,
+    };
     void this.#pipeline
       .execute({ ...request, ticket: UNLIMITED, shedEarly: () => undefined })
       .then((apiResponse) => this.#send(exchange, apiResponse));
@@ -381,22 +397,23 @@ export class ApiServer {
     const finish = (apiResponse: ApiResponse | undefined, closes = false): void => {
       this.#pipeline.leave(ticket, bytes);
       if (apiResponse === undefined) return;
-      const sent = this.#reserveUntilSent(exchange.request, apiResponse, route.priority);
-      this.#send(exchange, sent, closes);
-      this.#recordResponse(route, startedMs, sent.status, sent.code);
+      this.#send(exchange, apiResponse, closes);
+      this.#recordResponse(route, startedMs, apiResponse.status, apiResponse.code);
     };
     const reserveBytes = (count: number): void => {
       if (!admission.tryReserveBytes(count, route.priority, bytes))
         throw new OverloadedError('too many bytes in flight');
       bytes += count;
     };
+    const releaseBytes = (): void => {
+      admission.releaseBytes(bytes);
+      bytes = 0;
+    };
     const shedEarly: HttpRequest['shedEarly'] = (gid) => this.#pipeline.shedEarly(permit, gid);
     const enqueue = (body: Buffer | undefined): void => {
-      // Samples the load now: by the time the request is dequeued, newer requests would make the
-      // node look overloaded.
-      const { isOverloaded } = this.#admission;
+      ticket.received();
       this.#pipeline.enqueue(
-        { route, exchange, permit, body, ticket, reserveBytes, isOverloaded, shedEarly },
+        { route, exchange, permit, body, ticket, reserveBytes, releaseBytes, shedEarly },
         finish,
       );
     };
@@ -407,7 +424,7 @@ export class ApiServer {
     const bytesMax = isUnauthenticated ? UNAUTHENTICATED_BODY_BYTES_MAX : this.#limits.bodyBytesMax;
     exchange.readBody({
       bytesMax,
-      priority: route.priority,
+      priority: priorityOfBody(route, bodyBytesOf(exchange.request)),
       admission,
       done: (outcome) => {
         uploads.arrived(exchange.request);
@@ -435,17 +452,20 @@ export class ApiServer {
 
   /**
    * Counts a large response against the limit on bytes in flight, until its client has read it or
-   * disconnected.
+   * disconnected. It takes the place of the bytes that its request has held.
+   *
+   * @throws OverloadedError
    */
-  #reserveUntilSent(request: Incoming, apiResponse: ApiResponse, priority: Priority): ApiResponse {
-    if (typeof apiResponse.body === 'string') return apiResponse;
-    const { length } = apiResponse.body;
-    if (!this.#admission.tryReserveBytes(length, priority)) {
-      return overloadedResponse('too many responses in flight');
-    }
-    const release = () => this.#admission.releaseBytes(length);
-    this.#connections.onceEnded(request.socket, request, release);
-    return apiResponse;
+  #reserveUntilSent({ route, exchange, releaseBytes }: HttpRequest, { body }: ApiResponse): void {
+    if (typeof body === 'string' || route.isProbe === true) return;
+    const { length } = body;
+    releaseBytes();
+    if (!this.#admission.tryReserveBytes(length, route.priority))
+      throw new OverloadedError('too many responses in flight');
+    const { request } = exchange;
+    this.#connections.onceEnded(request.socket, request, () =>
+      this.#admission.releaseBytes(length),
+    );
   }
 
   #send(exchange: Exchange, apiResponse: ApiResponse, closes = false): void {

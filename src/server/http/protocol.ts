@@ -11,10 +11,12 @@ import type { ApiRequest, Route } from './route.ts';
 /** A fully received request, with its admission state (see `ApiRequest`). */
 export interface HttpRequest
   extends PermittedRequest,
-    Pick<ApiRequest, 'ticket' | 'reserveBytes' | 'isOverloaded' | 'shedEarly'> {
+    Pick<ApiRequest, 'ticket' | 'reserveBytes' | 'shedEarly'> {
   readonly route: Route;
   readonly exchange: Exchange;
   readonly body: Buffer | undefined;
+  /** Releases the bytes of the body, and those of `reserveBytes`. */
+  readonly releaseBytes: () => void;
 }
 
 /** A refused request's body is skipped up to this length, which costs less than reconnecting. */
@@ -24,6 +26,7 @@ export function httpProtocol(
   limits: DiscardLimits,
   logger: Logger,
   send: (exchange: Exchange, response: ApiResponse, closes: boolean) => void,
+  reserve: (request: HttpRequest, response: ApiResponse) => void,
 ): Protocol<Exchange, HttpRequest, ApiResponse> {
   return {
     headOf: (exchange) => exchange.request,
@@ -42,8 +45,9 @@ export function httpProtocol(
     isGone: ({ exchange }) => exchange.request.socket.destroyed,
     header: ({ exchange }, name) => exchange.request.headers[name],
     handle: (
-      { route, exchange, body, permit, ticket, isOverloaded, reserveBytes, shedEarly },
+      { route, exchange, body, permit, ticket, reserveBytes, shedEarly },
       coordinator,
+      writes,
     ) =>
       route.handle({
         coordinator,
@@ -53,15 +57,16 @@ export function httpProtocol(
         actor: permit.actor,
         head: exchange.request,
         ticket,
-        isOverloaded,
+        writes,
         isGone: () => exchange.request.socket.destroyed,
         reserveBytes,
         shedEarly,
       }),
+    reserve,
     report: (wrapped, { route }, { status }) => wrapped.onHttpResponse(route, status),
     logFailure: ({ route }, err) =>
       logger.error({ err, type: route.api }, 'an error occurred while a request was served'),
     fromError: replyResponse,
-    codeOf: ({ code }) => code,
+    errorOf: ({ code, message = '' }) => code && { code, message },
   };
 }

@@ -26,6 +26,8 @@ export interface ApiResponse {
   readonly contentType?: string;
   /** Undefined: the response is a success or a transaction's outcome. */
   readonly code: ErrorCode | undefined;
+  /** The message that goes with `code`. */
+  readonly message?: string;
   readonly retryAfterMs: number | undefined;
 }
 
@@ -79,7 +81,7 @@ function plainErrorResponse(
   more: { readonly detail?: string | undefined; readonly code?: Subcode | undefined } = {},
 ): ApiResponse {
   const body = jsonTextWithEscapedKeywords({ message, code: more.code, detail: more.detail });
-  return { status: ERROR_CODES.INVALID_REQUEST.http, body, code, retryAfterMs: undefined };
+  return { status: ERROR_CODES.INVALID_REQUEST.http, body, code, message, retryAfterMs: undefined };
 }
 
 export function invalidResponse(message: string): ApiResponse {
@@ -115,6 +117,7 @@ export function errorResponse(
     status: ERROR_CODES[code].http,
     body: jsonTextWithEscapedKeywords(fields),
     code,
+    message,
     retryAfterMs: more.retryAfterMs,
   };
 }

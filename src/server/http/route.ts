@@ -4,8 +4,10 @@ import type { Priority } from '../../base/priority.ts';
 import type { Actor } from '../../engine/commands/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { RequestHead } from '../listener/access-control.ts';
+import type { AdmissionRule } from '../listener/admission.ts';
 import type { ErrorReply } from '../listener/reply.ts';
 import type { Ticket } from '../listener/ticket.ts';
+import type { RequestWrites } from '../listener/writes.ts';
 import type { Parameters } from './request-body.ts';
 import type { ApiResponse } from './response.ts';
 
@@ -22,11 +24,8 @@ export interface ApiRequest {
   readonly head: RequestHead;
   /** Tracks the concurrency slot that the request holds. */
   readonly ticket: Ticket;
-  /**
-   * The node is over its in-flight limits. The remaining capacity is reserved for running
-   * transactions, so new work must be refused.
-   */
-  readonly isOverloaded: boolean;
+  /** Records a write that bypasses `coordinator`. Absent where no limit can refuse a request. */
+  readonly writes?: RequestWrites;
   /** The refusal of a request that would create this transaction, if the node sheds it. */
   readonly shedEarly: (gid: string) => ErrorReply | undefined;
   /** Whether the client has disconnected. */
@@ -41,22 +40,15 @@ export interface ApiRequest {
 export type Method = 'GET' | 'POST' | 'DELETE';
 type Handle = (request: ApiRequest) => Promise<ApiResponse> | ApiResponse;
 
-export interface Route {
+export interface Route extends AdmissionRule {
   readonly method: Method;
   readonly path: string;
   /** The metrics label: from a fixed set, whatever the client sent (docs/protocol.md §12.27). */
   readonly api: string;
-  /** Under load, `admission` (new work) is refused before `progress` (running work). */
-  readonly priority: Priority;
   /** The route is served without the engine, and so also during startup. */
   readonly standalone: boolean;
   /** A health probe is never refused for load, and not counted in the metrics. */
   readonly isProbe?: boolean;
-  /**
-   * The route's requests may wait for a transaction. Its handler then exchanges their concurrency
-   * slot for a waiting slot, through `ticket`.
-   */
-  readonly mayWait?: boolean;
   readonly handle: Handle;
 }
 
@@ -67,8 +59,8 @@ export function route(method: Method, name: string, priority: Priority, handle: 
   return { method, path: PREFIX + name, api, priority, standalone: false, handle };
 }
 
-export function waitingRoute(method: Method, name: string, handle: Handle): Route {
-  return { ...route(method, name, 'admission', handle), mayWait: true };
+export function overflowRoute(method: Method, name: string, handle: Handle): Route {
+  return { ...route(method, name, 'admission', handle), mayOverflow: true };
 }
 
 export function standaloneRoute(name: string, handle: Handle): Route {

@@ -25,7 +25,7 @@ export class Uploads {
 
   /**
    * Returns a ticket for the request's slot, or undefined if it is refused. The caller must later
-   * call `arrived` and the ticket's `leave`. A request that may wait for a transaction's result
+   * call `arrived` and the ticket's `leave`. A request whose body decides its priority
    * can get an overflow slot instead of a regular one (listener/admission.ts).
    */
   enter(route: Route, request: Incoming, address: string): AdmissionTicket | undefined {
@@ -34,7 +34,7 @@ export class Uploads {
       const [evicted] = this.#arriving.evictableFor(networkOf(address));
       if (evicted === undefined) {
         const bodyBytes = bodyBytesOf(request);
-        const overflows = route.mayWait === true && admission.enterOverflow(bodyBytes);
+        const overflows = route.mayOverflow === true && admission.enterOverflow(bodyBytes);
         return overflows ? new AdmissionTicket(admission, { bodyBytes }) : undefined;
       }
       this.#arriving.delete(evicted);
@@ -53,7 +53,8 @@ export class Uploads {
   }
 }
 
-function bodyBytesOf({ headers }: Incoming): number {
+/** NaN if the request does not declare its length. */
+export function bodyBytesOf({ headers }: Incoming): number {
   return headers['transfer-encoding'] === undefined
     ? Number(headers['content-length'] ?? 0)
     : Number.NaN;

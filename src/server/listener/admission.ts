@@ -9,9 +9,11 @@
 // with large requests would starve all others.
 //
 // A request that waits for a transaction's result costs only memory. It trades its slot for a
-// waiting slot (ticket.ts), and keeps its bytes, because the transaction stays in memory. Only a
-// request's body says whether it waits. So if a small request that may wait finds no slot, its body
-// is read in the *overflow*, whose capacity is the number of free waiting slots. Those bodies may
+// waiting slot (ticket.ts), and keeps its bytes, because the transaction stays in memory.
+//
+// On some routes, such as submit, only the body says whether a request waits, or belongs to an
+// accepted transaction. If such a request is small and finds no slot, its body is read in the
+// *overflow*, whose capacity is the number of free waiting slots and a tenth more. Those bodies may
 // never arrive (Slowloris), and nothing evicts them, so they get only a small share of the bytes.
 
 import type { Priority } from '../../base/priority.ts';
@@ -98,7 +100,7 @@ export class Admission {
   enterOverflow(bodyBytes: number): boolean {
     const hasCapacity =
       bodyBytes <= SMALL_BYTES &&
-      this.#overflow + this.#waiting < this.waitingMax &&
+      this.#overflow + this.#waiting < capacityOf('progress', this.waitingMax) &&
       this.#overflowBytes < OVERFLOW_BYTES_FRACTION * this.#limits.inflightBytesMax;
     if (!hasCapacity) return false;
     this.#overflow += 1;
@@ -140,6 +142,22 @@ export class Admission {
   releaseBytes(count: number): void {
     this.#bytes -= count;
   }
+}
+
+/** How a route or a gRPC method is admitted. */
+export interface AdmissionRule {
+  /** Under load, `admission` (new work) is refused before `progress` (running work). */
+  readonly priority: Priority;
+  /**
+   * Only a request's body says whether it is new work, advances an accepted transaction, or waits.
+   * The handler says so through the request's `Ticket`, before it uses the engine.
+   */
+  readonly mayOverflow?: boolean;
+}
+
+/** A small body is read in the reserve of bytes if it may turn out to advance accepted work. */
+export function priorityOfBody({ priority, mayOverflow }: AdmissionRule, bytes: number): Priority {
+  return mayOverflow === true && bytes <= SMALL_BYTES ? 'progress' : priority;
 }
 
 function capacityOf(priority: Priority, max: number): number {

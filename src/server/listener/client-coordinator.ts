@@ -1,21 +1,31 @@
-// The engine for one request, which tells admission control whether its client still waits.
+// The engine for one request. It tells admission control whether the client still waits, and records
+// the request's writes.
 
 import type { OperationRequest } from '../../engine/commands/index.ts';
+import { gidsOf } from '../../engine/execution/index.ts';
 import type { Coordinator, ListFilter, TopicFilter } from '../../engine/operations/index.ts';
+import type { RequestWrites } from './writes.ts';
 
 type Result<Method extends keyof Coordinator> = ReturnType<Required<Coordinator>[Method]>;
 
 export class ClientCoordinator implements Coordinator {
   readonly #engine: Coordinator;
   readonly #isGone: () => boolean;
+  readonly #writes: RequestWrites | undefined;
 
-  constructor(engine: Coordinator, isGone: () => boolean) {
+  constructor(engine: Coordinator, isGone: () => boolean, writes: RequestWrites | undefined) {
     this.#engine = engine;
     this.#isGone = isGone;
+    this.#writes = writes;
   }
 
-  execute(request: OperationRequest, timeoutMs: number): Result<'execute'> {
-    return this.#engine.execute(request, timeoutMs, this.#isGone);
+  async execute(request: OperationRequest, timeoutMs: number): Result<'execute'> {
+    const outcome = await this.#engine.execute(request, timeoutMs, this.#isGone);
+    this.#writes?.recordOutcome(outcome, gidsOf(request)[0]);
+    return outcome;
+  }
+  isStored(gid: string): boolean {
+    return this.#engine.isStored?.(gid) === true;
   }
   waitResult(gid: string, progressAfter?: number): Result<'waitResult'> {
     return this.#engine.waitResult(gid, progressAfter);

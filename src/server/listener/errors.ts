@@ -100,7 +100,8 @@ export const ERROR_CODES = {
     grpc: 14,
     retryable: true,
     outcome: 'none',
-    meaning: 'This node is starting, and is still loading its data.',
+    meaning:
+      'This node is starting, and is still loading its data. Or a signal is for a scheduled run that is still queued.',
   },
   RECOVERING: {
     http: 503,

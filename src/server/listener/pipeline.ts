@@ -4,6 +4,8 @@
 //   RP1. A handler reaches the engine only through `execute`, which needs a `Permit`: proof that
 //        the request was authorized.
 //   RP2. Each admitted request calls `leave` once.
+//   RP3. Whatever can refuse a request after its handler has begun runs inside `execute`, so that
+//        the refusal is checked against the request's writes (writes.ts).
 
 import type { Logger } from '../../base/ports.ts';
 import { systemClock } from '../../base/system.ts';
@@ -26,6 +28,7 @@ import { InvalidRequestError } from './errors.ts';
 import { type ErrorReply, errorReply, invalidReply, RETRY_LATER, refusedReply } from './reply.ts';
 import type { RequestWrapper, WrappedRequest } from './request-wrapper.ts';
 import type { AdmissionTicket } from './ticket.ts';
+import { RequestWrites, type ResponseError } from './writes.ts';
 
 export interface PipelineDeps {
   readonly authorizer: AccessControl;
@@ -56,11 +59,19 @@ export interface Protocol<RawRequest, Request, Response> {
   /** Whether the client has disconnected, or cancelled the request. */
   isGone(request: Request): boolean;
   header(request: Request, name: string): unknown;
-  handle(request: Request, engine: Coordinator): Promise<Response> | Response;
+  /** The writes through `engine` are recorded. A handler records any others in `writes`. */
+  handle(
+    request: Request,
+    engine: Coordinator,
+    writes: RequestWrites,
+  ): Promise<Response> | Response;
+  /** Counts the response against the limit on bytes in flight. @throws OverloadedError */
+  reserve?(request: Request, response: Response): void;
   report(wrapped: WrappedRequest, request: Request, response: Response): void;
   logFailure(request: Request, error: unknown): void;
   fromError(reply: ErrorReply): Response;
-  codeOf(response: Response): string | undefined;
+  /** Undefined: the response is a success, or about a transaction. */
+  errorOf(response: Response): ResponseError | undefined;
 }
 
 export class RequestPipeline<RawRequest, Request extends PermittedRequest, Response> {
@@ -123,22 +134,34 @@ export class RequestPipeline<RawRequest, Request extends PermittedRequest, Respo
     const coordinator =
       this.#deps.coordinator() ?? (protocol.isStandalone(request) ? NO_ENGINE : undefined);
     if (coordinator === undefined) return protocol.fromError(health.draining ? DRAINING : STARTING);
+    const writes = new RequestWrites();
+    let response: Response;
     try {
-      const own = new ClientCoordinator(coordinator, () => protocol.isGone(request));
+      const own = new ClientCoordinator(coordinator, () => protocol.isGone(request), writes);
       const engine = authorizer.engineFor(request.permit, own);
       const wrapped = wrapRequest?.(engine, (name) => protocol.header(request, name));
-      const response = await protocol.handle(request, wrapped ?? engine);
+      response = await protocol.handle(request, wrapped ?? engine, writes);
       if (wrapped !== undefined) protocol.report(wrapped, request, response);
-      authorizer.onResponse(request.permit, protocol.codeOf(response));
-      return response;
+      const error = protocol.errorOf(response);
+      authorizer.onResponse(request.permit, error?.code);
+      // Also covers the writes that are no commands, such as a change of the members.
+      if (error === undefined) writes.record();
+      protocol.reserve?.(request, response);
     } catch (error) {
-      if (error instanceof OverloadedError)
-        return protocol.fromError(errorReply('OVERLOADED', error.message, RETRY_LATER));
-      if (error instanceof InvalidRequestError)
-        return protocol.fromError(invalidReply(error.message));
-      protocol.logFailure(request, error);
-      return protocol.fromError(errorReply('INTERNAL', 'internal error'));
+      response = protocol.fromError(this.#replyTo(request, error));
     }
+    // A read may write an audit record, which is no effect that a client asked for.
+    if (!request.permit.rule.isMutating) return response;
+    const correction = writes.correctionOf(protocol.errorOf(response));
+    return correction === undefined ? response : protocol.fromError(correction);
+  }
+
+  #replyTo(request: Request, error: unknown): ErrorReply {
+    if (error instanceof OverloadedError)
+      return errorReply('OVERLOADED', error.message, RETRY_LATER);
+    if (error instanceof InvalidRequestError) return invalidReply(error.message);
+    this.#protocol.logFailure(request, error);
+    return errorReply('INTERNAL', 'internal error');
   }
 
   /** Frees the request's concurrency slot, which `ticket` tracks, and its `bytes`. */

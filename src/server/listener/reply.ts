@@ -3,6 +3,7 @@
 // ONGOING, which dtm's clients read as the transaction's result (architecture.md P7;
 // docs/protocol.md §1.2).
 
+import { RUN_NOT_STARTED } from '../../engine/execution/index.ts';
 import type { OperationOutcome, ReadOutcome, RefusalCode } from '../../engine/operations/index.ts';
 import {
   ACCEPTED_BEFORE,
@@ -126,6 +127,10 @@ function resultReply(result: OperationResult): Reply {
       // A repeated request was rejected, but its transaction exists. The reply has no code, because
       // the codes for invalid requests all tell clients that nothing was recorded.
       if (result.code === ACCEPTED_BEFORE) return errorReply(undefined, result.message);
+      // The result has the code OVERLOADED, which nodes of every release answer with 503. No load is
+      // to blame, and every released SDK retries STARTING too.
+      if (result.message === RUN_NOT_STARTED)
+        return errorReply('STARTING', result.message, RETRY_LATER);
       if (result.code === 'QUARANTINED' || result.code === 'OVERLOADED')
         return errorReply(result.code, result.message, RETRY_LATER);
       return result.code === 'FORBIDDEN' ||

@@ -1,24 +1,32 @@
 // A ticket tracks the concurrency slot that an admitted request holds until its response
 // (admission.ts). The handler may exchange one kind of slot for another: a regular slot to do work,
 // a waiting slot to wait for a transaction, or an overflow slot, in which a request that found no
-// regular slot is read to see whether it will only wait.
+// regular slot is read to see whether it only waits, or may use the reserve.
 //
-// Invariants: a request holds exactly one slot. A refusal here comes before the request has
-// changed anything.
+// Invariant: a request holds exactly one slot.
 
 import type { Priority } from '../../base/priority.ts';
 import { type Admission, OverloadedError } from './admission.ts';
 
 export const TOO_MANY_REQUESTS =
   'this node serves too many requests at the moment (api.inflightRequestsMax)';
+const OVER_LIMITS =
+  'this node serves too many requests at the moment (api.inflightRequestsMax or api.inflightBytesMax)';
 const TOO_MANY_QUEUED = 'too many requests are queued for their commit on this node';
 const TOO_MANY_WAITING =
   'too many requests wait for their transactions on this node (api.waitingRequestsMax)';
 
-/** The handler of a route that `mayWait` calls `work` or `wait` before it uses the engine. */
+/** The handler of a route that `mayOverflow` calls `work` or `wait` before it uses the engine. */
 export interface Ticket {
-  /** Exchanges an overflow slot, if it holds one, for a regular slot. @throws OverloadedError */
+  /**
+   * Exchanges an overflow slot, if it holds one, for a regular slot. New work is refused if it has
+   * been read in the reserve.
+   *
+   * @throws OverloadedError
+   */
   work(priority: Priority): void;
+  /** Like `work` for running work, but returns false if the reserve is used up. */
+  tryUseReserve(): boolean;
   /** Exchanges the request's slot for a waiting slot. @throws OverloadedError */
   wait(): void;
   /**
@@ -44,6 +52,7 @@ const ignore = (): void => undefined;
 /** For a request that bypasses admission control. */
 export const UNLIMITED: Ticket = {
   work: ignore,
+  tryUseReserve: () => true,
   wait: ignore,
   tryWait: ignore,
   withSemaphore: (timeoutMs, run) => run(timeoutMs),
@@ -64,6 +73,7 @@ export class AdmissionTicket implements Ticket {
   readonly #observer: WaitObserver | undefined;
   readonly #overflowBytes: number;
   #holds: 'slot' | 'overflow' | 'waiting';
+  #isInReserve = false;
 
   /** `holds`: the kind of slot that the request was admitted to. */
   constructor(admission: Admission, holds: 'slot' | Overflow, observer?: WaitObserver) {
@@ -73,11 +83,29 @@ export class AdmissionTicket implements Ticket {
     this.#observer = observer;
   }
 
+  /**
+   * Samples the load when the body has arrived. By the time the request is dequeued, newer requests
+   * would make the node look overloaded.
+   */
+  received(): void {
+    this.#isInReserve = this.#admission.isOverloaded;
+  }
+
   work(priority: Priority): void {
-    if (this.#holds !== 'overflow') return;
-    if (!this.#admission.enter(priority)) throw new OverloadedError(TOO_MANY_REQUESTS);
+    if (priority === 'admission' && this.#isInReserve) throw new OverloadedError(OVER_LIMITS);
+    if (!this.#tryWork(priority)) throw new OverloadedError(TOO_MANY_REQUESTS);
+  }
+
+  tryUseReserve(): boolean {
+    return this.#tryWork('progress');
+  }
+
+  #tryWork(priority: Priority): boolean {
+    if (this.#holds !== 'overflow') return true;
+    if (!this.#admission.enter(priority)) return false;
     this.#admission.leaveOverflow(this.#overflowBytes);
     this.#holds = 'slot';
+    return true;
   }
 
   wait(): void {

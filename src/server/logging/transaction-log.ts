@@ -47,6 +47,7 @@ export class TransactionLog implements TransactionObserver {
       // A logged transaction's refusal goes through `execute`.
       shedEarly: (client, gid) =>
         this.#isLogged(gid) ? undefined : inner.shedEarly?.(client, gid),
+      isStored: (gid) => inner.isStored?.(gid) === true,
       waitResult: (gid, progressAfter) => {
         const outcome = inner.waitResult(gid, progressAfter);
         return this.#isLogged(gid) ? this.#waited(gid, outcome) : outcome;

@@ -175,7 +175,6 @@ export class Node {
       actor: { method: 'local', name: 'operator', roles: ['admin'], address: '' },
       head: { socket: new Socket(), headers: {} },
       ticket: UNLIMITED,
-      isOverloaded: false,
       shedEarly: () => undefined,
       isGone: () => false,
       reserveBytes: () => undefined,

@@ -50,12 +50,15 @@ import { checkpointAsOf } from './versions.ts';
 
 export const NOT_DURABLE = 'this transaction is not a durable workflow';
 
+/** Nodes recognize the result by this text, also from a leader of another release. */
+export const RUN_NOT_STARTED =
+  'this run is queued in its schedule, and takes no signal until it starts; nothing was changed';
+
 /** Clients retry this, so a signal reaches a run that starts within their timeout. */
 const NOT_STARTED: OperationResult = {
   kind: 'error',
   code: 'OVERLOADED',
-  message:
-    'this run is queued in its schedule, and takes no signal until it starts; nothing was changed',
+  message: RUN_NOT_STARTED,
 };
 
 /**

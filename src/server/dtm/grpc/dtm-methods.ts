@@ -72,7 +72,7 @@ function transactionMethods(options: MethodsOptions): readonly Method<DtmMessage
         async (coordinator, message: DtmRequest, ticket) =>
           empty(await requests.submit(coordinator, transactionOf(message), ticket)),
       ),
-      mayWait: true,
+      mayOverflow: true,
       newGid: ({ Gid, TransType }) =>
         TransType === 'saga' && validateGid(Gid) === undefined ? Gid : undefined,
     },
@@ -97,10 +97,20 @@ function transactionMethods(options: MethodsOptions): readonly Method<DtmMessage
         return empty(await requests.registerBranch(coordinator, branch));
       },
     ),
-    method('PrepareWorkflow', 'admission', asInternal, async (coordinator, message: DtmRequest) => {
-      const reply = await requests.prepareWorkflow(coordinator, transactionOf(message));
-      return reply.kind === 'success' ? { ...reply, value: progressesReply(reply.value) } : reply;
-    }),
+    {
+      ...method(
+        'PrepareWorkflow',
+        'admission',
+        asInternal,
+        async (coordinator, message: DtmRequest, ticket) => {
+          const reply = await requests.prepareWorkflow(coordinator, transactionOf(message), ticket);
+          return reply.kind === 'success'
+            ? { ...reply, value: progressesReply(reply.value) }
+            : reply;
+        },
+      ),
+      mayOverflow: true,
+    },
   ];
 }
 

@@ -18,7 +18,6 @@ import { type Authorizer, newGidFor, ruleOf } from '../../access/index.ts';
 import { jsonText, jsonTextWithEscapedKeywords } from '../../http/json-text.ts';
 import type { ApiResponse } from '../../http/response.ts';
 import type { ApiRequest, Route } from '../../http/route.ts';
-import { OverloadedError } from '../../listener/admission.ts';
 import { InvalidRequestError } from '../../listener/errors.ts';
 import {
   type ErrorReply,
@@ -28,7 +27,7 @@ import {
   successReply,
 } from '../../listener/reply.ts';
 import { subcodeOfTransaction } from '../../listener/subcodes.ts';
-import { isWaitingSubmit, type TransactionRequests } from '../index.ts';
+import type { TransactionRequests } from '../index.ts';
 import { parseJson } from '../json-body.ts';
 import type { TransactionBodyReader } from './transaction-body.ts';
 
@@ -44,8 +43,6 @@ const INVALID_REQUEST = -32_600;
 const METHOD_NOT_FOUND = -32_601;
 const INTERNAL_ERROR = -32_603;
 const FAILURE = -32_901;
-const OVER_LIMITS =
-  'this node serves too many requests at the moment (api.inflightRequestsMax or api.inflightBytesMax)';
 const SHOWN_LENGTH_MAX = 60;
 /** Bounds the id's JSON text, because it is echoed. */
 const ID_LENGTH_MAX = 1_024;
@@ -62,7 +59,7 @@ const PROGRESS_METHODS: ReadonlySet<string> = new Set(['abort', 'registerBranch'
 type Procedure = (
   coordinator: Coordinator,
   params: string,
-  request: Pick<ApiRequest, 'actor' | 'ticket' | 'isOverloaded'>,
+  request: Pick<ApiRequest, 'actor' | 'ticket'>,
 ) => Promise<Reply<unknown>>;
 
 interface Call {
@@ -129,11 +126,8 @@ export function procedures({ reader, requests }: JsonRpcOptions): ReadonlyMap<st
     ],
     [
       'submit',
-      async (coordinator, params, { ticket, isOverloaded }) => {
-        const transaction = reader.readTransaction(params);
-        if (isOverloaded && !isWaitingSubmit(transaction)) throw new OverloadedError(OVER_LIMITS);
-        return requests.submit(coordinator, transaction, ticket);
-      },
+      async (coordinator, params, { ticket }) =>
+        requests.submit(coordinator, reader.readTransaction(params), ticket),
     ],
     [
       'abort',
@@ -215,19 +209,15 @@ export function jsonRpcRoute(options: JsonRpcOptions): Route {
   const byName = procedures(options);
 
   async function handle(request: ApiRequest): Promise<ApiResponse> {
-    const { coordinator, text, isOverloaded, actor, ticket } = request;
+    const { coordinator, text, actor, ticket } = request;
     const call = orInvalid(
       () => readCall(text(), options.limits),
       (message) => invalidCall(NO_ID, PARSE_ERROR, message),
     );
     if (call.kind === 'noCall') return invalidCallResponse(call);
-    if (PROGRESS_METHODS.has(call.method)) ticket.work('progress');
-    // `ticket` is the request's concurrency slot. A submit takes its slot later, because the kind
-    // depends on whether it waits for the result. `isOverloaded`: the node must refuse new work.
-    else if (call.method !== 'submit') {
-      if (isOverloaded) throw new OverloadedError(OVER_LIMITS);
-      ticket.work('admission');
-    }
+    // A submit takes its concurrency slot later, because the kind depends on its parameters.
+    if (call.method !== 'submit')
+      ticket.work(PROGRESS_METHODS.has(call.method) ? 'progress' : 'admission');
     const procedure = byName.get(call.method);
     if (procedure === undefined) {
       const shown = call.method.slice(0, SHOWN_LENGTH_MAX);
@@ -253,7 +243,7 @@ export function jsonRpcRoute(options: JsonRpcOptions): Route {
     // Which method is called is known only from the body.
     priority: 'progress',
     standalone: false,
-    mayWait: true,
+    mayOverflow: true,
     handle,
   };
 }

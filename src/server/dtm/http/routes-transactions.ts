@@ -14,10 +14,10 @@ import {
 } from '../../http/response.ts';
 import {
   type ApiRequest,
+  overflowRoute,
   type Route,
   route,
   standaloneRoute,
-  waitingRoute,
 } from '../../http/route.ts';
 import type { TransactionRequests } from '../index.ts';
 import { readBack } from '../workflow-requests.ts';
@@ -74,10 +74,11 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
   async function prepareWorkflow({
     coordinator,
     text,
+    ticket,
     reserveBytes,
   }: ApiRequest): Promise<ApiResponse> {
     const transaction = reader.readTransaction(text());
-    const reply = await requests.prepareWorkflow(coordinator, transaction);
+    const reply = await requests.prepareWorkflow(coordinator, transaction, ticket);
     if (reply.kind !== 'success') return replyResponse(reply);
     // Counts the response's memory against the node's limit while it is built.
     reserveBytes(estimatedMemoryBytes(reply.value));
@@ -104,14 +105,14 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
     ),
     standaloneRoute('version', () => valueResponse({ version })),
     route('POST', 'prepare', 'admission', prepare),
-    waitingRoute('POST', 'submit', submit),
+    overflowRoute('POST', 'submit', submit),
     route('POST', 'abort', 'progress', abort),
     // Old Node and PHP clients use the aliases. The priority is `progress`, because a client aborts
     // its transaction if a registration is refused.
     ...['registerBranch', 'registerXaBranch', 'registerTccBranch'].map((name) =>
       route('POST', name, 'progress', registerBranch),
     ),
-    route('POST', 'prepareWorkflow', 'admission', prepareWorkflow),
+    overflowRoute('POST', 'prepareWorkflow', prepareWorkflow),
     route('POST', 'forceStop', 'progress', forceStop),
     route('POST', 'resetNextCronTime', 'progress', resetNextCronTime),
     ...workflowRoutes(reader, requests.workflows, options.hasSkippedTime),

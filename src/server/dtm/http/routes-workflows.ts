@@ -3,10 +3,11 @@
 // checkpoints.
 
 import { randomUUID } from 'node:crypto';
+import { priorityOfGid } from '../../../engine/operations/index.ts';
 import { cancellationResultOf } from '../../../engine/patterns/index.ts';
 import type { Checkpoint, Signal, Transaction } from '../../../engine/transaction/index.ts';
 import { type ApiResponse, replyResponse, valueResponse } from '../../http/response.ts';
-import { type ApiRequest, type Route, route, waitingRoute } from '../../http/route.ts';
+import { type ApiRequest, overflowRoute, type Route, route } from '../../http/route.ts';
 import { InvalidRequestError } from '../../listener/errors.ts';
 import type { Reply } from '../../listener/reply.ts';
 import { subcodeOfWorkflow } from '../../listener/subcodes.ts';
@@ -53,6 +54,7 @@ export function workflowRoutes(
   /** A run's events are dropped, because it has made them without seeing the signal. */
   async function signalWithStart(request: ApiRequest): Promise<ApiResponse> {
     const transaction = reader.readTransaction(request.text());
+    request.ticket.work(priorityOfGid(transaction.gid, request.coordinator));
     const raw = signalIn(bodyOf(request).nested('signal'), limits);
     const first = leaseReleasingCheckpoint();
     const reply = await requests.start(request.coordinator, transaction, first, raw);
@@ -83,11 +85,11 @@ export function workflowRoutes(
     route('POST', 'startWorkflow', 'admission', start),
     route('POST', 'checkpointWorkflow', 'progress', checkpoint),
     route('POST', 'signalWorkflow', 'progress', signal),
-    route('POST', 'signalWithStartWorkflow', 'admission', signalWithStart),
+    overflowRoute('POST', 'signalWithStartWorkflow', signalWithStart),
     route('POST', 'tryCancelWorkflow', 'progress', (request) =>
       tryCancel(reader, requests, request),
     ),
-    waitingRoute('GET', 'queryWorkflow', (request) => query(requests, request)),
+    overflowRoute('GET', 'queryWorkflow', (request) => query(requests, request)),
   ];
 }
 

@@ -307,6 +307,23 @@ describe('OQ13: a queued run', () => {
     },
   );
 
+  it('refuses a signal without blaming load', async () => {
+    const cluster = await started();
+    const review = defineWorkflow({
+      name: 'review',
+      signals: { approval: typed<string>() },
+      run: (flow) => flow.waitFor('approval'),
+    });
+    const options = { id: 'review', every: '1h', paused: true } as const;
+    const schedule = await workerOf(cluster, review).schedule(review, undefined, options);
+    await schedule.trigger();
+    const run = cluster.client.workflow(review, await schedule.trigger());
+    await expect(cluster.run(run.signal('approval', 'yes'))).rejects.toMatchObject({
+      outcome: 'none',
+      message: expect.stringMatching(/^(?!.*overloaded).*this run is queued/) as unknown,
+    });
+  });
+
   it('gets a signal once it has started', async () => {
     const cluster = await started();
     const review = defineWorkflow({

@@ -13,13 +13,15 @@ it.each([
 ])('a waiting %s may be shed with api.admissionControl: %s', async (type, flag, mayShed) => {
   const config = configWith({ 'api.admissionControl': flag });
   const admission = new Admission({ inflightRequestsMax: 2, inflightBytesMax: 1_000 });
-  admission.enter('admission');
+  // An accepted transaction queues only once the reserve is used up.
+  while (admission.enter('progress'));
+  admission.enterOverflow(0);
   admission.semaphore.tryAcquire();
   const acquire = vi.spyOn(admission.semaphore, 'acquire').mockResolvedValue(undefined);
   const submitted = new TransactionRequests(requestsOptionsOf(config), testEgress()).submit(
     new FakeCoordinator(),
     { gid: 'g', type, options: { waitResult: true } } as never,
-    new AdmissionTicket(admission, 'slot'),
+    new AdmissionTicket(admission, { bodyBytes: 0 }),
   );
   await expect(submitted).rejects.toMatchObject({ code: 'OVERLOADED' });
   expect(acquire.mock.calls).toEqual([[5_000, mayShed]]);

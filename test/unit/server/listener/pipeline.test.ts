@@ -9,9 +9,12 @@ function pipelineOf(authorizer: object, protocol: object, engine = {}) {
 }
 
 it('RP1: a handler gets only the engine that the permit allows, and its outcome is reported', async () => {
-  const permit = {} as never;
+  const permit = { rule: {} } as never;
   const authorizer = { engineFor: vi.fn(() => 'restricted'), onResponse: vi.fn() };
-  const protocol = { handle: (_: unknown, engine: unknown) => engine, codeOf: () => 'CODE' };
+  const protocol = {
+    handle: (_: unknown, engine: unknown) => engine,
+    errorOf: () => ({ code: 'CODE' }),
+  };
   expect(await pipelineOf(authorizer, protocol).execute({ permit })).toBe('restricted');
   expect(authorizer.engineFor).toHaveBeenCalledWith(permit, expect.any(ClientCoordinator));
   expect(authorizer.onResponse).toHaveBeenCalledWith(permit, 'CODE');
@@ -19,10 +22,16 @@ it('RP1: a handler gets only the engine that the permit allows, and its outcome 
 
 it('the engine can ask whether the client of a request has gone', async () => {
   const authorizer = { engineFor: (_: unknown, engine: unknown) => engine, onResponse: vi.fn() };
-  const engine = { execute: (_: unknown, __: number, isGone: () => boolean) => isGone() };
-  const handle = (_: unknown, given: { execute: () => unknown }) => given.execute();
-  const pipeline = pipelineOf(authorizer, { handle, isGone: () => true, codeOf: vi.fn() }, engine);
-  expect(await pipeline.execute({ permit: {} as never })).toBe(true);
+  const engine = {
+    execute: (_: unknown, __: number, isGone: () => boolean) => ({
+      kind: 'refused',
+      isGone: isGone(),
+    }),
+  };
+  const handle = (_: unknown, given: ClientCoordinator) =>
+    given.execute({ kind: 'deleteTopic', topic: 't' }, 1);
+  const pipeline = pipelineOf(authorizer, { handle, isGone: () => true, errorOf: vi.fn() }, engine);
+  expect(await pipeline.execute({ permit: { rule: {} } as never })).toMatchObject({ isGone: true });
 });
 
 it.each([

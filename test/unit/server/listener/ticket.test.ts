@@ -28,7 +28,8 @@ it('in any order of requests, the bounds hold and nothing leaks (P8)', () => {
           expect(error).toBeInstanceOf(OverloadedError);
         }
         expect(admission.requests + admission.waiting).toBe(tickets.length);
-        expect([admission.waiting <= 3, admission.requests <= 5]).toEqual([true, true]);
+        // Two slots, and an overflow of the three waiting slots and its reserve.
+        expect([admission.waiting <= 3, admission.requests <= 6]).toEqual([true, true]);
         expect(observed).toBe(admission.waiting);
       }
       for (const ticket of tickets) ticket.leave(0);

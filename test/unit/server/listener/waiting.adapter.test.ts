@@ -12,10 +12,11 @@ import {
   type ServiceError,
 } from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Transaction } from '../../../../src/engine/transaction/index.ts';
 import { LiveSettings } from '../../../../src/server/config/index.ts';
 import { estimatedMemoryBytes } from '../../../../src/server/dtm/http/transaction-text.ts';
+import { Admission } from '../../../../src/server/listener/admission.ts';
 import { createGrpcServer } from '../../../../src/server/node/grpc-api.ts';
 import { until } from '../../../helpers/scheduler-http.ts';
 import {
@@ -72,6 +73,7 @@ async function overHttp(flags: Flags, isJsonRpc = false) {
     server: api,
     gauges: ['api_inflight_requests', 'api_waiting_requests', 'api_inflight_bytes'],
     submit: (waits: boolean) => post('submit', saga({ wait_result: waits })),
+    submitTcc: () => post('submit', { gid: 't1', trans_type: 'tcc' }),
     abort: () => post('abort', { gid: 't1', trans_type: 'tcc' }),
   };
 }
@@ -117,6 +119,7 @@ async function overGrpc(flags: Flags, payloadBytes = 1) {
     server,
     gauges: ['grpc_inflight_calls', 'grpc_waiting_calls', 'grpc_inflight_bytes'],
     submit: (waits: boolean) => call('Submit', { ...message, TransOptions: { WaitResult: waits } }),
+    submitTcc: () => call('Submit', { Gid: 't1', TransType: 'tcc' }),
     abort: () => call('Abort', { Gid: 't1', TransType: 'tcc' }),
     /** Returns a waiting submit on a connection of its own. */
     connect: () => {
@@ -184,6 +187,24 @@ describe.each([
     for (const commit of commits) commit();
     expect(await Promise.all([...others, ...waiting])).toEqual(times(13, () => 'ok'));
     expect([coordinator.requests.length, await countsOf(api)]).toEqual([13, [0, 0, 0]]);
+  });
+
+  it('a new saga is refused in the reserve of bytes, and the submit of a TCC is not', async () => {
+    const api = await start({});
+    const tryReserveBytes = Reflect.get(Admission.prototype, 'tryReserveBytes');
+    // Other requests take all the bytes for new work, just before the first one here asks.
+    const spy = vi.spyOn(Admission.prototype, 'tryReserveBytes');
+    onTestFinished(() => spy.mockRestore());
+    spy.mockImplementationOnce(function (this: Admission, ...all) {
+      tryReserveBytes.call(this, configWith().api.inflightBytesMax, 'admission');
+      return tryReserveBytes.apply(this, all);
+    });
+    expect([await api.submit(false), await api.submit(true), await api.submitTcc()]).toEqual([
+      'OVERLOADED',
+      'OVERLOADED',
+      'ok',
+    ]);
+    expect(api.coordinator.requests).toHaveLength(1);
   });
 
   it('one that is queued for too long is refused, and never recorded', async () => {

@@ -1,0 +1,45 @@
+// Which requests are new work (`admission`), and which advance an accepted transaction (`progress`).
+// Every limit refuses new work first, because a client whose submit, branch or abort was refused
+// could only wait for the timeout (docs/architecture.md §Transactions, priorities). Pure.
+
+import type { Priority } from '../../base/priority.ts';
+import type { OperationRequest } from '../commands/index.ts';
+import type { Coordinator } from './types.ts';
+
+type Gids = Pick<Coordinator, 'isStored'>;
+
+/** The repeat of a first request stays new work, or a retry storm would use up the reserve. */
+export function priorityOf(request: OperationRequest, gids: Gids): Priority {
+  switch (request.kind) {
+    case 'abort':
+    case 'forceStop':
+    case 'registerBranch':
+    case 'changeWorkflow':
+    case 'resetNextCronTime':
+    case 'releaseQuarantine':
+    case 'directive':
+      return 'progress';
+    case 'submit': {
+      const { gid, type, steps } = request.transaction;
+      if (type === 'saga' && steps !== undefined) return 'admission';
+      // The other types follow a prepare, without which TCC and XA have no branches.
+      return type === 'saga' || type === 'msg' ? priorityOfGid(gid, gids) : 'progress';
+    }
+    case 'prepareWorkflow':
+      return priorityOfGid(request.transaction.gid, gids);
+    case 'startWorkflow':
+      return request.signal === undefined
+        ? 'admission'
+        : priorityOfGid(request.transaction.gid, gids);
+    case 'prepare':
+    case 'subscribe':
+    case 'unsubscribe':
+    case 'deleteTopic':
+      return 'admission';
+  }
+}
+
+/** For a request that creates its transaction, or else advances it. */
+export function priorityOfGid(gid: string, gids: Gids): Priority {
+  return gids.isStored?.(gid) === true ? 'progress' : 'admission';
+}
