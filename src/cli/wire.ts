@@ -4,7 +4,8 @@
 // reused connection could not prove that, so only reads may set `keepAlive`.
 
 import type { IncomingMessage } from 'node:http';
-import { Failure, messageOf, usageFailure } from './failure.ts';
+import { certificatesInPem, privateKeyForTls } from '../shared/pem.ts';
+import { Failure, fileFailure, messageOf, usageFailure } from './failure.ts';
 import { readPemFile, readTextFile } from './input-files.ts';
 import type { Globals } from './parameters.ts';
 import type { Terminal } from './terminal.ts';
@@ -54,8 +55,6 @@ export function credentialsOf(
   { tokenFile, ca, cert, key }: Globals,
   { environment }: Terminal,
 ): Credentials {
-  const read = (path: string | undefined) =>
-    path === undefined ? undefined : Buffer.from(readPemFile(path));
   const { ASSENT_TOKEN = '' } = environment;
   const token = (
     tokenFile === undefined ? ASSENT_TOKEN || undefined : readTextFile(tokenFile)
@@ -64,7 +63,7 @@ export function credentialsOf(
     throw usageFailure(`${tokenFile ?? 'ASSENT_TOKEN'} must hold one token, and nothing else`);
   if ((cert === undefined) !== (key === undefined))
     throw usageFailure('--cert and --key must be given together');
-  const tls = { ca: read(ca), cert: read(cert), key: read(key) };
+  const tls = tlsOf({ ca, cert, key });
   try {
     if (cert !== undefined) process.getBuiltinModule('node:tls').createSecureContext(tls);
   } catch (error) {
@@ -73,6 +72,21 @@ export function credentialsOf(
     );
   }
   return { token, tls };
+}
+
+/** @throws Failure */
+function tlsOf({ ca, cert, key }: Pick<Globals, 'ca' | 'cert' | 'key'>): Credentials['tls'] {
+  const certificatesAt = (path: string | undefined): Buffer | undefined => {
+    if (path === undefined) return undefined;
+    const { blocks, problem = '' } = certificatesInPem(readPemFile(path));
+    if (blocks.length === 0) throw fileFailure(path, `it ${problem}`);
+    return Buffer.from(blocks.join(''));
+  };
+  return {
+    ca: certificatesAt(ca),
+    cert: certificatesAt(cert),
+    key: key === undefined ? undefined : Buffer.from(privateKeyForTls(readPemFile(key))),
+  };
 }
 
 /** Resolves when the response headers arrive. @throws NoResponse */

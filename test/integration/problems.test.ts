@@ -147,7 +147,7 @@ it('erasure finds what a list finds, whatever ends the lines', async () => {
   expect(await erase('"order-3\r"')).toMatch(/^0 .*Erased 1 transaction/);
   const folder = mkdtempSync(`${tmpdir()}/assent-gids-`);
   onTestFinished(() => rmSync(folder, { recursive: true }));
-  writeFileSync(`${folder}/gids`, '\ufefforder-4\r\n\r\norder-5\r\n', 'utf16le');
+  writeFileSync(`${folder}/gids`, '\ufefforder-4\r\n\r\n  \r\norder-5\r\n', 'utf16le');
   expect(await erase(`--gids-file ${folder}/gids`)).toMatch(/^0 .*Erased 2 transactions/);
 });
 

@@ -28,7 +28,7 @@ export const ERASE_COMMAND = command({
   example: '--label customer=c-17 --reason "request 4711"',
   args: { gids: { ...many(text('gid', 'Transaction ids.')), isOptional: true } },
   options: {
-    gidsFile: optional(text('file', 'A file with one gid on each line.')),
+    gidsFile: optional(text('file', 'A file with one gid on each line. Blank lines are skipped.')),
     label: optional(
       list(text('key=value', 'Instead of gids: all transactions with all these labels.')),
     ),
@@ -37,7 +37,10 @@ export const ERASE_COMMAND = command({
   },
   prints: [ENDPOINT],
   async run({ gidsFile, label, force, reason, dryRun, yes, ...input }, session) {
-    const listed = gidsFile === undefined ? [] : gidsIn([readTextFile(gidsFile)]);
+    const listed =
+      gidsFile === undefined
+        ? []
+        : gidsIn([readTextFile(gidsFile)]).filter((gid) => gid.trim() !== '');
     if (gidsFile !== undefined && listed.length === 0) throw usageFailure(`${gidsFile} has no gid`);
     const gids = gidsIn([...input.gids, ...listed]);
     if ((gids.length === 0) === (label === undefined))

@@ -3,9 +3,10 @@
 
 // The X.509 library needs this polyfill before it loads.
 import 'reflect-metadata';
-import { createPrivateKey, KeyObject, randomBytes, webcrypto, X509Certificate } from 'node:crypto';
+import { createPrivateKey, KeyObject, randomBytes, webcrypto } from 'node:crypto';
 import { isIP } from 'node:net';
 import * as x509 from '@peculiar/x509';
+import { certificatesInPem } from '../../shared/pem.ts';
 
 /** A certificate and its private key, in PEM format. */
 export interface IssuedCertificate {
@@ -97,11 +98,9 @@ export class Ca {
     const privateKey = privateKeyOf(key);
     if (privateKey.asymmetricKeyDetails?.namedCurve !== 'prime256v1')
       throw new Error('it is not an ECDSA P-256 key');
-    const signer = (
-      certificates.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []
-    )
-      .map((pem) => new X509Certificate(pem))
-      .find((one) => one.ca && one.checkPrivateKey(privateKey));
+    const signer = certificatesInPem(certificates).certificates.find(
+      (one) => one.ca && one.checkPrivateKey(privateKey),
+    );
     if (signer === undefined) throw new Error('it is not the key of the CA certificate beside it');
     const der = privateKey.export({ type: 'pkcs8', format: 'der' });
     const signingKey = await webcrypto.subtle.importKey('pkcs8', der, ALGORITHM, false, ['sign']);

@@ -58,7 +58,8 @@ export interface JoiningSettings {
  * @throws Error
  */
 export function joiningSettings(host: string, template: string): JoiningSettings {
-  const document = parseDocument(template);
+  // Numbers stay text, so that a long id is written back with its digits.
+  const document = parseDocument(template, { schema: 'failsafe', customTags: ['null', 'bool'] });
   const [error] = document.errors;
   if (error !== undefined) throw error;
   const addressAt = (key: string): string => {

@@ -2,6 +2,8 @@
 // secret.
 
 import { createSecureContext, type SecureContext } from 'node:tls';
+import { certificatesForTls, privateKeyForTls } from '../../shared/pem.ts';
+import { serviceTrustOf } from '../../shared/service-trust.ts';
 import { messageOf, UsageError } from '../core/errors.ts';
 import { isUint8Array } from '../core/realms.ts';
 
@@ -21,8 +23,11 @@ type Headers = Readonly<Record<string, string>>;
 /** Headers, or a function that is called for each request, such as to add the trace context. */
 export type HeaderSource = Headers | (() => Headers);
 
-/** @throws UsageError */
-export function secureContextOf(tls: TlsOptions): SecureContext {
+/** `other` is who the CAs verify. @throws UsageError */
+export function secureContextOf(
+  tls: TlsOptions,
+  other: 'cluster' | 'service' = 'cluster',
+): SecureContext {
   const pem = (name: keyof TlsOptions): Buffer | undefined => {
     const value: unknown = tls[name];
     if (value === undefined) return undefined;
@@ -31,12 +36,17 @@ export function secureContextOf(tls: TlsOptions): SecureContext {
     if (bytes?.includes('-----BEGIN ') === true) return bytes;
     throw new UsageError(`tls.${name} must be the content of a PEM file, and not its name`);
   };
-  const parts = { ca: pem('ca'), cert: pem('cert'), key: pem('key') };
-  if ((parts.cert === undefined) !== (parts.key === undefined)) {
+  const [ca, cert, key] = [pem('ca'), pem('cert'), pem('key')];
+  if ((cert === undefined) !== (key === undefined)) {
     throw new UsageError('tls.cert and tls.key must be set together');
   }
   try {
-    return createSecureContext(parts);
+    const cas = ca && certificatesForTls(ca, 'ca');
+    return createSecureContext({
+      ...(other === 'service' ? serviceTrustOf(cas) : { ca: cas }),
+      cert: cert && certificatesForTls(cert, 'cert'),
+      key: key && privateKeyForTls(key),
+    });
   } catch (error) {
     throw new UsageError(`tls cannot be used: ${messageOf(error)}`, error);
   }

@@ -68,7 +68,8 @@ export class Certificate {
     const [cert = '', key = '', ca] = this.#pems;
     try {
       const tokenContext = secureContextOf({ cert, key });
-      const secureContext = ca === undefined ? tokenContext : secureContextOf({ cert, key, ca });
+      const secureContext =
+        ca === undefined ? tokenContext : secureContextOf({ cert, key, ca }, 'service');
       return {
         agent: new Agent({ secureContext, ...POOLING }),
         tokenAgent: new Agent({ secureContext: tokenContext }),

@@ -8,6 +8,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ServiceUrl } from '../../engine/transaction/index.ts';
 import type { Instance } from '../../server/participants/discovery/directory.ts';
+import { certificatesInPem } from '../../shared/pem.ts';
 import {
   distinct,
   type Fields,
@@ -87,7 +88,9 @@ export class Kubernetes implements Registry {
 
   async #pageOf(namespace: string, service: string, position: string): Promise<Page> {
     // Read for every request, because the kubelet rotates the token.
-    const [token, ca] = await Promise.all([this.#read('token'), this.#read('ca.crt')]);
+    const [token, cas] = await Promise.all([this.#read('token'), this.#read('ca.crt')]);
+    // A file without a certificate is passed on, so that TLS trusts nobody.
+    const ca = certificatesInPem(cas).blocks.join('') || cas;
     const query = new URLSearchParams({
       labelSelector: `kubernetes.io/service-name=${service}`,
       limit: String(SLICES_PER_PAGE),

@@ -17,6 +17,7 @@ import {
   type GuardedResponse,
   retryAfterMsOf,
 } from '../../server/egress/index.ts';
+import { certificatesForTls, privateKeyForTls } from '../../shared/pem.ts';
 import type { Attributes, Span } from './span.ts';
 import type { Collector, Delivery } from './span-queue.ts';
 
@@ -89,10 +90,12 @@ export function otlpCollector(
 /** Read again after every failure, so that a renewed certificate needs no restart. */
 async function readTls(config: Config['tracing']): Promise<GuardedRequest['tls']> {
   const { authoritiesFile, certificatesFile, privateKeyFile } = config;
+  const certificatesAt = async (path: string): Promise<string> =>
+    certificatesForTls(await readFile(path), path);
   return {
-    ...(authoritiesFile !== '' && { ca: await readFile(authoritiesFile) }),
-    ...(certificatesFile !== '' && { cert: await readFile(certificatesFile) }),
-    ...(privateKeyFile !== '' && { key: await readFile(privateKeyFile) }),
+    ...(authoritiesFile !== '' && { ca: await certificatesAt(authoritiesFile) }),
+    ...(certificatesFile !== '' && { cert: await certificatesAt(certificatesFile) }),
+    ...(privateKeyFile !== '' && { key: privateKeyForTls(await readFile(privateKeyFile)) }),
   };
 }
 

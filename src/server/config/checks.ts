@@ -154,7 +154,7 @@ function sizeProblems(config: Config): readonly string[] {
 function textProblems(config: Config): readonly string[] {
   const problems: string[] = [];
   const { timeZoneOffset } = config.api;
-  if (timeZoneOffset !== '' && !/^[+-]?(1[0-4]|\d)(\.5|\.75)?$/.test(timeZoneOffset)) {
+  if (timeZoneOffset !== '' && !/^[+-]?(1[0-4]|0?\d)(\.(0|5|75)0*)?$/.test(timeZoneOffset)) {
     problems.push(`api.timeZoneOffset must be hours such as +8 or -3.5, not "${timeZoneOffset}"`);
   }
   if (config.node.dataDir === '') problems.push('node.dataDir must not be empty');

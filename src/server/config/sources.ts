@@ -32,6 +32,13 @@ type SourceLocation = Pick<Assignment, 'rank' | 'name' | 'origin'>;
 
 const DTM_BY_KEY = new Map(DTM_KEYS.map((entry) => [entry.key, entry]));
 
+/** Whether this name, which may be dtm's or a deprecated one, sets a text setting. */
+export function isTextKey(name: string): boolean {
+  const dtmKey = DTM_BY_KEY.get(name);
+  const path = dtmKey?.kind === 'sets' ? dtmKey.path : DEPRECATED_KEYS.get(name)?.path;
+  return SETTINGS.get(path ?? name)?.kind === 'text';
+}
+
 /** Adds one setting to `findings`. Returns false if its name is unknown. */
 export function record(findings: Findings, at: SourceLocation, value: unknown): boolean {
   const dtmKey = DTM_BY_KEY.get(at.name);

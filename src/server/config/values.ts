@@ -246,7 +246,8 @@ export function parseSetting(value: unknown, setting: Setting): Parsed<SettingVa
         : bad(`must be one of ${setting.allowed.join(', ')}, not ${valueExcerpt(value)}`);
     case 'text':
       if (typeof value === 'string') return ok(value);
-      return typeof value === 'number'
+      // A longer number has lost digits when its JSON was parsed.
+      return typeof value === 'number' && Math.abs(value) <= Number.MAX_SAFE_INTEGER
         ? ok(String(value))
         : bad(
             setting.isSecret === true

@@ -12,11 +12,12 @@ import {
   LineCounter,
   type Node,
   parseDocument,
+  type Scalar,
 } from 'yaml';
 import { isObject } from '../../base/parse.ts';
 import { DTM_KEYS } from './dtm-keys.ts';
 import { SCHEMA, SETTINGS } from './schema.ts';
-import { type Findings, record } from './sources.ts';
+import { type Findings, isTextKey, record } from './sources.ts';
 import { fullPathSuggestion, nearest, suggestion } from './suggestions.ts';
 
 const FILE_BYTES_MAX = 1_048_576;
@@ -67,6 +68,11 @@ function holdsOurSection(key: string, value: unknown): boolean {
   return OUR_SECTIONS.includes(key) || Object.entries(value).some((one) => holdsOurSection(...one));
 }
 
+/** A text keeps what was written, because YAML would round a long id, and read 007 as 7. */
+function scalarValue({ value, source }: Scalar, isText: boolean): unknown {
+  return isText && typeof value === 'number' ? source : value;
+}
+
 class YamlReader {
   readonly #file: string;
   readonly #lines: LineCounter;
@@ -94,7 +100,7 @@ class YamlReader {
         this.#section(name, value);
         return;
       }
-      const plain = this.#plain(value);
+      const plain = this.#plain(value, isTextKey(name));
       if (record(this.#findings, { rank: 'file', name, origin }, plain)) return;
       const hint =
         suggestion(name, TOP_LEVEL_NAMES) || (fullPathSuggestion(name, SETTINGS.keys()) ?? '');
@@ -107,7 +113,7 @@ class YamlReader {
     if (node === null || (isScalar(node) && node.value === null)) return;
     this.#eachPair(node, (key, value, origin) => {
       const name = `${section}.${key}`;
-      const plain = this.#plain(value);
+      const plain = this.#plain(value, isTextKey(name));
       if (record(this.#findings, { rank: 'file', name, origin }, plain)) return;
       const siblings = [...SETTINGS.keys(), ...DTM_NAMES]
         .filter((path) => path.startsWith(`${section}.`))
@@ -140,9 +146,9 @@ class YamlReader {
    * Converts a node to plain values. Only aliases of scalars are allowed, because others can expand
    * without bound.
    */
-  #plain(node: Node | null): unknown {
+  #plain(node: Node | null, isText = false): unknown {
     if (node === null) return null;
-    if (isScalar(node)) return node.value;
+    if (isScalar(node)) return scalarValue(node, isText);
     if (isSeq(node)) return node.items.map((item) => this.#plain(item as Node | null));
     if (isMap(node)) {
       return Object.fromEntries(
@@ -153,7 +159,7 @@ class YamlReader {
       );
     }
     const target = node.resolve(this.#document);
-    if (isScalar(target)) return target.value;
+    if (isScalar(target)) return scalarValue(target, isText);
     this.#problem(this.#origin(node), 'an alias must stand for a single value');
     return null;
   }

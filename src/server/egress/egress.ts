@@ -16,6 +16,7 @@ import {
   parseServiceUrl,
   withoutPlainScheme,
 } from '../../engine/transaction/index.ts';
+import { serviceTrustOf } from '../../shared/service-trust.ts';
 import { addressOf, normalizeHost } from '../config/egress-hosts.ts';
 import { rulesOf } from '../config/egress-rules.ts';
 import { configuredRegistryHostsOf, type LiveSettings, proxyChoiceOf } from '../config/index.ts';
@@ -163,7 +164,7 @@ export class Egress implements EgressPolicy {
   /** The cached context for `trustedCas`, which take tens of milliseconds to parse. */
   get secureContext(): SecureContext | undefined {
     if (this.trustedCas !== undefined)
-      this.#secureContext ??= createSecureContext({ ca: this.trustedCas });
+      this.#secureContext ??= createSecureContext(serviceTrustOf(this.trustedCas));
     return this.#secureContext;
   }
 

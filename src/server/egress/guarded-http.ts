@@ -12,6 +12,7 @@ import { buildConnector, Client, type Dispatcher } from 'undici';
 import { asError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { systemClock } from '../../base/system.ts';
+import { serviceTrustOf } from '../../shared/service-trust.ts';
 import { DEFAULT_PARTICIPANTS_CONFIG } from '../participants/config.ts';
 import type { Network } from './network.ts';
 import { proxiedConnector } from './proxied.ts';
@@ -215,9 +216,8 @@ function trustOf(
   url: URL,
   own: Tls,
 ): Tls & Pick<ConnectionOptions, 'secureContext'> {
-  if (egress.trustedCas === undefined || url.protocol !== 'https:' || own.ca !== undefined)
-    return own;
-  return own.cert === undefined
-    ? { secureContext: egress.secureContext }
-    : { ...own, ca: egress.trustedCas };
+  if (url.protocol !== 'https:') return own;
+  if (egress.trustedCas !== undefined && own.ca === undefined && own.cert === undefined)
+    return { secureContext: egress.secureContext };
+  return { ...own, ...serviceTrustOf(own.ca ?? egress.trustedCas) };
 }

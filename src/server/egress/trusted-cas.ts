@@ -5,29 +5,28 @@ import { join } from 'node:path';
 import { rootCertificates } from 'node:tls';
 import { asError } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
+import { certificatesInPem, type PemCertificates } from '../../shared/pem.ts';
 import type { Config } from '../config/index.ts';
 
 const FILES_MAX = 2_000;
 const FILE_BYTES_MAX = 4 * 1_024 * 1_024;
-const CERTIFICATE = /-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]+-----END CERTIFICATE-----/g;
 
 /** Node's CAs and the configured ones, as PEM. Undefined: none is configured. */
 export function readTrustedCas(egress: Config['egress'], logger: Logger): string | undefined {
   const { authoritiesFile, authoritiesDirs } = egress;
+  const warn = (file: string, reason: string): void =>
+    logger.warn({ file, reason }, 'CAs for outgoing TLS cannot be read');
   const configured = [authoritiesFile, ...authoritiesDirs.split(':')]
     .filter(Boolean)
     .flatMap((file) => {
       // As in Go, an unreadable path does not stop the start: the defaults come from SSL_CERT_FILE
       // and SSL_CERT_DIR, which may be meant for other programs.
       try {
-        const found = certificatesAt(file);
-        if (found.length === 0) throw new Error('it holds no certificate in PEM form');
-        return found;
+        const { blocks, problem } = certificatesAt(file);
+        if (problem !== undefined) warn(file, `it ${problem}`);
+        return blocks;
       } catch (error) {
-        logger.warn(
-          { file, reason: asError(error).message },
-          'CAs for outgoing TLS cannot be read',
-        );
+        warn(file, asError(error).message);
         return [];
       }
     });
@@ -37,24 +36,25 @@ export function readTrustedCas(egress: Config['egress'], logger: Logger): string
   return [...new Set([...rootCertificates, ...extra, ...configured])].join('\n');
 }
 
-function certificatesAt(path: string): readonly string[] {
+function certificatesAt(path: string): Pick<PemCertificates, 'blocks' | 'problem'> {
   if (!statSync(path).isDirectory()) return read(path);
   const names = readdirSync(path).slice(0, FILES_MAX);
-  return names.flatMap((name) => certificatesIn(join(path, name)));
+  const blocks = names.flatMap((name) => certificatesIn(join(path, name)));
+  return { blocks, problem: blocks.length === 0 ? 'holds no certificate in PEM form' : undefined };
 }
 
 /** Returns no certificates if the file cannot be read. */
 function certificatesIn(file: string): readonly string[] {
   try {
-    return read(file);
+    return read(file).blocks;
   } catch {
     return [];
   }
 }
 
-function read(file: string): readonly string[] {
+function read(file: string): PemCertificates {
   const stats = statSync(file);
   if (!stats.isFile() || stats.size > FILE_BYTES_MAX)
     throw new Error(`it is no file of at most ${FILE_BYTES_MAX} bytes`);
-  return readFileSync(file, 'latin1').match(CERTIFICATE) ?? [];
+  return certificatesInPem(readFileSync(file));
 }

@@ -22,6 +22,7 @@ import {
 import { parentPort, workerData } from 'node:worker_threads';
 import { addressText } from '../../base/addresses.ts';
 import { isSelfConnect } from '../../base/ip.ts';
+import { serviceTrustOf } from '../../shared/service-trust.ts';
 import { Receiver, Sender } from './channel.ts';
 import { DialQueue } from './dial-queue.ts';
 import {
@@ -210,8 +211,8 @@ function contextOf(credentials: Credentials = {}): SecureContext {
   const known = contexts.get(key);
   if (known !== undefined) return known;
   const context = createSecureContext({
-    ...(trustedCas === undefined ? {} : { ca: trustedCas }),
     ...credentials,
+    ...serviceTrustOf(credentials.ca ?? trustedCas),
   });
   if (contexts.size >= CONTEXTS_MAX) contexts.clear();
   contexts.set(key, context);

@@ -126,7 +126,7 @@ export class Keyring {
 
   #adopt(pem: Pem): void {
     const { files, clock, logger } = this.#deps;
-    if (isSamePem(pem, this.material.pem)) {
+    if (isSamePem(pem, this.material.source)) {
       requireValid(files, this.material, clock.wallMs());
     } else {
       this.material = this.#checked(materialOf(files, pem));

@@ -2,10 +2,11 @@
 // them, because it silently ignores an empty or truncated CA file. With an empty one, Node would
 // even trust the public CAs.
 
-import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
+import { createPrivateKey, type KeyObject, type X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import { messageOf } from '../../base/errors.ts';
+import { certificatesInPem, type PemCertificates, privateKeyForTls } from '../../shared/pem.ts';
 
 /** The message names the setting and the file, and never quotes the content. */
 export class UnusableFilesError extends Error {
@@ -22,6 +23,9 @@ export type Pem = Parts<Buffer | undefined>;
 
 /** A parsed set of TLS files: certificate chain, private key and trusted CAs. */
 export interface Material {
+  /** The files as they were read. */
+  readonly source: Pem;
+  /** What was parsed in them, for OpenSSL (shared/pem.ts PM1). */
   readonly pem: Pem;
   /** This node's certificate, followed by its chain. */
   readonly certificates: readonly X509Certificate[];
@@ -29,7 +33,6 @@ export interface Material {
 }
 
 const FILE_BYTES_MAX = 1_024 * 1_024;
-const BLOCK = /-----BEGIN ([A-Z0-9 ]+)-----[^-]*-----END \1-----/g;
 const READABLE_BY_ALL = 0o004;
 
 export function unusable([setting, path]: NamedFile, problem: string): UnusableFilesError {
@@ -52,9 +55,15 @@ export function isSamePem(left: Pem, right: Pem): boolean {
 }
 
 /** @throws UnusableFilesError */
-export function materialOf(files: Files, pem: Pem): Material {
-  const certificates = certificatesIn(files.certificates, pem.certificates);
-  const trustedCas = certificatesIn(files.trustedCas, pem.trustedCas);
+export function materialOf(files: Files, source: Pem): Material {
+  const chain = certificatesIn(files.certificates, source.certificates);
+  const cas = certificatesIn(files.trustedCas, source.trustedCas);
+  const pem = {
+    certificates: chain && Buffer.from(chain.blocks.join('')),
+    privateKey: source.privateKey && Buffer.from(privateKeyForTls(source.privateKey)),
+    trustedCas: cas && Buffer.from(cas.blocks.join('')),
+  };
+  const certificates = chain?.certificates ?? [];
   const key = keyIn(files.privateKey, pem.privateKey);
   if (key !== undefined && certificates[0]?.checkPrivateKey(key) !== true) {
     const problem = `is not the key of the first certificate in ${files.certificates[1]} (mismatch)`;
@@ -63,7 +72,7 @@ export function materialOf(files: Files, pem: Pem): Material {
   orUnusable(files.certificates, 'is refused by OpenSSL', () =>
     createSecureContext(optionsOf(pem)),
   );
-  return { pem, certificates, trustedCas };
+  return { source, pem, certificates, trustedCas: cas?.certificates ?? [] };
 }
 
 /** Converts to Node's TLS options. */
@@ -115,17 +124,10 @@ export function readBounded(file: NamedFile, mustBePrivate: boolean): Buffer {
   return orUnusable(file, 'cannot be read', () => readFileSync(path));
 }
 
-function certificatesIn(file: NamedFile, bytes: Buffer | undefined): readonly X509Certificate[] {
-  if (bytes === undefined) return [];
-  const text = bytes.toString('latin1');
-  if (/^-----(BEGIN|END)|(^|\n)-[-A-Z]*(?![\s\S])/m.test(text.replace(BLOCK, ''))) {
-    throw unusable(file, 'is truncated in the middle of a certificate');
-  }
-  const blocks = [...text.matchAll(BLOCK)].filter(([, kind = '']) => kind.endsWith('CERTIFICATE'));
-  if (blocks.length === 0) throw unusable(file, 'holds no certificate in PEM form');
-  return blocks.map(([block]) =>
-    orUnusable(file, 'holds a damaged certificate', () => new X509Certificate(block)),
-  );
+function certificatesIn(file: NamedFile, bytes: Buffer | undefined): PemCertificates | undefined {
+  const found = bytes && certificatesInPem(bytes);
+  if (found?.problem !== undefined) throw unusable(file, found.problem);
+  return found;
 }
 
 function keyIn(file: NamedFile, bytes: Buffer | undefined): KeyObject | undefined {

@@ -68,9 +68,8 @@ export function readCredential(
   const digest = hash('sha256', JSON.stringify([entry, headers, clientSecret, certificate?.tls]));
   const same = known.find((one) => one.digest === digest);
   if (same !== undefined) return same;
-  const certificates =
-    certificate === undefined ? [] : checked(certificate, sources.clock.wallMs());
-  const tls = certificate?.tls;
+  const { certificates = [], tls } =
+    certificate === undefined ? {} : checked(certificate, sources.clock.wallMs());
   return {
     entry,
     target,
@@ -128,7 +127,10 @@ function readCertificate(
 }
 
 /** @throws UnusableFilesError */
-function checked({ files, tls }: Certificate, nowMs: number): readonly X509Certificate[] {
+function checked(
+  { files, tls }: Certificate,
+  nowMs: number,
+): Pick<Credential, 'certificates'> & Pick<ClientIdentity, 'tls'> {
   const bytes = (pem?: string): Buffer | undefined =>
     pem === undefined ? undefined : Buffer.from(pem);
   const pem = {
@@ -138,5 +140,10 @@ function checked({ files, tls }: Certificate, nowMs: number): readonly X509Certi
   };
   const material = materialOf(files, pem);
   requireValid(files, material, nowMs);
-  return material.certificates;
+  const { certificates: chain, privateKey, trustedCas } = material.pem;
+  const own = { cert: String(chain), key: String(privateKey) };
+  return {
+    certificates: material.certificates,
+    tls: trustedCas === undefined ? own : { ...own, ca: String(trustedCas) },
+  };
 }

@@ -190,12 +190,12 @@ export const OTHER_WRITES: readonly Scene[] = [
       keepOthers: true,
     }),
   ],
-  // The unknown gids make the response long.
+  // The unknown gids make the response long. They are too long to be looked up.
   (sample) => [
     post('prepare', message(sample)),
     post('forceStop', { gid: sample.id }),
     v1('POST /v1/erasures', {
-      gids: [sample.id, ...Array.from({ length: 600 }, (_, at) => String(at).padStart(120, 'x'))],
+      gids: [sample.id, ...Array.from({ length: 66 }, (_, at) => String(at).padStart(1_024, 'é'))],
       force: true,
     }),
   ],
