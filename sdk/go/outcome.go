@@ -117,8 +117,9 @@ type LookupRule struct {
 // A [LookupRule] and AlreadyUndone list responses in the same form. There an error Status alone needs an
 // error code of the provider in the JSON body, and with AnyAttempt it matches any body.
 type Refusal struct {
-	// Status is from 400 to 499, or in a LookupRule also a 2xx. 400, 403, 404, 405, 410, 412, 421 and 422
-	// can also answer the repeat of a success, so without another field they refuse only a first attempt.
+	// Status is from 400 to 499. A refusal with Values may have a 5xx, and a LookupRule a 2xx.
+	// 400, 403, 404, 405, 410, 412, 421 and 422 can also answer the repeat of a success, so without
+	// another field they refuse only a first attempt.
 	Status int
 	// AnyAttempt vouches that Status alone refuses a repeat too.
 	AnyAttempt bool

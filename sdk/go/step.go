@@ -30,6 +30,7 @@ type stepBody struct {
 	CompensateEncoding string            `json:"compensate_encoding,omitempty"`
 	CompensatePayload  string            `json:"compensate_payload,omitempty"`
 
+	RefusedBy5xx   string                   `json:"refused_by_5xx,omitempty"`
 	UnlistedErrors jsonText[UnlistedErrors] `json:"unlisted_errors,omitzero"`
 	UndoneIf       jsonText[UndoneIf]       `json:"compensate_undone_if,omitzero"`
 }
@@ -71,7 +72,8 @@ func (t *txBody) addStep(step MsgStep) (*stepBody, error) {
 		}
 		lookup := lookupBody{key.LookupURL, core.RoundUp(key.LookupSettleTime, time.Millisecond), key.LookupRule}
 		body.Idempotency = &idempotencyBody{Header: key.Header, LifetimeMs: key.Lifetime.Milliseconds(), Lookup: lookup, AlreadyUndone: key.AlreadyUndone}
-		body.RefusedBy, body.Method, body.Encoding = key.RefusedBy, key.Method, key.Encoding
+		body.RefusedBy, body.RefusedBy5xx = core.SplitRefusals(key.RefusedBy)
+		body.Method, body.Encoding = key.Method, key.Encoding
 		body.UnlistedErrors.value, body.UndoneIf.value = key.UnlistedErrors, key.UndoneIf
 		body.CompensateMethod, body.CompensateEncoding = key.CompensateMethod, key.CompensateEncoding
 		if key.CompensatePayload != nil {

@@ -53,6 +53,9 @@ function responseFrom(statusMin: number) {
  * The responses by which an external provider, such as a payment API, definitely rejects a call.
  */
 const refusedBy = z.array(named('ProviderRefusal', responseFrom(400)));
+const refusedBy5xx = z
+  .string()
+  .describe('More of `refused_by`, as JSON text, which a node that takes no 5xx there ignores.');
 const unlistedErrors = named('UnlistedErrors', object({ path: z.string(), except: fieldValues }));
 const lookupResponses = z
   .array(named('LookupResponse', responseFrom(200)))
@@ -161,6 +164,7 @@ const events = z
           ...idempotentCallFields,
           idempotency,
           refused_by: refusedBy.max(32).optional(),
+          refused_by_5xx: refusedBy5xx.optional(),
           unlisted_errors: unlistedErrors.optional(),
         }),
         event('pivot_step', 'A step that cannot be undone is about to run.', {
@@ -171,6 +175,7 @@ const events = z
           ...idempotentCallFields,
           idempotency: idempotency.optional(),
           refused_by: z.union([refusedBy, z.array(z.int().min(400).max(599))]).optional(),
+          refused_by_5xx: refusedBy5xx.optional(),
           unlisted_errors: unlistedErrors.optional(),
           barrier: flag.describe('A step without a key has a barrier, so it may be repeated.'),
         }),

@@ -38,11 +38,11 @@ function checksOf({ saga }: typeof stripe): readonly Check[] {
   const capture = saga.capture({ id: { step: 'pay', path: '/id' } });
   return [
     { what: 'a payment is refunded', steps: pay('visa'), statuses: [200, 200] },
-    {
-      what: 'a payment with payment_method_types is refunded',
-      steps: pay('visa', { payment_method_types: ['card'] }),
+    ...['payment_method_types', 'allowed_payment_method_types'].map((types) => ({
+      what: `a payment with ${types} is refunded`,
+      steps: pay('visa', { [types]: ['card'] }),
       statuses: [200, 200],
-    },
+    })),
     { what: 'an authorization is cancelled', steps: [authorize], statuses: [200, 200] },
     { what: 'a capture is refunded', steps: [authorize, capture], statuses: [200, 200, 200, 400] },
     { what: 'a declined card is refused', steps: pay('visa_chargeDeclined'), statuses: [402] },

@@ -140,14 +140,14 @@ describe('checkStripe', () => {
     await stripe('DELETE', '/_config/data');
     const print = vi.fn();
     await expect.soft(checkStripe({ key, url: origins.keyed, print })).resolves.toBeUndefined();
-    expect(print.mock.calls.flat()).toEqual(Array(6).fill(expect.stringMatching(/^ok/)));
+    expect(print.mock.calls.flat()).toEqual(Array(7).fill(expect.stringMatching(/^ok/)));
     expect(await balance()).toEqual(dueAfter('failed'));
   });
 
   it('shows an unexpected response', async () => {
     const print = vi.fn();
     await expect(checkStripe({ key, url: `${origins.bare}/wrong`, print })).rejects.toThrow(
-      'failed 6 of',
+      'failed 7 of',
     );
     expect(print).toHaveBeenCalledWith(expect.stringMatching(/^FAILED .* refunded: 40/));
   });

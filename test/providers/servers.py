@@ -30,8 +30,9 @@ DECLINED_CARDS = ("pm_card_visa_chargeDeclined", "pm_card_authenticationRequired
 def create_checked_intent(
     cls, automatic_payment_methods=None, payment_method_types=None, error_on_requires_action=None, **rest
 ):
-    """Applies Stripe's rules to three parameters that localstripe lacks. That rejects any other."""
-    if (automatic_payment_methods, payment_method_types) not in ((WITHOUT_REDIRECTS, None), (None, ["card"])):
+    """Applies Stripe's rules to four parameters that localstripe lacks. That rejects any other."""
+    types = rest.pop("allowed_payment_method_types", payment_method_types)
+    if (automatic_payment_methods, types) not in ((WITHOUT_REDIRECTS, None), (None, ["card"])):
         raise UserError(400, "give either automatic_payment_methods without redirects, or the type card")
     if error_on_requires_action is not None and payment_method_types is None:
         raise UserError(400, "error_on_requires_action needs payment_method_types")

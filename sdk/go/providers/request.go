@@ -63,8 +63,12 @@ func (s spec) request(isForSaga bool) request {
 
 func (s spec) variantOf(rules operationRules) variant {
 	given, _ := merged("the payload", nil, s.payload, nil) // complete reports the error.
+	isMissing := func(field string) bool {
+		_, isLater := s.inputs[field]
+		return !isLater && slices.Contains([]string{"", `""`}, string(given[field]))
+	}
 	for _, one := range rules.Variants {
-		if _, isLater := s.inputs[one.When]; isLater || !slices.Contains([]string{"", `""`}, string(given[one.When])) {
+		if !slices.ContainsFunc(one.When, isMissing) {
 			return one
 		}
 	}

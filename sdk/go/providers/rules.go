@@ -37,7 +37,7 @@ type operationRules struct {
 }
 
 type variant struct {
-	When            string
+	When            []string
 	Defaults, Fixed fields
 	Headers         map[string]string
 }

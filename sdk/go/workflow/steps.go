@@ -163,8 +163,9 @@ func callStep[T any](def *definition, target string, payload any, options []Opti
 		begin.Type, keyed = "keyed_step", &begin.request
 		*keyed = request{
 			URL: target, Payload: body, Idempotency: s.idempotency, Method: s.method, Encoding: s.encoding,
-			Headers: s.header, RefusedBy: s.refusedBy, UnlistedErrors: s.unlisted, Outcome: outcomeRule(s.outcome),
+			Headers: s.header, UnlistedErrors: s.unlisted, Outcome: outcomeRule(s.outcome),
 		}
+		keyed.RefusedBy, keyed.RefusedBy5xx = core.SplitRefusals(s.refusedBy)
 	} else if core.HasKeyPlaceholder(body) && placeholderAsKey.MatchString(body) {
 		return nil, errors.New("the payload has {idempotency_key} as a key, but its step has no idempotency, so every call would send that same text")
 	}

@@ -96,6 +96,7 @@ type request struct {
 	// Outcome is a rule for a provider's response. In an attempt it is a word.
 	Outcome any `json:"outcome,omitempty"`
 
+	RefusedBy5xx   string                 `json:"refused_by_5xx,omitempty"`
 	UnlistedErrors *assent.UnlistedErrors `json:"unlisted_errors,omitempty"`
 	UndoneIf       *assent.UndoneIf       `json:"undone_if,omitempty"`
 }

@@ -46,12 +46,28 @@ const STRIPE_INTENT_STATUS = '/error/payment_intent/status';
 /** Stripe replays its first response, so a pending refund cannot be polled. */
 const STRIPE_REFUNDED = { path: '/status', success: ['succeeded', 'pending'] } as const;
 const STRIPE_UNPAID = ['requires_payment_method', 'canceled'];
+/** The error shows the PaymentIntent that it is about. */
+const STRIPE_STILL_UNPAID = {
+  status: 400,
+  path: STRIPE_INTENT_STATUS,
+  values: STRIPE_UNPAID,
+} as const;
+/**
+ * For a capture this code can mean "paid". A request that creates its PaymentIntent gets it for a
+ * customer without a payment method.
+ */
+const STRIPE_NOT_CONFIRMABLE = {
+  status: 400,
+  path: '/error/code',
+  values: ['payment_intent_unexpected_state'],
+} as const;
 const STRIPE_METHODS = { automatic_payment_methods: { enabled: true, allow_redirects: 'never' } };
 
 /**
  * Nobody is there to authenticate, and a payment that waits for that could succeed later. Two
  * parameters make Stripe decline it instead. It rejects `error_on_requires_action` without
- * `payment_method_types`, and `off_session` with `setup_future_usage`.
+ * `payment_method_types`, `off_session` with `setup_future_usage`, and `automatic_payment_methods`
+ * with either list of types.
  */
 function stripeIntent(captureMethod: string): Omit<OperationRules, 'outcome'> {
   const fixed = { confirm: true, capture_method: captureMethod };
@@ -67,16 +83,18 @@ function stripeIntent(captureMethod: string): Omit<OperationRules, 'outcome'> {
     fixed,
     variants: [
       {
-        when: 'payment_method_types',
+        when: ['payment_method_types'],
         defaults: { automatic_payment_methods: {} },
         fixed: withoutAction,
         // The preset's version no longer has that parameter.
         headers: { 'Stripe-Version': '2025-08-27.basil' },
       },
-      { when: 'setup_future_usage', defaults: STRIPE_METHODS, fixed },
+      { when: ['allowed_payment_method_types', 'setup_future_usage'], defaults: {}, fixed },
+      { when: ['allowed_payment_method_types'], defaults: { off_session: true }, fixed },
+      { when: ['setup_future_usage'], defaults: STRIPE_METHODS, fixed },
     ],
     fingerprinted: { defaults: STRIPE_METHODS, fixed: withoutAction },
-    refusedBy: STRIPE_REFUSALS,
+    refusedBy: [...STRIPE_REFUSALS, STRIPE_NOT_CONFIRMABLE, STRIPE_STILL_UNPAID],
   };
 }
 
@@ -109,6 +127,7 @@ const stripe: ProviderRules = {
       'charge_already_captured',
       'idempotency_error',
       'idempotency_key_in_use',
+      'intent_invalid_state',
       'lock_timeout',
       'payment_intent_unexpected_state',
       'rate_limit',
@@ -141,12 +160,7 @@ const stripe: ProviderRules = {
     capture: {
       path: '/v1/payment_intents/{id}/capture',
       // No plain 400: somebody else may have captured it, and that money would not be refunded.
-      refusedBy: [
-        402,
-        STRIPE_INVALID,
-        STRIPE_MISSING,
-        { status: 400, path: STRIPE_INTENT_STATUS, values: STRIPE_UNPAID },
-      ],
+      refusedBy: [402, STRIPE_INVALID, STRIPE_MISSING, STRIPE_STILL_UNPAID],
       outcome: {
         path: '/status',
         success: ['succeeded'],
@@ -184,6 +198,8 @@ const ADYEN_REFUSALS = [
     path: '/errorCode',
     values: ['100', '101', '102', '103', '129', '130', '137', '138', '14_030'],
   },
+  // The merchant has no acquirer for this brand or currency.
+  { status: 500, path: '/errorCode', values: ['905', '905_1'] },
 ] as const;
 const ADYEN_RECEIVED = { path: '/status', success: ['received'] } as const;
 const ADYEN_MODIFICATION = {
@@ -282,7 +298,10 @@ const paypal: ProviderRules = {
             'COMPLIANCE_VIOLATION',
             'DECLINED_DUE_TO_RELATED_TXN',
             'DOMESTIC_TRANSACTION_REQUIRED',
+            'IBAN_COUNTRY_NOT_SUPPORTED',
             'INSTRUMENT_DECLINED',
+            'INVALID_IBAN',
+            'INVALID_SECURITY_CODE_LENGTH',
             'MAX_NUMBER_OF_PAYMENT_ATTEMPTS_EXCEEDED',
             'ORDER_NOT_APPROVED',
             'PAYEE_BLOCKED_TRANSACTION',
@@ -351,9 +370,11 @@ const SQUARE_KEY = { idempotency_key: '{idempotency_key}' };
 const SQUARE_CODE = '/errors/0/code';
 /** Not CARD_TOKEN_USED, because the first attempt may have used it. */
 const SQUARE_DECLINES = [
+  'ACCOUNT_UNUSABLE',
   'ADDRESS_VERIFICATION_FAILURE',
   'ALLOWABLE_PIN_TRIES_EXCEEDED',
   'BAD_EXPIRATION',
+  'BUYER_REFUSED_PAYMENT',
   'CARDHOLDER_INSUFFICIENT_PERMISSIONS',
   'CARD_DECLINED',
   'CARD_DECLINED_CALL_ISSUER',
@@ -375,6 +396,9 @@ const SQUARE_DECLINES = [
   'PAYMENT_LIMIT_EXCEEDED',
   'REFUND_DECLINED',
   'TRANSACTION_LIMIT',
+  'UNSUPPORTED_CARD_BRAND',
+  'VERIFY_AVS_FAILURE',
+  'VERIFY_CVV_FAILURE',
   'VOICE_FAILURE',
 ];
 /** The specification gives the codes without their statuses. */

@@ -26,7 +26,7 @@ export interface OperationRules {
   readonly defaults?: Fields;
   /** Fields on which the rules rely. Another value in the payload is an error. */
   readonly fixed?: Fields;
-  /** The first whose field `when` is in the payload replaces `defaults` and `fixed`. */
+  /** The first whose fields `when` are all in the payload replaces `defaults` and `fixed`. */
   readonly variants?: readonly Variant[];
   /** What a step's fingerprint has in place of `defaults` and `fixed` (PS2). */
   readonly fingerprinted?: AddedFields;
@@ -49,7 +49,7 @@ interface AddedFields {
 }
 
 interface Variant extends AddedFields {
-  readonly when: string;
+  readonly when: readonly string[];
   /** They replace the provider's, but not the application's. */
   readonly headers?: Readonly<Record<string, string>>;
 }

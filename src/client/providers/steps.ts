@@ -130,7 +130,9 @@ function sharedOf(
   if (missing !== undefined) throw new UsageError(`${what} needs ${missing}`);
   const { pending = [], ...field } = rules.outcome;
   const isPendingDone = options.acceptPending === true;
-  const variant = rules.variants?.find(({ when }) => given[when] || later.includes(when));
+  const variant = rules.variants?.find(({ when }) =>
+    when.every((one) => given[one] || later.includes(one)),
+  );
   const { defaults, fixed } = variant ?? rules;
   const payload = withFixed({ ...defaults, ...given }, fixed, what);
   const { fingerprinted } = rules;

@@ -47,7 +47,8 @@ export interface ProviderRequestOptions {
 /**
  * A response that proves that the provider rejected the call and did nothing. The retry of a
  * successful call can also get 400, 403, 404, 405, 410, 412, 421 or 422, so as plain numbers these
- * count as a rejection only on the first attempt. `{ status }` applies to every attempt.
+ * count as a rejection only on the first attempt. `{ status }` applies to every attempt. A 5xx
+ * needs `values`.
  *
  * Lookups and `alreadyUndone` list responses in the same form. There a plain error status needs an
  * error code of the provider in its JSON body, and `{ status }` matches any body.
@@ -96,6 +97,26 @@ const LOOKUP_FIELDS = {
   result: true,
   outcome: true,
 } as const;
+
+export interface RefusalsOnWire {
+  readonly refused_by?: readonly ProviderRefusal[] | undefined;
+  readonly refused_by_5xx?: string;
+}
+
+/** An older node rejects a 5xx in `refused_by`. It ignores this text instead, and repeats such a call. */
+export function refusalsOnWire(all: readonly ProviderRefusal[] | undefined): RefusalsOnWire {
+  const is5xx = (one: unknown): boolean => {
+    const { status = 0, values } = Object(one) as { status?: number; values?: unknown };
+    return status >= 500 && values !== undefined;
+  };
+  const isList: boolean = Array.isArray(all);
+  // The cluster validates the rest, also if it is no list.
+  if (!isList || all?.some(is5xx) !== true) return { refused_by: all };
+  return {
+    refused_by: all.filter((one) => !is5xx(one)),
+    refused_by_5xx: JSON.stringify(all.filter(is5xx)),
+  };
+}
 
 /** The field `in_body`. It makes a node reject the step if it would send the placeholder as it is. */
 export function keyInBody(...payloads: readonly (string | Buffer)[]): true | undefined {

@@ -15,6 +15,7 @@ import {
   keyInBody,
   type ProviderRefusal,
   type ProviderRequestOptions,
+  refusalsOnWire,
   type UndoneIf,
   type UnlistedErrors,
 } from './idempotency.ts';
@@ -113,7 +114,7 @@ export function stepOptionsOnWire(
     barrier: flagOf(step.barrier, 'barrier'),
     read_only: flagOf(step.readOnly, 'readOnly'),
     idempotency: idempotencyOf(step),
-    refused_by: step.refusedBy,
+    ...refusalsOnWire(step.refusedBy),
     // As text, which an older node ignores.
     unlisted_errors: step.unlistedErrors && JSON.stringify(step.unlistedErrors),
     compensate_undone_if: step.undoneIf && JSON.stringify(step.undoneIf),

@@ -20,6 +20,7 @@ import type {
   IdempotencyOnWire,
   ProviderOutcome,
   ProviderRefusal,
+  RefusalsOnWire,
   UndoneIf,
   UnlistedErrors,
 } from '../transactions/idempotency.ts';
@@ -70,10 +71,10 @@ export type BeginEvent =
       /** The further fields of a pivot. The event is then sent with the type `pivot_step`. */
       readonly pivot?: object;
       /** For a step with an idempotency key. The event is then sent with the type `keyed_step`. */
-      readonly keyed?: IdempotentCallFields & {
-        readonly refused_by?: readonly ProviderRefusal[];
-        readonly unlisted_errors?: UnlistedErrors | undefined;
-      };
+      readonly keyed?: IdempotentCallFields &
+        RefusalsOnWire & {
+          readonly unlisted_errors?: UnlistedErrors | undefined;
+        };
     }
   | {
       readonly type: 'sleep' | 'wait';

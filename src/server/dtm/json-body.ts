@@ -170,6 +170,7 @@ export interface RawStep {
  */
 export const PROVIDER_FIELDS: readonly string[] = [
   'refused_by',
+  'refused_by_5xx',
   'unlisted_errors',
   'method',
   'encoding',

@@ -96,11 +96,17 @@ function providerCallOf({
 /** `url`: that of the action. @throws InvalidRequestError */
 function providerActionOf(raw: RawProviderOptions, url: string): ProviderCall {
   const { idempotency, holder, path } = raw;
-  const refusedBy: unknown = holder['refused_by'] ?? undefined;
+  const lists = [
+    ['refused_by', holder['refused_by'] ?? undefined],
+    ['refused_by_5xx', ruleIn(raw, 'refused_by_5xx')],
+  ] as const;
+  const refusals = lists.flatMap(([name, list]) =>
+    list === undefined ? [] : [refusalsOf(list, `${path}.${name}`)],
+  );
   const lookup = idempotency['lookup'] ?? undefined;
   return {
     ...providerCallOf(raw),
-    refusedBy: refusedBy === undefined ? undefined : refusalsOf(refusedBy, `${path}.refused_by`),
+    refusedBy: refusals.length === 0 ? undefined : refusals.flat(),
     unlistedErrors: unlistedErrorsOf(ruleIn(raw, 'unlisted_errors'), `${path}.unlisted_errors`),
     lookup: lookup === undefined ? undefined : lookupOf(lookup, url, `${path}.idempotency.lookup`),
   };
@@ -272,7 +278,7 @@ export function providerOptionsOf(step: RawProviderStep, path: string): StepOpti
   }
   const hasCompensation = isSagaStep && compensate !== '';
   const ineffectiveField = PROVIDER_FIELDS.filter(has).find((name) =>
-    name === 'refused_by' || name === 'unlisted_errors'
+    name.startsWith('refused_by') || name === 'unlisted_errors'
       ? !isSagaStep
       : name.startsWith('compensate_') && !hasCompensation,
   );

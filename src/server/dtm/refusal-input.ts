@@ -12,11 +12,16 @@ const REFUSALS_MAX = 32;
 /** A provider can send these statuses before it has checked the idempotency key. */
 const INCONCLUSIVE_STATUSES: readonly unknown[] = [401, 407, 408, 409, 425, 429];
 const ERRORS = `400 to 499, except ${INCONCLUSIVE_STATUSES.join(', ')}`;
-const RULE = `a list of at most ${REFUSALS_MAX} statuses from ${ERRORS}, which say nothing about an earlier attempt`;
+const RULE = `a list of at most ${REFUSALS_MAX} statuses from ${ERRORS}, which say nothing about an earlier attempt, or a 5xx with values`;
 
-/** @throws InvalidRequestError */
+/** A gateway can send any 5xx, so only the provider's own code makes one a refusal. @throws InvalidRequestError */
 export function refusalsOf(raw: unknown, field: string): readonly ProviderRefusal[] {
-  return responsesOf(raw, field, RULE, isConclusive);
+  return responsesOf(
+    raw,
+    field,
+    RULE,
+    (status, hasValues) => isConclusive(status) || (hasValues && /^5\d\d$/.test(String(status))),
+  );
 }
 
 /** @throws InvalidRequestError */

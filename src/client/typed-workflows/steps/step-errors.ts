@@ -16,7 +16,7 @@ const OPTIONS: readonly (readonly [RegExp, string])[] = [
   // A compensation inherits these options from its step, so the error names the step's option.
   [/^compensation\.(?=idempotency|headers)/, ''],
   [/^compensation/, 'compensate'],
-  [/^refused_by/, 'refusedBy'],
+  [/^refused_by(_5xx)?/, 'refusedBy'],
   [/^idempotency\.lifetime_ms$/, 'idempotency.lifetime, in ms,'],
   [/^idempotency\.lookup\.settle_ms$/, 'idempotency.lookup.settleTime, in ms,'],
   [/^duration_ms$/, 'its duration, in ms,'],

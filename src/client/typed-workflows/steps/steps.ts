@@ -8,7 +8,7 @@ import { UsageError } from '../../core/errors.ts';
 import { fingerprintedPayload } from '../../core/payload.ts';
 import { isDate } from '../../core/realms.ts';
 import type { Schema } from '../../core/schema.ts';
-import { idempotencyOnWire, keyInBody } from '../../transactions/idempotency.ts';
+import { idempotencyOnWire, keyInBody, refusalsOnWire } from '../../transactions/idempotency.ts';
 import {
   type CallStep,
   type Cleanup,
@@ -233,7 +233,7 @@ function idempotencyFieldsOf(options: CallStep, payload: string): IdempotencyFie
     encoding,
     headers,
     outcome,
-    refused_by: refusedBy,
+    ...refusalsOnWire(refusedBy),
     unlisted_errors: options.unlistedErrors,
   };
 }

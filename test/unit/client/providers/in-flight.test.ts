@@ -33,7 +33,12 @@ const former = (payload: object) => ({
 });
 
 it.each(
-  [{}, { off_session: true }, { payment_method_types: ['card'] }].flatMap((more) => [
+  [
+    {},
+    { off_session: true },
+    { payment_method_types: ['card'] },
+    { allowed_payment_method_types: ['card'] },
+  ].flatMap((more) => [
     [more, 'an upgrade', former, current] as const,
     [more, 'a downgrade', current, former] as const,
   ]),
