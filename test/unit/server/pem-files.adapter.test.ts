@@ -129,14 +129,14 @@ async function isClientTrusted(port: number, options: ConnectionOptions): Promis
 it.each(Object.entries(READERS))('%s: every CA and the whole chain are used', async (_, read) => {
   const servers = await Promise.all(ROOTS.map((root) => serverOf(root)));
   await fc.assert(
-    fc.asyncProperty(savings, async ({ save }) => {
+    fc.asyncProperty(savings, async (saving) => {
       const options = read({
-        ca: save(
+        ca: saving.save(
           'saved-ca',
           ROOTS.map((root) => pem(`${root}.pem`)),
         ),
-        cert: save('saved-cert', [pem('issuing-leaf.pem'), pem('issuing.pem')]),
-        key: save('saved-key', [pem('issuing-leaf.key')]),
+        cert: saving.save('saved-cert', [pem('issuing-leaf.pem'), pem('issuing.pem')]),
+        key: saving.save('saved-key', [pem('issuing-leaf.key')]),
       });
       for (const { port } of servers) expect(await isClientTrusted(port, options)).toBe(true);
     }),
