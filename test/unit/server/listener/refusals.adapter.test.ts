@@ -200,7 +200,7 @@ it('every route that writes has a sample, or a reason why not', () => {
   expect(forgotten).toEqual([]);
 });
 
-describe('RW1: wherever a limit is reached, a response with the outcome none has had no effect', () => {
+describe('RW1, RP3: wherever a limit is reached, a response with the outcome none has had no effect', () => {
   it.each(SCENES.flatMap(casesOf))('$route (%#)', async ({ scene, send }) => {
     const falseRefusals: string[] = [];
     for (let at = 1; ; at += 1) {
