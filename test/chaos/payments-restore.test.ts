@@ -9,7 +9,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
-import { DtmClient, defineWorkflow, UnavailableError } from '../../src/client/index.ts';
+import { createClient, createWorkflow, UnavailableError } from '../../src/client/index.ts';
 import { LocalCluster, type LocalNode, until } from '../helpers/local-cluster.ts';
 import { Prng } from '../simulation/prng.ts';
 import { insist } from './lib/insist.ts';
@@ -108,7 +108,7 @@ it('charges nobody twice across the expiry of keys and a restore', async () => {
   onTestFinished(() => server.close().closeAllConnections());
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const [charges, refunds] = [`${origin}/pay/charges`, `${origin}/pay/refunds`];
-  const order = defineWorkflow({
+  const order = createWorkflow({
     name: 'order',
     retryInterval: '1s',
     async run(flow) {
@@ -118,10 +118,10 @@ it('charges nobody twice across the expiry of keys and a restore', async () => {
         retry: { maxInterval: '2s' },
         compensate: { url: refunds, inputs: { charge: '/id' } },
       });
-      await flow.call('ship', { url: `${origin}/ship` });
+      await flow.call('ship', { url: `${origin}/ship`, compensate: false });
     },
   });
-  const client = new DtmClient({ endpoints: [node.url] });
+  const client = createClient({ endpoints: [node.url] });
   const errors: unknown[] = [];
   const worker = client.worker({
     callback: `${origin}/assent`,

@@ -8,8 +8,8 @@ import type { AddressInfo } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import {
-  DtmClient,
-  defineWorkflow,
+  createClient,
+  createWorkflow,
   FailureError,
   RefusedError,
   StepRefusedError,
@@ -48,7 +48,7 @@ it.for(LANGUAGES)(
     const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
     const [charges, refund] = [`${origin}/pay/charges`, `${origin}/pay/refunds`];
     const keyed = { idempotency: 'key', refusedBy: [402] } as const;
-    const order = defineWorkflow({
+    const order = createWorkflow({
       name: 'order',
       retryInterval: '1s',
       async run(flow) {
@@ -65,14 +65,14 @@ it.for(LANGUAGES)(
             if (error instanceof StepRefusedError) continue;
             throw error;
           }
-          await flow.call('ship', { url: `${origin}/ship` });
+          await flow.call('ship', { url: `${origin}/ship`, compensate: false });
           return;
         }
         throw new FailureError('no card works');
       },
     });
     const endpoints = cluster.nodes.map(({ url }) => url);
-    const client = new DtmClient({ endpoints });
+    const client = createClient({ endpoints });
     const workers = await Workers.start(language, {
       client,
       endpoints,

@@ -7,7 +7,11 @@ import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
-import { DtmClient, type TransactionRecord, WorkflowFailedError } from '../../src/client/index.ts';
+import {
+  createClient,
+  type TransactionRecord,
+  WorkflowFailedError,
+} from '../../src/client/index.ts';
 import { LocalCluster, until } from '../helpers/local-cluster.ts';
 import { Prng } from '../simulation/prng.ts';
 import { insist } from './lib/insist.ts';
@@ -94,7 +98,7 @@ it.for(LANGUAGES)(
     const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
     const { patient, timed, transfer } = payoutWorkflows(origin);
     const endpoints = cluster.nodes.map(({ url }) => url);
-    const client = new DtmClient({ endpoints });
+    const client = createClient({ endpoints });
     const workers = await Workers.start(language, {
       client,
       endpoints,

@@ -10,7 +10,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import {
   type Branch,
   branchFromQuery,
-  DtmClient,
+  createClient,
   FailureError,
   WorkflowFailedError,
 } from '../../src/client/index.ts';
@@ -84,7 +84,7 @@ it.for(LANGUAGES)(
     const workflow = plannedWorkflow(services);
     const family = familyWorkflows(services, 4_000);
     const endpoints = cluster.nodes.map(({ url }) => url);
-    const client = new DtmClient({ endpoints });
+    const client = createClient({ endpoints });
     const workflows = [workflow, ...family];
     const workers = await Workers.start(language, { client, endpoints, origin, workflows });
     const families = new Families(client, () => workers.starter, family, ACCOUNTS);

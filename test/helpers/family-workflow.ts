@@ -3,12 +3,12 @@
 
 import {
   type Branch,
-  defineWorkflow,
+  createWorkflow,
   FailureError,
-  type Flow,
   repeatable,
   StepExhaustedError,
   StepRefusedError,
+  type StrictFlow,
   typed,
   type Workflow,
   WorkflowFailedError,
@@ -139,7 +139,7 @@ export function familyWorkflows(services: Services, timeout: number): readonly [
   const retry = { initialInterval: 200, maxInterval: 2_000 };
   type Seen = { readonly signals: number[]; caught(step: string): void };
 
-  async function transfer(flow: Flow<typeof SIGNALS>, stage: Stage & Transfer, seen: Seen) {
+  async function transfer(flow: StrictFlow<typeof SIGNALS>, stage: Stage & Transfer, seen: Seen) {
     const { kind, name, isMute } = stage;
     const out = { account: stage.from, amount: -stage.amount };
     const payload = { ...out, padding: 'x'.repeat(stage.paddingBytes) };
@@ -176,7 +176,7 @@ export function familyWorkflows(services: Services, timeout: number): readonly [
     });
   }
 
-  async function children(flow: Flow<typeof SIGNALS>, stage: Stage & Children, seen: Seen) {
+  async function children(flow: StrictFlow<typeof SIGNALS>, stage: Stage & Children, seen: Seen) {
     const { name, plans } = stage;
     if (stage.kind === 'fanOut') {
       const reports = await flow.fanOut(name, both[0], plans, { concurrency: 2 });
@@ -195,7 +195,11 @@ export function familyWorkflows(services: Services, timeout: number): readonly [
     await Promise.all(plans.map(one));
   }
 
-  async function perform(flow: Flow<typeof SIGNALS>, stage: Stage, seen: Seen): Promise<void> {
+  async function perform(
+    flow: StrictFlow<typeof SIGNALS>,
+    stage: Stage,
+    seen: Seen,
+  ): Promise<void> {
     switch (stage.kind) {
       case 'children':
       case 'fanOut':
@@ -221,7 +225,7 @@ export function familyWorkflows(services: Services, timeout: number): readonly [
     }
   }
 
-  async function run(flow: Flow<typeof SIGNALS>, plan: Plan): Promise<Report> {
+  async function run(flow: StrictFlow<typeof SIGNALS>, plan: Plan): Promise<Report> {
     const [stages = [], ...runs] = plan.runs;
     const number = (plan.report?.runs ?? 0) + 1;
     const signals = [...(plan.report?.signals ?? [])];
@@ -237,8 +241,8 @@ export function familyWorkflows(services: Services, timeout: number): readonly [
 
   const shared = { input: typed<Plan>(), signals: SIGNALS, retryInterval: '1s', run } as const;
   const both: readonly [Family, Family] = [
-    defineWorkflow({ ...shared, name: 'family' }),
-    defineWorkflow({ ...shared, name: 'family-with-timeout', timeout }),
+    createWorkflow({ ...shared, name: 'family' }),
+    createWorkflow({ ...shared, name: 'family-with-timeout', timeout }),
   ];
   return both;
 }

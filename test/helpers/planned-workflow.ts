@@ -3,10 +3,10 @@
 
 import {
   type Branch,
-  defineWorkflow,
+  createWorkflow,
   FailureError,
-  type Flow,
   type Schema,
+  type StrictFlow,
   typed,
 } from '../../src/client/index.ts';
 import type { Prng } from '../simulation/prng.ts';
@@ -75,7 +75,7 @@ const approval: Schema<boolean> = {
 export function plannedWorkflow(services: Services, timeout?: number) {
   const retry = { initialInterval: 200, maxInterval: 2_000 };
 
-  async function run(flow: Flow<{ approval: typeof approval }>, part: Part, at: number) {
+  async function run(flow: StrictFlow<{ approval: typeof approval }>, part: Part, at: number) {
     const { kind, ms } = part;
     const out = { account: part.from, amount: -part.amount };
     const into = { account: part.to, amount: part.amount };
@@ -130,7 +130,7 @@ export function plannedWorkflow(services: Services, timeout?: number) {
     }
   }
 
-  return defineWorkflow({
+  return createWorkflow({
     name: timeout === undefined ? 'planned' : 'planned-with-timeout',
     input: typed<Part[]>(),
     signals: { approval },

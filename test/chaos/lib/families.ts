@@ -2,7 +2,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import {
-  type DtmClient,
+  type AssentClient,
   WorkflowFailedError,
   WorkflowNotFoundError,
 } from '../../../src/client/index.ts';
@@ -25,7 +25,7 @@ const PADDING_BYTES = 20_000;
 
 export class Families {
   readonly counts = { families: 0, children: 0, laterRuns: 0, rolledBack: 0 };
-  readonly #client: DtmClient;
+  readonly #client: AssentClient;
   readonly #worker: () => Starter;
   readonly #workflows: readonly [Family, Family];
   readonly #accounts: number;
@@ -34,7 +34,7 @@ export class Families {
   readonly #roots = new Map<Member, readonly number[]>();
 
   constructor(
-    client: DtmClient,
+    client: AssentClient,
     worker: () => Starter,
     workflows: readonly [Family, Family],
     accounts: number,

@@ -4,9 +4,9 @@
 import Database from 'libsql';
 import {
   barrierSchema,
-  defineWorkflow,
+  createWorkflow,
   FailureError,
-  type Flow,
+  type StrictFlow,
   serveBranch,
   sqliteBarrier,
   typed,
@@ -24,7 +24,7 @@ export interface Payout {
 }
 
 export function payoutWorkflows(origin: string) {
-  async function pay(flow: Flow, { gid, kind }: Payout): Promise<void> {
+  async function pay(flow: StrictFlow, { gid, kind }: Payout): Promise<void> {
     const [url, payload] = [`${origin}/bank/${gid}`, { customer: gid }];
     const pivot = { pivot: true, idempotency: 'key', timeout: CALL_TIMEOUT_MS } as const;
     if (kind !== 'code') {
@@ -49,8 +49,8 @@ export function payoutWorkflows(origin: string) {
     );
   }
   const common = { input: typed<Payout>(), retryInterval: '1s' } as const;
-  const transfer = defineWorkflow({ ...common, name: 'bank-transfer', run: pay });
-  async function run(flow: Flow, payout: Payout): Promise<void> {
+  const transfer = createWorkflow({ ...common, name: 'bank-transfer', run: pay });
+  async function run(flow: StrictFlow, payout: Payout): Promise<void> {
     const compensate = { url: `${origin}/wallet/credit` };
     await flow.call('debit', { url: `${origin}/wallet/debit`, payload: payout, compensate });
     if (payout.kind === 'child') await flow.executeChild('transfer', transfer, payout);
@@ -58,8 +58,8 @@ export function payoutWorkflows(origin: string) {
   }
   return {
     transfer,
-    patient: defineWorkflow({ ...common, name: 'payout', run }),
-    timed: defineWorkflow({
+    patient: createWorkflow({ ...common, name: 'payout', run }),
+    timed: createWorkflow({
       ...common,
       name: 'payout-with-timeout',
       timeout: PAYOUT_TIMEOUT_MS,

@@ -10,7 +10,7 @@ import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import { onTestFinished } from 'vitest';
 import {
-  type DtmClient,
+  type AssentClient,
   UnavailableError,
   type Worker,
   type Workflow,
@@ -25,7 +25,7 @@ const MODULE = join(import.meta.dirname, '../../../sdk/go');
 const TYPESCRIPT_ONE_IN = 5;
 
 interface Options {
-  readonly client: DtmClient;
+  readonly client: AssentClient;
   readonly endpoints: readonly string[];
   /** The callback is at `/assent`. */
   readonly origin: string;

@@ -3,6 +3,7 @@
 
 import { UsageError } from '../../../src/client/index.ts';
 import type { Prng } from '../prng.ts';
+import { TRY_CANCEL_REASON } from './observations.ts';
 import type { Plan } from './plans.ts';
 import { CALLBACK_URL, Program } from './program.ts';
 import { submitSaga, type WorkflowDeps } from './workflows.ts';
@@ -94,7 +95,10 @@ export class Application {
   }
 
   async #cancel(plan: Plan): Promise<void> {
-    const { state } = await this.#handleOf(plan).cancel();
+    const handle = this.#handleOf(plan);
+    const { state } = await (this.#deps.plans.isAllOrNothing
+      ? handle.tryCancel(TRY_CANCEL_REASON)
+      : handle.cancel());
     this.#world.note(`cancellation.${state}`, plan.gid);
     if (state === 'accepted')
       this.#deps.observations.cancellations.push({ gid: plan.gid, atMs: this.#world.nowMs });

@@ -8,7 +8,7 @@ import { LocalReplica, type ReplicaDeps } from '../../../src/engine/replica/inde
 import type { Handlers } from '../../../src/server/admin/call.ts';
 import { concurrencyKeyHandlers } from '../../../src/server/admin/concurrency-keys.ts';
 import { type V1Deps, v1Route } from '../../../src/server/admin/index.ts';
-import { KEY_PROBLEMS } from '../../../src/server/admin/problems/keys.ts';
+import { problemSourcesOf } from '../../../src/server/admin/problems/index.ts';
 import { problemHandlers } from '../../../src/server/admin/problems/routes.ts';
 import { recoveryHandlers } from '../../../src/server/admin/recovery.ts';
 import { repairHandlers } from '../../../src/server/admin/repairs.ts';
@@ -78,7 +78,7 @@ export class Node {
     ...repairHandlers(),
     ...targetHandlers,
     ...concurrencyKeyHandlers,
-    ...problemHandlers([KEY_PROBLEMS, ...this.#features.flatMap(({ problems = [] }) => problems)]),
+    ...problemHandlers(problemSourcesOf(this.#features)),
   };
   readonly #resets = new Set<(error: Error) => void>();
 

@@ -3,6 +3,8 @@
 import type { Step } from './plans.ts';
 import type { World } from './world.ts';
 
+export const TRY_CANCEL_REASON = 'all or nothing';
+
 export interface Effect {
   readonly gid: string;
   readonly step: string;

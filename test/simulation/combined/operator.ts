@@ -126,7 +126,13 @@ export class Operator {
     const reason = `(repair ${++this.#repairCount})`;
     const failsIt = action === 'abort' || action === 'force-stop' || fields.outcome === 'refused';
     const mayRollBackParent = failsIt && gid !== rootOf(gid) && this.#random.chance(0.7);
-    const input = { ...fields, reason, ...(mayRollBackParent && { rollBackParent: true }) };
+    const isAllOrNothing = plans.isAllOrNothing && action === 'abort' && gid === rootOf(gid);
+    const input = {
+      ...fields,
+      reason,
+      ...(mayRollBackParent && { rollBackParent: true }),
+      ...(isAllOrNothing && { allOrNothing: true }),
+    };
     const { body: preview, refusal: whyNot = '' } = await api.request<Preview>(path, {
       ...input,
       dryRun: true,

@@ -9,7 +9,14 @@
 
 import { InvariantViolated } from '../violation.ts';
 import type { Ledger } from './ledger.ts';
-import type { Effect, Observations, Repair, Report, Timed } from './observations.ts';
+import {
+  type Effect,
+  type Observations,
+  type Repair,
+  type Report,
+  type Timed,
+  TRY_CANCEL_REASON,
+} from './observations.ts';
 import { isWithin, type Plans, rootOf, type Step } from './plans.ts';
 
 export interface Facts {
@@ -26,6 +33,7 @@ const INVARIANTS: Readonly<Record<string, (facts: Facts) => Violations>> = {
   ONCE: effectsHappenOnce,
   OUTCOME: outcomesAreTrue,
   PIVOT: pivotsCommit,
+  WHOLE: endingsAreAllOrNothing,
   PREVIEW: repairsKeepToPreviews,
   UNSENT: queuedCallsStayUnsent,
   SIGNAL: signalsAreAccountedFor,
@@ -145,6 +153,23 @@ function* pivotsCommit(facts: Facts): Violations {
       else if (hasLostUndo(facts, step)) count('exempt.lostUndo');
       else yield `the pivot ${pivot.id} stands, but ${step.id} before it does not`;
     }
+  }
+}
+
+/** No all-or-nothing timeout, cancellation or abort ends a root whose family has paid. */
+function* endingsAreAllOrNothing(facts: Facts): Violations {
+  const { plans, ledger, observations, count } = facts;
+  for (const { gid, isSaga } of plans.isAllOrNothing ? plans.roots : []) {
+    const { status, reason = '' } = observations.endOf(gid) ?? {};
+    const isAbort = observations.repairs.some(
+      (one) => one.gid === gid && one.action === 'abort' && reason.includes(one.reason),
+    );
+    const isEnded = isAbort || reason === TRY_CANCEL_REASON || reason.startsWith('Timeout after');
+    if (isSaga || status !== 'failed' || !isEnded) continue;
+    count('checked.allOrNothing');
+    for (const pivot of plans.stepsWithin(gid).filter((one) => one.isPivot && ledger.stands(one)))
+      if (hasLostKey(facts, pivot)) count('exempt.lostKey');
+      else yield `${gid} was ended by "${reason}", although the pivot ${pivot.id} stands`;
   }
 }
 

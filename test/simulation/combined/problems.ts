@@ -6,6 +6,7 @@
 import type { ResponseOf } from '../../../src/contract/index.ts';
 import { InvariantViolated } from '../violation.ts';
 import type { Operator, OperatorDeps } from './operator.ts';
+import { isWithin } from './plans.ts';
 
 type Deps = Pick<OperatorDeps, 'world' | 'api'>;
 type Problems = ResponseOf<'GET /v1/problems'>['problems'];
@@ -43,6 +44,30 @@ export async function repairListed(deps: Deps, operator: Operator, pollMs: numbe
     if (isKeyKept) await operator.releaseKeptKey();
     for (const plan of await operator.unfinished())
       if (stuck.includes(plan.gid)) await operator.unblock(plan);
+  }
+}
+
+/** A root that a plain timeout or abort has ended after a pivot is listed, and no other has to be. */
+export async function checkInterruptionsListed(deps: OperatorDeps): Promise<void> {
+  const { world, plans, ledger, observations } = deps;
+  const isRemoved = (['retention', 'erasure', 'restores'] as const).some((one) => world.has(one));
+  const problems = isRemoved ? undefined : await readProblems(deps);
+  for (const { gid, isSaga } of problems === undefined ? [] : plans.roots) {
+    const { status, reason = '' } = observations.endOf(gid) ?? {};
+    const isListed = problems?.some((one) => one.area === 'workflows' && one.subject === gid);
+    if (isListed === true && status !== 'failed')
+      throw new InvariantViolated('LISTED', `${gid} is listed, and has the status ${status}`);
+    const hasPaid = plans.stepsWithin(gid).some((step) => step.isPivot && ledger.stands(step));
+    const isForced = observations.repairs.some(
+      (one) => one.action === 'force-stop' && isWithin(one.gid, gid),
+    );
+    if (isSaga || !hasPaid || isForced || !/^(Timeout after|aborted by)/.test(reason)) continue;
+    world.count('checked.listedInterruption');
+    if (isListed !== true)
+      throw new InvariantViolated(
+        'LISTED',
+        `${gid} has paid, was ended by "${reason}", and is not listed`,
+      );
   }
 }
 

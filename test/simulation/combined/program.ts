@@ -3,7 +3,7 @@
 import { type HttpRequest, headersWith } from '../../../src/client/coordinator/http-request.ts';
 import { type HttpResponse, rawPartsOf } from '../../../src/client/coordinator/http-response.ts';
 import { SYSTEM_CLOCK } from '../../../src/client/core/clock.ts';
-import { DtmClient, type Worker } from '../../../src/client/index.ts';
+import { AssentClient, DtmClient, type Worker } from '../../../src/client/index.ts';
 import {
   CLUSTER_URL,
   connectionRefused,
@@ -33,8 +33,10 @@ export class Program {
     this.#process.start();
     const clock = this.#process.clock();
     this.workflows = new Workflows({ ...deps, send: (request) => this.#send(request) });
-    this.client = new DtmClient(
-      { endpoints: [CLUSTER_URL], totalTimeoutMs: 10_000 },
+    const { isDeprecated } = deps.plans;
+    // `requireIds` makes it the client of `createClient`, which takes no clock and no transport.
+    this.client = new (isDeprecated ? DtmClient : AssentClient)(
+      { endpoints: [CLUSTER_URL], totalTimeoutMs: 10_000, requireIds: !isDeprecated },
       {
         clock: { ...SYSTEM_CLOCK, ...clock, nowMs: () => world.nowMs },
         transport: (request) => this.#transport(request),

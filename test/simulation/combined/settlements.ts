@@ -1,7 +1,7 @@
 // A scheduled workflow that pays in a pivot and books that later, under any overlap policy. Its
 // webhooks trigger it again and again, also across restores. It has its own oracle.
 
-import { defineWorkflow, type Flow } from '../../../src/client/index.ts';
+import { createWorkflow, type StrictFlow } from '../../../src/client/index.ts';
 import { jsonResponse, type ReceivedResponse } from '../../../src/testing/messages.ts';
 import type { Prng } from '../prng.ts';
 import { InvariantViolated } from '../violation.ts';
@@ -15,12 +15,12 @@ const PATH = '/v1/schedules/settle';
 const OVERLAPS = ['skip', 'buffer_one', 'buffer_all', 'allow_all', 'cancel_other', 'cancel_other'];
 const REASON = 'all or nothing';
 
-const pay = (flow: Flow) =>
+const pay = (flow: StrictFlow) =>
   flow.call('pay', { url: `${SETTLEMENTS_URL}/pay`, pivot: true, barrier: true });
-const payment = defineWorkflow({ name: 'payment', retryInterval: 3_000, run: pay });
+const payment = createWorkflow({ name: 'payment', retryInterval: 3_000, run: pay });
 
-function settlement(name: string, payOf: (flow: Flow) => Promise<unknown>) {
-  return defineWorkflow({
+function settlement(name: string, payOf: (flow: StrictFlow) => Promise<unknown>) {
+  return createWorkflow({
     name,
     retryInterval: 3_000,
     async run(flow) {

@@ -16,7 +16,7 @@ import { Operator, type OperatorDeps } from './operator.ts';
 import { checkInvariants, checkReuse } from './oracle.ts';
 import { PAYROLL_URL, Payroll } from './payroll.ts';
 import { describePlan, Plans, rootOf } from './plans.ts';
-import { repairListed } from './problems.ts';
+import { checkInterruptionsListed, repairListed } from './problems.ts';
 import { CALLBACK_URL, PROGRAM_URL } from './program.ts';
 import { DELIVERY_MS_MAX, Services } from './services.ts';
 import { SETTLEMENTS_URL, Settlements } from './settlements.ts';
@@ -132,6 +132,7 @@ async function simulate(world: World, plans: Plans, nodeCount: number): Promise<
   application.deploy();
   await operator.resumeAll();
   await repairListed(deps, operator, POLL_MS);
+  await checkInterruptionsListed(deps);
   await conclude({ ...deps, cluster, application });
   // Otherwise retention has deleted some of the transactions.
   if (world.has('erasure') && !world.has('gidReuse') && !world.has('retention'))

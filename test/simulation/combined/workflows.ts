@@ -3,6 +3,7 @@
 import type { Schema } from '../../../src/client/core/schema.ts';
 import {
   type Branch,
+  createWorkflow,
   type DtmClient,
   defineWorkflow,
   FailureError,
@@ -23,6 +24,7 @@ const TIMEOUT_SECONDS = 12;
 const RETRY_SECONDS = 3;
 const GID_RETENTION = { gidRetention: '400d' } as const;
 const WAITS_MAX = 2;
+const STAYS: object = { compensate: false };
 
 type Signals = Readonly<Record<'item', Schema<string>>>;
 /** Its input is the position of its run in the plan. */
@@ -79,9 +81,14 @@ export class Workflows {
       retryInterval: RETRY_SECONDS * 1_000,
       run: (flow: PlanFlow, run: number) => this.#run(flow, run),
     };
+    // The plans decide at run time what `StrictFlow` checks at compile time.
+    const define = (
+      deps.plans.isDeprecated ? defineWorkflow : createWorkflow
+    ) as typeof defineWorkflow;
+    const onTimeout = deps.plans.isAllOrNothing ? 'tryCancel' : 'cancel';
     this.all = [
-      defineWorkflow({ ...shared, name: 'patient' }),
-      defineWorkflow({ ...shared, name: 'timed', timeout: TIMEOUT_SECONDS * 1_000 }),
+      define({ ...shared, name: 'patient' }),
+      define({ ...shared, name: 'timed', timeout: TIMEOUT_SECONDS * 1_000, onTimeout }),
     ];
   }
 
@@ -173,7 +180,8 @@ export class Workflows {
       maxInterval: 10_000,
       ...(maxAttempts && { maxAttempts }),
     };
-    const shared = { retry, optional: isOptional, timeout: 3_000 };
+    const stays = !hasCompensation && !step.isPivot && !this.#deps.plans.isDeprecated;
+    const shared = { retry, optional: isOptional, timeout: 3_000, ...(stays && STAYS) };
     const compensate = (branch: Branch, _result: unknown, context: StepContext) =>
       this.#code(step, 'undo', branch, context);
     const result = step.isCode

@@ -21,6 +21,8 @@ const OPTIONS = {
   missingCompensations: 0.5,
   timeouts: 0.5,
   cancellations: 0.5,
+  allOrNothing: 0.5,
+  deprecatedApi: 0.15,
   concurrencyKeys: 0.25,
   schedules: 0.2,
   progress: 0.25,

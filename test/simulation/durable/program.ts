@@ -4,7 +4,7 @@
 import type { HttpRequest } from '../../../src/client/coordinator/http-request.ts';
 import type { HttpResponse } from '../../../src/client/coordinator/http-response.ts';
 import { SYSTEM_CLOCK } from '../../../src/client/core/clock.ts';
-import { DtmClient, type Worker, type Workflow } from '../../../src/client/index.ts';
+import { AssentClient, type Worker, type Workflow } from '../../../src/client/index.ts';
 import {
   type TransactionRoutesOptions,
   transactionRoutes,
@@ -50,7 +50,7 @@ export type Deploy<Input> = (awake: () => Promise<void>, random: Prng) => Applic
 
 export class Program<Input> {
   readonly workflows: readonly Workflow<Input>[];
-  readonly client: DtmClient;
+  readonly client: AssentClient;
   readonly worker: Worker;
   readonly #world: ScenarioWorld;
   readonly #random: Prng;
@@ -89,8 +89,9 @@ export class Program<Input> {
         };
       },
     };
-    this.client = new DtmClient(
-      { endpoints, attemptTimeoutMs: 9_000, totalTimeoutMs: 12_000 },
+    // As `createClient`, which takes no clock and no transport.
+    this.client = new AssentClient(
+      { endpoints, attemptTimeoutMs: 9_000, totalTimeoutMs: 12_000, requireIds: true },
       {
         clock,
         transport: (request) => this.#send(request),

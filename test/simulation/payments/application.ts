@@ -2,10 +2,10 @@
 
 import {
   type Branch,
-  defineWorkflow,
+  createWorkflow,
   FailureError,
-  type Flow,
   type StepContext,
+  type StrictFlow,
   typed,
 } from '../../../src/client/index.ts';
 import type { Answer } from '../bank.ts';
@@ -77,7 +77,7 @@ export function paymentApplication(
     return answer;
   };
   const define = (name: string, limits: { readonly timeout?: number }) =>
-    defineWorkflow({
+    createWorkflow({
       name,
       input: typed<Order[]>(),
       retryInterval: '1s',
@@ -98,7 +98,7 @@ export function paymentApplication(
   };
 }
 
-async function pay(flow: Flow, order: Order, at: number, send: Send): Promise<void> {
+async function pay(flow: StrictFlow, order: Order, at: number, send: Send): Promise<void> {
   const { kind, out, into, lifetimeMs: lifetime } = order;
   const lookup = { url: LOOKUP.url, settleTime: LOOKUP.settleMs };
   const call = (name: string, payload: Payment, maxAttempts = Number.POSITIVE_INFINITY) =>

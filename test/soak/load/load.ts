@@ -1,7 +1,7 @@
 // An open-loop load of transfers. Each is followed to its end, and then audited by the ledger.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DtmClient, UnavailableError } from '../../../src/client/index.ts';
+import { type AssentClient, createClient, UnavailableError } from '../../../src/client/index.ts';
 import type { Prng } from '../../simulation/prng.ts';
 import { PORTS, type Site } from '../cluster/site.ts';
 import { ACCOUNTS, type End, type Ledger, type Leg } from './ledger.ts';
@@ -77,7 +77,7 @@ export class Load {
   }
 
   /** `hosts`: in the order in which it tries them. */
-  newClient(hosts: readonly string[], protocol: 'http' | 'grpc' = 'http'): DtmClient {
+  newClient(hosts: readonly string[], protocol: 'http' | 'grpc' = 'http'): AssentClient {
     const { site } = this.#options;
     // The bank asks for no certificate, but only this entry makes a client trust its CA.
     const clientCertificate = {
@@ -85,7 +85,7 @@ export class Load {
       privateKeyFile: site.path('service-key.pem'),
       authoritiesFile: site.path('authority.pem'),
     };
-    return new DtmClient({
+    return createClient({
       protocol,
       endpoints: hosts.map(
         (host) => `${protocol === 'http' ? 'https://' : ''}${host}:${PORTS[protocol]}`,
@@ -163,7 +163,7 @@ export class Load {
     this.#open.delete(gid);
   }
 
-  async #endOf(client: DtmClient, gid: string, expected: Expectation): Promise<End> {
+  async #endOf(client: AssentClient, gid: string, expected: Expectation): Promise<End> {
     const queue = this.#sentCount % POLLING_MAX;
     const query = () =>
       client.queryStatus(gid).catch((error: unknown) => {

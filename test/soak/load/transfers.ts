@@ -1,8 +1,8 @@
 // How a client makes a transfer in each pattern.
 
 import {
+  type AssentClient,
   BranchError,
-  type DtmClient,
   DtmError,
   FailureError,
   OngoingError,
@@ -19,8 +19,8 @@ export interface Order {
   readonly gid: string;
   readonly debit: Leg;
   readonly credit: Leg;
-  readonly http: DtmClient;
-  readonly grpc: DtmClient;
+  readonly http: AssentClient;
+  readonly grpc: AssentClient;
   readonly site: Site;
   readonly random: Prng;
   readonly onError: (error: unknown) => void;
@@ -44,7 +44,7 @@ const plannedEnd = ({ credit }: Order): End => (credit.isRefused ? 'failed' : 's
 
 async function saga(
   order: Order,
-  client: DtmClient,
+  client: AssentClient,
   options: { readonly waitResult?: true; readonly concurrencyKey?: string },
 ): Promise<End> {
   const url = bookUrl(order);

@@ -4,12 +4,12 @@
 import { readFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { DtmClient } from '../../../src/client/index.ts';
+import { createClient } from '../../../src/client/index.ts';
 import { startService } from './service.ts';
 import { creditWorkflow, trackedTransferWorkflow, transferWorkflow } from './workflows.ts';
 
 const [url = '', folder = '', caller = '', ...endpoints] = process.argv.slice(2);
-const client = new DtmClient({
+const client = createClient({
   endpoints,
   attemptTimeoutMs: 4000,
   token: () => readFileSync(join(folder, 'service-token'), 'utf8'),

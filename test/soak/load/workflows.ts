@@ -1,6 +1,6 @@
 // Transfers as typed workflows, with a sleep, signals, a child and progress.
 
-import { defineWorkflow, typed } from '../../../src/client/index.ts';
+import { createWorkflow, typed } from '../../../src/client/index.ts';
 import type { Leg } from './ledger.ts';
 
 interface Transfer {
@@ -12,9 +12,8 @@ interface Transfer {
 
 const booking = (url: string, leg: Leg) => ({ url, payload: leg, compensate: { url } });
 
-export const creditWorkflow = defineWorkflow({
+export const creditWorkflow = createWorkflow({
   name: 'credit',
-  strict: true,
   retryInterval: '2s',
   input: typed<Pick<Transfer, 'url' | 'credit'>>(),
   async run(flow, { url, credit }) {
@@ -22,9 +21,8 @@ export const creditWorkflow = defineWorkflow({
   },
 });
 
-export const transferWorkflow = defineWorkflow({
+export const transferWorkflow = createWorkflow({
   name: 'transfer',
-  strict: true,
   retryInterval: '2s',
   input: typed<Transfer>(),
   signals: { approval: typed<boolean>() },
@@ -36,9 +34,8 @@ export const transferWorkflow = defineWorkflow({
   },
 });
 
-export const trackedTransferWorkflow = defineWorkflow({
+export const trackedTransferWorkflow = createWorkflow({
   name: 'tracked-transfer',
-  strict: true,
   retryInterval: '2s',
   input: typed<Omit<Transfer, 'sleepMs'>>(),
   signals: { approval: typed<boolean>() },

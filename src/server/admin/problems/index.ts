@@ -7,18 +7,18 @@ import type { Feature, FeatureDeps } from '../feature.ts';
 import { problemAlertsTask } from './alerts.ts';
 import { KEY_PROBLEMS } from './keys.ts';
 import { problemHandlers } from './routes.ts';
-import { CHECK_FAILED, checkAll } from './source.ts';
+import { CHECK_FAILED, checkAll, type ProblemSource } from './source.ts';
 import { WORKFLOW_PROBLEM_EXPIRY, WORKFLOW_PROBLEMS } from './workflows.ts';
+
+export function problemSourcesOf(features: readonly Feature[]): readonly ProblemSource[] {
+  return [WORKFLOW_PROBLEMS, KEY_PROBLEMS, ...features.flatMap(({ problems = [] }) => problems)];
+}
 
 export function problemList(
   features: readonly Feature[],
   { registry, replica }: Pick<FeatureDeps, 'registry' | 'replica'>,
 ): Feature {
-  const sources = [
-    WORKFLOW_PROBLEMS,
-    KEY_PROBLEMS,
-    ...features.flatMap(({ problems = [] }) => problems),
-  ];
+  const sources = problemSourcesOf(features);
   const latest = new StaleWhileRevalidate(systemClock, async () => {
     const open = replica();
     return open && (await checkAll(sources, open));
