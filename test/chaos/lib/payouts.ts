@@ -33,7 +33,7 @@ export function payoutWorkflows(origin: string) {
     }
     await flow.step(
       'pay',
-      async (_, { idempotencyKey = '', signal }) => {
+      async (_, { idempotencyKey, signal }) => {
         const headers = { 'idempotency-key': idempotencyKey };
         const response = await fetch(url, {
           method: 'POST',
