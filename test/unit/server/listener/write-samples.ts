@@ -210,6 +210,6 @@ export const NOT_SAMPLED: Readonly<Record<string, RegExp>> = {
   'it needs a restored cluster': /\/v1\/quarantine\/|\{gid\}\/(add-branch|reverse|release)$/,
   'it needs a login': /\/v1\/(login|logout|logins)\b/,
   'it needs a dtm to migrate from': /\/v1\/migration\/(phase|id|router|transactions)$/,
-  'it needs damage, dead letters, a running job or a kept key':
-    /\/(discard|redeliver)$|\/jobs\/\{id\}\/stop$|\{key\}\/release$/,
+  'it needs damage, dead letters, a listed problem, a running job or a kept key':
+    /\/(discard|redeliver|acknowledge)$|\/jobs\/\{id\}\/stop$|\{key\}\/release$/,
 };
