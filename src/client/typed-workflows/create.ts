@@ -63,6 +63,7 @@ export interface StrictFlow<Declared extends Signals = Signals, Input = unknown,
     step: StrictCall & { readonly result: Result },
   ): Promise<OutputOf<Result>>;
   call(name: string, step: StrictCall): Promise<void>;
+  /* eslint-disable @typescript-eslint/unified-signatures -- A union leaves `compensate` untyped. */
   /** Runs code, and records its result as JSON. A `FailureError` refuses the step. */
   step<Result>(
     name: string,
@@ -81,6 +82,7 @@ export interface StrictFlow<Declared extends Signals = Signals, Input = unknown,
     execute: Code<Result>,
     options: StrictStepOptions<Serialized<Result>> | ProviderStepOptions<Serialized<Result>>,
   ): Promise<Serialized<Result>>;
+  /* eslint-enable @typescript-eslint/unified-signatures */
 }
 
 export interface StrictWorkflowDefinition<
