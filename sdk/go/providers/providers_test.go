@@ -139,10 +139,21 @@ func must[T any](value T, err error) T {
 	return value
 }
 
+// forOlderNodes fails the test for a 5xx in refused_by, which a node before 1.0.0-rc.4 rejects. In the text of
+// refused_by_5xx the quotes are escaped.
+type forOlderNodes struct{ t *testing.T }
+
+func (o forOlderNodes) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.GetBody != nil && strings.Contains(string(must(io.ReadAll(must(r.GetBody())))), `"status":500,"values"`) {
+		o.t.Errorf("%s has a 5xx in refused_by", r.URL.Path)
+	}
+	return http.DefaultTransport.RoundTrip(r)
+}
+
 func TestScenes(t *testing.T) {
 	var scenes []scene
 	must(0, json.Unmarshal(must(os.ReadFile("testdata/scenes.json")), &scenes))
-	client := assenttest.Start(t).NewClient(assent.Options{Logger: slog.New(slog.DiscardHandler)})
+	client := assenttest.Start(t).NewClient(assent.Options{Logger: slog.New(slog.DiscardHandler), HTTPClient: &http.Client{Transport: forOlderNodes{t}}})
 	type input struct {
 		Scene int
 		Base  string

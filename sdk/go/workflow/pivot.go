@@ -3,6 +3,8 @@ package workflow
 import (
 	"errors"
 	"slices"
+
+	"assent.example/assent/internal/core"
 )
 
 const typePivot = "pivot_step"
@@ -38,7 +40,8 @@ func (s *settings) markEffect(begin *event, body string) error {
 		return errors.New("TrustAnyPage is not for a Pivot")
 	case s.isPivot:
 		begin.Type, begin.Barrier = typePivot, s.usesBarrier
-		begin.Payload, begin.Method, begin.Headers, begin.RefusedBy = body, s.method, s.header, s.refusedBy
+		begin.Payload, begin.Method, begin.Headers = body, s.method, s.header
+		begin.RefusedBy, begin.RefusedBy5xx = core.SplitRefusals(s.refusedBy)
 	}
 	begin.ReadOnly = s.isReadOnly
 	return nil
