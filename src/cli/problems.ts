@@ -22,6 +22,7 @@ const NEXT_COMMANDS: Readonly<Record<Finding['name'], string>> = {
   archive: 'archive status',
   backup: 'backup status',
   webhooks: 'webhook list',
+  alerts: 'alert list',
   certificates: 'cert show',
   peers: 'config list',
 };

@@ -138,6 +138,12 @@ export const CLUSTER_ENDPOINTS = {
             })
             .optional()
             .describe('Absent if the node does not report it.'),
+          clockErrorMs: z
+            .int()
+            .optional()
+            .describe(
+              "How far its clock is ahead of the other members', if it differs from theirs.",
+            ),
           damagedFileCount: z
             .int()
             .optional()

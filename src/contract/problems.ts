@@ -13,6 +13,7 @@ export const problemArea = z.enum([
   'archive',
   'backup',
   'webhooks',
+  'alerts',
 ]);
 
 const problem = z.object({
@@ -33,7 +34,7 @@ export const PROBLEM_ENDPOINTS = {
         .number()
         .min(0)
         .default(300_000)
-        .describe('Younger stuck transactions are only a warning.'),
+        .describe('A transaction that has been stuck for less time is only a warning.'),
       limit: limit.describe('Maximum number of entries for each area.'),
     }),
     response: z.object({

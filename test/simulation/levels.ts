@@ -4,6 +4,7 @@ import { drawDurableOptions } from './durable/scenario.ts';
 import { drawFamilyOptions } from './family/scenario.ts';
 import type { LevelDefinition } from './feature.ts';
 import { FEATURES } from './features.ts';
+import { healthStory } from './health/story.ts';
 import { drawHistoryOptions } from './history-options.ts';
 import { drawManagedOptions } from './managed-options.ts';
 import {
@@ -99,6 +100,12 @@ const DEFINITIONS: readonly LevelDefinition[] = [
     summary: 'whole nodes that are far apart, with a preferred zone for the leader that changes',
     ciSeeds: 10,
     drawOptions: drawZonesOptions,
+  },
+  {
+    name: 'health',
+    summary: 'full disks, wrong clocks and slow or failing services, against the list of problems',
+    ciSeeds: 40,
+    story: healthStory,
   },
   {
     name: 'combined',

@@ -16,6 +16,7 @@ export type Level =
   | 'family'
   | 'copies'
   | 'zones'
+  | 'health'
   | 'combined'
   | FeatureLevel;
 type FeatureLevel = 'archive' | 'schedule' | 'webhook';

@@ -88,6 +88,11 @@ const ADVICE: readonly (readonly [english: string, chinese: string, kinds: RegEx
     /^(timeout|connection_lost)$/,
   ],
   [
+    'The call is not retried. Ask the service what happened, and record the outcome of the step.',
+    '该调用不会重试。请向服务确认实际结果，并记录该步骤的结果。',
+    /^outcome_unknown$/,
+  ],
+  [
     'Check the certificate of the service, and the CAs that the nodes trust.',
     '请检查服务的证书，以及节点信任的证书颁发机构。',
     /^tls$/,

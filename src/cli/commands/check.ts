@@ -70,9 +70,12 @@ const check = command({
   name: 'check',
   summary: 'Check the health of the cluster. Exits with code 5 on a problem.',
   details:
-    'Checks endpoints, members, transactions, targets, concurrency keys, schedules, the archive, scheduled backups, webhooks, certificates and peer ports. Warnings do not change the exit code.',
+    'Checks endpoints, members, transactions, workflows, targets, concurrency keys, schedules, the archive, scheduled backups, webhooks, certificates and peer ports. Warnings do not change the exit code.',
   options: {
-    patience: orElse('5m', duration('Report stuck transactions younger than this as warnings.')),
+    patience: orElse(
+      '5m',
+      duration('Report a transaction that has been stuck for less time as a warning.'),
+    ),
   },
   prints: ['check'],
   async run({ patience: patienceMs }, { cluster, terminal }) {

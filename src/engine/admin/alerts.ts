@@ -34,6 +34,8 @@ export interface Alert {
   /** A sample of them. */
   readonly gids: readonly string[];
   readonly example: AlertExample;
+  /** The gid of its first message. Alerts from before 1.0.0-rc.4 lack it. */
+  readonly openedGid?: string;
   readonly openedMs: number;
   readonly updatedMs: number;
   readonly endedMs: number | null;

@@ -29,6 +29,7 @@ export function openedConditionAlert(id: string, condition: Condition, nowMs: nu
     ...statsOf(condition, nowMs),
     countMax: count,
     oldestMs: nowMs,
+    openedGid: condition.gids[0] ?? '',
     openedMs: nowMs,
     endedMs: null,
     message: { event: 'open', sequence: 1, timeMs: nowMs, count },

@@ -23,6 +23,7 @@ export function openedAlert(id: string, group: Group, count: number, nowMs: numb
     errorKind,
     ...statsOf(group, count, nowMs),
     countMax: count,
+    openedGid: group.example.gid,
     openedMs: nowMs,
     endedMs: null,
     message: { event: 'open', sequence: 1, timeMs: nowMs, count },

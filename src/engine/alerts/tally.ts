@@ -39,8 +39,8 @@ export interface Group {
   /** The group's transactions: the creation time of each, by gid. */
   readonly members: Map<string, number>;
   /**
-   * The members that have failed at least `retryLimit` times, or are parked (suspended by their own
-   * retry limit, an internal error or a restore).
+   * The members that have failed at least `retryLimit` times, have a call with an unknown outcome,
+   * or are parked (suspended by their own retry limit, an internal error or a restore).
    */
   readonly persistent: Set<string>;
   example: AlertExample;
@@ -102,8 +102,9 @@ export class Tally {
     const joined = new Set<Group>();
     for (const cause of causesOf(transaction, this.#rule)) {
       const group = this.groupOf(cause);
-      const isPersistent =
-        parked !== undefined || cause.example.retryCount >= this.#rule.retryLimit;
+      // A call whose outcome is unknown is not retried, so it never reaches the limit.
+      const awaitsOperator = parked !== undefined || cause.errorKind === 'outcome_unknown';
+      const isPersistent = awaitsOperator || cause.example.retryCount >= this.#rule.retryLimit;
       const { size } = isPersistent ? group.persistent : group.members;
       if (this.#groupsOfGid.size >= TRANSACTIONS_MAX && size >= MEMBERS_MIN) continue;
       group.members.set(gid, createTimeMs);

@@ -25,6 +25,8 @@ export interface Blocker {
   /** The result of `errorKindOf`, or `parked`, or `not_called`. */
   readonly errorKind: string;
   readonly attemptCount: number;
+  /** Since when the call has been failing, or has been due without being made. */
+  readonly sinceMs: number;
   /** Undefined: no time is planned. */
   readonly nextTryMs: number | undefined;
   /** For an exception, the first frame of the application's code. */
@@ -114,7 +116,7 @@ export function blockersOf(
   isThrottled?: IsThrottled,
   countMax = Number.POSITIVE_INFINITY,
 ): readonly Blocker[] {
-  const { branches, parked } = transaction.state;
+  const { branches, parked, updateTimeMs } = transaction.state;
   let overdue: ReadonlySet<number> | undefined;
   const blockers: Blocker[] = [];
   for (const row of awaitedRows(transaction, nowMs)) {
@@ -130,20 +132,49 @@ export function blockersOf(
       const { attempt, thrownAt: frame } = progress.details?.exception ?? {};
       const thrownAt = attempt === last.attempt ? frame : undefined;
       const nextTryMs = nextTryOf(progress);
-      blockers.push({ row, target, path, errorKind, attemptCount, nextTryMs, thrownAt });
+      const sinceMs = failingSinceMs(transaction, row, progress);
+      blockers.push({ row, target, path, errorKind, attemptCount, sinceMs, nextTryMs, thrownAt });
       continue;
     }
     overdue ??= overdueRows(transaction, nowMs);
     if (overdue.has(row) || isThrottled?.(target, path) === true) {
       const errorKind = 'not_called';
-      blockers.push({ row, target, path, errorKind, attemptCount, nextTryMs: undefined });
+      const sinceMs = isRunByWorker(transaction, row)
+        ? progress.updateTimeMs
+        : dueSinceMs(transaction, row, nowMs);
+      blockers.push({ row, target, path, errorKind, attemptCount, sinceMs, nextTryMs: undefined });
     }
   }
   if (parked === undefined) return blockers;
   const affected =
-    blockers.length > 0 ? blockers : [{ row: undefined, target: '', path: '/', attemptCount: 0 }];
+    blockers.length > 0
+      ? blockers
+      : [{ row: undefined, target: '', path: '/', attemptCount: 0, sinceMs: updateTimeMs }];
   const nextTryMs = awaitsOperator(transaction.state) ? undefined : parked.untilMs;
   return affected.map((blocker) => ({ ...blocker, errorKind: 'parked', nextTryMs }));
+}
+
+/** The start of the row's last series of errors. A response of `ongoing` ends a series. */
+function failingSinceMs(
+  { definition, state }: Transaction,
+  row: number,
+  { firstAttempts, lastAttempts, unknownCount, updateTimeMs }: BranchProgress,
+): number {
+  const kept = [...firstAttempts, ...lastAttempts];
+  const errors = kept.slice(kept.findLastIndex(({ outcome }) => outcome === 'ongoing') + 1);
+  // Errors that are not kept were at least one retry interval apart.
+  const droppedCount = errors.length === lastAttempts.length ? unknownCount - errors.length : 0;
+  const sinceMs = (errors[0]?.atMs ?? updateTimeMs) - droppedCount * definition.baseIntervalMs;
+  // A step that a dtm workflow records ends the series of its callback's errors.
+  const isCallback = definition.branches[row]?.op === 'callback';
+  return Math.max(sinceMs, isCallback ? (state.branches.at(-1)?.createTimeMs ?? 0) : 0);
+}
+
+/** A call can become due long after the last change, as that of a delayed message does. */
+function dueSinceMs(transaction: Transaction, row: number, nowMs: number): number {
+  const { updateTimeMs } = transaction.state;
+  const { call = [], waitUntilMs = updateTimeMs } = plannedActions(transaction, updateTimeMs) ?? {};
+  return call.includes(row) ? updateTimeMs : Math.min(waitUntilMs, nowMs);
 }
 
 /** The earliest time at which one of the transaction's calls counts as overdue. */

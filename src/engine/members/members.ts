@@ -12,6 +12,8 @@ import {
   toleranceOf,
 } from '../../raft/index.ts';
 import type { PeerRpc } from '../operations/index.ts';
+import { type ClockSample, clockErrorsOf } from './clocks.ts';
+import { DiskQuorum } from './disk-quorum.ts';
 import { confirmedConfiguration, LeaderSteps, type MembersConsensus } from './leader-steps.ts';
 import { refused } from './next-step.ts';
 import type {
@@ -52,6 +54,7 @@ const STEP_TIMEOUTS = 6;
 const LAG_ENTRIES_MAX = 1_000;
 
 export class Members {
+  readonly diskQuorum: DiskQuorum;
   readonly #deps: MembersDeps;
   readonly #rpc: PeerRpc;
   readonly #steps: LeaderSteps;
@@ -63,6 +66,11 @@ export class Members {
       ...deps,
       pollStatus: (ids) => this.pollStatus(ids),
       isStopped: () => this.#isStopped,
+    });
+    this.diskQuorum = new DiskQuorum({
+      clock: deps.clock,
+      configuration: () => deps.raft.members.view().current,
+      pollStatus: (ids) => this.pollStatus(ids),
     });
     this.#rpc = deps.rpc;
     this.#rpc.handle('report', () => this.#report());
@@ -169,24 +177,42 @@ export class Members {
   }
 
   #report(): SelfReport {
-    const { raft, clusterVersionMax, details } = this.#deps;
+    const { raft, clock, clusterVersionMax, details } = this.#deps;
     const isRecovering = raft.leadership().recovering || this.#deps.isUnverifiedCopy?.() === true;
-    return { clusterVersionMax, appliedIndex: raft.appliedIndex, isRecovering, ...details() };
+    return {
+      clusterVersionMax,
+      appliedIndex: raft.appliedIndex,
+      isRecovering,
+      wallMs: clock.wallMs(),
+      ...details(),
+    };
+  }
+
+  async #poll(
+    id: NodeId,
+  ): Promise<{ readonly report?: SelfReport; readonly sample?: ClockSample }> {
+    const { clock, electionTimeoutMs } = this.#deps;
+    const sentMs = clock.monotonicMs();
+    const report = (await this.#rpc.call(id, { kind: 'report' }, electionTimeoutMs)) as
+      | SelfReport
+      | undefined;
+    if (report?.wallMs === undefined) return { ...(report && { report }) };
+    const errorMs = (clock.monotonicMs() - sentMs) / 2;
+    return { report, sample: { offsetMs: report.wallMs - (clock.wallMs() - errorMs), errorMs } };
   }
 
   /** Polls these members for their status. */
   async pollStatus(ids: readonly NodeId[]): Promise<readonly MemberDescription[]> {
-    const { raft, addresses, electionTimeoutMs } = this.#deps;
+    const { raft, addresses } = this.#deps;
     const { current } = raft.members.view();
     // Read before the poll, so that on a busy cluster a member that responds early does not seem to
     // lag.
     const ownIndex = raft.appliedIndex;
     const members = membersOf(current).filter(({ nodeId }) => ids.includes(nodeId));
-    const reports = await Promise.all(
-      members.map(({ nodeId }) => this.#rpc.call(nodeId, { kind: 'report' }, electionTimeoutMs)),
-    );
+    const polls = await Promise.all(members.map(({ nodeId }) => this.#poll(nodeId)));
+    const clockErrors = clockErrorsOf(polls.map(({ sample }) => sample));
     return members.map(({ nodeId: id, address }, at): MemberDescription => {
-      const report = reports[at] as SelfReport | undefined;
+      const report = polls[at]?.report;
       const isOlder = this.#rpc.isOlder(id);
       return {
         id,
@@ -199,6 +225,7 @@ export class Members {
         disk: report?.disk,
         damagedFileCount: report?.damagedFileCount,
         zone: report?.zone,
+        clockErrorMs: clockErrors[at],
       };
     });
   }

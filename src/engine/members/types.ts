@@ -91,6 +91,8 @@ export interface SelfReport extends NodeDetails {
   readonly appliedIndex: LogIndex;
   /** The node may have lost acknowledged entries, and does not vote until it has caught up. */
   readonly isRecovering: boolean;
+  /** Its wall clock. Not reported before 1.0.0-rc.4. */
+  readonly wallMs?: number | undefined;
 }
 
 export interface MemberDescription extends NodeDetails {
@@ -101,6 +103,8 @@ export interface MemberDescription extends NodeDetails {
   readonly state: 'well' | 'behind' | 'recovering' | 'unreachable' | 'older';
   readonly clusterVersionMax: number | undefined;
   readonly appliedIndex: LogIndex | undefined;
+  /** How far its wall clock is ahead of the other members'. Undefined: no difference is known. */
+  readonly clockErrorMs?: number | undefined;
 }
 
 export interface ClusterDescription {

@@ -347,7 +347,7 @@ export class OpenOperations {
         operation.seq,
         refused(
           'NO_SPACE',
-          'the leader has no room prepared on its disk and takes no new work for now',
+          'the leader has no room prepared on its disk, or a majority of the voters has none, so it takes no new work for now',
         ),
       );
     } else if (reply.reason === 'tooLarge') {

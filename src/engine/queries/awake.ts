@@ -116,3 +116,14 @@ export async function awakeGids(
   }
   return [...gids];
 }
+
+/** Whether a transaction that was created until this time has not ended. It reads no transaction. */
+export async function hasUnfinishedBefore(
+  reader: Pick<StateReader, 'range'>,
+  createdToMs: number,
+): Promise<boolean> {
+  const query = { createdFromMs: undefined, createdToMs, position: '' };
+  const ranges = UNFINISHED_KINDS.flatMap((kind) => listRanges({ ...kind, ...query }) ?? []);
+  const pages = await Promise.all(ranges.map((range) => reader.range({ ...range, limit: 1 })));
+  return pages.some((page) => page.length > 0);
+}

@@ -1,3 +1,4 @@
+export { hasUnfinishedBefore } from './awake.ts';
 export {
   type BacklogGroup,
   collectStuckStats,

@@ -36,6 +36,8 @@ interface StuckGroup {
   readonly thrownAt: string | undefined;
   count: number;
   attemptsMax: number;
+  /** Since when its longest-stuck call has been stuck. */
+  sinceMs: number;
   nextTryMs: number | undefined;
   /** Some names of its transactions, the first in alphabetical order. */
   readonly names: string[];
@@ -151,6 +153,7 @@ function groupOf(
     thrownAt,
     count: 0,
     attemptsMax: 0,
+    sinceMs: Number.POSITIVE_INFINITY,
     nextTryMs: undefined,
     names: [],
     samples: [],
@@ -163,6 +166,7 @@ function add(group: StuckGroup, blocker: Blocker, gid: string, createdMs: number
   const { attemptCount, nextTryMs } = blocker;
   const { samples } = group;
   group.count += 1;
+  group.sinceMs = Math.min(group.sinceMs, blocker.sinceMs);
   group.attemptsMax = Math.max(group.attemptsMax, attemptCount);
   if (nextTryMs !== undefined) group.nextTryMs = Math.min(group.nextTryMs ?? nextTryMs, nextTryMs);
   if (createdMs > (samples[SAMPLES_MAX - 1]?.createdMs ?? createdMs)) return;

@@ -175,6 +175,7 @@ export class LocalReplica {
       machine: this.#machine(fatal),
       builder: this.#execution,
       commitDelayMs: () => this.scheduler.commitDelayMs,
+      lacksDiskQuorum: () => this.members.diskQuorum.isLacking,
       transport: this.startCheck.guard(transport),
       clock,
       random,

@@ -13,6 +13,8 @@ import { WEBHOOKS } from './outbox.ts';
 /** The count of dropped events cannot be reset, so a drop is a problem, then a warning, and then over. */
 const DROP_PROBLEM_MS = 3_600_000;
 const DROP_WARNING_MS = 7 * 86_400_000;
+/** A receiver that has left an event waiting for this long needs an operator. */
+const FAILING_MS_MAX = 3_600_000;
 
 export const WEBHOOK_PROBLEMS: ProblemSource = {
   area: 'webhooks',
@@ -39,7 +41,10 @@ function problemsOf(hook: ReturnType<typeof webhookView>, nowMs: number): readon
   }
   if (2 * waiting > hook.eventsMax) add('problem', 'webhook_filling', 'is more than half full');
   if (hook.paused) add('warning', 'webhook_paused', 'is paused');
-  else if (hook.failing && waiting > 0) add('warning', 'webhook_failing', 'is failing');
+  else if (hook.failing && waiting > 0) {
+    const isLasting = nowMs - (hook.oldestMs ?? nowMs) >= FAILING_MS_MAX;
+    add(isLasting ? 'problem' : 'warning', 'webhook_failing', 'is failing');
+  }
   if (deadLetters > 0)
     add('warning', 'webhook_dead_letters', `has ${countText(deadLetters, 'dead letter')}`);
   return problems;

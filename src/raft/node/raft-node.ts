@@ -55,6 +55,8 @@ export interface RaftNodeDeps<Command> {
   readonly builder: EntryBuilder<Command>;
   /** How long commands should gather between two entries, up to `commitDelayMsMax`. */
   readonly commitDelayMs?: () => number;
+  /** Whether too many voters are short of disk space, so that the leader takes no new work. */
+  readonly lacksDiskQuorum?: () => boolean;
   readonly transport: Transport;
   readonly clock: Clock;
   readonly random: Random;
@@ -567,7 +569,7 @@ export class RaftNode<Command = Uint8Array> {
         term: this.#role.term,
       }),
       leads: () => this.#role.role === 'leader',
-      admissionOpen: () => log.admissionOpen(),
+      admissionOpen: () => log.admissionOpen() && this.#deps.lacksDiskQuorum?.() !== true,
       isPreallocating: () => this.#role.role === 'leader' && log.isPreallocating(),
       admissionCapacityBytes: () =>
         config.uncommittedBytesMax - config.progressReserveBytes - this.#core.uncommittedBytes(),

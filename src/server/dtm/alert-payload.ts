@@ -21,7 +21,8 @@ export function alertBody(alert: Alert): string {
       message.event === 'end' || alert.area !== undefined
         ? alert.summary
         : RESULT_HINT + example.detail,
-    gid: example.gid,
+    // A receiver of dtm's alerts may pair the first and the last message by their gid.
+    gid: message.event === 'end' ? (alert.openedGid ?? example.gid) : example.gid,
     retry_count: example.retryCount,
     status: alert.area === undefined ? example.status : '',
     id: alert.id,

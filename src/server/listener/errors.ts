@@ -86,7 +86,8 @@ export const ERROR_CODES = {
     grpc: 14,
     retryable: true,
     outcome: 'none',
-    meaning: 'The disk is nearly full. Running transactions continue, but new ones are rejected.',
+    meaning:
+      'The disk of the leader, or those of too many voters, are nearly full. Running transactions continue, but new ones are rejected.',
   },
   DRAINING: {
     http: 503,

@@ -63,11 +63,24 @@ export class Cluster {
     return this.#leader.serve(request);
   }
 
+  get alertQuietMs(): number {
+    return this.#deps.settings.config.alerts.quietMs;
+  }
+
+  node(nodeId: number): Node {
+    return this.#nodes.get(nodeId)!;
+  }
+
+  /** Returns the function that starts the node again. */
+  kill(nodeId: number): () => Promise<void> {
+    const disk = this.node(nodeId).kill();
+    return () => this.#start(nodeId, disk);
+  }
+
   async killLeader(downMs: number): Promise<void> {
-    const leader = this.#leader;
-    const disk = leader.kill();
+    const restart = this.kill(this.#leader.process.nodeId);
     await this.#deps.world.sleep(downMs);
-    await this.#start(leader.process.nodeId, disk);
+    await restart();
     await this.#untilServing();
   }
 

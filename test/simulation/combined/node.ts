@@ -1,6 +1,7 @@
 // One process of a node: the real replica, caller and routes, on storage in memory.
 
 import { Socket } from 'node:net';
+import { Registry } from 'prom-client';
 import type { Branch } from '../../../src/client/index.ts';
 import { ENDPOINTS, type EndpointName } from '../../../src/contract/index.ts';
 import { type DataDeps, Recovery } from '../../../src/engine/backup/index.ts';
@@ -8,8 +9,7 @@ import { LocalReplica, type ReplicaDeps } from '../../../src/engine/replica/inde
 import type { Handlers } from '../../../src/server/admin/call.ts';
 import { concurrencyKeyHandlers } from '../../../src/server/admin/concurrency-keys.ts';
 import { type V1Deps, v1Route } from '../../../src/server/admin/index.ts';
-import { problemSourcesOf } from '../../../src/server/admin/problems/index.ts';
-import { problemHandlers } from '../../../src/server/admin/problems/routes.ts';
+import { problemList } from '../../../src/server/admin/problems/index.ts';
 import { recoveryHandlers } from '../../../src/server/admin/recovery.ts';
 import { repairHandlers } from '../../../src/server/admin/repairs.ts';
 import { targetHandlers } from '../../../src/server/admin/targets.ts';
@@ -78,13 +78,17 @@ export class Node {
     ...repairHandlers(),
     ...targetHandlers,
     ...concurrencyKeyHandlers,
-    ...problemHandlers(problemSourcesOf(this.#features)),
   };
   readonly #resets = new Set<(error: Error) => void>();
 
   constructor(deps: NodeDeps, nodeId: number, disk: Disk) {
     this.#deps = deps;
     this.#disk = disk;
+    const settings = new LiveSettings(deps.settings.config);
+    const replica = () => this.replica;
+    this.#features.push(
+      problemList(this.#features, { registry: new Registry(), replica, settings }),
+    );
     for (const { routes } of this.#features) Object.assign(this.#handlers, routes);
     this.process = new SimProcess(nodeId, deps.world.time, deps.world.random.split('clock'), 0);
     this.process.start();
@@ -118,6 +122,12 @@ export class Node {
       settings.replica,
     );
     this.replica.start();
+  }
+
+  /** A restart frees the space again. */
+  setDiskFull(isFull: boolean): void {
+    // Above what a flush needs, and below the floor.
+    this.#disk.files.freeBytes = () => Promise.resolve(isFull ? 2 ** 28 : 2 ** 40);
   }
 
   /** Returns its disk as it is now. What the dead process still writes goes to its own copy. */

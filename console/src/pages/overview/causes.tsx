@@ -32,6 +32,7 @@ function Cause({ group, groups, show }: { group: Group; groups: readonly Group[]
   const { noTargetHint } = useStuckWords();
   const { target, route, errorKind, hold, pausedPath } = group;
   const filter = filterOf(group, groups);
+  const whyNoRetry = errorKind === 'outcome_unknown' ? terms.advice(errorKind) : undefined;
   const close = (): void => show(undefined);
   const [Toggle, icon, label] =
     hold === 'paused' ? [ResumeDialog, Play, words.resume] : [PauseDialog, Pause, words.pause];
@@ -77,7 +78,7 @@ function Cause({ group, groups, show }: { group: Group; groups: readonly Group[]
           small
           icon={RotateCw}
           // No filter means "without a target", and the error alone would take in other groups.
-          disabledReason={target === null ? noTargetHint : undefined}
+          disabledReason={target === null ? noTargetHint : whyNoRetry}
           permission="txn:operate"
           onPress={() => show(<StartJob action="retry" filter={filter} onClose={close} />)}
         >

@@ -168,8 +168,9 @@ function Example({ group }: { group: Group }) {
 }
 
 function Actions({ group, groups, onIntent }: Props) {
-  const { target, hold, pausedPath } = group;
+  const { target, hold, pausedPath, errorKind } = group;
   const words = useWords();
+  const terms = useTerms();
   const jobWords = useJobWords();
   // No filter means "without a target", and the error alone would take in other groups.
   if (target === null) return <p className="stuck-actions small muted">{words.noTargetHint}</p>;
@@ -178,6 +179,7 @@ function Actions({ group, groups, onIntent }: Props) {
     : coversOthers(group, groups)
       ? words.coversOthers
       : undefined;
+  const whyNoRetry = errorKind === 'outcome_unknown' ? terms.advice(errorKind) : undefined;
   const toggle = hold === 'paused' ? 'resume' : 'pause';
   return (
     <div className="row stuck-actions">
@@ -193,7 +195,7 @@ function Actions({ group, groups, onIntent }: Props) {
           key={action}
           icon={ICONS[action]}
           variant={VARIANTS[action]}
-          disabledReason={action === 'abort' ? tooWide : undefined}
+          disabledReason={action === 'abort' ? tooWide : whyNoRetry}
           permission="txn:operate"
           onPress={() => onIntent({ action, filter: filterOf(group, groups) })}
         >

@@ -12,15 +12,22 @@ import {
   type ProblemSource,
   summaryOf,
 } from './source.ts';
+import { lastingClusterProblems, unalertedTransactionProblems } from './unalerted.ts';
 
 const INTERVAL_MS = 10_000;
 
 export function problemAlertsTask(
-  sources: readonly ProblemSource[],
+  listed: readonly ProblemSource[],
   replicaOf: () => LocalReplica | undefined,
+  pollTimeoutMs: () => number,
 ): LeaderTask {
   return {
     start({ clock }) {
+      const sources = [
+        lastingClusterProblems(pollTimeoutMs),
+        unalertedTransactionProblems(),
+        ...listed,
+      ];
       let cancel: Cancel | undefined;
       let isStopped = false;
       const schedule = (): void => {

@@ -1,8 +1,8 @@
-// The problems of members, transactions and targets. They are checked only on request, because
-// that asks other nodes or reads transactions. They have alerts and metrics of their own.
+// The problems of members, transactions and targets. Checking them asks other nodes or reads
+// transactions, so they have metrics of their own, and unalerted.ts adapts them for the alerts.
 
 import type { ResponseOf } from '../../../contract/index.ts';
-import { spanText } from '../../../engine/queries/index.ts';
+import { type Count, spanText } from '../../../engine/queries/index.ts';
 import { targetViews } from '../targets.ts';
 import {
   type AreaReport,
@@ -11,6 +11,9 @@ import {
   type ProblemSource,
   reportOf,
 } from './source.ts';
+
+/** The default of `patienceMs` in the endpoint. */
+export const PATIENCE_MS = 300_000;
 
 const INCOMPLETE: Problem = {
   kind: 'incomplete',
@@ -41,19 +44,37 @@ function toleranceText(tolerance: number): string {
   return `The cluster tolerates ${tolerance === 0 ? 'no voter failure' : countText(tolerance, 'voter failure')}.`;
 }
 
+function descriptionOf(group: Count['groups'][number]): Omit<Problem, 'kind' | 'severity'> {
+  const { target, route, errorKind, count, samples } = group;
+  return {
+    subject: target || undefined,
+    message: `${countText(count, 'transaction is', 'transactions are')} stuck${target && ` on ${target}${route}`} (${errorKind}).`,
+    gids: samples.map(({ gid }) => gid),
+  };
+}
+
 export function transactionProblems(patienceMs: number): ProblemSource {
   return {
     area: 'transactions',
     async check({ monitor, raft }) {
       const { groups, byStatus, stuckCount, oldestStuckMs, isComplete } = await monitor.count();
       const ageOf = (sinceMs: number): number => Math.max(0, raft.logTimeNowMs() - sinceMs);
+      const { holdOf } = monitor.queryContext();
+      const needsOperator = ({
+        target,
+        path,
+        errorKind,
+        sinceMs,
+      }: Count['groups'][number]): boolean => {
+        if (errorKind === 'outcome_unknown') return true;
+        const isPaused = errorKind === 'not_called' && holdOf(target, path)?.kind === 'paused';
+        return errorKind !== 'ongoing' && !isPaused && ageOf(sinceMs) >= patienceMs;
+      };
       const problems = groups.map(
-        ({ target, route, errorKind, count, samples }): Problem => ({
+        (group): Problem => ({
           kind: 'transactions_stuck',
-          severity: ageOf(samples[0]?.createdMs ?? 0) >= patienceMs ? 'problem' : 'warning',
-          subject: target || undefined,
-          message: `${countText(count, 'transaction is', 'transactions are')} stuck${target && ` on ${target}${route}`} (${errorKind}).`,
-          gids: samples.map(({ gid }) => gid),
+          severity: needsOperator(group) ? 'problem' : 'warning',
+          ...descriptionOf(group),
         }),
       );
       if (!isComplete) problems.push(INCOMPLETE);

@@ -1,22 +1,39 @@
-// The one list of what needs an operator: its endpoint, its alerts and its metric.
+// The one list of what needs an operator: its endpoint, its alerts and its metric. The leader also
+// watches the members' disks here.
 
 import { Gauge } from 'prom-client';
 import { systemClock } from '../../../base/system.ts';
+import type { LeaderTask } from '../../../engine/replica/index.ts';
 import { StaleWhileRevalidate } from '../../metrics/stale-while-revalidate.ts';
 import type { Feature, FeatureDeps } from '../feature.ts';
 import { problemAlertsTask } from './alerts.ts';
+import { ALERT_PROBLEMS } from './deliveries.ts';
 import { KEY_PROBLEMS } from './keys.ts';
 import { problemHandlers } from './routes.ts';
 import { CHECK_FAILED, checkAll, type ProblemSource } from './source.ts';
 import { WORKFLOW_PROBLEM_EXPIRY, WORKFLOW_PROBLEMS } from './workflows.ts';
 
-export function problemSourcesOf(features: readonly Feature[]): readonly ProblemSource[] {
-  return [WORKFLOW_PROBLEMS, KEY_PROBLEMS, ...features.flatMap(({ problems = [] }) => problems)];
+function problemSourcesOf(features: readonly Feature[]): readonly ProblemSource[] {
+  return [
+    WORKFLOW_PROBLEMS,
+    KEY_PROBLEMS,
+    ALERT_PROBLEMS,
+    ...features.flatMap(({ problems = [] }) => problems),
+  ];
+}
+
+function diskQuorumTask(replicaOf: FeatureDeps['replica']): LeaderTask {
+  return {
+    start() {
+      const cancel = replicaOf()?.members.diskQuorum.watch();
+      return { stop: () => cancel?.() };
+    },
+  };
 }
 
 export function problemList(
   features: readonly Feature[],
-  { registry, replica }: Pick<FeatureDeps, 'registry' | 'replica'>,
+  { registry, replica, settings }: Pick<FeatureDeps, 'registry' | 'replica' | 'settings'>,
 ): Feature {
   const sources = problemSourcesOf(features);
   const latest = new StaleWhileRevalidate(systemClock, async () => {
@@ -39,6 +56,10 @@ export function problemList(
   });
   return {
     routes: problemHandlers(sources),
-    leaderTasks: [problemAlertsTask(sources, replica), WORKFLOW_PROBLEM_EXPIRY],
+    leaderTasks: [
+      problemAlertsTask(sources, replica, () => settings.current.raft.electionTimeoutMs),
+      WORKFLOW_PROBLEM_EXPIRY,
+      diskQuorumTask(replica),
+    ],
   };
 }

@@ -24,6 +24,7 @@ import {
   WEBHOOKS,
   type Webhook,
 } from '../../../../src/features/webhooks/outbox.ts';
+import { WEBHOOK_PROBLEMS } from '../../../../src/features/webhooks/problems.ts';
 import type { Rejection } from '../../../../src/server/egress/signed-poster.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
 import { SILENT } from '../../../helpers/raft-memory.ts';
@@ -360,4 +361,20 @@ describe('a receiver', () => {
     expect([(await leader.after(49_000)).waiting, leader.sent.length]).toEqual([2, 1]);
     expect(await leader.after(1_100)).toMatchObject({ waiting: 0, notBeforeMs: null });
   });
+});
+
+it('a receiver that has left an event waiting for an hour is a problem', async () => {
+  const leader = new Leader({ attemptsMax: 20 });
+  const raft = { logTimeNowMs: () => START_MS + leader.clock.monotonicMs() };
+  const listedAfter = async (durationMs: number) => {
+    await leader.after(durationMs);
+    const report = await WEBHOOK_PROBLEMS.check({ admin: leader, raft } as never);
+    return report?.problems.map(({ severity, kind }) => `${severity} ${kind}`);
+  };
+  leader.respond = () => 'fails';
+  leader.sagas('a', 20);
+  expect(await listedAfter(3_000_000)).toEqual(['warning webhook_failing']);
+  expect(await listedAfter(700_000)).toEqual(['problem webhook_failing']);
+  leader.respond = () => 'takes';
+  expect(await listedAfter(86_400_000)).toEqual([]);
 });

@@ -124,3 +124,12 @@ describe('the alert webhook (docs/protocol.md §9)', () => {
     expect(outcome.delivered ? '' : outcome.reason).toContain('ECONNREFUSED');
   });
 });
+
+it('the last message of an alert names the gid of the first', () => {
+  const gidOf = (event: 'update' | 'end'): unknown =>
+    JSON.parse(alertBody({ ...ALERT, openedGid: 'first', message: { ...ALERT.message, event } }));
+  expect([gidOf('update'), gidOf('end')]).toMatchObject([
+    { gid: ALERT.example.gid },
+    { gid: 'first' },
+  ]);
+});

@@ -1,0 +1,16 @@
+// The open alerts that `alerts.webHook` has not taken. A warning, because no alert could report it.
+
+import { countText, type ProblemSource, reportOf } from './source.ts';
+
+export const ALERT_PROBLEMS: ProblemSource = {
+  area: 'alerts',
+  async check({ alerts, admin }) {
+    const all = admin.isAvailable ? await alerts?.list() : undefined;
+    const failed = all?.filter(
+      ({ endedMs, delivery }) => endedMs === null && delivery === 'failed',
+    );
+    if (failed === undefined || failed.length === 0) return undefined;
+    const message = `${countText(failed.length, 'open alert')} could not be delivered to alerts.webHook.`;
+    return reportOf([{ kind: 'alert_undelivered', severity: 'warning', message }], '');
+  },
+};
