@@ -41,6 +41,7 @@ needs nginx /usr/sbin/nginx
 needs etcd-server etcd
 needs etcd-client etcdctl
 needs systemd systemd-analyze
+needs openssl openssl
 needs lsof lsof
 needs procps ps
 

@@ -25,6 +25,11 @@ it.each(PAGES)('%s has commands of a checkout only for a local cluster', (page) 
   const blocks = read(page).matchAll(/^((?:.+\n)+)\n+ *```sh\n(.*\n)+? *```/gm);
   const unmarked = [...blocks]
     .map(([whole, before = '']) => ({ before, commands: whole.slice(before.length) }))
+    // The install names the reader's clone, and runs in any folder.
+    .map((block) => ({
+      ...block,
+      commands: block.commands.replace('npm pack --quiet "$ASSENT"', ''),
+    }))
     .filter(({ commands }) => /(?<![\w-])cluster\/|\bdist\/|\bnpm (?:run|ci|pack)\b/.test(commands))
     .filter(({ before }) => !/local\s+cluster/.test(before));
   expect(unmarked).toEqual([]);
