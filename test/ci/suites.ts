@@ -18,6 +18,7 @@ const SEED_SECONDS: Readonly<Record<string, number>> = {
   payments: 3,
   family: 5,
   combined: 0.3,
+  health: 2,
 };
 
 const FIXED_SEEDS = LEVELS.map(
@@ -287,7 +288,7 @@ export const SUITES: readonly Suite[] = [
   },
   platform('monitoring', 150, 'monitoring/', { load: 'waiting' }),
   platform('integrations', 420, 'features/ proxies/', { network: 'host' }),
-  ...withReleasePart(platform('packages', 400, 'package/ container/', { network: 'host' }), 200),
+  ...withReleasePart(platform('packages', 700, 'package/ container/', { network: 'host' }), 900),
   platform('frameworks', 600, 'frameworks/', { network: 'host' }),
   platform('chart', 90, 'kubernetes/', { smoke: { needs: ['helm'] } }),
   {
@@ -353,6 +354,11 @@ export const SUITES: readonly Suite[] = [
     env: { ASSENT_UPGRADE_FROM: '0.8.0' },
     coveredBy: 'rolling-upgrade',
   },
+  integration('upgrade-from-rc.3', 150, 'upgrade-with-workflows', {
+    node: 24,
+    env: { ASSENT_UPGRADE_FROM: '1.0.0-rc.3' },
+    coveredBy: 'rolling-upgrade',
+  }),
   integration('upgrade-from-rc.2', 150, 'upgrade-with-workflows', {
     node: 24,
     env: { ASSENT_UPGRADE_FROM: '1.0.0-rc.2' },

@@ -18,6 +18,8 @@ type Sdk = typeof currentSdk;
 
 const RELEASE = process.env['ASSENT_UPGRADE_FROM'] ?? '0.20.4';
 const HAS_SCHEDULES = RELEASE !== '0.20.4';
+/** That release runs with the recommended API, and its orders pay in a pivot. */
+const HAS_PIVOTS = RELEASE === '1.0.0-rc.3';
 const ORDER_INTERVAL_MS = 250;
 
 function appOf(sdk: Sdk, endpoints: readonly string[], origin: string) {
@@ -26,32 +28,41 @@ function appOf(sdk: Sdk, endpoints: readonly string[], origin: string) {
     compensate: { url: `${origin}/bank/${order}/undo-${name}` },
   });
   const common = { input: sdk.typed<string>(), retryInterval: '1s' } as const;
-  const ship = sdk.defineWorkflow({
+  const define = (HAS_PIVOTS ? sdk.createWorkflow : sdk.defineWorkflow) as Sdk['defineWorkflow'];
+  const ship = define({
     name: 'ship',
     ...common,
     async run(flow, gid) {
       await flow.call('ship', step('ship', gid));
     },
   });
-  const order = sdk.defineWorkflow({
+  const order = define({
     name: 'order',
     ...common,
+    timeout: '1h',
     signals: { approval: sdk.typed<boolean>() },
     async run(flow, gid) {
-      await flow.call('charge', step('charge', gid));
+      const charge = step('charge', gid);
+      await flow.call(
+        'charge',
+        HAS_PIVOTS ? { url: charge.url, pivot: true, barrier: true } : charge,
+      );
       await flow.sleep('review', '1s');
       await flow.waitFor('approval');
       await flow.executeChild('shipment', ship, gid);
     },
   });
-  const tick = sdk.defineWorkflow({
+  const tick = define({
     name: 'tick',
     ...common,
     async run(flow) {
-      await flow.call('tick', { url: `${origin}/tick/${flow.scheduledTime?.getTime()}` });
+      await flow.call('tick', {
+        url: `${origin}/tick/${flow.scheduledTime?.getTime()}`,
+        ...(HAS_PIVOTS && { readOnly: true }),
+      });
     },
   });
-  const client = new sdk.DtmClient({ endpoints });
+  const client = HAS_PIVOTS ? sdk.createClient({ endpoints }) : new sdk.DtmClient({ endpoints });
   const worker = client.worker({ callback: `${origin}/callback`, workflows: [order, ship, tick] });
   onTestFinished(() => client.close());
   const schedule = () =>
