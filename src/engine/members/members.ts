@@ -15,7 +15,7 @@ import type { PeerRpc } from '../operations/index.ts';
 import { type ClockSample, clockErrorsOf } from './clocks.ts';
 import { DiskQuorum } from './disk-quorum.ts';
 import { confirmedConfiguration, LeaderSteps, type MembersConsensus } from './leader-steps.ts';
-import { refused } from './next-step.ts';
+import { refused, subjectOf } from './next-step.ts';
 import type {
   ClusterDescription,
   MemberDescription,
@@ -113,7 +113,20 @@ export class Members {
     };
   }
 
-  async change(first: MembershipRequest, timeoutMs: number): Promise<MembershipOutcome> {
+  /** A refusal means that nothing has changed, so one after a node was added is `unfinished`. */
+  async change(request: MembershipRequest, timeoutMs: number): Promise<MembershipOutcome> {
+    const before = this.#deps.raft.members.view().current;
+    const outcome = await this.#retryAtLeader(request, timeoutMs);
+    if (outcome.kind !== 'refused' || request.kind !== 'add') return outcome;
+    const after = this.#deps.raft.members.view().current;
+    const id = subjectOf(request, after);
+    if (id === undefined || memberIds(before).includes(id) || !memberIds(after).includes(id))
+      return outcome;
+    const message = `node ${id} was added as a learner, but the next step was refused: ${outcome.message}`;
+    return { kind: 'unfinished', message, id, tolerance: outcome.tolerance };
+  }
+
+  async #retryAtLeader(first: MembershipRequest, timeoutMs: number): Promise<MembershipOutcome> {
     const { clock, electionTimeoutMs } = this.#deps;
     const untilMs = clock.monotonicMs() + timeoutMs;
     let request = first;

@@ -185,7 +185,7 @@ function responseOf(outcome: MembershipOutcome): ChangeResponse {
     case 'refused':
       throw new ApiError(outcome.code, outcome.message, { tolerance });
     case 'unfinished': {
-      const message = `the time is up, and ${outcome.message}; GET /v1/members shows how far it came, and the same request goes on from there`;
+      const message = `the change is unfinished: ${outcome.message}; GET /v1/members shows how far it came, and the same request goes on from there`;
       throw new ApiError('CHANGE_UNFINISHED', message, { id: outcome.id });
     }
   }

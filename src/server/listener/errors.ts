@@ -238,7 +238,7 @@ export const ERROR_CODES = {
     retryable: true,
     outcome: 'unknown',
     meaning:
-      'The change timed out, and may be partly applied. The message says what it waits for. Repeat the request to continue.',
+      'The change timed out or a later step was refused, so it may be partly applied. The message says what it waits for. Repeat the request to continue.',
   },
   NOT_SETTLED: {
     http: 422,

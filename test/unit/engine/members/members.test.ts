@@ -168,6 +168,19 @@ describe('a change of the voters', () => {
     expect(await world.end(outcome)).toMatchObject({ kind: 'done', voters: [1, 2, 3, 4] });
   });
 
+  it('is unfinished, not refused, if a step is refused after it has added a learner', async () => {
+    await begin(5);
+    const node = { address: 'host6:1', birthId: 'b6', asLearner: false };
+    const outcome = world.members.get(2)!.change({ kind: 'add', ...node, replaces: 5 }, 15_000);
+    await world.cluster.clock.until(() => world.configuration(2).learners.length > 0);
+    expect(await world.ask(3, remove(5, true))).toMatchObject({ kind: 'done' });
+    expect(await world.end(outcome)).toMatchObject({
+      kind: 'unfinished',
+      id: 6,
+      ...saying('was added as a learner, but the next step was refused'),
+    });
+  });
+
   it('LS4: that removes the leader lets it hand over first, but only if the change is allowed', async () => {
     await begin(3);
     const tolerance = { before: 1, after: 0 };
