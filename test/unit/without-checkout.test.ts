@@ -28,7 +28,7 @@ it.each(PAGES)('%s has commands of a checkout only for a local cluster', (page) 
     // The install names the reader's clone, and runs in any folder.
     .map((block) => ({
       ...block,
-      commands: block.commands.replace('npm pack --quiet "$ASSENT"', ''),
+      commands: block.commands.replace(/^npm pack --quiet "\$\{ASSENT:\?\}"$/m, ''),
     }))
     .filter(({ commands }) => /(?<![\w-])cluster\/|\bdist\/|\bnpm (?:run|ci|pack)\b/.test(commands))
     .filter(({ before }) => !/local\s+cluster/.test(before));

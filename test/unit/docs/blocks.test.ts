@@ -66,6 +66,24 @@ it(`a fragment has at most ${FRAGMENT_LINES_MAX} lines, and says why it is not c
   expect(placesOf((block) => checkOf(block) === 'fragment' && isWrong(block))).toEqual([]);
 });
 
+// The interactive zsh of macOS passes a comment on as arguments, and runs what follows a `;` in it.
+it('no command that a new reader copies has a comment', () => {
+  const firstPages =
+    /^(?:README|CONTRIBUTING|sdk\/|examples\/|docs\/(?:install|tutorial|safe-transactions)\.)/;
+  const hasComment = ({ page, language, text }: Block) =>
+    firstPages.test(page) &&
+    language === 'sh' &&
+    /(?:^|\s)#/.test(text.replace(/'[^']*'|"[^"]*"/g, 'TEXT'));
+  expect(placesOf(hasComment)).toEqual([]);
+});
+
+// With an empty argument, npm would pack the reader's own project.
+it('`npm pack` stops if ASSENT is not set', () => {
+  const packs = ({ text }: Block) => /^npm pack .*ASSENT/m.test(text);
+  expect(placesOf(packs)).not.toEqual([]);
+  expect(placesOf((block) => packs(block) && !/ASSENT:\?/.test(block.text))).toEqual([]);
+});
+
 it.each(Object.entries(RUN_ELSEWHERE))('%s exists, and has blocks to run', (test, runs) => {
   expect(existsSync(join(ROOT, test))).toBe(true);
   expect(placesOf(runs)).not.toEqual([]);
