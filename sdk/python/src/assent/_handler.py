@@ -200,7 +200,9 @@ class Handler:
             values = {"session": local.session}
             if "action result" in self._roles:
                 stored = await action_result(rows)
-                values["action result"] = _json.decode(stored, self._roles["action result"][1])
+                values["action result"] = _json.decode(
+                    stored, self._roles["action result"][1], is_result=True, was_accepted=True
+                )
             result = await self._call(incoming, attempt, injected, values)
             # An ORM's object may get its id only now.
             await local.flush()
@@ -239,9 +241,13 @@ class Handler:
             _attempt=attempt,
         )
         if "payload" in self._roles:
+            # The barrier runs these calls only after their action or try has committed.
+            follows = branch.undoes or (branch.op == "confirm" and self._try_has_barrier)
             try:
                 text = incoming.body.decode("utf-8-sig").strip() or "null"
-                values["payload"] = _json.decode(text, self._roles["payload"][1])
+                values["payload"] = _json.decode(
+                    text, self._roles["payload"][1], was_accepted=follows and bool(self._barrier)
+                )
             except (ValueError, RecursionError) as error:
                 raise _InvalidPayloadError(f"invalid payload: {error}") from None
         own = {name: values[role] for role, (name, _) in self._roles.items()}

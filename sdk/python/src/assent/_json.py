@@ -3,12 +3,16 @@
 import json
 import math
 import re
+from contextlib import suppress
 from decimal import Decimal
 from functools import lru_cache
 from typing import Any
 
 from pydantic import TypeAdapter, ValidationError
-from pydantic_core import to_jsonable_python
+from pydantic_core import SchemaValidator, to_jsonable_python
+
+from . import _reading
+from ._attempt import warn_once
 
 Object = dict[str, Any]
 
@@ -50,8 +54,14 @@ def encode(value: object, *, only_doubles: bool = False) -> str:
     return write(value)
 
 
-def decode(text: str, annotation: Any) -> Any:
-    """Validate JSON with Pydantic. A number that a float would round arrives as a `Decimal`."""
+def decode(
+    text: str, annotation: Any, *, is_result: bool = False, was_accepted: bool = False
+) -> Any:
+    """Validate JSON with Pydantic. A number that a float would round arrives as a `Decimal`.
+
+    A handler's result is also read by the aliases that it is written by. What was accepted before
+    need not pass its checks again, since a date may have passed.
+    """
     needs_python = "\\ud" in text.lower()  # Pydantic's parser rejects lone surrogates.
 
     def number(digits: str) -> float | Decimal:
@@ -67,11 +77,22 @@ def decode(text: str, annotation: Any) -> Any:
     value = json.loads(text, parse_float=number, parse_constant=reject)
     if annotation is Any:
         return value
-    try:
+
+    def read(*, checks: bool) -> Any:
+        own = adapter(annotation)
+        other = _other_validator(own, is_result, checks) if is_result or not checks else None
         if needs_python:
-            return adapter(annotation).validate_python(value, strict=False)
-        return adapter(annotation).validate_json(text)
+            return (other or own).validate_python(value, strict=False)
+        return other.validate_json(text, strict=False) if other else own.validate_json(text)
+
+    try:
+        return read(checks=True)
     except ValidationError as error:
+        if was_accepted:
+            with suppress(ValidationError):
+                unchecked = read(checks=False)
+                warn_once(f"an accepted {error.title} is read without the checks that it now fails")
+                return unchecked
         # Without the values, which may be secret.
         problems = (f"{'.'.join(map(str, one['loc']))}: {one['msg']}" for one in error.errors())
         raise ValueError("; ".join(problems)) from None
@@ -101,6 +122,13 @@ def in_ascii(text: str) -> str:
 @lru_cache(maxsize=1024)
 def _cached_adapter(annotation: Any, _spelling: str) -> TypeAdapter[Any]:
     return TypeAdapter(annotation)
+
+
+@lru_cache(maxsize=1024)
+def _other_validator(
+    own: TypeAdapter[Any], is_result: bool, checks: bool
+) -> SchemaValidator | None:
+    return _reading.validator(own.core_schema, is_result=is_result, checks=checks)
 
 
 def _quoted(text: str) -> str:

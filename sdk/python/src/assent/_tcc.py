@@ -124,7 +124,7 @@ class AsyncTcc:
         # A service with dtm's client registers nested branches at `dtm`.
         ids |= {"op": "try", "dtm": self._cluster.endpoint}
         text = await self._participants.call(url, ids, self._headers, branch["data"].encode())
-        result = None if returns is None else _json.decode(text, returns)
+        result = None if returns is None else _json.decode(text, returns, is_result=True)
         with self._lock:
             self._succeeded += 1
         return result
