@@ -130,9 +130,18 @@ def test_django_migrates_and_prunes_around_an_open_compensation(
             [sys.executable, "-m", "django", *words], cwd=tmp_path, env=env, text=True
         )
 
+    # A test database without migrations has only what the model declares.
+    (tmp_path / "from_models.py").write_text(
+        "from settings import *\nMIGRATION_MODULES = {'assent': None}\n"
+    )
+    barrier = Barrier(engine, table="assent_barrier")
+    manage("migrate", "--run-syncdb", "--settings=from_models")
+    assert [barrier.once("job", id) for _ in range(2)] == [True, False]
+    with engine.begin() as connection:
+        connection.exec_driver_sql("DROP TABLE assent_barrier")
+
     manage("migrate")
     manage("makemigrations", "--check")
-    barrier = Barrier(engine, table="assent_barrier")
     assert [barrier.once(key, id) for key in ("job", "Job", "job")] == [True, True, False]
     add_rows(engine, "assent_barrier", [(one, 100) for one in (gid, f"{gid}~child", "gone")])
     with Client(assent_node.url) as client:

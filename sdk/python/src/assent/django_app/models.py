@@ -20,3 +20,5 @@ class BarrierRow(models.Model):
     class Meta:
         db_table = TABLE
         default_permissions = ()
+        # For a test database that is made from the models, without migrations.
+        unique_together = (("gid", "branch_id", "op", "barrier_id"),)

@@ -36,7 +36,11 @@ MODEL = migrations.CreateModel(
         ("update_time", models.DateTimeField(null=True)),
         ("result", models.TextField(null=True)),
     ],
-    {"db_table": TABLE, "default_permissions": ()},
+    {
+        "db_table": TABLE,
+        "default_permissions": (),
+        "unique_together": {("gid", "branch_id", "op", "barrier_id")},
+    },
 )
 
 
