@@ -215,3 +215,13 @@ def test_a_refusal_has_no_effect_only_if_the_cluster_or_the_branches_say_so(stat
 
     with pytest.raises(error):
         STARTS["saga"](Client(URL, http=httpx.Client(transport=httpx.MockTransport(respond))), "g")
+
+
+def test_a_signal_needs_no_data_and_takes_any_key(cluster):
+    client, sent = cluster
+    for key in ("Ann:1", "Ann@x.org"):
+        client.workflow(ORDER, "g").signal(Signal("pay").with_key(key))
+    assert [(one["name"], one["data"]) for one in sent] == [
+        ("pay:Ann:1", "null"),
+        ("pay:Ann_x.org:19f3928b7f1b702fc2e30098d89cb4e4", "null"),
+    ]

@@ -30,6 +30,7 @@ from ._workflows import (
 
 _POLL, _POLL_MAX = 0.01, 2.0
 _HELD_MIN = 1.0
+_NO_DATA: Any = None
 
 
 async def start(
@@ -117,7 +118,7 @@ class AsyncWorkflowHandle(Generic[Result, Progress]):
                 return
 
     async def signal(
-        self, signal: Signal[Data], data: Data, *, signal_id: str | None = None
+        self, signal: Signal[Data], data: Data = _NO_DATA, *, signal_id: str | None = None
     ) -> None:
         """Send a signal, which may come before the workflow waits for it.
 
@@ -268,7 +269,9 @@ class WorkflowHandle(Generic[Result, Progress]):
                 except StopAsyncIteration:
                     return
 
-    def signal(self, signal: Signal[Data], data: Data, *, signal_id: str | None = None) -> None:
+    def signal(
+        self, signal: Signal[Data], data: Data = _NO_DATA, *, signal_id: str | None = None
+    ) -> None:
         run_sync(self._inner.signal(signal, data, signal_id=signal_id))
 
     def cancel(self, reason: str = "") -> Cancellation:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import re
 from dataclasses import KW_ONLY, dataclass, replace
 from datetime import datetime, timezone
@@ -20,6 +21,7 @@ Progress = TypeVar("Progress", default=Any)
 Data = TypeVar("Data", default=Any)
 
 _ANY = cast(Any, Any)
+_NAME = re.compile(r"[A-Za-z][\w.:-]{0,99}", re.ASCII)
 
 
 @dataclass(frozen=True)
@@ -48,13 +50,24 @@ class Signal(Generic[Data]):
 
     def __post_init__(self) -> None:
         _checks.require(
-            re.fullmatch(r"[A-Za-z][\w.:-]{0,99}", self.name, re.ASCII),
+            _NAME.fullmatch(self.name),
             "a signal's name and key are a letter, then at most 99 letters, digits and _ . : -",
         )
 
     def with_key(self, key: str) -> Signal[Data]:
         """Tell several signals of one kind apart, such as the approvals of two people."""
-        return replace(self, name=f"{self.name}:{_checks.text(key, 'key')}")
+        name = f"{self.name}:{_checks.text(key, 'key')}"
+        return replace(self, name=name if _NAME.fullmatch(name) else f"{self.name}:{_encoded(key)}")
+
+
+def _encoded(key: str) -> str:
+    """Fit any key, such as an e-mail address, into a name, as the workers' `stepName` does."""
+    units = key.encode("utf-16-le")
+    start = "".join(
+        chr(low | high << 8) for low, high in zip(units[:50:2], units[1:50:2], strict=True)
+    )
+    readable = re.sub(r"[^\w.-]", "_", start, flags=re.ASCII)
+    return f"{readable}:{hashlib.sha256(units).hexdigest()[:32]}"
 
 
 class Cancellation(Enum):
