@@ -13,7 +13,7 @@ import httpx
 import pytest
 from bank import Entry, amounts
 from pydantic import BaseModel
-from sqlalchemy import event
+from sqlalchemy import create_engine, event
 from sqlalchemy.orm import Session
 
 import assent
@@ -245,6 +245,32 @@ def test_a_commit_whose_response_is_lost_sends_the_message(shop):
     assert shop.effects() == ([1], ["/deliver"])
 
 
+def test_a_message_continues_the_requests_session_on_its_one_connection(shop):
+    engine = create_engine(shop.engine.url, pool_size=1, max_overflow=0, pool_timeout=1)
+    steps = [Step(f"{shop.service.url}/deliver", {})]
+    options = {"barrier": Barrier(engine), "check_back": URL, "wait_for_branches": True}
+
+    def request(gid, then=lambda: None):
+        with Session(engine) as own:
+            own.add(Entry(gid=shop.gid, amount=1))
+            own.flush()
+            try:
+                with shop.client.message_transaction(gid, steps, session=own, **options) as session:
+                    session.add(Entry(gid=shop.gid, amount=2))
+                    then()
+            finally:
+                own.commit()
+
+    with pytest.raises(ZeroDivisionError):
+        request(f"{shop.gid}-failed", lambda: 1 / 0)
+    assert shop.effects() == ([], [])
+    request(shop.gid)
+    with pytest.raises(assent.DuplicateMessageError):
+        request(shop.gid)
+    assert shop.effects() == ([1, 2], ["/deliver"])
+    engine.dispose()
+
+
 def test_skipped_time_ends_a_workflow(client, service, assent_node, gid):
     handle = client.start_workflow(ORDER, gid, Hold(7), callback=service.url, timeout=3_600)
     with pytest.raises(assent.OutcomeUnknownError, match="has not ended"):
@@ -352,3 +378,15 @@ def test_a_detached_object_may_join_the_barriers_session(shop, adopt):
         other.add(entry := Entry(gid=shop.gid, amount=100))
     shop.place(lambda session: (setattr(entry, "amount", 70), adopt(session, entry)))
     assert shop.effects() == ([70, 1], ["/deliver"])
+
+
+def test_a_client_opens_again_for_each_lifespan(assent_node, gid):
+    blocking, asynchronous = Client(assent_node.url), AsyncClient(assent_node.url)
+
+    async def lifespan():
+        async with asynchronous:
+            return await asynchronous.query(gid)
+
+    for _ in range(2):
+        with blocking:
+            assert (blocking.query(gid), asyncio.run(lifespan())) == (None, None)

@@ -16,10 +16,11 @@ from bank import amounts, ids, without_scans
 from django.conf import settings
 from django.core.wsgi import get_wsgi_application
 from django.db import IntegrityError, connections, models, transaction
-from django.http import Http404
+from django.http import Http404, JsonResponse
 from django.test import Client as Browser
-from django.test import TestCase
+from django.test import TestCase, modify_settings, override_settings
 from django.urls import clear_url_caches, path
+from django.views.decorators.csrf import csrf_exempt
 from sqlalchemy import make_url
 
 from assent import (
@@ -33,6 +34,7 @@ from assent import (
     UsageError,
 )
 from assent.django import Barrier, Handlers
+from assent.testing import check_handler
 
 
 def settings_of(name, engine):
@@ -121,6 +123,59 @@ def test_statements_use_the_index(site):
     with without_scans(site.observer):
         for op in ["action", "action", "compensate", "compensate", "cancel"]:
             assert site.call(site.book, op).status_code == 200
+
+
+def request_log(following):
+    def middleware(request):
+        response = following(request)
+        HOOKS.append((request.body, response.status_code))
+        return response
+
+    return middleware
+
+
+HOOKS = []
+
+
+def test_a_function_does_the_same_as_a_view_and_as_a_handler(site):
+    def note(hook):
+        HOOKS.append((hook, site.amounts()))
+
+    def debit(amount: int) -> dict[str, int]:
+        transaction.on_commit(lambda: note("on_commit"), site.alias)
+        site.book(amount)
+        return {"paid": amount}
+
+    def saved(**_):
+        note("post_save")
+
+    def observe(view):
+        site.gid += "+"
+        HOOKS.clear()
+        with modify_settings(MIDDLEWARE={"append": f"{__name__}.request_log"}):
+            response = site.send(view, body="3")
+        return response.json(), site.amounts(), HOOKS.copy()
+
+    models.signals.post_save.connect(saved)
+    expected = observe(csrf_exempt(lambda request: JsonResponse(debit(int(request.body)))))
+    assert expected == ({"paid": 3}, [3], [("post_save", []), ("on_commit", [3]), (b"3", 200)])
+    assert observe(site.handlers.handler(debit)) == expected
+
+
+def test_a_body_may_exceed_djangos_limit(site):
+    with override_settings(DATA_UPLOAD_MAX_MEMORY_SIZE=2):
+        assert site.call(site.book, body="12345").status_code == 200
+    assert site.amounts() == [12345]
+
+
+def test_the_kit_calls_through_the_application(site):
+    def book(call: Call) -> None:
+        site.book(call.path_params["amount"])
+
+    route(**{"<int:amount>": site.handlers.handler(book)})
+    reset = Entry.objects.using(site.alias).filter(gid=site.gid).delete
+    app = get_wsgi_application()
+    check_handler("/7", None, app=app, reset=reset, state=site.amounts, expected=[7])
 
 
 def test_a_refusal_is_stored(site):

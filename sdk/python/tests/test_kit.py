@@ -2,13 +2,19 @@
 
 import asyncio
 import threading
+from decimal import Decimal
+from typing import Annotated, Any
 
 import pytest
 from bank import Bank, Entry
-from sqlalchemy import delete
+from fastapi import Depends, Header
+from flask import Flask
+from pydantic import Field, SecretStr, create_model
+from sqlalchemy import delete, select
 from sqlalchemy.orm import Session, scoped_session, sessionmaker
 
-from assent import UNVERIFIED, RefusalError
+from assent import UNVERIFIED, ActionResult, Call, Keys, RefusalError, Verifier
+from assent.fastapi import BranchRouter
 from assent.flask import Handlers
 from assent.testing import check_async_handler, check_handler
 
@@ -107,3 +113,124 @@ async def test_a_missing_await():
 
     with pytest.raises(AssertionError, match="never awaited"):
         await check_async_handler(handler, None, barrier=None, reset=list, state=list)
+
+
+def book(amount: int, session: Session, call: Call) -> int:
+    session.add(Entry(gid=call.path_params["account"], amount=amount))
+    return amount
+
+
+def unbook(amount: ActionResult[int], session: Session, call: Call) -> None:
+    session.execute(delete(Entry).filter_by(gid=call.path_params["account"], amount=amount))
+
+
+def test_a_compensation_must_restore_the_first_state(bank):
+    options = {"path_params": {"account": bank.gid}, "restores": True}
+    check(bank, book, unbook, expected=[5], **options)
+    with pytest.raises(AssertionError, match="after the compensation"):
+        check(bank, book, book, **options)
+    with pytest.raises(AssertionError, match="has left the state"):
+        check(bank, lambda: 5, unbook, **options)
+    with pytest.raises(AssertionError, match="after the action"):
+        check(bank, lambda: None, expected=[5])
+
+
+def test_a_confirm_is_checked_too(bank):
+    path = {"account": bank.gid}
+    check(bank, book, unbook, confirm=unbook, path_params=path)
+    check(bank, lambda: None, lambda: None, confirm=book, try_has_barrier=False, path_params=path)
+    with pytest.raises(AssertionError, match="repeated confirm"):
+        check(bank, book, confirm=lambda: book_outside(bank), path_params=path)
+
+
+@pytest.mark.parametrize(
+    ("annotation", "field", "value"),
+    [
+        (int, Field(0, exclude=True), 3),
+        (list[int], Field([], exclude=True), [3]),
+        (SecretStr, ..., SecretStr("hidden")),
+    ],
+)
+def test_a_value_that_json_loses_is_reported(bank, annotation, field, value):
+    lossy = create_model("Lossy", paid=(annotation, field))
+
+    def debit() -> lossy:
+        return lossy(paid=value)
+
+    def refund(result: ActionResult[lossy]) -> None: ...
+    def take(payload: lossy) -> None: ...
+
+    check(bank, debit)
+    with pytest.raises(AssertionError, match=r"action result\.paid is not read back"):
+        check(bank, debit, refund)
+    with pytest.raises(AssertionError, match=r"payload\.paid is not read back"):
+        check_handler(take, debit(), barrier=None, reset=list, state=list)
+
+
+def test_a_documented_conversion_is_not_reported():
+    noted = create_model("Noted", note=(dict[str, Any], ...))
+
+    def take(payload: noted) -> None: ...
+    def count(payload: dict[str, int]) -> None: ...
+
+    options = {"barrier": None, "reset": list, "state": list}
+    check_handler(take, noted(note={"sum": Decimal("1.10"), "pair": (1, 2)}), **options)
+    check_handler(count, {"sum": "05"}, **options)
+
+
+@pytest.mark.parametrize("mode", ["create_savepoint", "conditional_savepoint"])
+def test_the_transaction_of_a_fixture_is_not_committed(bank, mode):
+    with bank.engine.connect() as connection:
+        outer = connection.begin()
+        session = Session(connection, join_transaction_mode=mode)
+        session.add(bank.entry(1))
+        check_handler(
+            book,
+            5,
+            compensation=unbook,
+            barrier=bank.barrier,
+            session=session,
+            path_params={"account": bank.gid},
+            reset=lambda: session.execute(delete(Entry).filter_by(gid=bank.gid, amount=5)),
+            state=lambda: sorted(session.scalars(select(Entry.amount).filter_by(gid=bank.gid))),
+            expected=[1, 5],
+            restores=True,
+        )
+        session.close()
+        outer.rollback()
+    assert bank.amounts() == []
+
+
+def test_the_applications_wiring_runs_without_a_signature(bank):
+    def get_session(tenant: Annotated[str, Header()]):
+        with Session(bank.engine) as session:
+            yield session
+
+    keys = Keys.from_urls("http://127.0.0.1:1")
+    verifier = Verifier(audience="http://testserver", keys=keys, callers="any")
+    router = BranchRouter(verifier=verifier, barrier=bank.barrier)
+
+    @router.handler("/joined")
+    def joined(amount: int, session: Annotated[Session, Depends(get_session)]) -> None:
+        bank.book(session, amount)
+
+    @router.handler("/lost")
+    def lost(amount: int, session: Annotated[Any, Depends(get_session)]) -> None:
+        bank.book(session, amount)
+
+    bank.app.include_router(router)
+    options = {"app": bank.app, "headers": {"tenant": "a"}, "expected": [5]}
+    check(bank, "/joined", **options)
+    with pytest.raises(AssertionError, match="after the action"):
+        check(bank, "/lost", **options)
+    with pytest.raises(AssertionError, match="no handler has answered"):
+        check(bank, "/missing", **options)
+    assert asyncio.run(bank.send("/joined", headers={"assent.check": "1"})).status_code == 401
+
+
+def test_a_flask_application_is_called_with_its_session(bank):
+    app, session = Flask(__name__), scoped_session(sessionmaker(bank.engine))
+    handlers = Handlers(verifier=UNVERIFIED, barrier=bank.barrier, session=session)
+    app.route("/<account>/book")(handlers.handler(book))
+    app.route("/<account>/unbook")(handlers.handler(unbook))
+    check(bank, f"/{bank.gid}/book", f"/{bank.gid}/unbook", app=app, restores=True)

@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
+from enum import Enum, auto
 from functools import lru_cache
 from typing import TypeVar
 
@@ -18,12 +19,22 @@ is_outside: ContextVar[bool] = ContextVar("is_outside", default=False)
 _running: set["Attempt"] = set()
 
 
+class Purpose(Enum):
+    """What a barrier runs in the application's session."""
+
+    CALL = auto()
+    MESSAGE = auto()
+    CHECK = auto()
+    """A call by the test kit."""
+
+
 @dataclass(eq=False)
 class Attempt:
     headers: Mapping[str, str] = field(default_factory=dict)
     path_params: Mapping[str, object] = field(default_factory=dict)
     session: object = None
     """The application's session, if the barrier is to run in its transaction."""
+    purpose: Purpose = Purpose.CALL
     barrier: object = None
     gid_prefixes: set[str] = field(default_factory=set)
     """Its gid with its branch id, and its derived gids. Any request may extend the gid alone."""
@@ -34,6 +45,12 @@ class Attempt:
 
     def before_commit(self) -> None:
         """The test kit overrides it, to fail a call."""
+
+    def on_read(self, role: str, value: object) -> None:
+        """The test kit overrides it, to compare a payload or a result with what was sent."""
+
+    def on_result(self, result: object) -> None:
+        """The test kit overrides it, for the same comparison."""
 
     def on_send(self, idempotency_key: str) -> None:
         """The test kit overrides it, to compare the gids of two attempts."""

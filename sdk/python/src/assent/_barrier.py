@@ -16,7 +16,7 @@ from enum import Enum, auto
 from typing import Generic, Protocol, TypeVar
 
 from . import _json
-from ._attempt import Attempt
+from ._attempt import Attempt, Purpose
 from ._branch import MESSAGE, ORIGINS, Branch
 from ._errors import BarrierError, DuplicateMessageError, RefusalError, UsageError
 from ._io import run_sync
@@ -54,10 +54,13 @@ class Database(Protocol[S_co]):
     def begin(self) -> AbstractAsyncContextManager[Local[S_co]]:
         """Commit if the block ends well, and roll back after any exception."""
 
-    def in_session(self, session: object) -> "Database[S_co]":
+    def in_session(self, session: object, purpose: Purpose) -> "Database[S_co]":
         """Return a database whose transactions are those of the application's session."""
 
     def is_in_transaction(self) -> bool: ...
+
+    def is_own_session(self, value: object) -> bool:
+        """Whether it is a session on the barrier's engine."""
 
     def is_session(self, annotation: object) -> bool:
         """Whether a handler's parameter of this type stands for the barrier's session."""
@@ -77,10 +80,10 @@ class Core(Generic[S]):
         self.table = table
         self._is_in_session = is_in_session
 
-    def of(self, attempt: Attempt) -> "Core[S]":
-        if attempt.session is None:
+    def in_session(self, session: object, purpose: Purpose) -> "Core[S]":
+        if session is None:
             return self
-        return Core(self.database.in_session(attempt.session), self.table, is_in_session=True)
+        return Core(self.database.in_session(session, purpose), self.table, is_in_session=True)
 
     async def create_table(self) -> None:
         async with self.database.begin() as local:

@@ -113,10 +113,9 @@ class Client(_BaseClient):
         **options: Unpack[ClientOptions],
     ) -> None:
         self._owns_http = http is None
-        self._http = http or httpx.Client(limits=LIMITS)
-        super().__init__(
-            endpoints, BlockingIo(self._http), BlockingIo(cluster_http or self._http), options
-        )
+        self._io = BlockingIo(http or httpx.Client(limits=LIMITS))
+        cluster_io = BlockingIo(cluster_http) if cluster_http else self._io
+        super().__init__(endpoints, self._io, cluster_io, options)
 
     def run_saga(
         self,
@@ -171,12 +170,16 @@ class Client(_BaseClient):
         *,
         barrier: SyncBaseBarrier[S],
         check_back: str,
+        session: object = None,
         **options: Unpack[MessageOptions],
     ) -> AbstractContextManager[S, None]:
         """Run a `with` block in a transaction, and send the message if and only if that commits.
 
         `check_back` is the URL at which this service serves check-backs from the same barrier. Any
         exception rolls both back, and another attempt then needs a new gid.
+
+        With the request's SQLAlchemy `session`, the block continues that session's transaction and
+        ends it, so it needs no second connection.
 
         Raises:
             DuplicateMessageError: It has committed before, so the block has not run.
@@ -185,7 +188,7 @@ class Client(_BaseClient):
         if not isinstance(barrier, SyncBaseBarrier):
             raise TypeError("a Client needs a Barrier. For an AsyncBarrier, use an AsyncClient")
         body = _message.body(gid, steps, options)
-        return SyncContext(_message.transaction(self._cluster, body, barrier, check_back))
+        return SyncContext(_message.transaction(self._cluster, body, barrier, check_back, session))
 
     def start_workflow(
         self,
@@ -222,9 +225,11 @@ class Client(_BaseClient):
 
     def close(self) -> None:
         if self._owns_http:
-            self._http.close()
+            self._io.http.close()
 
     def __enter__(self) -> Self:
+        if self._owns_http and self._io.http.is_closed:
+            self._io.http = httpx.Client(limits=LIMITS)
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -243,10 +248,9 @@ class AsyncClient(_BaseClient):
         **options: Unpack[ClientOptions],
     ) -> None:
         self._owns_http = http is None
-        self._http = http or httpx.AsyncClient(limits=LIMITS)
-        super().__init__(
-            endpoints, AsyncIo(self._http), AsyncIo(cluster_http or self._http), options
-        )
+        self._io = AsyncIo(http or httpx.AsyncClient(limits=LIMITS))
+        cluster_io = AsyncIo(cluster_http) if cluster_http else self._io
+        super().__init__(endpoints, self._io, cluster_io, options)
 
     async def run_saga(
         self,
@@ -282,13 +286,14 @@ class AsyncClient(_BaseClient):
         *,
         barrier: AsyncBaseBarrier[S],
         check_back: str,
+        session: object = None,
         **options: Unpack[MessageOptions],
     ) -> AbstractAsyncContextManager[S]:
         """See `Client.message_transaction`."""
         if not isinstance(barrier, AsyncBaseBarrier):
             raise TypeError("an AsyncClient needs an AsyncBarrier. For a Barrier, use a Client")
         body = _message.body(gid, steps, options)
-        return _message.transaction(self._cluster, body, barrier, check_back)
+        return _message.transaction(self._cluster, body, barrier, check_back, session)
 
     async def start_workflow(
         self,
@@ -321,9 +326,12 @@ class AsyncClient(_BaseClient):
 
     async def aclose(self) -> None:
         if self._owns_http:
-            await self._http.aclose()
+            await self._io.http.aclose()
 
     async def __aenter__(self) -> Self:
+        # An application's lifespan runs once for each test.
+        if self._owns_http and self._io.http.is_closed:
+            self._io.http = httpx.AsyncClient(limits=LIMITS)
         return self
 
     async def __aexit__(self, *_: object) -> None:

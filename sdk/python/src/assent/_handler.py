@@ -7,7 +7,7 @@ import logging
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from types import NoneType
-from typing import Annotated, Any, TypeVar, get_args, get_origin, get_type_hints
+from typing import Annotated, Any, TypeVar, cast, get_args, get_origin, get_type_hints
 
 import httpx
 
@@ -117,6 +117,7 @@ class Handler:
             kind = "def" if self.is_async else "async def"
             raise TypeError(f"{name} must be a {kind}, because it has a {type(barrier).__name__}")
         hints = get_type_hints(function, include_extras=True)
+        self._typed = hints.keys()
         self._returns = hints.get("return", Any)
         self._results = Results.ALWAYS if "return" in hints else Results.MAYBE
         if self._returns is NoneType:
@@ -129,7 +130,7 @@ class Handler:
         """The parameters that the framework provides."""
         self._roles: dict[str, tuple[str, Any]] = {}
         for given in inspect.signature(function).parameters.values():
-            parameter = given.replace(annotation=hints.get(given.name, Any))
+            parameter = given.replace(annotation=_without_alias(hints.get(given.name, Any)))
             if given.kind not in (given.POSITIONAL_OR_KEYWORD, given.KEYWORD_ONLY):
                 raise TypeError(f"the parameter {given} of {name} cannot be passed by its name")
             role = self._role_of(parameter.annotation)
@@ -185,7 +186,15 @@ class Handler:
             if attempt.session not in (None, injected[name]):
                 raise UsageError(f"the dependency of {name} and barrier.session give two sessions")
             attempt.session = injected[name]
-        return self._barrier._core.of(attempt) if self._barrier else None
+        if self._barrier is None:
+            return None
+        core = self._barrier._core
+        if attempt.session is None and not name:
+            # A dependency's parameter needs no type. Two sessions leave open which one is meant.
+            untyped = (injected[name] for name in injected.keys() - self._typed)
+            found = set(filter(core.database.is_own_session, untyped))
+            attempt.session = found.pop() if len(found) == 1 else None
+        return core.in_session(attempt.session, attempt.purpose)
 
     async def _run(
         self,
@@ -206,7 +215,7 @@ class Handler:
             result = await self._call(incoming, attempt, injected, values)
             # An ORM's object may get its id only now.
             await local.flush()
-            return self._encode(result)
+            return self._encode(result, attempt)
 
         if branch.op == MESSAGE:
             raise UsageError("this URL serves no check-backs")
@@ -218,7 +227,7 @@ class Handler:
                 branch, attempt, self._results, in_barrier, try_has_barrier=self._try_has_barrier
             )
         with reporting_swallowed_refusals():
-            result = self._encode(await self._call(incoming, attempt, injected, {}))
+            result = self._encode(await self._call(incoming, attempt, injected, {}), attempt)
         attempt.before_commit()
         attempt.has_committed = True
         return result
@@ -250,11 +259,13 @@ class Handler:
                 )
             except (ValueError, RecursionError) as error:
                 raise _InvalidPayloadError(f"invalid payload: {error}") from None
+        for role in values.keys() & {"payload", "action result"}:
+            attempt.on_read(role, values[role])
         own = {name: values[role] for role, (name, _) in self._roles.items()}
         result: Any = self._function(**{**injected, **own})
         return await result if self.is_async else result
 
-    def _encode(self, result: object) -> str | None:
+    def _encode(self, result: object, attempt: Attempt) -> str | None:
         name = self._function.__name__
         if inspect.isawaitable(result):
             raise UsageError(f"{name} has returned an awaitable without await")
@@ -273,7 +284,28 @@ class Handler:
             raise UsageError(f"{name} is declared to return None, but has a result")
         if result is None and self._results is not Results.ALWAYS:
             return None
-        return _json.encode(_json.conformed(result, self._returns))
+        result = _json.conformed(result, self._returns)
+        attempt.on_result(result)
+        return _json.encode(result)
+
+
+def _without_alias(annotation: Any) -> Any:
+    """Look through a `type` statement, which may hide a dependency, a session or a mark."""
+    origin = get_origin(annotation)
+    if origin is Annotated:
+        bare, *marks = get_args(annotation)
+        return cast(Any, Annotated)[(_without_alias(bare), *marks)]
+    # typing and typing_extensions each have this class.
+    if type(origin or annotation).__name__ != "TypeAliasType":
+        return annotation
+    value = (origin or annotation).__value__
+    if origin is None:
+        return _without_alias(value)
+    if get_origin(value) is not Annotated:
+        return annotation
+    given = dict(zip(origin.__type_params__, get_args(annotation), strict=False))
+    used = tuple(given.get(one, one) for one in value.__parameters__)
+    return _without_alias(value[used] if used else value)
 
 
 async def _after(core: Core[Any] | None, error: Exception, branch: Branch) -> Response:

@@ -1,106 +1,160 @@
 """Finds a handler's mistakes by running it under the failures that production has."""
 
+import asyncio
+import dataclasses
 import gc
 import inspect
 import threading
 import uuid
 import warnings
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from copy import deepcopy
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any
 
+import httpx
+from pydantic import BaseModel
 from typing_extensions import Required, TypedDict, Unpack
 
 from . import _json
-from ._attempt import Attempt
+from ._attempt import Attempt, Purpose
 from ._barrier import BaseBarrier
 from ._branch import Branch
 from ._handler import Handler
-from ._http import Incoming
+from ._http import Check, Incoming, Response
 from ._io import Deadline, run_sync
 
+Target = Callable[..., object] | str
+"""A handler, or with `app` its path."""
+
+_LISTS = (list, tuple)
 _THREAD_WAIT = 1.0
 _INJECTED = "the test kit has failed this call before its commit"
 
 
 class CheckOptions(TypedDict, total=False):
-    barrier: Required[BaseBarrier[Any] | None]
     reset: Required[Callable[[], object]]
     """Restores the data before each scenario."""
     state: Required[Callable[[], object]]
     """Reads what must change only once, such as balances. It waits for the handler's jobs."""
-    compensation: Callable[..., object]
+    compensation: Target
+    confirm: Target
+    """With it, the action is a TCC's try, and the compensation its cancel."""
+    expected: object
+    """The state after the action."""
+    restores: bool
+    """The action must change the state, and its compensation must restore it."""
+    headers: Mapping[str, str]
+    app: Callable[..., Any]
+    """An ASGI or WSGI application, through whose middleware and dependencies the calls then go."""
+    barrier: BaseBarrier[Any] | None
+    """It is required without `app`. This option and the following ones stand in for that."""
+    try_has_barrier: bool
+    """With False, only the confirm has the barrier."""
     arguments: Mapping[str, object]
     """By name, the values of the parameters that the framework would provide."""
+    path_params: Mapping[str, object]
     session: object
     """The session of repositories in `arguments`, in whose transaction the barrier then runs."""
 
 
-def check_handler(
-    action: Callable[..., object], payload: object, **options: Unpack[CheckOptions]
-) -> None:
+def check_handler(action: Target, payload: object, **options: Unpack[CheckOptions]) -> None:
     """Raise an AssertionError if repeats, failures or reordering change what a handler does."""
     if inspect.iscoroutinefunction(action):
         raise TypeError(f"{action.__name__} is async, so await check_async_handler")
-    run_sync(check_async_handler(action, payload, **options))
+    run = asyncio.run if "app" in options and _is_asgi(options["app"]) else run_sync
+    run(check_async_handler(action, payload, **options))
 
 
 async def check_async_handler(
-    action: Callable[..., object], payload: object, **options: Unpack[CheckOptions]
+    action: Target, payload: object, **options: Unpack[CheckOptions]
 ) -> None:
     """Is `check_handler` for an `async def` handler. `reset` and `state` may be async too."""
-    functions = {"action": action, "compensate": options.get("compensation")}
-    handlers = {op: _handler_of(one, options) for op, one in functions.items() if one}
+    targets = {"do": action, "undo": options.get("compensation"), "confirm": options.get("confirm")}
+    given = {role: target for role, target in targets.items() if target}
+    if any(isinstance(target, str) != ("app" in options) for target in given.values()):
+        raise TypeError("name the handlers by their paths with app, and pass functions without it")
+    if "app" not in options and "barrier" not in options:
+        raise TypeError("the check needs barrier, which may be None, or app")
+    if options.get("restores") and "undo" not in given:
+        raise TypeError("restores needs a compensation")
+    state_after = partial(_state_after, given, payload, options)
 
-    async def state_after(calls: str) -> object:
-        """An op with `!` fails before its commit."""
-        await _value_of(options["reset"])
-        gid = f"check-{uuid.uuid4()}"
-        sent: dict[str, set[str]] = {}
-        for call in calls.split():
-            op, attempt = call.rstrip("!"), _Attempt(fails=call.endswith("!"))
-            attempt.session = options.get("session", getattr(functions[op], "assent_session", None))
-            incoming = Incoming(
-                Branch(gid, "saga", "01", op), (), {}, _json.encode(payload).encode()
-            )
-            await _deliver(handlers[op], incoming, attempt, options.get("arguments", {}))
-            if new := attempt.sent - sent.setdefault(op, attempt.sent):
-                raise AssertionError(f"a retry has sent the new gid {min(new)}. Use derive_gid")
-        return deepcopy(await _value_of(options["state"]))
-
-    scenarios = [
-        ("a failure after the commit, and a repeat", "action action", "action"),
-        ("a failure before the commit, and a retry", "action! action", "action"),
-    ]
-    if "compensate" in handlers:
-        scenarios += [
-            (
-                "a repeated compensation",
-                "action compensate! compensate compensate",
-                "action compensate",
-            ),
-            ("a compensation before its action", "compensate action", ""),
-        ]
     with warnings.catch_warnings(record=True) as caught:
         warnings.filterwarnings("always", "coroutine .* was never awaited")
-        for what, calls, equivalent in scenarios:
-            expected, found = await state_after(equivalent), await state_after(calls)
-            if found != expected:
-                raise AssertionError(f"after {what}, the state is {found!r}, not {expected!r}")
+        if "expected" in options:
+            _compare("the action", await state_after("do"), options["expected"])
+        if options.get("restores"):
+            first = await state_after("")
+            if await state_after("do") == first:
+                raise AssertionError(f"the action has left the state at {first!r}")
+            _compare("the compensation", await state_after("do undo"), first)
+        for what, calls, equivalent in _SCENARIOS:
+            if given.keys() >= set(calls.replace("!", "").split()):
+                expected = await state_after(equivalent)
+                _compare(what, await state_after(calls), expected)
         gc.collect()
     for warning in caught:
         if str(warning.message).endswith("was never awaited"):
             raise AssertionError(warning.message)
 
 
-@dataclass(eq=False)
+_SCENARIOS = (
+    ("a failure after the commit, and a repeat", "do do", "do"),
+    ("a failure before the commit, and a retry", "do! do", "do"),
+    ("a repeated compensation", "do undo! undo undo", "do undo"),
+    ("a compensation before its action", "undo do", ""),
+    ("a repeated confirm", "do confirm! confirm confirm", "do confirm"),
+)
+"""Calls, and those that must leave the same state. One with `!` fails before its commit."""
+
+
+def _compare(what: str, found: object, expected: object) -> None:
+    if found != expected:
+        raise AssertionError(f"after {what}, the state is {found!r}, not {expected!r}")
+
+
+async def _state_after(
+    targets: Mapping[str, Target], payload: object, options: CheckOptions, calls: str
+) -> object:
+    await _value_of(options["reset"])
+    gid, body = f"check-{uuid.uuid4()}", _json.encode(payload).encode()
+    kind, do, undo = ("saga", "action", "compensate")
+    if "confirm" in targets:
+        kind, do, undo = ("tcc", "try", "cancel")
+    gids: dict[str, set[str]] = {}
+    values = {"payload": payload}
+    for call in calls.split():
+        role, sent = call.rstrip("!"), set[str]()
+        branch = Branch(gid, kind, "01", {"do": do, "undo": undo}.get(role, role))
+        new_attempt = partial(_Attempt, purpose=Purpose.CHECK, call=call, sent=sent, values=values)
+        threads = set(threading.enumerate())
+        if isinstance(target := targets[role], str):
+            response = await _request(target, branch, body, new_attempt, options)
+        else:
+            response = await _call(target, branch, body, new_attempt, options)
+        deadline = Deadline(_THREAD_WAIT)
+        for thread in set(threading.enumerate()) - threads:
+            if thread.is_alive():
+                thread.join(deadline.left)
+        is_refusal = response.status == 409 and role == "do"
+        if response.status != 200 and not is_refusal and _INJECTED not in response.body:
+            raise AssertionError(f"{branch} got {response.status}: {response.body}")
+        if new := sent - gids.setdefault(role, sent):
+            raise AssertionError(f"a retry has sent the new gid {min(new)}. Use derive_gid")
+    return deepcopy(await _value_of(options["state"]))
+
+
+@dataclass(eq=False, kw_only=True)
 class _Attempt(Attempt):
-    fails: bool = False
-    sent: set[str] = field(default_factory=set)
+    call: str
+    sent: set[str]
+    values: dict[str, object] = field(repr=False)
+    """The payload that was sent, and what the action has returned."""
 
     def before_commit(self) -> None:
-        if self.fails:
+        if self.call.endswith("!"):
             raise RuntimeError(_INJECTED)
 
     def on_swallowed_refusal(self, message: str) -> None:
@@ -109,13 +163,42 @@ class _Attempt(Attempt):
     def on_send(self, idempotency_key: str) -> None:
         self.sent.add(idempotency_key)
 
+    def on_result(self, result: object) -> None:
+        if self.call == "do":
+            self.values["action result"] = result
 
-def _handler_of(function: Callable[..., object], options: CheckOptions) -> Handler:
-    # Not by `__wrapped__`, which would also remove the application's decorators.
-    function = getattr(function, "assent_function", function)
-    return Handler(
-        function, options["barrier"], lambda one: one.name in options.get("arguments", {})
-    )
+    def on_read(self, role: str, value: object) -> None:
+        if lost := next(_losses(self.values.get(role), value, role), None):
+            raise AssertionError(f"the {lost} is not read back from JSON as it was written")
+
+
+def _losses(written: Any, read: Any, path: str, *, is_field: bool = False) -> Iterator[str]:
+    """Compare the fields of equal classes. Yield only paths, since the values may be secret."""
+    parts: dict[object, tuple[object, object]] = {}
+    if isinstance(read, BaseModel) or dataclasses.is_dataclass(read):
+        if isinstance(written, type(read)):
+            parts = {name: (getattr(written, name), getattr(read, name)) for name in _fields(read)}
+            is_field = True
+    elif isinstance(written, dict) and isinstance(read, dict) and len(written) == len(read):
+        parts = {key: (written[key], read[key]) for key in written.keys() & read.keys()}
+    elif isinstance(written, _LISTS) and isinstance(read, _LISTS) and len(written) == len(read):
+        parts = dict(enumerate(zip(written, read, strict=True)))
+    elif is_field and written != read and not _is_converted(written, read):
+        yield path
+    for name, pair in parts.items():
+        yield from _losses(*pair, f"{path}.{name}", is_field=is_field)
+
+
+def _fields(value: Any) -> list[str]:
+    if isinstance(value, BaseModel):
+        return list(type(value).model_fields)
+    return [one.name for one in dataclasses.fields(value)]
+
+
+def _is_converted(written: object, read: object) -> bool:
+    """Whether only the type differs, as for a `Decimal` in a field of the type `Any`."""
+    texts = {_json.encode(one).strip('"') for one in (written, read)}
+    return type(written) is not type(read) and len(texts) == 1
 
 
 async def _value_of(function: Callable[[], object]) -> object:
@@ -123,17 +206,58 @@ async def _value_of(function: Callable[[], object]) -> object:
     return await value if inspect.isawaitable(value) else value
 
 
-async def _deliver(
-    handler: Handler, incoming: Incoming, attempt: Attempt, arguments: Mapping[str, object]
-) -> None:
-    threads = set(threading.enumerate())
+async def _call(
+    function: Callable[..., object],
+    branch: Branch,
+    body: bytes,
+    new_attempt: Callable[..., Attempt],
+    options: CheckOptions,
+) -> Response:
+    arguments, headers = options.get("arguments", {}), httpx.Headers(options.get("headers"))
+    has_barrier, is_confirm = options.get("try_has_barrier", True), branch.op == "confirm"
+    handler = Handler(
+        # Not by `__wrapped__`, which would also remove the application's decorators.
+        getattr(function, "assent_function", function),
+        options["barrier"] if has_barrier or is_confirm else None,
+        lambda one: one.name in arguments,
+        try_has_barrier=has_barrier or not is_confirm,
+    )
+    session = options.get("session", getattr(function, "assent_session", None))
+    attempt = new_attempt(headers, options.get("path_params", {}), session)
     with attempt.running():
         injected = {one.name: arguments[one.name] for one in handler.injected}
-        response = await handler.serve(incoming, attempt, injected)
-    deadline = Deadline(_THREAD_WAIT)
-    for thread in set(threading.enumerate()) - threads:
-        if thread.is_alive():
-            thread.join(deadline.left)
-    is_refusal = response.status == 409 and incoming.branch.op == "action"
-    if response.status != 200 and not is_refusal and _INJECTED not in response.body:
-        raise AssertionError(f"{incoming.branch} got {response.status}: {response.body}")
+        return await handler.serve(Incoming(branch, (), headers, body), attempt, injected)
+
+
+def _is_asgi(app: Callable[..., Any]) -> bool:
+    return inspect.iscoroutinefunction(app) or inspect.iscoroutinefunction(type(app).__call__)
+
+
+async def _request(
+    path: str,
+    branch: Branch,
+    body: bytes,
+    new_attempt: Callable[..., Attempt],
+    options: CheckOptions,
+) -> Response:
+    app = options["app"]
+
+    def marked(scope: dict[str, Any], *more: Any) -> Any:
+        return app({**scope, Check.KEY: Check(new_attempt)}, *more)
+
+    ids = {name: getattr(branch, name) for name in ("gid", "trans_type", "branch_id", "op")}
+    request = httpx.Request(
+        "POST",
+        httpx.URL("http://testserver").join(path).copy_merge_params(ids),
+        headers={"Content-Type": "application/json", **options.get("headers", {})},
+        content=body,
+    )
+    if _is_asgi(app):
+        response = await httpx.ASGITransport(marked).handle_async_request(request)  # type: ignore[arg-type]
+        await response.aread()
+    else:
+        response = httpx.WSGITransport(marked).handle_request(request)
+        response.read()
+    if "Assent-Barrier" not in response.headers:
+        raise AssertionError(f"no handler has answered at {path}, but {response.status_code}")
+    return Response(response.status_code, response.text)

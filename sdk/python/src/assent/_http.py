@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from urllib.parse import parse_qs
 
+from ._attempt import Attempt
 from ._barrier import ID
 from ._branch import Branch
 from ._signatures import (
@@ -117,12 +118,27 @@ class Head:
         return Incoming(branch, callers, self.headers, body)
 
 
+@dataclass(frozen=True)
+class Check:
+    """The test kit puts it into a request's ASGI scope or WSGI environ, where no client can."""
+
+    KEY = "assent.check"
+    new_attempt: Callable[..., Attempt]
+
+
 class Gate:
     def __init__(self, verifier: Verifier | Unverified) -> None:
         if verifier is not UNVERIFIED and not isinstance(verifier, Verifier):
             raise TypeError("handlers need a Verifier, or UNVERIFIED to authenticate nobody")
         self._verifier = verifier if isinstance(verifier, Verifier) else None
         self.may_block = self._verifier is not None and self._verifier._may_block
+
+    def for_request(self, scope: Mapping[str, object]) -> tuple[Gate, Callable[..., Attempt]]:
+        """Return its gate and the class of its attempt. The test kit's calls are not signed."""
+        check = scope.get(Check.KEY)
+        return (
+            (Gate(UNVERIFIED), check.new_attempt) if isinstance(check, Check) else (self, Attempt)
+        )
 
     def admit(self, method: str, target: str, headers: Mapping[str, str]) -> Head:
         """`headers` must ignore case, and `target` is the path and query as they have arrived."""

@@ -138,7 +138,7 @@ class Io(Protocol):
         """Run it after a cancellation or an interrupt, if that does not hold those up."""
 
 
-@dataclass(frozen=True)
+@dataclass
 class BlockingIo:
     http: httpx.Client
 
@@ -158,7 +158,7 @@ class BlockingIo:
         cleanup.close()
 
 
-@dataclass(frozen=True)
+@dataclass
 class AsyncIo:
     http: httpx.AsyncClient
 

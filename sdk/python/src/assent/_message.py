@@ -5,7 +5,8 @@ from contextlib import asynccontextmanager
 from typing import TypeVar
 
 from . import _checks, _coordinator
-from ._barrier import BaseBarrier
+from ._attempt import Purpose
+from ._barrier import BaseBarrier, Core
 from ._cluster import Cluster, ClusterError, public_errors
 from ._errors import DuplicateMessageError, OutcomeUnknownError, Reason, RejectedError
 from ._json import Object
@@ -31,24 +32,32 @@ async def send(cluster: Cluster, message: Object) -> None:
 
 @asynccontextmanager
 async def transaction(
-    cluster: Cluster, message: Object, barrier: BaseBarrier[S], check_back: str
+    cluster: Cluster, message: Object, barrier: BaseBarrier[S], check_back: str, own: object
 ) -> AsyncIterator[S]:
     gid = message["gid"]
     message = {**message, "query_prepared": _checks.text(check_back, "check_back")}
     duplicate = DuplicateMessageError(f"message {gid} was committed and sent before")
-    barrier._core.check_outside_transaction()
-    with public_errors():
-        if not await _coordinator.send(cluster, "prepare", message):
-            raise duplicate
+    core = barrier._core.in_session(own, Purpose.MESSAGE)
+    core.check_outside_transaction()
+    try:
+        with public_errors():
+            if not await _coordinator.send(cluster, "prepare", message):
+                raise duplicate
+    except Exception:
+        if own is None:
+            raise
+        # This rolls back the session's earlier writes, which must not commit without the message.
+        async with core.database.begin():
+            raise
     has_begun = False
     try:
-        async with barrier._core.message(gid) as session:
+        async with core.message(gid) as session:
             has_begun = True
             yield session
     except Exception as error:
         is_repeat = isinstance(error, DuplicateMessageError) and not has_begun
         # An exception does not settle it: a commit may have lost its response.
-        if await _has_committed(barrier, gid, error):
+        if await _has_committed(core, gid, error):
             await _submit_committed(cluster, message)
             if is_repeat:
                 raise duplicate from None
@@ -63,9 +72,9 @@ async def transaction(
     await _submit_committed(cluster, message)
 
 
-async def _has_committed(barrier: BaseBarrier[S], gid: str, cause: Exception) -> bool:
+async def _has_committed(core: Core[S], gid: str, cause: Exception) -> bool:
     try:
-        return await barrier._core.check_back(gid)
+        return await core.check_back(gid)
     except Exception as error:
         why = f"the cluster will check back whether message {gid} has committed, after {cause!r}"
         raise OutcomeUnknownError(why) from error

@@ -8,7 +8,7 @@ from contextlib import ExitStack
 from typing import Any, Generic, TypeVar, cast
 from weakref import WeakSet
 
-from sqlalchemy import Connection, Engine, event, text
+from sqlalchemy import Connection, Engine, Result, event, inspect, text
 from sqlalchemy.exc import InvalidRequestError
 from sqlalchemy.orm import ORMExecuteState, Session, SessionTransaction, object_mapper
 from typing_extensions import Self
@@ -56,6 +56,7 @@ class Transaction(ABC, Generic[S]):
         self._sync_session = sync_session
         self._run = run
         self._hooks = ExitStack()
+        self._others: list[Connection] = []
         self._is_rolled_back = self._is_closed = self._has_work = False
 
     def begin(self) -> None:
@@ -64,6 +65,7 @@ class Transaction(ABC, Generic[S]):
         self._listen(self._connection, "rollback", self._before_rollback)
         self._listen(self._sync_session, "transient_to_pending", self._check_open)
         self._listen(self._sync_session, "after_soft_rollback", self._after_session_rollback)
+        self._listen(self._sync_session, "after_begin", self._after_begin)
         # It would drop the changes that are not flushed yet, and keep the others.
         self._override("close", lambda: None)
 
@@ -108,7 +110,7 @@ class Transaction(ABC, Generic[S]):
     @abstractmethod
     def _release(self) -> None: ...
 
-    def _listen(self, target: object, name: str, listener: Callable[..., None]) -> None:
+    def _listen(self, target: object, name: str, listener: Callable[..., object]) -> None:
         event.listen(target, name, listener)
         self._hooks.callback(event.remove, target, name, listener)
 
@@ -145,6 +147,12 @@ class Transaction(ABC, Generic[S]):
                 "the connection must not commit: the barrier does when the code returns"
             )
 
+    def _after_begin(self, _session: object, _transaction: object, connection: Connection) -> None:
+        self._check_open()
+        if connection is not self._connection:
+            self._others.append(connection)
+            warn_once("the session uses a second connection, which is not under the barrier")
+
     def _before_rollback(self, _connection: object) -> None:
         self._is_rolled_back = True
 
@@ -160,6 +168,14 @@ class OwnTransaction(Transaction[S]):
     def begin(self) -> None:
         self._connection.begin()
         super().begin()
+        get_bind = self._sync_session.get_bind
+
+        def get_joined_bind(*args: Any, **options: Any) -> Engine | Connection:
+            # A session that routes its statements chooses an engine, and ignores its own bind.
+            bind = get_bind(*args, **options)
+            return self._connection if bind is self._connection.engine else bind
+
+        self._override("get_bind", get_joined_bind)
         # An inner commit() only flushes, so its listeners wait for the real one.
         self._after_commit = _Held(self._sync_session).listeners
 
@@ -169,6 +185,10 @@ class OwnTransaction(Transaction[S]):
         super()._flush()
 
     def _commit(self) -> None:
+        # First, so that a failure in between repeats their writes instead of losing them.
+        for other in self._others:
+            if other.in_transaction():
+                other.commit()
         self._connection.commit()
         self.watch.committed()
         if self._has_work:
@@ -185,21 +205,23 @@ class HostTransaction(Transaction[S]):
 
     def begin(self) -> None:
         session, inner = self._sync_session, _InnerTransaction(self._sync_session)
+        self._renew_snapshot()
+        super().begin()
+        begin = session.begin
+        self._override("commit", inner.commit)
+        self._override("begin", lambda nested=False: begin(nested=True) if nested else inner)
+        self._loaded = {object_mapper(one).base_mapper for one in session}
+        if self._loaded:
+            self._listen(session, "do_orm_execute", self._refresh_locked)
+
+    def _renew_snapshot(self) -> None:
         # Its pending changes are flushed with the handler's, so that a repeat drops them.
         has_locks = self._connection.get_transaction() in _locking_transactions
         if self.is_mysql and not has_locks and not self._connection.in_nested_transaction():
             # Its snapshot may precede the commit of a call that this one is about to wait for.
             self._connection.exec_driver_sql("COMMIT")
-        super().begin()
-        begin = session.begin
-        self._override("commit", inner.commit)
-        self._override("begin", lambda nested=False: begin(nested=True) if nested else inner)
-        self._listen(session, "after_begin", self._after_begin)
-        self._loaded = {object_mapper(one).base_mapper for one in session}
-        if self._loaded:
-            self._listen(session, "do_orm_execute", self._refresh_locked)
 
-    def _refresh_locked(self, query: ORMExecuteState) -> None:
+    def _refresh_locked(self, query: ORMExecuteState) -> Result[Any] | None:
         """SQLAlchemy would lock the row, but keep the values that a dependency has read."""
         if (
             not query.is_select
@@ -207,7 +229,7 @@ class HostTransaction(Transaction[S]):
             or self._loaded.isdisjoint(one.base_mapper for one in query.all_mappers)
             or not _is_locking(str(cast(Any, query.statement).compile(self._connection)))
         ):
-            return
+            return None
         try:
             if query.session.dirty:
                 query.session.flush()
@@ -215,13 +237,15 @@ class HostTransaction(Transaction[S]):
             # A listener of a flush is reading, and a refresh would drop that flush's changes.
             if not query.session.is_active:
                 raise
-        else:
-            query.update_execution_options(populate_existing=True)
-
-    def _after_begin(self, _session: object, _transaction: object, connection: Connection) -> None:
-        self._check_open()
-        if connection is not self._connection:
-            warn_once("the session uses a second database, which does not commit with the barrier")
+            return None
+        loaded = [(one, dict(inspect(one).dict)) for one in query.session.identity_map.values()]
+        options = {"populate_existing": True, "prebuffer_rows": True}
+        result = query.invoke_statement(execution_options=options)
+        # That has unloaded relationships and deferred columns, which async code cannot load lazily.
+        for one, before in loaded:
+            if unloaded := inspect(one).unloaded & before.keys():
+                query.session.refresh(one, unloaded)
+        return result
 
     def _commit(self) -> None:
         self._hooks.close()
@@ -251,6 +275,27 @@ class HostTransaction(Transaction[S]):
     def _release(self) -> None:
         self._hooks.close()
         self._sync_session.rollback()
+
+
+class MessageTransaction(HostTransaction[S]):
+    """Is a message's local transaction, together with all that the session has written before."""
+
+    def _renew_snapshot(self) -> None:
+        pass
+
+
+class FixtureTransaction(HostTransaction[S]):
+    """Is a savepoint in the transaction that a test rolls back at its end."""
+
+    def _commit(self) -> None:
+        self._hooks.close()
+        if self._has_work:
+            self.watch.committed()
+            self._sync_session.commit()
+        else:
+            # The session's hooks are for the handler's work, which has not run.
+            cast(Any, self._connection.get_nested_transaction()).commit()
+            cast(Any, self._sync_session.get_transaction()).close()
 
 
 class _InnerTransaction:

@@ -70,11 +70,17 @@ class Views(ABC, Generic[R]):
     @abstractmethod
     def _view(self, serve: Serve) -> Callable[..., R]: ...
 
+    @staticmethod
     def _respond(
-        self, serve: Serve, attempt: Attempt, method: str, target: str, read: Callable[[int], bytes]
+        gate: Gate,
+        serve: Serve,
+        attempt: Attempt,
+        method: str,
+        target: str,
+        read: Callable[[int], bytes],
     ) -> Response:
         try:
-            head = self._gate.admit(method, target, attempt.headers)
+            head = gate.admit(method, target, attempt.headers)
             incoming = head.with_body(read(BODY_BYTES_MAX + 1))
         except NotAcceptedError as error:
             return error.response

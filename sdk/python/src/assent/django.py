@@ -5,12 +5,14 @@ from __future__ import annotations
 import re
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
+from functools import partial
 from typing import Any
 
+from django.core.exceptions import RequestDataTooBig
 from django.db import DEFAULT_DB_ALIAS, connections, transaction
-from django.http import HttpRequest, HttpResponse
+from django.http import HttpRequest, HttpResponse, RawPostDataException
 
-from ._attempt import Attempt
+from ._attempt import Purpose
 from ._barrier import SyncBaseBarrier
 from ._errors import BarrierError, UsageError
 from ._table import DEFAULT_NAME
@@ -39,8 +41,10 @@ class Handlers(Views[HttpResponse]):
         def view(request: HttpRequest, *_: object, **path_params: object) -> HttpResponse:
             raw = getattr(request, "scope", {}).get("raw_path", b"").decode("utf-8", "replace")
             target = target_of(request.META, request.path, raw)
-            attempt = Attempt(request.headers, path_params)
-            response = self._respond(serve, attempt, request.method or "", target, request.read)
+            gate, new_attempt = self._gate.for_request(getattr(request, "scope", request.META))
+            attempt = new_attempt(request.headers, path_params)
+            read = partial(_read, request)
+            response = self._respond(gate, serve, attempt, request.method or "", target, read)
             return HttpResponse(
                 response.body, "application/json", response.status, headers=dict(response.headers)
             )
@@ -51,6 +55,14 @@ class Handlers(Views[HttpResponse]):
         return view
 
 
+def _read(request: HttpRequest, bytes_max: int) -> bytes:
+    """Leave `body` readable for middleware, unless Django itself would not read it."""
+    with suppress(RequestDataTooBig, RawPostDataException, ValueError):
+        if int(request.META.get("CONTENT_LENGTH") or 0) < bytes_max:
+            return bytes(request.body)
+    return bytes(request.read(bytes_max))
+
+
 class _Database:
     def __init__(self, alias: str) -> None:
         self._alias = alias
@@ -58,7 +70,10 @@ class _Database:
     def is_session(self, annotation: object) -> bool:
         return False
 
-    def in_session(self, session: object) -> _Database:
+    def is_own_session(self, value: object) -> bool:
+        return False
+
+    def in_session(self, session: object, purpose: Purpose) -> _Database:
         raise UsageError("Django's barrier cannot run in a session of SQLAlchemy")
 
     def is_in_transaction(self) -> bool:

@@ -224,12 +224,13 @@ def _route_class(gate: Gate, barrier: object) -> type[APIRoute]:
             if scope["method"] not in METHODS:
                 await super().handle(scope, receive, send)
                 return
+            own_gate, new_attempt = gate.for_request(scope)
             try:
-                incoming = await _accept(gate, Request(scope, receive))
+                incoming = await _accept(own_gate, Request(scope, receive))
             except NotAcceptedError as error:
                 await _sent(error.response)(scope, receive, send)
                 return
-            attempt = Attempt(incoming.headers, scope.get("path_params", {}), barrier=barrier)
+            attempt = new_attempt(incoming.headers, scope.get("path_params", {}), barrier=barrier)
             served = _Served(incoming, attempt, lambda response: response(scope, receive, send))
             scope[_SERVED] = served
             unread: list[Message] = [{"type": "http.request", "body": incoming.body}]

@@ -7,7 +7,6 @@ import httpx
 from flask import Response, request
 from werkzeug.exceptions import RequestEntityTooLarge
 
-from ._attempt import Attempt
 from ._barrier import SyncBaseBarrier
 from ._http import METHODS, NotAcceptedError
 from ._signatures import Unverified, Verifier
@@ -35,11 +34,12 @@ class Handlers(Views[Response]):
 
     def _view(self, serve: Serve) -> Callable[..., Response]:
         def view(**path_params: object) -> Response:
-            attempt = Attempt(
+            gate, new_attempt = self._gate.for_request(request.environ)
+            attempt = new_attempt(
                 httpx.Headers(list(request.headers), "latin-1"), path_params, self._session
             )
             target = target_of(request.environ, request.script_root + request.path)
-            sent = self._respond(serve, attempt, request.method, target, _read)
+            sent = self._respond(gate, serve, attempt, request.method, target, _read)
             return Response(sent.body, sent.status, dict(sent.headers), "application/json")
 
         # The default of `route`. A check-back, and a step without a payload, are a GET.

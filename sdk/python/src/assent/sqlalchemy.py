@@ -7,7 +7,7 @@ from contextlib import AsyncExitStack, ExitStack, asynccontextmanager
 from copy import copy
 from typing import Any, TypeVar, cast
 
-from sqlalchemy import Connection, Engine
+from sqlalchemy import Connection, Engine, table, update
 from sqlalchemy.exc import InvalidRequestError, UnboundExecutionError
 from sqlalchemy.ext.asyncio import (
     AsyncEngine,
@@ -18,11 +18,18 @@ from sqlalchemy.ext.asyncio import (
 from sqlalchemy.orm import Session, scoped_session, sessionmaker
 from typing_extensions import Self
 
-from ._attempt import open_attempt
+from ._attempt import Purpose, open_attempt
 from ._barrier import AsyncBaseBarrier, SyncBaseBarrier
 from ._errors import UsageError
 from ._io import despite_cancellation
-from ._sessions import HostTransaction, OwnTransaction, Transaction, track_locking_reads
+from ._sessions import (
+    FixtureTransaction,
+    HostTransaction,
+    MessageTransaction,
+    OwnTransaction,
+    Transaction,
+    track_locking_reads,
+)
 from ._table import DEFAULT_NAME
 
 __all__ = ["AsyncBarrier", "Barrier"]
@@ -33,6 +40,8 @@ T = TypeVar("T")
 
 _JOINED: dict[str, Any] = {"join_transaction_mode": "rollback_only", "binds": None}
 """Such a session's `commit()` only flushes, and all its mappers use the barrier's connection."""
+
+_WRITE = update(table("barrier"))
 
 
 class Barrier(SyncBaseBarrier[Session]):
@@ -73,9 +82,20 @@ def _for_call(barrier: object, session: S) -> S:
     return session
 
 
+def _in_savepoint(session: Session) -> Connection:
+    mode, session.join_transaction_mode = session.join_transaction_mode, "create_savepoint"
+    try:
+        session.begin()
+        return session.connection()
+    finally:
+        session.join_transaction_mode = mode
+
+
 class _Source:
     def __init__(self, maker: Any, engine_type: type, session_type: type) -> None:
         self._session: Any = None
+        self._purpose = Purpose.CALL
+        self._kind: type[HostTransaction[Any]] = HostTransaction
         self._session_engine: Engine | None = None
         self._maker = maker
         self._engine: Any = maker.kw.get("bind")
@@ -86,18 +106,25 @@ class _Source:
         if maker.kw["bind"].name in ("mysql", "mariadb"):
             track_locking_reads()
 
-    def in_session(self, session: object) -> Self:
+    def in_session(self, session: object, purpose: Purpose) -> Self:
         if isinstance(session, scoped_session | async_scoped_session):
             session = session()
         if not isinstance(session, self._session_type):
             name = self._session_type.__name__
             raise UsageError(f"this barrier runs in a {name}, not in a {type(session).__name__}")
         database = copy(self)
-        database._session = session
+        database._session, database._purpose = session, purpose
+        if purpose is Purpose.MESSAGE:
+            database._kind = MessageTransaction
         return database
 
     def _join(self, session: Session) -> Connection | None:
         """Return None if a refusal's rollback has ended a `with begin()` around the call."""
+        if self._purpose is Purpose.CHECK and isinstance(session.bind, Connection):
+            session.commit()
+            if session.bind.in_transaction():
+                self._kind = FixtureTransaction
+                return _in_savepoint(session)
         try:
             if not session.in_transaction():
                 session.begin()
@@ -111,17 +138,21 @@ class _Source:
 
     def _bind_of(self, session: Session) -> dict[str, Any]:
         try:
-            session.get_bind()
+            # A session that routes its statements may send everything but a write to a replica.
+            session.get_bind(clause=_WRITE)
         except UnboundExecutionError:
             engine = getattr(self._engine, "sync_engine", self._engine)
             # SQLAlchemy 2.0 keeps a session's binds private.
             if engine in getattr(session, "binds", {}).values():
                 return {"bind": engine}
             raise UsageError("the session has no default bind for the barrier's rows") from None
-        return {}
+        return {"clause": _WRITE}
 
     def is_in_transaction(self) -> bool:
         return False
+
+    def is_own_session(self, value: object) -> bool:
+        return isinstance(value, self._session_type) and cast(Any, value).bind is self._engine
 
     def is_session(self, annotation: object) -> bool:
         bases = set(annotation.__mro__) if isinstance(annotation, type) else set()
@@ -140,7 +171,7 @@ class _Database(_Source):
         local: Transaction[Session]
         with ExitStack() as stack:
             if (session := self._session) and (joined := self._join(session)):
-                local = HostTransaction(joined, session, session, directly)
+                local = self._kind(joined, session, session, directly)
             else:
                 connection = stack.enter_context((self._session_engine or self._engine).connect())
                 session = self._maker(bind=connection, **_JOINED)
@@ -159,7 +190,7 @@ class _AsyncDatabase(_Source):
         try:
             if (session := self._session) and await session.run_sync(self._join):
                 bind = await session.run_sync(self._bind_of)
-                kind, connection = HostTransaction, await session.connection(bind)
+                kind, connection = self._kind, await session.connection(bind)
             else:
                 engine = self._engine
                 if self._session_engine:
