@@ -73,7 +73,7 @@ const summary = z.object({
   failedInARow: z
     .int()
     .optional()
-    .describe('The latest runs that have all failed, among the last ten events.'),
+    .describe('The runs that have failed since the last success or acknowledgement.'),
   createdMs: z.int(),
   updatedMs: z.int(),
   timesChangedMs: z.int().nullable(),
@@ -97,6 +97,12 @@ const schedule = summary.extend({
       }),
     )
     .describe('The last ten, newest first.'),
+  dropped: z
+    .array(z.object({ gid: z.string(), scheduledMs: z.int() }))
+    .optional()
+    .describe(
+      'Up to 100 queued runs that were dropped, and neither requested again nor acknowledged.',
+    ),
   gaps: z
     .array(z.object({ fromMs: z.int(), untilMs: z.int(), inDoubt: z.boolean() }))
     .describe('The spans whose occurrences have no run, each without its `untilMs`.'),
@@ -169,11 +175,16 @@ export const SCHEDULE_ENDPOINTS = {
   },
   'POST /v1/schedules/{id}/pause': {
     ...operation,
-    summary: 'Start no more occurrences, and drop the queued runs. Running ones go on.',
+    summary:
+      'Start no more occurrences, and drop the queued runs, which the list of problems then shows. Running ones go on.',
   },
   'POST /v1/schedules/{id}/resume': {
     ...operation,
     summary: 'End a pause. Its occurrences are not caught up.',
+  },
+  'POST /v1/schedules/{id}/acknowledge': {
+    ...operation,
+    summary: 'Take the missed, dropped and failed runs so far off the list of problems.',
   },
   'POST /v1/schedules/{id}/trigger': {
     needs: 'schedule:operate',
@@ -214,7 +225,7 @@ export const SCHEDULE_ENDPOINTS = {
           state: z
             .enum(['queued', 'ran', 'in_doubt', 'forgotten', 'pending'])
             .describe(
-              'Only `queued` ones start. `forgotten`: older than the last 64 gaps. `pending`: the schedule has not reached it yet.',
+              'Only `queued` ones start. `forgotten`: older than the last 64 gaps. `pending`: the schedule has not decided it yet, so its gid is not found, and it may still run.',
             ),
         }),
       ),

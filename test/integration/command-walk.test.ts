@@ -308,6 +308,7 @@ it.each(['people', 'scripts'])(
     await step('schedule show sync', /by local .*audit.*sync@2020-02-28T15:00:00Z/s);
     await step('schedule list --state active', /No schedule matches/);
     await step('schedule resume --state paused --prefix sy --yes', /sync is resumed/);
+    await step('schedule acknowledge sync', /sync is acknowledged/);
     await step('schedule resume', /either the id/, 2);
 
     // A topic without subscribers keeps the run in the queue.

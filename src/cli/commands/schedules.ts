@@ -78,6 +78,12 @@ function showSchedule(schedule: Schedule, view: View): Lines {
         note: ({ inDoubt }) => (inDoubt ? 'may have run' : ''),
       }),
     ),
+    view.section(
+      view.table(schedule.dropped ?? [], {
+        'dropped run': ({ gid }) => gid,
+        scheduled: ({ scheduledMs }) => timeText(scheduledMs),
+      }),
+    ),
     view.next({
       'Resume it': paused !== null && `schedule resume ${shellQuote(id)}`,
       'Fill the last gap': period && `schedule backfill ${shellQuote(id)} ${period}`,
@@ -90,7 +96,12 @@ function showBackfill({ occurrences, index }: Backfill, view: View): Lines {
   const countOf = (wanted: string): number =>
     occurrences.filter(({ state }) => state === wanted).length;
   return [
-    view.table(occurrences, { gid: ({ gid }) => gid, state: ({ state }) => state }),
+    view.table(occurrences, {
+      scheduled: ({ scheduledMs }) => timeText(scheduledMs),
+      // Its gid is not found yet, which would read as "nothing will happen".
+      gid: ({ gid, state }) => (state === 'pending' ? null : gid),
+      state: ({ state }) => state,
+    }),
     `${pluralize(countOf('queued'), 'run')} ${index === null ? 'would be ' : ''}queued. Left out: ${countOf('ran')} that ran, ${countOf('in_doubt')} in doubt, ${countOf('pending')} not due yet.`,
     countOf('forgotten') > 0 &&
       `${countOf('forgotten')} more are left out, because the schedule no longer records whether they ran.`,
@@ -135,7 +146,7 @@ function showList(schedules: readonly Summary[], view: View): Lines {
   });
 }
 
-function toggleCommand(action: 'pause' | 'resume', summary: string) {
+function bulkCommand(action: 'pause' | 'resume' | 'acknowledge', summary: string) {
   const endpoint = `POST /v1/schedules/{id}/${action}` as const;
   return command({
     name: `schedule ${action}`,
@@ -258,8 +269,12 @@ export const SCHEDULE_COMMANDS = [
     show: showSchedule,
   }),
   set,
-  toggleCommand('pause', 'Start no more occurrences, and drop the queued runs.'),
-  toggleCommand('resume', 'End a pause. Its occurrences are not caught up.'),
+  bulkCommand('pause', 'Start no more occurrences, and drop the queued runs.'),
+  bulkCommand('resume', 'End a pause. Its occurrences are not caught up.'),
+  bulkCommand(
+    'acknowledge',
+    'Take the missed, dropped and failed runs so far off the list of problems.',
+  ),
   command({
     name: 'schedule trigger',
     summary: 'Start one extra run, once the last one has ended.',

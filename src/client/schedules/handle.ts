@@ -78,7 +78,7 @@ export interface BackfillOptions extends CallOptions {
 export interface BackfilledOccurrence {
   readonly scheduledMs: number;
   readonly gid: string;
-  /** Only `queued` ones start. `forgotten`: older than the last 64 gaps. `pending`: not reached yet. */
+  /** Only `queued` ones start. `forgotten`: older than the last 64 gaps. `pending`: it may still run, although its gid is not found. */
   readonly state: 'queued' | 'ran' | 'in_doubt' | 'forgotten' | 'pending';
 }
 

@@ -59,6 +59,8 @@ export const DERIVED_GIDS_VERSION = 17;
 export const PROBLEM_ALERTS_VERSION = 17;
 /** Timeouts and aborts can be all or nothing, and those that meet a pivot are listed. */
 export const ALL_OR_NOTHING_TIMEOUT_VERSION = 18;
+/** An operator can acknowledge the runs that a schedule has lost. */
+export const SCHEDULE_LOSSES_VERSION = 18;
 
 /** For operators. The refusals that SDKs read are in frozen-texts.ts. */
 export function needsVersionText(subject: string, version: number): string {

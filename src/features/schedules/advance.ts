@@ -10,6 +10,7 @@
 //   OQ4. What the cluster that a backup came from may have started is never started unasked.
 //   OQ5. A run is a request of the schedule's owner, and none starts once its token is revoked.
 //   OQ10. A schedule from a backup starts no occurrence until it is resumed.
+//   OQ17. Occurrences and queued runs take turns, so that neither can starve the other.
 
 import { adminCommand } from '../../engine/admin/index.ts';
 import type { AdminOutcome } from '../../engine/commands/index.ts';
@@ -23,6 +24,7 @@ import {
 } from '../../engine/transaction/index.ts';
 import { assertThat } from '../../raft/index.ts';
 import { stateAt, withSpan } from './gaps.ts';
+import { withDropped, withMissed } from './losses.ts';
 import { revocationOf } from './owner.ts';
 import { cancelRun, createRun, isTaken } from './runs.ts';
 import {
@@ -179,15 +181,16 @@ function advancedOrBlocked(turn: Turn, schedule: Schedule, step: Step): Schedule
 function advanced(turn: Turn, schedule: Schedule, step: Step): Schedule {
   const { nextMs: headMs } = schedule;
   if (headMs === null) return settled(turn, { ...schedule, ...step.transition, replacedMs: null });
-  if (headMs > turn.nowMs) {
-    const [queued] = schedule.queue;
+  const [queued] = schedule.queue;
+  if (headMs > turn.nowMs)
     return queued === undefined ? settled(turn, schedule) : dequeued(turn, schedule, queued);
-  }
   const omission = omissionOf(schedule, headMs, turn);
   // The leader has planned for an earlier time or state, and plans again.
   if (step.count === 0 || step.throughMs > (omission?.throughMs ?? headMs))
     return { ...schedule, dueMs: headMs };
   if (omission !== undefined) return omitted(turn, schedule, step, omission);
+  if (queued !== undefined && schedule.isQueueNext === true && !isBusy(turn, schedule))
+    return { ...dequeued(turn, schedule, queued), isWaiting: schedule.isWaiting };
   return decided(turn, schedule, step);
 }
 
@@ -230,7 +233,8 @@ function dequeued(turn: Turn, schedule: Schedule, queued: QueuedRun): Schedule {
   const drop = (outcome: Outcome, reason: string): Schedule => {
     const triggers = forgetTriggers(context.state, schedule, [queued]);
     const event = { scheduledMs, outcome, count: 1, reason };
-    return settled(turn, withEvent({ ...rest, triggers }, event));
+    const lost = withDropped({ ...rest, triggers }, [queued], reason, nowMs);
+    return settled(turn, withEvent(lost, event));
   };
   if (queued.index <= turn.restoreIndex) return drop('in_doubt', RESTORED);
   if (queued.gid === undefined && stateAt(schedule.gaps, scheduledMs, 0) === 'ran')
@@ -274,7 +278,10 @@ function omitted(turn: Turn, schedule: Schedule, step: Step, omission: Omission)
   const state = isInDoubt ? 'in_doubt' : 'not_run';
   const gaps = withSpan(schedule.gaps, fromMs, step.nextMs, state);
   const event = { scheduledMs, outcome, count: step.count, reason };
-  return settled(turn, withEvent({ ...moved, gaps }, event));
+  const recorded = withEvent({ ...moved, gaps }, event);
+  if (outcome === 'skipped' || outcome === 'paused') return settled(turn, recorded);
+  const period = { scheduledMs: fromMs, untilMs: step.nextMs };
+  return settled(turn, withMissed(recorded, period, reason ?? outcome, turn.nowMs));
 }
 
 function started(
@@ -290,7 +297,8 @@ function started(
   );
   const run = { ...start, startedMs: turn.nowMs, isOverdue: false };
   const event = { scheduledMs, outcome: 'started', count: 1, gid: run.gid } as const;
-  const after = settled(turn, withEvent({ ...schedule, run }, event));
+  const isQueueNext = !start.isQueued && schedule.queue.length > 0;
+  const after = settled(turn, withEvent({ ...schedule, run, isQueueNext }, event));
   return { ...after, dueMs: Math.max(after.dueMs, turn.nowMs + START_INTERVAL_MS) };
 }
 
@@ -303,7 +311,9 @@ function settled({ nowMs }: Turn, schedule: Schedule): Schedule {
 
 /** The end of the last run wakes the schedule (runs.ts). */
 function waiting(turn: Turn, schedule: Schedule, untilMs: number): Schedule {
-  const dueMs = Math.min(untilMs, turn.nowMs + WAIT_MS_MAX);
+  const { nowMs } = turn;
+  const overdueMs = (schedule.run?.startedMs ?? 0) + OVERDUE_MS;
+  const dueMs = Math.min(untilMs, nowMs + WAIT_MS_MAX, overdueMs > nowMs ? overdueMs : untilMs);
   return { ...behindRun(turn, schedule), isWaiting: true, problem: null, dueMs };
 }
 

@@ -13,7 +13,6 @@ import {
   refuse,
 } from '../../engine/commands/index.ts';
 import {
-  type MutableState,
   type ReadableState,
   scheduleTemplateKey,
   writeDocument,
@@ -23,11 +22,18 @@ import {
   DERIVED_GIDS_VERSION,
   FROZEN,
   needsVersionText,
+  SCHEDULE_LOSSES_VERSION,
   SCHEDULES_VERSION,
 } from '../../engine/transaction/index.ts';
 import { RESTORED } from './advance.ts';
 import { stateAt, withSpan } from './gaps.ts';
-import { needsTimedGid } from './legacy/timed-gids.ts';
+import {
+  recordDeletion,
+  withDropped,
+  withMissed,
+  withOccurrenceRequeued,
+  withTriggerRequeued,
+} from './losses.ts';
 import { isOperator, isOwnedBy, nextOwnerOf, notOwnedText, revocationOf } from './owner.ts';
 import {
   gidOfOccurrence,
@@ -35,6 +41,7 @@ import {
   isQuarantined,
   isSame,
   NO_COUNTS,
+  NO_FAILURES,
   noticeRestore,
   type Owner,
   QUEUE_LENGTH_MAX,
@@ -54,7 +61,7 @@ import {
   withEvent,
 } from './schedule.ts';
 import { takeTombstone, writeTombstone } from './tombstone.ts';
-import { derivedGidOf, recordUse } from './trigger-ids.ts';
+import { derivedGidOf, hasDerivedGid, recordUse } from './trigger-ids.ts';
 import { deleteExpiredKeys, forgetTriggers, rememberTrigger, triggeredGidOf } from './triggers.ts';
 
 export const IN_QUARANTINE =
@@ -87,6 +94,7 @@ interface Trigger extends ById, Pick<QueuedRun, 'retentionMs'> {
   readonly requestId: string;
   /** That of `requestId`, unless the caller has drawn it at random. */
   readonly hash?: string | undefined;
+  /** Only a leader of 1.0.0-rc.3 reads it. */
   readonly mayBeRandom?: boolean;
 }
 
@@ -191,14 +199,14 @@ function store(
     saveSchedule(state, id, after);
     return done(context, stored === undefined ? 'created' : 'updated', 'declare', id, fields);
   }
-  saveSchedule(state, id, withoutQueue(state, after, 'missed', 'the schedule got another owner'));
+  saveSchedule(state, id, withoutQueue(context, after, 'missed', 'the schedule got another owner'));
   const owners = { before: { owner: before.owner.actor.name }, after: { owner: actor.name } };
   const auditEvent = { action: 'schedule.take-over', subject: id, ...owners };
   return { kind: 'done', result: 'updated', auditEvent };
 }
 
 function withoutQueue(
-  state: MutableState,
+  context: ScheduleContext,
   schedule: Schedule,
   outcome: 'paused' | 'missed' | 'in_doubt',
   reason?: string,
@@ -206,15 +214,17 @@ function withoutQueue(
   const { queue } = schedule;
   if (queue[0] === undefined) return schedule;
   const event = { scheduledMs: queue[0].scheduledMs, outcome, count: queue.length, reason };
-  const triggers = forgetTriggers(state, schedule, queue);
-  return withEvent({ ...schedule, queue: [], triggers }, event);
+  const triggers = forgetTriggers(context.state, schedule, queue);
+  const emptied = withEvent({ ...schedule, queue: [], triggers }, event);
+  return withDropped(emptied, queue, reason ?? 'the schedule was paused', wallMsOf(context));
 }
 
 /** The leader drops the queue of a backup (advance.ts OQ4), but a request can come first, and must not count on it. */
-function withoutRestoredRuns(state: MutableState, schedule: Schedule): Schedule {
+function withoutRestoredRuns(context: ScheduleContext, schedule: Schedule): Schedule {
+  const { state } = context;
   const last = schedule.queue.at(-1);
   if (last === undefined || last.index > restoreIndexOf(state)) return schedule;
-  const emptied = withoutQueue(state, schedule, 'in_doubt', RESTORED);
+  const emptied = withoutQueue(context, schedule, 'in_doubt', RESTORED);
   saveSchedule(state, schedule.id, emptied);
   return emptied;
 }
@@ -284,7 +294,8 @@ function retimed(context: ScheduleContext, schedule: Schedule): Schedule {
   const passed = { ...restarted, gaps, highestMs: Math.max(highestMs, nowMs) };
   if (replacedMs === null) return passed;
   const reason = 'the times of the schedule changed before it could start';
-  return withEvent(passed, { scheduledMs: replacedMs, outcome: 'missed', count: 1, reason });
+  const lost = withMissed(passed, { scheduledMs: replacedMs, untilMs: nowMs + 1 }, reason, nowMs);
+  return withEvent(lost, { scheduledMs: replacedMs, outcome: 'missed', count: 1, reason });
 }
 
 function woken(schedule: Schedule, nowMs: number): Schedule {
@@ -327,7 +338,7 @@ export const pauseSchedule = operation<ById, null>('pauseSchedule', (context, sc
       ? before
       : { sinceMs: nowMs, by: actor.name, reason, isByOperator };
   if (paused === before && queue.length === 0) return { kind: 'done', result: null };
-  saveSchedule(state, id, woken(withoutQueue(state, { ...schedule, paused }, 'paused'), nowMs));
+  saveSchedule(state, id, woken(withoutQueue(context, { ...schedule, paused }, 'paused'), nowMs));
   return done(context, null, 'pause', id);
 });
 
@@ -348,10 +359,22 @@ export const resumeSchedule = operation<ById, null>('resumeSchedule', (context, 
 export const deleteSchedule = operation<ById, null>('deleteSchedule', (context, schedule) => {
   const { id } = schedule;
   forgetTriggers(context.state, schedule, schedule.queue);
+  recordDeletion(context.state, schedule, wallMsOf(context));
   saveSchedule(context.state, id, undefined);
   writeTombstone(context, schedule);
   return done(context, null, 'delete', id);
 });
+
+/** Takes the lost and the failed runs off the list of problems. */
+export const acknowledgeSchedule: ScheduleCommand<ById, null> = {
+  ...operation<ById, null>('acknowledgeSchedule', (context, schedule) => {
+    const { id } = schedule;
+    const cleared = { missed: undefined, dropped: undefined, failures: NO_FAILURES };
+    saveSchedule(context.state, id, { ...schedule, ...cleared });
+    return done(context, null, 'acknowledge', id);
+  }),
+  since: SCHEDULE_LOSSES_VERSION,
+};
 
 /** Why these runs cannot be queued, or undefined. */
 function queueProblemOf(
@@ -368,10 +391,10 @@ function queueProblemOf(
 /** Returns the gid of the extra run, which is never that of an occurrence. */
 export const triggerSchedule = operation<Trigger, string>(
   'triggerSchedule',
-  (context, stored, { id, requestId, hash, mayBeRandom = false, retentionMs }) => {
+  (context, stored, { id, requestId, hash, retentionMs }) => {
     const { state, index, clusterVersion = 0 } = context;
     if (isQuarantined(state)) return refuse('NOT_POSSIBLE', IN_QUARANTINE);
-    const schedule = withoutRestoredRuns(state, stored);
+    const schedule = withoutRestoredRuns(context, stored);
     const known =
       triggeredGidOf(context, schedule, requestId) ?? (hash && derivedGidOf(context, { id, hash }));
     if (known !== undefined) return { kind: 'done', result: known };
@@ -384,7 +407,7 @@ export const triggerSchedule = operation<Trigger, string>(
     const isDerived =
       hash !== undefined &&
       clusterVersion >= DERIVED_GIDS_VERSION &&
-      !needsTimedGid(schedule, mayBeRandom);
+      (schedule.hasStableGids === true || hasDerivedGid(context, { id, hash }));
     const gid = isDerived
       ? recordUse(context, { id, hash })
       : `${gidOfOccurrence(id, nowMs)}-t${triggerCount}`;
@@ -395,7 +418,8 @@ export const triggerSchedule = operation<Trigger, string>(
       ...schedule.queue,
       isDerived ? { ...run, gid, hash } : { ...run, gid, requestId },
     ];
-    saveSchedule(state, id, woken({ ...schedule, triggerCount, triggers, queue }, nowMs));
+    const requeued = withTriggerRequeued(schedule, requestId, hash);
+    saveSchedule(state, id, woken({ ...requeued, triggerCount, triggers, queue }, nowMs));
     return done(context, gid, 'trigger', id, { gid });
   },
 );
@@ -410,7 +434,7 @@ export const backfillSchedule = operation<Backfill, readonly BackfillState[]>(
   ) => {
     const { index } = context;
     if (isQuarantined(context.state)) return refuse('NOT_POSSIBLE', IN_QUARANTINE);
-    const schedule = withoutRestoredRuns(context.state, stored);
+    const schedule = withoutRestoredRuns(context, stored);
     if (!isSame(spec, schedule.spec))
       return refuse('NOT_POSSIBLE', 'the times of the schedule have just changed; try again');
     // A gap of earlier times can hold a new time whose period has had its run.
@@ -434,7 +458,8 @@ export const backfillSchedule = operation<Backfill, readonly BackfillState[]>(
     const problem = queueProblemOf(context, schedule, added);
     if (problem !== undefined) return refuse('NOT_POSSIBLE', problem);
     const queue = [...schedule.queue, ...added];
-    saveSchedule(context.state, id, woken({ ...schedule, queue }, wallMsOf(context)));
+    const requeued = added.reduce(withOccurrenceRequeued, schedule);
+    saveSchedule(context.state, id, woken({ ...requeued, queue }, wallMsOf(context)));
     const after = { fromMs: times[0], count: added.length, includesInDoubt };
     return done(context, states, 'backfill', id, after);
   },

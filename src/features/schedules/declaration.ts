@@ -14,7 +14,6 @@ import { InvalidRequestError } from '../../server/listener/errors.ts';
 import { ambiguityOfCron, ambiguityOfZone, standardCron } from './ambiguities.ts';
 import { cronProblem } from './calendar.ts';
 import type { Declaration } from './commands.ts';
-import { impliesStableGids } from './legacy/timed-gids.ts';
 import {
   gidOfOccurrence,
   isSame,
@@ -38,12 +37,7 @@ function invalid(message: string): ApiError {
 }
 
 /** @throws ApiError */
-export function declarationOf(
-  input: Input,
-  deps: Deps,
-  nowMs: number,
-  userAgent: string,
-): Declaration {
+export function declarationOf(input: Input, deps: Deps, nowMs: number): Declaration {
   const { id, version, overlap, catchupWindowMs, paused: isPaused } = input;
   const spec = specOf(input, nowMs);
   const transaction = transactionOf(input, deps);
@@ -63,8 +57,7 @@ export function declarationOf(
   const name =
     (type === 'workflow' ? workflowNameIn(customData) : options.extensions?.name) ?? null;
   const keySeed = newKeySeed();
-  const hasStableGids =
-    input.transaction['stable_gids'] === true || impliesStableGids(type, userAgent) || undefined;
+  const hasStableGids = input.transaction['stable_gids'] === true || undefined;
   return {
     id,
     version,

@@ -3,6 +3,7 @@
 import type { MachineFeature } from '../../engine/machine/index.ts';
 import { advanceSchedules } from './advance.ts';
 import {
+  acknowledgeSchedule,
   backfillSchedule,
   declareSchedule,
   deleteSchedule,
@@ -15,6 +16,7 @@ import { RUN_LISTENER } from './runs.ts';
 
 export const SCHEDULES_MACHINE: MachineFeature = {
   commands: [
+    acknowledgeSchedule,
     advanceSchedules,
     backfillSchedule,
     declareSchedule,

@@ -1,7 +1,10 @@
-// What schedules add to the list of problems. One that a person has paused waits on purpose.
+// What schedules add to the list of problems. The occurrences of one that a person has paused wait
+// on purpose, but its queued runs and its losses count.
 
+import { spanText } from '../../engine/queries/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import { type ReadableState, readDocument, scheduleRange } from '../../engine/state/index.ts';
+import { SCHEDULE_LOSSES_VERSION } from '../../engine/transaction/index.ts';
 import {
   countText,
   type Problem,
@@ -10,8 +13,9 @@ import {
   reportOf,
 } from '../../server/admin/problems/source.ts';
 import { requestSlice } from '../../server/http/pacing.ts';
+import { type Deletion, deletionsSince } from './losses.ts';
 import { revocationOf } from './owner.ts';
-import { type Schedule, totalsOf } from './schedule.ts';
+import { failuresOf, isStalled, type Loss, type Schedule, totalsOf } from './schedule.ts';
 import { stateOf, summaryOf } from './views.ts';
 
 const PAGE = { limit: 250, bytesMax: 512 * 1_024 };
@@ -19,8 +23,25 @@ const PAGE = { limit: 250, bytesMax: 512 * 1_024 };
 const ALWAYS_SCANNED_MAX = 1_000;
 const REUSE_MS_PER_SCHEDULE = 5;
 const FAILED_RUNS_MIN = 3;
-/** The leader looks at a due schedule at once, unless it cannot compute its times. */
-const OVERDUE_MS_MAX = 600_000;
+/** Runs that have only just begun to fail are a warning. */
+const FAILING_MS_MIN = 600_000;
+const OVERDUE_MS = 600_000;
+const BEHIND_MS = 3_600_000;
+/** After this long, a loss is only a warning, and that of a deleted schedule is not listed. */
+const LOSS_MS = 7 * 86_400_000;
+
+interface Present {
+  readonly state: ReadableState;
+  /** By the wall clocks. */
+  readonly nowMs: number;
+  readonly clusterTimeMs: number;
+  readonly canAcknowledge: boolean;
+}
+
+/** The text follows the schedule's id. */
+interface Finding extends Pick<Problem, 'kind' | 'severity' | 'gids'> {
+  readonly text: string;
+}
 
 export function scheduleProblems(): ProblemSource {
   let last: { readonly report: Promise<Report>; readonly atMs: number } | undefined;
@@ -28,7 +49,7 @@ export function scheduleProblems(): ProblemSource {
     area: 'schedules',
     check(replica) {
       const { count } = totalsOf(replica.admin.state);
-      if (count === 0) return undefined;
+      if (count === 0 && deletionsOf(presentOf(replica)).length === 0) return undefined;
       if (count <= ALWAYS_SCANNED_MAX) return scan(replica);
       const atMs = replica.raft.logTimeNowMs();
       if (last === undefined || atMs - last.atMs >= count * REUSE_MS_PER_SCHEDULE) {
@@ -42,62 +63,126 @@ export function scheduleProblems(): ProblemSource {
   };
 }
 
-async function scan({ store, admin, raft }: LocalReplica): Promise<Report> {
-  const nowMs = raft.logTimeNowMs() - raft.aheadOfWallMs();
+function presentOf({ admin, raft }: LocalReplica): Present {
+  const clusterTimeMs = raft.logTimeNowMs();
+  return {
+    state: admin.state,
+    nowMs: clusterTimeMs - raft.aheadOfWallMs(),
+    clusterTimeMs,
+    canAcknowledge: admin.clusterVersion >= SCHEDULE_LOSSES_VERSION,
+  };
+}
+
+function deletionsOf({ state, nowMs }: Present): readonly Deletion[] {
+  return deletionsSince(state, nowMs - LOSS_MS);
+}
+
+async function scan(replica: LocalReplica): Promise<Report> {
+  const { store } = replica;
+  const present = presentOf(replica);
   const timeSlice = requestSlice();
-  const problems: Problem[] = [];
+  const problems = deletionsOf(present).map((one) => problemOf(one.id, deletionFinding(one)));
   for (let lastId = ''; ; ) {
     await timeSlice.yieldIfOver();
     const page = await store.reader.range({ ...scheduleRange('', lastId), ...PAGE });
-    if (page.length === 0) return reportOf(problems, 'None has stopped or keeps failing.');
+    if (page.length === 0)
+      return reportOf(problems, 'None has stopped, is late, has lost runs or keeps failing.');
     for (const [key, bytes] of page) {
       const schedule = readDocument({ get: () => bytes }, key) as Schedule;
-      const problem = problemOf(admin.state, schedule, nowMs);
-      if (problem !== undefined) problems.push(problem);
+      for (const find of [stoppedOrLate, missedRuns, droppedRuns, failedRuns]) {
+        const finding = find(schedule, present);
+        if (finding !== undefined) problems.push(problemOf(schedule.id, finding));
+      }
       lastId = schedule.id;
     }
   }
 }
 
-function problemOf(state: ReadableState, schedule: Schedule, nowMs: number): Problem | undefined {
-  const { id, paused, owner, run } = schedule;
-  const entry = (kind: string, text: string, gids?: readonly string[]): Problem => ({
-    kind,
-    severity: 'problem',
-    subject: id,
-    message: `The schedule ${id} ${text}.`,
-    gids,
-  });
-  if (paused !== null) return undefined;
-  const status = stateOf(state, schedule, nowMs);
-  if (status === 'paused')
-    return entry('schedule_restored', 'is paused by a restore until an operator resumes it');
-  if (status === 'revoked')
-    return entry('schedule_revoked', `starts no run, because ${revocationOf(state, owner, nowMs)}`);
-  if (status === 'blocked')
-    return entry('schedule_blocked', `is blocked: ${summaryOf(state, schedule, nowMs).problem}`);
-  if (status === 'stalled' && run !== null)
-    return entry('schedule_stalled', `is stalled behind ${run.gid}, which has not ended`, [
-      run.gid,
-    ]);
-  const warning = warningOf(schedule, nowMs);
-  return warning && { ...entry(...warning), severity: 'warning' };
+function problemOf(id: string, { text, ...finding }: Finding): Problem {
+  return { ...finding, subject: id, message: `The schedule ${id} ${text}.` };
 }
 
-function warningOf(
-  { events, dueMs }: Schedule,
+function stoppedOrLate(schedule: Schedule, { state, nowMs }: Present): Finding | undefined {
+  const { paused, queue, owner, run, problem } = schedule;
+  if (paused !== null && queue.length === 0) return undefined;
+  const severe = (kind: string, text: string): Finding => ({ kind, severity: 'problem', text });
+  const status = stateOf(state, schedule, nowMs);
+  if (status === 'paused' && paused === null)
+    return severe(
+      'schedule_restored',
+      'is paused by a restore until an operator resumes it. The triggers since the backup are lost, so repeat them',
+    );
+  if (status === 'revoked')
+    return severe(
+      'schedule_revoked',
+      `starts no run, because ${revocationOf(state, owner, nowMs)}`,
+    );
+  if (status === 'blocked' || problem !== null)
+    return severe('schedule_blocked', `is blocked: ${summaryOf(state, schedule, nowMs).problem}`);
+  if (run !== null && isStalled(schedule))
+    return {
+      ...severe('schedule_stalled', `is stalled behind ${run.gid}, which has not ended`),
+      gids: [run.gid],
+    };
+  const lateMs = nowMs - waitingSinceMs(schedule, nowMs);
+  if (lateMs <= OVERDUE_MS) return undefined;
+  const text = `is late: a run has waited for ${spanText(lateMs)}`;
+  return lateMs > BEHIND_MS
+    ? severe('schedule_behind', text)
+    : { kind: 'schedule_overdue', severity: 'warning', text };
+}
+
+/** Since when the oldest occurrence or trigger has waited. A backfill takes as long as its runs do. */
+function waitingSinceMs(
+  { paused, nextMs, changedMs, dueMs, queue }: Schedule,
   nowMs: number,
-): [kind: string, text: string, gids?: readonly string[]] | undefined {
-  if (nowMs - dueMs > OVERDUE_MS_MAX) return ['schedule_overdue', 'is over ten minutes late'];
-  const [latest] = events;
-  if (latest?.outcome === 'missed' || latest?.outcome === 'in_doubt')
-    return [
-      'schedule_missed',
-      `has not started its last ${countText(latest.count, 'occurrence')}: ${latest.reason ?? latest.outcome}`,
-    ];
-  const ended = events.filter(({ status }) => status !== undefined).slice(0, FAILED_RUNS_MIN);
-  const failed = ended.flatMap(({ status, gid }) => (status === 'failed' ? (gid ?? []) : []));
-  return failed.length < FAILED_RUNS_MIN
-    ? undefined
-    : ['schedule_failing', `has failed in its last ${FAILED_RUNS_MIN} runs`, failed];
+): number {
+  // A change of the times can move an occurrence into the past.
+  const occurrenceMs = paused === null ? Math.max(nextMs ?? dueMs, changedMs) : nowMs;
+  const trigger = queue.find(({ requestId, hash }) => (requestId ?? hash) !== undefined);
+  return Math.min(occurrenceMs, trigger?.scheduledMs ?? nowMs);
+}
+
+/** No entry may fail the check for days while no command can remove it. */
+function severityOf({ atMs }: Loss, { nowMs, canAcknowledge }: Present): Problem['severity'] {
+  return canAcknowledge && nowMs - atMs < LOSS_MS ? 'problem' : 'warning';
+}
+
+function missedRuns({ missed, createdMs }: Schedule, present: Present): Finding | undefined {
+  if (missed === undefined) return undefined;
+  const since = new Date(Math.max(missed.spans[0]?.fromMs ?? 0, createdMs)).toISOString();
+  return {
+    kind: 'schedule_missed',
+    severity: severityOf(missed, present),
+    text: `has missed occurrences since ${since}, the last because ${missed.reason}. Backfill them, or run "assent schedule acknowledge"`,
+  };
+}
+
+function droppedRuns({ dropped }: Schedule, present: Present): Finding | undefined {
+  if (dropped === undefined) return undefined;
+  const { runs, unnamedCount, reason } = dropped;
+  return {
+    kind: 'schedule_dropped',
+    severity: severityOf(dropped, present),
+    text: `has dropped ${countText(runs.length + unnamedCount, 'queued run')}, the last because ${reason}. Repeat the triggers or backfills that "assent schedule show" lists, or run "assent schedule acknowledge"`,
+  };
+}
+
+function failedRuns(schedule: Schedule, { clusterTimeMs }: Present): Finding | undefined {
+  const { count, sinceMs, gids } = failuresOf(schedule);
+  if (schedule.paused !== null || count < FAILED_RUNS_MIN) return undefined;
+  return {
+    kind: 'schedule_failing',
+    severity: clusterTimeMs - sinceMs >= FAILING_MS_MIN ? 'problem' : 'warning',
+    text: `has failed in its last ${count} runs`,
+    gids,
+  };
+}
+
+function deletionFinding({ count, firstGid }: Deletion): Finding {
+  return {
+    kind: 'schedule_deleted',
+    severity: 'warning',
+    text: `was deleted with ${countText(count, 'queued run')}, from ${firstGid} on`,
+  };
 }

@@ -13,6 +13,7 @@ import { affectedBy, affectedText } from './affected.ts';
 import { warningsOfTimes } from './ambiguities.ts';
 import { occurrenceAfter, occurrencesFrom } from './calendar.ts';
 import {
+  acknowledgeSchedule,
   type Backfill,
   backfillSchedule,
   type Declaration,
@@ -26,7 +27,7 @@ import {
   visibleSchedule,
 } from './commands.ts';
 import { declarationOf, requireUnambiguous } from './declaration.ts';
-import { mayBeRandomId } from './legacy/timed-gids.ts';
+import { impliesStableGids, mayBeRandomId } from './legacy/timed-gids.ts';
 import { listSchedules } from './listing.ts';
 import { isOwnedBy, notOwnedText } from './owner.ts';
 import { repeatsOf } from './repeats.ts';
@@ -58,8 +59,13 @@ export const scheduleHandlers = {
 
   'POST /v1/schedules/{id}': async (input, call) => {
     requireReleased(call);
-    const declaration = declarationOf(input, call.deps, nowMsOf(call), userAgentOf(call));
-    const preview = await call.read((stored) => previewOf(stored, input, declaration, call));
+    const given = declarationOf(input, call.deps, nowMsOf(call));
+    const { declaration, preview } = await call.read((stored) => {
+      const isNew = scheduleOf(stored, input.id) === undefined;
+      const isStable = isNew && impliesStableGids(given.type, userAgentOf(call));
+      const full: Declaration = isStable ? { ...given, hasStableGids: true } : given;
+      return { declaration: full, preview: previewOf(stored, input, full, call) };
+    });
     const { result, state, index } = await change(call, declareSchedule, declaration, input);
     return { schedule: viewOf(state, input.id, call), change: result, ...preview, index };
   },
@@ -71,6 +77,11 @@ export const scheduleHandlers = {
 
   'POST /v1/schedules/{id}/resume': async ({ id, ...options }, call) => {
     const { state, index } = await change(call, resumeSchedule, { id }, options);
+    return { schedule: viewOf(state, id, call), index };
+  },
+
+  'POST /v1/schedules/{id}/acknowledge': async ({ id, ...options }, call) => {
+    const { state, index } = await change(call, acknowledgeSchedule, { id }, options);
     return { schedule: viewOf(state, id, call), index };
   },
 

@@ -16,8 +16,12 @@ import {
 } from '../../engine/transaction/index.ts';
 import { assertThat } from '../../raft/index.ts';
 import { revocationOf } from './owner.ts';
+import { isRepeat, REPEAT_RETENTION_MS } from './repeats.ts';
 import {
+  type Failures,
+  failuresOf,
   gidOfQueued,
+  NO_FAILURES,
   type Schedule,
   saveSchedule,
   scheduleOfRun,
@@ -30,6 +34,8 @@ import {
 const encoder = new TextEncoder();
 /** A workflow's first checkpoint. With nothing to wait for, the cluster calls a worker at once. */
 const FIRST_EVENTS = [{ type: 'suspend', force: false, retries: [] }] as const;
+
+const FAILED_GIDS_MAX = 3;
 
 const NEVER_HAD_KEY = 'it ended while it waited for its concurrency key, and called nothing';
 
@@ -60,7 +66,13 @@ export function inputOfRun(
   more: ScheduleExtensions,
 ): TransactionInput {
   const template = templateOf(state, schedule.id);
-  const extensions = { ...template.options.extensions, keySeed: schedule.keySeed, ...more };
+  const retention = isRepeat(gid) && { gidRetentionMs: REPEAT_RETENTION_MS };
+  const extensions = {
+    ...template.options.extensions,
+    ...retention,
+    keySeed: schedule.keySeed,
+    ...more,
+  };
   return {
     ...template,
     gid,
@@ -132,12 +144,20 @@ function withoutCancelled(schedule: Schedule, gid: string): Schedule {
   return withEvent(untilMs === undefined ? rest : withRun(rest, { scheduledMs, untilMs }), event);
 }
 
+function withFailure({ count, sinceMs, gids }: Failures, gid: string, timeMs: number): Failures {
+  return {
+    count: count + 1,
+    sinceMs: count === 0 ? timeMs : sinceMs,
+    gids: [gid, ...gids].slice(0, FAILED_GIDS_MAX),
+  };
+}
+
 /**
  * Records the end of a run in its schedule, and wakes the schedule if it waits for that. A run is
  * known by its gid, because its labels can be erased.
  */
 export const RUN_LISTENER: StatusListener = {
-  statusChanged(state, _before, transaction) {
+  statusChanged(state, _before, transaction, timeMs) {
     const { gid, status } = transaction.state;
     const schedule = isFinal(status) ? scheduleOfRun(state, gid) : undefined;
     if (schedule === undefined) return;
@@ -158,6 +178,7 @@ export const RUN_LISTENER: StatusListener = {
       run: isLast ? null : run,
       dueMs: isLast && isWaiting ? Math.min(dueMs, cursorMs) : dueMs,
       events: schedule.events.map((one) => (one.gid === gid ? { ...one, ...end } : one)),
+      failures: ending === 'failed' ? withFailure(failuresOf(schedule), gid, timeMs) : NO_FAILURES,
       counts: { ...counts, failed: counts.failed + Number(ending === 'failed') },
     });
   },

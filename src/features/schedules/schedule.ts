@@ -26,7 +26,7 @@ export const QUEUE_LENGTH_MAX = 400;
 /** Every run has this label, with the id of its schedule. */
 export const SCHEDULE_LABEL = 'schedule';
 const EVENTS_MAX = 10;
-const REASON_LENGTH_MAX = 300;
+export const REASON_LENGTH_MAX = 300;
 
 export type Spec =
   | { readonly cron: string; readonly timeZone: string }
@@ -84,6 +84,27 @@ export interface QueuedRun {
   readonly hash?: string;
   /** How long its record is kept if it is cancelled in the queue. */
   readonly retentionMs?: number | undefined;
+}
+
+export interface DroppedRun extends Pick<QueuedRun, 'scheduledMs'> {
+  readonly gid: string;
+  readonly requestId: string | undefined;
+  readonly hash: string | undefined;
+}
+
+/** The cause and the time of the latest loss of a kind (losses.ts). */
+export interface Loss {
+  readonly reason: string;
+  readonly atMs: number;
+}
+
+/** The runs that have failed since the last success. */
+export interface Failures {
+  readonly count: number;
+  /** When the first has ended, in cluster time. */
+  readonly sinceMs: number;
+  /** The last few, the newest first. */
+  readonly gids: readonly string[];
 }
 
 /** An occurrence, and the time of the following one. */
@@ -169,6 +190,14 @@ export interface Schedule {
   /** Why the next run could not be created. It is retried. */
   readonly problem: { readonly sinceMs: number; readonly message: string } | null;
   readonly queue: readonly QueuedRun[];
+  /** The last run was an occurrence that went before queued runs, so it is their turn. */
+  readonly isQueueNext?: boolean;
+  readonly missed?: (Loss & { readonly spans: readonly Gap[] }) | undefined;
+  readonly dropped?:
+    | (Loss & { readonly runs: readonly DroppedRun[]; readonly unnamedCount: number })
+    | undefined;
+  /** Absent: no run has ended under a leader that records them, so only the events tell. */
+  readonly failures?: Failures;
   readonly triggerCount: number;
   /** The last triggers, for the leaders of older releases (triggers.ts). */
   readonly triggers: readonly { readonly requestId: string; readonly gid: string }[];
@@ -237,8 +266,20 @@ function withUnpaused(
   return count + added === 0 ? others : { ...others, [schedule.restoreIndex ?? 0]: count + added };
 }
 
-export function isStalled({ paused, run }: Schedule): boolean {
-  return paused === null && run?.isOverdue === true;
+/** A pause holds up occurrences on purpose, but not the runs that were queued during it. */
+export function isStalled({ paused, queue, run }: Schedule): boolean {
+  return (paused === null || queue.length > 0) && run?.isOverdue === true;
+}
+
+export const NO_FAILURES: Failures = { count: 0, sinceMs: 0, gids: [] };
+
+export function failuresOf({ failures, events }: Schedule): Failures {
+  if (failures !== undefined) return failures;
+  const ended = events.filter(({ status }) => status !== undefined);
+  const success = ended.findIndex(({ status }) => status === 'succeed');
+  const failed = success < 0 ? ended : ended.slice(0, success);
+  const gids = failed.flatMap(({ gid }) => gid ?? []);
+  return { count: failed.length, sinceMs: failed.at(-1)?.scheduledMs ?? 0, gids };
 }
 
 export function scheduleOf(state: ReadableState, id: string): Schedule | undefined {

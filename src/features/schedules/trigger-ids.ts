@@ -61,6 +61,12 @@ export function derivedGidOf(context: ScheduleContext, trigger: TriggerId): stri
   return gidOf(trigger, use.count);
 }
 
+/** Whether a repeat of the id must get a gid that it has had, even if that run was dropped. */
+export function hasDerivedGid(context: ScheduleContext, trigger: TriggerId): boolean {
+  const use = lastUseOf(context.state, trigger);
+  return use !== undefined && !hasElapsed(context, use.timeMs, REPEAT_MS);
+}
+
 /** Records that the id queues a run, and returns its gid. */
 export function recordUse(context: ScheduleContext, trigger: TriggerId): string {
   const { state, timeMs } = context;

@@ -8,6 +8,7 @@ import { redactedUrl } from '../../engine/transaction/index.ts';
 import { occurrencesFrom } from './calendar.ts';
 import { revocationOf } from './owner.ts';
 import {
+  failuresOf,
   isPausedByRestore,
   isStalled,
   restoreIndexOf,
@@ -93,11 +94,6 @@ function problemOf(schedule: Schedule, nowMs: number): string | undefined {
   );
 }
 
-function failedInARowOf({ events }: Schedule): number {
-  const statuses = events.flatMap(({ status }) => status ?? []);
-  return statuses.includes('succeed') ? statuses.indexOf('succeed') : statuses.length;
-}
-
 export function summaryOf(state: ReadableState, schedule: Schedule, nowMs: number): Summary {
   const { id, spec, overlap, catchupWindowMs, type, name, owner, counts } = schedule;
   const paused = pauseOf(state, schedule, nowMs);
@@ -130,7 +126,7 @@ export function summaryOf(state: ReadableState, schedule: Schedule, nowMs: numbe
       missed: counts.missed,
       inDoubt: counts.in_doubt,
     },
-    failedInARow: failedInARowOf(schedule),
+    failedInARow: failuresOf(schedule).count,
     createdMs: schedule.createdMs,
     updatedMs: schedule.updatedMs,
     timesChangedMs: schedule.changedMs === 0 ? null : schedule.changedMs,
@@ -163,6 +159,7 @@ export function detailsOf(
       status: status ?? null,
       reason: reason ?? null,
     })),
+    dropped: (schedule.dropped?.runs ?? []).map(({ gid, scheduledMs }) => ({ gid, scheduledMs })),
     gaps: schedule.gaps
       .filter(({ untilMs }) => untilMs > createdMs + 1)
       .map(({ fromMs, untilMs, state: known }) => ({

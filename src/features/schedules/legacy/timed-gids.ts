@@ -1,5 +1,5 @@
-// Which triggers keep a gid with their time, for the programs of releases before 1.0.0-rc.3. Those
-// read `flow.scheduledTime` from the gid, and do not mark the random id of a trigger that has none.
+// Which schedules keep the time in the gids of their triggers. The workers and the services of releases
+// before 1.0.0-rc.3 read it from there, and their SDKs do not mark the random id of a trigger.
 
 import type { Schedule } from '../schedule.ts';
 
@@ -10,11 +10,10 @@ export function mayBeRandomId(requestId: string, userAgent: string): boolean {
   return SDKS.test(userAgent) && RANDOM_ID.test(requestId);
 }
 
-/** An SDK says so itself, and of a workflow's workers nobody else knows. */
+/**
+ * Only for a new schedule, because an old script may declare a stored one again. An SDK says so
+ * itself, and of a workflow's workers nobody else knows.
+ */
 export function impliesStableGids(type: Schedule['type'], userAgent: string): boolean {
   return type !== 'workflow' && !SDKS.test(userAgent);
-}
-
-export function needsTimedGid({ hasStableGids, type }: Schedule, mayBeRandom: boolean): boolean {
-  return hasStableGids !== true && (type === 'workflow' || mayBeRandom);
 }

@@ -72,6 +72,19 @@ export const SCHEDULE_MUTANTS: readonly Mutant[] = [
     edits: [{ file, replace: 'withRun(rest, { scheduledMs, untilMs })', by: 'rest' }],
   },
   {
+    name: 'pauseHidesDroppedRuns',
+    level: 'schedule',
+    what: 'a pause drops acknowledged runs, and nothing lists them (OQ18)',
+    knownSeed: 7,
+    edits: [
+      {
+        file: 'features/schedules/commands.ts',
+        replace: 'withDropped(emptied, queue,',
+        by: 'withDropped(emptied, [],',
+      },
+    ],
+  },
+  {
     name: 'scheduleLosesOmission',
     level: 'schedule',
     what: 'an occurrence gets neither a run nor a record',

@@ -12,6 +12,9 @@ import { EPOCH_MS } from '../../sim-clock.ts';
 import { InvariantViolated } from '../../violation.ts';
 
 type Schedule = ResponseOf<'GET /v1/schedules/{id}'>;
+type Queued = Partial<
+  ResponseOf<'POST /v1/schedules/{id}/trigger'> & ResponseOf<'POST /v1/schedules/{id}/backfill'>
+>;
 
 const OVERLAPS = ['skip', 'buffer_one', 'buffer_all', 'allow_all'] as const;
 const TRANSACTION = { trans_type: 'msg', steps: [{ action: 'http://bank/pay' }], payloads: ['{}'] };
@@ -24,6 +27,8 @@ export class ScheduleStory {
   readonly #called = new Set<string>();
   /** Runs that the cluster has no transaction of any more. Another call would be a second run. */
   readonly #gone = new Set<string>();
+  /** The runs of triggers and backfills that the cluster has acknowledged, and when. */
+  readonly #acknowledged = new Map<string, number>();
 
   constructor(...[world, clusterOf]: Parameters<Story>) {
     this.#world = world;
@@ -53,7 +58,16 @@ export class ScheduleStory {
     await world.sleep(10_000);
     for (const id of OVERLAPS) await this.#demand(`/v1/schedules/${id}/pause`, {});
     await world.sleep(30_000);
-    for (const id of OVERLAPS) await this.#check(await this.#demand(`/v1/schedules/${id}`));
+    const { problems } = await this.#demand<ResponseOf<'GET /v1/problems'>>('/v1/problems');
+    for (const id of OVERLAPS) {
+      const schedule = await this.#demand<Schedule>(`/v1/schedules/${id}`);
+      await this.#check(schedule);
+      const severe = problems.filter((one) => one.subject === id && one.severity === 'problem');
+      await this.#checkLosses(
+        schedule,
+        severe.map(({ kind }) => kind),
+      );
+    }
 
     const toMs = this.#wallMs;
     await this.#cluster.outlastRetention();
@@ -90,11 +104,15 @@ export class ScheduleStory {
 
   async #restore(): Promise<void> {
     const world = this.#world;
+    const backupMs = world.nowMs;
     const backup = await this.#cluster.backUp();
     await world.sleep(this.#random.between(0, 10_000));
     this.#cluster.killAll();
     world.note('cluster.restore');
     await world.sleep(3_000);
+    // No restored cluster can know the requests after its backup.
+    for (const [gid, atMs] of this.#acknowledged)
+      if (atMs >= backupMs) this.#acknowledged.delete(gid);
     await this.#cluster.restore(backup);
     await this.#noteGone();
     for (const id of OVERLAPS) await this.#demand(`/v1/schedules/${id}/resume`, {});
@@ -113,7 +131,12 @@ export class ScheduleStory {
       ['/backfill', period],
     ] as const);
     this.#world.note(`schedule${action}`, id);
-    await this.#request(`/v1/schedules/${id}${action}`, body);
+    const response = (await this.#request(`/v1/schedules/${id}${action}`, body)) as
+      | Queued
+      | undefined;
+    const queued = response?.occurrences?.filter(({ state }) => state === 'queued') ?? [response];
+    for (const run of queued)
+      if (run?.gid !== undefined) this.#acknowledged.set(run.gid, this.#world.nowMs);
   }
 
   async #exists(gid: string): Promise<boolean> {
@@ -140,6 +163,28 @@ export class ScheduleStory {
       if (gap?.inDoubt === false && hasRun)
         throw new InvariantViolated('ONCE', `${gid} has run, but is reported as not run`);
     }
+  }
+
+  /** The schedule is paused, and has no queue, so only its losses can be problems. */
+  async #checkLosses(
+    { id, dropped = [], counts }: Schedule,
+    kinds: readonly string[],
+  ): Promise<void> {
+    for (const gid of this.#acknowledged.keys()) {
+      if (!gid.startsWith(`${id}@`) || this.#called.has(gid) || (await this.#exists(gid))) continue;
+      this.#world.count('checked.droppedRun');
+      if (!kinds.includes('schedule_dropped') || !dropped.some((run) => run.gid === gid))
+        throw new InvariantViolated(
+          'LISTED',
+          `${gid} was acknowledged, has not run, and is not listed`,
+        );
+    }
+    const allowed = [
+      dropped.length > 0 && 'schedule_dropped',
+      counts.missed + counts.inDoubt > 0 && 'schedule_missed',
+    ];
+    const wrong = kinds.find((kind) => !allowed.includes(kind));
+    if (wrong !== undefined) throw new InvariantViolated('LISTED', `${id} is listed as ${wrong}`);
   }
 
   /** Undefined unless it has succeeded. */

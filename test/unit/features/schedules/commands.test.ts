@@ -356,6 +356,7 @@ describe('a backfill (commands.ts OQ7)', () => {
   });
 });
 
-it('every command waits for cluster version 16, so that no older node must apply it', () => {
-  expect(new Set(SCHEDULES_MACHINE.commands?.map(({ since }) => since))).toEqual(new Set([16]));
+it('every command waits for the cluster version whose leaders all know it', () => {
+  const later = SCHEDULES_MACHINE.commands?.filter(({ since }) => since !== 16);
+  expect(later).toMatchObject([{ name: 'acknowledgeSchedule', since: 18 }]);
 });

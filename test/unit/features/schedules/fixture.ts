@@ -3,7 +3,12 @@
 import { type AdminCommand, decodeAdminResult } from '../../../../src/engine/admin/index.ts';
 import { changeToken } from '../../../../src/engine/authorization/index.ts';
 import { type Actor, CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
-import { encodeRestorePoint, RESTORE_POINT_KEY } from '../../../../src/engine/state/index.ts';
+import type { LocalReplica } from '../../../../src/engine/replica/index.ts';
+import {
+  encodeRestorePoint,
+  RESTORE_POINT_KEY,
+  type StateReader,
+} from '../../../../src/engine/state/index.ts';
 import { SCHEDULES_VERSION } from '../../../../src/engine/transaction/index.ts';
 import { advanceSchedules, type Step } from '../../../../src/features/schedules/advance.ts';
 import { occurrencesFrom } from '../../../../src/features/schedules/calendar.ts';
@@ -13,13 +18,22 @@ import {
   declareSchedule,
 } from '../../../../src/features/schedules/commands.ts';
 import { SCHEDULES_MACHINE } from '../../../../src/features/schedules/engine.ts';
+import { scheduleProblems } from '../../../../src/features/schedules/problems.ts';
 import {
   gidOfOccurrence,
   type Schedule,
   scheduleOf,
 } from '../../../../src/features/schedules/schedule.ts';
 import { presentOf, stepOf } from '../../../../src/features/schedules/task.ts';
-import { DAY_MS, DEFAULTS, Replica, START_MS, sagaInput } from '../../engine/machine/fixtures.ts';
+import type { Problem } from '../../../../src/server/admin/problems/source.ts';
+import {
+  DAY_MS,
+  DEFAULTS,
+  Replica,
+  result,
+  START_MS,
+  sagaInput,
+} from '../../engine/machine/fixtures.ts';
 
 export const HOUR_MS = 3_600_000;
 export const ID = 'shop-pay';
@@ -116,6 +130,32 @@ export class ScheduledReplica extends Replica {
     const [fromMs, toMs] = [START_MS + fromHour * HOUR_MS, START_MS + toHour * HOUR_MS];
     const times = occurrencesFrom(spec, fromMs, toMs, 400);
     return this.propose(backfillSchedule, { id: ID, spec, times, includesInDoubt }).join(' ');
+  }
+
+  /** Ends a saga of `declarationOf`. A failed one is rolled back whole. */
+  end(gid: string, status: 'succeed' | 'failed'): void {
+    if (status === 'succeed') {
+      this.advance(gid, 'submitted', [result(1, 'success')], { to: 'succeed' });
+      return;
+    }
+    const decision = { to: 'aborting', reason: 'declined', compensate: [0] } as const;
+    this.advance(gid, 'submitted', [result(1, 'failure')], decision);
+    this.advance(gid, 'aborting', [result(0, 'success')], { to: 'failed', reason: 'declined' });
+  }
+
+  /** As much of a node as the routes and the list of problems read. */
+  get replica(): LocalReplica {
+    const { state, nowMs, clusterVersion } = this;
+    const reader: StateReader = {
+      get: (key) => Promise.resolve(state.get(key)),
+      range: (range) => Promise.resolve(state.keys(range).map((key) => [key, state.get(key)!])),
+    };
+    const raft = { logTimeNowMs: () => nowMs, aheadOfWallMs: () => 0 };
+    return { store: { reader }, admin: { state, clusterVersion }, raft } as unknown as LocalReplica;
+  }
+
+  async problems(): Promise<readonly Problem[]> {
+    return (await scheduleProblems().check(this.replica))?.problems ?? [];
   }
 
   /** Makes the present state that of a restored backup. */

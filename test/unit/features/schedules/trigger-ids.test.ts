@@ -5,6 +5,7 @@ import {
   pauseSchedule,
   triggerSchedule,
 } from '../../../../src/features/schedules/commands.ts';
+import { saveSchedule } from '../../../../src/features/schedules/schedule.ts';
 import { DAY_MS } from '../../engine/machine/fixtures.ts';
 import { ID, ScheduledReplica } from './fixture.ts';
 
@@ -13,9 +14,8 @@ const GID = `${ID}@trigger-a`;
 function declared(more: Partial<Declaration> = {}) {
   const node = new ScheduledReplica();
   node.clusterVersion = DERIVED_GIDS_VERSION;
-  node.declare(more);
-  const trigger = (hash = 'a', mayBeRandom = false) =>
-    node.propose(triggerSchedule, { id: ID, requestId: hash, hash, mayBeRandom });
+  node.declare({ hasStableGids: true, ...more });
+  const trigger = (hash = 'a') => node.propose(triggerSchedule, { id: ID, requestId: hash, hash });
   return { node, trigger };
 }
 
@@ -69,19 +69,26 @@ it('an id from before the upgrade keeps its gid for its 90 days', () => {
   expect(trigger()).toBe(GID);
 });
 
-it.each([
-  ['workflow', false],
-  ['saga', true],
-] as const)(
+it.each(['workflow', 'saga'] as const)(
   "an older SDK's %s finds the time in its gid, until a newer one declares it",
-  (type, mayBeRandom) => {
-    const { node, trigger } = declared({ type });
-    expect(trigger('b', mayBeRandom)).toMatch(/Z-t1$/);
+  (type) => {
+    const { node, trigger } = declared({ type, hasStableGids: undefined });
+    expect(trigger('b')).toMatch(/Z-t1$/);
     node.propose(pauseSchedule, { id: ID });
     expect([node.declare({ type, hasStableGids: true }), node.declare({ type })]).toEqual([
       'unchanged',
       'unchanged',
     ]);
-    expect(trigger('a', mayBeRandom)).toBe(GID);
+    expect(trigger('a')).toBe(GID);
   },
 );
+
+it('an id keeps the gid that 1.0.0-rc.3 has derived for an older declaration', () => {
+  const { node, trigger } = declared();
+  trigger();
+  saveSchedule(node.state, ID, { ...node.schedule, hasStableGids: undefined });
+  expect(trigger()).toBe(GID);
+  node.propose(pauseSchedule, { id: ID });
+  expect(trigger()).toBe(GID);
+  expect(trigger('b')).toMatch(/Z-t\d$/);
+});

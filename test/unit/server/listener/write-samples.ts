@@ -152,6 +152,7 @@ export const OTHER_WRITES: readonly Scene[] = [
   (sample) => [schedule(sample)],
   after(schedule, 'POST /v1/schedules/{id}/pause', 'id'),
   after(schedule, 'POST /v1/schedules/{id}/resume', 'id'),
+  after(schedule, 'POST /v1/schedules/{id}/acknowledge', 'id'),
   after(schedule, 'POST /v1/schedules/{id}/trigger', 'id'),
   after(schedule, 'POST /v1/schedules/{id}/backfill', 'id', {
     fromMs: Date.UTC(2024, 1, 28),
@@ -211,5 +212,5 @@ export const NOT_SAMPLED: Readonly<Record<string, RegExp>> = {
   'it needs a login': /\/v1\/(login|logout|logins)\b/,
   'it needs a dtm to migrate from': /\/v1\/migration\/(phase|id|router|transactions)$/,
   'it needs damage, dead letters, a listed problem, a running job or a kept key':
-    /\/(discard|redeliver|acknowledge)$|\/jobs\/\{id\}\/stop$|\{key\}\/release$/,
+    /\/(discard|redeliver)$|\{gid\}\/acknowledge$|\/jobs\/\{id\}\/stop$|\{key\}\/release$/,
 };
