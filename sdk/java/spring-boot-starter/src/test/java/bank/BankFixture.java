@@ -127,7 +127,6 @@ abstract class BankFixture {
   @AfterAll
   void stop() {
     context.close();
-    NODE.close();
   }
 
   @BeforeEach

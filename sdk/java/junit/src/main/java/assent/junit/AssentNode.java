@@ -16,7 +16,9 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
@@ -31,8 +33,6 @@ import org.jose4j.lang.JoseException;
 import org.junit.jupiter.api.extension.AfterAllCallback;
 import org.junit.jupiter.api.extension.BeforeAllCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
-import org.junit.jupiter.api.extension.ExtensionContext.Namespace;
-import org.junit.jupiter.api.extension.ExtensionContext.Store.CloseableResource;
 import org.junit.jupiter.api.extension.TestWatcher;
 
 /**
@@ -43,9 +43,9 @@ import org.junit.jupiter.api.extension.TestWatcher;
  * @RegisterExtension static final AssentNode NODE = new AssentNode();
  * }</pre>
  *
- * <p>It starts at its first use, and ends with the test run, because Spring keeps a context, and
- * the node's URL in it, for later test classes. For a fresh node in each class, call {@link #close}
- * in an {@code @AfterAll} method. A failed test prints the node's log.
+ * <p>It starts at its first use, and ends with the test class. A later class that shares the field
+ * gets an empty node with the same URL and keys, because Spring keeps both in its cached context. A
+ * failed test prints the node's log.
  */
 public final class AssentNode
     implements BeforeAllCallback, AfterAllCallback, TestWatcher, AutoCloseable {
@@ -55,10 +55,13 @@ public final class AssentNode
 
   private final List<String> flags;
   private final StringBuffer log = new StringBuffer();
+  private final Set<String> runningClasses = new HashSet<>();
   private Path folder;
   private Process process;
   private Thread killer;
   private String url;
+  private String signingKeys;
+  private int lastPort;
 
   /** The flags go to {@code assent-node}, such as {@code --transactions.requestTimeoutMs=30000}. */
   public AssentNode(String... flags) {
@@ -67,8 +70,16 @@ public final class AssentNode
 
   /** Returns its endpoint, such as {@code http://127.0.0.1:40123}. */
   public synchronized String url() {
+    if (url == null && lastPort != 0) {
+      try {
+        start(lastPort);
+      } catch (IllegalStateException e) {
+        // Another process may have taken the port. Only a test that has kept the URL needs it.
+        System.err.println("assent-node has not started again on port " + lastPort + ":\n" + log);
+      }
+    }
     if (url == null) {
-      start();
+      start(0);
     }
     return url;
   }
@@ -110,20 +121,28 @@ public final class AssentNode
   }
 
   @Override
-  public void beforeAll(ExtensionContext context) {
-    context.getRoot().getStore(Namespace.GLOBAL).put(this, new EndOfRun(this));
+  public synchronized void beforeAll(ExtensionContext context) {
+    runningClasses.add(context.getUniqueId());
+    // A cached context does not ask for the URL again.
+    if (lastPort != 0) {
+      url();
+    }
   }
 
-  /** Leaves the node running for later test classes. */
+  /** The node outlasts nested classes, and those that run in parallel. */
   @Override
-  public void afterAll(ExtensionContext context) {}
+  public synchronized void afterAll(ExtensionContext context) {
+    if (runningClasses.remove(context.getUniqueId()) && runningClasses.isEmpty()) {
+      close();
+    }
+  }
 
   @Override
   public void testFailed(ExtensionContext context, Throwable cause) {
     System.err.println("The log of assent-node:\n" + log);
   }
 
-  /** Stops the node and deletes its data. The next use starts a new node, on other ports. */
+  /** Stops the node and deletes its data. The next use starts an empty node at the same URL. */
   @Override
   public synchronized void close() {
     url = null;
@@ -142,10 +161,10 @@ public final class AssentNode
     }
   }
 
-  private void start() {
+  private void start(int port) {
     try {
       folder = Files.createTempDirectory("assent-node-");
-      Process started = new ProcessBuilder(command()).redirectErrorStream(true).start();
+      Process started = new ProcessBuilder(command(port)).redirectErrorStream(true).start();
       process = started;
       killer = new Thread(() -> kill(started));
       Runtime.getRuntime().addShutdownHook(killer);
@@ -154,6 +173,7 @@ public final class AssentNode
       reader.setDaemon(true);
       reader.start();
       url = ready.orTimeout(TIMEOUT.toSeconds(), TimeUnit.SECONDS).join();
+      lastPort = URI.create(url).getPort();
     } catch (IOException | JoseException | CompletionException e) {
       close();
       throw new IllegalStateException(
@@ -163,14 +183,20 @@ public final class AssentNode
     }
   }
 
-  private List<String> command() throws IOException, JoseException {
+  private static String newSigningKeys() throws JoseException {
     OctetKeyPairJsonWebKey key =
         OkpJwkGenerator.generateJwk(OctetKeyPairJsonWebKey.SUBTYPE_ED25519);
     key.setKeyId(key.calculateBase64urlEncodedThumbprint("SHA-256"));
+    return new JsonWebKeySet(key).toJson(JsonWebKey.OutputControlLevel.INCLUDE_PRIVATE);
+  }
+
+  private List<String> command(int port) throws IOException, JoseException {
+    if (signingKeys == null) {
+      signingKeys = newSigningKeys();
+    }
     // Only its owner can read a temporary file.
     Path keys = Files.createTempFile(folder, "signing-keys-", ".json");
-    Files.writeString(
-        keys, new JsonWebKeySet(key).toJson(JsonWebKey.OutputControlLevel.INCLUDE_PRIVATE));
+    Files.writeString(keys, signingKeys);
     String program = System.getenv().getOrDefault("ASSENT_NODE", "assent-node");
     List<String> command = new ArrayList<>(launcher(program, System.getProperty("os.name")));
     command.addAll(
@@ -178,7 +204,7 @@ public final class AssentNode
             "--dev",
             "--time-skipping",
             "--node.dataDir=" + folder.resolve("data"),
-            "--listen.httpPort=0",
+            "--listen.httpPort=" + port,
             "--listen.grpcPort=0",
             "--listen.peerPort=0"));
     if (flags.stream().noneMatch(flag -> flag.startsWith("--participants.signingKeysFile"))) {
@@ -216,13 +242,5 @@ public final class AssentNode
     // The program may be a launcher.
     process.descendants().forEach(ProcessHandle::destroyForcibly);
     process.destroyForcibly().onExit().join();
-  }
-
-  /** JUnit closes a stored CloseableResource up to 5.12, and an AutoCloseable from 5.13 on. */
-  private record EndOfRun(AssentNode node) implements CloseableResource, AutoCloseable {
-    @Override
-    public void close() {
-      node.close();
-    }
   }
 }
