@@ -22,10 +22,12 @@ export function nodeOf(argument) {
 
 /** The status and body of the response; undefined if there is none. */
 export async function ask(node, path, options = {}) {
-  const answer = await send(node, path, options);
+  let answer = await send(node, path, options);
   // Only a node that wants a token gets it, because the one in this shell may be that of another cluster.
-  const token = answer?.status === 401 && (process.env.ASSENT_TOKEN?.trim() || clusterToken());
-  return token ? send(node, path, { ...options, token }) : answer;
+  for (const token of [clusterToken(), process.env.ASSENT_TOKEN?.trim()]) {
+    if (token && answer?.status === 401) answer = await send(node, path, { ...options, token });
+  }
+  return answer;
 }
 
 /** The token of admin-token.sh, if this cluster has one and this user may read it. */

@@ -17,6 +17,7 @@ if pid="$(node_pid "$id")"; then
   exit 0
 fi
 dir="$(node_dir "$id")"
+if needs_admin_token "$dir"; then prepare_admin_token; fi
 log="$dir/node.log"
 touch "$log"
 log_before="$(wc -c <"$log")"

@@ -8,7 +8,7 @@ usage 2 "cluster/supervise.sh P DATA_DIR" "$@"
 require_node "new-${1:-}"
 dir="$DATA_DIR/node-$1"
 program="$(program_of "$(node_build "new-$1")")"
-export_admin_token "$dir"
+if needs_admin_token "$dir"; then export_admin_token; fi
 rm -f "$dir/node.exit"
 echo $$ >"$dir/supervisor.pid"
 

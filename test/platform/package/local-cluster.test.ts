@@ -24,7 +24,8 @@ it('the other scripts run on macOS, and give the token only to their own nodes',
   expect(await shell('cluster/pause.sh 2; cluster/status.sh; cluster/resume.sh 2')).toMatch(
     /^2 +paused/m,
   );
-  expect(await shell('cluster/replace.sh leader')).toContain('node 4 has replaced');
+  const replace = 'ASSENT_TOKEN=of-another-cluster cluster/replace.sh leader';
+  expect(await shell(replace)).toContain('node 4 has replaced');
   await shell('cluster/restart.sh; cluster/logs.sh; cluster/wipe.sh');
   expect(existsSync(data)).toBe(false);
 });
