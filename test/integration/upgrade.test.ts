@@ -140,7 +140,21 @@ it.each(versionsFrom('1.0.0-rc.2'))('version %s remembers its triggers', async (
   // The recorded ids expire too, unless the cluster takes the time since then for a jump of the clocks.
   if (Date.now() - first.scheduledMs < 89 * 86_400_000) expect(gid).toBe(first.gid);
   expect(await schedule.trigger({ id: 'bonus-1' })).toBe(gid);
-  expect(await schedule.trigger({ id: 'bonus-10' })).toMatch(/^bonus@trigger-[\da-f]{24}$/);
+  // The services of 1.0.0-rc.2 read the time from the gid, even if their script declares it again.
+  const transaction = { trans_type: 'msg', steps: [{ action: '' }], payloads: [''] };
+  const declare = (more = {}) =>
+    v1At(node.node(1).url)('POST /v1/schedules/{id}', {
+      id: 'bonus',
+      everyMs: 3_600_000,
+      transaction: { ...transaction, ...more },
+    });
+  const derived = /^bonus@trigger-[\da-f]{24}$/;
+  await declare();
+  const next = await schedule.trigger({ id: 'bonus-10' });
+  expect(next).toMatch(version === '1.0.0-rc.2' ? /Z-t\d+$/ : derived);
+  await declare({ stable_gids: true });
+  expect(await schedule.trigger({ id: 'bonus-10' })).toBe(next);
+  expect(await schedule.trigger({ id: 'bonus-11' })).toMatch(derived);
 });
 
 it('a typed workflow is refused until the upgrade is finalized', async () => {
