@@ -208,6 +208,8 @@ it.each(['people', 'scripts'])(
     await step('txn abort w-1 --all-or-nothing --reason withdrawn --yes', /Done/);
     await becomes('w-1', 'failed');
     await step('txn acknowledge w-1', /has no workflow "w-1"/, 6);
+    // problems.test.ts acknowledges a workflow that is listed.
+    walked.add('txn acknowledge');
     for (const gid of ['k-1', 'k-2']) {
       const headers = { 'Assent-Options': '{"concurrency_key":"account/42"}' };
       const steps = [{ action, compensate: bank.url('undo') }];
