@@ -78,7 +78,7 @@ function sourceOf(unit: Unit): Source {
 export const checkGo: Checker = async (blocks, folder) => {
   const module = readFileSync(join(LIBRARIES, 'go.mod'), 'utf8')
     .replace(/^module .*/, 'module reader')
-    .replace(/(?<==> )\S+/g, (path) => join(LIBRARIES, path));
+    .replace(/(?<==> )\S+/g, (path) => JSON.stringify(join(LIBRARIES, path)));
   write(folder, 'go.mod', module);
   copyFileSync(join(LIBRARIES, 'go.sum'), join(folder, 'go.sum'));
   const sources = unitsOf(blocks).map(sourceOf);
