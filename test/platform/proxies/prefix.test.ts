@@ -52,8 +52,12 @@ describe('under a path prefix', { tags: 'smoke' }, () => {
     expect(await get(`/api/dtmsvr/query?gid=${gid}`)).toMatchObject({ transaction: { gid } });
   });
 
-  it('no client is a local admin', async () => {
+  it('no client is a local admin, or chooses its address', async () => {
     expect((await cluster.nodes[0]!.get('/v1/tokens')).status).toBe(200);
     expect((await fetch(`${url}/v1/tokens`)).status).toBe(401);
+    const headers = { authorization, 'x-forwarded-for': '192.0.2.1' };
+    expect(await (await fetch(`${url}/v1/whoami`, { headers })).json()).toMatchObject({
+      actor: { address: '127.0.0.1' },
+    });
   });
 });

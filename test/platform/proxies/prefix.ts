@@ -1,7 +1,7 @@
 // A real nginx with the block of docs/console.md. Only the node's address and the prefix are changed.
 
 import { spawn } from 'node:child_process';
-import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { blocksOf } from '../../helpers/pattern-pages.ts';
@@ -26,8 +26,6 @@ export async function startPrefixProxy(
     block.replaceAll('/assent', prefix).replace('10.0.0.1:36789', `127.0.0.1:${nodePort}`),
   );
   const folder = mkdtempSync(join(tmpdir(), 'assent-prefix-'));
-  // The workers of nginx are not root.
-  chmodSync(folder, 0o755);
   const server = `server {
     listen 127.0.0.1:${port};
     location = /started { return 204; }

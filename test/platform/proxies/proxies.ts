@@ -1,7 +1,7 @@
 // A real HAProxy and a real nginx with the files of deploy/proxies. Only addresses, paths, the user and the pace of checks are changed.
 
 import { spawn } from 'node:child_process';
-import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Client, credentials } from '@grpc/grpc-js';
@@ -43,8 +43,6 @@ function adapted(file: string, own: Ports, nodes: readonly Ports[]): string {
 
 export async function startProxy(name: ProxyName, nodes: readonly Ports[]): Promise<RunningProxy> {
   const folder = mkdtempSync(join(tmpdir(), 'assent-proxy-'));
-  // The workers of nginx are not root.
-  chmodSync(folder, 0o755);
   const own = { httpPort: await freePort(), grpcPort: await freePort() };
   writeFileSync(join(folder, 'haproxy.cfg'), adapted('haproxy.cfg', own, nodes));
   writeFileSync(join(folder, 'assent.conf'), adapted('nginx.conf', own, nodes));
