@@ -21,7 +21,7 @@ const SLOW = [
   'test/unit/client/repeated-{code,rollbacks}.test.ts',
   'test/unit/client/typed-workflows/{added-compensation,changes,commit-points,continue-as-new}.test.ts',
   'test/unit/client/typed-workflows/{cut-branches,effects,fan-out-window,outages,recording}.test.ts',
-  'test/unit/client/typed-workflows/{responses,serverless,stack-traces,unread-signals}.test.ts',
+  'test/unit/client/typed-workflows/{programs.property,responses,serverless,stack-traces,unread-signals}.test.ts',
   'test/unit/engine/execution/{consumed-signals,orphans}.test.ts',
   'test/unit/engine/history/{files,gid-filter}.test.ts',
   'test/unit/engine/operations/admission-queue.test.ts',
@@ -38,11 +38,11 @@ const SLOW = [
   'test/unit/**/*.slow.test.ts',
 ];
 
-/** Unit tests that run thousands of transactions, or many random programs, in virtual time. */
+/** Unit tests that run thousands of transactions in virtual time. Only `.ci/run full` has them. */
 const LONG = [
   'test/unit/client/repeated-programs.test.ts',
   'test/unit/client/typed-workflows/{children,deploys,limits,long-limits}.test.ts',
-  'test/unit/client/typed-workflows/{limits,programs}.property.test.ts',
+  'test/unit/client/typed-workflows/limits.property.test.ts',
   'test/unit/engine/execution/{parts,statements-states}.test.ts',
   'test/unit/engine/replica/{copies,distant-nodes}.test.ts',
   'test/unit/engine/scheduler/{limits,memory,scheduler.property,statements-schedule}.test.ts',

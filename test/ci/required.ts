@@ -38,7 +38,6 @@ export const REQUIRED: readonly Suite[] = [
     load: 'first',
   },
   { name: 'slow', lane: 'quick', seconds: 130, vitest: projects('slow'), network: 'noPorts' },
-  { name: 'long', lane: 'quick', seconds: 130, vitest: projects('long'), network: 'noPorts' },
   {
     name: 'adapters',
     lane: 'quick',

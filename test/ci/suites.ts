@@ -156,6 +156,14 @@ export const SUITES: readonly Suite[] = [
   }),
   integration('test-kit', 80, 'planted-mistakes'),
   {
+    name: 'long',
+    lane: 'quick',
+    seconds: 130,
+    vitest: projects('long'),
+    network: 'noPorts',
+    coveredBy: 'slow',
+  },
+  {
     name: 'explorations',
     lane: 'quick',
     seconds: 150,

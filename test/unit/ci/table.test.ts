@@ -13,7 +13,7 @@ const namesOf = (steps: readonly Step[]): readonly string[] => steps.map(({ name
 
 it('the default run starts with the static checks and the test command of the README', () => {
   expect(namesOf(DEFAULT_RUN).filter((name) => !name.startsWith('smoke-'))).toEqual([
-    ...['static', 'unit', 'slow', 'long', 'adapters', 'sample-seeds'],
+    ...['static', 'unit', 'slow', 'adapters', 'sample-seeds'],
     ...['conformance', 'conformance-go'],
     ...['conformance-java', 'java-static', 'conformance-python', 'python-static'],
     ...['databases', 'orms', 'host', 'blocks', 'recorded-data', 'rolling-upgrade', 'go-test'],
