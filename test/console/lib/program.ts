@@ -55,7 +55,7 @@ export async function startWorker(
 ) {
   const server = createServer((request, response) => {
     void worker
-      .serveCallback(request.url!)
+      .serveCallback(request.url)
       .then(({ status, headers, body }) => response.writeHead(status, headers).end(body));
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');

@@ -133,7 +133,7 @@ describe('the idempotency key of code', () => {
         },
         {
           ...options,
-          compensate: (_, charge) => (seen.refunds += charge ? 1 : 0),
+          compensate: (_, charge: unknown) => (seen.refunds += charge === undefined ? 0 : 1),
         },
       ),
     );
