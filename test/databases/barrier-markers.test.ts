@@ -1,5 +1,6 @@
 // Pending refusals through crashes and duplicates, on every database (pending.ts, markers.ts).
 
+import { readFileSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { type Branch, branchFromQuery, FailureError, serveBranch } from '../../src/client/index.ts';
@@ -186,11 +187,28 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
     expect(await statuses('saga', 'action', slow)).toEqual([409]);
   });
 
-  it('does not take an error after a refusal for a fallback', async () => {
+  it('lets no fallback begin once the step is compensated', async () => {
+    let charges = 0;
+    const pay = (charge: () => unknown) => (branch: Branch) =>
+      bank.fail(branch, REFUSAL).catch(async () => {
+        await branch.declareFallback();
+        await charge();
+      });
+    const down = pay(() => Promise.reject(new Error('the provider is down')));
+    expect(await statuses('saga', 'action', down)).toEqual([500]);
+    expect(await statuses('saga', 'compensate', payOnce, payOnce)).toEqual([200, 200]);
+    const late = pay(() => (charges += 1));
+    expect(await statuses('saga', 'action', late)).toEqual([500]);
+    expect([charges, await moved()]).toEqual([0, 0]);
+  });
+
+  it('keeps a refusal through errors, until a request passes it on', async () => {
     const audited = payByCard(true, () => Promise.reject(new Error('the audit log is down')));
     expect(await statuses('saga', 'action', audited, payOnce)).toEqual([500, 409]);
     gids += 1;
-    expect(await statuses('msg', 'action', audited, audited, payOnce)).toEqual([500, 500, 200]);
+    expect(await statuses('msg', 'action', audited, audited, payOnce, payOnce)).toEqual([
+      500, 500, 409, 200,
+    ]);
     expect(await moved()).toBe(1);
   });
 
@@ -251,6 +269,18 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
       expect(await bank.sql?.(select)).toHaveLength(12);
       await crashAfter('msg', 'action', refuse);
       expect(await statuses('msg', 'action', payOnce, payOnce, payOnce)).toEqual([409, 200, 200]);
+      expect(await moved()).toBe(1);
+    });
+
+    it('runs the call once an operator has released its refusal, as the manual shows', async () => {
+      const manual = readFileSync(new URL('../../docs/barriers.md', import.meta.url), 'utf8');
+      const release = /DELETE FROM [^;]+/.exec(manual)![0].replace('invoice-1', `g${gids}`);
+      const hiding = (pay: Handler) => (branch: Branch) =>
+        pay(branch).catch(() => Promise.reject(new Error('not paid')));
+      const [first, repeat] = [hiding(refuseWith(REFUSAL)), hiding(payOnce)];
+      expect(await statuses('msg', 'action', first, repeat, repeat)).toEqual([500, 500, 500]);
+      await bank.sql?.(release);
+      expect(await statuses('msg', 'action', repeat, repeat)).toEqual([200, 200]);
       expect(await moved()).toBe(1);
     });
 

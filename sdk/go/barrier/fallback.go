@@ -12,8 +12,8 @@ import (
 // refused, as by charging a card instead of a wallet. Call it before you act, and return its error.
 //
 // The refusal is then final: whatever happens to this request, no repeat runs the refused call, or refuses without
-// reaching the declaration. A repeat gets only the refusal's text, so choose the fallback by assent.IsFailure or by
-// that text. A fallback that is another barrier call needs no declaration.
+// reaching the declaration. A repeat gets only the refusal's text, so choose the fallback by assent.IsFailure, by
+// that text, or by errors.Is with an assent.Fail that has it. It fails once the action has been compensated. A fallback that is another barrier call needs no declaration.
 func DeclareFallback(ctx context.Context) error {
 	scope := core.ScopeFrom(ctx)
 	if scope == nil {
@@ -59,7 +59,7 @@ func (c refusedCall[Tx]) Store(ctx context.Context) error {
 }
 
 func (c refusedCall[Tx]) DeclareFallback(ctx context.Context) error {
-	var first string
+	var first, undone string
 	err := c.b.storeRefusal(ctx, c.own)
 	if err == nil {
 		_, err = c.b.storeNote(ctx, c.declaration())
@@ -67,11 +67,16 @@ func (c refusedCall[Tx]) DeclareFallback(ctx context.Context) error {
 	if err == nil {
 		first, err = c.b.storeNote(ctx, c.sequel(reasonWentOn))
 	}
+	if err == nil && c.isFinal {
+		undone, err = c.b.readRow(ctx, undoneNote(c.own))
+	}
 	switch {
 	case err != nil:
 		return fmt.Errorf("barrier: the fallback was not stored: %v", err)
 	case first == reasonRefused && c.isFinal:
 		return c.err // The cluster may have the refusal of another request.
+	case undone != "":
+		return fmt.Errorf("barrier: %s was compensated, so its fallback must not begin", c.own.name())
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 const (
 	notePending = "pending"
 	noteEnded   = "ended"
+	noteUndone  = "undone"
 	// In base64, partBytes fills the 45 characters of a reason.
 	partBytes       = 33
 	partsMax        = 8

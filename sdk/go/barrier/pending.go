@@ -46,10 +46,23 @@ type refusal struct {
 	wasStored bool
 }
 
-// repeatedRefusal has the message of the earlier request's error, whose type and causes are not stored.
+// A repeatedError has the message of the earlier request's error, whose type and causes are not stored.
+type repeatedError struct{ error }
+
+func (e *repeatedError) Unwrap() error { return e.error }
+
+// Is matches a failure with the same text, so that a repeat finds the sentinel that the first request found.
+func (e *repeatedError) Is(target error) bool {
+	if !assent.IsFailure(target) {
+		return false
+	}
+	text := target.Error()
+	return text[:min(len(text), messageBytesMax)] == e.Error()
+}
+
 func repeatedRefusal(m *marker, generic error) refusal {
 	if m.hasMessage {
-		generic = assent.Fail("%s", m.message)
+		generic = &repeatedError{assent.Fail("%s", m.message)}
 	}
 	return refusal{err: generic, marker: m, isJoined: true}
 }

@@ -131,11 +131,18 @@ func (b *Barrier[Tx]) storeRefusal(ctx context.Context, own row) error {
 	})
 }
 
-// checkRefused returns a failure if the row that a call has found is its stored refusal.
+// undoneNote says that a refused action was compensated, after which no fallback may begin.
+func undoneNote(action row) row { return slot{own: action}.note(noteUndone, noteUndone) }
+
+// checkRefused returns a failure if the row that a call has found is its stored refusal. A compensation of a refused
+// action leaves a note.
 func (b *Barrier[Tx]) checkRefused(ctx context.Context, s session, own row) error {
 	reason, err := b.table.read(ctx, s, own, "reason")
 	if err == nil && reason == reasonRefused {
 		return assent.Fail("%s %w", own.name(), errRefusedBefore)
+	}
+	if action, undoes := own.origin(); err == nil && undoes && reason == reasonActionRefused {
+		_, err = b.table.insert(ctx, s, undoneNote(action))
 	}
 	return err
 }

@@ -2,9 +2,9 @@
 // end as it did (sequence.ts BS1, BS2).
 
 import type { Branch } from '../branches/branch.ts';
-import { isRefusal, OngoingError, UsageError } from '../core/errors.ts';
+import { isRefusal, UsageError } from '../core/errors.ts';
 import type { RowStore } from './markers.ts';
-import { checkNoDuplicate, type Refusal, releaseMarker } from './pending.ts';
+import { checkNoDuplicate, type Refusal, releaseMarker, warnOnce } from './pending.ts';
 import {
   type BarrierRow,
   checkStored,
@@ -15,9 +15,14 @@ import {
   REFUSED,
   WENT_ON,
 } from './rules.ts';
+import type { Awaitable } from './steps.ts';
 
 /** Each repeat stores one more refusal, and reads the earlier ones. This bounds what it costs. */
 const NEXT_CALLS_MAX = 3;
+const STAYS_REFUSED =
+  'a barrier call stays refused, because its handler keeps ending with another error, and may have paid in another way. See "Release a pending refusal" in docs/barriers.md';
+
+const undoneOf = (action: BarrierRow): BarrierRow => noteOf(action, 'undone', 'undone');
 
 interface RefusedCall {
   readonly own: BarrierRow;
@@ -57,6 +62,8 @@ export function watchFallback(branch: Branch, call: RowStore, refused: RefusedCa
     await call.storeRefusal(declaration);
     // The cluster may already have another request's refusal.
     if ((await decideSequel(call, own, WENT_ON)) === REFUSED && isFinal) throw refusal.error;
+    if (isFinal && (await call.read(undoneOf(own))) !== undefined)
+      throw new Error(`${nameOf(own)} was compensated, so its fallback must not begin`);
     isDeclared = true;
   };
   // First, because the other checks store refusals that would block a duplicate's next call.
@@ -78,13 +85,15 @@ export function watchFallback(branch: Branch, call: RowStore, refused: RefusedCa
     }
     await releaseMarker(call, own, refusal, { isFinal, closed });
   });
-  // Like a crash, an error leaves the marker for the next request. If it stayed for longer, a
-  // handler that turns refusals into errors would never run its call again.
-  branch.calls.afterError(async (error) => {
-    const isPending = !isFinal && !isRepeat && !isDeclared && isLast();
-    if (isPending && (refusal.isJoined || error instanceof OngoingError))
-      await releaseMarker(call, own, refusal, { isFinal, closed });
+  // The marker stays after an error, because an undeclared fallback may have paid.
+  branch.calls.afterError(() => {
+    if (refusal.isJoined && !isFinal && !isRepeat && !isDeclared) warnOnce(STAYS_REFUSED);
   });
+}
+
+/** Called by a compensation whose action was refused, so that no fallback begins after it. */
+export function blockFallback(call: RowStore, action: BarrierRow): Awaitable<unknown> {
+  return call.storeRefusal(undoneOf(action));
 }
 
 /**

@@ -19,7 +19,7 @@ import type { Branch } from '../branches/branch.ts';
 import { FailureError, isRefusal, messageOf, UsageError } from '../core/errors.ts';
 import { isPromise } from '../core/realms.ts';
 import { announceCommit, completedCommits } from './commit-channel.ts';
-import { requireNextCall, watchFallback, watchPivot } from './end-checks.ts';
+import { blockFallback, requireNextCall, watchFallback, watchPivot } from './end-checks.ts';
 import type { RowStore } from './markers.ts';
 import {
   checkNotRun,
@@ -102,6 +102,8 @@ function* run(branch: Branch, call: BarrierCall<unknown>, rows: BarrierRows): St
     yield* wait(storing);
     outcome = yield* transactOrRefuse(branch, call, rows);
     if ('value' in outcome) announceCommit(completedCommits);
+    if (origin !== undefined && sequence.refusedActions.has(own.barrierId))
+      yield* wait(blockFallback(call, origin));
   } catch (error) {
     sequence.error ??= { cause: error };
     throw error;

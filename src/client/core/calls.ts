@@ -46,7 +46,7 @@ export class CallTracker {
   readonly #failed: FailedCall[] = [];
   #fatal: Error | undefined;
   readonly #checks: ((failure?: Error) => unknown)[] = [];
-  readonly #afterError: ((error: unknown) => Promise<void>)[] = [];
+  readonly #afterError: (() => void)[] = [];
 
   /** Whether a function is running in `within`, so that its end will be seen. */
   get isRunning(): boolean {
@@ -98,7 +98,7 @@ export class CallTracker {
   }
 
   /** Registers a task that runs if the function throws anything but a refusal. It must not throw. */
-  afterError(task: (error: unknown) => Promise<void>): void {
+  afterError(task: () => void): void {
     this.#afterError.push(task);
   }
 
@@ -142,7 +142,7 @@ export class CallTracker {
   async #checkError(error: unknown): Promise<void> {
     const failure = failureIn(error);
     if (failure !== undefined) for (const check of this.#checks) await check(failure);
-    if (!isRefusal(failure)) for (const task of this.#afterError) await task(error);
+    if (!isRefusal(failure)) for (const task of this.#afterError) task();
   }
 
   async #end(): Promise<void> {

@@ -67,23 +67,39 @@ export const FALLBACKS: Cases = {
       ['without', 409],
     ],
   ),
-  'a handler that turns a refusal into an error runs its call again': afterRefusal(
+  'an undeclared fallback outlasts repeated errors and polls': afterRefusal(
+    'msg',
+    [ERROR, ERROR, instruct({ ongoing: 'short' })],
+    [
+      ['undeclared', 500],
+      ['undeclared', 500],
+      ['undeclared', 425],
+      ['undeclared', 200],
+    ],
+  ),
+  'a handler that passes its refusal on runs its call again': afterRefusal(
     'msg',
     [ERROR, ERROR],
     [
       ['undeclared', 500],
       ['undeclared', 500],
-      ['undeclared', 200],
+      ['without', 409],
+      ['without', 200],
     ],
     ['action'],
   ),
-  'a handler that polls after a refusal runs its call again': afterRefusal(
-    'msg',
-    [instruct({ ongoing: 'short' })],
-    [
-      ['undeclared', 425],
-      ['undeclared', 200],
-    ],
-    ['action'],
-  ),
+  'no declared fallback begins after the compensation': async (s) => {
+    const database = await s.world.database();
+    const app = await s.app([], { database: database.url });
+    s.services.on('handler', REFUSAL, ERROR, OK);
+    const pay = () => callBranch(app, 'fallback', { gid: s.gid }, '{"declare":true}');
+    expect(await pay()).toMatchObject({ status: 500 });
+    const compensation = await callBranch(app, 'call', { gid: s.gid, op: 'compensate' });
+    expect(compensation).toMatchObject({ status: 200 });
+    expect(await pay()).toMatchObject({
+      status: 500,
+      body: expect.stringContaining('was compensated') as unknown,
+    });
+    expect(await database.effects(s.gid)).toEqual([]);
+  },
 };

@@ -74,6 +74,7 @@ it.each<[string, Code, Code | undefined]>([
   ['a barrier', debit, refund],
   ['a derived gid', (bank, branch) => bank.mail(branch.deriveGid('mail')), undefined],
   ['a declared fallback', (bank, branch) => bank.payOrCharge(branch, true), undefined],
+  ['an undeclared fallback', (bank, branch) => bank.payOrCharge(branch, false), undefined],
 ])('passes a handler with %s', async (_, action, compensate) => {
   await expect(check(action, compensate)).resolves.toBeUndefined();
 });
@@ -96,7 +97,12 @@ it.each<[string, string, Code]>([
     (bank, branch) => bank.move(branch, 5).kind === 'done' && bank.write(),
   ],
   ['a random gid', 'delivered twice', (bank) => bank.mail(newGid())],
-  ['an undeclared fallback', 'declareFallback', (bank, branch) => bank.payOrCharge(branch, false)],
+  [
+    'a fallback whose error becomes a refusal',
+    "the provider's responses are lost",
+    (bank, branch) =>
+      bank.payOrCharge(branch, false).catch(() => Promise.reject(new FailureError('declined'))),
+  ],
   ['no write', 'without changing the state', () => undefined],
 ])('finds %s', async (_, finding, action) => {
   await expect(check(action)).rejects.toThrow(finding);

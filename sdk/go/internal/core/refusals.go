@@ -5,12 +5,16 @@ package core
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 )
 
 const settleTimeout = 10 * time.Second
+
+var warnStaysRefused sync.Once
 
 // VerdictOf classifies the error that a handler or a step has returned. Package assent sets it.
 var VerdictOf func(error) Verdict
@@ -116,7 +120,7 @@ func (s *Scope) Settle(err error) error {
 	}
 	for key, call := range failed {
 		if verdict != Success {
-			s.releaseForRetry(ctx, key, verdict)
+			s.warnIfStuck(key)
 		} else if problem := call.Refusal.Store(ctx); problem != nil {
 			return fmt.Errorf("the refusal of transaction %d was not stored: %v", key.Number, problem)
 		}
@@ -124,13 +128,12 @@ func (s *Scope) Settle(err error) error {
 	return err
 }
 
-// releaseForRetry lets the call run again. Like a crash, an error leaves a new marker for the next request. If it
-// stayed for longer, a handler that turns refusals into errors would never run its call again.
-func (s *Scope) releaseForRetry(ctx context.Context, key BarrierKey, verdict Verdict) {
-	for _, marker := range s.pending[key] {
-		if !marker.IsStored && (marker.IsJoined || verdict == Ongoing) {
-			marker.Release(ctx)
-		}
+// warnIfStuck tells of a marker that has outlasted a second request. It stays, because an undeclared fallback may have paid.
+func (s *Scope) warnIfStuck(key BarrierKey) {
+	if slices.ContainsFunc(s.pending[key], func(marker PendingRefusal) bool { return marker.IsJoined && !marker.IsStored }) {
+		warnStaysRefused.Do(func() {
+			slog.Warn(`assent: a barrier call stays refused, because its handler keeps ending with another error, and may have paid in another way. See "Release a pending refusal" in docs/barriers.md`)
+		})
 	}
 }
 

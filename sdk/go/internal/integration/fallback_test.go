@@ -139,15 +139,15 @@ func testFallbacks[Tx any](t *testing.T, b bank[Tx]) {
 	})
 
 	for _, r := range []receiver{message, oldStep} {
-		t.Run("runs "+r.name+" that turns refusals into errors", func(t *testing.T) {
+		t.Run("keeps "+r.name+" refused through errors", func(t *testing.T) {
 			expect(t, r, then(refuse(errNoFunds), context.DeadlineExceeded), 500, 500)
-			expect(t, r, pay(t.Name()), 200)
+			expect(t, r, pay(t.Name()), 409, 200)
 			equal(t, b.balance(t.Name()), 1)
 		})
 
-		t.Run("runs "+r.name+" that has polled after a refusal", func(t *testing.T) {
+		t.Run("keeps "+r.name+" refused through polls", func(t *testing.T) {
 			expect(t, r, then(refuse(errNoFunds), assent.ErrOngoing), 425, 425)
-			expect(t, r, pay(t.Name()), 200)
+			expect(t, r, pay(t.Name()), 409, 200)
 			equal(t, b.balance(t.Name()), 1)
 		})
 	}
@@ -184,6 +184,14 @@ func testFallbacks[Tx any](t *testing.T, b bank[Tx]) {
 				r.serve(t.Name(), func(ctx context.Context) error { panic(refuse(errNoFunds)(ctx)) })
 			}()
 			expect(t, r, pay(t.Name()), 409)
+		})
+
+		t.Run("lets the repeat of "+r.name+" match its sentinel", func(t *testing.T) {
+			r.crash(t, t.Name(), refuse(errNoFunds))
+			expect(t, r, orCard(t.Name(), func(err error) bool {
+				return errors.Is(err, errNoFunds) && !errors.Is(err, assent.Fail("sold out"))
+			}), 200, 200)
+			equal(t, b.balance(t.Name()), 0)
 		})
 
 		t.Run("gives "+r.name+" its own error, and its repeat the text", func(t *testing.T) {
