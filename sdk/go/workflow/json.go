@@ -102,8 +102,8 @@ func bodyDecoderOf[T any]() decoder {
 		if trimmed != "" && (isText || !json.Valid([]byte(trimmed))) {
 			trimmed, _ = marshal(text)
 		}
-		// A nil pointer would only panic later, further from the cause.
-		if (trimmed == "" || trimmed == "null") && reflect.TypeFor[T]().Kind() == reflect.Pointer {
+		// Unlike null, an empty body is no value, and a nil pointer would only panic later.
+		if trimmed == "" && reflect.TypeFor[T]().Kind() == reflect.Pointer {
 			return nil, errors.New("it is empty")
 		}
 		value, err := decode[T](trimmed)

@@ -130,11 +130,15 @@ func require(condition bool, otherwise string) error {
 }
 
 // Timeout bounds one attempt of a step (default: 5 minutes for code, the client's for a call), a wait, or a
-// whole workflow, which is then rolled back. Waits and workflows have no default.
+// whole workflow, which is then rolled back. Waits and workflows have no default. A wait with a timeout of zero or
+// less times out at once.
 func Timeout(d time.Duration) Option {
 	return option{"Timeout", forDefine | forStep | forCall | forWait, func(s *settings) error {
 		s.timeout = d
-		return require(d >= time.Millisecond, "must be at least 1 ms, and a number without a unit counts nanoseconds. For a time that may have passed, use Deadline")
+		if s.use == forWait {
+			s.timeout = max(d, time.Millisecond)
+		}
+		return require(s.timeout >= time.Millisecond, "must be at least 1 ms, and a number without a unit counts nanoseconds")
 	}}
 }
 

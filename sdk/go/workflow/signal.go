@@ -31,9 +31,14 @@ func NewRepeatableSignal[T any](name string) Signal[T] {
 	return Signal[T]{name: name, isRepeatable: true}
 }
 
-// Key tells several signals of one kind apart, such as the approvals of two people.
+// Key tells several signals of one kind apart, such as the approvals of two people. A key that a name cannot hold,
+// such as an e-mail address, is encoded as by [StepName].
 func (s Signal[T]) Key(key string) Signal[T] {
-	s.name += ":" + key
+	if plain := s.name + ":" + key; namePattern.MatchString(plain) {
+		s.name = plain
+	} else {
+		s.name = StepName(s.name, key)
+	}
 	return s
 }
 

@@ -60,6 +60,12 @@ func TestResponseBodies(t *testing.T) {
 			t.Errorf("%q gives %v, %v", body, got, err)
 		}
 	}
+	if got, err := bodyDecoderOf[*payment]()("null"); err != nil || got != (*payment)(nil) {
+		t.Errorf("null gives %v, %v", got, err)
+	}
+	if _, err := bodyDecoderOf[*payment]()(""); err == nil {
+		t.Error("an empty body fits a pointer")
+	}
 	for body, want := range map[string]string{`"ch_1"`: "ch_1", "ch_1": "ch_1", "007": "007", "42": "42"} {
 		if got, err := bodyDecoderOf[string]()(body); got != want {
 			t.Errorf("%q gives %v, %v", body, got, err)

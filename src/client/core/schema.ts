@@ -41,6 +41,27 @@ export function typed<T>(): Schema<T, Serialized<T>> {
   return { '~standard': { version: 1, vendor: 'assent', validate } };
 }
 
+/**
+ * For a signal, whose missing data is sent as `null`. If the schema rejects that, it gets
+ * `undefined`. The output is then never `undefined`, which means a timeout.
+ */
+export function withNullAsMissing({ '~standard': standard }: Schema): Schema {
+  type Result = ValidationResult<unknown>;
+  const after = (
+    result: Result | Promise<Result>,
+    next: (settled: Result) => Result | Promise<Result>,
+  ): Result | Promise<Result> => (isPromise(result) ? result.then(next) : next(result));
+  const validate = (value: unknown): Result | Promise<Result> =>
+    after(standard.validate(value), (first) =>
+      first.issues === undefined || value !== null
+        ? first
+        : after(standard.validate(undefined), (second) =>
+            second.issues === undefined ? { value: second.value ?? null } : first,
+          ),
+    );
+  return { '~standard': { version: 1, vendor: standard.vendor, validate } };
+}
+
 export function isSchema(value: unknown): value is Schema {
   const standard = (value as Partial<Schema> | null | undefined)?.['~standard'];
   return typeof standard?.validate === 'function';

@@ -12,6 +12,7 @@ import {
   type OutputOf,
   type Schema,
   type Serialized,
+  withNullAsMissing,
 } from '../core/schema.ts';
 import type {
   CallKeyOptions,
@@ -23,6 +24,7 @@ import type {
   UnlistedErrors,
 } from '../transactions/idempotency.ts';
 import type { JsonPointer } from '../transactions/outcome-rule.ts';
+import { stepName } from './steps/step-name.ts';
 
 /** How attempts that end without a result are retried. A refusal (a business failure) never is. */
 export interface RetryPolicy {
@@ -436,8 +438,10 @@ export function checkWorkflow(workflow: Workflow): void {
     throw invalidOption('a workflow', 'the result of createWorkflow', workflow);
 }
 
+const NAME = /^[A-Za-z][\w.:-]{0,99}$/;
+
 export function checkName(name: unknown, what: string): string {
-  if (typeof name === 'string' && /^[A-Za-z][\w.:-]{0,99}$/.test(name)) return name;
+  if (typeof name === 'string' && NAME.test(name)) return name;
   throw invalidOption(what, 'a letter, then at most 99 letters, digits and _ . : -', name);
 }
 
@@ -459,9 +463,11 @@ export function signalOf(
       signal,
     );
   }
+  const plain = key === undefined ? signal : `${signal}:${key}`;
+  const name = key === undefined || NAME.test(plain) ? plain : stepName(signal, key);
   return {
-    name: checkName(key === undefined ? signal : `${signal}:${key}`, 'a signal with its key'),
-    schema,
+    name: checkName(name, 'a signal with its key'),
+    schema: withNullAsMissing(schema),
     isRepeatable: 'isRepeatable' in schema,
   };
 }

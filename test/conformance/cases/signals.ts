@@ -1,6 +1,7 @@
 // Signals, and their order with timers (docs/typed-workflows.md, docs/long-workflows.md).
 
 import { expect } from 'vitest';
+import { stepName } from '../../../src/client/index.ts';
 import type { Statement } from '../language.ts';
 import { gate } from '../lib/participants.ts';
 import { type Case, type Cases, GO, returns, variable, workflow } from '../lib/stage.ts';
@@ -76,6 +77,19 @@ export const SIGNALS: Cases = {
     await run.signal();
     await run.result();
     expect(s.services.trace).toEqual(['slow', 'ship']);
+  },
+
+  async 'any text is a key, and has the same name in every SDK'(s) {
+    const key = 'Zoë+cfo@example.com';
+    const run = await s.run([{ ...GO, key }, returns('go')]);
+    await run.evict(stepName('go', key));
+    await run.signal('go', 'approved', { key });
+    expect(await run.result()).toBe('approved');
+  },
+
+  async 'a wait whose computed timeout has passed times out'(s) {
+    const run = await s.run([{ ...GO, timeoutMs: -60_000 }, returns('go')]);
+    expect(await run.result()).toBe('timed out');
   },
 
   async 'keys tell signals of one kind apart'(s) {

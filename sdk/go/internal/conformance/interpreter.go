@@ -241,7 +241,7 @@ func (in *interpreter) start(s statement) future {
 		}
 		return erased(flow.Timer(s.Name, s.Ms.duration()))
 	case "wait":
-		timeout := when(s.TimeoutMs > 0, workflow.Timeout(s.TimeoutMs.duration()))
+		timeout := when(s.TimeoutMs != 0, workflow.Timeout(s.TimeoutMs.duration()))
 		if in.definition.Signals[s.Signal].IsText {
 			return erased(signalOf[string](in.definition, s.Signal, s.Key).WaitAsync(flow, timeout))
 		}

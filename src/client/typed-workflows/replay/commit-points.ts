@@ -70,6 +70,8 @@ export class CommitPoints {
    */
   readonly #upToPivot: string[] = [];
   readonly #unrecorded: string[] = [];
+  /** The read-only steps that have succeeded. A commit changes nothing for them. */
+  readonly #reads = new Set<string>();
 
   get isWaiting(): boolean {
     return this.#waiting.length > 0;
@@ -78,6 +80,7 @@ export class CommitPoints {
   /** Records the success of a step that is not yet final in the journal. */
   noteSuccess({ name, begin }: Step): void {
     this.#succeeded.push(name);
+    if (begin.type === 'step' && begin.read_only) this.#reads.add(name);
     if (!isPivot(begin)) return;
     const names = [...this.#causes.keys()];
     const later = new Set(names.slice(names.indexOf(name) + 1));
@@ -113,7 +116,8 @@ export class CommitPoints {
   /** The error for a commit that would also cover a parallel branch's step, if any (CM4). */
   parallelStep(): UsageError | undefined {
     for (const { allBranches, cause } of this.#waiting) {
-      const others = new Set(allBranches ? [] : this.#succeeded);
+      if (allBranches) continue;
+      const others = new Set(this.#succeeded.filter((name) => !this.#reads.has(name)));
       for (let name = cause; name !== undefined && others.size > 0; name = this.#causes.get(name))
         others.delete(name);
       const [name] = others;

@@ -357,7 +357,9 @@ export function waitStep(
       begin: { type: 'wait', name, duration_ms: 0, until_ms: dateMs(timeout, 'timeout') },
       schema,
     };
-  const ms = timeout === undefined ? 0 : Math.max(1, durationMs(timeout, 'timeout'));
+  // A computed timeout may have passed.
+  const left = typeof timeout === 'number' ? Math.max(0, timeout) : timeout;
+  const ms = left === undefined ? 0 : Math.max(1, durationMs(left, 'timeout'));
   return { name, begin: { type: 'wait', name, duration_ms: ms }, schema };
 }
 

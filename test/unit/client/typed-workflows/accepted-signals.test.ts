@@ -47,6 +47,26 @@ it('closing a signal also returns those without data', async () => {
   expect(await at.cluster.run(handle.result())).toBe(2);
 });
 
+it.each([
+  ['a default', z.object({ reason: z.string() }).default({ reason: 'none' }), { reason: 'none' }],
+  ['z.void()', z.void(), null],
+  ['an asynchronous check', z.void().refine(() => Promise.resolve(true)), null],
+])('a signal without data fits %s, also in a replay', async (_name, schema, expected) => {
+  const at = await world();
+  const workflow = defineWorkflow({
+    name: 'w',
+    signals: { cancel: schema },
+    async run(flow) {
+      const data = await flow.waitFor('cancel', { timeout: '1h' });
+      await flow.sleep('later', '1h');
+      return [data, data === undefined];
+    },
+  });
+  const handle = await at.cluster.run(at.deploy(workflow).start(workflow, undefined));
+  await at.cluster.run(handle.signal('cancel', undefined));
+  expect(await at.cluster.run(handle.result())).toEqual([expected, false]);
+});
+
 it('the status reports what no wait has taken', async () => {
   const { cluster, handle, send } = await billing(false);
   await send(4);

@@ -109,6 +109,18 @@ it('a cancellation that comes first wins', async () => {
   expect(undone(at)).toEqual(['compensate receipt-1', 'compensate charge-1']);
 });
 
+it('a commit needs no option after parallel reads', async () => {
+  const at = await world();
+  const handle = await begun(at, async (flow) => {
+    const read = (name: string) => flow.step(name, () => 1, { readOnly: true });
+    await Promise.all([read('usage'), read('tax')]);
+    await flow.call('charge', undoable('charge'));
+    await flow.commit();
+    return 'billed';
+  });
+  expect(await at.cluster.run(handle.result())).toBe('billed');
+});
+
 describe('beside a parallel branch', () => {
   const transfer = async (flow: Flow) => {
     await flow.call('debit', undoable('debit'));
