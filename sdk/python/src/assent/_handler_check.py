@@ -197,8 +197,9 @@ def _fields(value: Any) -> list[str]:
 
 def _is_converted(written: object, read: object) -> bool:
     """Whether only the type differs, as for a `Decimal` in a field of the type `Any`."""
-    texts = {_json.encode(one).strip('"') for one in (written, read)}
-    return type(written) is not type(read) and len(texts) == 1
+    if type(written) is type(read):
+        return False
+    return _json.encode(written).strip('"') == _json.encode(read).strip('"')
 
 
 async def _value_of(function: Callable[[], object]) -> object:
