@@ -2,12 +2,17 @@
 // and the virtual environment of sdk/python/tests/install.sh.
 //
 // Arguments go to pytest: `npm run test:python-sdk -- -k django`.
+// With ASSENT_RELEASE=VERSION, test_host and test_readme run that release's programs on this SDK.
 
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { mkdtempSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { startMariaDb, startMeasuredPostgreSql } from '../databases/index.ts';
 import { PYTHON, PYTHON_SDK } from '../helpers/python.ts';
+import { commitOf } from '../helpers/releases.ts';
 import type { Stops } from './go-sdk/fixtures.ts';
 
 const DATABASES = { POSTGRESQL: startMeasuredPostgreSql, MARIADB: startMariaDb };
@@ -19,6 +24,15 @@ try {
     ASSENT_NODE: join(import.meta.dirname, '../../dist/server/assent-node.cjs'),
     PYTHONPATH: join(PYTHON_SDK, 'src'),
   };
+  const release = process.env['ASSENT_RELEASE'];
+  if (release !== undefined) {
+    const folder = mkdtempSync(join(tmpdir(), 'assent-python-release-'));
+    stops.push(() => rm(folder, { recursive: true }));
+    const archive = ['archive', commitOf(release), 'README.md', 'tests/host'];
+    const input = execFileSync('git', archive, { cwd: PYTHON_SDK });
+    execFileSync('tar', ['-x', '-C', folder], { input });
+    env['ASSENT_PYTHON_PROGRAMS'] = folder;
+  }
   for (const [name, start] of Object.entries(DATABASES)) {
     const server = await start();
     if (server.kind === 'skipped') throw new Error(server.reason);

@@ -13,7 +13,15 @@ from assent.testing import Node
 
 SDK = Path(__file__).parent.parent
 ROOT = SDK.parent.parent
-BLOCKS = dict(re.findall(r"<!-- (.+) -->\n```\w+\n((?s:.*?))```", (SDK / "README.md").read_text()))
+PROGRAMS = Path(os.environ.get("ASSENT_PYTHON_PROGRAMS", SDK))
+
+
+def blocks_in(folder):
+    text = (folder / "README.md").read_text()
+    return dict(re.findall(r"<!-- (.+) -->\n```\w+\n((?s:.*?))```", text))
+
+
+BLOCKS = blocks_in(SDK)
 
 
 def test_it_leads_to_a_working_saga(tmp_path):
@@ -21,7 +29,7 @@ def test_it_leads_to_a_working_saga(tmp_path):
     programs = tmp_path / ".venv/bin"
     (programs / "assent").symlink_to(ROOT / "dist/cli/main.js")
     (programs / "assent-node").symlink_to(os.environ["ASSENT_NODE"])
-    for name, content in BLOCKS.items():
+    for name, content in blocks_in(PROGRAMS).items():
         if name.startswith("file: "):
             (tmp_path / name.removeprefix("file: ")).write_text(content)
     database = make_url(os.environ["ASSENT_TEST_POSTGRESQL"])
