@@ -221,7 +221,7 @@ class Calendar:
 
 @pytest.mark.parametrize("ops", [("action", "compensate"), ("try", "cancel"), ("try", "confirm")])
 @pytest.mark.parametrize("number", range(5))
-async def test_a_payload_stays_readable_after_its_day(async_bank, ops, number):
+async def test_a_failing_validator_is_never_skipped_because_it_may_convert(async_bank, ops, number):
     calendar, read = Calendar(), []
     kind = list(calendar.bookings())[number]
 
@@ -233,17 +233,17 @@ async def test_a_payload_stays_readable_after_its_day(async_bank, ops, number):
 
     assert await status(ops[0]) == 200
     calendar.advance()
-    assert [await status(op) for op in ops] == [200, 200]
-    assert read[1:] == read[:1]
-    async_bank.gid += "-late"
-    assert [await status(ops[0]), len(read)] == [400, 2]
+    assert [await status(op) for op in ops] == [200, 400]
+    assert len(read) == 1
 
 
-@pytest.mark.parametrize("number", range(5))
-async def test_a_result_stays_readable_after_its_day(async_bank, number):
-    calendar = Calendar()
-    kind = list(calendar.bookings())[number]
-    await check_result(async_bank, kind, kind(code="A", day=date(2030, 1, 2)), calendar.advance)
+def test_a_result_stays_readable_after_its_day(database):
+    class Stay(BaseModel):
+        day: FutureDate
+
+    passed = Stay.model_construct(day=date(2020, 1, 2))
+    read = _json.decode(_json.encode(passed), Stay, is_result=True, was_accepted=True)
+    assert read == passed
 
 
 async def test_a_compensation_checks_types_and_only_without_a_barrier_constraints(async_bank):

@@ -60,7 +60,7 @@ def decode(
     """Validate JSON with Pydantic. A number that a float would round arrives as a `Decimal`.
 
     A handler's result is also read by the aliases that it is written by. What was accepted before
-    need not pass its checks again, since a date may have passed.
+    need not meet its constraints again, since a date may have passed.
     """
     needs_python = "\\ud" in text.lower()  # Pydantic's parser rejects lone surrogates.
 
@@ -91,7 +91,7 @@ def decode(
         if was_accepted:
             with suppress(ValidationError):
                 unchecked = read(checks=False)
-                warn_once(f"an accepted {error.title} is read without the checks that it now fails")
+                warn_once(f"an accepted {error.title} is read without its constraints")
                 return unchecked
         # Without the values, which may be secret.
         problems = (f"{'.'.join(map(str, one['loc']))}: {one['msg']}" for one in error.errors())

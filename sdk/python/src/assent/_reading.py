@@ -5,7 +5,6 @@ this builds a second validator from a copy of a type's core schema. The type its
 """
 
 from collections.abc import Callable
-from contextlib import suppress
 from typing import Any
 
 from pydantic_core import SchemaValidator, core_schema
@@ -21,14 +20,13 @@ _CONSTRAINTS = (
     *("gt", "ge", "lt", "le", "multiple_of", "max_digits", "decimal_places", "now_op"),
     *("min_length", "max_length", "pattern"),
 )
-_FAILED_CHECK = (ValueError, AssertionError)
 
 
 def validator(schema: Any, *, is_result: bool, checks: bool) -> SchemaValidator | None:
     """Return None if the type's own validator does the same.
 
-    A result was written by its serialization aliases. Without `checks`, constraints are dropped,
-    and a validator function that fails is skipped.
+    A result was written by its serialization aliases. Without `checks`, constraints are dropped.
+    Validator functions always run, because they may also convert, as from euros to cents.
     """
     has_renamed = False
 
@@ -44,10 +42,12 @@ def validator(schema: Any, *, is_result: bool, checks: bool) -> SchemaValidator 
         if is_result:
             has_renamed |= _read_written_names(node)
         if not checks:
-            _drop_checks(node)
+            _drop_constraints(node)
+            if is_result:
+                _ignore_extras(node)
         # A model's own __init__ may convert values, and calls the model's own validator.
         if node["type"] in ("model", "dataclass") and not node.get("custom_init"):
-            return _with_own_fields(node, () if checks else _FAILED_CHECK)
+            return _with_own_fields(node)
         return node
 
     copied = copy(schema)
@@ -80,26 +80,17 @@ def _read_written_names(node: Node) -> bool:
     return has_renamed
 
 
-def _drop_checks(node: Node) -> None:
+def _drop_constraints(node: Node) -> None:
     for constraint in _CONSTRAINTS:
         node.pop(constraint, None)
+
+
+def _ignore_extras(node: Node) -> None:
+    """A result has its computed fields. In a payload, an extra field may be a renamed amount."""
     if node.get("extra_behavior") == "forbid":
         del node["extra_behavior"]
     if node.get("config", {}).get("extra_fields_behavior") == "forbid":
         node["config"] = {**node["config"], "extra_fields_behavior": "ignore"}
-    if node["type"] in ("function-before", "function-after", "function-wrap"):
-        function = _skipped_if_failing(node["function"]["function"], node["type"])
-        node["function"] = {**node["function"], "function": function}
-
-
-def _skipped_if_failing(function: Callable[..., object], kind: str) -> Callable[..., object]:
-    def run(value: object, *more: Any) -> object:
-        try:
-            return function(value, *more)
-        except _FAILED_CHECK:
-            return more[0](value) if kind == "function-wrap" else value
-
-    return run
 
 
 class _Fields:
@@ -111,7 +102,7 @@ class _Fields:
         self._arguments = arguments
 
 
-def _with_own_fields(node: Node, skipped: tuple[type[Exception], ...]) -> Any:
+def _with_own_fields(node: Node) -> Any:
     cls, post_init = node["cls"], node.get("post_init")
     is_model = node["type"] == "model"
 
@@ -121,11 +112,10 @@ def _with_own_fields(node: Node, skipped: tuple[type[Exception], ...]) -> Any:
         fields, instance = validate(value), object.__new__(cls)
         for name, field in vars(fields).items():
             object.__setattr__(instance, name, field)
-        with suppress(*skipped):
-            if post_init and is_model:
-                getattr(instance, post_init)(None)
-            elif post_init:
-                instance.__post_init__(*fields._arguments)
+        if post_init and is_model:
+            getattr(instance, post_init)(None)
+        elif post_init:
+            instance.__post_init__(*fields._arguments)
         return instance
 
     inner = {key: value for key, value in node.items() if key not in ("ref", "generic_origin")}
