@@ -1,7 +1,7 @@
 // The recorded data directories of all released versions open, say what they said then, and go on
 // (test/fixtures/record.ts makes them).
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { DtmClient } from '../../src/client/index.ts';
 import {
   amendedWorkflow,
@@ -10,6 +10,7 @@ import {
   pivotWorkflows,
   recordedWorkflow,
   stalledWorkflows,
+  timedWorkflows,
 } from '../fixtures/recorded-workflow.ts';
 import { listen } from '../helpers/frameworks.ts';
 import { v1At } from '../helpers/v1.ts';
@@ -237,6 +238,29 @@ it.each(versionsFrom('0.18.0'))(
     expect(await handle.result()).toEqual(['first', 'second', true, [2, [4, 6]], 'last']);
     for (const gid of ['continued~1', 'continued~2.one', 'continued~2.all:0~item-1'])
       expect(await client.query(gid)).toMatchObject({ status: 'succeed' });
+  },
+);
+
+it.each(versionsFrom('1.0.0-rc.4'))(
+  'version %s lists its timeouts after a pivot and its lost runs, until they are settled',
+  async (version) => {
+    const { url } = (await openRecorded(version)).node.node(1);
+    const v1 = v1At(url);
+    const kinds = async () => (await v1('GET /v1/problems', {})).problems.map(({ kind }) => kind);
+    const listed = ['workflow_overdue', 'workflow_interrupted', 'schedule_dropped'];
+    await expect.poll(kinds).toEqual(expect.arrayContaining(listed));
+    const workflows = timedWorkflows('http://127.0.0.1:9');
+    const options = { callback: 'http://127.0.0.1:9', workflows, verifyCallback: false };
+    const worker = new DtmClient({ endpoints: [url] }).worker(options);
+    onTestFinished(() => worker.close());
+    const overdue = worker.handle(workflows[0]!, 'timed-tryCancel');
+    await overdue.signal('receipt', 'booked');
+    expect(await overdue.result()).toBe('booked');
+    await v1('POST /v1/transactions/{gid}/acknowledge', { gid: 'timed-cancel', reason: 'booked' });
+    await v1('POST /v1/schedules/{id}/acknowledge', { id: 'dropped' });
+    await expect
+      .poll(async () => (await kinds()).filter((one) => listed.includes(one)))
+      .toEqual([]);
   },
 );
 
