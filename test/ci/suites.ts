@@ -70,6 +70,17 @@ export const SUITES: readonly Suite[] = [
     },
   },
   {
+    // The previous release's host application and README, unchanged, on today's SDK.
+    name: 'python-sdk-rc.3',
+    lane: 'system',
+    seconds: 60,
+    command: `npm run --silent test:python-sdk -- -k 'test_host or test_readme'`,
+    needs: ['build', 'debian', 'python-packages'],
+    env: { ...LONG_TIMEOUTS, ASSENT_RELEASE: '1.0.0-rc.3' },
+    network: 'host',
+    coveredBy: 'smoke-python-sdk',
+  },
+  {
     name: 'java-sdk',
     lane: 'system',
     seconds: 300,
