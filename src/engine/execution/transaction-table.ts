@@ -61,6 +61,7 @@ import { assertValidChange } from './assertions.ts';
 import type { CommandBudget } from './command-budget.ts';
 import { keepsKey, updateKey, withKeptKey, withQueueMark } from './concurrency-keys.ts';
 import { isDeferred, markDeferredHistory } from './deferred-history.ts';
+import { withOtherPivotsRespected } from './durable/ancestors.ts';
 import { reportToParent } from './durable/child-reports.ts';
 import { orphanChildren } from './durable/orphans.ts';
 import { withRestoreDoubt } from './durable/restore-doubt.ts';
@@ -250,7 +251,9 @@ export class TransactionTable {
 
   #save(before: Transaction | undefined, changed: Transaction, by: SaveOptions): Transaction {
     // A rollback would end the hold of a restored workflow.
-    const after = isHeld(changed) ? changed : withCancellationDecided(changed, this.#timeMs);
+    const after = isHeld(changed)
+      ? changed
+      : withCancellationDecided(withOtherPivotsRespected(this, changed), this.#timeMs);
     const updated = withKeysUpdated(
       this.#state,
       unparkedOnStatusChange(

@@ -28,21 +28,24 @@ export function affectedAncestors(table: Loader, child: Transaction): readonly T
   return ancestors[ended]?.state.status === 'aborting' ? [] : ancestors.slice(0, ended);
 }
 
-/** The nearest ancestors that have no pivot apart from those of this workflow and its descendants. */
-function beforeOtherPivots(
-  child: Transaction,
-  ancestors: readonly Transaction[],
-): readonly Transaction[] {
-  const at = ancestors.findIndex(({ state }, depth) =>
-    hasPivotBeside(state, (ancestors[depth - 1] ?? child).state.gid),
-  );
-  return at < 0 ? ancestors : ancestors.slice(0, at);
-}
-
 /** Whether the family has a passed or open pivot outside this workflow and its descendants. */
 export function hasPivotElsewhere(table: Loader, child: Transaction): boolean {
   const ancestors = ancestorsOf(table, child);
-  return beforeOtherPivots(child, ancestors).length < ancestors.length;
+  return ancestors.some(({ state }, depth) =>
+    hasPivotBeside(state, (ancestors[depth - 1] ?? child).state.gid),
+  );
+}
+
+/**
+ * Drops a child's pending cancellation, which only its timeout can have asked for, once a pivot has
+ * begun elsewhere in the family (timeouts.ts PV8).
+ */
+export function withOtherPivotsRespected(table: Loader, child: Transaction): Transaction {
+  const { definition, state } = child;
+  if (state.lineage?.pendingCancellation === undefined || !hasPivotElsewhere(table, child))
+    return child;
+  const lineage = { ...state.lineage, pendingCancellation: undefined };
+  return { definition, state: { ...state, lineage } };
 }
 
 /**
@@ -51,10 +54,10 @@ export function hasPivotElsewhere(table: Loader, child: Transaction): boolean {
  */
 export function inheritedCancellationOf(table: Loader, child: Transaction): string | undefined {
   if (pivotStateOf(child.state) !== 'open') return undefined;
-  const isPending = beforeOtherPivots(child, ancestorsOf(table, child)).some(
+  const isPending = ancestorsOf(table, child).some(
     ({ state }) => state.lineage?.pendingCancellation !== undefined,
   );
-  return isPending ? parentRollbackReason(child) : undefined;
+  return isPending && !hasPivotElsewhere(table, child) ? parentRollbackReason(child) : undefined;
 }
 
 export function parentRollbackReason({ state }: Transaction): string {

@@ -37,7 +37,11 @@ import { refusalIfRemembered, refusalIfReusedWithKey } from '../gid-reuse.ts';
 import { withAuthorRecorded } from '../principals.ts';
 import { differingWork, refusalIfOtherKey } from '../resubmit.ts';
 import { HELD_ERROR, isHeld } from '../uncertain.ts';
-import { inheritedCancellationOf, withPivotChecked } from './ancestors.ts';
+import {
+  inheritedCancellationOf,
+  withOtherPivotsRespected,
+  withPivotChecked,
+} from './ancestors.ts';
 import { recordCheckpoint } from './checkpoint.ts';
 import { newChildren } from './children.ts';
 import { continueAsNew } from './continuation.ts';
@@ -157,7 +161,8 @@ function checkpointOutcome(
   );
   if (typeof checkpoint === 'string') return { result: error(checkpoint) };
   const inherited = inheritedCancellationOf(context.table, stored);
-  return withAuthorRecorded(context, stored, recordCheckpoint(stored, checkpoint, at, inherited));
+  const current = withOtherPivotsRespected(context.table, stored);
+  return withAuthorRecorded(context, stored, recordCheckpoint(current, checkpoint, at, inherited));
 }
 
 /** The events that were recorded: none for a retry, or for a request for the lease. */

@@ -1,7 +1,7 @@
 // Timeouts and aborts that meet a pivot. endings.full.test.ts has all combinations.
 
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { createWorkflow, typed } from '../../../../src/client/index.ts';
+import { createWorkflow, type Flow, typed } from '../../../../src/client/index.ts';
 import { Admin } from '../../../../src/engine/operations/index.ts';
 import { begin, checkEnding, type Ending } from './endings.ts';
 import { bank, named, PIVOT } from './payouts.ts';
@@ -63,6 +63,38 @@ it("PV7: a child takes its fallback while a sibling's pivot keeps the cancellati
   expect(await at.failure(handle)).toHaveProperty('succeeded');
   expect(at.count('/second')).toBe(1);
 });
+
+it.each(['child', 'grandchild'])(
+  'PV8: a pending timeout of a child ends when its sibling pays, so a %s takes its fallback',
+  async (who) => {
+    const at = await bank();
+    at.respond(200, '/other');
+    const pay = (flow: Flow) =>
+      flow.call('payout', PIVOT).catch(() => flow.call('second', { ...PIVOT, url: `${S}/second` }));
+    const payer = named('payer', pay);
+    const timed = createWorkflow({
+      name: 'timed',
+      input: typed<unknown>(),
+      timeout: '1m',
+      onTimeout: 'tryCancel',
+      run: (flow) => (who === 'child' ? pay(flow) : flow.executeChild('c', payer, null)),
+    });
+    const other = named('other', async (flow) => {
+      await flow.sleep('review', '2m');
+      await flow.call('payout', { ...PIVOT, url: `${S}/other` });
+    });
+    const root = named('w', async (flow) => {
+      await Promise.all([flow.executeChild('a', timed, null), flow.executeChild('b', other, null)]);
+      await flow.call('book', undoable('book'));
+    });
+    await at.start(root, timed, payer, other);
+    await at.cluster.skip('3m');
+    expect(at.count('/other')).toBe(1);
+    at.respond(402);
+    expect(await at.cluster.ended('g')).toMatchObject({ status: 'succeed' });
+    expect([at.count('/second'), at.count('/book')]).toEqual([1, 1]);
+  },
+);
 
 const approved = createWorkflow({
   name: 'approved',
