@@ -3,6 +3,8 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createWorkflow, type Flow, typed } from '../../../../src/client/index.ts';
 import { Admin } from '../../../../src/engine/operations/index.ts';
+import { interruptedBy } from '../../../../src/engine/patterns/index.ts';
+import type { Transaction } from '../../../../src/engine/transaction/index.ts';
 import { begin, checkEnding, type Ending } from './endings.ts';
 import { bank, named, PIVOT } from './payouts.ts';
 import { S, undoable } from './world.ts';
@@ -43,6 +45,17 @@ it('PV9: the entry ends with the retention of its workflow', async () => {
   expect(await listed()).toEqual(['workflow_interrupted']);
   await at.cluster.skip('2h');
   expect(await listed()).toEqual([]);
+});
+
+it('PV9: the entry is erased with its workflow', async () => {
+  const { at, listed } = await begin(TIMEOUT);
+  await at.cluster.run(at.cluster.client.erase({ gids: ['g'], force: true }));
+  expect(await listed()).toEqual([]);
+});
+
+it('PV9: nothing is marked for the list while an older node may lead', () => {
+  const workflow = { state: { status: 'aborting' } } as Transaction;
+  expect(interruptedBy('timeout', workflow, { clusterVersion: 17 })).toBe(workflow);
 });
 
 it("PV7: a child takes its fallback while a sibling's pivot keeps the cancellation pending", async () => {

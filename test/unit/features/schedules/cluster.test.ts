@@ -257,6 +257,7 @@ async function payouts(options: Partial<ScheduleOptions>) {
   const gids = bankOf(cluster);
   const payout = defineWorkflow({
     name: 'payout',
+    gidRetention: '90d',
     async run(flow) {
       await flow.call('pay', { url: 'http://bank/pay', pivot: true, barrier: true });
       await flow.sleep('settlement', '70s');
@@ -392,16 +393,17 @@ it('a backfill repeats an occurrence that was rolled back, until one run stands'
   expect([...new Set(gids)].map(scheduledTimeOf)).toEqual([time, time, time]);
 });
 
-it('a backfill does not repeat a run that has failed after its pivot', async () => {
-  const { cluster, schedule, runOf } = await payouts({ paused: true });
+it('a backfill does not repeat a run that has failed after its pivot, even once its record is gone', async () => {
+  const { cluster, schedule, runOf } = await payouts({ every: '1d', paused: true });
   const period = { from: new Date(0), to: new Date(0), includeInDoubt: true };
   const run = runOf((await schedule.backfill(period))[0]!.gid);
   await cluster.skip('10s');
   await cluster.run(run.cancel());
   await expect(cluster.run(run.result())).rejects.toMatchObject({ outcome: 'unknown' });
-  expect(await schedule.backfill({ ...period, includeRolledBack: true })).toMatchObject([
-    { state: 'ran' },
-  ]);
+  const repeat = () => schedule.backfill({ ...period, includeRolledBack: true });
+  expect(await repeat()).toMatchObject([{ state: 'ran' }]);
+  await cluster.skip('30d');
+  expect(await repeat()).toMatchObject([{ state: 'ran' }]);
 });
 
 it('a run whose gid has no time, and its child, read the time of their trigger', async () => {

@@ -360,3 +360,9 @@ it('every command waits for the cluster version whose leaders all know it', () =
   const later = SCHEDULES_MACHINE.commands?.filter(({ since }) => since !== 16);
   expect(later).toMatchObject([{ name: 'acknowledgeSchedule', since: 18 }]);
 });
+
+it('an all-or-nothing timeout cannot be declared while an older leader could ignore it', () => {
+  const options = { extensions: { isTimeoutAllOrNothing: true } } as const;
+  const template = { ...declarationOf().template, options };
+  expect(() => new ScheduledReplica().declare({ template })).toThrow('cluster version 18');
+});
