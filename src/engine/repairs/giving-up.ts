@@ -72,8 +72,7 @@ export function planAbort(
       stored,
       'its rollback is pending already, until the outcome of its pivot is known',
     );
-  const heldBack =
-    isAllOrNothing && isDurable(stored) ? planIfHeldBack(stored, context) : undefined;
+  const heldBack = isAllOrNothing ? planIfHeldBack(stored, context) : undefined;
   if (heldBack !== undefined) return heldBack;
   const after = aborted(stored, context);
   if (after === undefined) {
@@ -91,6 +90,7 @@ export function planAbort(
 
 /** An all-or-nothing abort of a typed workflow. Undefined: no pivot is in the way of a plain abort. */
 function planIfHeldBack(stored: Transaction, context: RepairContext): Plan | undefined {
+  if (!isDurable(stored)) return undefined;
   const reason = attributionText('aborted', context);
   const mayHavePaid = mayLackPivot(context.state, stored);
   const { result, after = stored } =

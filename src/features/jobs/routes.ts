@@ -102,22 +102,10 @@ async function start(
     ...rawFilter
   } = input;
   checkFilter(rawFilter, all);
-  if (allOrNothing === true && action !== 'abort')
-    throw new ApiError('BAD_REQUEST', 'allOrNothing is only for the action abort');
-  if (allOrNothing === true) await requireAllOrNothing('an all-or-nothing abort', call);
+  if (allOrNothing === true) await checkAllOrNothing(action, call);
   const restored = await checkRelease({ action, oldClusterStoppedMs, includeWaiting }, call);
   const release = restored?.options;
-  await checkNameFilterIsSupported(rawFilter, call);
-  if (action !== 'retry') await checkPathFilterIsSupported(rawFilter, call);
-  const filter = await withTargetName(rawFilter, call);
-  // Reject a target with a path. `target` matches a whole service, but the operator may expect
-  // transactions on other paths to be spared, and these actions are irreversible.
-  if (action !== 'retry' && /[^:/]\/.|[?#]/.test(rawFilter.target ?? '')) {
-    throw new ApiError(
-      'BAD_REQUEST',
-      `target must have no path, because the job would ${action} all that wait for ${filter.target ?? ''}`,
-    );
-  }
+  const filter = await resolveFilter(action, rawFilter, call);
   const scope = restored === undefined ? filter : limitToRestored(filter, restored.origin);
   const preview = await previewOf(
     { id, action, release, rollBackParent, allOrNothing, filter: scope },
@@ -161,6 +149,32 @@ async function start(
   const { result } = await call.propose(startJob, { ...spec, members }, reason);
   previews.delete(key);
   return { ...report, job: jobView(result), index: result.index };
+}
+
+async function checkAllOrNothing(action: JobSpec['action'], call: Call): Promise<void> {
+  if (action !== 'abort')
+    throw new ApiError('BAD_REQUEST', 'allOrNothing is only for the action abort');
+  await requireAllOrNothing('an all-or-nothing abort', call);
+}
+
+/** Checks that the cluster and the action support the filter, and names its target. */
+async function resolveFilter(
+  action: JobSpec['action'],
+  rawFilter: JobSpec['filter'],
+  call: Call,
+): Promise<JobSpec['filter']> {
+  await checkNameFilterIsSupported(rawFilter, call);
+  if (action !== 'retry') await checkPathFilterIsSupported(rawFilter, call);
+  const filter = await withTargetName(rawFilter, call);
+  // Reject a target with a path. `target` matches a whole service, but the operator may expect
+  // transactions on other paths to be spared, and these actions are irreversible.
+  if (action !== 'retry' && /[^:/]\/.|[?#]/.test(rawFilter.target ?? '')) {
+    throw new ApiError(
+      'BAD_REQUEST',
+      `target must have no path, because the job would ${action} all that wait for ${filter.target ?? ''}`,
+    );
+  }
+  return filter;
 }
 
 interface PreviewComparison {

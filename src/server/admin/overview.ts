@@ -168,25 +168,25 @@ function stuckView(
     count: count.stuckCount,
     oldestAgeMs: ageOf(count.oldestStuckMs, nowMs),
     groupCount: count.groups.length,
-    groups: count.groups
-      .slice(0, limit)
-      .map(({ target, path, samples, nextTryMs, sinceMs: _sinceMs, ...group }) => {
-        // What holds these calls back: a pause, an open circuit breaker or post-restore quarantine.
-        const held = holdOf(target, path);
-        const hold = held?.kind ?? null;
-        const pausedPath = held?.kind === 'paused' ? held.path : undefined;
-        return {
-          target: target || null,
-          ...group,
-          // This field needs the permission payload:read, so only `exampleView` shows it.
-          thrownAt: undefined,
-          hold,
-          ...(pausedPath !== undefined && { pausedPath }),
-          oldestAgeMs: ageOf(samples[0]?.createdMs ?? nowMs, nowMs) ?? 0,
-          nextTryMs: hold === null ? (nextTryMs ?? null) : null,
-          sampleGids: samples.map(({ gid }) => gid),
-        };
-      }),
+    groups: count.groups.slice(0, limit).map(({ target, path, samples, nextTryMs, ...group }) => {
+      // What holds these calls back: a pause, an open circuit breaker or post-restore quarantine.
+      const held = holdOf(target, path);
+      const hold = held?.kind ?? null;
+      const pausedPath = held?.kind === 'paused' ? held.path : undefined;
+      return {
+        target: target || null,
+        ...group,
+        // This field needs the permission payload:read, so only `exampleView` shows it.
+        thrownAt: undefined,
+        // Only the list of problems uses it.
+        sinceMs: undefined,
+        hold,
+        ...(pausedPath !== undefined && { pausedPath }),
+        oldestAgeMs: ageOf(samples[0]?.createdMs ?? nowMs, nowMs) ?? 0,
+        nextTryMs: hold === null ? (nextTryMs ?? null) : null,
+        sampleGids: samples.map(({ gid }) => gid),
+      };
+    }),
   };
 }
 

@@ -114,6 +114,17 @@ export class Operator {
     return body?.actions.filter(({ possible }) => possible) ?? [];
   }
 
+  #optionsOf(gid: string, action: string, { outcome }: Repair['input']) {
+    const isRoot = gid === rootOf(gid);
+    const failsIt = action === 'abort' || action === 'force-stop' || outcome === 'refused';
+    const mayRollBackParent = failsIt && !isRoot && this.#random.chance(0.7);
+    const isAllOrNothing = this.#deps.plans.isAllOrNothing && action === 'abort' && isRoot;
+    return {
+      ...(mayRollBackParent && { rollBackParent: true }),
+      ...(isAllOrNothing && { allOrNothing: true }),
+    };
+  }
+
   /** `isStillRight` is asked between the preview and the repair. */
   async repair(
     gid: string,
@@ -124,15 +135,7 @@ export class Operator {
     const { world, api, observations, plans } = this.#deps;
     const path = `/v1/transactions/${gid}/${action}`;
     const reason = `(repair ${++this.#repairCount})`;
-    const failsIt = action === 'abort' || action === 'force-stop' || fields.outcome === 'refused';
-    const mayRollBackParent = failsIt && gid !== rootOf(gid) && this.#random.chance(0.7);
-    const isAllOrNothing = plans.isAllOrNothing && action === 'abort' && gid === rootOf(gid);
-    const input = {
-      ...fields,
-      reason,
-      ...(mayRollBackParent && { rollBackParent: true }),
-      ...(isAllOrNothing && { allOrNothing: true }),
-    };
+    const input = { ...fields, reason, ...this.#optionsOf(gid, action, fields) };
     const { body: preview, refusal: whyNot = '' } = await api.request<Preview>(path, {
       ...input,
       dryRun: true,

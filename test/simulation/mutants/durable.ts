@@ -270,7 +270,7 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     edits: [
       {
         file: 'client/typed-workflows/replay/commit-points.ts',
-        replace: 'allBranches ? [] : this.#succeeded',
+        replace: 'this.#succeeded.filter((name) => !this.#reads.has(name))',
         by: '[]',
       },
     ],
