@@ -258,6 +258,7 @@ const journal = z.array(
       has_compensation: flag,
       committed: trueOrAbsent,
       now_ms: dateMs.optional(),
+      accepted_ms: dateMs.optional().describe('When the cluster accepted a signal.'),
     }),
   ),
 );
@@ -293,12 +294,17 @@ const openStep = named(
   }),
 );
 
+const inputAcceptedMs = dateMs
+  .optional()
+  .describe('When the cluster accepted the input, if that was before `start_ms`.');
+
 const runView = named(
   'WorkflowRun',
   object({
     lease_ms: count,
     input: json.optional(),
     start_ms: dateMs.optional(),
+    accepted_ms: inputAcceptedMs,
     scheduled_ms: z.int().optional(),
     now_ms: dateMs.optional().describe('The time of a node on which a test has skipped some.'),
     cleanups: names.optional(),
@@ -379,6 +385,7 @@ export const WORKFLOW_VIEW = named(
     history: object({
       input: json,
       start_ms: dateMs,
+      accepted_ms: inputAcceptedMs,
       scheduled_ms: z.int().optional(),
       journal,
     }).optional(),

@@ -1,7 +1,7 @@
 // Validates a value again that a schema has accepted before. A check such as "this date is in the
 // future" fails later, and would block a refund. The raw value cannot stand in, because a schema may
 // transform it, as from euros to cents. So such a check runs with the clock set back, for the
-// length of one synchronous call. That cannot help an asynchronous schema.
+// length of one synchronous call. What a schema checks after an `await` sees today's clock.
 
 import { isDeepStrictEqual } from 'node:util';
 import { isPromise } from './realms.ts';
@@ -57,13 +57,45 @@ function followsClock(value: unknown, again: unknown, earlier: unknown): boolean
 }
 
 /** The schema's output if it accepts the value while its readings of the clock give these times. */
-export function outputAsOf(
+function outputAsOf(
   schema: Schema,
   read: () => unknown,
   timeMsOf: (reading: number) => number,
 ): Output | undefined {
   let readings = 0;
-  const now = (): number => timeMsOf(readings++);
+  try {
+    const result = withClock(
+      () => timeMsOf(readings++),
+      () => schema['~standard'].validate(read()),
+    );
+    if (isPromise(result)) result.catch(() => undefined);
+    else if (result.issues === undefined) return { value: result.value, readings };
+  } catch {
+    // The caller reports what is wrong today.
+  }
+  return undefined;
+}
+
+/** The schema's output if it accepts the value at this time. */
+export async function validateAsOf(
+  schema: Schema,
+  read: () => unknown,
+  timeMs: number,
+): Promise<{ readonly value: unknown } | undefined> {
+  try {
+    const result = await withClock(
+      () => timeMs,
+      () => schema['~standard'].validate(read()),
+    );
+    return result.issues === undefined ? { value: result.value } : undefined;
+  } catch {
+    // The caller reports what is wrong today.
+    return undefined;
+  }
+}
+
+/** No other code can see the replaced `Date`, because `call` is synchronous. */
+function withClock<T>(now: () => number, call: () => T): T {
   const real = Date;
   const past = new Proxy(real, {
     construct: (target, given, newTarget) =>
@@ -72,13 +104,8 @@ export function outputAsOf(
   });
   Reflect.set(globalThis, 'Date', past);
   try {
-    const result = schema['~standard'].validate(read());
-    if (isPromise(result)) result.catch(() => undefined);
-    else if (result.issues === undefined) return { value: result.value, readings };
-  } catch {
-    // The caller reports what is wrong today.
+    return call();
   } finally {
     Reflect.set(globalThis, 'Date', real);
   }
-  return undefined;
 }

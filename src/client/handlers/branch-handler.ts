@@ -4,7 +4,7 @@ import type { Branch, QuerySource } from '../branches/branch.ts';
 import { type BranchHttpAnswer, httpAnswerOf, serveBranch } from '../branches/branch-response.ts';
 import { checkFields, flagOf } from '../core/arguments.ts';
 import { UsageError } from '../core/errors.ts';
-import { outputOfExpired } from '../core/past-validation.ts';
+import { outputOfExpired, validateAsOf } from '../core/past-validation.ts';
 import { isSchema, type OutputOf, type Schema, typed, validate } from '../core/schema.ts';
 
 /** These must succeed, although a date in their payload may have passed since the first phase. */
@@ -29,6 +29,18 @@ export interface BranchHandler {
  */
 export function badRequest(status: number, message: string): BranchHttpAnswer {
   return { ...httpAnswerOf(new UsageError(message)), status };
+}
+
+/** The output for a payload that an earlier call of the branch may have acted on. */
+async function acceptedEarlier(
+  { op, hints }: Branch,
+  schema: Schema,
+  payload: unknown,
+): Promise<{ readonly value: unknown } | undefined> {
+  if (SECOND_PHASE.has(op)) return outputOfExpired(schema, () => payload);
+  // The age is that of the first attempt whose outcome is unknown.
+  if (hints.ageSeconds <= 0) return undefined;
+  return await validateAsOf(schema, () => payload, Date.now() - 1_000 * hints.ageSeconds);
 }
 
 /** The result of `execute` is sent as JSON. It rejects the step by throwing a FailureError. */
@@ -59,7 +71,7 @@ export function branchHandler(...given: readonly unknown[]): BranchHandler {
       const validateAndRun = async (branch: Branch): Promise<unknown> => {
         const validated = await validate(schema, payload);
         if ('value' in validated) return await execute(branch, validated.value);
-        const expired = SECOND_PHASE.has(branch.op) && outputOfExpired(schema, () => payload);
+        const expired = await acceptedEarlier(branch, schema, payload);
         if (expired) return await execute(branch, expired.value);
         invalid.push(validated.problem);
         return undefined;

@@ -5,31 +5,38 @@
 // idempotency key.
 
 import { messageOf, UsageError } from '../core/errors.ts';
-import { outputAsOf } from '../core/past-validation.ts';
+import { validateAsOf } from '../core/past-validation.ts';
 import { isPromise } from '../core/realms.ts';
 import { type Schema, validate, validateSync } from '../core/schema.ts';
 import type { Workflow } from './definition.ts';
 import { fromJson } from './wire.ts';
 
-/** A value that was valid when it was recorded, at `recordedMs`, stays valid. */
+/** When the cluster accepted a value, and when the workflow took it, as far as those are known. */
+export type RecordedTimes = readonly (number | undefined)[];
+
+/** A value that was valid at one of these times stays valid. */
 async function validateRecorded(
   schema: Schema,
   read: () => unknown,
-  recordedMs: number | undefined,
+  validAtMs: RecordedTimes,
 ): ReturnType<typeof validate> {
   const today = await validate(schema, read());
-  if ('value' in today || recordedMs === undefined) return today;
-  return outputAsOf(schema, read, () => recordedMs) ?? today;
+  if ('value' in today) return today;
+  for (const timeMs of validAtMs) {
+    const earlier = timeMs === undefined ? undefined : await validateAsOf(schema, read, timeMs);
+    if (earlier !== undefined) return earlier;
+  }
+  return today;
 }
 
 export async function validateTwice(
   schema: Schema,
   read: () => unknown,
-  recordedMs?: number,
+  validAtMs: RecordedTimes = [],
 ): ReturnType<typeof validate> {
-  const first = await validateRecorded(schema, read, recordedMs);
+  const first = await validateRecorded(schema, read, validAtMs);
   if ('problem' in first) return first;
-  const second = await validateRecorded(schema, read, recordedMs);
+  const second = await validateRecorded(schema, read, validAtMs);
   if ('value' in second && textOf(first.value) === textOf(second.value)) return first;
   return { problem: 'its schema gives another value each time. Make random values in a step' };
 }
@@ -47,10 +54,10 @@ function textOf(value: unknown): string | undefined {
 export async function safeValidate(
   schema: Schema,
   read: () => unknown,
-  recordedMs?: number,
+  validAtMs: RecordedTimes,
 ): ReturnType<typeof validate> {
   try {
-    return await validateRecorded(schema, read, recordedMs);
+    return await validateRecorded(schema, read, validAtMs);
   } catch (error) {
     return { problem: messageOf(error) };
   }

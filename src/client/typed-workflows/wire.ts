@@ -161,6 +161,8 @@ export interface JournalRow {
   readonly committed?: true;
   /** The time of a result. Nodes before 0.18 do not send it. */
   readonly now_ms?: number;
+  /** When the cluster accepted a signal. Nodes before 1.0.0-rc.4 do not send it. */
+  readonly accepted_ms?: number;
 }
 
 /** A recorded step or compensation that has no result yet, with its retry state. */
@@ -208,6 +210,8 @@ export interface RunView {
   readonly lease_ms: number;
   readonly input?: string;
   readonly start_ms?: number;
+  /** When the cluster accepted the input, if that was before `start_ms`. */
+  readonly accepted_ms?: number;
   readonly scheduled_ms?: number;
   /** The node's time, only after a test has advanced its clock. */
   readonly now_ms?: number;
@@ -279,6 +283,7 @@ export interface SignalOnWire {
 export interface History {
   readonly input: string;
   readonly start_ms?: number;
+  readonly accepted_ms?: number;
   readonly scheduled_ms?: number;
   readonly journal: readonly JournalRow[];
 }

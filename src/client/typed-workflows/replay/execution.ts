@@ -246,9 +246,8 @@ export class Execution {
       const schema = requested?.step.begin.type === 'wait' ? requested.step.schema : undefined;
       if (requested === undefined || schema === undefined || this.#journal.results.has(name))
         continue;
-      const checked = await safeValidate(schema, () =>
-        readValue(this.#replayer.workflow, `the signal ${name}`, data),
-      );
+      const read = (): unknown => readValue(this.#replayer.workflow, `the signal ${name}`, data);
+      const checked = await safeValidate(schema, read, [this.#journal.signalTimes.get(name)]);
       const isValid = 'value' in checked;
       // An invalid repeatable signal also ends its wait, so that it does not block the next signal.
       if (isValid || name.includes('#')) {

@@ -9,7 +9,7 @@ export type Result = Pick<JournalRow, 'name' | 'status' | 'data'>;
 export type JournalView = Pick<WorkflowView, 'status' | 'generation'> & {
   readonly run?: Pick<
     RunView,
-    'journal' | 'late_signals' | 'start_ms' | 'scheduled_ms' | 'now_ms' | 'cleanups' | 'stalled'
+    'journal' | 'late_signals' | 'start_ms' | 'accepted_ms' | 'scheduled_ms' | 'now_ms' | 'cleanups' | 'stalled'
   >;
 };
 
@@ -23,6 +23,8 @@ export class Journal {
   readonly undelivered: Result[] = [];
   /** The times of the recorded results. */
   readonly times = new Map<string, number>();
+  /** When the cluster accepted each signal. */
+  readonly signalTimes = new Map<string, number | undefined>();
   readonly cleanups = new Set<string>();
   /** Signals that must not be consumed yet, because a timer ended before they arrived. */
   lateSignals: ReadonlySet<string> = new Set();
@@ -34,6 +36,8 @@ export class Journal {
   /** Each continue-as-new starts the next generation, with an empty journal. */
   generation = 1;
   startMs: number | undefined;
+  /** When the cluster accepted the input, if that was before the start. */
+  acceptedMs: number | undefined;
   scheduledMs: number | undefined;
   latestMs = 0;
 
@@ -42,8 +46,9 @@ export class Journal {
     this.isCreated = true;
     this.isRollingBack = status !== 'prepared';
     this.generation = generation;
-    const { start_ms: startMs, scheduled_ms: scheduledMs } = run ?? {};
+    const { start_ms: startMs, accepted_ms: acceptedMs, scheduled_ms: scheduledMs } = run ?? {};
     this.startMs ??= startMs;
+    this.acceptedMs ??= acceptedMs;
     this.scheduledMs ??= scheduledMs;
     this.latestMs = Math.max(this.latestMs, run?.now_ms ?? 0);
     this.lateSignals = new Set(run?.late_signals);
@@ -52,8 +57,13 @@ export class Journal {
     for (const row of run?.journal ?? []) {
       if (row.op === 'result') this.#addResult(row);
       else if (row.op !== 'signal') this.recorded.set(row.name, row);
-      else if (row.status === 'succeed') this.signals.set(row.name, row.data ?? 'null');
+      else if (row.status === 'succeed') this.#addSignal(row);
     }
+  }
+
+  #addSignal({ name, data = 'null', accepted_ms: acceptedMs }: JournalRow): void {
+    this.signals.set(name, data);
+    this.signalTimes.set(name, acceptedMs);
   }
 
   #addResult(row: JournalRow): void {

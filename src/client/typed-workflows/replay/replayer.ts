@@ -106,10 +106,9 @@ export class Replayer {
     const { input: schema, name, run } = this.workflow;
     this.inputJson = inputJson;
     const read = (): unknown => readValue(this.workflow, 'the input', inputJson);
+    const validAtMs = [this.journal.acceptedMs, this.journal.startMs];
     const input =
-      schema === undefined
-        ? { value: read() }
-        : await validateTwice(schema, read, this.journal.startMs);
+      schema === undefined ? { value: read() } : await validateTwice(schema, read, validAtMs);
     if ('problem' in input)
       throw new UsageError(`the input of workflow ${name} is invalid: ${input.problem}`);
     const execute = async (): Promise<string> =>
@@ -421,7 +420,7 @@ export class Replayer {
     const settling = settlementOf(
       this.workflow,
       requested.step,
-      { ...result, recordedMs: this.journal.times.get(name) },
+      { ...result, validAtMs: [this.journal.signalTimes.get(name), this.journal.times.get(name)] },
       this.journal.signals.get(name),
     );
     const settlement = isPromise(settling) ? await settling : settling;

@@ -12,7 +12,7 @@ import {
 } from '../errors.ts';
 import { Unrecorded, unrecordedError, whyUnrecorded } from '../steps/results.ts';
 import type { Step } from '../steps/steps.ts';
-import { safeValidate } from '../validation.ts';
+import { type RecordedTimes, safeValidate } from '../validation.ts';
 import { readResponse, readResult } from '../values.ts';
 import { fromJson } from '../wire.ts';
 import { isListedAsChanged } from './changes.ts';
@@ -39,7 +39,7 @@ export type Settlement =
 export function settlementOf(
   workflow: Workflow,
   { name, begin, schema, work, isOptional, isItem }: Step,
-  { status, data, recordedMs }: Result & { readonly recordedMs?: number | undefined },
+  { status, data, validAtMs }: Result & { readonly validAtMs: RecordedTimes },
   signal: string | undefined,
 ): Settlement | Promise<Settlement> {
   if (status === 'failed') {
@@ -65,7 +65,7 @@ export function settlementOf(
   const reader = typeof work?.action === 'object' ? readResponse : readResult;
   const read = (): unknown => reader(workflow, name, begin.type === 'wait' ? signal : data);
   if (schema === undefined) return unvalidated(read);
-  return safeValidate(schema, read, recordedMs).then((checked) =>
+  return safeValidate(schema, read, validAtMs).then((checked) =>
     'value' in checked
       ? checked
       : brokenBy(

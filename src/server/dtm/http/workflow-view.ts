@@ -68,6 +68,12 @@ function startMsOf({ state }: Transaction): number {
   return state.lineage?.startMs ?? state.createTimeMs;
 }
 
+/** When the input was accepted, if that was before the start, as after a wait for a key. */
+function acceptedMsOf({ state }: Transaction): number | undefined {
+  const { generation, startMs = 0 } = state.lineage ?? {};
+  return generation === undefined && startMs > state.createTimeMs ? state.createTimeMs : undefined;
+}
+
 /**
  * The names of the `flow.onRollback` cleanups. Those from before a continue-as-new are left out, so
  * that the current run registers them again.
@@ -133,6 +139,7 @@ export function historyView(transaction: Transaction): View {
     history: {
       input: inputOf(transaction),
       start_ms: startMsOf(transaction),
+      accepted_ms: acceptedMsOf(transaction),
       scheduled_ms: scheduleExtensionsOf(transaction).scheduledMs,
       journal,
     },
@@ -186,6 +193,7 @@ function journalView(transaction: Transaction, known: number): readonly View[] {
         op === 'action' && mayGetCompensation(progress) ? compensated.has(name) : undefined,
       committed: progress?.isCommitted,
       now_ms: op === 'result' ? (progress?.details?.nowMs ?? progress?.createTimeMs) : undefined,
+      accepted_ms: op === 'signal' ? progress?.createTimeMs : undefined,
     };
   });
 }
@@ -284,6 +292,7 @@ export function runView(
     lease_ms: leaseMsOf(definition),
     input: known === 0 ? inputOf(transaction) : undefined,
     start_ms: known <= 1 ? startMsOf(transaction) : undefined,
+    accepted_ms: known === 0 ? acceptedMsOf(transaction) : undefined,
     scheduled_ms: scheduleExtensionsOf(transaction).scheduledMs,
     trace: known <= 1 ? traceView(transaction) : undefined,
     now_ms: includesTime ? state.updateTimeMs : undefined,

@@ -51,7 +51,7 @@ function problemsOf({ method, path, request, status, response }: Exchange): read
 
 function withoutTimesAndKeys(value: unknown): unknown {
   const json = JSON.stringify(value)
-    .replace(/"(start_ms|now_ms|expires_in_ms)":\d+/g, '"$1":0')
+    .replace(/"(start_ms|now_ms|accepted_ms|expires_in_ms)":\d+/g, '"$1":0')
     .replace(/[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g, 'key');
   return JSON.parse(json);
 }
