@@ -29,6 +29,7 @@ import type {
   TestClientOptions,
   TestCluster,
 } from './types.ts';
+import { watchValues } from './values.ts';
 import { type ProcessDeps, VirtualProcess } from './virtual-process.ts';
 
 export const DEFAULT_TIME_LIMIT = '90d';
@@ -46,6 +47,7 @@ export class MemoryCluster implements TestCluster, ProcessDeps {
   client: AssentClient;
   readonly library: ClientLibrary;
   readonly #clientDefaults: TestClientOptions;
+  readonly #stopWatchingValues: () => void;
   #isClosed = false;
 
   constructor(options: ClusterOptions) {
@@ -68,6 +70,7 @@ export class MemoryCluster implements TestCluster, ProcessDeps {
     const retentionMs = settings.config.retention.finishedMs;
     this.records = new Records({ time, retentionMs, query: (gid) => reader.query(gid) });
     this.node = new MemoryNode(time, this.network, settings, this.records, features);
+    this.#stopWatchingValues = watchValues();
   }
 
   get calls(): readonly ServiceCall[] {
@@ -182,6 +185,7 @@ export class MemoryCluster implements TestCluster, ProcessDeps {
 
   close(): Promise<void> {
     this.#isClosed = true;
+    this.#stopWatchingValues();
     this.node.stop();
     this.time.stop(new Error('the test cluster is closed'));
     return Promise.resolve();

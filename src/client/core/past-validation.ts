@@ -57,7 +57,7 @@ function followsClock(value: unknown, again: unknown, earlier: unknown): boolean
 }
 
 /** The schema's output if it accepts the value while its readings of the clock give these times. */
-function outputAsOf(
+export function outputAsOf(
   schema: Schema,
   read: () => unknown,
   timeMsOf: (reading: number) => number,

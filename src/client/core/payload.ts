@@ -6,6 +6,7 @@
 
 import { messageOf, UsageError } from './errors.ts';
 import { isUint8Array, type JsonObject } from './realms.ts';
+import { announceValue } from './value-channel.ts';
 
 /** A branch's request body. Bytes are sent unchanged, anything else as JSON. */
 export type Payload = unknown;
@@ -99,7 +100,7 @@ export function jsonText(
 ): string {
   const paths = new PathTracker();
   try {
-    return JSON.stringify(payload, function check(this: JsonObject, key: string, value: unknown) {
+    const text = JSON.stringify(payload, function check(this: JsonObject, key: string, value: unknown) {
       if (this[key] === undefined && paths.isRecord(this)) return undefined;
       if (this[key] === undefined && inLists === 'null' && Array.isArray(this)) return null;
       const why = whyNotJson(this[key], value);
@@ -110,6 +111,8 @@ export function jsonText(
       paths.add(value, this, key);
       return value;
     });
+    announceValue({ kind: 'serialized', what, value: payload });
+    return text;
   } catch (error) {
     if (error instanceof UsageError) throw error;
     throw new UsageError(`a ${what} cannot be sent as JSON: ${messageOf(error)}`, error);

@@ -6,8 +6,8 @@
 
 import { messageOf, UsageError } from '../core/errors.ts';
 import { validateAsOf } from '../core/past-validation.ts';
-import { isPromise } from '../core/realms.ts';
 import { type Schema, validate, validateSync } from '../core/schema.ts';
+import { announceValue, type ContinuedValue } from '../core/value-channel.ts';
 import type { Workflow } from './definition.ts';
 import { fromJson } from './wire.ts';
 
@@ -21,7 +21,10 @@ async function validateRecorded(
   validAtMs: RecordedTimes,
 ): ReturnType<typeof validate> {
   const today = await validate(schema, read());
-  if ('value' in today) return today;
+  if ('value' in today) {
+    announceValue({ kind: 'validated', schema, read });
+    return today;
+  }
   for (const timeMs of validAtMs) {
     const earlier = timeMs === undefined ? undefined : await validateAsOf(schema, read, timeMs);
     if (earlier !== undefined) return earlier;
@@ -75,37 +78,12 @@ export function checkInputSync({ name, input }: Workflow, json: string, what = '
 }
 
 /**
- * Rejects the input of a continue-as-new if a schema, such as one that turns euros into cents, would
- * transform it a second time. `current` is the schema's output in this run. Without safe defaults,
- * only a value that is passed on unchanged counts, as the function may have converted it back.
- * @throws UsageError
+ * Lets the test kit reject the input of a continue-as-new. `current` is the schema's output in this
+ * run. @throws UsageError
  */
-export function checkNotTransformedTwice(workflow: Workflow, current: unknown, json: string): void {
-  const outputOf = (text: string | undefined): unknown => {
-    const result = workflow.input?.['~standard'].validate(fromJson(text));
-    if (isPromise(result)) result.catch(() => undefined);
-    else if (result?.issues === undefined) return fromJson(textOf(result?.value));
-    return undefined;
-  };
-  const once = outputOf(json);
-  const path = workflow.hasSafeDefaults
-    ? changedPath(once, outputOf(textOf(once)), once)
-    : changedPath(fromJson(json), once, fromJson(textOf(current)));
-  if (path === undefined) return;
-  throw new UsageError(
-    `the input schema changes its own output (input${path}), so each run would transform that value again. Move the transform out of the schema`,
-  );
-}
-
-/** The path of a value that `before` shares with `shared`, and that has changed in `after`. */
-function changedPath(before: unknown, after: unknown, shared: unknown): string | undefined {
-  if (after === undefined) return undefined;
-  if (typeof before !== 'object' || before === null)
-    return before === shared && before !== after ? '' : undefined;
-  for (const [key, value] of Object.entries(before)) {
-    const at = (object: unknown): unknown => (Object(object) as Record<string, unknown>)[key];
-    const path = changedPath(value, at(after), at(shared));
-    if (path !== undefined) return `.${key}${path}`;
-  }
-  return undefined;
+export function announceNextInput({ input: schema }: Workflow, current: unknown, json: string): void {
+  if (schema === undefined) return;
+  const use: ContinuedValue = { kind: 'continued', schema, current, json };
+  announceValue(use);
+  if (use.problem !== undefined) throw new UsageError(use.problem);
 }

@@ -21,7 +21,7 @@ import {
   type WaitOptions,
   waitStep,
 } from '../steps/steps.ts';
-import { checkInputSync, checkNotTransformedTwice } from '../validation.ts';
+import { announceNextInput, checkInputSync } from '../validation.ts';
 import { canonical, toJson } from '../wire.ts';
 import { allBranchesOf } from './commit-points.ts';
 import { fanOut } from './fan-out.ts';
@@ -73,7 +73,7 @@ export function flowOf(host: FlowHost): Flow {
       const next = host.guarded('continueAsNew', () => {
         const nextInput = canonical(toJson(input));
         checkInputSync(workflow, nextInput);
-        if (host.isLive()) checkNotTransformedTwice(workflow, host.input, nextInput);
+        if (host.isLive()) announceNextInput(workflow, host.input, nextInput);
         return { nextInput, allBranches: allBranchesOf(options, 'its options') };
       });
       const error = next.allBranches ? undefined : host.abandonedBranch();

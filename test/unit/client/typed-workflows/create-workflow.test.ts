@@ -264,10 +264,10 @@ describe('continueAsNew', () => {
 
   it.each([
     [createWorkflow, 1, [900]],
-    [createWorkflow, 2, [900]],
+    [createWorkflow, 1 / 100, [900, 900]],
     [defineWorkflow, 1, [900]],
     [defineWorkflow, 1 / 100, [900, 900]],
-  ])('does not transform a value twice: %o, times %d', async (define, factor, expected) => {
+  ])('the test kit stops only a value that would be transformed twice: %o, times %d', async (define, factor, expected) => {
     const at = await world();
     const charges: number[] = [];
     const workflow = (define as typeof defineWorkflow)({

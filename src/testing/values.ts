@@ -1,0 +1,122 @@
+// Reports values that a later reader would get differently. The SDK accepts them, because only the
+// application knows whether the difference matters.
+
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { isDeepStrictEqual, types } from 'node:util';
+import { outputAsOf } from '../client/core/past-validation.ts';
+import {
+  type ContinuedValue,
+  type ValidatedValue,
+  type ValueUse,
+  valueUses,
+} from '../client/core/value-channel.ts';
+
+/** A year, a month, a day and an hour, so that each part of a date differs. */
+const LATER_MS = (397 * 24 + 1) * 3_600_000;
+
+/** Each is reported once in a process, because `explore` meets it in every run. */
+const reported = new Set<string>();
+
+const watchers = new Set<symbol>();
+
+/** Checks the values of this process until every caller has called the returned function. */
+export function watchValues(): () => void {
+  const watcher = Symbol('watcher');
+  if (watchers.size === 0) subscribe(valueUses.name, check);
+  watchers.add(watcher);
+  return () => {
+    if (watchers.delete(watcher) && watchers.size === 0) unsubscribe(valueUses.name, check);
+  };
+}
+
+function check(message: unknown): void {
+  const use = message as ValueUse;
+  if (use.kind === 'continued') {
+    use.problem = transformedTwice(use);
+    return;
+  }
+  const loss = use.kind === 'serialized' ? lossOf(use.value, use.what) : driftOf(use);
+  if (loss === undefined || reported.has(loss)) return;
+  reported.add(loss);
+  process.emitWarning(loss, 'DtmValueWarning');
+}
+
+function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === 'object' && value !== null;
+}
+
+/** What the value's type shows, and its JSON lacks. No getter is called, as one may load data. */
+function lossOf(value: unknown, path: string): string | undefined {
+  if (!isObject(value) || 'toJSON' in value) return undefined;
+  const lost = types.isNativeError(value) ? 'message' : inheritedGetterOf(value);
+  if (lost !== undefined && !Object.keys(value).includes(lost))
+    return `JSON drops ${path}.${lost}, so its reader gets undefined. Use a plain object, or add toJSON()`;
+  for (const [key, { enumerable, value: part }] of Object.entries(
+    Object.getOwnPropertyDescriptors(value),
+  )) {
+    const loss = enumerable && lossOf(part, Array.isArray(value) ? `${path}[]` : `${path}.${key}`);
+    if (typeof loss === 'string') return loss;
+  }
+  return undefined;
+}
+
+function inheritedGetterOf(value: object): string | undefined {
+  const prototype = Object.getPrototypeOf(value) as object | null;
+  if (prototype === null || Object.getPrototypeOf(prototype) === null) return undefined;
+  const members = Object.entries(Object.getOwnPropertyDescriptors(prototype));
+  return members.find(([, member]) => member.get !== undefined)?.[0] ?? inheritedGetterOf(prototype);
+}
+
+function driftOf({ schema, read }: ValidatedValue): string | undefined {
+  const nowMs = Date.now();
+  const today = outputAsOf(schema, read, () => nowMs);
+  const later = outputAsOf(schema, read, () => nowMs + LATER_MS);
+  // A value that has expired is validated as of its acceptance.
+  if (today === undefined || later === undefined) return undefined;
+  const path = changedPath(jsonOf(today.value), jsonOf(later.value), () => true);
+  return path === undefined
+    ? undefined
+    : `a schema gives another value${path} on a later day, so a replay would read that. Take the time and random values in a step`;
+}
+
+/** Only a value that is passed on unchanged counts, because the function may have converted it back. */
+function transformedTwice({ schema, current, json }: ContinuedValue): string | undefined {
+  const read = (): unknown => (json === '' ? undefined : JSON.parse(json));
+  const nowMs = Date.now();
+  const next = jsonOf(outputAsOf(schema, read, () => nowMs)?.value);
+  const shown = jsonOf(current);
+  const path = changedPath(read(), next, (keys, before, after) => {
+    const passed = keys.reduce((at, key) => (isObject(at) ? at[key] : undefined), shown);
+    return after !== undefined && passed === before;
+  });
+  return path === undefined
+    ? undefined
+    : `the input schema changes its own output (input${path}), so each run would transform that value again. Convert the value back, or move the transform out of the schema`;
+}
+
+/** Undefined for a value that JSON cannot hold. */
+function jsonOf(value: unknown): unknown {
+  try {
+    return JSON.parse(JSON.stringify(value));
+  } catch {
+    return undefined;
+  }
+}
+
+/** The path of the first leaf of `before` that differs in `after`, and that `counts`. */
+function changedPath(
+  before: unknown,
+  after: unknown,
+  counts: (keys: readonly string[], before: unknown, after: unknown) => boolean,
+  keys: readonly string[] = [],
+): string | undefined {
+  if (!isObject(before)) {
+    const isChanged = !isDeepStrictEqual(before, after) && counts(keys, before, after);
+    return isChanged ? keys.map((key) => `.${key}`).join('') : undefined;
+  }
+  for (const [key, part] of Object.entries(before)) {
+    const path = changedPath(part, isObject(after) ? after[key] : undefined, counts, [...keys, key]);
+    if (path !== undefined) return path;
+  }
+  return undefined;
+}
