@@ -64,7 +64,9 @@ function inheritedGetterOf(value: object): string | undefined {
   const prototype = Object.getPrototypeOf(value) as object | null;
   if (prototype === null || Object.getPrototypeOf(prototype) === null) return undefined;
   const members = Object.entries(Object.getOwnPropertyDescriptors(prototype));
-  return members.find(([, member]) => member.get !== undefined)?.[0] ?? inheritedGetterOf(prototype);
+  return (
+    members.find(([, member]) => member.get !== undefined)?.[0] ?? inheritedGetterOf(prototype)
+  );
 }
 
 function driftOf({ schema, read }: ValidatedValue): string | undefined {
@@ -115,7 +117,10 @@ function changedPath(
     return isChanged ? keys.map((key) => `.${key}`).join('') : undefined;
   }
   for (const [key, part] of Object.entries(before)) {
-    const path = changedPath(part, isObject(after) ? after[key] : undefined, counts, [...keys, key]);
+    const path = changedPath(part, isObject(after) ? after[key] : undefined, counts, [
+      ...keys,
+      key,
+    ]);
     if (path !== undefined) return path;
   }
   return undefined;

@@ -100,17 +100,22 @@ export function jsonText(
 ): string {
   const paths = new PathTracker();
   try {
-    const text = JSON.stringify(payload, function check(this: JsonObject, key: string, value: unknown) {
-      if (this[key] === undefined && paths.isRecord(this)) return undefined;
-      if (this[key] === undefined && inLists === 'null' && Array.isArray(this)) return null;
-      const why = whyNotJson(this[key], value);
-      if (why !== undefined) {
-        const message = `${paths.path(what, this, key)} is ${why}`;
-        throw new UsageError(`${message}. A ${what} is sent as JSON, which cannot represent this`);
-      }
-      paths.add(value, this, key);
-      return value;
-    });
+    const text = JSON.stringify(
+      payload,
+      function check(this: JsonObject, key: string, value: unknown) {
+        if (this[key] === undefined && paths.isRecord(this)) return undefined;
+        if (this[key] === undefined && inLists === 'null' && Array.isArray(this)) return null;
+        const why = whyNotJson(this[key], value);
+        if (why !== undefined) {
+          const message = `${paths.path(what, this, key)} is ${why}`;
+          throw new UsageError(
+            `${message}. A ${what} is sent as JSON, which cannot represent this`,
+          );
+        }
+        paths.add(value, this, key);
+        return value;
+      },
+    );
     announceValue({ kind: 'serialized', what, value: payload });
     return text;
   } catch (error) {

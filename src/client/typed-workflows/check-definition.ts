@@ -5,6 +5,7 @@ import {
   checkObject,
   checkStringMap,
   type FieldsOf,
+  flagOf,
   invalidOption,
 } from '../core/arguments.ts';
 import { durationMs } from '../core/duration.ts';
@@ -33,6 +34,7 @@ const FIELDS: FieldsOf<WorkflowDefinition<Schema, Signals, unknown>> = {
   headers: true,
   changedSteps: true,
   strict: true,
+  strictPatches: true,
   run: true,
 };
 
@@ -77,6 +79,7 @@ export function checkedDefinition<Declared extends Signals>(
     throw new UsageError('a workflow of createWorkflow is always strict');
   if (typeof (definition.strict ?? false) !== 'boolean')
     throw invalidOption('strict', 'true or false', definition.strict);
+  flagOf(definition.strictPatches, 'strictPatches');
   checkInexactNumbers(definition.inexactNumbers);
   checkStringMap(definition.headers, 'headers');
   return { ...definition };

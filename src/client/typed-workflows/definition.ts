@@ -386,6 +386,11 @@ interface Settings {
    * step late.
    */
   readonly strict?: boolean;
+  /**
+   * A replay stops if the workflow has taken a patch that this code lacks, as an earlier version
+   * does in a rolling deploy. To remove a patch, list `patch:<id>` in `changedSteps`.
+   */
+  readonly strictPatches?: boolean;
 }
 
 export interface WorkflowDefinition<

@@ -81,7 +81,11 @@ export function checkInputSync({ name, input }: Workflow, json: string, what = '
  * Lets the test kit reject the input of a continue-as-new. `current` is the schema's output in this
  * run. @throws UsageError
  */
-export function announceNextInput({ input: schema }: Workflow, current: unknown, json: string): void {
+export function announceNextInput(
+  { input: schema }: Workflow,
+  current: unknown,
+  json: string,
+): void {
   if (schema === undefined) return;
   const use: ContinuedValue = { kind: 'continued', schema, current, json };
   announceValue(use);

@@ -28,6 +28,7 @@ import {
 import { type Ending, endingOfError } from './ending.ts';
 import { type ExecutionHost, NO_HOST } from './host.ts';
 import { Journal, type JournalView } from './journal.ts';
+import { isMarker, missedPatchMessage } from './patches.ts';
 import { Replayer } from './replayer.ts';
 import type { RequestedStep } from './requested-step.ts';
 import { REJECTED, REJECTED_DATA } from './settlement.ts';
@@ -70,6 +71,11 @@ export class Execution {
   /** The waits whose signals the function has not read. Call it when the function has ended. */
   unreadSignals(): readonly string[] | undefined {
     return this.ending?.kind === 'broken' ? undefined : this.#replayer.unreadSignals.names();
+  }
+
+  /** The ids of the patches that the workflow has taken, and that the function has not reached. */
+  unreachedPatches(): readonly string[] {
+    return this.#replayer.missedMarkers().map(({ name }) => name.slice(name.indexOf(':') + 1));
   }
 
   /** Queues the result of a step of this run for the function. */
@@ -317,6 +323,8 @@ export class Execution {
       .unreached()
       .filter(({ name }) => !isListedAsChanged(workflow, name));
     if (unreached.length === 0) return undefined;
+    const marker = unreached.find(isMarker);
+    if (marker !== undefined) return missedPatchMessage(marker);
     const names = added.map(({ name }) => name);
     return (
       newStepProblem(workflow, added, unreached, this.#replayer.isStrict) ??

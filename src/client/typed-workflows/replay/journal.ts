@@ -9,7 +9,14 @@ export type Result = Pick<JournalRow, 'name' | 'status' | 'data'>;
 export type JournalView = Pick<WorkflowView, 'status' | 'generation'> & {
   readonly run?: Pick<
     RunView,
-    'journal' | 'late_signals' | 'start_ms' | 'accepted_ms' | 'scheduled_ms' | 'now_ms' | 'cleanups' | 'stalled'
+    | 'journal'
+    | 'late_signals'
+    | 'start_ms'
+    | 'accepted_ms'
+    | 'scheduled_ms'
+    | 'now_ms'
+    | 'cleanups'
+    | 'stalled'
   >;
 };
 

@@ -38,3 +38,25 @@ export function isAtEnd(
   }
   return true;
 }
+
+/**
+ * The markers that the function has not reached, and that `changedSteps` does not list. With
+ * `before`, only those that are on record before that step.
+ */
+export function missedMarkers(
+  workflow: Workflow,
+  rows: Iterable<JournalRow>,
+  findRequested: (name: string) => unknown,
+  before?: JournalRow,
+): readonly JournalRow[] {
+  const missed: JournalRow[] = [];
+  for (const row of rows) {
+    if (row === before) break;
+    if (isMarker(row) && findRequested(row.name) === undefined) missed.push(row);
+  }
+  return missed.filter(({ name }) => !isListedAsChanged(workflow, name));
+}
+
+export function missedPatchMessage({ name }: JournalRow): string {
+  return `${name} is on record, but the function does not reach its flow.patched. Deploy the code with that patch, or list ${name} in changedSteps`;
+}

@@ -24,11 +24,16 @@ export interface ReplayFinding {
   readonly error: string | undefined;
   /** The steps that it would take at its next wake-up, without a signal or the end of a timer. */
   readonly newSteps: readonly string[];
+  /**
+   * The ids of the patches that it has taken, and that the code does not reach. That is harmless
+   * only if the code has kept their new paths. Absent if there are none.
+   */
+  readonly unreachedPatches?: readonly string[];
 }
 
 export interface ReplayReport {
   readonly replayedCount: number;
-  /** The workflows that would stop, be rolled back or take a new step. At most 1,000. */
+  /** The workflows that would stop, be rolled back, take a new step or miss a patch. At most 1,000. */
   readonly findings: readonly ReplayFinding[];
   /** Findings beyond the first 1,000. */
   readonly omittedCount: number;
@@ -101,9 +106,12 @@ async function findingOf(
     const isChecked = newSteps.length > 0 && execution.ending === undefined;
     const ending = isChecked ? undefined : await execution.predictedEnding();
     const error = execution.awaitsNoStep() ? AWAITS_NON_STEP_ERROR : errorOf(ending);
-    return error === undefined && newSteps.length === 0
-      ? undefined
-      : { gid, workflow: workflow.name, error, newSteps };
+    const finding = { gid, workflow: workflow.name, error, newSteps };
+    const unreachedPatches = execution.unreachedPatches();
+    if (unreachedPatches.length > 0) return { ...finding, unreachedPatches };
+    // The first steps of a workflow that has not begun are no change of the code.
+    const takesNewSteps = newSteps.length > 0 && journal.some(({ op }) => op !== 'signal');
+    return error !== undefined || takesNewSteps ? finding : undefined;
   } finally {
     execution.close();
   }

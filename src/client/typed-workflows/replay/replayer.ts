@@ -28,7 +28,7 @@ import { type Ending, endingOfError, unhandledIn } from './ending.ts';
 import { flowOf } from './flow.ts';
 import { type ExecutionHost, NO_HOST } from './host.ts';
 import type { Journal, Result } from './journal.ts';
-import { isAtEnd, isMarker, PATCH_ID } from './patches.ts';
+import { isAtEnd, isMarker, missedMarkers, missedPatchMessage, PATCH_ID } from './patches.ts';
 import { ProgressOutbox } from './progress.ts';
 import { ReplayClock } from './replay-clock.ts';
 import { deferred, type RequestedStep, withStepName } from './requested-step.ts';
@@ -336,6 +336,17 @@ export class Replayer {
     return true;
   }
 
+  missedMarkers(before?: JournalRow): readonly JournalRow[] {
+    const rows = this.journal.recorded.values();
+    return missedMarkers(this.workflow, rows, (name) => this.find(name), before);
+  }
+
+  /** Code has no fingerprint, so its repeat or its compensation would get the other path's values. */
+  #checkPatchesBefore(step: JournalRow): void {
+    const [missed] = this.workflow.strictPatches === true ? this.missedMarkers(step) : [];
+    if (missed !== undefined) throw new NondeterminismError(this.gid, missedPatchMessage(missed));
+  }
+
   /**
    * Rejects a step requested inside another step's code. A replay skips that code, and would miss
    * the step.
@@ -368,6 +379,7 @@ export class Replayer {
       if (this.#requested.has(key))
         throw new UsageError('another step has this name. In a loop, add an index or an id');
       const recorded = this.journal.recorded.get(step.name);
+      if (recorded !== undefined) this.#checkPatchesBefore(recorded);
       if (recorded !== undefined) this.comparison.check(step, recorded, this.skippedCount > 0);
       this.commits.noteRequested(step.name);
       this.unreadSignals.noteProgress();
@@ -389,12 +401,13 @@ export class Replayer {
   }
 
   /**
-   * The recorded steps that were not requested. Patch markers are left out, so that a deploy can
-   * remove `flow.patched`.
+   * The recorded steps that were not requested. Without `strictPatches`, patch markers are left
+   * out, so that a deploy can remove `flow.patched`.
    */
   unreached(): readonly JournalRow[] {
+    const hasMarkers = this.workflow.strictPatches === true;
     return [...this.journal.recorded.values()].filter(
-      (row) => !isMarker(row) && this.find(row.name) === undefined,
+      (row) => (hasMarkers || !isMarker(row)) && this.find(row.name) === undefined,
     );
   }
 

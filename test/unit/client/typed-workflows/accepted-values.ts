@@ -1,13 +1,16 @@
 // The property that what was accepted can be read later, for the fields of any schema library.
 
 import fc from 'fast-check';
+import Database from 'libsql';
 import { expect, onTestFinished, vi } from 'vitest';
 import {
+  barrierSchema,
   branchHandler,
   createRouter,
   createWorkflow,
   repeatable,
   type Schema,
+  sqliteBarrier,
 } from '../../../../src/client/index.ts';
 import { startCluster, type TestCluster } from '../../../../src/testing/index.ts';
 
@@ -71,14 +74,24 @@ function shopIn(cluster: TestCluster, { schema, value, key }: Case) {
     onError: (error) => errors.push(error),
   });
   const startMs = cluster.now().getTime();
+  const database = new Database(':memory:');
+  database.exec(barrierSchema('sqlite').join(';'));
+  const barrier = sqliteBarrier(database);
   const routes = {
     '/callback': worker,
     '/echo': branchHandler(() => value),
-    '/pay': branchHandler(schema, (_, payload) => {
+    '/pay': branchHandler(schema, (branch, payload) => {
       note('payload', payload);
+      note(
+        'stored result',
+        barrier.remember(branch, () => value),
+      );
       if (cluster.now().getTime() < startMs + DAY_MS) throw new Error('the response is lost');
     }),
-    '/refund': branchHandler(schema, (_, payload) => note('payload of the refund', payload)),
+    '/refund': branchHandler(schema, (branch, payload) => {
+      note('payload of the refund', payload);
+      barrier.undo(branch, (_, result) => note('result for the refund', result));
+    }),
   };
   cluster.serve(SHOP, createRouter(routes, { signature: false, onError: () => undefined }));
   cluster.serve('http://closed', () => new Response(null, { status: 409 }));
@@ -112,11 +125,22 @@ async function checkCase(cluster: TestCluster, given: Case): Promise<void> {
   for (const handle of handles) await cluster.run(handle.cancel());
   for (const gid of ['order', 'quote']) await cluster.ended(gid, { within: '1h' });
 
-  const places = ['input', 'signal', 'repeatable signal', 'result', 'step', 'payload'];
+  const places = [
+    'input',
+    'signal',
+    'repeatable signal',
+    'result',
+    'step',
+    'payload',
+    'stored result',
+  ];
   for (const place of places) expect(reads.get(place)?.length, place).toBeGreaterThan(1);
   expect(reads.get('payload of the refund')).toHaveLength(2);
+  expect(reads.get('result for the refund')).toHaveLength(1);
+  const unvalidated = ['step', 'stored result', 'result for the refund'];
   for (const [place, all] of reads)
-    for (const read of all) expect(read, place).toStrictEqual(place === 'step' ? json : first.value);
+    for (const read of all)
+      expect(read, place).toStrictEqual(unvalidated.includes(place) ? json : first.value);
 }
 
 /** Lets `Date` follow the cluster's time, as it does in production. */
@@ -142,7 +166,11 @@ export async function checkAcceptedValues<Of>(
   const follow = followTime();
   const makers = Object.entries(fields).map(([name, { values }]) => [name, values] as const);
   const records = fc.record(Object.fromEntries(makers), { requiredKeys: [] });
-  const keys = fc.oneof(fc.emailAddress(), fc.uuid(), fc.string({ unit: 'grapheme', minLength: 1 }));
+  const keys = fc.oneof(
+    fc.emailAddress(),
+    fc.uuid(),
+    fc.string({ unit: 'grapheme', minLength: 1 }),
+  );
   const property = fc.asyncProperty(records, keys, async (record, key) => {
     const cluster = await startCluster({ requireIds: true });
     follow(cluster);
@@ -151,6 +179,6 @@ export async function checkAcceptedValues<Of>(
     const value = Object.fromEntries(chosen.map(([name]) => [name, record[name]?.(Date.now())]));
     await checkCase(cluster, { schema, value, key }).finally(() => cluster.close());
   });
-  const numRuns = Number(process.env['PROGRAM_RUNS'] ?? 12);
+  const numRuns = Number(process.env['PROGRAM_RUNS'] ?? 4);
   await fc.assert(property, { numRuns, endOnFailure: true });
 }

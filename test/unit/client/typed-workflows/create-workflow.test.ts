@@ -267,22 +267,27 @@ describe('continueAsNew', () => {
     [createWorkflow, 1 / 100, [900, 900]],
     [defineWorkflow, 1, [900]],
     [defineWorkflow, 1 / 100, [900, 900]],
-  ])('the test kit stops only a value that would be transformed twice: %o, times %d', async (define, factor, expected) => {
-    const at = await world();
-    const charges: number[] = [];
-    const workflow = (define as typeof defineWorkflow)({
-      name: 'w',
-      input,
-      async run(flow, { month, price }): Promise<null> {
-        await flow.step('charge', () => void charges.push(price), { readOnly: true });
-        return month === 2 ? null : flow.continueAsNew({ month: 2, price: price * factor });
-      },
-    });
-    await at.cluster.run(at.deploy(workflow).start(workflow, { month: 1, price: 9 }));
-    await at.cluster.skip('1s');
-    expect(charges).toEqual(expected);
-    expect(at.errors.join()).toMatch(expected.length === 1 ? /own output \(input\.price\)/ : /^$/);
-  });
+  ])(
+    'the test kit stops only a value that would be transformed twice: %o, times %d',
+    async (define, factor, expected) => {
+      const at = await world();
+      const charges: number[] = [];
+      const workflow = (define as typeof defineWorkflow)({
+        name: 'w',
+        input,
+        async run(flow, { month, price }): Promise<null> {
+          await flow.step('charge', () => void charges.push(price), { readOnly: true });
+          return month === 2 ? null : flow.continueAsNew({ month: 2, price: price * factor });
+        },
+      });
+      await at.cluster.run(at.deploy(workflow).start(workflow, { month: 1, price: 9 }));
+      await at.cluster.skip('1s');
+      expect(charges).toEqual(expected);
+      expect(at.errors.join()).toMatch(
+        expected.length === 1 ? /own output \(input\.price\)/ : /^$/,
+      );
+    },
+  );
 });
 
 describe('a failure that leaves effects is no refusal', () => {
