@@ -64,6 +64,7 @@ const START_OPTIONS: FieldsOf<
   name: true,
   labels: true,
   outcome: true,
+  requireReceipt: true,
   waitResult: true,
   timeoutToFailSeconds: true,
   requestTimeoutSeconds: true,

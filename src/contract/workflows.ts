@@ -140,6 +140,7 @@ const step = {
   compensation: compensation.optional(),
   service: z.string().optional().describe('The URL that code calls.'),
   read_only: flag.describe('It has no effect, so it never makes an outcome unknown.'),
+  require_receipt: flag.describe("The cluster's calls for this step count only with a receipt."),
 };
 const receipt = z.string().optional().describe('The recorded barrier calls: `01.02`, or `none`.');
 const result = {
@@ -172,6 +173,7 @@ const events = z
           url,
           fingerprint,
           service: step.service,
+          require_receipt: step.require_receipt,
           ...idempotentCallFields,
           idempotency: idempotency.optional(),
           refused_by: z.union([refusedBy, z.array(z.int().min(400).max(599))]).optional(),
@@ -182,10 +184,15 @@ const events = z
         event('closing_wait', 'Closes a repeatable signal, and takes one that has arrived.', {
           name: nameOrSlot,
         }),
-        event('compensation', 'Adds one to a recorded step.', { name, compensation }),
+        event('compensation', 'Adds one to a recorded step.', {
+          name,
+          compensation,
+          require_receipt: step.require_receipt,
+        }),
         event('cleanup', 'A rollback runs it last.', {
           name,
           compensation: object({ url, payload: json.optional() }),
+          require_receipt: step.require_receipt,
         }),
         event('child', 'Starts a child workflow.', {
           name,

@@ -87,6 +87,7 @@ export class VirtualProcess implements ClientDeps {
           status,
           assentCode: headers['assent-code'],
           outcome: headers['assent-outcome'],
+          receipt: headers['assent-barrier'],
           bytes,
           text: bytes.toString(),
           raw,

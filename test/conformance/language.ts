@@ -104,6 +104,7 @@ export interface CallStatement extends Attempted {
   readonly refusedBy?: readonly Refusal[];
   readonly field?: FieldRule;
   readonly trustAnyPage?: boolean;
+  readonly requireReceipt?: true;
   readonly compensate?: {
     readonly url: string;
     readonly payload?: Expression;
@@ -232,6 +233,7 @@ interface Concurrency {
 interface Transaction extends Concurrency {
   readonly gid: string;
   readonly waitResult?: boolean;
+  readonly requireReceipt?: true;
   readonly headers?: Texts;
   readonly name?: string;
   readonly labels?: Texts;
@@ -252,6 +254,7 @@ export interface SagaStep {
   readonly outcome?: { readonly success: readonly number[]; readonly failure: readonly number[] };
   readonly idempotency?: { readonly header?: string };
   readonly refusedBy?: readonly Refusal[];
+  readonly requireReceipt?: boolean;
 }
 
 export interface TccBranch {

@@ -41,3 +41,8 @@ export function receiptOf(barrierIds: readonly string[]): string {
   const listed = barrierIds.filter(({ length }) => length === 2).sort();
   return listed.slice(0, RECEIPT_IDS_MAX).join('.') || EMPTY_RECEIPT;
 }
+
+/** As the cluster reads the header. */
+export function isReceipt(value: string | undefined): boolean {
+  return /^(?:none|\d\d(?:\.\d\d){0,15})$/.test(value ?? '');
+}

@@ -3,12 +3,14 @@
 //
 // Source: docs/protocol.md §10.4 (parameters), §3.4 (metadata), §4.1 (which protocol).
 
+import { NO_RECEIPT } from '../../shared/responses/step-response.ts';
 import { isSameRoute } from '../../shared/signature/token.ts';
+import { isReceipt } from '../barrier/evidence.ts';
 import { AttemptError } from '../coordinator/failover.ts';
 import type { GrpcCall, GrpcChannels, GrpcResponse } from '../coordinator/grpc-channels.ts';
 import { type HttpRequest, sendHttp } from '../coordinator/http-request.ts';
 import type { HttpResponse } from '../coordinator/http-response.ts';
-import { BranchError, CancelledError, messageOf } from '../core/errors.ts';
+import { BranchError, CancelledError, FailureError, messageOf } from '../core/errors.ts';
 import { guardRedacted } from '../core/guarded-values.ts';
 import type { Targets } from '../credentials/targets.ts';
 import type { ClientDeps } from '../deps.ts';
@@ -41,6 +43,7 @@ export interface BranchCall {
    * words FAILURE and ONGOING in the body.
    */
   readonly reading?: 'status' | 'status-and-text';
+  readonly requireReceipt?: boolean | undefined;
 }
 
 /** A branch's successful response. */
@@ -79,6 +82,13 @@ export function branchUrl(call: BranchCall): string {
   if (call.isPlain === true) return call.url;
   const query = new URLSearchParams(parameters(call));
   return `${call.url}${call.url.includes('?') ? '&' : '?'}${query.toString()}`;
+}
+
+/** Without a required receipt, neither a success nor a refusal counts. */
+function checkReceipt(call: BranchCall, receipt: string | undefined, error: unknown): void {
+  const isResult = error === undefined || error instanceof FailureError;
+  if (call.requireReceipt === true && isResult && !isReceipt(receipt))
+    throw new BranchError(`${call.url} answered${NO_RECEIPT}`);
 }
 
 interface CallSecrets {
@@ -189,6 +199,7 @@ export class BranchCaller {
     });
     const errorOf = call.reading === 'status' ? httpStepError : httpBranchError;
     const error = errorOf(response, call.url);
+    checkReceipt(call, response.receipt, error);
     if (error !== undefined) throw error;
     return new BranchReply(response.bytes);
   }
@@ -210,6 +221,7 @@ export class BranchCaller {
     };
     const response = await (this.#targets?.sendGrpc(request, send) ?? send(request));
     const error = grpcBranchError(response);
+    checkReceipt(call, response.receipt, error);
     if (error !== undefined || response.kind !== 'ok')
       throw error ?? new BranchError('no response');
     return new BranchReply(response.message);

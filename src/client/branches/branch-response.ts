@@ -15,7 +15,7 @@ import {
   warn,
 } from '../core/errors.ts';
 import type { MetadataSource, QuerySource } from './branch.ts';
-import { type Branch, branchFromMetadata, branchFromQuery } from './branch.ts';
+import { Branch, branchFromMetadata, branchFromQuery } from './branch.ts';
 
 export interface BranchHttpAnswer {
   readonly status: number;
@@ -35,8 +35,20 @@ function withoutResultKeywords(text: string): string {
   return text.replaceAll('FAILURE', 'failure').replaceAll('ONGOING', 'ongoing');
 }
 
-/** The HTTP response for a branch that threw `error`, or that succeeded if there is none. */
-export function httpAnswerOf(error?: unknown): BranchHttpAnswer {
+/**
+ * The HTTP response for a branch that threw `error`, or that succeeded if there is none. With the
+ * `branch`, it has the receipt.
+ */
+export function httpAnswerOf(error?: unknown, branch?: Branch): BranchHttpAnswer {
+  const answer = answerWithoutReceipt(error);
+  return branch instanceof Branch ? withReceipt(answer, branch.recorded) : answer;
+}
+
+function withReceipt(answer: BranchHttpAnswer, recorded: readonly string[]): BranchHttpAnswer {
+  return { ...answer, headers: { [RECEIPT_HEADER]: receiptOf(recorded), ...answer.headers } };
+}
+
+function answerWithoutReceipt(error: unknown): BranchHttpAnswer {
   const response = (status: number, body: object): BranchHttpAnswer => ({
     status,
     headers: JSON_HEADERS,
@@ -112,8 +124,7 @@ export async function serveBranch(
     if (branch !== undefined) report(error, onError);
     answer = httpAnswerOf(error ?? new Error('rejected without a reason'));
   }
-  const receipt = receiptOf(branch?.recorded ?? []);
-  return { ...answer, headers: { [RECEIPT_HEADER]: receipt, ...answer.headers } };
+  return withReceipt(answer, branch?.recorded ?? []);
 }
 
 function runHandler<T>(branch: Branch, execute: () => Promise<T>): Promise<T> {

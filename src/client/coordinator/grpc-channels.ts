@@ -31,6 +31,7 @@ export type GrpcResponse =
       readonly message: Uint8Array;
       readonly outcome?: string | undefined;
       readonly remains?: string | undefined;
+      readonly receipt?: string | undefined;
     }
   | {
       readonly kind: 'status';
@@ -40,6 +41,7 @@ export type GrpcResponse =
       readonly assentCode?: string | undefined;
       readonly subcode?: string | undefined;
       readonly outcome?: string | undefined;
+      readonly receipt?: string | undefined;
     };
 
 type GrpcLibrary = typeof import('@grpc/grpc-js');
@@ -191,15 +193,16 @@ function trailerOf(trailers: Metadata, name: string): string | undefined {
 function unary(client: Client, call: GrpcCall, metadata: Metadata): Promise<GrpcResponse> {
   const { method, message, signal } = call;
   return new Promise((resolve) => {
+    let receipt: string | undefined;
     const done = (error: ServiceError | null, reply?: Uint8Array) => {
       signal?.removeEventListener('abort', cancel);
-      if (error !== null) resolve(statusOf(error));
+      if (error !== null) resolve({ ...statusOf(error), receipt });
       else {
         // The trailers follow the reply at once.
         running.once('status', ({ metadata: trailers }: { readonly metadata: Metadata }) => {
           const outcome = trailerOf(trailers, 'assent-outcome');
           const remains = trailerOf(trailers, 'assent-remains');
-          resolve({ kind: 'ok', message: reply ?? new Uint8Array(), outcome, remains });
+          resolve({ kind: 'ok', message: reply ?? new Uint8Array(), outcome, remains, receipt });
         });
       }
     };
@@ -211,6 +214,9 @@ function unary(client: Client, call: GrpcCall, metadata: Metadata): Promise<Grpc
       metadata,
       done,
     );
+    running.once('metadata', (headers: Metadata) => {
+      receipt = trailerOf(headers, 'assent-barrier');
+    });
     const cancel = () => running.cancel();
     if (signal?.aborted === true) cancel();
     else signal?.addEventListener('abort', cancel, { once: true });

@@ -193,6 +193,7 @@ function sendWithNodeHttp({
           status: response.statusCode ?? 0,
           assentCode,
           outcome,
+          receipt: response.headers['assent-barrier']?.toString(),
           bytes,
           text: bytes.toString(),
         });
@@ -243,7 +244,8 @@ export async function sendOverNetwork(request: HttpRequest): Promise<HttpRespons
   }
   const assentCode = response.headers.get('assent-code') ?? undefined;
   const outcome = response.headers.get('assent-outcome') ?? undefined;
-  return { status: response.status, assentCode, outcome, bytes, text: bytes.toString() };
+  const receipt = response.headers.get('assent-barrier') ?? undefined;
+  return { status: response.status, assentCode, outcome, receipt, bytes, text: bytes.toString() };
 }
 
 /** Throws an AttemptError unless a complete response arrives. */

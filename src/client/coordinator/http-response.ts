@@ -22,6 +22,8 @@ export interface HttpResponse {
   readonly assentCode: string | undefined;
   /** The header assent-outcome. */
   readonly outcome?: string | undefined;
+  /** A service's header Assent-Barrier. */
+  readonly receipt?: string | undefined;
   readonly bytes: Uint8Array;
   readonly text: string;
   /** Set for a request with `rawBytesMax`. `text` is then empty. */

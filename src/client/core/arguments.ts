@@ -118,7 +118,8 @@ export function checkStartOptions(input: unknown, fields: Readonly<Record<string
   ]) {
     checkNonNegativeInteger(options[option], option);
   }
-  for (const option of ['waitResult', 'concurrent']) flagOf(options[option], option);
+  for (const option of ['waitResult', 'concurrent', 'requireReceipt'])
+    flagOf(options[option], option);
   const timeouts = checkObject(options['stepTimeoutSeconds'] ?? {}, 'stepTimeoutSeconds');
   for (const [call, seconds] of Object.entries(timeouts)) {
     if (!Number.isSafeInteger(seconds) || (seconds as number) < 1)

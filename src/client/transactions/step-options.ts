@@ -31,6 +31,8 @@ export interface StepOptions extends ProviderRequestOptions {
   readonly headers?: Readonly<Record<string, string>>;
   /** Which responses mean success, failure or ongoing. Replaces the transaction's `outcome`. */
   readonly outcome?: OutcomeRule;
+  /** Replaces the transaction's `requireReceipt`, for the action and its compensation. */
+  readonly requireReceipt?: boolean;
 }
 
 /** A value in the JSON response of a step's action. */
@@ -83,6 +85,7 @@ export const STEP_OPTIONS = {
   name: true,
   headers: true,
   outcome: true,
+  requireReceipt: true,
   idempotency: true,
   method: true,
   encoding: true,
@@ -113,6 +116,7 @@ export function stepOptionsOnWire(
     pivot: flagOf(step.pivot, 'pivot'),
     barrier: flagOf(step.barrier, 'barrier'),
     read_only: flagOf(step.readOnly, 'readOnly'),
+    require_receipt: step.requireReceipt !== false && flagOf(step.requireReceipt, 'requireReceipt'),
     idempotency: idempotencyOf(step),
     ...refusalsOnWire(step.refusedBy),
     // As text, which an older node ignores.

@@ -57,7 +57,8 @@ abstract class TwoPhase {
     const { gid, transactionType, options } = this.#transaction;
     const [branchId, payload] = [this.#ids.next(), payloadBytes(branch)];
     const signal = branch.signal ?? this.branches.signal;
-    return { gid, transactionType, branchId, payload, headers: options.branchHeaders, signal };
+    const { branchHeaders: headers, requireReceipt } = options;
+    return { gid, transactionType, branchId, payload, headers, requireReceipt, signal };
   }
 }
 

@@ -26,6 +26,12 @@ export interface TransactionOptions extends ConcurrencyOptions {
   readonly labels?: Readonly<Record<string, string>>;
   /** Assent only: how the coordinator tells success from failure in a branch's HTTP response. */
   readonly outcome?: OutcomeRule;
+  /**
+   * Assent only: a success or a refusal counts only with the receipt that Assent's handlers send,
+   * and an error envelope or a login page does not. It covers all calls except those to providers,
+   * and a message's check-back.
+   */
+  readonly requireReceipt?: boolean;
   /** Assent only: how long after its end the gid and the outcome are remembered, such as '400d'. */
   readonly gidRetention?: Duration;
   /** Wait until the transaction has finished, or each branch was tried once. */
@@ -121,14 +127,15 @@ export function concurrencyOptionsOf(options: ConcurrencyOptions): ConcurrencyOp
 
 /**
  * The branch headers of a request, with `fields` in Assent-Options (docs/protocol.md §13.5). The gid
- * retention and the concurrency key always travel there, because an older node then rejects them
- * instead of ignoring them.
+ * retention, the concurrency key and `requireReceipt` always travel there, because an older node
+ * then rejects them instead of ignoring them.
  */
 export function headersOnWire(
-  { branchHeaders, gidRetention, concurrencyKey, onConflict }: TransactionOptions,
+  { branchHeaders, gidRetention, concurrencyKey, onConflict, requireReceipt }: TransactionOptions,
   fields?: object,
 ): TransactionOptions['branchHeaders'] {
-  if ((fields ?? gidRetention ?? concurrencyKey) === undefined) return branchHeaders;
+  if ((fields ?? gidRetention ?? concurrencyKey) === undefined && requireReceipt !== true)
+    return branchHeaders;
   const retentionMs =
     gidRetention === undefined ? undefined : durationMs(gidRetention, 'gidRetention');
   const given = branchHeaders?.['Assent-Options'];
@@ -139,6 +146,7 @@ export function headersOnWire(
   const json = JSON.stringify({
     ...others,
     ...fields,
+    ...(requireReceipt === true && { require_receipt: true }),
     ...(retentionMs !== undefined && { gid_retention_ms: retentionMs }),
     ...(concurrencyKey !== undefined && {
       concurrency_key: concurrencyKey,

@@ -103,6 +103,11 @@ export interface CallStep extends ProviderRequestOptions, EffectOptions {
    * because such a response may be a login page.
    */
   readonly trustAnyPage?: boolean;
+  /**
+   * A success or a refusal of the step and of its compensation counts only with the receipt that
+   * Assent's handlers send, and an error envelope does not.
+   */
+  readonly requireReceipt?: boolean;
   /** Sent by the cluster in a rollback. */
   readonly compensate?: CompensationCall;
   readonly retry?: RetryPolicy;
@@ -229,7 +234,7 @@ export type ItemOutcome<Result> =
   | { readonly status: 'rejected' | 'unknown'; readonly reason: DtmError };
 
 export type Cleanup =
-  | { readonly url: string; readonly payload?: Payload }
+  | { readonly url: string; readonly payload?: Payload; readonly requireReceipt?: boolean }
   | ((branch: Branch, context: StepContext) => unknown);
 
 export interface CommitOptions {

@@ -68,6 +68,7 @@ export type BeginEvent =
       readonly compensation: Compensation | undefined;
       readonly service?: string | undefined;
       readonly read_only?: true;
+      readonly require_receipt?: true;
       /** The further fields of a pivot. The event is then sent with the type `pivot_step`. */
       readonly pivot?: object;
       /** For a step with an idempotency key. The event is then sent with the type `keyed_step`. */
@@ -93,7 +94,12 @@ export type BeginEvent =
       readonly start: object;
       readonly concurrency: number | undefined;
     }
-  | { readonly type: 'cleanup'; readonly name: string; readonly compensation: Compensation };
+  | {
+      readonly type: 'cleanup';
+      readonly name: string;
+      readonly compensation: Compensation;
+      readonly require_receipt?: true;
+    };
 
 export interface ResultEvent {
   readonly type: 'result';
@@ -126,7 +132,12 @@ export type WorkflowEvent =
   | BeginEvent
   | ResultEvent
   | AttemptEvent
-  | { readonly type: 'compensation'; readonly name: string; readonly compensation: Compensation }
+  | {
+      readonly type: 'compensation';
+      readonly name: string;
+      readonly compensation: Compensation;
+      readonly require_receipt?: true | undefined;
+    }
   | { readonly type: 'compensated'; readonly name: string }
   | { readonly type: 'reject'; readonly name: string; readonly detail: string }
   | { readonly type: 'commit'; readonly steps: readonly string[] }

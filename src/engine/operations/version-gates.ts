@@ -15,6 +15,7 @@ import {
   PROGRESS_VERSION,
   PROVIDERS_VERSION,
   type ProviderCall,
+  REQUIRED_RECEIPTS_VERSION,
   SIGNAL_NUMBER_SEPARATOR,
   type TransactionInput,
   type WorkflowEvent,
@@ -28,6 +29,11 @@ interface VersionGate {
 }
 
 export const VERSION_GATES: readonly VersionGate[] = [
+  {
+    version: REQUIRED_RECEIPTS_VERSION,
+    feature: 'it requires receipts',
+    isUsedBy: requiresReceipts,
+  },
   {
     version: ALL_OR_NOTHING_TIMEOUT_VERSION,
     feature: 'it has an all-or-nothing timeout',
@@ -112,6 +118,19 @@ function eventsOf(request: OperationRequest): readonly WorkflowEvent[] {
 function hasPivot(request: OperationRequest): boolean {
   const steps = 'transaction' in request && request.transaction.options.extensions?.steps;
   return steps ? steps.some(({ isPivot }) => isPivot) : eventsOf(request).some(isPivotEvent);
+}
+
+function requiresReceipts(request: OperationRequest): boolean {
+  const extensions = 'transaction' in request ? request.transaction.options.extensions : undefined;
+  return (
+    extensions?.requiresReceipt === true ||
+    extensions?.steps?.some((step) => step.requiresReceipt === true) === true ||
+    eventsOf(request).some(
+      (event) =>
+        'requiresReceipt' in event ||
+        ('compensation' in event && event.compensation?.requiresReceipt === true),
+    )
+  );
 }
 
 function addsCompensation(request: OperationRequest): boolean {

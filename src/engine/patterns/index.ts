@@ -157,3 +157,4 @@ export {
   withCancellationDecided,
   withCancellationRequested,
 } from './cancellation.ts';
+export { requiresReceipt } from './receipt-rule.ts';

@@ -2,6 +2,7 @@
 // transaction's definition and its pattern.
 
 import { retryAfterMsOf } from '../../shared/responses/retry-after.ts';
+import { NO_RECEIPT } from '../../shared/responses/step-response.ts';
 import { errorKindOf } from '../descriptions/index.ts';
 import {
   backoffOf,
@@ -10,6 +11,7 @@ import {
   nextAttempt,
   type Pattern,
   providerRequestOf,
+  requiresReceipt,
   valuesNeededOf,
   withInputs,
 } from '../patterns/index.ts';
@@ -126,6 +128,18 @@ export type CallEnd = Exclude<CallOutcome, { kind: 'notSent' }> & {
   readonly values?: StepValues;
 };
 
+/** A success or a refusal without the receipt that the row requires has an unknown outcome. */
+export function withReceiptChecked(transaction: Transaction, row: number, end: CallEnd): CallEnd {
+  const isResult = end.kind === 'success' || end.kind === 'failure';
+  if (!isResult || end.receipt !== undefined || !requiresReceipt(transaction, row)) return end;
+  return asBadAnswer(end, `sent an answer${NO_RECEIPT}`);
+}
+
+function asBadAnswer(end: CallEnd, reason: string): CallEnd {
+  const detail = `${reason}: ${truncateText(end.detail, DETAIL_BYTES_MAX)}`;
+  return { ...end, kind: 'unknown', reason, error: BAD_ANSWER, detail };
+}
+
 /**
  * Adds to a success the values that other calls need from its response. If the response lacks them,
  * the outcome becomes unknown (patterns/saga-results.ts RV1).
@@ -136,16 +150,9 @@ export function withValues(transaction: Transaction, row: number, end: CallEnd):
   if (isPlain && transaction.state.branches[row]?.key === undefined) return end;
   const values = valuesNeededOf(transaction, row, end.detail);
   if (values === undefined) return end;
-  const detail = truncateText(end.detail, DETAIL_BYTES_MAX);
-  if (typeof values !== 'string') return { values, ...end, detail };
-  const reason = `sent an answer without the values that other calls need: ${values}`;
-  return {
-    ...end,
-    kind: 'unknown',
-    reason,
-    error: BAD_ANSWER,
-    detail: `${reason}: ${detail}`,
-  };
+  return typeof values === 'string'
+    ? asBadAnswer(end, `sent an answer without the values that other calls need: ${values}`)
+    : { values, ...end, detail: truncateText(end.detail, DETAIL_BYTES_MAX) };
 }
 
 /** A call as it was started. */

@@ -39,6 +39,7 @@ import {
   progressOf,
   resultOf,
   type StartedCall,
+  withReceiptChecked,
   withValues,
 } from './branch-call.ts';
 import { CommitDelay } from './commit-delay.ts';
@@ -386,7 +387,8 @@ export class Calls {
       });
       return undefined;
     }
-    const end = withValues(run.transaction, call.row, outcome);
+    const checked = withReceiptChecked(run.transaction, call.row, outcome);
+    const end = withValues(run.transaction, call.row, checked);
     const nowMs = this.#deps.logTimeNowMs();
     // A callback lasts for its workflow's commits, so the delay would feed itself.
     if (!isCallback(run, call.row)) this.#commitDelay.callEnded(nowMs - call.atMs);

@@ -61,6 +61,8 @@ export const PROBLEM_ALERTS_VERSION = 17;
 export const ALL_OR_NOTHING_TIMEOUT_VERSION = 18;
 /** An operator can acknowledge the runs that a schedule has lost. */
 export const SCHEDULE_LOSSES_VERSION = 18;
+/** An older leader would count a response without a receipt. */
+export const REQUIRED_RECEIPTS_VERSION = 18;
 
 /** For operators. The refusals that SDKs read are in frozen-texts.ts. */
 export function needsVersionText(subject: string, version: number): string {

@@ -13,6 +13,7 @@ export interface Compensation {
   readonly payload: string;
   /** The idempotency options. Present if its step has an idempotency key. */
   readonly provider?: ProviderCall | undefined;
+  readonly requiresReceipt?: true | undefined;
 }
 
 /** A child without a callback URL inherits its parent's. */
@@ -34,6 +35,8 @@ export type WorkflowEvent =
       /** For a step in code: the URL of the service that it and its compensation call. */
       readonly service?: string | undefined;
       readonly isReadOnly?: true | undefined;
+      /** It matters to the cluster's repeats of a pivot. */
+      readonly requiresReceipt?: true | undefined;
     }
   /** A deploy has given a compensation to a step that was recorded without one. */
   | { readonly type: 'compensation'; readonly name: string; readonly compensation: Compensation }

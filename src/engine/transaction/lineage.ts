@@ -133,6 +133,8 @@ export interface RowDetails {
   readonly resolution?: StepResolution | undefined;
   /** The step has no effect. Nodes before 0.22 keep this and the following, but ignore them. */
   readonly isReadOnly?: true | undefined;
+  /** A response counts only with a receipt (patterns/receipt-rule.ts). */
+  readonly requiresReceipt?: true | undefined;
   /** In a `join` row: the pivots of the child and of its descendants. */
   readonly pivot?: PivotState | undefined;
   /** In a `join` row: what remains of a child that has failed, or has passed a pivot. */

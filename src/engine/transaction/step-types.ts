@@ -23,6 +23,8 @@ export interface StepOptions {
   readonly hasBarrier?: true;
   /** The step has no effect, so it needs no compensation. */
   readonly isReadOnly?: true;
+  /** Overrides the transaction's option. Requires cluster version 18. */
+  readonly requiresReceipt?: boolean;
 }
 
 /**

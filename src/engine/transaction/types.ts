@@ -90,6 +90,8 @@ export interface Extensions {
   readonly progress?: WorkflowProgress;
   /** A typed workflow's timeout respects its pivots. Requires cluster version 18. */
   readonly isTimeoutAllOrNothing?: true;
+  /** A response counts only with a receipt (patterns/receipt-rule.ts). Requires cluster version 18. */
+  readonly requiresReceipt?: true;
 }
 
 /**

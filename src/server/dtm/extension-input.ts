@@ -40,6 +40,7 @@ const OPTION_FIELDS = [
   'concurrency_key',
   'on_conflict',
   'on_timeout',
+  'require_receipt',
 ];
 
 const EXTENSIONS_BYTES_MAX = 128 * 1024;
@@ -109,6 +110,7 @@ export function extensionsOf(
     gidRetentionMsMin: gidRetentionOf(sourceOf('gid_retention_ms_min'), 'gid_retention_ms_min'),
     ...concurrencyOf(sourceOf('concurrency_key')),
     isTimeoutAllOrNothing: isTimeoutAllOrNothing(inHeader['on_timeout'], type),
+    requiresReceipt: requiresReceipt(inHeader['require_receipt'], type),
   });
   if (Object.keys(extensions).length === 0) return undefined;
   const bytes = Buffer.byteLength(extensionsText(extensions));
@@ -177,6 +179,15 @@ function isTimeoutAllOrNothing(value: unknown, type: TransactionType): true | un
   if (value !== 'cancel' && value !== 'try_cancel')
     throw wrongType(field, '"cancel" or "try_cancel"', value);
   return value === 'try_cancel' || undefined;
+}
+
+/** Likewise only in the header. */
+function requiresReceipt(value: unknown, type: TransactionType): true | undefined {
+  const field = `${OPTIONS_HEADER}.require_receipt`;
+  const isRequired = flagOf(value, field);
+  if (isRequired && type === 'workflow')
+    throw new InvalidRequestError(`${field} is not for a workflow, whose client calls the steps`);
+  return isRequired;
 }
 
 function concurrencyOf({ options, prefix }: OptionSource): {
@@ -296,7 +307,11 @@ function stepOf(
     isPivot: flagOf(raw['pivot'], `${step}.pivot`),
     hasBarrier: raw['pivot'] === true ? flagOf(raw['barrier'], `${step}.barrier`) : undefined,
     isReadOnly: flagOf(raw['read_only'], `${step}.read_only`),
+    requiresReceipt:
+      raw['require_receipt'] !== false && flagOf(raw['require_receipt'], `${step}.require_receipt`),
   });
+  if (options.requiresReceipt === true && (raw['idempotency'] ?? undefined) !== undefined)
+    throw new InvalidRequestError(`${step}.require_receipt is not for a step with idempotency`);
   if (options.isPivot && (type !== 'saga' || options.isReadOnly))
     throw new InvalidRequestError(
       `${step}.pivot is only for a step of a saga that is not read-only`,

@@ -192,6 +192,7 @@ export const STEP_FIELDS: readonly string[] = [
   'pivot',
   'barrier',
   'read_only',
+  'require_receipt',
   ...PROVIDER_FIELDS,
 ];
 

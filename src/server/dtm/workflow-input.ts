@@ -390,7 +390,12 @@ function stepOf(event: JsonFields, name: string, limits: InputLimits): StepEvent
     compensation: event.has('compensation') ? compensationOf(event, limits) : undefined,
     ...serviceOf(event),
     ...(event.isTrue('read_only') && { isReadOnly: true }),
+    ...receiptRuleOf(event),
   };
+}
+
+function receiptRuleOf(event: JsonFields): { readonly requiresReceipt: true } | undefined {
+  return event.isTrue('require_receipt') ? { requiresReceipt: true } : undefined;
 }
 
 /** `service` is the URL that a step's own code calls. It is only recorded, never called here. */
@@ -435,7 +440,8 @@ function idempotentStepOf(
 
 function cleanupOf(event: JsonFields, limits: InputLimits): Compensation {
   const call = event.nested('compensation');
-  return { url: urlOf(call), payload: call.text('payload', limits.transactionBytesMax) };
+  const payload = call.text('payload', limits.transactionBytesMax);
+  return { url: urlOf(call), payload, ...receiptRuleOf(event) };
 }
 
 /** The event's `start` has the fields of `startWorkflow`. */
@@ -473,7 +479,7 @@ function compensationOf(event: JsonFields, limits: InputLimits): Compensation {
   const [url, payload] = [urlOf(undo), undo.text('payload', limits.transactionBytesMax)];
   if (!undo.has('idempotency')) {
     checkNeedsNoKey(Buffer.from(payload), undo.pathOf('payload'));
-    return { url, payload };
+    return { url, payload, ...receiptRuleOf(event) };
   }
   const provider = undo.read((raw, path) => workflowCompensationOf(raw, path, url));
   if (provider.encoding === 'form' || provider.inputs !== undefined)

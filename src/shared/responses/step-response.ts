@@ -57,3 +57,7 @@ function objectIn(body: string): Readonly<Record<string, unknown>> | undefined {
     return undefined;
   }
 }
+
+/** Ends the description of a response that lacks a required receipt. */
+export const NO_RECEIPT =
+  ' without the required receipt (the header Assent-Barrier), so it may come from an error handler or a login page';

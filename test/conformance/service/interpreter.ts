@@ -237,7 +237,17 @@ class Interpreter {
   }
 
   #call(it: CallStatement): Promise<unknown> {
-    const { url, method, headers, encoding, refusedBy, field, trustAnyPage, compensate } = it;
+    const {
+      url,
+      method,
+      headers,
+      encoding,
+      refusedBy,
+      field,
+      trustAnyPage,
+      requireReceipt,
+      compensate,
+    } = it;
     const step = {
       ...this.#requestOf({ url, payload: it.payload }),
       ...attemptOptionsOf(it),
@@ -248,6 +258,7 @@ class Interpreter {
         encoding,
         refusedBy,
         trustAnyPage,
+        requireReceipt,
         outcome: field && { field },
       }),
       ...(compensate && {

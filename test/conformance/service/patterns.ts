@@ -18,12 +18,13 @@ export function concurrencyOf({
 }
 
 function optionsOf(given: Commands['saga' | 'tcc' | 'message']) {
-  const { gid, waitResult, name, labels, headers: branchHeaders } = given;
+  const { gid, waitResult, name, labels, requireReceipt, headers: branchHeaders } = given;
   return defined({
     gid,
     waitResult,
     name,
     labels,
+    requireReceipt,
     branchHeaders,
     ...concurrencyOf(given),
     timeoutToFailSeconds: secondsOf(given.timeoutMs),

@@ -324,10 +324,10 @@ async def check_back(barrier: BaseBarrier[Any], incoming: Incoming) -> Response:
             raise UsageError("this URL serves only check-backs")
         barrier._core.check_outside_transaction()
         if await barrier._core.check_back(incoming.branch.gid):
-            return Response.success(None)
+            return Response.success(None).with_receipt(False)
     except Exception as error:
         return failed(error, incoming.branch)
-    return Response.error(409, "the local transaction has not committed")
+    return Response.error(409, "the local transaction has not committed").with_receipt(False)
 
 
 def failed(error: Exception, branch: Branch) -> Response:

@@ -44,6 +44,8 @@ class TccOptions(_Common, total=False):
     """What operators see and search for, such as `checkout`."""
     wait_for_branches: bool
     """The submit waits until each branch was called once, and fails unless all have succeeded."""
+    require_receipt: bool
+    """A result counts only with the receipt that Assent's handlers and check-backs send."""
 
 
 class SagaOptions(WorkflowOptions, TccOptions, total=False):
@@ -121,6 +123,8 @@ def _strict_options_of(trans_type: str, options: Mapping[str, Any]) -> Object:
         strict["gid_retention_ms"] = _checks.milliseconds(options["gid_retention"], "gid_retention")
     elif trans_type == "workflow":
         strict["gid_retention_ms_min"] = _GID_RETENTION_MS_MIN
+    if options.get("require_receipt"):
+        strict["require_receipt"] = True
     if "concurrency_key" in options:
         strict["concurrency_key"] = _checks.text(options["concurrency_key"], "concurrency_key")
     if "on_conflict" in options:

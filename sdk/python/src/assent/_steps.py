@@ -103,6 +103,8 @@ class Step:
     """The same for the compensation. `/id` is in the response of its own action."""
     outcome: OutcomeRule | None = None
     compensate_outcome: OutcomeRule | None = None
+    require_receipt: bool | None = None
+    """Replaces the transaction's option, for the action and its compensation."""
 
 
 def wire_steps(steps: Sequence[Step]) -> Object:
@@ -130,6 +132,8 @@ def _wire_step(step: Step, payload: str) -> Object:
     )
     if step.compensate not in (None, NO_COMPENSATION):
         fields["compensate"] = _checks.text(step.compensate, "a step's compensate")
+    if step.require_receipt is not None:
+        fields["require_receipt"] = bool(step.require_receipt)
     if step.idempotency is not None:
         fields |= _wire_idempotency(step.idempotency, payload)
     return fields

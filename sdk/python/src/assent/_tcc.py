@@ -4,7 +4,7 @@ import re
 import threading
 from collections.abc import AsyncIterator, Coroutine, Mapping
 from contextlib import asynccontextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 from urllib.parse import quote, urlencode
 
@@ -23,6 +23,7 @@ T = TypeVar("T", default=None)
 _BRANCHES_MAX = 99
 _RESPONSE_BYTES_MAX = 16 << 20
 _SHOWN_MAX = 1_024
+_RECEIPT = re.compile(r"none|\d\d(\.\d\d){0,15}")
 
 
 @dataclass(frozen=True)
@@ -32,6 +33,7 @@ class Participants:
     io: Io
     signer: Signer | None
     timeout: float
+    requires_receipt: bool = False
 
     async def call(
         self, url: httpx.URL, ids: Mapping[str, str], headers: Mapping[str, str], body: bytes
@@ -50,6 +52,13 @@ class Participants:
             )
         except LostError as lost:
             raise OutcomeUnknownError(f"{name} {lost}") from None
+        if self.requires_receipt and not _RECEIPT.fullmatch(
+            reply.headers.get("Assent-Barrier", "")
+        ):
+            raise OutcomeUnknownError(
+                f"{name} responded with {reply.status}, without the required receipt (the header"
+                f" Assent-Barrier): {reply.text.strip()[:_SHOWN_MAX]}"
+            )
         return _judge(name, reply)
 
 
@@ -171,6 +180,7 @@ async def transaction(
     with public_errors():
         if not await _coordinator.send_tcc(cluster, "prepare", _counted(body, 0)):
             raise DuplicateTccError(f"TCC {gid} was submitted before, so it is confirmed")
+    participants = replace(participants, requires_receipt=options.get("require_receipt", False))
     tries = AsyncTcc(cluster, participants, gid, dict(options.get("headers", {})))
     try:
         try:

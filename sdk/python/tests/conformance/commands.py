@@ -18,6 +18,7 @@ OPTIONS = {
     "concurrencyKey": "concurrency_key",
     "concurrent": "concurrent",
     "retryLimit": "retry_limit",
+    "requireReceipt": "require_receipt",
 }
 DURATIONS = {"timeoutMs": "timeout", "retryIntervalMs": "retry_interval", "delayMs": "delay"}
 KINDS = {
@@ -43,6 +44,7 @@ def step_of(given):
         given["payload"],
         compensate=assent.NO_COMPENSATION if undo == "" else undo,
         name=given.get("name", ""),
+        require_receipt=given.get("requireReceipt"),
         after=given.get("after", ()),
         inputs={field: one["step"] + one["path"] for field, one in given.get("inputs", {}).items()},
         compensate_inputs=given.get("compensateInputs", {}),

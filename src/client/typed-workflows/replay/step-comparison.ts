@@ -39,6 +39,7 @@ export class StepComparison {
       this.unrecordable = new NondeterminismError(this.#gid, difference);
       throw this.unrecordable;
     }
-    this.added.push({ type: 'compensation', name, compensation });
+    const { require_receipt } = step.begin.type === 'step' ? step.begin : {};
+    this.added.push({ type: 'compensation', name, compensation, require_receipt });
   }
 }

@@ -2,7 +2,13 @@
 
 import { createHash } from 'node:crypto';
 import type { Branch } from '../../branches/branch.ts';
-import { checkFields, checkStringMap, type FieldsOf, invalidOption } from '../../core/arguments.ts';
+import {
+  checkFields,
+  checkStringMap,
+  type FieldsOf,
+  flagOf,
+  invalidOption,
+} from '../../core/arguments.ts';
 import { type Duration, durationMs } from '../../core/duration.ts';
 import { UsageError } from '../../core/errors.ts';
 import { fingerprintedPayload } from '../../core/payload.ts';
@@ -83,6 +89,7 @@ const CALL_FIELDS: FieldsOf<CallStep & { result: unknown }> = {
   unlistedErrors: true,
   outcome: true,
   trustAnyPage: true,
+  requireReceipt: true,
   result: true,
   pivot: true,
   barrier: true,
@@ -166,6 +173,7 @@ export function callStep(
       compensation,
       ...(keyed && { keyed }),
       ...effectFieldsOfCall(options, body),
+      ...receiptFieldOf(options),
     },
     schema: result,
     work: {
@@ -176,6 +184,7 @@ export function callStep(
         headers: all,
         refusedBy,
         trustAnyPage: options.trustAnyPage === true,
+        requireReceipt: options.requireReceipt === true,
       },
       compensate: undefined,
       retries: options.retry === undefined ? DEFAULT_RETRIES : retriesOf(options.retry),
@@ -183,6 +192,12 @@ export function callStep(
       timeoutMs: timeout === undefined ? undefined : timeoutMsOf(timeout),
     },
   };
+}
+
+function receiptFieldOf({
+  requireReceipt,
+}: Pick<CallStep, 'requireReceipt'>): { readonly require_receipt: true } | undefined {
+  return flagOf(requireReceipt, 'requireReceipt') && { require_receipt: true };
 }
 
 function isOptional({ optional = false, retry }: Pick<CallStep, 'optional' | 'retry'>): boolean {
@@ -223,8 +238,9 @@ function idempotencyFieldsOf(options: CallStep, payload: string): IdempotencyFie
       );
     return undefined;
   }
-  if (options.trustAnyPage === true)
-    throw new UsageError('trustAnyPage is not for a step with idempotency');
+  for (const option of ['trustAnyPage', 'requireReceipt'] as const)
+    if (options[option] === true)
+      throw new UsageError(`${option} is not for a step with idempotency`);
   const onWire = idempotencyOnWire(idempotency, 'call');
   return {
     idempotency: { ...onWire, in_body: keyInBody(payload) },
@@ -305,11 +321,10 @@ function dateMs(date: Date, what: string): number {
 
 export function cleanupStep(name: string, cleanup: Cleanup): Step {
   if (typeof cleanup !== 'function') {
-    checkFields(cleanup, 'its cleanup', { url: true, payload: true });
-    return {
-      name,
-      begin: { type: 'cleanup', name, compensation: compensationOf(cleanup, '{}', undefined) },
-    };
+    checkFields(cleanup, 'its cleanup', { url: true, payload: true, requireReceipt: true });
+    const { requireReceipt: _, ...call } = cleanup;
+    const compensation = compensationOf(call, '{}', undefined);
+    return { name, begin: { type: 'cleanup', name, compensation, ...receiptFieldOf(cleanup) } };
   }
   return {
     name,

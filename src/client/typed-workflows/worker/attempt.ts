@@ -3,7 +3,7 @@
 
 import { createHash } from 'node:crypto';
 import { retryAfterMsOf } from '../../../shared/responses/retry-after.ts';
-import { AMBIGUOUS_REFUSAL } from '../../../shared/responses/step-response.ts';
+import { AMBIGUOUS_REFUSAL, NO_RECEIPT } from '../../../shared/responses/step-response.ts';
 import { EMPTY_RECEIPT, hintsFrom, receiptOf } from '../../barrier/evidence.ts';
 import { Branch } from '../../branches/branch.ts';
 import type { Context } from '../../context.ts';
@@ -16,7 +16,7 @@ import { recordOfBody, recordOfValue } from '../steps/results.ts';
 import type { Code, HttpCall, Retries, Work } from '../steps/steps.ts';
 import { type AttemptEvent, type IssuedIdempotencyKey, type ResultEvent, toJson } from '../wire.ts';
 import { exchange } from './exchange.ts';
-import { type ServiceResponse, verdictOf } from './response.ts';
+import { lacksReceipt, type ServiceResponse, verdictOf } from './response.ts';
 import { type TraceFields, traceOf } from './stack-trace.ts';
 
 /** The event that reports the outcome of one attempt to the cluster. */
@@ -354,10 +354,10 @@ function outcomeOf(response: ServiceResponse, http: HttpCall, keepsBody: boolean
 }
 
 /** Explains why a status that looks like a result does not count as one. */
-function whyInconclusive(
-  { status, text, redirection }: ServiceResponse,
-  { field, firstAttemptOnly, isPivot }: HttpCall,
-): string {
+function whyInconclusive(response: ServiceResponse, http: HttpCall): string {
+  const { status, text, redirection } = response;
+  const { field, firstAttemptOnly, isPivot } = http;
+  if (status < 500 && lacksReceipt(response, http)) return NO_RECEIPT;
   if (text === undefined) return ' with a body that is too large or cannot be decompressed';
   if (redirection !== undefined) return ' after a redirect';
   if (status >= 300) return firstAttemptOnly?.includes(status) === true ? ONLY_FIRST_ATTEMPT : '';

@@ -18,6 +18,7 @@ import {
   type Verdict,
 } from '../../../shared/responses/step-response.ts';
 import { isSignatureRejection } from '../../../shared/signature/token.ts';
+import { isReceipt } from '../../barrier/evidence.ts';
 import type { ProviderRefusal, UnlistedErrors } from '../../transactions/idempotency.ts';
 import type { FieldRule } from '../../transactions/outcome-rule.ts';
 
@@ -37,6 +38,7 @@ export interface ResponseRule {
   /** Lets an HTML page or a redirected response, which may be a login page, decide the step. */
   readonly trustAnyPage: boolean;
   readonly isPivot?: boolean;
+  readonly requireReceipt?: boolean;
   /**
    * The service is a provider: a third-party API, as for payments, with idempotency keys. Its 409
    * means that the key is in use, and dtm's keywords FAILURE and ONGOING in its body mean nothing.
@@ -56,7 +58,12 @@ export interface ResponseRule {
 export function verdictOf(response: ServiceResponse, rule: ResponseRule): Verdict {
   if (rule.isProvider === true) return verdictOfProvider(response, rule);
   const isRejected = isSignatureRejection(response.status, response.text?.trim() ?? '');
-  return isRejected ? 'unknown' : verdictOfService(response, rule);
+  const verdict = isRejected ? 'unknown' : verdictOfService(response, rule);
+  return verdict !== 'ongoing' && lacksReceipt(response, rule) ? 'unknown' : verdict;
+}
+
+export function lacksReceipt({ receipt }: ServiceResponse, rule: ResponseRule): boolean {
+  return rule.requireReceipt === true && !isReceipt(receipt);
 }
 
 function verdictOfService(response: ServiceResponse, rule: ResponseRule): Verdict {

@@ -41,6 +41,8 @@ export function begin(draft: WorkflowDraft, event: Event<BeginEventType>): strin
   const data = provider === undefined ? fingerprint : `${fingerprint}\n${body}`;
   draft.add({ op: 'action', name, url: event.url || service, data, provider });
   if (event.isReadOnly) draft.addDetails(draft.rows.length - 1, { isReadOnly: true });
+  if (event.requiresReceipt && provider?.isPivot)
+    draft.addDetails(draft.rows.length - 1, { requiresReceipt: true });
   return undefined;
 }
 
@@ -74,7 +76,8 @@ function beginTimer(draft: WorkflowDraft, event: Event<'sleep' | 'wait'>): strin
 export function addCleanup(draft: WorkflowDraft, event: Event<'cleanup'>): string | undefined {
   const { name, compensation } = event;
   const row = draft.find(name, 'action', 'sleep', 'wait', 'child', 'compensate', 'rollback');
-  const details = { isCleanup: true } as const;
+  const { requiresReceipt } = compensation;
+  const details = { isCleanup: true, ...(requiresReceipt && { requiresReceipt }) } as const;
   const isCode = compensation.url === '';
   const call = {
     op: isCode ? 'rollback' : 'compensate',
@@ -114,11 +117,12 @@ function workerUrlOf(draft: WorkflowDraft): string {
 function appendCompensation(
   draft: WorkflowDraft,
   name: string,
-  { url, payload, provider }: Compensation,
+  { url, payload, provider, requiresReceipt }: Compensation,
   service: string,
 ): void {
   if (url === '') draft.add({ op: 'rollback', name, url: service, provider });
   else draft.add({ op: 'compensate', name, url, data: payload, provider });
+  if (requiresReceipt) draft.addDetails(draft.rows.length - 1, { requiresReceipt });
 }
 
 /** Adds a compensation to a step that was recorded without one. In a rollback it is due at once. */

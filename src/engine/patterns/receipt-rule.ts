@@ -1,0 +1,16 @@
+// Which calls require a receipt, as proof that a handler has responded (docs/protocol.md §10.7).
+// An error envelope or a login page can have any status and body, but has no receipt.
+
+import { stepOptionsOf, type Transaction } from '../transaction/index.ts';
+
+export function requiresReceipt({ definition, state }: Transaction, row: number): boolean {
+  const progress = state.branches[row];
+  const isToProvider = progress?.key !== undefined && progress.key.call.deduplication === undefined;
+  if (isToProvider) return false;
+  return (
+    progress?.details?.requiresReceipt ??
+    stepOptionsOf(definition, row)?.requiresReceipt ??
+    definition.options.extensions?.requiresReceipt ??
+    false
+  );
+}
