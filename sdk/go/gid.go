@@ -27,8 +27,12 @@ func DeriveGID(ctx context.Context, name string) (string, error) {
 	if !ok {
 		return "", usagef("DeriveGID needs the context of a handler or a step")
 	}
+	return derivedGID(branch, name), nil
+}
+
+func derivedGID(branch *core.Branch, name string) string {
 	sum := sha256.Sum256([]byte(strings.Join([]string{branch.GID, branch.BranchID, branch.Op, name}, "\x00")))
-	return fmt.Sprintf("%s-%x", cut(branch.GID, derivedPrefixBytesMax), sum[:16]), nil
+	return fmt.Sprintf("%s-%x", cut(branch.GID, derivedPrefixBytesMax), sum[:16])
 }
 
 // GIDFrom is like [DeriveGID], but gives other gids.

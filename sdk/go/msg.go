@@ -76,7 +76,17 @@ func (c *Client) PrepareMsg(ctx context.Context, gid string, msg Msg) error {
 //
 // Without Options.WaitResult, the result is also nil if fn has used no barrier of this module and
 // msg.CheckBack cannot be reached from here. The message is then left to the cluster's check-back.
+//
+// In a handler or a step, use [Client.DoAndSubmitWithin].
 func (c *Client) DoAndSubmit(ctx context.Context, gid string, msg Msg, fn func(ctx context.Context) error) error {
+	err := c.doAndSubmit(ctx, gid, msg, fn)
+	if enclosing := core.ScopeFrom(ctx); enclosing != nil && err == nil {
+		enclosing.NoteOtherCommit()
+	}
+	return err
+}
+
+func (c *Client) doAndSubmit(ctx context.Context, gid string, msg Msg, fn func(ctx context.Context) error) error {
 	body, err := msg.preparedBody(gid)
 	if err != nil {
 		return err

@@ -105,6 +105,7 @@ func (b *Barrier[Tx]) transact(ctx context.Context, work func(Tx, entry) error) 
 	outcome := b.runMarked(ctx, own, key, work)
 	err = b.tracked(b.storeFinalRefusal(ctx, own, number, outcome.err))
 	committed = err == nil
+	b.noteMessage(ctx, committed)
 	// A message's local transaction is never redelivered.
 	if own.op != opMsg {
 		b.noteOutcome(ctx, own, key, err, outcome)
@@ -152,6 +153,9 @@ func (b *Barrier[Tx]) runOnce(ctx context.Context, own row, claim *row, work fun
 	}
 	if !entered.skips {
 		id = marked
+		if err := b.insertMessage(ctx, s); err != nil {
+			return err
+		}
 	}
 	if !entered.skips && s.confine != nil {
 		if err := s.confine(ctx); err != nil {
@@ -212,7 +216,7 @@ func (b *Barrier[Tx]) enter(ctx context.Context, s session, own row, claim *row)
 		return false, fmt.Errorf(`the gid %s was used before, so the action on record may belong to the earlier workflow. This %s was not run. Settle the step by hand, and use "assent txn resolve"`, own.gid, own.op)
 	}
 	if err == nil && isFirst && (isEmpty || !undoes) && core.WasRecorded(branch, own.barrierID) {
-		return false, fmt.Errorf(`the barrier has lost its record of the %s of branch %s of %s (call %s), which was deleted. This %s was not run. Restore the record, or settle the step by hand and use "assent txn resolve"`,
+		return false, fmt.Errorf(`the barrier has lost its record of the %s of branch %s of %s (call %s), which was deleted, unless it used no barrier, or only that of a DoAndSubmit. This %s was not run. Restore the record, or settle the step by hand and use "assent txn resolve"`,
 			cmp.Or(origin.op, own.op), own.branchID, own.gid, own.barrierID, own.op)
 	}
 	if err == nil && !isFirst && own.op == opMsg {

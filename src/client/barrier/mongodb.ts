@@ -16,6 +16,7 @@ import {
   checkBackResult,
   checkBackRow,
   endedEarlyError,
+  messageDecidedError,
   type RefusalOutcome,
   refusalRows,
   skipReason,
@@ -201,7 +202,7 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
   async #run<T>(
     session: Session,
     branch: Branch,
-    { origin, own, claim }: BarrierRows,
+    { origin, own, claim, message }: BarrierRows,
     work: (call: OpenCall<Session>) => Promise<T>,
   ): Promise<T> {
     try {
@@ -214,6 +215,8 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
       checkFoundRow(branch, own, found);
       const why = skipReason(branch.op, inserted, found);
       if (why === undefined && isTaken) throw new ClaimTakenError();
+      if (why === undefined && message && !(await this.#insert(message, session)))
+        throw messageDecidedError(message);
       return await work({ origin, own, why, rows });
     } catch (error) {
       // Ending the session also aborts, and only the first error matters.

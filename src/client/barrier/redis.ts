@@ -156,6 +156,7 @@ export class RedisBarrier {
 
   async #adjust(branch: Branch, call: Adjustment): Promise<BarrierResult<number>> {
     const { key, amount, own, origin } = call;
+    if (call.message) throw new UsageError('doAndSubmitWithin needs a barrier other than Redis');
     const needsRecord = branch.hints.ids.includes(own.barrierId) || this.#mayHaveExpired(branch);
     const adjustment = { needsRecord, ...call };
     if (!Number.isSafeInteger(amount)) throw new UsageError(`${amount} is not an integer amount`);

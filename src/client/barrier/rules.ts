@@ -85,6 +85,14 @@ export interface BarrierRows {
   readonly own: BarrierRow;
   /** Inserted just before `own`. If it exists, the call must not run (pending.ts). */
   readonly claim?: BarrierRow | undefined;
+  /** Inserted only if the call runs, which then commits that message (branch-message.ts). */
+  readonly message?: BarrierRow | undefined;
+}
+
+export function messageDecidedError({ gid }: BarrierRow): Error {
+  return new Error(
+    `the message ${gid} was aborted by its check-back, or committed by another call`,
+  );
 }
 
 export function barrierRows(branch: Branch): BarrierRows {

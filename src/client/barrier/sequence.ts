@@ -18,6 +18,7 @@
 import type { Branch } from '../branches/branch.ts';
 import { FailureError, isRefusal, messageOf, UsageError } from '../core/errors.ts';
 import { isPromise } from '../core/realms.ts';
+import type { PendingMessage } from '../transactions/branch-message.ts';
 import { announceCommit, completedCommits } from './commit-channel.ts';
 import { blockFallback, requireNextCall, watchFallback, watchPivot } from './end-checks.ts';
 import type { RowStore } from './markers.ts';
@@ -89,7 +90,21 @@ export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
   }
   const { error } = sequenceOf(branch);
   if (error !== undefined) throw failRequest(branch, earlierFailureError(error.cause));
-  return runSteps(run(branch, call, barrierRows(branch))) as T;
+  const { message } = branch;
+  if (message === undefined || message.store !== undefined)
+    return runSteps(run(branch, call, barrierRows(branch))) as T;
+  return runSteps(runWithMessage(branch, call, message)) as T;
+}
+
+/** A call that is refused leaves the message to the next call. */
+function* runWithMessage(
+  branch: Branch,
+  call: BarrierCall<unknown>,
+  message: PendingMessage,
+): Steps<unknown> {
+  const value = yield* run(branch, call, { ...barrierRows(branch), message: message.row });
+  message.store = call;
+  return value;
 }
 
 function* run(branch: Branch, call: BarrierCall<unknown>, rows: BarrierRows): Steps<unknown> {
@@ -186,7 +201,7 @@ export function lostRecordError(branch: Branch, { origin, own }: BarrierRows): E
   const { op, branchId, gid, barrierId } = origin ?? own;
   const what = `its record of the ${op} of branch ${branchId} of ${gid} (call ${barrierId})`;
   const problem = branch.hints.ids.includes(barrierId)
-    ? `has lost ${what}, which has expired or was deleted, unless the ${op} used no barrier`
+    ? `has lost ${what}, which has expired or was deleted, unless the ${op} used no barrier, or only that of a doAndSubmit`
     : `may have lost ${what}, which would be older than expirySeconds`;
   const remedy = 'Restore the record, or settle the step by hand and use "assent txn resolve"';
   return failRequest(

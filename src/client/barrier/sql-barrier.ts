@@ -16,6 +16,7 @@ import {
   checkBackResult,
   checkBackRow,
   endedEarlyError,
+  messageDecidedError,
   type RefusalOutcome,
   refusalRows,
   skipReason,
@@ -95,7 +96,7 @@ export abstract class SqlTableBarrier<Connection> extends TransactionalBarrier<C
 
   async #transactOnce<T>(
     branch: Branch,
-    { origin, own, claim }: BarrierRows,
+    { origin, own, claim, message }: BarrierRows,
     work: (call: OpenCall<Connection>) => Promise<T>,
   ): Promise<T> {
     return await this.inTransaction(async (session) => {
@@ -110,6 +111,8 @@ export abstract class SqlTableBarrier<Connection> extends TransactionalBarrier<C
       const why = skipReason(branch.op, inserted, found);
       if (why === undefined && isTaken) throw new ClaimTakenError();
       if (why === undefined) await session.mark?.(own);
+      if (why === undefined && message && !(await session.insert(message)))
+        throw messageDecidedError(message);
       try {
         return await work({ origin, own, why, rows: session });
       } catch (error) {

@@ -24,6 +24,7 @@ import {
   checkBackResult,
   checkBackRow,
   endedEarlyError,
+  messageDecidedError,
   type RefusalOutcome,
   refusalRows,
   SAVEPOINT,
@@ -142,7 +143,11 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
   }
 
   /** `own` is this call's barrier row. For a compensation, `origin` is the row of its action. */
-  #inTransaction<T>(branch: Branch, { origin, own, claim }: BarrierRows, work: Work<T>): T {
+  #inTransaction<T>(
+    branch: Branch,
+    { origin, own, claim, message }: BarrierRows,
+    work: Work<T>,
+  ): T {
     this.#begin();
     try {
       this.#database.exec(`SAVEPOINT ${SAVEPOINT}`);
@@ -154,6 +159,8 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
       checkFoundRow(branch, own, found);
       const why = skipReason(branch.op, inserted, found);
       if (why === undefined && isTaken) throw new ClaimTakenError();
+      if (why === undefined && message && !this.#insert(message))
+        throw messageDecidedError(message);
       const result = asAttempt(attemptKeyOf(own), () => work(why, { origin, own }));
       if (why === undefined) announceCommit();
       if (!this.#isStillOpen()) throw endedEarlyError();

@@ -8,6 +8,7 @@ import { asAttempt } from '../core/attempt.ts';
 import { CallTracker } from '../core/calls.ts';
 import { UsageError } from '../core/errors.ts';
 import { derivedGid } from '../core/gid.ts';
+import type { PendingMessage } from '../transactions/branch-message.ts';
 import type { LocalTransaction } from '../transactions/local-transaction.ts';
 
 export interface BranchInfo {
@@ -36,6 +37,8 @@ export class Branch {
    * message is delivered. @internal
    */
   local: LocalTransaction | undefined;
+  /** In `doAndSubmitWithin`. @internal */
+  message: PendingMessage | undefined;
   /**
    * The name of a query parameter that occurs twice with different values: the step's own URL has
    * it too, which hides the caller's value. A barrier rejects such a branch. @internal
@@ -97,7 +100,19 @@ export class Branch {
   /** Runs the code that serves this call, so that its default ids are those of every repeat. @internal */
   attempt<T>(kind: string, code: () => T): T {
     const problem = this.ambiguous && `the URL of its call has ${this.ambiguous} twice`;
-    return asAttempt([this.gid, this.branchId, this.op, kind], code, { problem });
+    const onMessageCommit = (): void => this.#reportMessage();
+    return asAttempt([this.gid, this.branchId, this.op, kind], code, { problem, onMessageCommit });
+  }
+
+  /**
+   * The work of `doAndSubmit` leaves no row of this branch. With a receipt, a barrier in the
+   * compensation fails instead of skipping it (docs/protocol.md §10.7).
+   */
+  #reportMessage(): void {
+    this.calls.checkAtEnd((failure) => {
+      if (failure === undefined && this.#barriers === 0 && this.recorded.length === 0)
+        this.recorded.push('01');
+    });
   }
 
   nextBarrierId(): string {

@@ -77,6 +77,7 @@ interface AttemptOptions {
   /** The code is a barrier's function, so the attempt around it can catch its error. */
   readonly isBarrier?: boolean;
   readonly isWorkflow?: boolean;
+  readonly onMessageCommit?: () => void;
 }
 
 export function currentAttempt(): Attempt | undefined {
@@ -131,6 +132,8 @@ export class Attempt {
   readonly canRelease?: boolean = true;
   /** Absent for a workflow's function, and in the Attempt of an older copy. */
   readonly call?: { firstGid(): string; hasEnded(): boolean };
+  /** Tells a handler or a step that the local transaction of a `doAndSubmit` has committed. */
+  readonly onMessageCommit?: (() => void) | undefined;
   /** The rollbacks of the handler around a barrier's function. */
   readonly #outerRollbacks: ReadonlyMap<string, Rollback> | undefined;
   /** The attempt that gets the rollbacks which this one passes on. */
@@ -148,8 +151,9 @@ export class Attempt {
   /** `key` begins with a gid. */
   constructor(
     [gid = '', ...rest]: readonly string[],
-    { problem, isBarrier, isWorkflow }: AttemptOptions = {},
+    { problem, isBarrier, isWorkflow, onMessageCommit }: AttemptOptions = {},
   ) {
+    this.onMessageCommit = onMessageCommit;
     const outer = attempts.getStore();
     this.#outerRollbacks = outer?.rollbacks;
     this.#key = [outer?.firstGids.get(gid) ?? gid, ...rest];

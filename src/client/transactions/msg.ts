@@ -14,7 +14,7 @@ import {
 } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { checkStep, checkString, checkUrl } from '../core/arguments.ts';
-import type { RequestId } from '../core/attempt.ts';
+import { currentAttempt, type RequestId } from '../core/attempt.ts';
 import {
   CommitUnknownError,
   DtmError,
@@ -31,6 +31,7 @@ import { type Payload, payloadBytes } from '../core/payload.ts';
 import type { Prepared } from '../legacy/restarts.ts';
 import { declareSchedule, type ScheduleOptions } from '../schedules/declare.ts';
 import type { ScheduleHandle } from '../schedules/handle.ts';
+import { doAndSubmitWithin } from './branch-message.ts';
 import { LocalTransaction } from './local-transaction.ts';
 import { STEP_OPTIONS, type StepOptions, stepOptionsOnWire } from './step-options.ts';
 import type { NewTransaction, Step, TransactionRequest } from './transaction.ts';
@@ -167,6 +168,8 @@ export class Msg {
    * Resolves if `business` returned and the message is submitted. Without `waitResult`, it also
    * resolves if `business` used no barrier of this client and the check-back gave no result. The
    * coordinator's check-back then decides.
+   *
+   * In a handler or a step, use `doAndSubmitWithin`.
    */
   async doAndSubmit<T>(
     queryPrepared: string,
@@ -174,12 +177,36 @@ export class Msg {
     options: CallOptions = {},
   ): Promise<T> {
     if (queryPrepared === '') warnOnce(NO_CHECK_BACK);
+    const enclosing = currentAttempt();
     await this.#prepare(queryPrepared, options);
     try {
-      return await this.#runAndSubmit(queryPrepared, business, options);
+      const value = await this.#runAndSubmit(queryPrepared, business, options);
+      enclosing?.onMessageCommit?.();
+      return value;
     } catch (error) {
       throw this.#prepared === undefined ? error : await this.#prepared.reportRollback(error);
     }
+  }
+
+  /**
+   * `doAndSubmit` for a handler or a step. The message commits with the first barrier call that
+   * `business` makes with `branch`, so the branch's compensation undoes that call, and a retry of the
+   * branch goes on after a failed attempt. The message needs a gid such as `branch.deriveGid(name)`.
+   */
+  async doAndSubmitWithin<T>(
+    branch: Branch,
+    queryPrepared: string,
+    business: () => Promise<T>,
+    options: CallOptions = {},
+  ): Promise<T> {
+    checkUrl(queryPrepared, 'queryPrepared');
+    const { gid } = this.#spec.options as StartOptions;
+    if (typeof gid !== 'string' || queryPrepared === '')
+      throw new UsageError('doAndSubmitWithin needs a gid and a check-back URL');
+    const request = { ...this.#request(queryPrepared), gid };
+    return await branch.calls.start('doAndSubmitWithin', () =>
+      doAndSubmitWithin(this.#context, [branch, request], business, options),
+    );
   }
 
   async #runAndSubmit<T>(
@@ -289,6 +316,7 @@ export class Msg {
         dtm: coordinator.address,
         method: 'GET',
         headers: options.branchHeaders,
+        requireReceipt: options.requireReceipt,
       });
       // Without a URL there was no check-back.
       return queryPrepared === '' ? undefined : true;

@@ -9,9 +9,11 @@ import { FALLBACKS } from './fallbacks.ts';
 import { FAN_OUTS } from './fan-outs.ts';
 import { FUNCTION } from './function.ts';
 import { KEYS } from './keys.ts';
+import { ORDERS } from './orders.ts';
 import { PATTERNS } from './patterns.ts';
 import { PIVOTS } from './pivots.ts';
 import { PROGRESS } from './progress.ts';
+import { RECEIPTS, WORKFLOW_RECEIPTS } from './receipts.ts';
 import { REPLAY } from './replay.ts';
 import { RESPONSES } from './responses.ts';
 import { ROLLBACKS } from './rollbacks.ts';
@@ -26,6 +28,7 @@ import { WORKFLOWS } from './workflows.ts';
 const GROUPS = {
   crashes: CRASHES,
   failover: FAILOVER,
+  orders: ORDERS,
   'fan-outs': FAN_OUTS,
   function: FUNCTION,
   values: VALUES,
@@ -46,6 +49,8 @@ const GROUPS = {
   barriers: BARRIERS,
   fallbacks: FALLBACKS,
   responses: RESPONSES,
+  receipts: RECEIPTS,
+  'receipts of workflows': WORKFLOW_RECEIPTS,
 };
 
 export const CASES: ReadonlyMap<string, Case> = new Map(

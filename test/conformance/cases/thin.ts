@@ -14,6 +14,8 @@ export const APPLICABLE: readonly string[] = [
   'patterns: ',
   'concurrency keys: ',
   'barriers: ',
+  'receipts: ',
+  'orders: of one barrier call',
   'signatures: ',
   'responses: a try that ',
   'responses: a handler that ',

@@ -15,6 +15,7 @@ export type Route =
   | 'remember'
   | 'undo'
   | 'fallback'
+  | 'message'
   | 'check-back';
 export type Settings = Omit<Deployment, 'callback' | 'workflows'>;
 

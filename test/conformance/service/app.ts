@@ -179,9 +179,20 @@ export class App {
         } catch (error) {
           if (!(error instanceof FailureError)) throw error;
           if (payload.declare === true) await branch.declareFallback();
-          await runCode(this.#handlerUrl, branch, payload);
+          await runCode(this.#handlerUrl, branch, 'fallback');
         }
       }),
+      '/message': branchHandler(
+        typed<{ action: string; checkBack: string }>(),
+        async (branch, { action, checkBack }) => {
+          await this.#client
+            .msg({ gid: branch.deriveGid('message') })
+            .add({ action, payload: {} })
+            .doAndSubmitWithin(branch, checkBack, () =>
+              barrier.call(branch, this.#business(branch, null)),
+            );
+        },
+      ),
       '/check-back': branchHandler((branch) => barrier.queryPrepared(branch)),
     };
     this.routes = expressMiddleware(routes, signature && { signature: signatureOf(signature) });

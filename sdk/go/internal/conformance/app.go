@@ -109,7 +109,15 @@ func (a *app) handlers() http.Handler {
 				return nil, err
 			}
 		}
-		return runCode(ctx, a.handlerURL, object{"argument": payload})
+		return runCode(ctx, a.handlerURL, object{"argument": "fallback"})
+	}))
+	mux.Handle("/apps/{app}/message", durable.VoidHandler(durable.Unsigned{}, func(ctx context.Context, in struct{ Action, CheckBack string }) error {
+		gid, err := assent.DeriveGID(ctx, "message")
+		if err != nil {
+			return err
+		}
+		msg := assent.Msg{Steps: []assent.MsgStep{{Action: in.Action, Payload: object{}}}, CheckBack: in.CheckBack}
+		return a.client.DoAndSubmitWithin(ctx, gid, msg, func(ctx context.Context) error { return a.guarded(ctx, nil) })
 	}))
 	mux.Handle("/apps/{app}/remember", assent.Handler(func(ctx context.Context, payload any) (any, error) {
 		return barrier.Remember(ctx, a.barrier, func(tx *sql.Tx) (any, error) { return a.business(ctx, tx, payload) })

@@ -67,6 +67,9 @@ func (s *Scope) NoteStoredRefusal(number int) {
 func (s *Scope) Receipt() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if len(s.barriers) == 0 && s.hasOtherCommit.Load() {
+		return "01"
+	}
 	var ids []string
 	for _, number := range slices.Sorted(maps.Keys(s.barriers)) {
 		if (s.barriers[number] || slices.Contains(s.refused, number)) && len(ids) < receiptIDsMax {

@@ -108,6 +108,9 @@ func (s *Scope) Refusals(key BarrierKey) int {
 func (s *Scope) Settle(err error) error {
 	verdict, failed := VerdictOf(err), s.Failed()
 	s.ids.end(verdict != Success && verdict != Failure)
+	if verdict != Success {
+		s.hasOtherCommit.Store(false)
+	}
 	if len(failed) == 0 && len(s.pending) == 0 {
 		return err
 	}

@@ -36,6 +36,8 @@ type Scope struct {
 	isWatched   atomic.Bool
 	local       Local
 	ids         ids
+	// hasOtherCommit is reset unless the function succeeds.
+	hasOtherCommit atomic.Bool
 }
 
 // A BarrierKey identifies a barrier call's row within a branch.
