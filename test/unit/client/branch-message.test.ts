@@ -1,0 +1,97 @@
+// A two-phase message in a handler. test/conformance/cases/orders.ts has the orders of its events.
+
+import Database from 'libsql';
+import { expect, it, onTestFinished } from 'vitest';
+import { type Branch, barrierSchema, type Msg, sqliteBarrier } from '../../../src/client/index.ts';
+import { startCluster } from '../../../src/testing/index.ts';
+import { handlerOf } from '../../helpers/shop.ts';
+
+const CHECK = 'http://bank/check';
+
+type Send = (message: Msg, branch: Branch, debit: (branch: Branch) => Promise<unknown>) => unknown;
+
+const within: Send = (message, branch, debit) =>
+  message.doAndSubmitWithin(branch, CHECK, () => debit(branch));
+
+/** A saga debits 30 and sends a receipt. Its second step responds with `status`. */
+async function saga(send: Send, status: number, failures = 0) {
+  const database = new Database(':memory:');
+  database.exec(`${barrierSchema('sqlite').join(';')}; CREATE TABLE moves (cents)`);
+  const barrier = sqliteBarrier(database);
+  const cluster = await startCluster({
+    services: {
+      'http://mail': () => Response.json({}),
+      'http://ship': () => Response.json({}, { status }),
+      [CHECK]: handlerOf((branch) => barrier.queryPrepared(branch)),
+    },
+  });
+  onTestFinished(() => cluster.close());
+  let attempts = 0;
+  const move = (branch: Branch, cents: number) =>
+    barrier.call(branch, () => {
+      database.exec(`INSERT INTO moves VALUES (${cents})`);
+      attempts += 1;
+      if (attempts <= failures) throw new Error('the connection is lost');
+    });
+  const message = (branch: Branch) =>
+    cluster.client.msg({ gid: branch.deriveGid('receipt') }).add({ action: 'http://mail/receipt' });
+  const debit = async (branch: Branch) => move(branch, -30);
+  cluster.serve(
+    'http://bank/debit',
+    handlerOf(async (branch) => void (await send(message(branch), branch, debit))),
+  );
+  cluster.serve(
+    'http://bank/refund',
+    handlerOf((branch) => void move(branch, 30)),
+  );
+  await cluster.run(
+    cluster.client
+      .saga({ gid: 'g' })
+      .add({ action: 'http://bank/debit', compensate: 'http://bank/refund' })
+      .add({ action: 'http://ship/send', compensate: '' })
+      .submit(),
+  );
+  await cluster.skip('1h');
+  const to = (path: string) => cluster.calls.filter(({ url }) => url.endsWith(path));
+  return {
+    status: (await cluster.run(cluster.client.query('g')))?.status,
+    moves: database.prepare('SELECT cents FROM moves').pluck().all(),
+    receipts: to('/receipt').length,
+    checkBacks: to('/check').map((call) => call.status),
+    lastResponse: (path: string) => to(path).at(-1)?.response,
+  };
+}
+
+it('BW1: the compensation undoes the call that has committed the message', async () => {
+  expect(await saga(within, 409)).toMatchObject({
+    status: 'failed',
+    moves: [-30, 30],
+    receipts: 1,
+  });
+});
+
+it('BW2: a retry sends the message after the check-back has aborted it', async () => {
+  const end = await saga(within, 200, 4);
+  expect(end).toMatchObject({ status: 'succeed', moves: [-30], receipts: 1 });
+  expect(end.checkBacks).toContain(409);
+});
+
+it('a function without a barrier call sends nothing, and says so', async () => {
+  const end = await saga((message, branch) => within(message, branch, async () => 1), 200);
+  expect(end).toMatchObject({ status: 'submitted', receipts: 0 });
+  expect(end.lastResponse('/debit')).toContain('has made no barrier call');
+});
+
+it('a compensation does not skip the work of doAndSubmit silently', async () => {
+  const end = await saga((message, _branch, debit) => message.doAndSubmit(CHECK, debit), 409);
+  expect(end).toMatchObject({ status: 'aborting', moves: [-30] });
+  expect(end.lastResponse('/refund')).toContain('only that of a doAndSubmit');
+});
+
+it("doAndSubmit before the handler's own call leaves that call to the compensation", async () => {
+  const send: Send = async (message, branch, debit) => {
+    await message.doAndSubmit(CHECK, debit);
+    await debit(branch);
+  };
+  expect(await saga(send, 409)).toMatchObject({ status: 'failed', moves: [-30, -30, 30] });
+});

@@ -1,0 +1,26 @@
+// A try over gRPC that requires a receipt.
+
+import { expect, it, onTestFinished } from 'vitest';
+import { BranchCaller } from '../../../src/client/branches/branch-caller.ts';
+import { GrpcChannels } from '../../../src/client/coordinator/grpc-channels.ts';
+import { SYSTEM_DEPS } from '../../../src/client/deps.ts';
+import { BranchError, FailureError, grpcBranchHandler } from '../../../src/client/index.ts';
+import { answerOk, startGrpcService } from '../../helpers/grpc-service.ts';
+
+async function tryAt(handler: Parameters<typeof startGrpcService>[0]) {
+  const [service, channels] = [await startGrpcService(handler), new GrpcChannels()];
+  onTestFinished(() => {
+    channels.close();
+    service.close();
+  });
+  const ids = { gid: 'g', transactionType: 'tcc', branchId: '01', op: 'try' };
+  const url = `${service.address}/busi.Busi/TransIn`;
+  return new BranchCaller(channels, 60_000, SYSTEM_DEPS).call({ ...ids, url, requireReceipt: true });
+}
+
+it("takes a handler's success and refusal, and no other OK", async () => {
+  expect((await tryAt(grpcBranchHandler(async () => Buffer.from('held')))).text).toBe('held');
+  const refuse = grpcBranchHandler(() => Promise.reject(new FailureError('sold out')));
+  await expect(tryAt(refuse)).rejects.toThrow(FailureError);
+  await expect(tryAt(answerOk)).rejects.toThrow(BranchError);
+});

@@ -1,0 +1,91 @@
+// The parts of `requireReceipt` that test/conformance/cases/receipts.ts does not reach.
+
+import { expect, it, onTestFinished } from 'vitest';
+import {
+  branchFromQuery,
+  createRouter,
+  createWorkflow,
+  FailureError,
+  httpAnswerOf,
+} from '../../../src/client/index.ts';
+import type { OperationRequest } from '../../../src/engine/commands/index.ts';
+import { VERSION_GATES } from '../../../src/engine/operations/version-gates.ts';
+import { startCluster } from '../../../src/testing/index.ts';
+
+/** Each URL first gets two error envelopes, and then the response of a hand-written handler. */
+async function behindEnvelope() {
+  const cluster = await startCluster();
+  onTestFinished(() => cluster.close());
+  const callsOf = (path: string) => cluster.calls.filter(({ url }) => url.endsWith(path));
+  cluster.serve('http://bank', ({ url }) => {
+    if (callsOf(new URL(url).pathname).length <= 2) return Response.json({ code: 500 });
+    const answer = httpAnswerOf(undefined, branchFromQuery(url));
+    return new Response(answer.body, answer);
+  });
+  return { cluster, callsOf };
+}
+
+it("a cleanup and the cluster's repeat of a pivot count only with a receipt", async () => {
+  const { cluster, callsOf } = await behindEnvelope();
+  const workflow = createWorkflow({
+    name: 'pay',
+    async run(flow) {
+      const retry = { initialInterval: '1h' } as const;
+      const pay = { url: 'http://bank/pay', pivot: true, barrier: true, retry };
+      flow.onRollback('tell', { url: 'http://bank/tell', requireReceipt: true });
+      if (flow.gid === 'refused') throw new FailureError('no');
+      await flow.call('pay', { ...pay, requireReceipt: true });
+    },
+  });
+  const worker = cluster.client.worker({ callback: 'http://app/callback', workflows: [workflow] });
+  cluster.serve('http://app', createRouter({ '/callback': worker }, { signature: false }).fetch);
+  await cluster.run(worker.start(workflow, undefined, { gid: 'refused' }));
+  await cluster.ended('refused');
+  expect(callsOf('/tell')).toHaveLength(3);
+
+  const handle = await cluster.run(worker.start(workflow, undefined, { gid: 'cancelled' }));
+  await cluster.skip('1s');
+  await cluster.run(handle.cancel('too slow'));
+  await cluster.ended('cancelled');
+  expect(callsOf('/pay').map(({ from }) => from)).toEqual(['program', 'cluster', 'cluster']);
+});
+
+it("a message's receivers count only with a receipt, and its provider needs none", async () => {
+  const { cluster, callsOf } = await behindEnvelope();
+  const message = cluster.client
+    .msg({ gid: 'g', requireReceipt: true })
+    .add({ action: 'http://bank/credit' })
+    .add({ action: 'http://bank/provider', idempotency: 'key' });
+  await cluster.run(message.submit());
+  expect((await cluster.ended('g')).status).toBe('succeed');
+  expect([callsOf('/credit').length, callsOf('/provider').length]).toEqual([3, 1]);
+});
+
+it('a step with an idempotency key cannot require one', async () => {
+  const { cluster } = await behindEnvelope();
+  const step = { action: 'http://bank/pay', idempotency: 'key', requireReceipt: true } as const;
+  await expect(cluster.run(cluster.client.msg().add(step).submit())).rejects.toThrow(
+    'require_receipt is not for a step with idempotency',
+  );
+});
+
+const checkpoint = (event: object) => ({
+  kind: 'changeWorkflow',
+  change: { checkpoint: { events: [event] } },
+});
+const submit = (extensions: object) => ({
+  kind: 'submit',
+  transaction: { options: { extensions } },
+});
+
+it.each([
+  [submit({ requiresReceipt: true }), true],
+  [submit({ steps: [{}, { requiresReceipt: true }] }), true],
+  [submit({ steps: [{ requiresReceipt: false }] }), false],
+  [checkpoint({ type: 'step', requiresReceipt: true }), true],
+  [checkpoint({ type: 'cleanup', compensation: { requiresReceipt: true } }), true],
+  [checkpoint({ type: 'step', compensation: {} }), false],
+])('%j waits for cluster version 18: %s', (request, waits) => {
+  const gates = VERSION_GATES.filter(({ version }) => version === 18);
+  expect(gates.some(({ isUsedBy }) => isUsedBy(request as OperationRequest))).toBe(waits);
+});
