@@ -49,6 +49,14 @@ export const SUITES: readonly Suite[] = [
       needs: ['build', 'debian'],
     },
   ),
+  ...Object.entries({ typescript: {}, go: {}, java: JAVA, python: PYTHON }).map(
+    ([sdk, more]): Suite => ({
+      ...conformance(`orders-${sdk}`, 200, 'sdk', more),
+      vitest: [...projects('conformance'), '--testNamePattern', 'orders: '],
+      env: { CONFORMANCE_SDK: sdk, CONFORMANCE_EVENTS: '4', CONFORMANCE_PATIENCE_MS: '1200000' },
+      coveredBy: sdk === 'typescript' ? 'conformance' : `conformance-${sdk}`,
+    }),
+  ),
   conformance('conformance-bugs', 90, 'bugs', { coveredBy: 'conformance' }),
   conformance('conformance-java-bugs', 40, 'bugs', { ...JAVA, coveredBy: 'conformance-java' }),
   conformance('conformance-python-bugs', 25, 'bugs', {
