@@ -22,7 +22,7 @@ import {
 } from '../databases/index.ts';
 import { fakeCluster } from '../databases/lib/fake-cluster.ts';
 import { type Ledger, openLedger } from '../databases/lib/ledger.ts';
-import { ORMS } from './lib/orms.ts';
+import { ORMS, POSTGRES_ORMS } from './lib/orms.ts';
 import type { Subject } from './lib/subject.ts';
 
 type Handler = (tx: unknown) => Promise<unknown>;
@@ -81,7 +81,7 @@ describe.each(SERVERS)('on %s', (database, start) => {
   const query = (op: string, hints: Record<string, string> = {}): URLSearchParams =>
     new URLSearchParams({ gid, op, trans_type: 'saga', branch_id: '01', ...hints });
 
-  describe.each(ORMS)('%s', (name, open) => {
+  describe.each(isPostgres ? POSTGRES_ORMS : ORMS)('%s', (name, open) => {
     let orm: Subject;
     let barrier: Barrier<unknown>;
     const take: Handler = async (tx) => void (await orm.add(tx, 1, -30));
@@ -478,6 +478,19 @@ describe.each(SERVERS)('on %s', (database, start) => {
           'has committed a part',
         );
         expect(await balances()).toEqual(DEBITED);
+      });
+
+    if (isPostgres)
+      it('fails only the call whose session the database ends', async () => {
+        const lost = run(async (tx) => {
+          await take(tx);
+          await ledger.query(
+            "SELECT pg_terminate_backend(pid, 30000) FROM pg_stat_activity WHERE state = 'idle in transaction'",
+          );
+          await take(tx);
+        });
+        await expect(lost).rejects.toThrow();
+        await expectNothingHappened();
       });
 
     it('discards a read-only connection', async () => {

@@ -19,8 +19,12 @@ interface Tables {
 
 export const openKysely: Open = async ({ kind, url, database }, max) => {
   const isPostgres = kind === 'postgresql';
+  const listening = (): pg.Pool =>
+    new pg.Pool({ connectionString: url, max }).on('connect', (client) =>
+      client.on('error', () => undefined),
+    );
   const dialect = isPostgres
-    ? new PostgresDialect({ pool: new pg.Pool({ connectionString: url, max }) })
+    ? new PostgresDialect({ pool: listening() })
     : new MysqlDialect({
         pool: createPool({ uri: url, connectionLimit: max }) as unknown as MysqlPool,
       });

@@ -13,16 +13,16 @@ export function member(value: unknown, ...path: readonly string[]): unknown {
 /** Replaces a method of one object. `proceed` calls the original, by default with the same arguments. */
 export function wrap(
   target: unknown,
-  name: string,
+  name: string | symbol,
   around: (args: unknown[], proceed: (args?: unknown[]) => Promise<unknown>) => unknown,
 ): void {
-  const original = member(target, name);
+  const original: unknown = Reflect.get(Object(target) as object, name);
   if (typeof original !== 'function') {
     throw new UsageError(
-      `the barrier does not support this version of the ORM, which lacks ${name}()`,
+      `the barrier does not support this version of the ORM, which lacks ${String(name)}()`,
     );
   }
-  (target as Record<string, Method>)[name] = function wrapped(this: unknown, ...args) {
+  (target as Record<string | symbol, Method>)[name] = function wrapped(this: unknown, ...args) {
     return around(
       args,
       (given = args) => (original as Method).apply(this, given) as Promise<unknown>,

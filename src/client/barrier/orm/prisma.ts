@@ -5,6 +5,7 @@ import type { Barrier } from '../barrier.ts';
 import type { OrmAdapter, OrmBarrierOptions, StatementGate } from './adapter.ts';
 import { OrmBarrier } from './barrier.ts';
 import { dialectOf, member, textOf } from './hooks.ts';
+import { type Prisma8Instance, prisma8Adapter } from './prisma-8.ts';
 
 export interface PrismaInstance<Transaction> {
   $transaction(
@@ -60,21 +61,20 @@ function withNestedBatches<Transaction>(tx: Transaction): Transaction {
   }) as Transaction;
 }
 
-/** `prisma` may have extensions. */
+/** `prisma` is the client of Prisma 6, 7 or 8, and may have extensions or middleware. */
 export function prismaBarrier<Transaction>(
-  prisma: PrismaInstance<Transaction>,
+  prisma: PrismaInstance<Transaction> | Prisma8Instance<Transaction>,
   options: OrmBarrierOptions = {},
 ): Barrier<Transaction> {
+  const isolationLevel = options.isolationLevel && LEVELS[options.isolationLevel];
+  if (typeof member(prisma, 'transaction') === 'function' && 'contract' in prisma)
+    return new OrmBarrier(prisma8Adapter(prisma, isolationLevel), options);
   if (member(prisma, '$extends') === undefined) {
-    throw new UsageError('prismaBarrier takes the PrismaClient, and no transaction');
+    throw new UsageError("prismaBarrier takes Prisma's client, and no transaction");
   }
   const client = prisma as unknown as { $extends(extension: object): PrismaInstance<Transaction> };
   const dialect = dialectOf('prismaBarrier', member(prisma, '_activeProvider'));
-  const { isolationLevel } = options;
-  const settings = {
-    timeout: NO_TIMEOUT_MS,
-    ...(isolationLevel && { isolationLevel: LEVELS[isolationLevel] }),
-  };
+  const settings = { timeout: NO_TIMEOUT_MS, ...(isolationLevel && { isolationLevel }) };
   const adapter: OrmAdapter<Transaction> = {
     dialect,
     survivesDisconnect: true,
