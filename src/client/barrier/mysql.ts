@@ -5,6 +5,7 @@ import { isError } from '../core/realms.ts';
 import type { Barrier } from './barrier.ts';
 import { guardMysql } from './guard/drivers.ts';
 import { Guard } from './guard/guard.ts';
+import { borrow } from './held-connection.ts';
 import {
   checkFoundOnMysql,
   checkTrailingSpaces,
@@ -62,9 +63,15 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
   /** Set once the own row is marked as incomplete, to whether that has worked. */
   #markedIncomplete: Promise<boolean> | undefined;
   #isAutocommitSuspended = false;
+  readonly #giveBack: (broken: boolean) => void;
 
-  constructor(connection: Connection, table: string) {
+  constructor(
+    connection: Connection,
+    table: string,
+    giveBack = (broken: boolean): void => (broken ? connection.destroy() : connection.release()),
+  ) {
     this.connection = connection;
+    this.#giveBack = giveBack;
     this.#table = table;
   }
 
@@ -211,8 +218,7 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
   }
 
   release(broken: boolean): void {
-    if (broken || this.#isAutocommitSuspended) this.connection.destroy();
-    else this.connection.release();
+    this.#giveBack(broken || this.#isAutocommitSuspended);
   }
 
   async isStillOpen(): Promise<boolean> {
@@ -239,10 +245,28 @@ export async function openMysqlSession<Connection extends MysqlConnection>(
   return new MysqlSession(await pool.getConnection(), table);
 }
 
-/** Call it as `mysqlBarrier<PoolConnection>(pool)` to give the handler mysql2's own type. */
+async function borrowSession<Connection extends MysqlConnection>(
+  connection: Connection,
+  table: string,
+): Promise<MysqlSession<Connection>> {
+  checkTable(table);
+  const giveBack = await borrow({
+    connection,
+    isInTransaction: () => new MysqlSession(connection, table).isStillOpen(),
+    close: () => connection.destroy(),
+  });
+  return new MysqlSession(connection, table, giveBack);
+}
+
+/**
+ * Call it as `mysqlBarrier<PoolConnection>(pool)` to give the handler mysql2's own type. In place of
+ * the pool it takes a connection that the caller holds, and does not release that.
+ */
 export function mysqlBarrier<Connection extends MysqlConnection = MysqlConnection>(
-  pool: MysqlPool<NoInfer<Connection>>,
+  source: MysqlPool<NoInfer<Connection>> | NoInfer<Connection>,
   { table = DEFAULT_TABLE }: { readonly table?: string } = {},
 ): Barrier<Connection> {
-  return new SqlBarrier(() => openMysqlSession<Connection>(pool, table));
+  return new SqlBarrier(() =>
+    'getConnection' in source ? openMysqlSession(source, table) : borrowSession(source, table),
+  );
 }

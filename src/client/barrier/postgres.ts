@@ -5,6 +5,7 @@ import { isError } from '../core/realms.ts';
 import type { Barrier } from './barrier.ts';
 import { guardPostgres } from './guard/drivers.ts';
 import { Guard } from './guard/guard.ts';
+import { borrow } from './held-connection.ts';
 import { lastValue } from './literals.ts';
 import { type StoredRow, withMissingColumnHint } from './results.ts';
 import { type BarrierRow, endedEarlyError } from './rules.ts';
@@ -60,13 +61,35 @@ export async function openPostgresSession<Connection extends PgConnection>(
   return new PostgresSession(connection, table);
 }
 
+async function borrowSession<Connection extends PgConnection>(
+  connection: Connection,
+  table: string,
+): Promise<PostgresSession<Connection>> {
+  checkTable(table);
+  const giveBack = await borrow({
+    connection,
+    // The two times are equal only in the first statement of a transaction.
+    isInTransaction: async () =>
+      lastValue((await connection.query('SELECT (now() = statement_timestamp())::int')).rows) !==
+      '1',
+    close: () => void (connection as unknown as { end(): Promise<void> }).end(),
+  });
+  return new PostgresSession(connection, table, giveBack);
+}
+
 export class PostgresSession<Connection extends PgConnection> implements SqlSession<Connection> {
   readonly connection: Connection;
   readonly #table: string;
   readonly #statements;
+  readonly release: (broken: boolean) => void;
 
-  constructor(connection: Connection, table: string) {
+  constructor(
+    connection: Connection,
+    table: string,
+    release = (broken: boolean): void => connection.release(broken),
+  ) {
     this.connection = connection;
+    this.release = release;
     this.#table = table;
     this.#statements = barrierStatements('postgres', table);
   }
@@ -153,17 +176,21 @@ export class PostgresSession<Connection extends PgConnection> implements SqlSess
   isReadOnlyError(error: unknown): boolean {
     return isError(error) && 'code' in error && error.code === READ_ONLY_TRANSACTION;
   }
-
-  release(broken: boolean): void {
-    this.connection.release(broken);
-  }
 }
 
-/** Call it as `postgresBarrier<PoolClient>(pool)` to give the handler pg's own type. */
+/**
+ * Call it as `postgresBarrier<PoolClient>(pool)` to give the handler pg's own type. In place of the
+ * pool it takes a client that the caller holds, and does not release that.
+ */
 export function postgresBarrier<Connection extends PgConnection = PgConnection>(
-  pool: PgPool<NoInfer<Connection>>,
+  source: PgPool<NoInfer<Connection>> | NoInfer<Connection>,
   { table = DEFAULT_TABLE }: { readonly table?: string } = {},
 ): Barrier<Connection> {
-  ignoreErrorEvents(pool);
-  return new SqlBarrier(() => openPostgresSession<Connection>(pool, table));
+  ignoreErrorEvents(source);
+  // A client has `connect` too.
+  return new SqlBarrier(() =>
+    'processID' in source
+      ? borrowSession(source as Connection, table)
+      : openPostgresSession(source as PgPool<Connection>, table),
+  );
 }
