@@ -1,101 +1,29 @@
 // `checkHandler`: delivers one call in the ways that a cluster can, and compares the resulting states.
 
 import { inspect, isDeepStrictEqual } from 'node:util';
-import { type BranchHttpAnswer, newGid } from '../client/index.ts';
 import { CLUSTER_OPTIONS, MemoryCluster } from './cluster.ts';
-import { onCommits } from './explore/commits.ts';
-import { connectionReset } from './messages.ts';
+import { HandlerCall, OPS, type Role } from './handler-call.ts';
 import { checkOptions } from './options.ts';
 import type { HandlerCheck, HandlerFixture } from './types.ts';
 
-const OPS = {
-  saga: { action: 'action', compensate: 'compensate' },
-  tcc: { action: 'try', compensate: 'cancel' },
-  workflow: { action: 'action', compensate: 'rollback' },
-  msg: { action: 'action', compensate: 'compensate' },
-};
 const OPTIONS = [
   ...CLUSTER_OPTIONS.filter((name) => name !== 'services'),
   'setup',
   'payload',
   'pattern',
+  'restores',
+  'headers',
 ];
-const ATTEMPTS_MAX = 5;
 /** The virtual time in which the transactions that a handler has started must do their work. */
 const SETTLING_TIME = '1h';
 
-type Role = 'action' | 'compensate';
-type Script = (call: Call) => Promise<unknown>;
+const NAMES = { action: 'the action', compensate: 'the compensation', confirm: 'the confirm' };
 
-/** One call of the handler, with its own state and cluster. */
-class Call {
-  readonly fixture: HandlerFixture;
-  /** The moments at which the last delivery could have been made to fail. */
-  moments: string[] = [];
-  /** Of the last response to the action. */
-  isRefused = false;
-  readonly #check: HandlerCheck;
-  readonly #cluster: MemoryCluster;
-  readonly #gid = newGid();
-
-  constructor(check: HandlerCheck, cluster: MemoryCluster, fixture: HandlerFixture) {
-    this.#check = check;
-    this.#cluster = cluster;
-    this.fixture = fixture;
-  }
-
-  /** Delivers the call once. `failsAt` is an index into `moments`. */
-  async send(role: Role, failsAt?: number): Promise<BranchHttpAnswer> {
-    const { pattern = 'saga', payload = null } = this.#check;
-    const handler = this.fixture[role];
-    if (typeof handler?.serve !== 'function')
-      throw new TypeError(`the ${role} that setup returns must be a branchHandler`);
-    const query = { gid: this.#gid, trans_type: pattern, branch_id: '01', op: OPS[pattern][role] };
-    const moments: string[] = [];
-    this.moments = moments;
-    const serve = (): Promise<BranchHttpAnswer> =>
-      onCommits(
-        (commit, moment) => {
-          commit.fails = moments.length === failsAt;
-          moments.push(moment);
-        },
-        () => handler.serve(query, JSON.parse(JSON.stringify(payload))),
-      );
-    return await this.#cluster.runAs('the handler', serve);
-  }
-
-  /** Repeats the call until it has a result, as the cluster does. */
-  async complete(role: Role): Promise<void> {
-    for (let attempt = 1; ; attempt += 1) {
-      const { status, body } = await this.send(role);
-      if (role === 'action') this.isRefused = status === 409;
-      if (status === 200 || (status === 409 && role === 'action')) return;
-      if (attempt === ATTEMPTS_MAX)
-        throw new Error(
-          `the ${role} still responds with ${status} after ${attempt} attempts: ${body}`,
-        );
-      await this.#cluster.skip('1m');
-    }
-  }
-
-  /** Delivers the action while providers do their work, but their responses are lost. */
-  async sendDuringOutage(): Promise<void> {
-    const { network } = this.#cluster;
-    network.intercept = async (sent) => {
-      const response = await network.deliver(sent);
-      if (network.providerAt(sent.url) !== undefined) throw connectionReset();
-      return response;
-    };
-    // A pending refusal outlasts the first error by itself.
-    await this.send('action');
-    await this.send('action');
-    network.intercept = undefined;
-  }
-}
+type Script = (call: HandlerCall) => Promise<unknown>;
 
 interface Run {
   readonly state: unknown;
-  readonly call: Call;
+  readonly call: HandlerCall;
 }
 
 async function run(check: HandlerCheck, when: string, ...scripts: readonly Script[]): Promise<Run> {
@@ -105,7 +33,7 @@ async function run(check: HandlerCheck, when: string, ...scripts: readonly Scrip
     await cluster.ready();
     const fixture = await cluster.runAs('the setup', async () => await check.setup(cluster));
     teardown = () => fixture.teardown?.();
-    const call = new Call(check, cluster, fixture);
+    const call = new HandlerCall(check, cluster, fixture);
     for (const script of scripts) await script(call);
     await cluster.skip(SETTLING_TIME);
     // A copy, because the next setup may reset the same object.
@@ -133,32 +61,68 @@ async function expectState(
 
 const act: Script = (call) => call.complete('action');
 const undo: Script = (call) => call.complete('compensate');
+const lift: Script = async ({ fixture }) => await fixture.liftRefusal?.();
 
 /** Returns the run with a single delivery. */
 async function checkRepeats(check: HandlerCheck, role: Role): Promise<Run> {
-  const [name, earlier, deliver] =
-    role === 'action' ? ['the action', [], act] : ['the compensation', [act], undo];
+  const name = NAMES[role];
+  const earlier = role === 'action' ? [] : [act];
+  const deliver: Script = (call) => call.complete(role);
   const once = await run(check, `${name} is delivered once`, ...earlier, deliver);
   await expectState(check, once, `${name} is delivered twice`, ...earlier, deliver, deliver);
   for (const [index, moment] of once.call.moments.entries()) {
-    const fail: Script = (call) => call.send(role, index);
+    const fail: Script = (call) => call.complete(role, index);
     await expectState(
       check,
       once,
       `${name} fails ${moment} a commit and is retried`,
       ...earlier,
       fail,
-      deliver,
     );
   }
   return once;
 }
 
 async function checkFallback(check: HandlerCheck): Promise<void> {
-  const lift: Script = async ({ fixture }) => await fixture.liftRefusal?.();
   const once = await run(check, 'the fallback is taken', act, lift);
   const when = "the provider's responses are lost, and the refusal is lifted (see declareFallback)";
   await expectState(check, once, when, (call) => call.sendDuringOutage(), lift, act);
+}
+
+async function checkRestoring(check: HandlerCheck, initial: Run, done: Run): Promise<void> {
+  await expectState(check, initial, 'the action is compensated', act, undo);
+  for (const [index, moment] of done.call.moments.entries()) {
+    const when = `the action fails ${moment} a commit and is compensated`;
+    await expectState(check, initial, when, (call) => call.send('action', index), undo);
+  }
+  if (done.call.fixture.liftRefusal === undefined) return;
+  const lifted = await run(check, 'the refusal is lifted', lift);
+  await expectState(
+    check,
+    lifted,
+    'an action without its fallback is compensated',
+    lift,
+    act,
+    undo,
+  );
+}
+
+async function checkCompensation(check: HandlerCheck, initial: Run, done: Run): Promise<void> {
+  const undone = await checkRepeats(check, 'compensate');
+  const hasEffect = !done.call.isRefused && !isDeepStrictEqual(done.state, initial.state);
+  if (hasEffect && isDeepStrictEqual(undone.state, done.state))
+    throw new Error('The compensation changes nothing. Do it and its action use the same barrier?');
+  // Nobody waits for the response of a late action, so it may be an error.
+  const late: Script = (call) => call.send('action');
+  await expectState(check, initial, 'the compensation arrives before the action', undo, late, late);
+  if (check.restores === true) await checkRestoring(check, initial, done);
+}
+
+function checkFixture({ pattern, restores }: HandlerCheck, fixture: HandlerFixture): void {
+  if (fixture.confirm !== undefined && pattern !== 'tcc')
+    throw new TypeError("a confirm needs the pattern 'tcc'");
+  if (restores === true && fixture.compensate === undefined)
+    throw new TypeError('restores needs a compensation');
 }
 
 export async function runHandlerCheck(check: HandlerCheck): Promise<void> {
@@ -168,16 +132,16 @@ export async function runHandlerCheck(check: HandlerCheck): Promise<void> {
       `pattern must be one of ${Object.keys(OPS).join(', ')}, got ${check.pattern}`,
     );
   const initial = await run(check, 'nothing is delivered');
+  checkFixture(check, initial.call.fixture);
   await expectState(check, initial, 'the setup runs again');
   const done = await checkRepeats(check, 'action');
   const { fixture, isRefused } = done.call;
-  if (!isRefused && isDeepStrictEqual(done.state, initial.state))
+  // A try may leave all work to its confirm.
+  const confirms = fixture.confirm !== undefined && !isRefused;
+  const ended = confirms ? await checkRepeats(check, 'confirm') : done;
+  if (!isRefused && isDeepStrictEqual(ended.state, initial.state))
     throw new Error('The action succeeds without changing the state. Does it await its writes?');
   // A message's refusal is retried, so a fallback that is safe there is safe in every pattern.
   if (fixture.liftRefusal !== undefined) await checkFallback({ ...check, pattern: 'msg' });
-  if (fixture.compensate === undefined) return;
-  const undone = await checkRepeats(check, 'compensate');
-  if (!isRefused && isDeepStrictEqual(undone.state, done.state))
-    throw new Error('The compensation changes nothing. Do it and its action use the same barrier?');
-  await expectState(check, initial, 'the compensation arrives before the action', undo, act);
+  if (fixture.compensate !== undefined) await checkCompensation(check, initial, done);
 }

@@ -304,10 +304,15 @@ export interface Finding {
   readonly seed: string;
 }
 
+/** A `branchHandler`, or a URL that `setup` has served, so that the application's middleware runs. */
+export type HandlerTarget = Pick<BranchHandler, 'serve'> | string;
+
 /** A handler with its state, as `checkHandler` gets it from the test's `setup`. */
 export interface HandlerFixture {
-  readonly action: Pick<BranchHandler, 'serve'>;
-  readonly compensate?: Pick<BranchHandler, 'serve'>;
+  readonly action: HandlerTarget;
+  readonly compensate?: HandlerTarget;
+  /** Needs the pattern `tcc`, in which the action is the try, and the compensation the cancel. */
+  readonly confirm?: HandlerTarget;
   /** Returns what must not depend on repeats, such as balances. It may await background work. */
   readonly state: () => unknown;
   /** For a handler with a fallback: removes the cause of the refusal, as by topping up a wallet. */
@@ -322,4 +327,8 @@ export interface HandlerCheck<Client = AssentClient>
   readonly payload?: unknown;
   /** Decides the ops of the calls. A message has no compensation. Default: `saga`. */
   readonly pattern?: 'saga' | 'tcc' | 'workflow' | 'msg';
+  /** The compensation must restore the first state, also after a failed action or a fallback. */
+  readonly restores?: boolean;
+  /** Sent with each call to a URL. */
+  readonly headers?: Readonly<Record<string, string>>;
 }

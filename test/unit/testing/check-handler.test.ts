@@ -1,5 +1,7 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
+import express from 'express';
 import Database from 'libsql';
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import {
   type Branch,
   barrierSchema,
@@ -8,6 +10,7 @@ import {
   createWorkflow,
   FailureError,
   newGid,
+  serveBranch,
   sqliteBarrier,
 } from '../../../src/client/index.ts';
 import { checkHandler, explore, type TestCluster } from '../../../src/testing/index.ts';
@@ -27,6 +30,7 @@ function bankIn(cluster: TestCluster) {
       more?.();
     });
   return {
+    barrier,
     insert,
     move,
     write,
@@ -48,7 +52,10 @@ function bankIn(cluster: TestCluster) {
   };
 }
 
-type Code = (bank: ReturnType<typeof bankIn>, branch: Branch) => unknown;
+type Code = (
+  bank: ReturnType<typeof bankIn> & { charges?: Set<string> },
+  branch: Branch,
+) => unknown;
 
 const check = (action: Code, compensate?: Code) =>
   checkHandler({
@@ -111,6 +118,135 @@ it.each<[string, string, Code]>([
 it('finds an idempotent action that its compensation misses, or does not block', async () => {
   await expect(check(setWrites(1), refund)).rejects.toThrow('compensation changes nothing');
   await expect(check(setWrites(1), setWrites(0))).rejects.toThrow('arrives before the action');
+});
+
+describe('restores', () => {
+  const restoring = (action: Code, compensate: Code, isCovered = true) =>
+    checkHandler({
+      restores: true,
+      setup(cluster) {
+        const bank = bankIn(cluster);
+        bank.outside.isCovered = isCovered;
+        const charges = new Set<string>();
+        const withCard = { ...bank, charges };
+        return {
+          action: branchHandler((branch) => action(withCard, branch)),
+          compensate: branchHandler((branch) => compensate(withCard, branch)),
+          state: () => [bank.state(), charges.size],
+          liftRefusal: () => Object.assign(bank.outside, { isCovered: true }),
+        };
+      },
+    });
+  const pay: Code = async ({ move, outside, charges }, branch) => {
+    try {
+      move(branch, 5, () => {
+        if (!outside.isCovered) throw new FailureError('no funds');
+      });
+    } catch (error) {
+      if (!(error instanceof FailureError)) throw error;
+      await branch.declareFallback();
+      charges?.add(branch.gid);
+    }
+  };
+  const refundCard: Code = ({ charges }, { gid }) => charges?.delete(gid);
+
+  it('passes a refund of the wallet and of the fallback', async () => {
+    const both: Code = (bank, branch) => [refund(bank, branch), refundCard(bank, branch)];
+    await expect(restoring(pay, both, false)).resolves.toBeUndefined();
+  });
+
+  it('finds a refund that debits again, or misses either way to pay', async () => {
+    await expect(restoring(debit, debit)).rejects.toThrow('When the action is compensated');
+    await expect(restoring(pay, refund, false)).rejects.toThrow('changes nothing');
+    const cardOnly: Code = (bank, branch) => [bank.move(branch, 0), refundCard(bank, branch)];
+    await expect(restoring(pay, cardOnly, false)).rejects.toThrow('without its fallback');
+  });
+});
+
+describe('a confirm', () => {
+  const tcc = (action: Code, confirm: Code, compensate: Code) =>
+    checkHandler({
+      pattern: 'tcc',
+      restores: true,
+      setup(cluster) {
+        const bank = bankIn(cluster);
+        const handler = (code: Code) => branchHandler((branch) => code(bank, branch));
+        const [tried, cancel] = [handler(action), handler(compensate)];
+        return { action: tried, compensate: cancel, confirm: handler(confirm), state: bank.state };
+      },
+    });
+  const nothing: Code = () => undefined;
+
+  it.each<[string, Code, Code, Code]>([
+    ['both phases', debit, debit, refund],
+    ['the try', debit, nothing, refund],
+    ['the confirm', nothing, debit, nothing],
+  ])('passes with work in %s', async (_, action, confirm, cancel) => {
+    await expect(tcc(action, confirm, cancel)).resolves.toBeUndefined();
+  });
+
+  it('is found without a barrier', async () => {
+    const checked = tcc(debit, (bank) => bank.insert(5), refund);
+    await expect(checked).rejects.toThrow('the confirm is delivered twice');
+  });
+});
+
+it("passes a message in the handler's barrier call, and a remembered result", async () => {
+  const checked = checkHandler({
+    setup(cluster) {
+      const { barrier, insert, state } = bankIn(cluster);
+      const checkBack = branchHandler((branch) => barrier.queryPrepared(branch));
+      cluster.serve('http://shop', createRouter({ '/check': checkBack }, { signature: false }));
+      const action = branchHandler((branch) =>
+        cluster.client
+          .msg({ gid: branch.deriveGid('receipt') })
+          .add({ action: 'http://mail' })
+          .doAndSubmitWithin(branch, 'http://shop/check', async () =>
+            barrier.remember(branch, () => {
+              insert(5);
+              return 5;
+            }),
+          ),
+      );
+      const compensate = branchHandler((branch) =>
+        barrier.undo<number>(branch, (_, cents) => insert(-cents)),
+      );
+      return { action, compensate, state };
+    },
+  });
+  await expect(checked).resolves.toBeUndefined();
+});
+
+describe('a URL', () => {
+  const served = (hasEnvelope: boolean) =>
+    checkHandler({
+      restores: true,
+      headers: { price: '5' },
+      setup(cluster) {
+        const bank = bankIn(cluster);
+        const prices = new AsyncLocalStorage<number>();
+        const move = (branch: Branch, sign: number): unknown =>
+          bank.move(branch, sign * (prices.getStore() ?? 0));
+        const routes = { '/refund': branchHandler((branch) => move(branch, -1)) };
+        const app = express()
+          .use((request, _, next) => prices.run(Number(request.headers['price']), next))
+          .use(createRouter(routes, { signature: false, onError: () => undefined }).express)
+          .post('/debit', async (request, response) => {
+            const answer = await serveBranch(request.url, async (branch) => move(branch, 1));
+            response.writeHead(hasEnvelope ? 200 : answer.status, answer.headers).end(answer.body);
+          });
+        cluster.serve('http://shop', app);
+        return { action: 'http://shop/debit', compensate: 'http://shop/refund', state: bank.state };
+      },
+    });
+
+  it("is called through the application's middleware", async () => {
+    await expect(served(false)).resolves.toBeUndefined();
+  });
+
+  it('is found to respond to an error with 200', async () => {
+    await expect(served(true)).rejects.toThrow('the action fails before a commit and is retried');
+  });
 });
 
 it('explore replays after every step, and so finds one that sets an outer variable', async () => {
