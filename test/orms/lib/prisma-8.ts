@@ -4,7 +4,7 @@ import { expectTypeOf } from 'vitest';
 import { type Barrier, prismaBarrier } from '../../../src/client/index.ts';
 import { type Open, subject } from './subject.ts';
 
-const contract = defineContract(
+export const contract = defineContract(
   { requiredCapabilities: [...postgres15, ...postgresDriver] },
   ({ field, model, type }) => ({
     models: {
