@@ -71,6 +71,7 @@ export default tseslint.config(
       'bench/workflows/peers',
       'examples/nestjs',
       'test/host/app',
+      'test/host/values.test.ts',
       'test/orms/generated',
     ],
   },
