@@ -91,8 +91,10 @@ const routerOf = ({ handler }: Site) =>
   createRouter({ '/handler': handler }, { signature: false, onError: () => undefined });
 
 async function serveExpress(site: Site): Promise<Served> {
-  const onError: ErrorRequestHandler = (error, _request, response, _next) =>
-    void response.status(statusOf(site, error)).json({ error: String(error) });
+  const onError: ErrorRequestHandler = (error, _request, response, next) => {
+    if (response.headersSent) next(error);
+    else response.status(statusOf(site, error)).json({ error: String(error) });
+  };
   const server = express()
     .use([...middlewareOf(site)])
     .use(routerOf(site).express)
