@@ -1,5 +1,6 @@
 // Validates a request that declares a schedule. Its transaction goes through the parser of submits.
 
+import { isUtf8 } from 'node:buffer';
 import type { CheckedInputOf } from '../../contract/index.ts';
 import { validateInput } from '../../engine/execution/index.ts';
 import type { ReadableState } from '../../engine/state/index.ts';
@@ -122,6 +123,9 @@ function problemOf(transaction: TransactionInput, { egress }: Deps): string | un
   if (type !== 'workflow' && steps === undefined) return 'steps must not be empty';
   if (type === 'workflow' && (protocol !== 'http' || queryPrepared === undefined))
     return 'a workflow needs the protocol http, and its callback URL as query_prepared';
+  // A template stores its payloads as text.
+  if (transaction.payloads?.every((payload) => isUtf8(payload)) === false)
+    return 'the payloads of a schedule must be UTF-8';
   const labels = Object.keys(options.extensions?.labels ?? {});
   if (labels.length > LABELS_MAX || labels.includes(SCHEDULE_LABEL))
     return `labels must be at most ${LABELS_MAX}, and none named ${SCHEDULE_LABEL}, which each run gets`;

@@ -126,7 +126,7 @@ export class TransactionBodyReader {
       gid: this.#gid(readText(fields, 'gid')),
       type: readText(fields, 'trans_type'),
       steps: rawSteps(readList(fields, 'steps')),
-      payloads: readList(fields, 'payloads').map(readPayload),
+      payloads: readList(fields, 'payloads').map(readPayloadOfStep),
       queryPrepared: readText(fields, 'query_prepared'),
       protocol: readText(fields, 'protocol'),
       customData: readText(fields, 'custom_data'),
@@ -142,7 +142,7 @@ export class TransactionBodyReader {
    * @throws UnreadableBodyError unless it is a flat map of strings; InvalidRequestError
    */
   readRegistration(text: string): RegistrationInput {
-    const texts = this.#readFlatMap(text);
+    const { texts, payload } = this.#readFlatMap(text);
     const of = (name: (typeof BRANCH_NAMES)[number]): string => texts.get(name) ?? '';
     return registrationInput(
       {
@@ -150,18 +150,18 @@ export class TransactionBodyReader {
         type: of('trans_type'),
         branchId: of('branch_id'),
         texts,
-        payload: Buffer.from(of('data')),
+        payload,
       },
       this.limits,
     );
   }
 
-  #readFlatMap(text: string): ReadonlyMap<string, string> {
+  #readFlatMap(text: string): { texts: ReadonlyMap<string, string>; payload: Uint8Array } {
     try {
       const fields = this.#branchFields.read(text);
       const texts = new Map<string, string>();
-      for (const name of BRANCH_NAMES) texts.set(name, readText(fields, name));
-      return texts;
+      for (const name of BRANCH_NAMES) if (name !== 'data') texts.set(name, readText(fields, name));
+      return { texts, payload: readPayload(fields.get('data') ?? null, 'data') };
     } catch (error) {
       if (error instanceof InvalidRequestError) throw new UnreadableBodyError(error.message);
       throw error;
@@ -173,10 +173,21 @@ export class TransactionBodyReader {
   }
 }
 
-function readPayload(value: unknown, position: number): Uint8Array {
+function readPayloadOfStep(value: unknown, position: number): Uint8Array {
+  return readPayload(value, `payloads[${position}]`);
+}
+
+/** Bytes that are not text, such as a protobuf message, come as `{"base64":"…"}`. */
+function readPayload(value: unknown, field: string): Uint8Array {
   if (value === null) return Buffer.alloc(0);
-  if (typeof value !== 'string') throw wrongType(`payloads[${position}]`, 'a string', value);
-  return Buffer.from(wellFormed(value));
+  if (typeof value === 'string') return Buffer.from(wellFormed(value));
+  const { base64, ...others } = value as JsonObject;
+  if (typeof base64 !== 'string' || Object.keys(others).length > 0)
+    throw wrongType(field, 'a string', value);
+  const bytes = Buffer.from(base64, 'base64');
+  // The decoder skips what it cannot read.
+  if (bytes.toString('base64') === base64) return bytes;
+  throw new InvalidRequestError(`${field}.base64 must be base64 with padding, on one line`);
 }
 
 function readExtensions(fields: TransactionFields): JsonObject | undefined {

@@ -82,6 +82,23 @@ describe('11.30: what a strict parser would refuse', () => {
   });
 });
 
+describe('a payload that is not text (docs/protocol.md §1.3)', () => {
+  const sagaWith = (payload: object): object => saga({ steps: [{}], payloads: [payload] });
+
+  it('comes in base64, and keeps its bytes', async () => {
+    const { payloads = [] } = await accepted(sagaWith({ base64: 'CJYB' }));
+    expect(payloads.map((payload) => [...payload])).toEqual([[0x08, 0x96, 0x01]]);
+  });
+
+  it.each(['CJY', 'CJ*YB', 'CJ-_'])('is refused as %s', async (base64) => {
+    expect(await refused(sagaWith({ base64 }))).toContain('payloads[0].base64 must be base64');
+  });
+
+  it('has no other key', async () => {
+    expect(await refused(sagaWith({ base64: 'CJYB', a: 1 }))).toContain('must be a string');
+  });
+});
+
 describe('wrong types are errors that name field, value and what is allowed', () => {
   it.each([
     [saga({ gid: 1 }), 'gid must be a string, got 1'],
