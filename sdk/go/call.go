@@ -22,6 +22,8 @@ const (
 	redirectsMax = 10
 	// Far above what can be recorded. It bounds the memory that one response takes.
 	serviceResponseBytesMax = 16 << 20
+
+	noReceipt = " without the required receipt (the header Assent-Barrier), so it may come from an error handler or a login page"
 )
 
 var redirects = []int{301, 302, 303, 307, 308}
@@ -51,6 +53,10 @@ func (c conn) Call(ctx context.Context, call core.Call) core.Response {
 		if answer.Status == http.StatusOK {
 			response.ErrorKind = "bad_answer"
 		}
+	} else if answer.lacksReceipt(call, response.Verdict) {
+		response.Verdict, response.Detail = core.Unknown, answered(answer.Response, noReceipt)
+		// The service may have acted, whatever the status says.
+		response.ErrorKind, response.Indirect = "bad_answer", answer.Redirect != nil || answer.repeated
 	}
 	return response
 }
@@ -72,7 +78,11 @@ func (c *Client) callBranch(ctx context.Context, call core.Call) ([]byte, error)
 	case lost != nil:
 		return nil, fmt.Errorf("%w: %s %s", ErrOutcomeUnknown, shown, lost.Reason)
 	}
-	switch text := answered(answer.Response, ""); verdict.OfBranch(answer.Response) {
+	result := verdict.OfBranch(answer.Response)
+	if answer.lacksReceipt(call, result) {
+		return nil, fmt.Errorf("%w: %s %s", ErrOutcomeUnknown, shown, answered(answer.Response, noReceipt))
+	}
+	switch text := answered(answer.Response, ""); result {
 	case core.Success:
 		return []byte(answer.Text), nil
 	case core.Failure:
@@ -98,6 +108,10 @@ type serviceAnswer struct {
 	retryAfter string
 	receipt    string
 	repeated   bool
+}
+
+func (a *serviceAnswer) lacksReceipt(call core.Call, result core.Verdict) bool {
+	return call.RequireReceipt && (result == core.Success || result == core.Failure) && !core.IsReceipt(a.receipt)
 }
 
 // call sends a request as the cluster would.

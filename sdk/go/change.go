@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"strings"
 
 	"assent.example/assent/internal/core"
 )
@@ -157,10 +158,34 @@ func compare(body txBody, found *record) (differing string, isComplete bool) {
 		return "", true
 	case found.Steps != nil && !slices.EqualFunc(body.Steps, found.Steps, isSameStep):
 		return "steps", true
-	case found.Payloads != nil && !slices.Equal(body.Payloads, found.Payloads):
+	case found.Payloads == nil:
+		return "", false
+	case len(found.Payloads) != len(body.Payloads):
 		return "payloads", true
 	}
-	return "", found.Steps != nil && found.Payloads != nil
+	isComplete = found.Steps != nil
+	for at, sent := range body.Payloads {
+		shown, isShown := found.Payloads[at], true
+		if !sent.isText() {
+			shown, isShown = found.bytesOfStep(at)
+		}
+		if isShown && shown != string(sent) {
+			return "payloads", true
+		}
+		isComplete = isComplete && isShown
+	}
+	return "", isComplete
+}
+
+// bytesOfStep reads a payload from the step's branch, because the list of payloads shows only text exactly.
+func (r *record) bytesOfStep(at int) (payload string, isShown bool) {
+	for _, branch := range r.Branches {
+		// The subscribers of a topic have ids such as 01-02.
+		if step, _, _ := strings.Cut(branch.BranchID, "-"); step == fmt.Sprintf("%02d", at+1) && branch.Op == "action" {
+			return string(branch.Payload), branch.Payload != nil
+		}
+	}
+	return "", false
 }
 
 func isSameStep(sent stepBody, shown map[string]json.RawMessage) bool {

@@ -42,6 +42,8 @@ func SafeToRepeat() HandlerOption { return func(*handlerOptions) {} }
 // The cluster would take these words in a result for the outcome.
 var escapeWords = strings.NewReplacer("FAILURE", `\u0046AILURE`, "ONGOING", `\u004fNGOING`)
 
+var errPanicked = errors.New("the handler has panicked")
+
 // Handler serves a branch. It decodes the JSON payload, puts the branch into the context, and sends the
 // result as JSON. An error is sent as by [Respond], so fn refuses with [Fail].
 //
@@ -79,6 +81,13 @@ func Handler[In, Out any](fn func(ctx context.Context, in In) (Out, error), opti
 		}
 		ctx := core.WithBranch(WithTrace(r.Context(), r.Header), branch)
 		var result []byte
+		hasReturned := false
+		// The panic goes on to the host's recovery, whose response must not decide the outcome.
+		defer func() {
+			if !hasReturned {
+				RespondContext(ctx, w, errPanicked)
+			}
+		}()
 		err = core.ScopeFrom(ctx).Run(ErrUsage, func() error {
 			out, err := fn(ctx, in)
 			if err != nil {
@@ -89,7 +98,8 @@ func Handler[In, Out any](fn func(ctx context.Context, in In) (Out, error), opti
 			}
 			return nil
 		})
-		w.Header().Set(core.ReceiptHeader, core.ScopeFrom(ctx).Receipt())
+		hasReturned = true
+		InjectReceipt(ctx, w.Header())
 		if err == nil {
 			core.WriteJSON(w, http.StatusOK, []byte(escapeWords.Replace(string(result))))
 			return

@@ -38,6 +38,8 @@ type MsgStep struct {
 	// Outcome replaces the transaction's rule.
 	Outcome     *Outcome
 	Idempotency *Idempotency
+	// RequireReceipt replaces the transaction's option, unless it is nil.
+	RequireReceipt *bool
 }
 
 // SubmitMsg sends a message that depends on no local transaction, or one that [Client.PrepareMsg] has
@@ -106,7 +108,7 @@ func (c *Client) doAndSubmit(ctx context.Context, gid string, msg Msg, fn func(c
 	ctx = context.WithoutCancel(ctx)
 	local := scope.Local()
 	hasBarrier := local.CheckBack != nil || local.HasOthers
-	switch verdict := c.checkBack(ctx, local, core.Call{Branch: *branch, Method: http.MethodGet, URL: msg.CheckBack, Header: msg.Options.Headers}); {
+	switch verdict := c.checkBack(ctx, local, core.Call{Branch: *branch, Method: http.MethodGet, URL: msg.CheckBack, Header: msg.Options.Headers, RequireReceipt: msg.Options.RequireReceipt}); {
 	case verdict == nil:
 		return afterCommit(errors.Join(err, c.change(ctx, submit, body)))
 	case IsFailure(verdict):

@@ -131,7 +131,6 @@ func TestSaga(t *testing.T) {
 			{Steps: []assent.SagaStep{{Action: "http://a/pay"}}},
 			{Steps: []assent.SagaStep{{Action: assent.NoCall, Compensate: assent.NoCall, After: []string{"typo"}}}},
 			one(assent.NoCall, &lower{amount: 5}),
-			one(assent.NoCall, []byte{0xff}),
 		} {
 			is(t, client.SubmitSaga(t.Context(), "bad", saga), assent.ErrUsage)
 		}

@@ -1,6 +1,7 @@
 package assent
 
 import (
+	"context"
 	"errors"
 	"net/http"
 
@@ -9,6 +10,8 @@ import (
 
 // Respond writes a branch's response: 200 for nil, 409 for a failure (see [IsFailure]), 425 for
 // [ErrOngoing], and otherwise 500, which the cluster retries. The body has the error's text.
+//
+// It sends no receipt, so a handler with a barrier uses [RespondContext].
 func Respond(w http.ResponseWriter, err error) {
 	switch {
 	case err == nil:
@@ -21,6 +24,21 @@ func Respond(w http.ResponseWriter, err error) {
 		respondError(w, http.StatusInternalServerError, core.MixedRefusal+err.Error())
 	default:
 		respondError(w, http.StatusInternalServerError, err.Error())
+	}
+}
+
+// RespondContext is [Respond] with the barrier's receipt, which [TxOptions].RequireReceipt demands, and without which
+// the cluster does not trust a pivot's refusal after a lost response. Ctx is the result of [WithBranch].
+func RespondContext(ctx context.Context, w http.ResponseWriter, err error) {
+	InjectReceipt(ctx, w.Header())
+	Respond(w, err)
+}
+
+// InjectReceipt adds the receipt to a response that a handler writes itself, as one with a result. Call it after the
+// last barrier call. It adds nothing if the context has no branch.
+func InjectReceipt(ctx context.Context, header http.Header) {
+	if scope := core.ScopeFrom(ctx); scope != nil {
+		header.Set(core.ReceiptHeader, scope.Receipt())
 	}
 }
 

@@ -53,6 +53,8 @@ type SagaStep struct {
 	UsesBarrier bool
 	// ReadOnly marks a step without an effect. Like a Pivot, it needs no Compensate.
 	ReadOnly bool
+	// RequireReceipt replaces the transaction's option for the action and its compensation, unless it is nil.
+	RequireReceipt *bool
 }
 
 // CancelQueuedSaga ends a saga that still waits for its concurrency key, without any effect. If it has got the key,
@@ -134,7 +136,7 @@ func (s Saga) body(gid string) (txBody, error) {
 	}
 	orders := map[int][]int{}
 	for at, step := range s.Steps {
-		added, err := body.addStep(MsgStep{Name: step.Name, Action: step.Action, Payload: step.Payload, Headers: step.Headers, Outcome: step.Outcome, Idempotency: step.Idempotency})
+		added, err := body.addStep(MsgStep{Name: step.Name, Action: step.Action, Payload: step.Payload, Headers: step.Headers, Outcome: step.Outcome, Idempotency: step.Idempotency, RequireReceipt: step.RequireReceipt})
 		if err != nil {
 			return body, err
 		}

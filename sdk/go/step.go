@@ -20,6 +20,7 @@ type stepBody struct {
 	Pivot              bool              `json:"pivot,omitempty"`
 	Barrier            bool              `json:"barrier,omitempty"`
 	ReadOnly           bool              `json:"read_only,omitempty"`
+	RequireReceipt     *bool             `json:"require_receipt,omitempty"`
 	Inputs             map[string]string `json:"inputs,omitempty"`
 	CompensateInputs   map[string]string `json:"compensate_inputs,omitempty"`
 	Idempotency        *idempotencyBody  `json:"idempotency,omitempty"`
@@ -65,7 +66,7 @@ func (t *txBody) addStep(step MsgStep) (*stepBody, error) {
 	if err != nil {
 		return nil, err
 	}
-	body := stepBody{Action: action, Name: step.Name, Headers: step.Headers, Outcome: step.Outcome}
+	body := stepBody{Action: action, Name: step.Name, Headers: step.Headers, Outcome: step.Outcome, RequireReceipt: step.RequireReceipt}
 	if key := step.Idempotency; key != nil {
 		if err := cmp.Or(checkDuration(place+"Idempotency.Lifetime", key.Lifetime), checkDuration(place+"Idempotency.LookupSettleTime", key.LookupSettleTime)); err != nil {
 			return nil, err
@@ -80,13 +81,16 @@ func (t *txBody) addStep(step MsgStep) (*stepBody, error) {
 			if body.CompensatePayload, err = payloadText(place+"Idempotency.CompensatePayload", key.CompensatePayload); err != nil {
 				return nil, err
 			}
+			if !wirePayload(body.CompensatePayload).isText() {
+				return nil, usagef("%sIdempotency.CompensatePayload is not UTF-8", place)
+			}
 		}
 		body.Idempotency.InBody = core.HasKeyPlaceholder(payload) || core.HasKeyPlaceholder(body.CompensatePayload)
 	} else if body.Outcome == nil && isHTTP(action) {
 		// A server that would ignore the transaction's rule rejects it here.
 		body.Outcome = t.Outcome
 	}
-	t.Steps, t.Payloads = append(t.Steps, body), append(t.Payloads, payload)
+	t.Steps, t.Payloads = append(t.Steps, body), append(t.Payloads, wirePayload(payload))
 	return &t.Steps[len(t.Steps)-1], nil
 }
 

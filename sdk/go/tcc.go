@@ -3,11 +3,11 @@ package assent
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
+	"sync/atomic"
 
 	"assent.example/assent/internal/core"
 )
@@ -28,6 +28,8 @@ type TCC struct {
 	// protocol is empty for nested branches, because only the initiator knows it.
 	protocol string
 	scope    *core.Scope
+
+	requiresReceipt atomic.Bool
 }
 
 // A TCCBranch needs all three URLs. Use [NoCall] where there is nothing to do.
@@ -56,6 +58,7 @@ func (c *Client) RunTCC(ctx context.Context, gid string, options TxOptions, fn f
 		return err
 	}
 	tcc := &TCC{client: c, gid: gid, headers: options.Headers, protocol: body.Protocol, scope: new(core.Scope)}
+	tcc.requiresReceipt.Store(options.RequireReceipt)
 	hasReturned := false
 	defer func() {
 		if !hasReturned {
@@ -91,6 +94,10 @@ func (c *Client) JoinTCC(ctx context.Context) (*TCC, error) {
 	return &TCC{client: c, gid: branch.GID, parent: branch.BranchID, scope: core.ScopeFrom(ctx)}, nil
 }
 
+// RequireReceipt applies that option of [TxOptions] to the later tries. It is for [Client.JoinTCC], which does not
+// know the transaction's options.
+func (t *TCC) RequireReceipt() { t.requiresReceipt.Store(true) }
+
 // Try registers a branch, so that it can be cancelled, and then calls its Try once. It decodes the JSON of
 // the response into reply, unless that is nil. A *[]byte gets the body as it is.
 //
@@ -123,20 +130,20 @@ func (t *TCC) try(ctx context.Context, number int, branch TCCBranch, reply any) 
 		return usagef("Try must be an HTTP URL, and so must Confirm and Cancel unless BranchProtocol is set")
 	}
 	id := fmt.Sprintf("%s%02d", t.parent, number)
-	registration := map[string]string{"gid": t.gid, "trans_type": "tcc", "branch_id": id, "data": payload, "confirm": confirm, "cancel": cancel}
+	registration := map[string]any{"gid": t.gid, "trans_type": "tcc", "branch_id": id, "data": wirePayload(payload), "confirm": confirm, "cancel": cancel}
 	if err := t.client.do(ctx, http.MethodPost, "registerBranch", registration); err != nil || try == "" {
 		return err
 	}
 	body, err := t.client.callBranch(ctx, core.Call{
 		Branch: Branch{GID: t.gid, TransType: "tcc", BranchID: id, Op: "try"},
-		URL:    try, Header: t.headers, Body: []byte(payload),
+		URL:    try, Header: t.headers, Body: []byte(payload), RequireReceipt: t.requiresReceipt.Load(),
 	})
 	if err != nil || reply == nil {
 		return err
 	}
 	if raw, ok := reply.(*[]byte); ok {
 		*raw = body
-	} else if err := json.Unmarshal(bytes.TrimPrefix(body, []byte("\ufeff")), reply); err != nil {
+	} else if err := core.Unmarshal(bytes.TrimPrefix(body, []byte("\ufeff")), reply); err != nil {
 		return fmt.Errorf("assent: the response to the try of branch %s does not fit %T: %v", id, reply, err)
 	}
 	return nil

@@ -27,6 +27,10 @@ type TxOptions struct {
 	Labels map[string]string
 	// Outcome says what the responses to the cluster's calls mean.
 	Outcome *Outcome
+	// RequireReceipt makes a success or a refusal count only with the receipt that Assent's handlers send, so that a
+	// 200 from an error handler or a login page is retried. It covers all calls, also tries and the check-back,
+	// except those of steps with Idempotency. It needs cluster version 18.
+	RequireReceipt bool
 	// Headers go with every call to a branch.
 	Headers map[string]string
 	// WaitResult makes a submit wait until the transaction has ended, or each branch was tried once. After an
@@ -59,7 +63,7 @@ type txBody struct {
 	GID            string            `json:"gid"`
 	Type           string            `json:"trans_type"`
 	Steps          []stepBody        `json:"steps,omitempty"`
-	Payloads       []string          `json:"payloads,omitempty"`
+	Payloads       []wirePayload     `json:"payloads,omitempty"`
 	CustomData     string            `json:"custom_data,omitempty"`
 	QueryPrepared  string            `json:"query_prepared,omitempty"`
 	RollbackReason string            `json:"rollback_reason,omitempty"`
@@ -110,6 +114,9 @@ func newTxBody(transType, gid string, o TxOptions) (txBody, error) {
 		headers["Assent-Step-Timeouts"] = strings.Join(timeouts, ",")
 	}
 	headers = core.WithConcurrencyKey(core.WithGIDRetention(headers, o.GIDRetention), o.ConcurrencyKey, o.RefuseIfHeld)
+	if o.RequireReceipt {
+		headers = core.WithRequiredReceipt(headers)
+	}
 	return txBody{
 		GID: gid, Type: transType, Protocol: cmp.Or(o.BranchProtocol, "http"),
 		Name: o.Name, Labels: o.Labels, Outcome: o.Outcome, BranchHeaders: headers,
@@ -147,20 +154,4 @@ func wireURL(field, address string) (string, error) {
 
 func isHTTP(address string) bool {
 	return strings.HasPrefix(address, "http:") || strings.HasPrefix(address, "https:")
-}
-
-// payloadText leaves bytes as they are, and encodes anything else as JSON. Nil is null, so that a branch
-// is always called by POST.
-func payloadText(field string, payload any) (string, error) {
-	data, isBytes := payload.([]byte)
-	if !isBytes {
-		var err error
-		if data, err = core.EncodeValue(payload); err != nil {
-			return "", usagef("%s cannot be sent as JSON: %v", field, err)
-		}
-	}
-	if !utf8.Valid(data) {
-		return "", usagef("%s is not UTF-8", field)
-	}
-	return string(data), nil
 }

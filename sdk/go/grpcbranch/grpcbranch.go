@@ -73,7 +73,7 @@ func (i *interceptor) intercept(ctx context.Context, request any, info *grpc.Una
 	}
 	ctx = assent.WithBranch(assent.WithTrace(verified.Context(), verified.Header), branch)
 	scope := core.ScopeFrom(ctx)
-	// It fails only if the method has sent the header itself. A receipt is optional.
+	// It fails only if the method has sent the header itself.
 	defer func() { _ = grpc.SetHeader(ctx, metadata.Pairs(core.ReceiptHeader, scope.Receipt())) }()
 	err = scope.Run(assent.ErrUsage, func() (err error) {
 		reply, err = handler(ctx, request)

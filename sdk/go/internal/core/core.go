@@ -78,6 +78,8 @@ type Call struct {
 	Field        json.RawMessage
 	TrustAnyPage bool
 	Pivot        bool
+	// RequireReceipt makes a success or a refusal count only with a receipt.
+	RequireReceipt bool
 	// BarrierHints are the cluster's parameters for the service's barrier.
 	BarrierHints map[string]string
 }

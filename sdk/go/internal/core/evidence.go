@@ -8,6 +8,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -18,6 +19,11 @@ const (
 	EmptyReceipt  = "none"
 	receiptIDsMax = 16
 )
+
+var validReceipt = regexp.MustCompile(`^(?:none|\d\d(?:\.\d\d){0,15})$`)
+
+// IsReceipt reads the header's value as the cluster does.
+func IsReceipt(value string) bool { return validReceipt.MatchString(value) }
 
 // WithHints adds the cluster's hints, which parameter returns by name.
 func WithHints(branch Branch, parameter func(name string) string) Branch {

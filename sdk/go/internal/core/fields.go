@@ -59,7 +59,12 @@ func hasFieldsOf(tree, wanted any) bool {
 			folded[strings.ToLower(name)] = value
 		}
 		for name, value := range wanted {
-			if field, ok := folded[strings.ToLower(name)]; !ok || !hasFieldsOf(field, value) {
+			// The keys of a map may differ only in case.
+			field, ok := fields[name]
+			if !ok {
+				field, ok = folded[strings.ToLower(name)]
+			}
+			if !ok || !hasFieldsOf(field, value) {
 				return false
 			}
 		}

@@ -51,7 +51,7 @@ func withOption(headers map[string]string, name string, value any) map[string]st
 	if given, ok := headers[header]; ok && (json.Unmarshal([]byte(given), &options) != nil || options == nil) {
 		return headers // The cluster says what is wrong with it.
 	}
-	options[name], _ = Marshal(value) // It is a string or a number.
+	options[name], _ = Marshal(value) // It is a scalar.
 	text, _ := Marshal(options)       // It has only valid JSON.
 	all := map[string]string{}
 	maps.Copy(all, headers)
@@ -74,6 +74,11 @@ func WithConcurrencyKey(headers map[string]string, key string, refuseIfHeld bool
 // WithTryCancelOnTimeout makes a workflow's timeout all or nothing.
 func WithTryCancelOnTimeout(headers map[string]string) map[string]string {
 	return withOption(headers, "on_timeout", "try_cancel")
+}
+
+// WithRequiredReceipt makes the responses to the cluster's calls count only with a receipt.
+func WithRequiredReceipt(headers map[string]string) map[string]string {
+	return withOption(headers, "require_receipt", true)
 }
 
 // RoundUp counts the units of a duration, so that a short one does not become 0, which selects a default.

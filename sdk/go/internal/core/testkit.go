@@ -7,6 +7,19 @@ import "context"
 // ReplayAfterEveryStep takes a worker. Package workflow sets it.
 var ReplayAfterEveryStep func(worker any)
 
+// WatchValues takes a worker, and passes it the values that its workflows store. Package workflow sets it.
+var WatchValues func(worker any, watch ValueWatcher)
+
+// A ValueWatcher may be nil.
+type ValueWatcher func(what string, value any)
+
+// See passes a value on, before it is written as JSON.
+func (watch ValueWatcher) See(what, name string, value any) {
+	if watch != nil {
+		watch(what+" "+name, value)
+	}
+}
+
 // A Probe takes part in the barrier calls of one request.
 type Probe interface {
 	// Commit wraps the commit of a call, and may fail before or after it.
