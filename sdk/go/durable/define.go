@@ -39,7 +39,9 @@ func safeDefaults(function any) workflow.Option { return core.SafeDefaults(funct
 // has a [GIDRetention]. An empty gid stands for a new one, which is safe to retry only with the handle's GID. So the
 // handle is also returned with an [assent.ErrOutcomeUnknown].
 //
-// The error of an invalid input or gid matches [assent.ErrInvalidInput]. A worker that is shutting down still starts
+// The error of an invalid input or gid matches [assent.ErrInvalidInput], unless the workflow exists with that input.
+//
+// A worker that is shutting down still starts
 // the workflow, and the cluster calls another one to run it. A host that is no worker with this workflow needs the
 // option [Callback].
 //

@@ -99,6 +99,11 @@ func ChangedSteps(names ...string) DefineOption { return option{workflow.Changed
 // point or a successful end instead, the workflow is rolled back with that error.
 func StrictErrors() DefineOption { return option{workflow.StrictErrors()} }
 
+// StrictPatches keeps code from running a workflow that has taken a patch which the code lacks, as an earlier version
+// does during a rolling deploy. The workflow gets stuck instead, also in a rollback. It must be in the earlier version
+// already. To remove a patch from running workflows, list "patch:" and its id in [ChangedSteps].
+func StrictPatches() DefineOption { return option{workflow.StrictPatches()} }
+
 // Header adds a header to a call, or to every call, compensation and callback of a workflow. Headers may be stored,
 // so put secrets into the client's credentials.
 func Header(name, value string) interface {
@@ -194,6 +199,10 @@ func Outcome(field assent.OutcomeField) CallOption { return option{workflow.Outc
 
 // TrustAnyPage lets an HTML page, or any response behind a redirect, decide a call. It may be a login page.
 func TrustAnyPage() CallOption { return option{workflow.TrustAnyPage()} }
+
+// RequireReceipt makes a success or a refusal of a call, and of its compensation, count only with the receipt that
+// Assent's handlers send. A 200 from an error handler or a login page is then retried. It needs cluster version 18.
+func RequireReceipt() CallOption { return option{workflow.RequireReceipt()} }
 
 // GID is the id of a child. By default it is made of the parent's gid and the step's name.
 func GID(gid string) ChildOption { return option{workflow.GID(gid)} }

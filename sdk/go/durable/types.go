@@ -143,6 +143,8 @@ type ReplayReport = workflow.ReplayReport
 //	Workflow string
 //	Err      error    // Why it would get stuck, be rolled back or lose a recorded field, or nil.
 //	NewSteps []string // What it would take at its next wake-up, without a signal or a timer.
+//
+//	UnreachedPatches []string // The ids of the patches that it has taken, and that the code does not come to.
 type Finding = workflow.Finding
 
 // The values of [State].

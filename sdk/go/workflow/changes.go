@@ -16,6 +16,9 @@ const (
 
 // compare also notes a compensation that a deploy has added.
 func (e *execution) compare(s *step, recorded *row) error {
+	if err := e.checkPatches(recorded); err != nil {
+		return err
+	}
 	isAdded := s.op == opAction && s.begin.Compensation != nil && recorded.lacksCompensation()
 	if e.def.isSafe {
 		s.keepKind(recorded)
@@ -31,7 +34,7 @@ func (e *execution) compare(s *step, recorded *row) error {
 		e.unrecordable = err
 		return err
 	}
-	e.additions = append(e.additions, &event{Type: "compensation", Name: s.name, Compensation: s.begin.Compensation})
+	e.additions = append(e.additions, &event{Type: "compensation", Name: s.name, Compensation: s.begin.Compensation, RequireReceipt: s.begin.RequireReceipt})
 	return nil
 }
 
@@ -92,16 +95,39 @@ func nounOf(op string) string {
 	return op
 }
 
-// unreached returns the recorded steps that the function has not taken, and must take. Markers are left
-// out, so that a deploy can remove a patch.
+// unreached returns the recorded steps that the function has not taken, and must take. Without StrictPatches,
+// markers are left out, so that a deploy can remove a patch.
 func (e *execution) unreached() []*row {
 	var rows []*row
 	for _, r := range e.journal.steps {
-		if !r.isMarker() && e.find(r.Name) == nil && !e.def.isWaived(r.Name) {
+		if (!r.isMarker() || e.def.hasStrictPatches) && e.isMissed(r) {
 			rows = append(rows, r)
 		}
 	}
 	return rows
+}
+
+func (e *execution) isMissed(r *row) bool { return e.find(r.Name) == nil && !e.def.isWaived(r.Name) }
+
+// checkPatches fails if the function has missed a patch that is on record before this step, or with nil anywhere. Code
+// has no fingerprint, so its repeat or its compensation would otherwise run with the values of the other path.
+func (e *execution) checkPatches(before *row) error {
+	if !e.def.hasStrictPatches {
+		return nil
+	}
+	for _, r := range e.journal.steps {
+		if r == before {
+			break
+		}
+		if r.isMarker() && e.isMissed(r) {
+			return e.missedPatch(r)
+		}
+	}
+	return nil
+}
+
+func (e *execution) missedPatch(marker *row) error {
+	return e.nondeterminism("%s is on record, but the function does not come to its flow.Patched. Deploy the code with that patch, or list %[1]s in ChangedSteps", marker.Name)
 }
 
 // checkInsertions says why the new steps must not run ahead of the recorded ones.
@@ -119,6 +145,9 @@ func (e *execution) checkInsertions() error {
 		})
 		if same >= 0 {
 			return e.nondeterminism("the new step %s does the same as the recorded step %s, and would repeat it. Keep the name, or list both names in ChangedSteps", s.name, unreached[same].Name)
+		}
+		if !e.def.isWaived(s.name) && unreached[0].isMarker() {
+			return e.missedPatch(unreached[0])
 		}
 		if !e.def.isWaived(s.name) {
 			return e.nondeterminism("the new step %s comes before the recorded step %s. Put it behind flow.Patched, or deploy the code that recorded %s", s.name, next, next)

@@ -30,6 +30,7 @@ func (e *execution) childInput(name string, child *definition, input any) (strin
 	if e.recordedStep(name) != nil {
 		return encodeCanonical(input)
 	}
+	e.watcher.See("the input of workflow", child.name, input)
 	return child.encodeInput(input)
 }
 

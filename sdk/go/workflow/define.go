@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"reflect"
 	"slices"
 	"time"
@@ -36,7 +37,8 @@ func (d *definition) isWaived(name string) bool { return slices.Contains(d.chang
 
 // Define makes a workflow of a function. The name is stored with each workflow, so it must stay the same.
 //
-// Options: [Timeout], [TryCancelOnTimeout], [RetryInterval], [GIDRetention], [Header], [ChangedSteps], [StrictErrors].
+// Options: [Timeout], [TryCancelOnTimeout], [RetryInterval], [GIDRetention], [Header], [ChangedSteps], [StrictErrors],
+// [StrictPatches].
 //
 // Deprecated: Use durable.Define, whose steps must say what a rollback does about them. It resumes the workflows
 // that this one has begun.
@@ -52,8 +54,12 @@ func Define[In, Out any](name string, run func(*Flow, In) (Out, error), options 
 	w.def.run = func(flow *Flow, text string) *ending {
 		input, err := decode[In](text)
 		var isAccepted, isRollingBack bool
-		flow.e.co.inside(func() { isAccepted, isRollingBack = len(flow.e.journal.steps) > 0, flow.e.journal.isRollingBack })
-		if err = excuse(err, isAccepted, isRollingBack); err == nil && flow.e.isCheck && !isVoid[In]() {
+		var acceptedMs int64
+		flow.e.co.inside(func() {
+			j := flow.e.journal
+			isAccepted, isRollingBack, acceptedMs = len(j.steps) > 0, j.isRollingBack, j.acceptedMs
+		})
+		if err = excuse(asOf(err, acceptedMs), isAccepted, isRollingBack); err == nil && flow.e.isCheck && !isVoid[In]() {
 			err = checkFields("it", text, input)
 		}
 		if err != nil {
@@ -68,6 +74,7 @@ func Define[In, Out any](name string, run func(*Flow, In) (Out, error), options 
 		if err != nil {
 			return flow.e.endingOfReturn(err)
 		}
+		flow.e.watcher.See("the result of workflow", name, result)
 		text, err = encode(result)
 		if err = cmp.Or(err, core.CheckContent(result)); err != nil {
 			return &ending{err: usagef("the result of workflow %s is not JSON: %v", name, err)}
@@ -144,7 +151,9 @@ func (w *Workflow[In, Out]) definition() *definition { return w.def }
 // only with the handle's GID. So the handle is also returned with an [assent.ErrOutcomeUnknown].
 // With the context of a handler or a step, the new gid follows from that call, so its repeat finds the same workflow.
 //
-// The error of an invalid input or gid matches [assent.ErrInvalidInput]. A worker that is shutting down still
+// The error of an invalid input or gid matches [assent.ErrInvalidInput], unless the workflow exists with that input.
+//
+// A worker that is shutting down still
 // starts the workflow, and the cluster calls another one to run it.
 //
 // Options: [Labels], and [Callback] unless the host is a worker that has this workflow.
@@ -153,6 +162,7 @@ func (w *Workflow[In, Out]) Start(ctx context.Context, host Host, gid string, in
 	if err != nil {
 		return nil, usagef("%v", err)
 	}
+	host.workerOf(w.def).valueWatcher().See("the input of workflow", w.def.name, input)
 	start := func(gid string, isRemembered bool) (err error) {
 		s.isGIDRemembered = isRemembered
 		h, err = w.start(ctx, host, gid, input, s)
@@ -170,11 +180,20 @@ func (w *Workflow[In, Out]) Start(ctx context.Context, host Host, gid string, in
 }
 
 func (w *Workflow[In, Out]) start(ctx context.Context, host Host, gid string, input In, s *settings) (*Handle[Out], error) {
-	text, err := w.def.encodeInput(input)
-	if err = cmp.Or(w.def.err, checkGID(gid), err); err != nil {
+	if err := cmp.Or(w.def.err, checkGID(gid)); err != nil {
 		return nil, err
 	}
 	h := w.Handle(host, gid)
+	text, err := w.def.encodeInput(input)
+	if errors.Is(err, assent.ErrInvalidInput) {
+		err = h.startedWith(ctx, input, s, err)
+		if err == nil || errors.Is(err, assent.ErrOutcomeUnknown) && !errors.Is(err, assent.ErrAlreadyEnded) {
+			return h, err
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
 	if worker := host.workerOf(w.def); worker != nil && s.callback == "" {
 		if err := worker.verifyOnce(ctx); err != nil {
 			return nil, err
@@ -189,6 +208,29 @@ func (w *Workflow[In, Out]) start(ctx context.Context, host Host, gid string, in
 		return nil, err
 	}
 	return h, err
+}
+
+// startedWith returns nil if the workflow exists with this input, which was valid then. The repeat of a start must not
+// say that nothing was done only because a date has passed. Otherwise it returns invalid.
+func (h *handle) startedWith(ctx context.Context, input any, s *settings, invalid error) error {
+	if worker := h.host.workerOf(h.def); worker != nil && s.callback == "" {
+		s.callback = worker.callbacks[0]
+	}
+	text, err := encodeCanonical(input)
+	if err != nil || s.callback == "" {
+		return invalid
+	}
+	// The gid exists, so the start only compares the inputs.
+	if _, err = h.query(ctx, ""); err == nil {
+		_, err = h.host.cluster().start(ctx, newRootRequest(h.def, h.gid, text, s))
+	}
+	switch {
+	case err == nil || errors.Is(err, assent.ErrAlreadyEnded):
+		return err
+	case errors.Is(err, assent.ErrUnavailable):
+		return fmt.Errorf("%w. Whether an earlier call has started it is not known: %w", invalid, assent.ErrOutcomeUnknown)
+	}
+	return invalid
 }
 
 func startSettingsOf(options []Option) (*settings, error) {

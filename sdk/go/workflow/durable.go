@@ -12,6 +12,9 @@ func init() {
 	}
 	core.UsesKey = plainOption("UsesKey", forStep, func(s *settings) { s.usesKey = true })
 	core.ReplayAfterEveryStep = func(worker any) { worker.(interface{ replayAfterEveryStep() }).replayAfterEveryStep() }
+	core.WatchValues = func(worker any, watch core.ValueWatcher) {
+		worker.(interface{ watchValues(core.ValueWatcher) }).watchValues(watch)
+	}
 	core.InvalidOption = func(problem string) any { return invalidOption(problem) }
 }
 

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"assent.example/assent"
+	"assent.example/assent/internal/core"
 )
 
 // An execution runs a workflow's function once against its journal. It does no I/O: it collects the
@@ -68,7 +69,8 @@ type execution struct {
 	onStray func(error)
 	strays  strays
 
-	logger *slog.Logger
+	logger  *slog.Logger
+	watcher core.ValueWatcher
 	// isSilent says that an earlier run has been where the function is, or that it is being unwound.
 	isSilent atomic.Bool
 	// isCheck says that this is the execution of Replay.

@@ -78,6 +78,7 @@ func planSlices[In any](e *execution, name string, child *definition, items []In
 	err := cmp.Or(child.err, checkName(name, "its name"), require(options.Concurrency >= 1 && options.Concurrency <= concurrencyMax, "its concurrency must be from 1 to 200"))
 	for i := 0; i < len(items) && err == nil; i++ {
 		e.co.noteProgress()
+		e.watcher.See("the input of workflow", child.name, items[i])
 		if texts[i], err = encodeItem(items[i]); isIndependent {
 			err = nil
 		} else if err != nil {

@@ -76,7 +76,7 @@ func Step[T any](flow *Flow, name string, code func(context.Context) (T, error),
 
 // StepAsync starts a [Step], and does not wait for it.
 func StepAsync[T any](flow *Flow, name string, code func(context.Context) (T, error), options ...Option) *Future[T] {
-	return begin[T](flow, name, func() (*step, error) { return codeStep(name, code, code, options) })
+	return begin[T](flow, name, func() (*step, error) { return codeStep(name, code, code, flow.e.watcher, options) })
 }
 
 // Step is [Step] for code without a result.
@@ -85,7 +85,7 @@ func (f *Flow) Step(name string, code func(context.Context) error, options ...Op
 		if code == nil {
 			return nil, errNoCode
 		}
-		return codeStep(name, func(ctx context.Context) (Void, error) { return Void{}, code(ctx) }, code, options)
+		return codeStep(name, func(ctx context.Context) (Void, error) { return Void{}, code(ctx) }, code, nil, options)
 	}).Get()
 	return err
 }
@@ -95,7 +95,7 @@ func (f *Flow) Step(name string, code func(context.Context) error, options ...Op
 // Anything else is retried.
 //
 // Options: [Compensation], [Idempotency], [RefusedBy], [Refusals], [Outcome], [Method], [Form], [Header],
-// [TrustAnyPage], [Retry], [Optional], [Timeout], [Pivot], [UsesBarrier], [ReadOnly].
+// [RequireReceipt], [TrustAnyPage], [Retry], [Optional], [Timeout], [Pivot], [UsesBarrier], [ReadOnly].
 func Call[T any](flow *Flow, name, url string, payload any, options ...Option) (T, error) {
 	return CallAsync[T](flow, name, url, payload, options...).Get()
 }
@@ -227,6 +227,7 @@ func (f *Flow) ContinueAsNew(input any) error {
 	if err := f.checkGoroutine("ContinueAsNew"); err != nil {
 		return err
 	}
+	f.e.watcher.See("the input of workflow", f.e.def.name, input)
 	text, err := f.e.def.encodeInput(input)
 	f.e.co.inside(func() {
 		if err != nil {

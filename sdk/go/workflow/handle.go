@@ -130,7 +130,9 @@ func (h *Handle[Out]) Result(ctx context.Context) (result Out, err error) {
 	if v.Status == statusFailed {
 		return result, failedError(h.gid, v)
 	}
-	if result, err = decode[Out](v.Result); err != nil {
+	result, err = decode[Out](v.Result)
+	// This program's own function has returned it, and a date in it may have passed since.
+	if err = excuse(err, h.def.run != nil, false); err != nil {
 		return result, usagef("workflow %s has succeeded, but its result does not fit its type: %v", h.gid, err)
 	}
 	return result, nil

@@ -18,6 +18,7 @@ type journal struct {
 	// undelivered has the recorded results that the function has not got yet.
 	undelivered []*row
 	signals     map[string]string
+	signalsMs   map[string]int64
 	// pendingSignals has the names of the signals without a result, in the order of arrival.
 	pendingSignals []string
 	lateSignals    []string
@@ -28,6 +29,7 @@ type journal struct {
 	isRollingBack bool
 	generation    int
 	startMs       int64
+	acceptedMs    int64
 	scheduledMs   int64
 	latestMs      int64
 }
@@ -37,6 +39,7 @@ func newJournal() *journal {
 		recorded:   map[string]*row{},
 		results:    map[string]*row{},
 		signals:    map[string]string{},
+		signalsMs:  map[string]int64{},
 		generation: 1,
 	}
 }
@@ -47,6 +50,7 @@ func (j *journal) merge(v *view) {
 	j.isRollingBack = v.Status != statusPrepared
 	j.generation = max(1, v.Generation)
 	j.startMs = cmp.Or(j.startMs, v.Run.StartMs)
+	j.acceptedMs = cmp.Or(j.acceptedMs, v.Run.AcceptedMs, j.startMs)
 	if j.scheduledMs == 0 && v.Run.ScheduledMs != 0 {
 		j.scheduledMs = v.Run.ScheduledMs
 	}
@@ -60,6 +64,7 @@ func (j *journal) merge(v *view) {
 		case r.Op == opSignal:
 			if r.Status == statusSucceed {
 				j.addSignal(r.Name, r.Data)
+				j.signalsMs[r.Name] = r.AcceptedMs
 			}
 		case known != nil:
 			*known = *r
@@ -117,9 +122,9 @@ func (j *journal) clone() *journal {
 		if r.NowMs == 0 {
 			r.NowMs = max(j.latestMs, j.startMs)
 		}
-		rows = append(rows, &r, &row{Op: opSignal, Name: r.Name, Status: statusSucceed, Data: j.signals[r.Name]})
+		rows = append(rows, &r, &row{Op: opSignal, Name: r.Name, Status: statusSucceed, Data: j.signals[r.Name], AcceptedMs: j.signalsMs[r.Name]})
 	}
 	clone := newJournal()
-	clone.merge(&view{Status: statusPrepared, Generation: j.generation, Run: &runView{StartMs: j.startMs, ScheduledMs: j.scheduledMs, Journal: rows}})
+	clone.merge(&view{Status: statusPrepared, Generation: j.generation, Run: &runView{StartMs: j.startMs, AcceptedMs: j.acceptedMs, ScheduledMs: j.scheduledMs, Journal: rows}})
 	return clone
 }

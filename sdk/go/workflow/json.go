@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"assent.example/assent/internal/core"
@@ -24,6 +25,13 @@ func (*Void) UnmarshalJSON([]byte) error { return nil }
 // workflow has gone on with stays valid, also if it has a date that has passed since.
 type Validator interface {
 	Validate() error
+}
+
+// A DatedValidator has a rule about the time. A value can wait before the workflow reads it, as an input does for
+// its concurrency key. If Validate then fails, ValidateAsOf decides, with the time at which the cluster accepted it.
+type DatedValidator interface {
+	Validator
+	ValidateAsOf(accepted time.Time) error
 }
 
 // isVoid also holds for struct{}.
@@ -70,7 +78,7 @@ func decode[T any](text string) (value T, err error) {
 	}
 	if ok {
 		if err := validator.Validate(); err != nil {
-			return value, &invalidValue{err, []byte(text), value}
+			return value, &invalidValue{err, []byte(text), value, validator}
 		}
 	}
 	return value, nil

@@ -72,6 +72,7 @@ func stepKey(workflow, gid, branchID, op string) string {
 
 const (
 	keyedSuffix      = "+key"
+	markerPrefix     = "patch:"
 	patchFingerprint = "patch::named"
 )
 

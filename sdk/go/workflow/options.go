@@ -38,12 +38,13 @@ const (
 
 // defineSettings are those that a definition keeps.
 type defineSettings struct {
-	timeout         time.Duration
-	retryInterval   time.Duration
-	gidRetention    time.Duration
-	header          map[string]string
-	changedSteps    []string
-	hasStrictErrors bool
+	timeout          time.Duration
+	retryInterval    time.Duration
+	gidRetention     time.Duration
+	header           map[string]string
+	changedSteps     []string
+	hasStrictErrors  bool
+	hasStrictPatches bool
 
 	triesCancelOnTimeout bool
 	// isSafe says that package durable has defined it.
@@ -73,6 +74,8 @@ type settings struct {
 	unlisted     *assent.UnlistedErrors
 	outcome      *assent.OutcomeField
 	trustAnyPage bool
+
+	requiresReceipt bool
 
 	gid      string
 	callback string
@@ -162,6 +165,13 @@ func RetryInterval(d time.Duration) Option {
 // older workflows. Their results must still fit their types.
 func ChangedSteps(names ...string) Option {
 	return plainOption("ChangedSteps", forDefine, func(s *settings) { s.changedSteps = append(s.changedSteps, names...) })
+}
+
+// StrictPatches keeps code from running a workflow that has taken a patch which the code lacks, as an earlier version
+// does during a rolling deploy. The workflow gets stuck instead, also in a rollback. It must be in the earlier version
+// already. To remove a patch from running workflows, list "patch:" and its id in [ChangedSteps].
+func StrictPatches() Option {
+	return plainOption("StrictPatches", forDefine, func(s *settings) { s.hasStrictPatches = true })
 }
 
 // Header adds a header to a call, or to every call, compensation and callback of a workflow. Those of a
@@ -360,6 +370,12 @@ func Outcome(field assent.OutcomeField) Option {
 // TrustAnyPage lets an HTML page, or any response behind a redirect, decide a call. It may be a login page.
 func TrustAnyPage() Option {
 	return plainOption("TrustAnyPage", forCall, func(s *settings) { s.trustAnyPage = true })
+}
+
+// RequireReceipt makes a success or a refusal of a call, and of its compensation, count only with the receipt that
+// Assent's handlers send. A 200 from an error handler or a login page is then retried. It needs cluster version 18.
+func RequireReceipt() Option {
+	return plainOption("RequireReceipt", forCall, func(s *settings) { s.requiresReceipt = true })
 }
 
 // GID is the id of a child. By default it is made of the parent's gid and the step's name.

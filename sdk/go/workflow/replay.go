@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strings"
 
 	"assent.example/assent"
 	"assent.example/assent/internal/core"
@@ -23,7 +24,7 @@ type ReplayOptions struct {
 // A ReplayReport is the result of [Replay].
 type ReplayReport struct {
 	Replayed int
-	// Findings has the first 1,000 workflows that would stop or take a new step. Omitted counts the others.
+	// Findings has the first 1,000 workflows that would stop, take a new step or miss a patch. Omitted counts the others.
 	Findings []Finding
 	Omitted  int
 }
@@ -36,6 +37,9 @@ type Finding struct {
 	Err error
 	// NewSteps has what it would take at its next wake-up, without a signal or the end of a timer.
 	NewSteps []string
+	// UnreachedPatches has the ids of the patches that the workflow has taken, and that the code does not come to. That
+	// is right if a patch was removed with its old path, and wrong for code from before the patch.
+	UnreachedPatches []string
 }
 
 // Replay runs the functions of the running workflows against their records, to check code before it is deployed.
@@ -58,7 +62,7 @@ func Replay(ctx context.Context, client *assent.Client, options ReplayOptions) (
 		}
 		report.Replayed++
 		switch finding := findingOf(workflows[v.Workflow], gid, v); {
-		case finding.Err == nil && len(finding.NewSteps) == 0:
+		case finding.Err == nil && len(finding.NewSteps) == 0 && len(finding.UnreachedPatches) == 0:
 		case len(report.Findings) < findingsMax:
 			report.Findings = append(report.Findings, finding)
 		default:
@@ -118,6 +122,12 @@ func findingOf(def *definition, gid string, v *view) Finding {
 	for _, s := range e.steps {
 		if slices.Contains(b.events, s.begin) && s.op != opCleanup && s.begin.Fingerprint != patchFingerprint {
 			finding.NewSteps = append(finding.NewSteps, s.name)
+		}
+	}
+	for _, r := range j.steps {
+		// A new step may hold the function up before the patch.
+		if r.isMarker() && e.isMissed(r) && (len(finding.NewSteps) == 0 || !e.wouldReach(r.Name)) {
+			finding.UnreachedPatches = append(finding.UnreachedPatches, strings.TrimPrefix(r.Name, markerPrefix))
 		}
 	}
 	if e.ending != nil {

@@ -88,9 +88,9 @@ func (e *execution) valueOf(s *step, result *row) (value any, end *ending, failu
 		end, failure = failureOf(s, result.Data)
 		return nil, end, failure
 	}
-	data := result.Data
+	data, acceptedMs := result.Data, result.NowMs
 	if s.op == opWait {
-		data = e.journal.signals[s.name]
+		data, acceptedMs = e.journal.signals[s.name], e.journal.signalsMs[s.name]
 	}
 	if s.isItem {
 		return rawResult(data), nil, nil
@@ -104,7 +104,7 @@ func (e *execution) valueOf(s *step, result *row) (value any, end *ending, failu
 	}
 	value, problem := s.decode(data)
 	// A wait has a result only once its signal was valid. An earlier SDK went past any result of a listed step.
-	if problem = excuse(problem, s.op == opWait || (result.isPassed && !isWaived), e.journal.isRollingBack); problem != nil {
+	if problem = excuse(asOf(problem, acceptedMs), s.op == opWait || (result.isPassed && !isWaived), e.journal.isRollingBack); problem != nil {
 		return nil, &ending{err: usagef(succeeded+"does not fit its type: %v. Fix the type or its Validate, or cancel the workflow", s.name, problem)}, nil
 	}
 	if e.isCheck && s.hasOwnResult && !isWaived {

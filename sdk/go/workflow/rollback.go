@@ -36,6 +36,9 @@ func (e *execution) checkCompensable(due *openStep) error {
 	case due.Key != nil && s.begin.Idempotency == nil:
 		// Without its key, a repeat would do the work twice.
 		what = fmt.Sprintf("step %s has begun with an idempotency key, and has none now", due.Name)
+	// A cleanup has no row that would place it before or after a patch.
+	case s.op == opCleanup:
+		return e.checkPatches(nil)
 	default:
 		return nil
 	}

@@ -67,6 +67,7 @@ type run struct {
 	// replaysSteps is for tests. The ends of attempts then wait in unreplayed until the function has begun again.
 	replaysSteps bool
 	unreplayed   []*event
+	watcher      core.ValueWatcher
 }
 
 type runningAttempt struct {
@@ -103,9 +104,9 @@ func (i *inbox) drain() {
 	}
 }
 
-func newRun(ctx context.Context, w wire, def *definition, gid string) *run {
+func newRun(ctx context.Context, w wire, def *definition, gid string, watcher core.ValueWatcher) *run {
 	r := &run{
-		wire: w, def: def, gid: gid, id: assent.NewGID(),
+		wire: w, def: def, gid: gid, id: assent.NewGID(), watcher: watcher,
 		done:       make(chan struct{}),
 		inbox:      inbox{wake: make(chan struct{}, 1)},
 		running:    map[string]runningAttempt{},
@@ -132,7 +133,7 @@ func (r *run) newExecution() *execution {
 		r.wire.Logger().Error("workflow is misused", "gid", r.gid, "workflow", r.def.name, "error", err)
 		r.inbox.post(func() {})
 	})
-	e.logger = r.wire.Logger()
+	e.logger, e.watcher = r.wire.Logger(), r.watcher
 	return e
 }
 

@@ -174,7 +174,7 @@ func (e *execution) deliverSignal(b *batch) bool {
 		}
 		own := &event{Type: "result", Name: name, Status: statusSucceed}
 		_, problem := wait.decode(e.journal.signals[name])
-		if problem == nil {
+		if problem = asOf(problem, e.journal.signalsMs[name]); problem == nil {
 			e.deliver(e.record(own, b), own)
 			return true
 		}
@@ -253,6 +253,7 @@ func (s Signal[T]) Send(ctx context.Context, to Receiver, data T, options ...Opt
 	if err != nil {
 		return err
 	}
+	h.host.workerOf(h.def).valueWatcher().See("the signal", s.name, data)
 	return h.withSignalID(ctx, fields, func() error {
 		return h.signal(ctx, signalRequest{signalFields: *fields, GID: h.gid, Workflow: h.def.name})
 	})

@@ -10,12 +10,13 @@ import (
 
 // A SignalData is a signal with its data, for [Workflow.SignalWithStart].
 type SignalData struct {
+	data   any
 	fields func() (*signalFields, error)
 }
 
 // With takes the data and the options of [Signal.Send], and sends nothing.
 func (s Signal[T]) With(data T, options ...Option) SignalData {
-	return SignalData{func() (*signalFields, error) { return s.fields(data, options) }}
+	return SignalData{data, func() (*signalFields, error) { return s.fields(data, options) }}
 }
 
 // SignalWithStart sends a signal to the workflow with this gid, and in the same commit starts that if it does not
@@ -32,6 +33,8 @@ func (w *Workflow[In, Out]) SignalWithStart(ctx context.Context, host Host, gid 
 		return nil, err
 	}
 	worker := host.workerOf(w.def)
+	worker.valueWatcher().See("the input of workflow", w.def.name, input)
+	worker.valueWatcher().See("the signal", fields.Name, signal.data)
 	if s.callback == "" {
 		if worker == nil {
 			return nil, usagef("this process has no worker with the workflow %s, so SignalWithStart needs the option Callback", w.def.name)

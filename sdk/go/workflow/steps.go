@@ -91,7 +91,7 @@ func (s *settings) checkStep() error {
 	return nil
 }
 
-func codeStep[T any](name string, code func(context.Context) (T, error), source any, options []Option) (*step, error) {
+func codeStep[T any](name string, code func(context.Context) (T, error), source any, watcher core.ValueWatcher, options []Option) (*step, error) {
 	if code == nil {
 		return nil, errNoCode
 	}
@@ -120,6 +120,7 @@ func codeStep[T any](name string, code func(context.Context) (T, error), source 
 		if err != nil {
 			return "", err
 		}
+		watcher.See("the result of step", name, value)
 		return recordOfValue(value), nil
 	}
 	return &step{
@@ -156,7 +157,7 @@ func callStep[T any](def *definition, target string, payload any, options []Opti
 	method, hasResult := cmp.Or(s.method, http.MethodPost), !isVoid[T]()
 	// Without host and query, which differ between environments and hold credentials.
 	content := fmt.Sprintf("%s %s %t %s", method, parsed.EscapedPath(), hasResult, canonical)
-	begin := &event{Type: "step", request: request{URL: target}, Fingerprint: fingerprintOf("call", s.idempotency != nil, content)}
+	begin := &event{Type: "step", request: request{URL: target}, Fingerprint: fingerprintOf("call", s.idempotency != nil, content), RequireReceipt: s.requiresReceipt}
 	var keyed *request
 	if s.idempotency != nil {
 		s.idempotency.InBody = core.HasKeyPlaceholder(body)
@@ -175,7 +176,7 @@ func callStep[T any](def *definition, target string, payload any, options []Opti
 	header := map[string]string{}
 	maps.Copy(header, def.header)
 	maps.Copy(header, s.header)
-	call := &core.Call{Method: method, URL: target, Header: header, Body: []byte(body), RefusedBy: s.refusedBy, TrustAnyPage: s.trustAnyPage}
+	call := &core.Call{Method: method, URL: target, Header: header, Body: []byte(body), RefusedBy: s.refusedBy, TrustAnyPage: s.trustAnyPage, RequireReceipt: s.requiresReceipt}
 	keepsBody := hasResult || (s.compensation != nil && len(s.compensation.Inputs) > 0)
 	return &step{
 		op: opAction, begin: begin, decode: bodyDecoderOf[T](), isOptional: s.isOptional, values: []any{payload, s.compensation.payload()},
@@ -188,6 +189,8 @@ func (s *settings) checkCall() error {
 	switch {
 	case s.idempotency != nil && s.trustAnyPage:
 		return errors.New("TrustAnyPage is not for a step with Idempotency")
+	case s.idempotency != nil && s.requiresReceipt:
+		return errors.New("RequireReceipt is not for a step with Idempotency, because a provider sends no receipt")
 	case s.idempotency == nil && (s.encoding != "" || s.outcome != nil || slices.ContainsFunc(s.refusedBy, isRule)):
 		return errors.New("the options Form, Outcome and Refusals need Idempotency")
 	}
@@ -274,7 +277,7 @@ func callCleanup(target string, payload any) (*step, error) {
 
 // markerStep records a patch as a step that does nothing, and that the function does not wait for.
 func markerStep(id string) *step {
-	name := "patch:" + id
+	name := markerPrefix + id
 	return &step{
 		name: name, op: opAction, begin: &event{Type: "step", Name: name, Fingerprint: patchFingerprint},
 		work:    &work{code: func(context.Context) (string, error) { return "", nil }, timeout: codeTimeout},

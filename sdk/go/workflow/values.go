@@ -5,6 +5,7 @@ package workflow
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"assent.example/assent/internal/core"
 )
@@ -12,8 +13,26 @@ import (
 // An invalidValue has been decoded from text, and fails its Validator.
 type invalidValue struct {
 	error
-	text  []byte
-	value any
+	text      []byte
+	value     any
+	validator Validator
+}
+
+// asOf drops the error if the value was valid when it was accepted. acceptedMs is 0 if that time is not known.
+func asOf(err error, acceptedMs int64) error {
+	var invalid *invalidValue
+	if !errors.As(err, &invalid) || acceptedMs == 0 {
+		return err
+	}
+	if dated, ok := invalid.validator.(DatedValidator); ok && validateAsOf(dated, time.UnixMilli(acceptedMs).UTC()) == nil {
+		return nil
+	}
+	return err
+}
+
+func validateAsOf(dated DatedValidator, accepted time.Time) (err error) {
+	defer recoverInto(&err)
+	return dated.ValidateAsOf(accepted)
 }
 
 // excuse drops a Validator's error about a value that the workflow has gone on with, such as a date that has passed

@@ -55,6 +55,8 @@ type event struct {
 	Barrier      bool          `json:"barrier,omitempty"`
 	ReadOnly     bool          `json:"read_only,omitempty"`
 	KnowsEffects bool          `json:"knows_effects,omitempty"`
+	// RequireReceipt is for the cluster's own calls of a compensation or a pivot.
+	RequireReceipt bool `json:"require_receipt,omitempty"`
 
 	Status  string `json:"status,omitempty"`
 	Data    string `json:"data,omitempty"`
@@ -124,6 +126,8 @@ type row struct {
 	HasCompensation *bool `json:"has_compensation"`
 	Committed       bool  `json:"committed"`
 	NowMs           int64 `json:"now_ms"`
+	// AcceptedMs is that of a signal.
+	AcceptedMs int64 `json:"accepted_ms"`
 	// isPassed says that a step is on record after this result, so the function has accepted it.
 	isPassed bool
 }
@@ -175,6 +179,8 @@ type runView struct {
 	LeaseMs int64  `json:"lease_ms"`
 	Input   string `json:"input"`
 	StartMs int64  `json:"start_ms"`
+	// AcceptedMs is set if the input has waited before the start.
+	AcceptedMs int64 `json:"accepted_ms"`
 	// NowMs is the time of a node on which a test has skipped some.
 	NowMs        int64          `json:"now_ms"`
 	Cleanups     []string       `json:"cleanups"`

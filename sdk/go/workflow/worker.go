@@ -63,6 +63,7 @@ type Worker struct {
 	isVerified   atomic.Bool
 	stepContext  func(context.Context) context.Context
 	replaysSteps atomic.Bool
+	watcher      atomic.Pointer[core.ValueWatcher]
 
 	mu        sync.Mutex
 	isClosed  bool
@@ -122,6 +123,16 @@ func byName(workflows []Definition) (map[string]*definition, error) {
 func (w *Worker) cluster() wire { return w.wire }
 
 func (w *Worker) replayAfterEveryStep() { w.replaysSteps.Store(true) }
+
+func (w *Worker) watchValues(watch core.ValueWatcher) { w.watcher.Store(&watch) }
+
+// valueWatcher is nil outside tests, and for a nil worker.
+func (w *Worker) valueWatcher() core.ValueWatcher {
+	if w == nil || w.watcher.Load() == nil {
+		return nil
+	}
+	return *w.watcher.Load()
+}
 
 func (w *Worker) workerOf(def *definition) *Worker {
 	if w.workflows[def.name] != def {
@@ -210,7 +221,7 @@ func (w *Worker) admit(ctx context.Context, def *definition, gid string, limit i
 	if w.isClosed || len(w.runs) >= limit {
 		return nil
 	}
-	r := newRun(ctx, w.wire, def, gid)
+	r := newRun(ctx, w.wire, def, gid, w.valueWatcher())
 	r.stepContext, r.replaysSteps = w.stepContext, w.replaysSteps.Load()
 	w.runs[r] = struct{}{}
 	return r
