@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -20,7 +21,8 @@ import (
 
 // A HandlerCheck describes a step for [CheckHandler].
 type HandlerCheck struct {
-	// Handler is your router, or one handler. It must accept unsigned calls, and keep the values of their contexts.
+	// Handler is your router with its middleware, or one handler. It must accept unsigned calls, and keep the values of
+	// their contexts.
 	Handler http.Handler
 	// Action and Compensation are paths, such as /debit. Compensation may be empty.
 	Action, Compensation string
@@ -31,57 +33,117 @@ type HandlerCheck struct {
 	// State returns a copy of what must be exact, such as balances and a provider's charges, without ids and times.
 	// It must wait for the handler's background work, as by [Node.Skip] with 0.
 	State func() any
+
+	// Restores says that the compensation must bring back the State from before the action. Leave it out only if the
+	// state keeps a trace, such as a fee or a list of refunds.
+	Restores bool
+	// RequireReceipt says that each success and refusal must have a receipt, as with that option of a transaction.
+	RequireReceipt bool
+	// Confirmation is the path of a TCC's confirm. Action is then its try, and Compensation its cancel.
+	Confirmation string
+	// CompensationPayload defaults to Payload.
+	CompensationPayload any
+	// Method is that of the action. Default: POST.
+	Method string
+	// Header goes with every call, as for middleware that needs a tenant.
+	Header http.Header
+	// GRPC says that Handler is a *grpc.Server. The paths are then like /bank.Bank/Debit, and each payload is the
+	// []byte of an encoded message.
+	GRPC bool
 }
 
 // CheckHandler delivers each call twice, fails each of its barrier transactions before and after the commit, and sends
 // the compensation first. It returns an error if the status or the state then differs from that of a single delivery.
 // If the payload is refused, it also reports a fallback that changes the state without barrier.DeclareFallback.
 func CheckHandler(ctx context.Context, check HandlerCheck) error {
-	if check.Handler == nil || check.Reset == nil || check.State == nil {
-		return errors.New("assenttest: a HandlerCheck needs Handler, Reset and State")
+	c, err := newChecker(ctx, check)
+	if err == nil {
+		err = c.checkOp(c.action)
 	}
-	for _, path := range []string{check.Action, cmp.Or(check.Compensation, "/")} {
-		if _, err := url.ParseRequestURI(path); err != nil || strings.Contains(path, " ") {
-			return fmt.Errorf("assenttest: Action and Compensation are paths such as /debit, got %q", path)
-		}
+	// Nothing confirms a try that was refused.
+	if err == nil && check.Confirmation != "" && !c.isRefused {
+		err = c.checkOp(opConfirm)
 	}
-	body, err := core.EncodeValue(check.Payload)
-	if err != nil {
-		return fmt.Errorf("assenttest: the Payload: %w", err)
-	}
-	c := &checker{HandlerCheck: check, ctx: ctx, body: body}
-	if err := c.checkOp(opAction); err != nil || check.Compensation == "" {
+	if err != nil || check.Compensation == "" {
 		return err
 	}
-	if err := c.checkOp(opCompensate); err != nil {
+	if err := c.checkOp(c.undo); err != nil {
 		return err
 	}
-	c.begin(opAction)
+	c.begin(c.action)
 	before := c.State()
-	if early := c.deliver(opCompensate, 0); early.status != http.StatusOK {
+	if early := c.deliver(c.undo, 0); early.status != http.StatusOK {
 		return fmt.Errorf("assenttest: a compensation before its action gets %d: %s", early.status, early.body)
 	}
-	c.deliver(opAction, 0)
-	return c.compare("the compensation comes before its action", before)
+	c.deliver(c.action, 0)
+	if err := c.compare("the compensation comes before its action", before); err != nil || !check.Restores {
+		return err
+	}
+	c.begin(c.undo)
+	c.deliver(c.undo, 0)
+	return c.compare("the action is compensated, which must restore the first state", before)
 }
 
-const (
-	opAction     = "action"
-	opCompensate = "compensate"
-)
+const opConfirm = "confirm"
 
 type checker struct {
 	HandlerCheck
-	ctx  context.Context
-	body []byte
-	gid  string
+	ctx       context.Context
+	transType string
+	// action and undo are the ops of that type.
+	action, undo string
+	calls        map[string]call
+	gid          string
+	isRefused    bool
+}
+
+// A call is the request of one op.
+type call struct {
+	method, path string
+	body         []byte
+}
+
+func newChecker(ctx context.Context, check HandlerCheck) (*checker, error) {
+	if check.Handler == nil || check.Reset == nil || check.State == nil {
+		return nil, errors.New("assenttest: a HandlerCheck needs Handler, Reset and State")
+	}
+	if check.Restores && check.Compensation == "" {
+		return nil, errors.New("assenttest: Restores needs a Compensation")
+	}
+	for _, path := range []string{check.Action, cmp.Or(check.Compensation, "/"), cmp.Or(check.Confirmation, "/")} {
+		if _, err := url.ParseRequestURI(path); err != nil || strings.Contains(path, " ") {
+			return nil, fmt.Errorf("assenttest: Action, Compensation and Confirmation are paths such as /debit, got %q", path)
+		}
+	}
+	if check.CompensationPayload == nil {
+		check.CompensationPayload = check.Payload
+	}
+	encode := core.EncodeValue
+	if check.GRPC {
+		encode = grpcFrame
+	}
+	body, err := encode(check.Payload)
+	undoBody, undoErr := encode(check.CompensationPayload)
+	if err = cmp.Or(err, undoErr); err != nil {
+		return nil, fmt.Errorf("assenttest: the Payload: %w", err)
+	}
+	c := &checker{HandlerCheck: check, ctx: ctx, transType: "saga", action: "action", undo: "compensate"}
+	if check.Confirmation != "" {
+		c.transType, c.action, c.undo = "tcc", "try", "cancel"
+	}
+	c.calls = map[string]call{
+		c.action:  {cmp.Or(check.Method, http.MethodPost), check.Action, body},
+		c.undo:    {http.MethodPost, check.Compensation, undoBody},
+		opConfirm: {http.MethodPost, check.Confirmation, body},
+	}
+	return c, nil
 }
 
 // begin starts a scenario in which op is the next call.
 func (c *checker) begin(op string) {
 	c.Reset()
-	if c.gid = assent.NewGID(); op == opCompensate {
-		c.deliver(opAction, 0)
+	if c.gid = assent.NewGID(); op != c.action {
+		c.deliver(c.action, 0)
 	}
 }
 
@@ -89,8 +151,12 @@ func (c *checker) checkOp(op string) error {
 	c.begin(op)
 	once := c.deliver(op, 0)
 	want := c.State()
-	if once.status != http.StatusOK && (once.status != http.StatusConflict || op != opAction) {
+	if once.status != http.StatusOK && (once.status != http.StatusConflict || op != c.action) {
 		return fmt.Errorf("assenttest: the call (op %s) gets %d without any fault: %s", op, once.status, once.body)
+	}
+	c.isRefused = once.status == http.StatusConflict
+	if c.RequireReceipt && !core.IsReceipt(once.receipt) {
+		return fmt.Errorf("assenttest: the response to the call (op %s) has no receipt. Send it with assent.RespondContext, and let middleware keep the header %s", op, core.ReceiptHeader)
 	}
 	if once.status == http.StatusOK && once.hasUndeclaredRefusal() && !reflect.DeepEqual(once.stateAtRefusal, want) {
 		return errors.New("assenttest: the handler changes the state after a refusal, so it must first call barrier.DeclareFallback")
@@ -103,7 +169,7 @@ func (c *checker) checkOp(op string) error {
 		c.begin(op)
 		last := c.deliver(op, fault)
 		// The cluster repeats no call whose result it has got, so a dropped error loses its effect.
-		if fault == 0 || last.status != http.StatusOK && last.status != http.StatusConflict {
+		if fault == 0 || !c.hasResult(last) {
 			last = c.deliver(op, 0)
 		}
 		if last.status != once.status {
@@ -123,18 +189,29 @@ func (c *checker) compare(scenario string, want any) error {
 	return nil
 }
 
+func (c *checker) hasResult(d *delivery) bool {
+	return (d.status == http.StatusOK || d.status == http.StatusConflict) && (!c.RequireReceipt || core.IsReceipt(d.receipt))
+}
+
 func (c *checker) deliver(op string, fault int32) *delivery {
-	path := map[string]string{opAction: c.Action, opCompensate: c.Compensation}[op]
-	separator := "?"
-	if strings.Contains(path, "?") {
-		separator = "&"
-	}
-	query := url.Values{"gid": {c.gid}, "trans_type": {"saga"}, "branch_id": {"01"}, "op": {op}}
+	call, branch := c.calls[op], url.Values{"gid": {c.gid}, "trans_type": {c.transType}, "branch_id": {"01"}, "op": {op}}
 	d, response := &delivery{fault: fault, state: c.State}, httptest.NewRecorder()
-	request := httptest.NewRequestWithContext(core.WithProbe(c.ctx, d), http.MethodPost, path+separator+query.Encode(), bytes.NewReader(c.body))
+	target := call.path
+	if !c.GRPC && strings.Contains(target, "?") {
+		target += "&" + branch.Encode()
+	} else if !c.GRPC {
+		target += "?" + branch.Encode()
+	}
+	request := httptest.NewRequestWithContext(core.WithProbe(c.ctx, d), call.method, target, bytes.NewReader(call.body))
 	request.Header.Set("Content-Type", "application/json")
-	c.Handler.ServeHTTP(response, request)
-	d.status, d.body = response.Code, response.Body.String()
+	maps.Copy(request.Header, c.Header.Clone())
+	if c.GRPC {
+		d.status, d.body = serveGRPC(c.Handler, response, request, branch)
+	} else {
+		c.Handler.ServeHTTP(response, request)
+		d.status, d.body = response.Code, response.Body.String()
+	}
+	d.receipt = response.Result().Header.Get(core.ReceiptHeader)
 	return d
 }
 
@@ -146,6 +223,7 @@ type delivery struct {
 	state   func() any
 	status  int
 	body    string
+	receipt string
 
 	mu             sync.Mutex
 	scope          *core.Scope

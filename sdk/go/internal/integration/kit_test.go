@@ -9,10 +9,15 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
 	"assent.example/assent"
 	"assent.example/assent/assenttest"
 	"assent.example/assent/barrier"
 	"assent.example/assent/durable"
+	"assent.example/assent/grpcbranch"
 )
 
 func TestCheckHandler(t *testing.T) {
@@ -92,6 +97,87 @@ func TestCheckHandler(t *testing.T) {
 			mux.Handle(check.Compensation, serve(c.compensation))
 		}
 		if err := assenttest.CheckHandler(t.Context(), check); (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%s gives %v, want %q", name, err, c.want)
+		}
+	}
+}
+
+func TestTheOptionsOfCheckHandler(t *testing.T) {
+	b, mux := sqlBank(t, "pgx", "postgresql"), http.NewServeMux()
+	const account = "kit-options"
+	book := func(sign int) func(context.Context, int) error {
+		return func(ctx context.Context, cents int) error { return b.Call(ctx, b.book(account, sign*cents)) }
+	}
+	outside := func(_ context.Context, cents int) error {
+		_, err := b.db.Exec("INSERT INTO ledger VALUES ($1, $2)", account, cents)
+		return err
+	}
+	refuse := func(ctx context.Context, _ int) error { return b.Call(ctx, func(*sql.Tx) error { return errNoFunds }) }
+	for pattern, fn := range map[string]func(context.Context, int) error{
+		"POST /debit": book(-1), "POST /credit": book(1), "PUT /put": book(-1), "POST /bare": outside, "POST /refuse": refuse,
+		"POST /fallback": func(ctx context.Context, cents int) error {
+			if err := refuse(ctx, cents); !assent.IsFailure(err) {
+				return err
+			}
+			return book(-1)(barrier.Nth(ctx, 2), cents)
+		},
+		"POST /cancel": func(ctx context.Context, cents int) error {
+			return barrier.Undo(ctx, b.Barrier, func(tx *sql.Tx, held int) error { return b.book(account, held)(tx) })
+		},
+	} {
+		mux.Handle(pattern, durable.VoidHandler(durable.Unsigned{}, fn))
+	}
+	mux.Handle("/try", durable.Handler(durable.Unsigned{}, func(ctx context.Context, cents int) (int, error) {
+		return barrier.Remember(ctx, b.Barrier, func(tx *sql.Tx) (int, error) { return cents, b.book(account, -cents)(tx) })
+	}))
+	mux.HandleFunc("/own/{form}", func(w http.ResponseWriter, r *http.Request) {
+		ctx := assent.WithBranch(r.Context(), must(assent.BranchFromRequest(r)))
+		if err := book(-1)(ctx, 300); r.PathValue("form") == "receipt" {
+			assent.RespondContext(ctx, w, err)
+		} else {
+			assent.Respond(w, err)
+		}
+	})
+	tenants := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Tenant") == "" {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		mux.ServeHTTP(w, r)
+	})
+	server := grpc.NewServer(grpcbranch.ServerOptions(durable.Unsigned{})...)
+	server.RegisterService(&grpc.ServiceDesc{ServiceName: "bank.Bank", Methods: []grpc.MethodDesc{
+		unary("Debit", book(-1)), unary("Credit", book(1)), unary("Bare", outside), unary("Refuse", refuse),
+	}}, nil)
+
+	type check = assenttest.HandlerCheck
+	for name, c := range map[string]struct {
+		check
+		want string
+	}{
+		"a refund":                      {check{Action: "/debit", Compensation: "/credit", Restores: true, RequireReceipt: true}, ""},
+		"a refund that debits":          {check{Action: "/debit", Compensation: "/debit", Restores: true}, "restore the first state"},
+		"a refund without the fallback": {check{Action: "/fallback", Compensation: "/credit", Restores: true}, "restore the first state"},
+		"a refund less a fee":           {check{Action: "/debit", Compensation: "/credit", CompensationPayload: 290}, ""},
+		"a refund with its own payload": {check{Action: "/debit", Compensation: "/debit", CompensationPayload: -300, Restores: true}, ""},
+		"a TCC":                         {check{Action: "/try", Confirmation: "/debit", Compensation: "/cancel", Restores: true}, ""},
+		"a refused try":                 {check{Action: "/refuse", Confirmation: "/bare", Compensation: "/cancel", Restores: true}, ""},
+		"a bare confirm":                {check{Action: "/try", Confirmation: "/bare"}, "(op confirm) is delivered twice"},
+		"a method and a header":         {check{Handler: tenants, Action: "/put", Method: http.MethodPut, Header: http.Header{"Tenant": {"a"}}}, ""},
+		"a handler by hand":             {check{Action: "/own/receipt", RequireReceipt: true}, ""},
+		"a handler without a receipt":   {check{Action: "/own/plain", RequireReceipt: true}, "has no receipt"},
+		"gRPC":                          {check{GRPC: true, Action: "/bank.Bank/Debit", Compensation: "/bank.Bank/Credit", Restores: true, RequireReceipt: true}, ""},
+		"a refusal over gRPC":           {check{GRPC: true, Action: "/bank.Bank/Refuse", Compensation: "/bank.Bank/Credit", RequireReceipt: true}, ""},
+		"a bare method":                 {check{GRPC: true, Action: "/bank.Bank/Bare"}, "delivered twice"},
+	} {
+		if c.Payload = 300; c.GRPC {
+			c.Handler, c.Payload = server, must(proto.Marshal(wrapperspb.Int32(300)))
+		} else if c.Handler == nil {
+			c.Handler = mux
+		}
+		c.Reset = func() { must(b.db.Exec("DELETE FROM ledger WHERE gid = $1", account)) }
+		c.State = func() any { return b.balance(account) }
+		if err := assenttest.CheckHandler(t.Context(), c.check); (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s gives %v, want %q", name, err, c.want)
 		}
 	}
