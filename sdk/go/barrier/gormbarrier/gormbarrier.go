@@ -13,10 +13,11 @@ import (
 	"assent.example/assent/barrier"
 )
 
-var errEnding = fmt.Errorf("%w: gormbarrier: the function must not commit or roll back. Return nil or an error, or use tx.Transaction", assent.ErrUsage)
-
 // New returns a barrier on PostgreSQL, MySQL or MariaDB. Its functions get a session with the context of the call
-// and the settings of db. Their nested transactions are savepoints.
+// and the settings and conditions of db, as in db.Transaction. Its ConnPool is the *sql.Tx, and its nested
+// transactions are savepoints.
+//
+// With the handle of db.Connection, the barrier uses that connection, and takes no other from the pool.
 func New(db *gorm.DB, options ...barrier.Option) *barrier.Barrier[*gorm.DB] {
 	return barrier.New(adapter{db}, options...)
 }
@@ -33,26 +34,30 @@ func (a adapter) Begin(ctx context.Context, options *sql.TxOptions) (result barr
 	if _, isTransaction := a.db.Statement.ConnPool.(gorm.TxCommitter); isTransaction {
 		return result, fmt.Errorf("%w: gormbarrier: New takes the database, and no transaction", assent.ErrUsage)
 	}
-	pool, err := a.db.DB()
+	t, err := a.beginSQL(ctx, options)
 	if err != nil {
 		return result, err
 	}
-	t, err := barrier.SQLAdapter(pool, a.Dialect()).Begin(ctx, options)
-	if err != nil {
-		return result, err
-	}
-	// With a context, the session gets a statement of its own, so the shared handle keeps its pool.
-	session := a.db.Session(&gorm.Session{NewDB: true, Context: ctx})
-	session.Statement.ConnPool = &confined{t.Handle}
+	// Clauses yields the statement that a query of db starts from. With a context, the session gets a copy, so the
+	// shared handle keeps its pool.
+	session := a.db.Clauses().Session(&gorm.Session{Context: ctx})
+	session.Statement.ConnPool = t.Handle
 	return barrier.Transaction[*gorm.DB]{Handle: session, SQL: t.SQL, Conn: t.Conn}, nil
 }
 
-// confined is a transaction that GORM cannot commit. It rolls back instead, in case the error is ignored.
-type confined struct{ *sql.Tx }
-
-func (c *confined) Commit() error { return c.Rollback() }
-
-func (c *confined) Rollback() error {
-	_ = c.Tx.Rollback() // The barrier notices that it has ended.
-	return errEnding
+func (a adapter) beginSQL(ctx context.Context, options *sql.TxOptions) (barrier.Transaction[*sql.Tx], error) {
+	if conn, isHeld := a.db.Statement.ConnPool.(*sql.Conn); isHeld {
+		tx, err := conn.BeginTx(ctx, options)
+		return barrier.Transaction[*sql.Tx]{Handle: tx, SQL: tx, Conn: borrowed{conn}}, err
+	}
+	pool, err := a.db.DB()
+	if err != nil {
+		return barrier.Transaction[*sql.Tx]{}, err
+	}
+	return barrier.SQLAdapter(pool, a.Dialect()).Begin(ctx, options)
 }
+
+// A borrowed connection is closed by its owner.
+type borrowed struct{ *sql.Conn }
+
+func (borrowed) Close() error { return nil }

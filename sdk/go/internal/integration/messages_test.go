@@ -2,7 +2,9 @@ package integration
 
 import (
 	"context"
+	"database/sql"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -10,8 +12,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"gorm.io/gorm"
+
 	"assent.example/assent"
 	"assent.example/assent/assenttest"
+	"assent.example/assent/barrier"
+	"assent.example/assent/barrier/gormbarrier"
 	"assent.example/assent/durable"
 )
 
@@ -20,6 +28,73 @@ func TestMessagesWithORMs(t *testing.T) {
 	for kind, driver := range drivers {
 		t.Run("sqlx-"+kind, func(t *testing.T) { testMessages(t, node, sqlxBank(t, driver, kind)) })
 		t.Run("GORM-"+kind, func(t *testing.T) { testMessages(t, node, gormBank(t, driver, kind)) })
+	}
+}
+
+// held is the adapter that the guide shows for a connection of database/sql.
+type held struct{ *sql.Conn }
+
+func (held) Dialect() barrier.Dialect { return barrier.DialectPostgres }
+func (held) Close() error             { return nil }
+
+func (h held) Begin(ctx context.Context, options *sql.TxOptions) (barrier.Transaction[*sql.Tx], error) {
+	tx, err := h.BeginTx(ctx, options)
+	return barrier.Transaction[*sql.Tx]{Handle: tx, SQL: tx, Conn: h}, err
+}
+
+type heldPGX struct{ *pgxpool.Conn }
+
+func (heldPGX) Close() {}
+
+func TestAMessageUsesTheConnectionOfItsRequest(t *testing.T) {
+	node, outer := assenttest.Start(t), sqlBank(t, "pgx", "postgresql")
+	// A barrier that wanted a second connection would wait until this ends.
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	mux := http.NewServeMux()
+	mux.HandleFunc("/{$}", func(http.ResponseWriter, *http.Request) {})
+	receiver := httptest.NewServer(mux)
+	defer receiver.Close()
+	send := func(name string, local func(ctx context.Context, gid string, result error) error) {
+		for at, result := range []error{io.EOF, assent.ErrFailure, nil} {
+			gid, msg := fmt.Sprint("held-", name, at), assent.Msg{Steps: []assent.MsgStep{{Action: receiver.URL}}, CheckBack: receiver.URL + "/missing"}
+			is(t, node.Client.DoAndSubmit(ctx, gid, msg, func(ctx context.Context) error { return local(ctx, gid, result) }), result)
+			node.Skip(0)
+			equal(t, must(node.Client.Query(ctx, gid)).Status == assent.StatusSucceeded, result == nil)
+		}
+	}
+
+	db := openDB(t, "pgx", "postgresql")
+	db.SetMaxOpenConns(1)
+	conn := must(db.Conn(ctx))
+	defer conn.Close()
+	send("sql", func(ctx context.Context, gid string, result error) error {
+		return barrier.New[*sql.Tx](held{conn}).Call(ctx, func(tx *sql.Tx) error { return errors.Join(outer.book(gid, 30)(tx), result) })
+	})
+	equal(t, outer.balance("held-sql%"), 30)
+
+	pool := must(pgxpool.New(ctx, fixtures.Databases["postgresql"]+"?pool_max_conns=1"))
+	defer pool.Close()
+	acquired := must(pool.Acquire(ctx))
+	defer acquired.Release()
+	send("pgx", func(ctx context.Context, gid string, result error) error {
+		return barrier.PGX(heldPGX{acquired}).Call(ctx, func(tx pgx.Tx) error {
+			_, err := tx.Exec(ctx, "INSERT INTO ledger VALUES ($1, 30)", gid)
+			return errors.Join(err, result)
+		})
+	})
+	equal(t, outer.balance("held-pgx%"), 30)
+
+	for kind, driver := range drivers {
+		b, orm := gormBank(t, driver, kind), openGORM(t, driver, kind)
+		must(orm.DB()).SetMaxOpenConns(1)
+		is(t, orm.Connection(func(conn *gorm.DB) error {
+			send("gorm-"+kind, func(ctx context.Context, gid string, result error) error {
+				return gormbarrier.New(conn).Call(ctx, func(tx *gorm.DB) error { return errors.Join(b.book(gid, 30)(tx), result) })
+			})
+			return conn.Exec("SELECT 1").Error
+		}), nil)
+		equal(t, b.balance("held-gorm%"), 30)
 	}
 }
 

@@ -2,6 +2,7 @@ package integration
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"testing"
 
@@ -77,15 +78,17 @@ func TestTheIdiomsOfORMs(t *testing.T) {
 			equal(t, b.balance(t.Name()), 110)
 		})
 
-		t.Run("Begin and Commit commit nothing on "+kind, func(t *testing.T) {
-			is(t, b.Call(delivery(t, "action"), func(tx *gorm.DB) error {
-				is(t, create(t, tx, 1), nil)
-				tx.Begin().Commit()
-				return nil
-			}), assent.ErrOutcomeUnknown)
-			is(t, b.Call(delivery(t, "action"), func(tx *gorm.DB) error { return tx.Commit().Error }), assent.ErrUsage)
-			is(t, b.Call(delivery(t, "action"), b.book(t.Name(), 10)), nil)
-			equal(t, b.balance(t.Name()), 10)
+		t.Run("a Commit or a Rollback fails the call, and the work is done once on "+kind, func(t *testing.T) {
+			for at, end := range []func(*gorm.DB) *gorm.DB{(*gorm.DB).Commit, (*gorm.DB).Rollback} {
+				gid := fmt.Sprint(t.Name(), at)
+				is(t, b.Call(deliveryOf(t, gid, "action"), func(tx *gorm.DB) error {
+					return errors.Join(b.book(gid, 10)(tx), end(tx).Error)
+				}), assent.ErrOutcomeUnknown)
+				// On MySQL, the repeat after a commit waits for an operator.
+				err := b.Call(deliveryOf(t, gid, "action"), b.book(gid, 10))
+				equal(t, err == nil || kind == "mariadb" && at == 0, true)
+				equal(t, b.balance(gid), 10)
+			}
 		})
 
 		t.Run("the outer handle reads, and serves other work on "+kind, func(t *testing.T) {
