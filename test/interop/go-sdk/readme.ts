@@ -21,8 +21,8 @@ function block(comment: string): string {
   return found.text;
 }
 
-/** Returns the folder of the program. */
-export async function followReadme(stops: Stops): Promise<string> {
+/** Returns the folder of the program, whose files are among `program`. */
+export async function followReadme(stops: Stops, program = BLOCKS): Promise<string> {
   const home = mkdtempSync(join(tmpdir(), 'assent-go-readme-'));
   stops.push(() => rmSync(home, { recursive: true }));
   const [cwd, bin] = [join(home, 'payouts'), join(home, 'bin')];
@@ -60,7 +60,7 @@ export async function followReadme(stops: Stops): Promise<string> {
   }
 
   shell(block('setup'));
-  for (const { comment, text } of BLOCKS)
+  for (const { comment, text } of program)
     if (comment.startsWith('file: ')) writeFileSync(join(cwd, comment.slice(6)), text);
   assert.equal(shell('gofmt -d .'), '');
   const ports = `--listen.httpPort ${httpPort} --listen.grpcPort 0 --listen.peerPort 0`;

@@ -21,10 +21,10 @@ export async function shell(script: string, cwd: string, env = process.env): Pro
   return stdout;
 }
 
-/** In the checkout, because the wallet's go.mod has the SDK's relative path. */
+/** In the checkout, because the wallet's go.mod has the SDK's relative path. ASSENT_GO_WALLET names another copy. */
 export function inGoWallet(script: string): Promise<string> {
   const env = { ...process.env, GOWORK: 'off', GOFLAGS: '-mod=readonly -buildvcs=false' };
-  return shell(script, join(EXAMPLE, 'wallet'), env);
+  return shell(script, process.env['ASSENT_GO_WALLET'] ?? join(EXAMPLE, 'wallet'), env);
 }
 
 /** Links stand in for the page's `npm install`, which would need a registry. */
