@@ -24,19 +24,28 @@ export interface ReplayFinding {
   readonly error: string | undefined;
   /** The steps that it would take at its next wake-up, without a signal or the end of a timer. */
   readonly newSteps: readonly string[];
-  /**
-   * The ids of the patches that it has taken, and that the code does not reach. That is harmless
-   * only if the code has kept their new paths. Absent if there are none.
-   */
-  readonly unreachedPatches?: readonly string[];
 }
 
 export interface ReplayReport {
   readonly replayedCount: number;
-  /** The workflows that would stop, be rolled back, take a new step or miss a patch. At most 1,000. */
+  /** The workflows that would stop, be rolled back or take a new step. At most 1,000. */
   readonly findings: readonly ReplayFinding[];
   /** Findings beyond the first 1,000. */
   readonly omittedCount: number;
+  /**
+   * The first 1,000 patches that a workflow has taken, and that the code does not reach. They are no
+   * findings, because the code may have kept their new paths.
+   */
+  readonly unreachedPatches: readonly {
+    readonly gid: string;
+    readonly workflow: string;
+    readonly id: string;
+  }[];
+}
+
+interface Replayed {
+  readonly finding: ReplayFinding | undefined;
+  readonly patches: ReplayReport['unreachedPatches'];
 }
 
 const OPTIONS: FieldsOf<ReplayOptions> = { gids: true, signal: true };
@@ -56,9 +65,10 @@ export async function replayWorkflows(
     throw invalidOption('gids', 'a list of gids', gids);
   const byName = workflowsByName(workflows);
   const findings: ReplayFinding[] = [];
+  const unreachedPatches: ReplayReport['unreachedPatches'][number][] = [];
   const counts = { replayedCount: 0, omittedCount: 0 };
 
-  async function check(gid: string): Promise<ReplayFinding | undefined> {
+  async function check(gid: string): Promise<Replayed | undefined> {
     const view = await wire.history(gid, { signal }).catch((error: unknown) => {
       // Skips dtm-style workflows, which the list also contains, and those deleted since the
       // listing.
@@ -68,27 +78,29 @@ export async function replayWorkflows(
     const workflow = byName.get(view?.workflow ?? '');
     if (view?.history === undefined || workflow === undefined) return undefined;
     counts.replayedCount += 1;
-    return findingOf(workflow, gid, view.history, view.generation);
+    return replay(workflow, gid, view.history, view.generation);
   }
 
   for await (const page of gids === undefined ? wire.running({ signal }) : [gids.map(checkGid)]) {
     for (let at = 0; at < page.length; at += CONCURRENCY) {
-      for (const finding of await Promise.all(page.slice(at, at + CONCURRENCY).map(check))) {
+      for (const replayed of await Promise.all(page.slice(at, at + CONCURRENCY).map(check))) {
+        const { finding, patches = [] } = replayed ?? {};
+        unreachedPatches.push(...patches.slice(0, FINDINGS_MAX - unreachedPatches.length));
         if (finding === undefined) continue;
         if (findings.length < FINDINGS_MAX) findings.push(finding);
         else counts.omittedCount += 1;
       }
     }
   }
-  return { ...counts, findings };
+  return { ...counts, findings, unreachedPatches };
 }
 
-async function findingOf(
+async function replay(
   workflow: Workflow,
   gid: string,
   { input, journal, ...start }: History,
   generation = 1,
-): Promise<ReplayFinding | undefined> {
+): Promise<Replayed> {
   const execution = new Execution(workflow, gid);
   const batch = new Batch(EVENTS_MAX);
   // Leaves out the signals that have not been consumed yet: the steps that follow them are normal
@@ -106,12 +118,14 @@ async function findingOf(
     const isChecked = newSteps.length > 0 && execution.ending === undefined;
     const ending = isChecked ? undefined : await execution.predictedEnding();
     const error = execution.awaitsNoStep() ? AWAITS_NON_STEP_ERROR : errorOf(ending);
-    const finding = { gid, workflow: workflow.name, error, newSteps };
-    const unreachedPatches = execution.unreachedPatches();
-    if (unreachedPatches.length > 0) return { ...finding, unreachedPatches };
     // The first steps of a workflow that has not begun are no change of the code.
     const takesNewSteps = newSteps.length > 0 && journal.some(({ op }) => op !== 'signal');
-    return error !== undefined || takesNewSteps ? finding : undefined;
+    const isFinding = error !== undefined || takesNewSteps;
+    const { name } = workflow;
+    return {
+      finding: isFinding ? { gid, workflow: name, error, newSteps } : undefined,
+      patches: execution.unreachedPatches().map((id) => ({ gid, workflow: name, id })),
+    };
   } finally {
     execution.close();
   }

@@ -36,17 +36,21 @@ async function debited(settings: Settings, patchAt: 'debit' | 'credit' = 'debit'
   const patched = transfer('patched');
   const handle = await at.cluster.run(at.deploy(patched).start(patched, undefined, { gid: 'g' }));
   await at.cluster.skip('1m');
-  const findings = async (price: number, more?: Settings) =>
-    (await at.cluster.run(at.cluster.client.replayWorkflows([transfer(price, more)]))).findings;
-  return { ...at, moves, transfer, handle, findings };
+  const replayed = (price: number, more?: Settings) =>
+    at.cluster.run(at.cluster.client.replayWorkflows([transfer(price, more)]));
+  return { ...at, moves, transfer, handle, replayed };
 }
 
-it('the replay check reports the patch, until changedSteps lists it', async () => {
+it('the replay check lists the patch, which is a finding only with strictPatches', async () => {
   const at = await debited({});
-  expect(await at.findings(1_000)).toEqual([
-    { gid: 'g', workflow: 'transfer', newSteps: [], unreachedPatches: ['discount'] },
-  ]);
-  expect(await at.findings(900, { changedSteps: ['patch:discount'] })).toEqual([]);
+  const unreachedPatches = [{ gid: 'g', workflow: 'transfer', id: 'discount' }];
+  expect(await at.replayed(1_000)).toMatchObject({ findings: [], unreachedPatches });
+  const strict = { strictPatches: true };
+  expect((await at.replayed(1_000, strict)).findings[0]?.error).toContain('patch:discount');
+  expect(await at.replayed(900, { ...strict, changedSteps: ['patch:discount'] })).toMatchObject({
+    findings: [],
+    unreachedPatches: [],
+  });
 });
 
 it.each<Settings>([{}, { strictPatches: true, changedSteps: ['patch:discount'] }])(
@@ -90,6 +94,6 @@ it('the replay check reports a workflow that has not begun only if it would be s
     at.cluster.run(at.cluster.client.replayWorkflows([invoice(input)]));
   expect(await replayed(z.number())).toMatchObject({ replayedCount: 2, findings: [] });
   expect((await replayed(z.number().min(10))).findings).toMatchObject([
-    { gid: 'queued', error: expect.stringContaining('is invalid') },
+    { gid: 'queued', error: expect.stringContaining('is invalid') as unknown },
   ]);
 });
