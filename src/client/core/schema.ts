@@ -33,6 +33,25 @@ export type Serialized<T> = T extends { toJSON(): infer Json }
     ? { [Key in keyof T]: Serialized<T[Key]> }
     : T;
 
+/** Whether the type has a `bigint` that is always present, in its first levels. JSON rejects that. */
+export type HasBigint<T, Levels extends readonly unknown[] = []> = 0 extends 1 & T
+  ? false
+  : T extends { toJSON(): unknown }
+    ? false
+    : T extends bigint
+      ? true
+      : Levels['length'] extends 4
+        ? false
+        : T extends readonly (infer Item)[]
+          ? HasBigint<Item, [...Levels, T]>
+          : T extends object
+            ? {
+                [Key in keyof T]-?: undefined extends T[Key]
+                  ? false
+                  : HasBigint<T[Key], [...Levels, T]>;
+              }[keyof T]
+            : false;
+
 /** A type without validation. */
 export function typed<T>(): Schema<T, Serialized<T>> {
   const validate = (value: unknown): ValidationResult<Serialized<T>> => ({

@@ -3,7 +3,7 @@
 
 import type { Branch } from '../branches/branch.ts';
 import type { Payload } from '../core/payload.ts';
-import type { InputOf, OutputOf, Schema, Serialized } from '../core/schema.ts';
+import type { HasBigint, InputOf, OutputOf, Schema, Serialized } from '../core/schema.ts';
 import { checkedDefinition } from './check-definition.ts';
 import type {
   CallStep,
@@ -42,6 +42,23 @@ type Code<Result> = (branch: Branch, context: StrictStepContext) => Result | Pro
 type Compensate<Result> = (branch: Branch, result: Result, context: StrictStepContext) => unknown;
 type CodeOptions = Omit<WithoutEffect<StepOptions<unknown>>, 'provider'>;
 
+/** No function has this type. */
+interface NoBigint {
+  readonly hasNoBigint: true;
+}
+
+/**
+ * Fits only code whose result has a `bigint`. TypeScript first tries an overload without the
+ * function's body, and so with an unknown result, which must not rule the overload out.
+ */
+type WithBigint<Result> = 0 extends 1 & Result
+  ? NoBigint
+  : unknown extends Result
+    ? (...given: never) => NoBigint
+    : true extends HasBigint<Result>
+      ? unknown
+      : NoBigint;
+
 /** Without a provider, the compensation also runs after an attempt that gave no result. */
 export type StrictStepOptions<Result> = CodeOptions & {
   readonly provider?: undefined;
@@ -64,17 +81,26 @@ export interface StrictFlow<Declared extends Signals = Signals, Input = unknown,
   ): Promise<OutputOf<Result>>;
   call(name: string, step: StrictCall): Promise<void>;
   /* eslint-disable @typescript-eslint/unified-signatures -- A union leaves `compensate` untyped. */
-  /** Runs code, and records its result as JSON. A `FailureError` refuses the step. */
-  step<Result>(
-    name: string,
-    execute: Code<Result>,
-    options: StrictStepOptions<Serialized<Result>>,
-  ): Promise<Serialized<Result>>;
   /** Runs code that calls a provider. The compensation always gets the step's result. */
   step<Result>(
     name: string,
     execute: Code<Result>,
     options: ProviderStepOptions<Serialized<Result>>,
+  ): Promise<Serialized<Result>>;
+  /**
+   * @deprecated The result has a `bigint`, which JSON rejects, so the workflow would get stuck after
+   * the step's effect. Convert it, or return nothing.
+   */
+  step<Result>(
+    name: string,
+    execute: Code<Result> & WithBigint<Result>,
+    options: StrictStepOptions<Serialized<Result>>,
+  ): Promise<Serialized<Result>>;
+  /** Runs code, and records its result as JSON. A `FailureError` refuses the step. */
+  step<Result>(
+    name: string,
+    execute: Code<Result>,
+    options: StrictStepOptions<Serialized<Result>>,
   ): Promise<Serialized<Result>>;
   /** Takes options of either kind. TypeScript infers no parameters of `compensate` from this union. */
   step<Result>(
