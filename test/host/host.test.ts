@@ -12,8 +12,10 @@ import { startPostgreSql } from '../databases/index.ts';
 import { temporaryFolder } from '../databases/server-process.ts';
 import { freePorts } from '../helpers/free-ports.ts';
 import { until } from '../helpers/local-cluster.ts';
+import { programsIn } from '../helpers/released-programs.ts';
 import { Shop } from './shop.ts';
 
+const APP = programsIn('test/host/app');
 const ROUNDS = Number(process.env['HOST_ROUNDS'] ?? 1);
 const WAIT_MS = 120_000;
 const ORDERS = ['north', 'south'].flatMap((tenant) => [
@@ -98,7 +100,7 @@ it('keeps exact balances, and harms no other request', {
   const node = await DevNode.start(folder, []);
   onTestFinished(() => node.stop());
   const [port = 0, gatewayPort = 0] = await freePorts(2);
-  const shop = new Shop(folder, {
+  const shop = new Shop(APP, folder, {
     ...env,
     PORT: String(port),
     GATEWAY: `http://127.0.0.1:${gatewayPort}`,

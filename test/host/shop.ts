@@ -1,4 +1,4 @@
-// Runs a minified build of the application in app/, and restarts it after each kill.
+// Runs a minified build of an application such as app/, and restarts it after each kill.
 
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -15,7 +15,7 @@ export class Shop {
   readonly #env: NodeJS.ProcessEnv;
   #child: ChildProcess | undefined;
 
-  constructor(folder: string, env: NodeJS.ProcessEnv) {
+  constructor(app: string, folder: string, env: NodeJS.ProcessEnv) {
     this.#program = join(folder, 'shop.cjs');
     this.#env = env;
     symlinkSync(
@@ -23,7 +23,7 @@ export class Shop {
       join(folder, 'node_modules'),
     );
     this.ready = build({
-      entryPoints: [join(import.meta.dirname, 'app/main.ts')],
+      entryPoints: [join(app, 'main.ts')],
       outfile: this.#program,
       bundle: true,
       minify: true,

@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { startMariaDb, startPostgreSql } from '../databases/index.ts';
 import { until } from '../helpers/local-cluster.ts';
 import {
@@ -16,8 +16,10 @@ import {
   ROOT,
   withoutPortsAndTimes,
 } from '../helpers/pattern-pages.ts';
+import { programsIn, RELEASE } from '../helpers/released-programs.ts';
 import { threeNodes } from './lib/fixture.ts';
 
+const EXAMPLES = programsIn('examples');
 const on = threeNodes();
 const blocks = [...pages(), EXAMPLES_PAGE].flatMap(blocksOf);
 
@@ -31,14 +33,19 @@ interface RunOptions {
   /** Called when it prints its first line. */
   readonly onOutput?: () => void;
   readonly basePort?: string;
+  readonly databaseUrl?: string;
 }
 
 async function run(
   program: string,
   args: readonly string[],
-  { onOutput = () => undefined, basePort }: RunOptions = {},
+  { onOutput = () => undefined, basePort, databaseUrl }: RunOptions = {},
 ): Promise<Ended> {
-  const env = { ...process.env, ...(basePort === undefined ? {} : { ASSENT_BASE_PORT: basePort }) };
+  const env = {
+    ...process.env,
+    ...(basePort === undefined ? {} : { ASSENT_BASE_PORT: basePort }),
+    ...(databaseUrl === undefined ? {} : { TEST_DATABASE_URL: databaseUrl }),
+  };
   const child = spawn(program, args, { cwd: ROOT, env, stdio: ['ignore', 'pipe', 'pipe'] });
   child.stdout.once('data', onOutput);
   const closed = once(child, 'close') as Promise<[number | null]>;
@@ -55,7 +62,7 @@ async function runExample(
   args: readonly string[],
   options?: RunOptions,
 ): Promise<Ended> {
-  return await run(process.execPath, ['--import', 'tsx', `examples/${name}`, ...args], options);
+  return await run(process.execPath, ['--import', 'tsx', join(EXAMPLES, name), ...args], options);
 }
 
 it('the subscription passes its own tests', { timeout: 300_000 }, async () => {
@@ -63,6 +70,22 @@ it('the subscription passes its own tests', { timeout: 300_000 }, async () => {
   expect(output).toMatch(/ pass 2\n/);
   expect(code).toBe(0);
 });
+
+// test/databases/tutorial.test.ts runs today's.
+it.runIf(RELEASE)(
+  "the release's order service passes its own tests",
+  { timeout: 600_000 },
+  async () => {
+    const server = await startPostgreSql();
+    if (server.kind === 'skipped') throw new Error(server.reason);
+    onTestFinished(() => server.stop());
+    const ended = await runExample('orders/orders.test.ts', [], { databaseUrl: server.url });
+    expect(ended).toMatchObject({
+      code: 0,
+      output: expect.stringMatching(/ pass [1-9]/) as unknown,
+    });
+  },
+);
 
 function shownOutput(name: string): string {
   const block = blocks.find(({ comment }) => comment === `output: examples/${name}`);
@@ -169,7 +192,7 @@ describe('the balances are correct when the leader is killed half-way', () => {
   it.each(['saga.ts', 'msg.ts'])('%s', async (name) => {
     const leader = await on.cluster.leader();
     const kill = () => on.cluster.signal(leader.id, 'SIGKILL');
-    const args = ['--import', 'tsx', `examples/${name}`, ...httpUrls()];
+    const args = ['--import', 'tsx', join(EXAMPLES, name), ...httpUrls()];
     const ended = await run(process.execPath, args, { onOutput: kill });
     await on.cluster.start(leader.id);
     await until('the killed node is ready', 30_000, async () =>
