@@ -133,7 +133,7 @@ async function compare(origin: string, site: Site, deposits: Deposit[], ledger: 
     const own = ending !== 'denied' && {
       status: STATUSES[ending],
       hasReceipt: true,
-      ...(ending !== 'returns' && { body: expect.anything() }),
+      ...(ending !== 'returns' && { body: expect.anything() as unknown }),
     };
     expect(handler.responses[at]).toEqual({ ...ordinary, ...own });
   }
@@ -146,7 +146,9 @@ export async function checkWiring<Tx>(
   store: Store<Tx>,
   ownHooks: readonly string[],
 ): Promise<void> {
-  onTestFinished(async () => void (await store.close()));
+  onTestFinished(async () => {
+    await store.close();
+  });
   const seen = new Set<string>();
   for (const serve of FRAMEWORKS) {
     const property = fc.asyncProperty(

@@ -34,7 +34,9 @@ async function warningsOf(value: unknown, schema: Schema = typed()): Promise<unk
   });
   const handle = await at.cluster.run(at.deploy(workflow).start(workflow, undefined));
   await at.cluster.run(handle.result());
-  return warn.mock.calls.flatMap(([text, type]) => (String(type).includes('Value') ? [text] : []));
+  return warn.mock.calls.flatMap(([text, type]) =>
+    (type as unknown) === 'DtmValueWarning' ? [text] : [],
+  );
 }
 
 it.each([

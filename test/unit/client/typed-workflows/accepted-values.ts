@@ -149,8 +149,9 @@ function followTime(): (cluster: TestCluster) => void {
   vi.stubGlobal(
     'Date',
     new Proxy(Date, {
-      construct: (real, given) => Reflect.construct(real, given.length === 0 ? [nowMs()] : given),
-      get: (real, key) => (key === 'now' ? nowMs : Reflect.get(real, key)),
+      construct: (real, given) =>
+        Reflect.construct(real, given.length === 0 ? [nowMs()] : given) as Date,
+      get: (real, key): unknown => (key === 'now' ? nowMs : Reflect.get(real, key)),
     }),
   );
   onTestFinished(() => void vi.unstubAllGlobals());
