@@ -10,21 +10,20 @@ import { createInterface } from 'node:readline';
 import pg from 'pg';
 import { startPostgreSql } from '../../databases/index.ts';
 import { freePort } from '../../helpers/free-ports.ts';
-import { blocksOf, ROOT } from '../../helpers/pattern-pages.ts';
+import { type Block, blocksIn, ROOT } from '../../helpers/manual.ts';
 import type { Stops } from '../go-sdk/fixtures.ts';
 import { run } from './run.ts';
 
-const BLOCKS = blocksOf('../../sdk/java/README.md');
 const REQUESTS_MS_MAX = 3 * 60_000;
 
-function block(comment: string): string {
-  const found = BLOCKS.find((one) => one.comment === comment);
+function textIn(blocks: readonly Block[], comment: string): string {
+  const found = blocks.find((one) => one.comment === comment);
   assert.ok(found, `the README has no block "${comment}"`);
   return found.text;
 }
 
 /** Has the SDK's sources, the two programs, and the project with the README's files. */
-function newHome(): string {
+function newHome(blocks: readonly Block[]): string {
   const home = mkdtempSync(join(tmpdir(), 'assent-java-readme-'));
   cpSync(join(ROOT, 'sdk/java'), join(home, 'assent/sdk/java'), {
     recursive: true,
@@ -33,7 +32,7 @@ function newHome(): string {
   mkdirSync(join(home, 'bin'));
   symlinkSync(join(ROOT, 'dist/cli/main.js'), join(home, 'bin/assent'));
   symlinkSync(join(ROOT, 'dist/server/assent-node.cjs'), join(home, 'bin/assent-node'));
-  for (const { comment, text } of BLOCKS.filter((one) => one.comment.startsWith('file: '))) {
+  for (const { comment, text } of blocks.filter((one) => one.comment.startsWith('file: '))) {
     const path = join(home, 'bank', comment.slice('file: '.length));
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, text);
@@ -48,8 +47,11 @@ async function balancesIn(url: string): Promise<unknown> {
   return (await client.query(query).finally(() => client.end())).rows;
 }
 
-export async function followReadme(stops: Stops): Promise<void> {
-  const home = newHome();
+/** `markdown` replaces today's README. */
+export async function followReadme(stops: Stops, markdown?: string): Promise<void> {
+  const blocks = blocksIn('sdk/java/README.md', markdown);
+  const block = (comment: string): string => textIn(blocks, comment);
+  const home = newHome(blocks);
   stops.push(() => rmSync(home, { recursive: true }));
   const postgres = await startPostgreSql();
   if (postgres.kind === 'skipped') throw new Error(postgres.reason);
