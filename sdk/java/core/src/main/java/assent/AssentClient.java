@@ -27,6 +27,7 @@ public final class AssentClient {
   final Coordinator coordinator;
   final Participants participants;
   final JsonCodec codec;
+  final boolean requiresReceipt;
 
   private AssentClient(Builder builder) {
     HttpClient http = builder.http == null ? Http.newClient() : builder.http;
@@ -43,6 +44,7 @@ public final class AssentClient {
         new Participants(
             new Transport(http, builder.observer), builder.signer, builder.callTimeout);
     codec = builder.codec;
+    requiresReceipt = builder.requiresReceipt;
   }
 
   /** Takes the URLs of the nodes, ideally of all, such as {@code http://127.0.0.1:36789}. */
@@ -112,6 +114,7 @@ public final class AssentClient {
     private final List<String> endpoints;
     private Supplier<String> token;
     private Signer signer;
+    private boolean requiresReceipt;
     private RequestObserver observer = (operation, headers) -> status -> {};
     private HttpClient http;
     private HttpClient clusterHttp;
@@ -167,6 +170,12 @@ public final class AssentClient {
 
     public Builder codec(JsonCodec value) {
       codec = Objects.requireNonNull(value);
+      return this;
+    }
+
+    /** Sets {@link TransactionBuilder#requireReceipt} for all sagas, TCCs and messages. */
+    public Builder requireReceipt(boolean isRequired) {
+      requiresReceipt = isRequired;
       return this;
     }
 

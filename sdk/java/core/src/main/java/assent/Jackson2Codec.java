@@ -1,5 +1,6 @@
 package assent;
 
+import assent.internal.OwnJson;
 import com.fasterxml.jackson.core.JsonGenerator;
 import com.fasterxml.jackson.core.JsonProcessingException;
 import com.fasterxml.jackson.databind.DeserializationFeature;
@@ -60,11 +61,27 @@ final class Jackson2Codec implements JsonCodec {
     try {
       return reader.forType(type).readValue(json);
     } catch (JsonProcessingException e) {
-      String place =
-          e instanceof JsonMappingException mapping && !mapping.getPath().isEmpty()
-              ? " at " + mapping.getPathReference()
-              : "";
-      throw new IllegalArgumentException("it does not fit " + type.getTypeName() + place, e);
+      return OwnJson.read(json, () -> readWithDefaults(json, type), this::encode)
+          .orElseThrow(() -> misfit(type, e));
     }
+  }
+
+  private Object readWithDefaults(String json, Type type) {
+    try {
+      return reader
+          .without(DeserializationFeature.FAIL_ON_NULL_FOR_PRIMITIVES)
+          .forType(type)
+          .readValue(json);
+    } catch (JsonProcessingException e) {
+      throw misfit(type, e);
+    }
+  }
+
+  private static IllegalArgumentException misfit(Type type, JsonProcessingException e) {
+    String place =
+        e instanceof JsonMappingException mapping && !mapping.getPath().isEmpty()
+            ? " at " + mapping.getPathReference()
+            : "";
+    return new IllegalArgumentException("it does not fit " + type.getTypeName() + place, e);
   }
 }

@@ -28,7 +28,8 @@ public interface JsonCodec {
   /**
    * Returns a codec with the modules and naming of this mapper. Whatever its settings are, a
    * fraction does not fit an integer, null does not fit a primitive, an untyped fraction is a
-   * {@code BigDecimal}, and unknown fields are ignored.
+   * {@code BigDecimal}, and unknown fields are ignored. A primitive of a record may be missing only
+   * if this mapper omits its default value too.
    */
   static JsonCodec jackson(ObjectMapper mapper) {
     return new Jackson2Codec(mapper);

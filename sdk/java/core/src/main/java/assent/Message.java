@@ -10,6 +10,8 @@ import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.sql.Connection;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Optional;
+import java.util.function.BooleanSupplier;
 
 /** A list of calls that the cluster repeats until each has succeeded. */
 public final class Message extends TransactionBuilder<Message> {
@@ -90,7 +92,11 @@ public final class Message extends TransactionBuilder<Message> {
 
   /**
    * Prepares the message, and makes an open transaction its local one, for integrations with
-   * frameworks. After any exception, that transaction must be rolled back.
+   * frameworks, and for a request that holds a connection. After any exception, that transaction
+   * must be rolled back. After its commit, call {@link #submit}.
+   *
+   * <p>In a handler's retry, a derived gid that was ruled out is replaced, and {@link #gid}
+   * changes.
    *
    * @return a check for just before the commit, which fails if the message must not be submitted
    * @throws AlreadyCommittedException if an earlier local transaction of this message has committed
@@ -98,27 +104,49 @@ public final class Message extends TransactionBuilder<Message> {
    */
   public Runnable prepareIn(Barrier barrier, Connection connection) {
     followsCommit = true;
-    RolledBackException discarded = null;
+    while (true) {
+      try {
+        return joinAfterPrepare(barrier, connection);
+      } catch (RolledBackException | RejectedException e) {
+        if (!movesOn(e, () -> barrier.checkBack(gid, connection))) {
+          throw e;
+        }
+      }
+    }
+  }
+
+  private Runnable joinAfterPrepare(Barrier barrier, Connection connection) {
     try {
       if (!prepare()) {
         throw new AlreadyCommittedException(gid, "");
       }
     } catch (RolledBackException e) {
-      discarded = e;
+      throw barrier.checkBack(gid, connection) ? discardedAfterCommit() : e;
     }
-    Runnable check;
     try {
-      check = barrier.joinMessage(gid, connection);
+      return barrier.joinMessage(gid, connection);
     } catch (DuplicateMessageException e) {
-      if (!e.hasCommitted()) {
-        throw discarded == null ? ruledOut() : discarded;
-      }
-      throw discarded == null ? new AlreadyCommittedException(gid, "") : discardedAfterCommit();
+      throw e.hasCommitted() ? new AlreadyCommittedException(gid, "") : ruledOut();
     }
-    if (discarded != null) {
-      throw discarded;
+  }
+
+  /**
+   * Takes the next gid if a failed attempt of the handler has used this gid up: its message was
+   * discarded, or has another payload. Every attempt passes the same gids, so at most one commits.
+   *
+   * @param hasCommitted asks the barrier, and rules the message out if it has not committed
+   */
+  private boolean movesOn(AssentException e, BooleanSupplier hasCommitted) {
+    if (e instanceof RejectedException rejected && rejected.reason() != Reason.GID_TAKEN) {
+      return false;
     }
-    return check;
+    Optional<String> next = Attempt.successorOf(gid);
+    if (next.isEmpty() || hasCommitted.getAsBoolean()) {
+      return false;
+    }
+    gid = next.get();
+    fields.put("gid", gid);
+    return true;
   }
 
   /**
@@ -134,12 +162,8 @@ public final class Message extends TransactionBuilder<Message> {
   public <E extends Exception> void submitAfter(Barrier barrier, Barrier.LocalWork<E> work)
       throws E {
     barrier.checkOutsideTransaction();
-    try {
-      if (!prepare()) {
-        return;
-      }
-    } catch (RolledBackException e) {
-      throw hasCommitted(barrier, e) ? discardedAfterCommit() : e;
+    if (!prepareAlone(barrier)) {
+      return;
     }
     try {
       barrier.commitMessage(gid, work);
@@ -157,6 +181,21 @@ public final class Message extends TransactionBuilder<Message> {
           e);
     }
     submitCommitted();
+  }
+
+  private boolean prepareAlone(Barrier barrier) {
+    while (true) {
+      try {
+        return prepare();
+      } catch (RolledBackException | RejectedException e) {
+        if (e instanceof RolledBackException && hasCommitted(barrier, e)) {
+          throw discardedAfterCommit();
+        }
+        if (!movesOn(e, () -> barrier.checkBack(gid))) {
+          throw e;
+        }
+      }
+    }
   }
 
   /**

@@ -1,5 +1,6 @@
 package assent;
 
+import assent.handler.Response;
 import assent.internal.Checks;
 import assent.internal.Http;
 import assent.internal.Json;
@@ -15,6 +16,7 @@ import java.util.Map;
 final class Participants {
   private static final int RESPONSE_BYTES_MAX = 16 << 20;
   private static final int SHOWN_MAX = 1_024;
+  private static final String RECEIPT = "none|\\d\\d(\\.\\d\\d){0,15}";
 
   private final Transport http;
   private final Signer signer;
@@ -36,7 +38,8 @@ final class Participants {
       String branchId,
       String payload,
       Map<String, String> headers,
-      String endpoint) {
+      String endpoint,
+      boolean requiresReceipt) {
     String query =
         "branch_id="
             + branchId
@@ -64,7 +67,14 @@ final class Participants {
     }
     String name = "the try " + url.getHost() + url.getRawPath();
     try {
-      return judge(name, http.send("try", request, timeout, RESPONSE_BYTES_MAX));
+      HttpResponse<String> response = http.send("try", request, timeout, RESPONSE_BYTES_MAX);
+      if (requiresReceipt
+          && !String.join(",", response.headers().allValues(Response.RECEIPT)).matches(RECEIPT)) {
+        throw new OutcomeUnknownException(
+            name + " responded with " + response.statusCode() + ", but without a handler's receipt",
+            null);
+      }
+      return judge(name, response);
     } catch (Http.Lost e) {
       throw new OutcomeUnknownException(name + " " + e.getMessage(), null);
     }

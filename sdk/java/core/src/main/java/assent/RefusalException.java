@@ -1,6 +1,6 @@
 package assent;
 
-import assent.internal.Refusals;
+import assent.internal.Probe;
 
 /**
  * A business refusal, such as insufficient funds. Thrown from a handler, it rolls back the local
@@ -23,14 +23,18 @@ public class RefusalException extends RuntimeException {
   @SuppressWarnings("this-escape")
   public RefusalException(String message, Throwable cause) {
     super(message, cause);
-    Refusals.created(this);
+    if (Probe.current() != null) {
+      Probe.current().refusals.add(this);
+    }
   }
 
   /**
-   * Says that the handler goes on after this refusal on purpose. Otherwise a handler that catches
-   * it and returns is rolled back, and fails. What was written before the refusal commits too.
+   * Tells {@code HandlerCheck} that the handler goes on after this refusal on purpose. It has no
+   * effect outside that check.
    */
   public final void dismiss() {
-    Refusals.dismissed(this);
+    if (Probe.current() != null) {
+      Probe.current().refusals.remove(this);
+    }
   }
 }

@@ -4,6 +4,7 @@ import assent.internal.Attempt;
 import assent.internal.CanonicalJson;
 import assent.internal.Checks;
 import assent.internal.Json;
+import assent.internal.Names;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
 /**
@@ -14,8 +15,8 @@ import com.fasterxml.jackson.databind.node.ObjectNode;
 public record Signal<T>(String name, Class<T> type, boolean isRepeatable) {
   public Signal {
     Checks.require(
-        name.matches("[A-Za-z][\\w.:-]{0,99}"),
-        "a signal's name and key are a letter, then at most 99 letters, digits and _ . : -");
+        name.matches(Names.SIGNAL),
+        "a signal's name is a letter, then at most 99 letters, digits and _ . : -");
   }
 
   /** Declares a signal that arrives at most once. */
@@ -34,9 +35,12 @@ public record Signal<T>(String name, Class<T> type, boolean isRepeatable) {
     return new Signal<>(name, type, true);
   }
 
-  /** Tells several signals of one kind apart, such as the approvals of two people. */
+  /**
+   * Tells several signals of one kind apart, such as the approvals of two people. The key may be
+   * any text.
+   */
   public Signal<T> withKey(String key) {
-    return new Signal<>(name + ":" + key, type, isRepeatable);
+    return new Signal<>(Names.keyedSignal(name, key), type, isRepeatable);
   }
 
   /** A repeatable one always gets an id, so that the client's own retries do not send it twice. */

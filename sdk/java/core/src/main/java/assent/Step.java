@@ -61,6 +61,12 @@ public final class Step {
     return this;
   }
 
+  /** Replaces {@link TransactionBuilder#requireReceipt} for the action and its compensation. */
+  public Step requireReceipt(boolean isRequired) {
+    fields.put(TransactionBuilder.RECEIPT, isRequired);
+    return this;
+  }
+
   /** Sets what operators, a {@link Failure} and later steps call it. */
   public Step name(String name) {
     fields.put("name", Checks.text(name, "name"));

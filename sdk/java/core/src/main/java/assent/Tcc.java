@@ -92,7 +92,13 @@ public final class Tcc extends TransactionBuilder<Tcc> {
       }
       String response =
           client.participants.callTry(
-              url, gid, id, payload, headers, client.cluster.currentEndpoint());
+              url,
+              gid,
+              id,
+              payload,
+              headers,
+              client.cluster.currentEndpoint(),
+              options.has(RECEIPT));
       T result =
           responseType == Void.class ? null : (T) client.codec.decode(response, responseType);
       succeed();

@@ -17,12 +17,16 @@ import java.util.TreeMap;
  */
 public abstract sealed class TransactionBuilder<B extends TransactionBuilder<B>>
     permits Saga, Tcc, Message, WorkflowStart {
+  static final String RECEIPT = "require_receipt";
   private static final String OPTIONS_HEADER = "Assent-Options";
   private static final String RETENTION_MIN = "gid_retention_ms_min";
   private static final Duration GID_RETENTION_MIN = Duration.ofDays(90);
 
   final AssentClient client;
-  final String gid;
+
+  /** Only a handler's retry changes it, for a message. */
+  String gid;
+
   final ObjectNode fields;
   final Map<String, String> headers = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
 
@@ -36,6 +40,9 @@ public abstract sealed class TransactionBuilder<B extends TransactionBuilder<B>>
     this.client = client;
     this.gid = Checks.gid(gid);
     fields = Json.object().put("gid", gid).put("trans_type", type).put("protocol", "http");
+    if (client.requiresReceipt && !type.equals("workflow")) {
+      options.put(RECEIPT, true);
+    }
   }
 
   public String gid() {
@@ -104,6 +111,20 @@ public abstract sealed class TransactionBuilder<B extends TransactionBuilder<B>>
   /** Asks for {@link RejectedException.Reason#KEY_HELD} instead of a wait for the key. */
   public B rejectIfKeyHeld() {
     options.put("on_conflict", "refuse");
+    return self();
+  }
+
+  /**
+   * Sets whether a success or a refusal counts only with a handler's receipt, so that the 200 of an
+   * error envelope or a login page is retried. It covers tries and the check-back too, and no step
+   * with an idempotency key. It needs cluster version 18. A workflow's calls set it themselves.
+   */
+  public B requireReceipt(boolean isRequired) {
+    if (isRequired) {
+      options.put(RECEIPT, true);
+    } else {
+      options.remove(RECEIPT);
+    }
     return self();
   }
 

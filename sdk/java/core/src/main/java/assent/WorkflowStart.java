@@ -90,8 +90,8 @@ public final class WorkflowStart<I, R> extends TransactionBuilder<WorkflowStart<
   private ObjectNode bodyWith(I input) {
     Checks.require(fields.has("query_prepared"), "a workflow needs callback(url)");
     Checks.require(
-        !fields.has("name") && !fields.has("wait_result"),
-        "a workflow takes neither name nor waitForBranches");
+        !fields.has("name") && !fields.has("wait_result") && !options.has(RECEIPT),
+        "a workflow takes no name, waitForBranches or requireReceipt");
     String text =
         workflow.inputType() == Void.class ? "" : CanonicalJson.ofInput(client.codec.encode(input));
     ObjectNode data =

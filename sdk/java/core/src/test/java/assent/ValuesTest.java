@@ -10,6 +10,7 @@ import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 class ValuesTest {
@@ -50,6 +51,24 @@ class ValuesTest {
   @ValueSource(strings = {"{\"cents\":1.5}", "{\"cents\":null}", "{}", "{\"cents\":1} {}"})
   void noAmountIsMadeUp(String json) {
     assertThrows(IllegalArgumentException.class, () -> CODEC.decode(json, Amount.class));
+  }
+
+  @Test
+  void aSignalNeedsNoData() {
+    Signal<Void> paid = Signal.once("paid", Void.class);
+    assertEquals("null", paid.toJson("g", CODEC.encode(null), null).get("data").asText());
+  }
+
+  /** The encoded names are those of TypeScript's stepName. */
+  @ParameterizedTest
+  @CsvSource({
+    "Ann:1, approval:Ann:1",
+    "ann@example.com, approval:ann_example.com:e0946dfa70c9e73a6838668f1541ee00",
+    "Zoë 😀 with a very long family name,"
+        + " approval:Zo_____with_a_very_long_f:1b7746fd121c39b6b41503d67bf0b036"
+  })
+  void anyTextIsTheKeyOfASignal(String key, String name) {
+    assertEquals(name, Signal.once("approval", Void.class).withKey(key).name());
   }
 
   @Test

@@ -75,7 +75,6 @@ abstract class BankContract extends HandoffContract {
     "checked, 500, broken",
     "translated-checked, 409, no funds",
     "self-invocation, 409, over the limit",
-    "swallowed-self-invocation, 500, refusal was swallowed",
     "swallowed-refusal, 500, swallowed",
     "wrapped-refusal, 500, thrown as it is",
     "conflict, 500, 409 CONFLICT",
@@ -115,6 +114,20 @@ abstract class BankContract extends HandoffContract {
     expect(200, "", call("/elsewhere", branch, "action", move(1)));
     expect(200, "", call("/elsewhere", branch, "action", move(1)));
     assertEquals(99, balance());
+  }
+
+  @Test
+  void aCaughtRefusalCommitsAsInARoute() throws Exception {
+    expect(200, "", call("/mistake", "swallowed-self-invocation", "action", move(1)));
+    assertEquals(40, balance());
+  }
+
+  @Test
+  void aFallbackListenerOutsideTheBarrierRunsOnceAfterEitherEnd() throws Exception {
+    expect(409, "", call("/elsewhere", "first.outside-fallback.1", "action", move(60)));
+    assertEquals(99, balance());
+    expect(200, "", call("/elsewhere", "first.outside-fallback", "action", move(1)));
+    assertEquals(98, balance());
   }
 
   @Test

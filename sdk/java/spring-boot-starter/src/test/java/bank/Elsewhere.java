@@ -26,6 +26,7 @@ import org.springframework.scheduling.annotation.Async;
 import org.springframework.scheduling.annotation.EnableAsync;
 import org.springframework.stereotype.Component;
 import org.springframework.transaction.PlatformTransactionManager;
+import org.springframework.transaction.annotation.Propagation;
 import org.springframework.transaction.annotation.Transactional;
 import org.springframework.transaction.event.TransactionPhase;
 import org.springframework.transaction.event.TransactionalEventListener;
@@ -38,6 +39,8 @@ class Elsewhere {
   private static final ThreadLocal<String> TENANT = new ThreadLocal<>();
 
   record Spoiled(String account) {}
+
+  record Attempted(String account) {}
 
   @Configuration
   @EnableAsync
@@ -101,6 +104,12 @@ class Elsewhere {
     @Transactional("routed")
     public void debitRouted(String account) {
       lazy.update(DEBIT, account);
+    }
+
+    @TransactionalEventListener(fallbackExecution = true)
+    @Transactional(propagation = Propagation.REQUIRES_NEW)
+    public void chargeFee(Attempted event) {
+      jdbc.update(DEBIT, event.account());
     }
 
     @TransactionalEventListener(phase = TransactionPhase.BEFORE_COMMIT)
@@ -167,6 +176,8 @@ class Elsewhere {
       case "outside" -> OutsideBarrier.run(() -> jdbc.update(DEBIT, account));
       case "outside-event" ->
           OutsideBarrier.run(() -> events.publishEvent(new Bank.Audited(account)));
+      case "outside-fallback" ->
+          OutsideBarrier.run(() -> events.publishEvent(new Attempted(account)));
       case "tenant" -> {
         TENANT.set("other");
         try {

@@ -12,6 +12,8 @@ import assent.WorkflowStart;
 import assent.handler.Barrier;
 import assent.handler.Handlers;
 import assent.junit.HandlerCheck;
+import assent.junit.RouteCheck;
+import java.time.OffsetDateTime;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
@@ -66,8 +68,63 @@ abstract class HandoffContract extends BankFixture {
             default -> assertThrows(RefusalException.class, ledger::refuseHarmlessly);
           }
         };
-    String found =
-        assertThrows(AssertionError.class, () -> check().checkHandler(handler)).getMessage();
+    expectFinding(message, () -> check().checkHandler(handler));
+  }
+
+  @Test
+  void theTestKitChecksAConfirmARefusalAndTheFirstState() {
+    Handlers.Handler debit = call -> ledger.add(gid, -5);
+    Handlers.Handler refund = call -> ledger.add(gid, 5);
+    check().restoring().checkTcc(debit, call -> ledger.add(gid, -1), refund);
+    check().checkRefusal(call -> ledger.debitAndRefuse(gid));
+    check().checkHandler(debit, debit);
+    check().restoring(() -> balance(gid + "-to")).checkHandler(debit, debit);
+
+    expectFinding("first state", () -> check().restoring().checkHandler(debit, debit));
+    expectFinding(
+        "confirm: it failed",
+        () -> check().checkTcc(debit, call -> ledger.debitAlone(gid), refund));
+    expectFinding(
+        "only a compensation gets",
+        () -> check().checkTcc(debit, call -> call.actionResult(Object.class), refund));
+    expectFinding("expected: <409>", () -> check().checkRefusal(debit));
+    expectFinding(
+        "left an effect",
+        () ->
+            check()
+                .checkRefusal(
+                    call -> {
+                      ledger.debitAlone(gid);
+                      ledger.debitAndRefuse(gid);
+                    }));
+  }
+
+  @Test
+  void theTestKitFindsAResultThatLosesSomething() {
+    expectFinding(
+        "another result",
+        () ->
+            check()
+                .checkHandlerWithResult(
+                    call -> {
+                      ledger.add(gid, -5);
+                      return OffsetDateTime.parse("2030-01-01T00:30:00+02:00");
+                    },
+                    call -> call.actionResult(OffsetDateTime.class)));
+  }
+
+  @Test
+  void theTestKitCallsTheRoutesOfTheApplication() {
+    RouteCheck routes = check().restoring().overHttp(NODE, move(5)).caller("orders");
+    routes.checkHandler(url("/charge"), url("/refund"));
+    routes.checkTcc(url("/mybatis"), url("/fallback"), url("/credit"));
+    check().overHttp(NODE, move(60)).checkRefusal(url("/jpa"));
+    expectFinding("was retried", () -> routes.checkHandler(url("/audit")));
+    expectFinding("with a barrier", () -> routes.checkHandler(url("/view/debit")));
+  }
+
+  private static void expectFinding(String message, Runnable check) {
+    String found = assertThrows(AssertionError.class, check::run).getMessage();
     assertTrue(found.contains(message), found);
   }
 

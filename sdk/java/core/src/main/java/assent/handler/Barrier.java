@@ -4,7 +4,6 @@ import assent.RefusalException;
 import assent.internal.BarrierGids;
 import assent.internal.Checks;
 import assent.internal.Json;
-import assent.internal.Refusals;
 import com.fasterxml.jackson.databind.JsonNode;
 import java.sql.Connection;
 import java.sql.SQLException;
@@ -38,6 +37,7 @@ public final class Barrier {
   private static final int DEADLOCK_TRIES_MAX = 10;
   private static final int GENERATIONS_MAX = 10_000;
   private static final int RESULT_BYTES_MAX = 1 << 20;
+  private static final ThreadLocal<Boolean> IS_WORKING = new ThreadLocal<>();
 
   /** The local transaction of a message. */
   @FunctionalInterface
@@ -96,6 +96,14 @@ public final class Barrier {
         .equals(ROLLBACK);
   }
 
+  /** Is {@link #checkBack} in an open transaction, for {@link assent.Message#prepareIn}. */
+  public boolean checkBack(String gid, Connection connection) {
+    return !new BarrierTable(connection, table, Branch.ofMessage(gid))
+        .insert(Branch.MESSAGE, ID, ROLLBACK)
+        .orElse(ROLLBACK)
+        .equals(ROLLBACK);
+  }
+
   /** Is for {@link assent.AssentClient#pruneBarrier}, and not part of the API. */
   public BarrierGids gids() {
     return new BarrierGids(transactions, table);
@@ -103,7 +111,7 @@ public final class Barrier {
 
   /** Fails if the thread is in a transaction, whose rollback would not undo one of the barrier. */
   public void checkOutsideTransaction() {
-    if (Refusals.isWatching() || transactions.isActive()) {
+    if (IS_WORKING.get() != null || transactions.isActive()) {
       throw new IllegalStateException(
           "a barrier begins its own transaction, but one is active. With Spring, send a message"
               + " from there with TransactionalMessages");
@@ -143,7 +151,7 @@ public final class Barrier {
         throw new BarrierException(
             "the part of the transaction that has sent message "
                 + gid
-                + " was rolled back, so the rest must not commit");
+                + " was rolled back, so the message must not be submitted");
       }
     };
   }
@@ -176,18 +184,31 @@ public final class Barrier {
       Transactions.Session session, BarrierTable rows, Branch branch, String open, Effect effect)
       throws Exception {
     session.beginWork();
-    String result =
-        Refusals.watch(
-            () -> {
-              String json =
-                  effect.run(
-                      session, () -> storedResult(rows, branch, Branch.ORIGINS.get(branch.op())));
-              session.flush();
-              return json;
-            });
+    String result;
+    IS_WORKING.set(true);
+    try {
+      result =
+          effect.run(session, () -> storedResult(rows, branch, Branch.ORIGINS.get(branch.op())));
+      session.flush();
+    } finally {
+      IS_WORKING.remove();
+    }
     complete(rows, open, result);
     session.checkAtCommit(() -> checkStands(rows, branch));
     return result;
+  }
+
+  Optional<String> peekActionResult(Branch branch) {
+    return branch.undoes()
+        ? alone(branch, rows -> rows.result(Branch.ORIGINS.get(branch.op()), ID))
+            .filter(text -> text.startsWith("{"))
+            .map(Barrier::valueIn)
+        : Optional.empty();
+  }
+
+  private static String valueIn(String stored) {
+    JsonNode value = Json.parse(stored).path("value");
+    return value.isMissingNode() ? "null" : value.toString();
   }
 
   private void forbidRepeats(Branch branch, Throwable failure) {
@@ -361,8 +382,7 @@ public final class Barrier {
     }
     String text = rows.result(op, ID).orElse("");
     if (text.startsWith("{")) {
-      JsonNode value = Json.parse(text).path("value");
-      return value.isMissingNode() ? "null" : value.toString();
+      return valueIn(text);
     }
     if (Branch.ORIGINS.containsKey(op)) {
       return null;

@@ -3,36 +3,34 @@ package assent.handler;
 import assent.JsonCodec;
 import assent.internal.Attempt;
 import assent.internal.Checks;
+import assent.internal.Names;
 import java.lang.reflect.Type;
 import java.nio.ByteBuffer;
-import java.nio.CharBuffer;
 import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
-import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.Executor;
 import java.util.function.Supplier;
-import org.jose4j.lang.HashUtil;
 
 /** One call of a handler. It is valid until the handler returns. */
 public final class Call {
-  private static final int GID_PREFIX_BYTES = 64;
-  private static final int GID_DIGEST_BYTES = 16;
-
   private final Incoming incoming;
   private final JsonCodec codec;
-  private final Connection connection;
-  private final Supplier<String> actionResult;
   private final Attempt attempt = Attempt.current();
+  private volatile Connection connection;
+  private volatile Supplier<String> actionResult;
 
-  Call(Incoming incoming, JsonCodec codec, Connection connection, Supplier<String> actionResult) {
+  Call(Incoming incoming, JsonCodec codec) {
     this.incoming = incoming;
     this.codec = codec;
-    this.connection = connection;
-    this.actionResult = actionResult;
+  }
+
+  void enter(Connection ofBarrier, Supplier<String> storedResult) {
+    connection = ofBarrier;
+    actionResult = storedResult;
   }
 
   public String gid() {
@@ -61,14 +59,7 @@ public final class Call {
    * every SDK, and differs for each call and name.
    */
   public String deriveGid(String name) {
-    byte[] input =
-        String.join("\0", gid(), branchId(), op(), Checks.text(name, "name"))
-            .getBytes(StandardCharsets.UTF_8);
-    byte[] digest = HashUtil.getMessageDigest("SHA-256").digest(input);
-    // The encoder stops before the first character that does not fit.
-    CharBuffer prefix = CharBuffer.wrap(gid());
-    StandardCharsets.UTF_8.newEncoder().encode(prefix, ByteBuffer.allocate(GID_PREFIX_BYTES), true);
-    String derived = prefix.flip() + "-" + HexFormat.of().formatHex(digest, 0, GID_DIGEST_BYTES);
+    String derived = Names.derivedGid(gid(), branchId(), op(), Checks.text(name, "name"));
     attempt.gidPrefixes.add(derived);
     return derived;
   }
@@ -156,12 +147,17 @@ public final class Call {
   /** Is {@link #actionResult(Class)} for a generic type. */
   public Object actionResult(Type type) {
     checkBarrier();
-    return codec.decode(actionResult.get(), type);
+    Object result = codec.decode(actionResult.get(), type);
+    if (attempt.probe != null) {
+      attempt.probe.actionResult = result;
+    }
+    return result;
   }
 
   private void checkBarrier() {
     if (connection == null) {
-      throw new IllegalStateException("this handler has no barrier");
+      throw new IllegalStateException(
+          "this handler has no barrier, or its transaction has not begun");
     }
   }
 }

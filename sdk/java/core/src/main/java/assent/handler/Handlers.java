@@ -9,6 +9,7 @@ import assent.RefusalException;
 import assent.RolledBackException;
 import assent.internal.Attempt;
 import assent.internal.Checks;
+import assent.internal.Probe;
 import assent.signature.SignatureRejectedException;
 import assent.signature.SignedCall;
 import assent.signature.Signer;
@@ -48,6 +49,12 @@ public final class Handlers {
     Object handle(Call call) throws Exception;
   }
 
+  /** What a framework runs around the barrier. It returns the JSON of the response, or null. */
+  @FunctionalInterface
+  public interface Wiring {
+    String serve(Passage passage) throws Exception;
+  }
+
   private final Verifier verifier;
   private final JsonCodec codec;
   private final Consumer<Throwable> onError;
@@ -80,13 +87,15 @@ public final class Handlers {
    * The handler is skipped for a repeat, an empty compensation and an action that comes too late.
    */
   public Endpoint handle(Barrier barrier, Handler handler) {
-    return guarded(
+    return handleWithin(
         barrier,
         false,
-        call -> {
-          handler.handle(call);
-          return null;
-        });
+        passage ->
+            passage.run(
+                call -> {
+                  handler.handle(call);
+                  return null;
+                }));
   }
 
   /**
@@ -95,7 +104,7 @@ public final class Handlers {
    * refused.
    */
   public Endpoint handleWithResult(Barrier barrier, ResultHandler handler) {
-    return guarded(barrier, true, handler);
+    return handleWithin(barrier, true, passage -> passage.run(handler));
   }
 
   /**
@@ -107,7 +116,7 @@ public final class Handlers {
         false,
         incoming -> {
           try {
-            Object result = handler.handle(new Call(incoming, codec, null, null));
+            Object result = handler.handle(new Call(incoming, codec));
             String json = codec.encode(result);
             // With this receipt, a barrier in the compensation fails instead of skipping it.
             return Response.success(json).withReceipt(true);
@@ -125,51 +134,38 @@ public final class Handlers {
           try {
             Checks.require(
                 incoming.branch().op().equals(Branch.MESSAGE), "this URL serves only check-backs");
-            return barrier.checkBack(incoming.branch().gid())
-                ? Response.success(null)
-                : Response.error(409, "the local transaction has not committed");
+            Response response =
+                barrier.checkBack(incoming.branch().gid())
+                    ? Response.success(null)
+                    : Response.error(409, "the local transaction has not committed");
+            return response.withReceipt(false);
           } catch (Throwable e) {
             return failed(incoming, e);
           }
         });
   }
 
-  private Endpoint guarded(Barrier barrier, boolean hasResult, ResultHandler handler) {
+  /**
+   * Is for integrations with frameworks. The wiring may return only if its last {@link Passage#run}
+   * has, and must throw a refusal from within that method.
+   */
+  public Endpoint handleWithin(Barrier barrier, boolean hasResult, Wiring wiring) {
     Objects.requireNonNull(barrier);
     return endpoint(
         true,
         incoming -> {
+          Passage passage = new Passage(barrier, incoming, hasResult, codec);
           try {
             Checks.require(
                 !incoming.branch().op().equals(Branch.MESSAGE), "this URL serves no check-backs");
-            String json =
-                barrier.run(
-                    incoming.branch(),
-                    hasResult,
-                    (session, actionResult) -> {
-                      Object result =
-                          handler.handle(
-                              new Call(incoming, codec, session.connection(), actionResult));
-                      // An entity may get its id and its version only now.
-                      session.flush();
-                      return hasResult ? codec.encode(result) : null;
-                    });
-            return Response.success(json).withReceipt(true);
+            return Response.success(wiring.serve(passage)).withReceipt(true);
           } catch (Throwable e) {
-            return isRefusal(e)
-                ? refused(barrier, incoming, e)
-                : failed(incoming, e).withReceipt(false);
+            return passage
+                .storedRefusal()
+                .map(refusal -> Response.error(409, refusal.getMessage()).withReceipt(true))
+                .orElseGet(() -> failed(incoming, e).withReceipt(false));
           }
         });
-  }
-
-  private Response refused(Barrier barrier, Incoming incoming, Throwable refusal) {
-    try {
-      return Response.error(409, refusal.getMessage())
-          .withReceipt(barrier.settleRefusal(incoming.branch()));
-    } catch (Throwable e) {
-      return failed(incoming, e).withReceipt(false);
-    }
   }
 
   private Response failed(Incoming incoming, Throwable e) {
@@ -201,7 +197,7 @@ public final class Handlers {
    * A wrapped refusal is none, because the wrapper may stand for more, such as another thread's
    * work.
    */
-  private static boolean isRefusal(Throwable e) {
+  static boolean isRefusal(Throwable e) {
     return (e instanceof RefusalException || e instanceof RolledBackException)
         && causesOf(e)
             .noneMatch(
@@ -238,7 +234,9 @@ public final class Handlers {
       }
       Branch branch = incoming.branch();
       String name = String.join("\n", branch.gid(), branch.id(), branch.op());
-      return new Attempt(name, hasBarrier, incoming.traceHeaders())
+      boolean mayResend = hasBarrier || !branch.hasFinalRefusal();
+      return new Attempt(
+              name, hasBarrier, mayResend, incoming.traceHeaders(), Probe.of(branch.gid()))
           .serve(branch.gid(), branch.id(), () -> serve.apply(incoming));
     };
   }

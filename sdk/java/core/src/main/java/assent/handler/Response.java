@@ -10,6 +10,12 @@ import java.util.Map;
  * An HTTP response. Send all of its headers: one tells the cluster what the barrier has on record.
  */
 public record Response(int status, Map<String, String> headers, String body) {
+  /** The header of a receipt. A hand-written handler sets it to {@link #NO_BARRIER}. */
+  public static final String RECEIPT = "Assent-Barrier";
+
+  /** The receipt of a handler that has put nothing on a barrier's record. */
+  public static final String NO_BARRIER = "none";
+
   private static final Map<String, String> JSON =
       Map.of("Content-Type", "application/json; charset=utf-8");
 
@@ -52,6 +58,6 @@ public record Response(int status, Map<String, String> headers, String body) {
   }
 
   Response withReceipt(boolean isOnRecord) {
-    return withHeader("Assent-Barrier", isOnRecord ? Barrier.ID : "none");
+    return withHeader(RECEIPT, isOnRecord ? Barrier.ID : NO_BARRIER);
   }
 }

@@ -3,10 +3,10 @@ package assent.internal;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.function.Consumer;
 
 /** One run of a handler, which a retry may repeat. */
 public final class Attempt {
@@ -20,10 +20,14 @@ public final class Attempt {
   }
 
   public final boolean hasBarrier;
+
+  /** Whether no refusal rests on the abort of a message, so that a retry may send it anew. */
+  private final boolean mayResend;
+
   public final Map<String, String> traceHeaders;
 
-  /** The test kit compares the gids and signal ids of two attempts. */
-  public volatile Consumer<String> onId = id -> {};
+  /** It is null outside tests. */
+  public final Probe probe;
 
   /** Its gid with its branch id, and its derived gids. Any request may extend the gid alone. */
   public final Set<String> gidPrefixes = ConcurrentHashMap.newKeySet();
@@ -31,7 +35,14 @@ public final class Attempt {
   private final String branch;
   private final Map<String, Integer> signals = new ConcurrentHashMap<>();
 
-  public Attempt(String branch, boolean hasBarrier, Map<String, String> traceHeaders) {
+  public Attempt(
+      String branch,
+      boolean hasBarrier,
+      boolean mayResend,
+      Map<String, String> traceHeaders,
+      Probe probe) {
+    this.mayResend = mayResend;
+    this.probe = probe;
     this.branch = branch;
     this.hasBarrier = hasBarrier;
     this.traceHeaders = traceHeaders;
@@ -81,9 +92,25 @@ public final class Attempt {
 
   /** Reports an id that every attempt must repeat. */
   public static void usesId(String id) {
-    if (isInCall()) {
-      current().onId.accept(id);
+    if (Probe.current() != null) {
+      Probe.current().ids.add(id);
     }
+  }
+
+  /**
+   * Returns the gid that a handler's retry uses after its message with this gid was ruled out. Only
+   * a gid that names the call has one, because others may rely on the outcome of any other gid.
+   */
+  public static Optional<String> successorOf(String gid) {
+    Attempt attempt = current();
+    if (attempt == null
+        || !attempt.mayResend
+        || attempt.gidPrefixes.stream().noneMatch((gid + "-")::startsWith)) {
+      return Optional.empty();
+    }
+    String next = Names.derivedGid(gid, "next");
+    attempt.gidPrefixes.add(next);
+    return Optional.of(next);
   }
 
   /** Returns an id for a signal that has none: by its position in a handler, and else random. */

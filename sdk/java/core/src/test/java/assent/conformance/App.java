@@ -27,6 +27,7 @@ import java.sql.SQLException;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
+import java.util.Map;
 
 /** One deployment: a client and the handlers. */
 final class App {
@@ -84,6 +85,7 @@ final class App {
           handlers.handle(
               barrier,
               call -> business(call.connection(), Ids.of(call), call.actionResult(Object.class)));
+      case "message" -> handlers.handle(barrier, this::sendWithin);
       case "check-back" -> handlers.checkBack(barrier);
       default -> throw new UnsupportedOperationException(name);
     };
@@ -107,6 +109,17 @@ final class App {
       message.submit();
     }
     return null;
+  }
+
+  /** The check-back submits the message. */
+  private void sendWithin(Call call) throws Exception {
+    JsonNode urls = call.payload(JsonNode.class);
+    client
+        .message(call.deriveGid("message"))
+        .add(urls.get("action").asText(), Map.of())
+        .checkBack(urls.get("checkBack").asText())
+        .prepareIn(barrier, call.connection());
+    business(call.connection(), Ids.of(call), null);
   }
 
   private Object business(Connection connection, Ids ids, Object argument) throws Exception {

@@ -38,6 +38,7 @@ final class Patterns {
 
   static <B extends TransactionBuilder<B>> B withOptions(B builder, JsonNode given) {
     ifPresent(given, "name", name -> builder.name(name.asText()));
+    ifPresent(given, "requireReceipt", yes -> builder.requireReceipt(true));
     ifPresent(given, "waitResult", yes -> builder.waitForBranches());
     ifPresent(given, "concurrencyKey", key -> builder.concurrencyKey(key.asText()));
     ifPresent(given, "refusesIfHeld", yes -> builder.rejectIfKeyHeld());
@@ -78,6 +79,9 @@ final class Patterns {
     String undo = given.get("compensate").asText();
     Step step = undo.isEmpty() ? action.withoutCompensation() : action.compensate(undo);
     ifPresent(given, "name", name -> step.name(name.asText()));
+    if (given.has("requireReceipt")) {
+      step.requireReceipt(given.get("requireReceipt").asBoolean());
+    }
     given.path("after").forEach(name -> step.after(name.asText()));
     forEach(
         given.path("inputs"),

@@ -183,6 +183,13 @@ public final class AssentNode
     }
   }
 
+  synchronized String signingKeys() throws JoseException {
+    if (signingKeys == null) {
+      signingKeys = newSigningKeys();
+    }
+    return signingKeys;
+  }
+
   private static String newSigningKeys() throws JoseException {
     OctetKeyPairJsonWebKey key =
         OkpJwkGenerator.generateJwk(OctetKeyPairJsonWebKey.SUBTYPE_ED25519);
@@ -191,12 +198,9 @@ public final class AssentNode
   }
 
   private List<String> command(int port) throws IOException, JoseException {
-    if (signingKeys == null) {
-      signingKeys = newSigningKeys();
-    }
     // Only its owner can read a temporary file.
     Path keys = Files.createTempFile(folder, "signing-keys-", ".json");
-    Files.writeString(keys, signingKeys);
+    Files.writeString(keys, signingKeys());
     String program = System.getenv().getOrDefault("ASSENT_NODE", "assent-node");
     List<String> command = new ArrayList<>(launcher(program, System.getProperty("os.name")));
     command.addAll(

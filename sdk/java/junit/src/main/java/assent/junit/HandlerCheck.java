@@ -1,26 +1,18 @@
 package assent.junit;
 
-import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
-import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertNotEquals;
-
-import assent.OngoingException;
 import assent.handler.Barrier;
-import assent.handler.Endpoint;
 import assent.handler.Handlers;
 import assent.handler.Request;
-import assent.handler.Response;
-import assent.internal.Attempt;
 import java.io.InputStream;
-import java.util.Set;
-import java.util.UUID;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Supplier;
 
 /**
  * Finds a handler's effects that its barrier does not cover. It delivers each call twice, fails it
  * before and after its commit, and sends the compensation first. The state must be that of calls
- * without faults. It needs the database, but no node and no server.
+ * without faults, and no refusal may be swallowed.
+ *
+ * <p>Its own methods call functions, and need the database, but no node and no server. {@link
+ * #overHttp} calls the application's routes instead.
  */
 public final class HandlerCheck {
   private static final Handlers HANDLERS = Handlers.unverified();
@@ -28,7 +20,7 @@ public final class HandlerCheck {
   private final Barrier barrier;
   private final Runnable reset;
   private final Supplier<?> state;
-  private String gid;
+  private final Scenarios scenarios;
 
   /**
    * Does not connect.
@@ -38,100 +30,85 @@ public final class HandlerCheck {
    *     It must first wait for work that the handler has left running.
    */
   public HandlerCheck(Barrier barrier, Runnable reset, Supplier<?> state) {
+    this(barrier, reset, state, null);
+  }
+
+  private HandlerCheck(Barrier barrier, Runnable reset, Supplier<?> state, Supplier<?> restored) {
     this.barrier = barrier;
     this.reset = reset;
     this.state = state;
+    scenarios = new Scenarios(reset, state, restored);
+  }
+
+  /** Returns a check in which a compensation or a cancel must also restore the first state. */
+  public HandlerCheck restoring() {
+    return restoring(state);
+  }
+
+  /** Is {@link #restoring()} for a part of the state, such as balances without their history. */
+  public HandlerCheck restoring(Supplier<?> part) {
+    return new HandlerCheck(barrier, reset, state, part);
+  }
+
+  /**
+   * Returns a check of the handlers that this JVM serves, with their filters, interceptors, aspects
+   * and codec. The calls have this JSON as their payload, and are signed with the node's keys.
+   */
+  public RouteCheck overHttp(AssentNode node, String payload) {
+    return new RouteCheck(scenarios, node, payload);
   }
 
   /** Checks a handler without a compensation, such as that of a message or a pivot. */
   public void checkHandler(Handlers.Handler action) {
-    checkAction(withoutResult(action));
+    scenarios.checkAction("action", withoutResult(action));
   }
 
   /** The calls have no payload, so the functions supply their own. Both must succeed. */
   public void checkHandler(Handlers.Handler action, Handlers.Handler compensation) {
-    checkHandlerWithResult(withoutResult(action), compensation);
+    scenarios.checkCompensation(
+        "action", withoutResult(action), "compensate", withoutResult(compensation));
   }
 
   /** Gives the compensation the action's result, in {@link assent.handler.Call#actionResult}. */
   public void checkHandlerWithResult(Handlers.ResultHandler action, Handlers.Handler compensation) {
-    Handlers.ResultHandler undo = withoutResult(compensation);
-    checkAction(action);
-
-    begin();
-    deliver("action", action, 200);
-    deliver("compensate", undo, 200);
-    Object undone = state.get();
-
-    begin();
-    deliver("action", action, 200);
-    deliverWithFaults("compensate", undo, undone);
-
-    Object initial = begin();
-    deliver("compensate", undo, 200);
-    deliver("action", action, 409);
-    assertEquals(initial, state.get(), "the compensation came before its action");
-
-    initial = begin();
-    deliver("action", failingBeforeCommit(action), 425);
-    deliver("compensate", undo, 200);
-    assertEquals(initial, state.get(), "the action failed before its commit, and was compensated");
+    scenarios.checkCompensation(
+        "action", withResult(action), "compensate", withoutResult(compensation));
   }
 
-  private void checkAction(Handlers.ResultHandler action) {
-    Object initial = begin();
-    deliver("action", action, 200);
-    Object done = state.get();
-    begin();
-    deliverWithFaults("action", action, done);
-    assertNotEquals(initial, done, "the state must show the action's effect");
+  /** Checks the handlers of a TCC's branch. */
+  public void checkTcc(
+      Handlers.Handler attempt, Handlers.Handler confirm, Handlers.Handler cancel) {
+    scenarios.checkTcc(withoutResult(attempt), withoutResult(confirm), withoutResult(cancel));
   }
 
-  private Object begin() {
-    gid = "check-" + UUID.randomUUID();
-    reset.run();
-    return state.get();
+  /** Gives the cancel the try's result, in {@link assent.handler.Call#actionResult}. */
+  public void checkTccWithResult(
+      Handlers.ResultHandler attempt, Handlers.Handler confirm, Handlers.Handler cancel) {
+    scenarios.checkTcc(withResult(attempt), withoutResult(confirm), withoutResult(cancel));
   }
 
-  private void deliverWithFaults(String op, Handlers.ResultHandler handler, Object expected) {
-    Set<String> first = deliver(op, failingBeforeCommit(handler), 425);
-    Set<String> added = deliver(op, handler, 200);
-    added.removeAll(first);
-    assertEquals(Set.of(), added, op + ": a retry used new gids or signal ids. Use Call.deriveGid");
-    assertEquals(expected, state.get(), op + ": it failed before its commit, and was retried");
-    deliver(op, handler, 200);
-    assertEquals(expected, state.get(), op + ": its response was lost after its commit");
+  /** The action must refuse in the initial state, and leave that as it is. */
+  public void checkRefusal(Handlers.Handler action) {
+    scenarios.checkRefusal(withoutResult(action));
   }
 
-  /** Returns the gids and signal ids that the handler has used. */
-  private Set<String> deliver(String op, Handlers.ResultHandler handler, int status) {
-    Set<String> ids = ConcurrentHashMap.newKeySet();
-    Endpoint endpoint =
-        HANDLERS.handleWithResult(
-            barrier,
-            call -> {
-              Attempt.current().onId = ids::add;
-              return handler.handle(call);
-            });
-    String target = "/?gid=" + gid + "&trans_type=saga&branch_id=01&op=" + op;
-    Request request = new Request("POST", target, name -> null, InputStream.nullInputStream());
-    Response response = assertDoesNotThrow(() -> endpoint.serve(request));
-    assertEquals(status, response.status(), op + ": " + response.body());
-    return ids;
+  private Scenarios.Target withResult(Handlers.ResultHandler handler) {
+    return (gid, type, op) ->
+        HANDLERS
+            .handleWithResult(barrier, handler)
+            .serve(
+                new Request(
+                    "POST",
+                    "/?" + Scenarios.queryOf(gid, type, op),
+                    name -> null,
+                    InputStream.nullInputStream()));
   }
 
-  /** This exception rolls back like any other, but is not logged. */
-  private static Handlers.ResultHandler failingBeforeCommit(Handlers.ResultHandler handler) {
-    return call -> {
-      handler.handle(call);
-      throw new OngoingException("an injected fault");
-    };
-  }
-
-  private static Handlers.ResultHandler withoutResult(Handlers.Handler handler) {
-    return call -> {
-      handler.handle(call);
-      return null;
-    };
+  private Scenarios.Target withoutResult(Handlers.Handler handler) {
+    return withResult(
+        call -> {
+          handler.handle(call);
+          return null;
+        });
   }
 }

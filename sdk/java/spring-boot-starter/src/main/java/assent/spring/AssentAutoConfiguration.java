@@ -67,6 +67,7 @@ public class AssentAutoConfiguration {
     AssentClient.Builder client =
         AssentClient.builder(properties.endpoints())
             .codec(codec)
+            .requireReceipt(properties.requireReceipt())
             .observer(Observations.ofClient(beans));
     Optional.ofNullable(properties.token()).ifPresent(client::token);
     Optional.ofNullable(properties.tokenFile()).map(Path::of).ifPresent(client::tokenFile);

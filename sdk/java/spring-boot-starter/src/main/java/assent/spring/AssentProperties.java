@@ -20,6 +20,7 @@ record AssentProperties(
     Duration totalTimeout,
     Duration callTimeout,
     String checkBackUrl,
+    boolean requireReceipt,
     @DefaultValue List<String> unguardedDataSources,
     @DefaultValue Signature signature,
     @DefaultValue Table barrier) {

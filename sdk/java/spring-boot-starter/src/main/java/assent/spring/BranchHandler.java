@@ -10,7 +10,8 @@ import java.lang.annotation.Target;
  * Serves a branch with a method of any bean. The call's signature is verified, and the method runs
  * in one Spring transaction with the barrier's rows, which the {@code @Transactional} methods that
  * it calls join. A {@code @Transactional} on the method itself sets that transaction's manager,
- * isolation and timeout.
+ * isolation and timeout. Aspects that are ordered before Spring's transaction advisor run around
+ * that transaction, also for a repeat.
  *
  * <p>The method returns to commit, and throws a {@link assent.RefusalException} to refuse. Any
  * other exception, checked or not, rolls it back, and the cluster retries. No

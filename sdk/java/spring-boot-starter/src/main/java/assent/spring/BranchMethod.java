@@ -3,28 +3,30 @@ package assent.spring;
 import assent.handler.Call;
 import assent.handler.InvalidPayloadException;
 import java.lang.annotation.Annotation;
-import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.lang.reflect.Type;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Flow;
 import java.util.concurrent.Future;
+import java.util.function.BiConsumer;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
-import org.springframework.aop.support.AopUtils;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.core.GenericTypeResolver;
 import org.springframework.core.MethodParameter;
+import org.springframework.core.Ordered;
 import org.springframework.core.ReactiveAdapterRegistry;
 import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.core.annotation.AnnotatedMethod;
 import org.springframework.scheduling.annotation.Async;
-import org.springframework.util.ReflectionUtils;
 import org.springframework.validation.BeanPropertyBindingResult;
 import org.springframework.validation.Errors;
 import org.springframework.validation.FieldError;
@@ -38,7 +40,10 @@ final class BranchMethod {
   private final BeanFactory beans;
   private final String bean;
   private final Method method;
-  private final List<Function<Call, Object>> arguments = new ArrayList<>();
+  private final Type resultType;
+  private final List<Function<Call, Object>> early = new ArrayList<>();
+  private final Map<Integer, Type> actionResults = new HashMap<>();
+  private BiConsumer<Call, Object[]> validation = (call, arguments) -> {};
   private boolean hasPayload;
 
   BranchMethod(BeanFactory beans, String bean, Class<?> type, Method method) {
@@ -56,8 +61,9 @@ final class BranchMethod {
             && !AnnotatedElementUtils.hasAnnotation(type, Async.class),
         "must not be @Async, because it would leave the barrier's transaction");
     checkResult(method.getReturnType());
+    resultType = GenericTypeResolver.resolveType(method.getGenericReturnType(), type);
     for (MethodParameter parameter : new AnnotatedMethod(method).getMethodParameters()) {
-      arguments.add(
+      early.add(
           argumentOf(
               parameter,
               GenericTypeResolver.resolveType(parameter.getGenericParameterType(), type)));
@@ -68,23 +74,57 @@ final class BranchMethod {
     return method.getReturnType() != void.class;
   }
 
-  /** Goes through the bean's proxy, so that its other annotations apply. */
+  Type resultType() {
+    return resultType;
+  }
+
+  boolean takesActionResult() {
+    return !actionResults.isEmpty();
+  }
+
+  ProxyChain chainFor(Call call, Predicate<Object> isTransaction, int transactionOrder)
+      throws Exception {
+    return new ProxyChain(
+        beans.getBean(bean), method, isTransaction, transactionOrder, !call.isSecondPhase());
+  }
+
+  /** Calls a handler that has no barrier. */
   Object invoke(Call call) throws Exception {
-    Object target = beans.getBean(bean);
-    Method invocable = AopUtils.selectInvocableMethod(method, target.getClass());
-    ReflectionUtils.makeAccessible(invocable);
-    try {
-      Object result =
-          invocable.invoke(
-              target, arguments.stream().map(argument -> argument.apply(call)).toArray());
-      if (result != null) {
-        checkResult(result.getClass());
-      }
-      return result;
-    } catch (InvocationTargetException e) {
-      ReflectionUtils.rethrowException(e.getCause());
-      throw e;
+    try (ProxyChain chain = chainFor(call, one -> false, Ordered.HIGHEST_PRECEDENCE)) {
+      return invoke(chain, call);
     }
+  }
+
+  Object invoke(ProxyChain chain, Call call) throws Exception {
+    Object[] arguments = earlyArguments(call);
+    complete(call, arguments, arguments);
+    return checked(chain.invoke(arguments));
+  }
+
+  /** Returns the arguments that need no transaction, with null for an action's result. */
+  Object[] earlyArguments(Call call) {
+    return early.stream().map(argument -> argument.apply(call)).toArray();
+  }
+
+  /** Does what is left for a call that runs. An aspect may have copied the first arguments. */
+  void complete(Call call, Object[] first, Object[] copy) {
+    validation.accept(call, first);
+    setActionResult(call::actionResult, first, copy);
+  }
+
+  void setActionResult(Function<Type, Object> read, Object[] first, Object[] copy) {
+    actionResults.forEach(
+        (at, type) -> {
+          first[at] = read.apply(type);
+          copy[at] = first[at];
+        });
+  }
+
+  Object checked(Object result) {
+    if (result != null) {
+      checkResult(result.getClass());
+    }
+    return result;
   }
 
   private void checkResult(Class<?> type) {
@@ -109,7 +149,8 @@ final class BranchMethod {
       return call -> call;
     }
     if (parameter.hasParameterAnnotation(ActionResult.class)) {
-      return call -> call.actionResult(type);
+      actionResults.put(parameter.getParameterIndex(), type);
+      return call -> null;
     }
     Annotation[] annotations = parameter.getParameterAnnotations();
     boolean isOfMvc =
@@ -134,7 +175,9 @@ final class BranchMethod {
         check(
             validator != null,
             "has a payload to validate, which needs spring-boot-starter-validation");
-        return call -> validated(call, call.payload(type), validator, groups);
+        int at = parameter.getParameterIndex();
+        validation = (call, arguments) -> validate(call, arguments[at], validator, groups);
+        break;
       }
     }
     return call -> call.payload(type);
@@ -143,7 +186,7 @@ final class BranchMethod {
   /**
    * A second phase must succeed, although a date in a payload that was accepted may have passed.
    */
-  private static Object validated(
+  private static void validate(
       Call call, Object payload, SmartValidator validator, Object[] groups) {
     if (payload != null && !call.isSecondPhase()) {
       Errors errors = new BeanPropertyBindingResult(payload, "payload");
@@ -157,7 +200,6 @@ final class BranchMethod {
             null);
       }
     }
-    return payload;
   }
 
   private void check(boolean holds, String rule) {

@@ -1,6 +1,7 @@
 package assent.spring;
 
 import assent.JsonCodec;
+import assent.internal.OwnJson;
 import java.lang.reflect.Type;
 import org.springframework.beans.factory.BeanFactory;
 import tools.jackson.core.JacksonException;
@@ -53,14 +54,19 @@ final class Jackson3Codec implements JsonCodec {
 
   @Override
   public Object decode(String json, Type type) {
+    ObjectReader typed = reader.forType(reader.typeFactory().constructType(type));
     try {
-      return reader.forType(reader.typeFactory().constructType(type)).readValue(json);
+      return typed.readValue(json);
     } catch (JacksonException e) {
-      throw new IllegalArgumentException(
-          "it does not fit "
-              + type.getTypeName()
-              + (e.getPath().isEmpty() ? "" : " at " + e.getPathReference()),
-          e);
+      ObjectReader lenient = typed.without(DeserializationFeature.FAIL_ON_NULL_FOR_PRIMITIVES);
+      return OwnJson.read(json, () -> lenient.readValue(json), this::encode)
+          .orElseThrow(
+              () ->
+                  new IllegalArgumentException(
+                      "it does not fit "
+                          + type.getTypeName()
+                          + (e.getPath().isEmpty() ? "" : " at " + e.getPathReference()),
+                      e));
     }
   }
 }

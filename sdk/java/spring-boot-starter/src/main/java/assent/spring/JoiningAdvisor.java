@@ -22,10 +22,11 @@ import org.springframework.transaction.interceptor.TransactionalProxy;
 final class JoiningAdvisor extends StaticMethodMatcherPointcutAdvisor {
   static final TransactionAttributeSource ATTRIBUTES =
       new AnnotationTransactionAttributeSource(false);
+  static final MethodInterceptor ADVICE = JoiningAdvisor::join;
   private static final Set<Method> WARNED = ConcurrentHashMap.newKeySet();
 
   JoiningAdvisor() {
-    super((MethodInterceptor) JoiningAdvisor::join);
+    super(ADVICE);
     // The repositories of Spring Data have proxies of their own.
     setClassFilter(
         type ->

@@ -71,9 +71,7 @@ final class Routes {
     add(
         path,
         target,
-        handler.hasResult()
-            ? handlers.handleWithResult(barrier, handler::invoke)
-            : handlers.handle(barrier, handler::invoke));
+        handlers.handleWithin(barrier, handler.hasResult(), new BarrierWiring(beans, handler)));
   }
 
   private void add(String path, HandlerMethod target, Endpoint endpoint) {

@@ -5,6 +5,7 @@ import assent.AssentException;
 import assent.Message;
 import assent.RolledBackException;
 import assent.handler.Barrier;
+import assent.handler.BarrierException;
 import java.lang.System.Logger.Level;
 import java.sql.SQLException;
 import org.springframework.jdbc.datasource.ConnectionHolder;
@@ -34,7 +35,7 @@ public final class TransactionalMessages {
   /**
    * Sends the message if, and only if, the current transaction commits. After any exception that
    * can only roll back. After a rollback, the gid can be used again until the cluster's check-back
-   * discards the message.
+   * discards the message. The rollback of a savepoint takes only its own messages back.
    *
    * @throws AlreadyCommittedException if an earlier transaction has committed with this message
    * @throws RolledBackException if none has, and the message is discarded. Another attempt needs a
@@ -99,19 +100,26 @@ public final class TransactionalMessages {
       this.maySubmit = maySubmit;
     }
 
+    /** PostgreSQL's driver would report the commit of a failed transaction as a success. */
     @Override
     public void beforeCommit(boolean readOnly) {
-      check.run();
-      isChecked = true;
+      try {
+        check.run();
+      } catch (BarrierException e) {
+        if (e.getCause() instanceof SQLException) {
+          throw e;
+        }
+      }
     }
 
-    /** A later listener may have swallowed an SQL error that turns the commit into a rollback. */
+    /** Spring calls it after all listeners, and also if a listener has sent the message. */
     @Override
     public void beforeCompletion() {
-      if (isChecked) {
-        isChecked = false;
+      try {
         check.run();
         isChecked = true;
+      } catch (BarrierException e) {
+        LOG.log(Level.DEBUG, "message " + message.gid() + " is left to its check-back", e);
       }
     }
 
