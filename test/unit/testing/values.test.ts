@@ -47,8 +47,8 @@ it.each([
 });
 
 it.each([
-  ['day', () => new Date().toDateString()],
-  ['key', () => crypto.randomUUID()],
+  ['bookingDay', () => new Date().toDateString()],
+  ['quoteKey', () => crypto.randomUUID()],
 ])('reports a default %s that a replay would not get again', async (name, make) => {
   const schema = z.object({ [name]: z.string().default(make) });
   expect(await warningsOf(null, schema)).toEqual([expect.stringContaining(`value.${name} on`)]);
