@@ -112,6 +112,16 @@ export const SUITES: readonly Suite[] = [
     coveredBy: 'go-test',
   },
   {
+    name: 'go-sdk-rc.3',
+    lane: 'system',
+    seconds: 240,
+    command: 'npm run --silent test:go-sdk',
+    needs: ['build', 'debian', 'database-servers', 'orm-packages', 'go-wallet'],
+    env: { ...LONG_TIMEOUTS, ASSENT_RELEASE: '1.0.0-rc.3' },
+    network: 'host',
+    coveredBy: 'go-test',
+  },
+  {
     // go-zero takes minutes to build.
     name: 'go-frameworks',
     lane: 'system',

@@ -16,6 +16,22 @@ const GO = 'sdk/go/workflow';
 export const BUGS: readonly Bug[] = [
   ...COORDINATION_BUGS,
   {
+    what: 'a late action takes its fallback after the compensation',
+    file: `${CLIENT}/barrier/end-checks.ts`,
+    from: 'return call.storeRefusal(undoneOf(action));',
+    to: 'return undefined;',
+    caughtBy: 'orders: with a declared fallback',
+    symptom: /code has begun after the compensation/,
+  },
+  {
+    what: 'an aborted message blocks the retries of its handler',
+    file: 'sdk/go/msg_within.go',
+    from: 'const messageGIDsMax = 1000',
+    to: 'const messageGIDsMax = 1',
+    caughtBy: 'orders: with a two-phase message',
+    symptom: /a healthy action gets 500/,
+  },
+  {
     what: 'a replay delivers results in the order of their steps',
     file: `${CLIENT}/typed-workflows/replay/journal.ts`,
     from: 'this.undelivered.push(row);',

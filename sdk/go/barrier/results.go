@@ -107,7 +107,7 @@ func decodeResult(text string, result any) error {
 	var stored struct{ Value json.RawMessage }
 	err := json.Unmarshal([]byte(text), &stored)
 	if err == nil && stored.Value != nil {
-		err = json.Unmarshal(stored.Value, result)
+		err = core.Unmarshal(stored.Value, result)
 	}
 	if err != nil {
 		return usagef("the stored result does not fit %T: %v", result, err)

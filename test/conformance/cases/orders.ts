@@ -165,7 +165,7 @@ function everyOrder(route: Route, events: readonly Event[]): Case {
       }
     };
     await Promise.all(Array.from({ length: AT_ONCE }, work));
-    expect(violations.slice(0, 10)).toEqual([]);
+    expect(violations.length, violations.slice(0, 10).join('\n')).toBe(0);
     expect(runs.size).toBe(events.length ** LENGTH);
   };
 }

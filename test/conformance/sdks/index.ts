@@ -30,6 +30,7 @@ export function sdkNamed(name: string): SdkEntry {
   );
 }
 
-export function casesOf({ isThin }: SdkEntry): ReadonlyMap<string, Case> {
-  return isThin ? THIN_CASES : CASES;
+export function casesOf({ isThin, moreCases = [] }: SdkEntry): ReadonlyMap<string, Case> {
+  if (!isThin) return CASES;
+  return new Map([...THIN_CASES, ...moreCases.map((title) => [title, CASES.get(title)!] as const)]);
 }

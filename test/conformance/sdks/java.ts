@@ -108,4 +108,9 @@ const BUGS: readonly Bug[] = [
   },
 ];
 
-export const JAVA: SdkEntry = { isThin: true, build, bugs: BUGS };
+export const JAVA: SdkEntry = {
+  isThin: true,
+  moreCases: ['orders: with a two-phase message'],
+  build,
+  bugs: BUGS,
+};

@@ -272,6 +272,7 @@ func (in *interpreter) stepOptions(s statement) []workflow.Option {
 		when(s.Pivot, workflow.Pivot()),
 		when(s.Barrier, workflow.UsesBarrier()),
 		when(s.ReadOnly, workflow.ReadOnly()),
+		when(s.RequireReceipt, workflow.RequireReceipt()),
 		when(s.TrustAnyPage, workflow.TrustAnyPage()))
 	if key := s.Idempotency; key != nil {
 		options = append(options, workflow.Idempotency{Header: key.Header, Lifetime: key.LifetimeMs.duration(), LookupURL: key.Lookup.URL, LookupRule: key.Lookup.LookupRule})

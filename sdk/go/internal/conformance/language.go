@@ -45,6 +45,7 @@ type statement struct {
 	UsesKey     bool
 
 	Result, Unchecked, TrustAnyPage bool
+	RequireReceipt                  bool
 	Method, Encoding                string
 	Headers                         map[string]string
 	RefusedBy                       []refusal
@@ -123,7 +124,7 @@ type command struct {
 	Paused                                  bool
 
 	Name, ConcurrencyKey                       string
-	RefusesIfHeld                              bool
+	RefusesIfHeld, RequireReceipt              bool
 	Labels, Headers                            map[string]string
 	TimeoutMs, RetryIntervalMs, DelayMs        millis
 	WaitResult, Concurrent, Run, IgnoresErrors bool
@@ -145,6 +146,7 @@ type step struct {
 	Outcome                  *struct{ Success, Failure []int }
 	Idempotency              *idempotency
 	RefusedBy                []refusal
+	RequireReceipt           *bool
 }
 
 // An object is JSON for the suite.

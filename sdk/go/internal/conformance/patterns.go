@@ -13,14 +13,14 @@ import (
 func (c command) txOptions() assent.TxOptions {
 	return assent.TxOptions{
 		Name: c.Name, Labels: c.Labels, Headers: c.Headers, WaitResult: c.WaitResult, RetryLimit: c.RetryLimit,
-		ConcurrencyKey: c.ConcurrencyKey, RefuseIfHeld: c.RefusesIfHeld,
+		ConcurrencyKey: c.ConcurrencyKey, RefuseIfHeld: c.RefusesIfHeld, RequireReceipt: c.RequireReceipt,
 		Timeout: c.TimeoutMs.duration(), RetryInterval: c.RetryIntervalMs.duration(),
 	}
 }
 
 func (s step) ofSaga() assent.SagaStep {
 	built := assent.SagaStep{
-		Name: s.Name, Action: s.Action, Compensate: cmp.Or(s.Compensate, assent.NoCall), Payload: s.Payload, After: s.After,
+		Name: s.Name, Action: s.Action, Compensate: cmp.Or(s.Compensate, assent.NoCall), Payload: s.Payload, After: s.After, RequireReceipt: s.RequireReceipt,
 		Inputs: map[string]assent.Input{}, CompensateInputs: map[string]assent.Input{},
 	}
 	for field, input := range s.Inputs {
