@@ -112,6 +112,16 @@ export const SUITES: readonly Suite[] = [
     coveredBy: 'go-test',
   },
   {
+    name: 'typescript-sdk-rc.3',
+    lane: 'system',
+    seconds: 200,
+    command:
+      'npx vitest run --project host --project integration test/host/host.test.ts test/integration/examples.test.ts',
+    needs: ['build', 'debian', 'host-packages'],
+    env: { ...LONG_TIMEOUTS, ASSENT_RELEASE: '1.0.0-rc.3' },
+    coveredBy: 'host',
+  },
+  {
     name: 'go-sdk-rc.3',
     lane: 'system',
     seconds: 240,

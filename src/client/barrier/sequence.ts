@@ -18,7 +18,6 @@
 import type { Branch } from '../branches/branch.ts';
 import { FailureError, isRefusal, messageOf, UsageError } from '../core/errors.ts';
 import { isPromise } from '../core/realms.ts';
-import type { PendingMessage } from '../transactions/branch-message.ts';
 import { announceCommit, completedCommits } from './commit-channel.ts';
 import { blockFallback, requireNextCall, watchFallback, watchPivot } from './end-checks.ts';
 import type { RowStore } from './markers.ts';
@@ -66,6 +65,15 @@ interface Sequence {
   readonly refusedActions: Set<string>;
 }
 
+/** What the next barrier call of a branch commits along with its own rows (branch-message.ts). */
+export interface PendingMessage {
+  readonly row: BarrierRow;
+  /** The store of the call that has taken the row, once that call has returned. */
+  store?: RowStore;
+}
+
+export const pendingMessages = new WeakMap<Branch, PendingMessage>();
+
 const UNSEEN_END =
   "the SDK does not see this handler's end, so a fallback to a provider could pay in addition to a repeat of the refused call. If it has one, serve it with createRouter or serveBranch";
 
@@ -90,7 +98,7 @@ export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
   }
   const { error } = sequenceOf(branch);
   if (error !== undefined) throw failRequest(branch, earlierFailureError(error.cause));
-  const { message } = branch;
+  const message = pendingMessages.get(branch);
   if (message === undefined || message.store !== undefined)
     return runSteps(run(branch, call, barrierRows(branch))) as T;
   return runSteps(runWithMessage(branch, call, message)) as T;

@@ -8,7 +8,6 @@ import { asAttempt } from '../core/attempt.ts';
 import { CallTracker } from '../core/calls.ts';
 import { UsageError } from '../core/errors.ts';
 import { derivedGid } from '../core/gid.ts';
-import type { PendingMessage } from '../transactions/branch-message.ts';
 import type { LocalTransaction } from '../transactions/local-transaction.ts';
 
 export interface BranchInfo {
@@ -37,8 +36,6 @@ export class Branch {
    * message is delivered. @internal
    */
   local: LocalTransaction | undefined;
-  /** In `doAndSubmitWithin`. @internal */
-  message: PendingMessage | undefined;
   /**
    * The name of a query parameter that occurs twice with different values: the step's own URL has
    * it too, which hides the caller's value. A barrier rejects such a branch. @internal

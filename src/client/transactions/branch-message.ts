@@ -6,8 +6,8 @@
 //   BW2. An aborted message therefore proves only that its own attempt has not committed, and a retry
 //        goes on with the next gid.
 
-import type { RowStore } from '../barrier/markers.ts';
 import { type BarrierRow, FIRST_BARRIER, MSG_BRANCH, MSG_OP } from '../barrier/rules.ts';
+import { type PendingMessage, pendingMessages } from '../barrier/sequence.ts';
 import type { Branch } from '../branches/branch.ts';
 import { type Context, gidOf } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
@@ -20,30 +20,23 @@ import { remembered, type TransactionRequest } from './transaction.ts';
 const GIDS_MAX = 1_000;
 const WAS_SUBMITTED = /^current status '(succeed|submitted)', cannot prepare/;
 
-/** What the next barrier call of a branch commits along with its own rows. */
-export interface PendingMessage {
-  readonly row: BarrierRow;
-  /** The store of the call that has taken the row, once that call has returned. */
-  store?: RowStore;
-}
-
 export async function doAndSubmitWithin<T>(
   context: Context,
   [branch, first]: readonly [Branch, TransactionRequest],
   business: () => Promise<T>,
   options: CallOptions,
 ): Promise<T> {
-  if (branch.op === MSG_OP || branch.message !== undefined)
+  if (branch.op === MSG_OP || pendingMessages.has(branch))
     throw new UsageError('doAndSubmitWithin cannot be nested in another message');
   const { request, hasEnded } = await prepareOpenGid(context, first, options).catch(retried);
   const message: PendingMessage = { row: rowOf(request.gid) };
   const callsBefore = branch.barrierCount;
-  branch.message = message;
+  pendingMessages.set(branch, message);
   let value: T;
   try {
     value = await business();
   } finally {
-    branch.message = undefined;
+    pendingMessages.delete(branch);
   }
   if (branch.barrierCount === callsBefore)
     throw new UsageError(

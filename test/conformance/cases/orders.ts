@@ -92,7 +92,7 @@ async function play(setup: Setup, run: Run, event: Event): Promise<number | unde
   const { s, app, route } = setup;
   const { gid } = run;
   run.event = event;
-  if (event === 'check-back') return void (await checkBack(setup, run));
+  if (event === 'check-back') return await checkBack(setup, run).then(() => undefined);
   if (event.startsWith('compensation')) {
     const { status } = await callBranch(app, 'call', { gid, op: 'compensate' });
     run.isCompensated ||= status === 200;

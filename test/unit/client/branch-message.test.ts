@@ -38,7 +38,9 @@ async function saga(send: Send, status: number, failures = 0) {
   const debit = async (branch: Branch) => move(branch, -30);
   cluster.serve(
     'http://bank/debit',
-    handlerOf(async (branch) => void (await send(message(branch), branch, debit))),
+    handlerOf(async (branch) => {
+      await send(message(branch), branch, debit);
+    }),
   );
   cluster.serve(
     'http://bank/refund',

@@ -173,7 +173,7 @@ export function callStep(
       compensation,
       ...(keyed && { keyed }),
       ...effectFieldsOfCall(options, body),
-      ...receiptFieldOf(options),
+      ...receiptFieldOf(options.requireReceipt),
     },
     schema: result,
     work: {
@@ -194,9 +194,7 @@ export function callStep(
   };
 }
 
-function receiptFieldOf({
-  requireReceipt,
-}: Pick<CallStep, 'requireReceipt'>): { readonly require_receipt: true } | undefined {
+function receiptFieldOf(requireReceipt: unknown): { readonly require_receipt: true } | undefined {
   return flagOf(requireReceipt, 'requireReceipt') && { require_receipt: true };
 }
 
@@ -322,9 +320,12 @@ function dateMs(date: Date, what: string): number {
 export function cleanupStep(name: string, cleanup: Cleanup): Step {
   if (typeof cleanup !== 'function') {
     checkFields(cleanup, 'its cleanup', { url: true, payload: true, requireReceipt: true });
-    const { requireReceipt: _, ...call } = cleanup;
+    const { requireReceipt, ...call } = cleanup;
     const compensation = compensationOf(call, '{}', undefined);
-    return { name, begin: { type: 'cleanup', name, compensation, ...receiptFieldOf(cleanup) } };
+    return {
+      name,
+      begin: { type: 'cleanup', name, compensation, ...receiptFieldOf(requireReceipt) },
+    };
   }
   return {
     name,
