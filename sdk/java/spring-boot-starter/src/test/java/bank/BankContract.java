@@ -123,11 +123,11 @@ abstract class BankContract extends HandoffContract {
   }
 
   @Test
-  void aFallbackListenerOutsideTheBarrierRunsOnceAfterEitherEnd() throws Exception {
+  void aFallbackListenerOutsideTheBarrierFollowsItsTransaction() throws Exception {
     expect(409, "", call("/elsewhere", "first.outside-fallback.1", "action", move(60)));
-    assertEquals(99, balance());
+    assertEquals(100, balance());
     expect(200, "", call("/elsewhere", "first.outside-fallback", "action", move(1)));
-    assertEquals(98, balance());
+    assertEquals(99, balance());
   }
 
   @Test

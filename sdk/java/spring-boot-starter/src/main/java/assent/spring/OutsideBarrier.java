@@ -1,16 +1,10 @@
 package assent.spring;
 
 import assent.internal.Attempt;
-import java.lang.reflect.Method;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Supplier;
-import org.springframework.beans.DirectFieldAccessor;
-import org.springframework.context.ApplicationEvent;
-import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.transaction.TransactionDefinition;
-import org.springframework.transaction.event.TransactionPhase;
-import org.springframework.transaction.event.TransactionalApplicationListener;
 import org.springframework.transaction.event.TransactionalEventListener;
 import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
@@ -18,8 +12,7 @@ import org.springframework.transaction.support.TransactionTemplate;
 
 /**
  * Suspends the barrier's transaction. The work is repeated with every retry, and no refusal undoes
- * it. The transactional listeners of its events still follow the barrier's transaction, but those
- * with {@code fallbackExecution} also run after its rollback.
+ * it. The transactional listeners of its events still follow the barrier's transaction.
  *
  * @deprecated Call the work directly. For a write that must outlast a rollback, use {@code
  *     REQUIRES_NEW}.
@@ -47,43 +40,8 @@ public final class OutsideBarrier {
     try {
       return suspending.execute(none -> collectListeners(work, listeners));
     } finally {
-      for (TransactionSynchronization one : listeners) {
-        TransactionSynchronizationManager.registerSynchronization(one);
-        runAfterRollback(one, suspending);
-      }
+      listeners.forEach(TransactionSynchronizationManager::registerSynchronization);
     }
-  }
-
-  /** Such a listener would have run at once outside a transaction, as for a refusal's audit. */
-  @SuppressWarnings("unchecked")
-  private static void runAfterRollback(
-      TransactionSynchronization synchronization, TransactionTemplate suspending) {
-    DirectFieldAccessor fields = new DirectFieldAccessor(synchronization);
-    if (!fields.isReadableProperty("listener.targetMethod")) {
-      return;
-    }
-    TransactionalEventListener declared =
-        AnnotatedElementUtils.findMergedAnnotation(
-            (Method) fields.getPropertyValue("listener.targetMethod"),
-            TransactionalEventListener.class);
-    if (declared == null
-        || !declared.fallbackExecution()
-        || declared.phase() == TransactionPhase.AFTER_ROLLBACK
-        || declared.phase() == TransactionPhase.AFTER_COMPLETION) {
-      return;
-    }
-    var listener =
-        (TransactionalApplicationListener<ApplicationEvent>) fields.getPropertyValue("listener");
-    ApplicationEvent event = (ApplicationEvent) fields.getPropertyValue("event");
-    TransactionSynchronizationManager.registerSynchronization(
-        new TransactionSynchronization() {
-          @Override
-          public void afterCompletion(int status) {
-            if (status == STATUS_ROLLED_BACK) {
-              suspending.executeWithoutResult(none -> listener.processEvent(event));
-            }
-          }
-        });
   }
 
   /** Without an active transaction, Spring would silently skip them. */
