@@ -102,6 +102,16 @@ export const SUITES: readonly Suite[] = [
     },
   },
   {
+    name: 'java-sdk-rc.3',
+    lane: 'system',
+    seconds: 100,
+    command: 'npm run --silent test:java-sdk',
+    needs: ['build', 'debian'],
+    env: { ...LONG_TIMEOUTS, ASSENT_RELEASE: '1.0.0-rc.3' },
+    network: 'host',
+    coveredBy: 'smoke-java-sdk',
+  },
+  {
     name: 'go-sdk',
     lane: 'system',
     seconds: 300,
