@@ -16,7 +16,7 @@ func TestGoDocShowsEveryMember(t *testing.T) {
 	for _, value := range []any{
 		&durable.Workflow[int, int]{}, &durable.Worker{}, &durable.Handle[int]{}, &durable.Future[int]{}, &durable.Status{},
 		&durable.PendingWork{}, &durable.UntakenSignal{}, &durable.RefusedError{}, &durable.ExhaustedError{}, &durable.FailedError{},
-		&durable.ReplayOptions{}, &durable.ReplayReport{}, &durable.Finding{}, &durable.ItemOutcome[int]{}, &durable.Retry{},
+		&durable.ReplayOptions{}, &durable.ReplayReport{}, &durable.Finding{}, &durable.UnreachedPatch{}, &durable.ItemOutcome[int]{}, &durable.Retry{},
 	} {
 		pointer := reflect.TypeOf(value)
 		name, _, _ := strings.Cut(pointer.Elem().Name(), "[")

@@ -42,19 +42,20 @@ func TestCodeThatLacksAPatch(t *testing.T) {
 		p.node.Skip(0)
 		return h
 	}
-	replay := func(p *program, w durable.Definition) []durable.Finding {
-		return must(durable.Replay(p.t.Context(), p.client, durable.ReplayOptions{Workflows: []durable.Definition{w}, GIDs: []string{p.gid}})).Findings
+	replay := func(p *program, w durable.Definition) durable.ReplayReport {
+		return must(durable.Replay(p.t.Context(), p.client, durable.ReplayOptions{Workflows: []durable.Definition{w}, GIDs: []string{p.gid}}))
 	}
 	signal := func(p *program) error {
 		return proceed.Send(p.t.Context(), durable.Declare[void, void]("w").Handle(durable.Remote(p.client), p.gid), void{})
 	}
 
-	scene("is reported by Replay, and runs", func(t *testing.T, p *program) {
+	scene("is listed by Replay, is no finding, and runs", func(t *testing.T, p *program) {
 		h, w := start(p, debit(p)), p.order(removed, debit(p))
-		if found := replay(p, w); len(found) != 1 || found[0].Err != nil || !slices.Equal(found[0].UnreachedPatches, []string{"discount"}) {
+		want := []durable.UnreachedPatch{{GID: p.gid, Workflow: "w", ID: "discount"}}
+		if found := replay(p, w); len(found.Findings) != 0 || !slices.Equal(found.UnreachedPatches, want) {
 			t.Fatalf("got %+v", found)
 		}
-		if found := replay(p, p.order(patched, debit(p))); len(found) != 0 {
+		if found := replay(p, p.order(patched, debit(p))); len(found.Findings)+len(found.UnreachedPatches) != 0 {
 			t.Fatalf("got %+v", found)
 		}
 		p.deploy(w)
@@ -77,7 +78,7 @@ func TestCodeThatLacksAPatch(t *testing.T) {
 				first = func(int) error { return assent.ErrOngoing }
 			}
 			h, w := start(p, first), p.order(earlier, debit(p), durable.StrictPatches())
-			if found := replay(p, w); len(found) != 1 || !errors.Is(found[0].Err, durable.ErrNondeterminism) {
+			if found := replay(p, w).Findings; len(found) != 1 || !errors.Is(found[0].Err, durable.ErrNondeterminism) {
 				t.Fatalf("got %+v", found)
 			}
 			if p.deploy(w); c.cancels {

@@ -135,6 +135,8 @@ type ReplayOptions = workflow.ReplayOptions
 //	Replayed int
 //	Findings []Finding // The first 1,000.
 //	Omitted  int       // It counts the others.
+//
+//	UnreachedPatches []UnreachedPatch // The first 1,000. They are no findings.
 type ReplayReport = workflow.ReplayReport
 
 // A Finding is a running workflow that a deploy would affect.
@@ -143,9 +145,15 @@ type ReplayReport = workflow.ReplayReport
 //	Workflow string
 //	Err      error    // Why it would get stuck, be rolled back or lose a recorded field, or nil.
 //	NewSteps []string // What it would take at its next wake-up, without a signal or a timer.
-//
-//	UnreachedPatches []string // The ids of the patches that it has taken, and that the code does not come to.
 type Finding = workflow.Finding
+
+// An UnreachedPatch is a patch that a running workflow has taken, and that the code does not come to. That is right if
+// the patch was removed with its old path, and wrong for code from before the patch.
+//
+//	GID      string
+//	Workflow string
+//	ID       string
+type UnreachedPatch = workflow.UnreachedPatch
 
 // The values of [State].
 const (

@@ -24,9 +24,19 @@ type ReplayOptions struct {
 // A ReplayReport is the result of [Replay].
 type ReplayReport struct {
 	Replayed int
-	// Findings has the first 1,000 workflows that would stop, take a new step or miss a patch. Omitted counts the others.
+	// Findings has the first 1,000 workflows that would stop or take a new step. Omitted counts the others.
 	Findings []Finding
 	Omitted  int
+	// UnreachedPatches has the first 1,000. They are no findings, because the code may have kept their new paths.
+	UnreachedPatches []UnreachedPatch
+}
+
+// An UnreachedPatch is a patch that a running workflow has taken, and that the code does not come to. That is right if
+// the patch was removed with its old path, and wrong for code from before the patch.
+type UnreachedPatch struct {
+	GID      string
+	Workflow string
+	ID       string
 }
 
 // A Finding is a running workflow that a deploy would affect.
@@ -37,9 +47,6 @@ type Finding struct {
 	Err error
 	// NewSteps has what it would take at its next wake-up, without a signal or the end of a timer.
 	NewSteps []string
-	// UnreachedPatches has the ids of the patches that the workflow has taken, and that the code does not come to. That
-	// is right if a patch was removed with its old path, and wrong for code from before the patch.
-	UnreachedPatches []string
 }
 
 // Replay runs the functions of the running workflows against their records, to check code before it is deployed.
@@ -61,8 +68,11 @@ func Replay(ctx context.Context, client *assent.Client, options ReplayOptions) (
 			return err
 		}
 		report.Replayed++
-		switch finding := findingOf(workflows[v.Workflow], gid, v); {
-		case finding.Err == nil && len(finding.NewSteps) == 0 && len(finding.UnreachedPatches) == 0:
+		finding, patches := replayOne(workflows[v.Workflow], gid, v)
+		room := findingsMax - len(report.UnreachedPatches)
+		report.UnreachedPatches = append(report.UnreachedPatches, patches[:min(len(patches), room)]...)
+		switch {
+		case finding.Err == nil && len(finding.NewSteps) == 0:
 		case len(report.Findings) < findingsMax:
 			report.Findings = append(report.Findings, finding)
 		default:
@@ -102,7 +112,7 @@ func (w wire) forEachRunning(ctx context.Context, visit func(gid string) error) 
 	}
 }
 
-func findingOf(def *definition, gid string, v *view) Finding {
+func replayOne(def *definition, gid string, v *view) (finding Finding, patches []UnreachedPatch) {
 	j := newJournal()
 	j.merge(&view{Status: statusPrepared, Generation: v.Generation, Run: v.History})
 	// What follows a signal that has not been taken yet is progress, not a change.
@@ -114,10 +124,10 @@ func findingOf(def *definition, gid string, v *view) Finding {
 	e.start(v.History.Input)
 	b := newBatch(eventsMax)
 	e.advance(b)
-	finding := Finding{GID: gid, Workflow: def.name}
+	finding = Finding{GID: gid, Workflow: def.name}
 	// The first steps of a workflow that is still queued are no change.
 	if !hasBegun && !e.ending.isBroken() {
-		return finding
+		return finding, nil
 	}
 	for _, s := range e.steps {
 		if slices.Contains(b.events, s.begin) && s.op != opCleanup && s.begin.Fingerprint != patchFingerprint {
@@ -127,7 +137,7 @@ func findingOf(def *definition, gid string, v *view) Finding {
 	for _, r := range j.steps {
 		// A new step may hold the function up before the patch.
 		if r.isMarker() && e.isMissed(r) && (len(finding.NewSteps) == 0 || !e.wouldReach(r.Name)) {
-			finding.UnreachedPatches = append(finding.UnreachedPatches, strings.TrimPrefix(r.Name, markerPrefix))
+			patches = append(patches, UnreachedPatch{GID: gid, Workflow: def.name, ID: strings.TrimPrefix(r.Name, markerPrefix)})
 		}
 	}
 	if e.ending != nil {
@@ -138,5 +148,5 @@ func findingOf(def *definition, gid string, v *view) Finding {
 	} else if ahead := e.unreached(); len(ahead) > 0 && !e.wouldReach(ahead[0].Name) {
 		finding.Err = e.nondeterminism("step %s is on record, but the function skips it. %s", ahead[0].Name, wayOut)
 	}
-	return finding
+	return finding, patches
 }
