@@ -16,6 +16,7 @@ import {
   PROVIDERS_VERSION,
   type ProviderCall,
   REQUIRED_RECEIPTS_VERSION,
+  requiresAnyReceipt,
   SIGNAL_NUMBER_SEPARATOR,
   type TransactionInput,
   type WorkflowEvent,
@@ -121,10 +122,8 @@ function hasPivot(request: OperationRequest): boolean {
 }
 
 function requiresReceipts(request: OperationRequest): boolean {
-  const extensions = 'transaction' in request ? request.transaction.options.extensions : undefined;
   return (
-    extensions?.requiresReceipt === true ||
-    extensions?.steps?.some((step) => step.requiresReceipt === true) === true ||
+    ('transaction' in request && requiresAnyReceipt(request.transaction.options)) ||
     eventsOf(request).some(
       (event) =>
         'requiresReceipt' in event ||

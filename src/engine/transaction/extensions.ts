@@ -30,6 +30,11 @@ export function extensionsLength({ extensions }: Partial<TransactionOptions>): n
   return extensions === undefined ? 0 : extensionsText(extensions).length;
 }
 
+/** Whether the transaction, or one of its steps, requires receipts. */
+export function requiresAnyReceipt({ extensions }: Partial<TransactionOptions>): boolean {
+  return [extensions, ...(extensions?.steps ?? [])].some((one) => one?.requiresReceipt === true);
+}
+
 export function publishedProgressOf({ definition }: Transaction): Extensions['progress'] {
   return definition.options.extensions?.progress;
 }

@@ -22,6 +22,8 @@ import {
   DERIVED_GIDS_VERSION,
   FROZEN,
   needsVersionText,
+  REQUIRED_RECEIPTS_VERSION,
+  requiresAnyReceipt,
   SCHEDULE_LOSSES_VERSION,
   SCHEDULES_VERSION,
 } from '../../engine/transaction/index.ts';
@@ -142,6 +144,11 @@ export const declareSchedule: ScheduleCommand<Declaration, Change> = {
       return refuse(
         'NOT_POSSIBLE',
         needsVersionText('an all-or-nothing timeout', ALL_OR_NOTHING_TIMEOUT_VERSION),
+      );
+    if (requiresAnyReceipt(template.options) && clusterVersion < REQUIRED_RECEIPTS_VERSION)
+      return refuse(
+        'NOT_POSSIBLE',
+        needsVersionText('a required receipt', REQUIRED_RECEIPTS_VERSION),
       );
     if (!isAllowedGid(actor, id)) return refuse('FORBIDDEN', prefixText(actor, 'ids'));
     if (isQuarantined(state)) return refuse('NOT_POSSIBLE', IN_QUARANTINE);

@@ -366,3 +366,11 @@ it('an all-or-nothing timeout cannot be declared while an older leader could ign
   const template = { ...declarationOf().template, options };
   expect(() => new ScheduledReplica().declare({ template })).toThrow('cluster version 18');
 });
+
+it.each([{ requiresReceipt: true }, { steps: [{ requiresReceipt: true }] }] as const)(
+  'a required receipt cannot be declared while an older leader could ignore it: %j',
+  (extensions) => {
+    const template = { ...declarationOf().template, options: { extensions } };
+    expect(() => new ScheduledReplica().declare({ template })).toThrow('cluster version 18');
+  },
+);
