@@ -68,7 +68,7 @@ interface Sequence {
 /** What the next barrier call of a branch commits along with its own rows (branch-message.ts). */
 export interface PendingMessage {
   readonly row: BarrierRow;
-  /** The store of the call that has taken the row, once that call has returned. */
+  /** The store of the call that has taken the row, unless that call has failed. */
   store?: RowStore;
 }
 
@@ -110,9 +110,13 @@ function* runWithMessage(
   call: BarrierCall<unknown>,
   message: PendingMessage,
 ): Steps<unknown> {
-  const value = yield* run(branch, call, { ...barrierRows(branch), message: message.row });
   message.store = call;
-  return value;
+  try {
+    return yield* run(branch, call, { ...barrierRows(branch), message: message.row });
+  } catch (error) {
+    delete message.store;
+    throw error;
+  }
 }
 
 function* run(branch: Branch, call: BarrierCall<unknown>, rows: BarrierRows): Steps<unknown> {

@@ -2,9 +2,16 @@
 
 import Database from 'libsql';
 import { expect, it, onTestFinished } from 'vitest';
-import { type Branch, barrierSchema, type Msg, sqliteBarrier } from '../../../src/client/index.ts';
+import {
+  type Branch,
+  barrierSchema,
+  type Msg,
+  mongoBarrier,
+  sqliteBarrier,
+} from '../../../src/client/index.ts';
 import { startCluster } from '../../../src/testing/index.ts';
 import { handlerOf } from '../../helpers/shop.ts';
+import { MemoryMongo } from './lib/memory-mongo.ts';
 
 const CHECK = 'http://bank/check';
 
@@ -76,6 +83,15 @@ it('BW2: a retry sends the message after the check-back has aborted it', async (
   const end = await saga(within, 200, 4);
   expect(end).toMatchObject({ status: 'succeed', moves: [-30], receipts: 1 });
   expect(end.checkBacks).toContain(409);
+});
+
+it('only the first of two simultaneous barrier calls takes the message', async () => {
+  const barrier = mongoBarrier(new MemoryMongo());
+  const send: Send = (message, branch) =>
+    within(message, branch, () =>
+      Promise.all([1, 2].map(() => barrier.call(branch, () => Promise.resolve()))),
+    );
+  expect(await saga(send, 200)).toMatchObject({ status: 'succeed', receipts: 1, checkBacks: [] });
 });
 
 it('a function without a barrier call sends nothing, and says so', async () => {
