@@ -194,14 +194,14 @@ export class DtmClient {
   }
 
   /** Lets a TCC participant add nested branches to the same transaction. */
-  tccWithin(branch: Branch): Tcc {
-    const transaction = parentTransaction(branch, 'tcc');
+  tccWithin(branch: Branch, options: NestedOptions = {}): Tcc {
+    const transaction = parentTransaction(branch, 'tcc', options);
     const { branchId: parent, calls } = branch;
     return new Tcc(this.#contextOf(branch.dtm), transaction, { parent, calls });
   }
 
-  xaWithin(branch: Branch): Xa {
-    const transaction = parentTransaction(branch, 'xa');
+  xaWithin(branch: Branch, options: NestedOptions = {}): Xa {
+    const transaction = parentTransaction(branch, 'xa', options);
     const { branchId: parent, calls } = branch;
     return new Xa(this.#contextOf(branch.dtm), transaction, { parent, calls });
   }
@@ -396,9 +396,17 @@ export class AssentClient extends DtmClient {
 
 extendInstanceOf(AssentClient, (value) => value instanceof DtmClient);
 
-function parentTransaction(branch: Branch, transactionType: TransactionType): TransactionSpec {
+/** A participant does not know the options of its transaction. */
+type NestedOptions = Pick<StartOptions, 'requireReceipt'>;
+
+function parentTransaction(
+  branch: Branch,
+  transactionType: TransactionType,
+  { requireReceipt }: NestedOptions,
+): TransactionSpec {
   if (branch.transactionType === transactionType) {
-    return { gid: branch.gid, transactionType, options: {} };
+    const options = { requireReceipt: flagOf(requireReceipt, 'requireReceipt') === true };
+    return { gid: branch.gid, transactionType, options };
   }
   throw new UsageError(
     `${branch.gid} has the type ${branch.transactionType}, not ${transactionType}`,

@@ -50,6 +50,37 @@ it("a cleanup and the cluster's repeat of a pivot count only with a receipt", as
   expect(callsOf('/pay').map(({ from }) => from)).toEqual(['program', 'cluster', 'cluster']);
 });
 
+it('a refusal without a receipt does not prove that a step has had no effect', async () => {
+  const { cluster } = await behindEnvelope();
+  cluster.serve('http://cards', () => Response.json({ code: 500 }, { status: 422 }));
+  const workflow = createWorkflow({
+    name: 'pay',
+    async run(flow) {
+      const pay = { url: 'http://cards/pay', refusedBy: [422], retry: { maxAttempts: 1 } };
+      await flow.call('pay', { ...pay, compensate: false, requireReceipt: true });
+    },
+  });
+  const worker = cluster.client.worker({ callback: 'http://app/callback', workflows: [workflow] });
+  cluster.serve('http://app', createRouter({ '/callback': worker }, { signature: false }).fetch);
+  const handle = await cluster.run(worker.start(workflow, undefined, { gid: 'g' }));
+  await expect(cluster.run(handle.result())).rejects.toMatchObject({
+    effects: [{ step: 'pay', state: 'in_doubt' }],
+  });
+});
+
+it('a nested try counts only with a receipt', async () => {
+  const { cluster } = await behindEnvelope();
+  const nested = cluster.client.tcc(
+    ({ gid }) => {
+      const branch = branchFromQuery(`http://shop/?gid=${gid}&trans_type=tcc&branch_id=01&op=try`);
+      const tcc = cluster.client.tccWithin(branch, { requireReceipt: true });
+      return tcc.callBranch({ try: 'http://bank/hold', confirm: '', cancel: '' });
+    },
+    { gid: 'g' },
+  );
+  await expect(cluster.run(nested)).rejects.toThrow('without the required receipt');
+});
+
 it("a message's receivers count only with a receipt, and its provider needs none", async () => {
   const { cluster, callsOf } = await behindEnvelope();
   const message = cluster.client
