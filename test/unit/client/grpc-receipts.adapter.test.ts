@@ -15,7 +15,11 @@ async function tryAt(handler: Parameters<typeof startGrpcService>[0]) {
   });
   const ids = { gid: 'g', transactionType: 'tcc', branchId: '01', op: 'try' };
   const url = `${service.address}/busi.Busi/TransIn`;
-  return new BranchCaller(channels, 60_000, SYSTEM_DEPS).call({ ...ids, url, requireReceipt: true });
+  return new BranchCaller(channels, 60_000, SYSTEM_DEPS).call({
+    ...ids,
+    url,
+    requireReceipt: true,
+  });
 }
 
 it("takes a handler's success and refusal, and no other OK", async () => {
