@@ -11,7 +11,6 @@ import java.sql.Connection;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Optional;
-import java.util.function.BooleanSupplier;
 
 /** A list of calls that the cluster repeats until each has succeeded. */
 public final class Message extends TransactionBuilder<Message> {
@@ -108,7 +107,7 @@ public final class Message extends TransactionBuilder<Message> {
       try {
         return joinAfterPrepare(barrier, connection);
       } catch (RolledBackException | RejectedException e) {
-        if (!movesOn(e, () -> barrier.checkBack(gid, connection))) {
+        if (!movesOn(e, barrier, connection)) {
           throw e;
         }
       }
@@ -133,15 +132,13 @@ public final class Message extends TransactionBuilder<Message> {
   /**
    * Takes the next gid if a failed attempt of the handler has used this gid up: its message was
    * discarded, or has another payload. Every attempt passes the same gids, so at most one commits.
-   *
-   * @param hasCommitted asks the barrier, and rules the message out if it has not committed
    */
-  private boolean movesOn(AssentException e, BooleanSupplier hasCommitted) {
+  private boolean movesOn(AssentException e, Barrier barrier, Connection connection) {
     if (e instanceof RejectedException rejected && rejected.reason() != Reason.GID_TAKEN) {
       return false;
     }
     Optional<String> next = Attempt.successorOf(gid);
-    if (next.isEmpty() || hasCommitted.getAsBoolean()) {
+    if (next.isEmpty() || barrier.checkBack(gid, connection)) {
       return false;
     }
     gid = next.get();
@@ -162,8 +159,13 @@ public final class Message extends TransactionBuilder<Message> {
   public <E extends Exception> void submitAfter(Barrier barrier, Barrier.LocalWork<E> work)
       throws E {
     barrier.checkOutsideTransaction();
-    if (!prepareAlone(barrier)) {
-      return;
+    try {
+      if (!prepare()) {
+        return;
+      }
+    } catch (RolledBackException e) {
+      // The abort may stand for a refusal of the work, after which the caller has fallen back.
+      throw hasCommitted(barrier, e) ? discardedAfterCommit() : e;
     }
     try {
       barrier.commitMessage(gid, work);
@@ -181,21 +183,6 @@ public final class Message extends TransactionBuilder<Message> {
           e);
     }
     submitCommitted();
-  }
-
-  private boolean prepareAlone(Barrier barrier) {
-    while (true) {
-      try {
-        return prepare();
-      } catch (RolledBackException | RejectedException e) {
-        if (e instanceof RolledBackException && hasCommitted(barrier, e)) {
-          throw discardedAfterCommit();
-        }
-        if (!movesOn(e, () -> barrier.checkBack(gid))) {
-          throw e;
-        }
-      }
-    }
   }
 
   /**

@@ -60,7 +60,7 @@ final class Aspects {
         return switch (stay.act()) {
           case "retry" -> point.proceed();
           case "translate" -> throw new RefusalException("sold out");
-          case "swallow" -> null;
+          case "swallow", "busy" -> null;
           default -> throw e;
         };
       } finally {
@@ -93,6 +93,19 @@ final class Aspects {
             }
           };
       return transactions.execute(status -> work.get());
+    }
+  }
+
+  /** It fails before the barrier, as a lock does that is not granted in time. */
+  @Aspect
+  @Component
+  @Order(2)
+  static class Limit {
+    @Before("@annotation(wiring.Aspects.Locked) && args(stay)")
+    void admit(Hotel.Stay stay) {
+      if (stay.act().equals("busy")) {
+        throw new ArithmeticException("busy");
+      }
     }
   }
 

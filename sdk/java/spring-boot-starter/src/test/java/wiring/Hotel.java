@@ -2,6 +2,8 @@ package wiring;
 
 import assent.AssentClient;
 import assent.RefusalException;
+import assent.RolledBackException;
+import assent.handler.Barrier;
 import assent.handler.Call;
 import assent.handler.Response;
 import assent.spring.ActionResult;
@@ -213,6 +215,31 @@ class Hotel {
 
     public Bill book(Stay stay) {
       return books.book(stay);
+    }
+  }
+
+  /** Its fallback relies on the abort of a message being final. */
+  @Service
+  static class Agency {
+    @Autowired Books books;
+    @Autowired AssentClient assent;
+    @Autowired Barrier barrier;
+
+    @Value("http://127.0.0.1:${server.port}")
+    String origin;
+
+    @BranchHandler(value = "/book-or-pass-on", barrier = false)
+    public String bookOrPassOn(Stay stay, Call call) {
+      try {
+        assent
+            .message(call.deriveGid("mail"))
+            .add(origin + "/by-hand", stay.guest())
+            .checkBack(origin + "/assent/check-back")
+            .submitAfter(barrier, connection -> books.book(stay));
+        return "booked";
+      } catch (RefusalException | RolledBackException e) {
+        return "passed on";
+      }
     }
   }
 

@@ -163,6 +163,21 @@ class WiringTest {
   }
 
   @Test
+  void anAspectThatSwallowsTheExceptionOfAnotherMakesNoSuccess() throws Exception {
+    assertEquals(500, call("routed", "action", new Stay("annex", "ann", "busy")).status());
+    Seen retry = call("routed", "action", new Stay("annex", "ann", "book"));
+    assertEquals(List.of("annex ann"), retry.rows());
+  }
+
+  @Test
+  void aMessageThatWasRefusedIsNotSentAfterItsFallback() throws Exception {
+    for (String act : List.of("refuse", "book")) {
+      Seen seen = call("book-or-pass-on", "compensate", new Stay("main", "ann", act));
+      assertEquals(List.of("\"passed on\"", List.of()), List.of(seen.result(), seen.rows()));
+    }
+  }
+
+  @Test
   void aRepeatAndACompensationAreNotValidatedAgain() throws Exception {
     Stay stay = new Stay("annex", "ann", "book");
     assertEquals(List.of("annex ann"), call("routed", "action", stay).rows());

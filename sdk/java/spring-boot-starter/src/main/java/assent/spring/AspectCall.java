@@ -31,7 +31,7 @@ final class AspectCall {
   private int lastAspect;
   private OptionalInt transactionAspect = OptionalInt.empty();
 
-  /** How the barrier has last ended. */
+  /** How the barrier has last ended, or what an aspect has thrown before it. */
   private Exception failure;
 
   private String storedResult;
@@ -81,6 +81,7 @@ final class AspectCall {
 
   private Object aroundAspect(int position, MethodInvocation next) throws Throwable {
     checkNoTransaction();
+    failure = hasEntered ? failure : null;
     lastAspect = position;
     peekActionResult(next);
     Object result;
@@ -92,9 +93,11 @@ final class AspectCall {
       if (transactionAspect.isEmpty() && (refuses || !hasEntered && lacksActionResult)) {
         return enter(throwing(e));
       }
+      // An aspect further out may swallow it, and its return is then no result.
+      failure = hasEntered ? failure : e;
       throw e;
     }
-    return hasEntered ? result : enter(call -> handler.checked(result));
+    return hasEntered || failure != null ? result : enter(call -> handler.checked(result));
   }
 
   private Object aroundHandler(MethodInvocation next) throws Exception {
