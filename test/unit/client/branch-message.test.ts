@@ -5,8 +5,11 @@ import { expect, it, onTestFinished } from 'vitest';
 import {
   type Branch,
   barrierSchema,
+  branchFromQuery,
+  FailureError,
   type Msg,
   mongoBarrier,
+  serveBranch,
   sqliteBarrier,
 } from '../../../src/client/index.ts';
 import { startCluster } from '../../../src/testing/index.ts';
@@ -14,16 +17,22 @@ import { handlerOf } from '../../helpers/shop.ts';
 import { MemoryMongo } from './lib/memory-mongo.ts';
 
 const CHECK = 'http://bank/check';
+const ACTION = '?gid=g&trans_type=saga&branch_id=01&op=action';
 
 type Send = (message: Msg, branch: Branch, debit: (branch: Branch) => Promise<unknown>) => unknown;
 
 const within: Send = (message, branch, debit) =>
   message.doAndSubmitWithin(branch, CHECK, () => debit(branch));
 
-/** A saga debits 30 and sends a receipt. Its second step responds with `status`. */
-async function saga(send: Send, status: number, failures = 0) {
+function emptyDatabase() {
   const database = new Database(':memory:');
   database.exec(`${barrierSchema('sqlite').join(';')}; CREATE TABLE moves (cents)`);
+  return database;
+}
+
+/** A saga debits 30 and sends a receipt. Its second step responds with `status`. */
+async function saga(send: Send, status: number, failures = 0) {
+  const database = emptyDatabase();
   const barrier = sqliteBarrier(database);
   const cluster = await startCluster({
     services: {
@@ -83,6 +92,41 @@ it('BW2: a retry sends the message after the check-back has aborted it', async (
   const end = await saga(within, 200, 4);
   expect(end).toMatchObject({ status: 'succeed', moves: [-30], receipts: 1 });
   expect(end.checkBacks).toContain(409);
+});
+
+it('BW1: an action that comes after its compensation sends nothing', async () => {
+  const send: Send = async (message, branch, debit) => {
+    await debit(branchFromQuery('?gid=g&trans_type=saga&branch_id=01&op=compensate'));
+    await within(message, branch, debit);
+  };
+  expect(await saga(send, 200)).toMatchObject({ moves: [], receipts: 0 });
+});
+
+it('BW2: an attempt does not commit once the check-back has overtaken it', async () => {
+  const barrier = sqliteBarrier(emptyDatabase());
+  const cluster = await startCluster();
+  onTestFinished(() => cluster.close());
+  const query = 'trans_type=msg&branch_id=00&op=msg';
+  expect(() => barrier.queryPrepared(branchFromQuery(`?gid=m&${query}`))).toThrow(FailureError);
+  const branch = branchFromQuery(ACTION);
+  const message = cluster.client.msg({ gid: 'm' }).add({ action: 'http://mail/receipt' });
+  const sent = message.doAndSubmitWithin(branch, CHECK, async () => barrier.call(branch, () => 1));
+  await expect(cluster.run(sent)).rejects.toThrow('was aborted by its check-back');
+});
+
+it('a refusal after doAndSubmit does not pass for a stored refusal', async () => {
+  const barrier = sqliteBarrier(emptyDatabase());
+  const cluster = await startCluster();
+  onTestFinished(() => cluster.close());
+  const served = serveBranch(ACTION, async () => {
+    const message = cluster.client.msg().add({ action: 'http://mail/receipt' });
+    await message.doAndSubmit(CHECK, async (local) => barrier.call(local, () => 1));
+    throw new FailureError('no funds');
+  });
+  expect(await cluster.run(served)).toMatchObject({
+    status: 409,
+    headers: { 'assent-barrier': 'none' },
+  });
 });
 
 it('only the first of two simultaneous barrier calls takes the message', async () => {

@@ -68,6 +68,40 @@ it('a refusal without a receipt does not prove that a step has had no effect', a
   });
 });
 
+it('a compensation that a deploy adds counts only with a receipt', async () => {
+  const { cluster, callsOf } = await behindEnvelope();
+  const deploy = (compensate: false | { url: string }) => {
+    const workflow = createWorkflow({
+      name: 'pay',
+      async run(flow) {
+        await flow.call('pay', { url: 'http://bank/pay', compensate, requireReceipt: true });
+        await flow.sleep('hold', '1d');
+        throw new FailureError('no');
+      },
+    });
+    const worker = cluster.client.worker({ callback: 'http://app/back', workflows: [workflow] });
+    cluster.serve('http://app', createRouter({ '/back': worker }, { signature: false }).fetch);
+    return () => worker.start(workflow, undefined, { gid: 'g' });
+  };
+  await cluster.run(deploy(false)());
+  await cluster.skip('1h');
+  deploy({ url: 'http://bank/refund' });
+  await cluster.skip('2d');
+  expect(callsOf('/refund')).toHaveLength(3);
+});
+
+it("the sender's own check-back counts only with a receipt", async () => {
+  const { cluster } = await behindEnvelope();
+  const message = cluster.client
+    .msg({ gid: 'g', requireReceipt: true })
+    .add({ action: 'http://bank/credit' });
+  const crash = () => Promise.reject(new Error('the connection is lost'));
+  await expect(cluster.run(message.doAndSubmit('http://bank/check', crash))).rejects.toThrow(
+    'lost',
+  );
+  expect((await cluster.run(cluster.client.query('g')))?.status).toBe('prepared');
+});
+
 it('a nested try counts only with a receipt', async () => {
   const { cluster } = await behindEnvelope();
   const nested = cluster.client.tcc(
