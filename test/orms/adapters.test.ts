@@ -23,6 +23,7 @@ import {
 import { fakeCluster } from '../databases/lib/fake-cluster.ts';
 import { type Ledger, openLedger } from '../databases/lib/ledger.ts';
 import { ORMS, POSTGRES_ORMS } from './lib/orms.ts';
+import { attempt, ignore, latch } from './lib/promises.ts';
 import type { Subject } from './lib/subject.ts';
 
 type Handler = (tx: unknown) => Promise<unknown>;
@@ -35,17 +36,6 @@ const SERVERS = Object.entries({
 const CONNECTIONS = 4;
 const UNTOUCHED = [100, 100, 100];
 const DEBITED = [70, 100, 100];
-
-const ignore = (): undefined => undefined;
-const attempt = async (work: () => unknown): Promise<unknown> => await work();
-
-function latch(): { readonly opened: Promise<void>; open(): void } {
-  let open: () => void = ignore;
-  const opened = new Promise<void>((resolve) => {
-    open = resolve;
-  });
-  return { opened, open };
-}
 
 describe.each(SERVERS)('on %s', (database, start) => {
   const isPostgres = database === 'PostgreSQL';
