@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"reflect"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -31,7 +30,8 @@ type HandlerCheck struct {
 	// Reset restores the state before each scenario.
 	Reset func()
 	// State returns a copy of what must be exact, such as balances and a provider's charges, without ids and times.
-	// It must wait for the handler's background work, as by [Node.Skip] with 0.
+	// It must wait for the handler's background work, as by [Node.Skip] with 0. A decimal or a time in it is
+	// compared by its method Equal.
 	State func() any
 
 	// Restores says that the compensation must bring back the State from before the action. Leave it out only if the
@@ -158,7 +158,7 @@ func (c *checker) checkOp(op string) error {
 	if c.RequireReceipt && !core.IsReceipt(once.receipt) {
 		return fmt.Errorf("assenttest: the response to the call (op %s) has no receipt. Send it with assent.RespondContext, and let middleware keep the header %s", op, core.ReceiptHeader)
 	}
-	if once.status == http.StatusOK && once.hasUndeclaredRefusal() && !reflect.DeepEqual(once.stateAtRefusal, want) {
+	if once.status == http.StatusOK && once.hasUndeclaredRefusal() && !isSameState(once.stateAtRefusal, want) {
 		return errors.New("assenttest: the handler changes the state after a refusal, so it must first call barrier.DeclareFallback")
 	}
 	for fault := range 2*once.commits.Load() + 1 {
@@ -183,7 +183,7 @@ func (c *checker) checkOp(op string) error {
 }
 
 func (c *checker) compare(scenario string, want any) error {
-	if got := c.State(); !reflect.DeepEqual(got, want) {
+	if got := c.State(); !isSameState(got, want) {
 		return fmt.Errorf("assenttest: if %s, the state is %+v instead of %+v", scenario, got, want)
 	}
 	return nil

@@ -87,8 +87,8 @@ func compareWhole(written, read reflect.Value) (isSame, isDecided bool) {
 	if !written.CanInterface() || t.Kind() == reflect.Pointer || t.Kind() == reflect.Interface {
 		return false, false
 	}
-	if equal, ok := t.MethodByName("Equal"); ok && equal.Type == reflect.FuncOf([]reflect.Type{t, t}, []reflect.Type{reflect.TypeFor[bool]()}, false) {
-		return equal.Func.Call([]reflect.Value{written, read})[0].Bool(), true
+	if equal, ok := equalMethod(t); ok {
+		return equal(written, read), true
 	}
 	pointer := reflect.PointerTo(t)
 	hasFormat := pointer.Implements(reflect.TypeFor[json.Marshaler]()) || pointer.Implements(reflect.TypeFor[encoding.TextMarshaler]())
@@ -96,6 +96,14 @@ func compareWhole(written, read reflect.Value) (isSame, isDecided bool) {
 		return isSameJSON(written, read), true
 	}
 	return false, false
+}
+
+func equalMethod(t reflect.Type) (equal func(a, b reflect.Value) bool, ok bool) {
+	method, ok := t.MethodByName("Equal")
+	if !ok || method.Type != reflect.FuncOf([]reflect.Type{t, t}, []reflect.Type{reflect.TypeFor[bool]()}, false) {
+		return nil, false
+	}
+	return func(a, b reflect.Value) bool { return method.Func.Call([]reflect.Value{a, b})[0].Bool() }, true
 }
 
 func hasUnexportedField(t reflect.Type) bool {
