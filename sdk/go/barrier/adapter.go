@@ -31,8 +31,9 @@ type Adapter[Tx any] interface {
 type Transaction[Tx any] struct {
 	// Handle is what the barrier's function gets. Its statements must go to SQL.
 	Handle Tx
-	SQL    SQLTx
-	Conn   SQLConn
+	// SQL is the *sql.Tx itself, and no wrapper that rewrites placeholders, as a bun.Tx does.
+	SQL  SQLTx
+	Conn SQLConn
 }
 
 // SQLTx is what a barrier uses of a *sql.Tx.

@@ -146,7 +146,12 @@ func isReadOnly(err error) bool {
 
 func hasSQLState(err error, state string) bool {
 	var coded interface{ SQLState() string }
-	return errors.As(err, &coded) && coded.SQLState() == state
+	if errors.As(err, &coded) {
+		return coded.SQLState() == state
+	}
+	// Bun's pgdriver has only the fields of PostgreSQL's ErrorResponse.
+	var response interface{ Field(byte) string }
+	return errors.As(err, &response) && response.Field('C') == state
 }
 
 // isDeadlock reads the text of MySQL's error, because this module does not import the driver.
