@@ -9,7 +9,7 @@ import pytest
 from bank import Bank, Entry
 from fastapi import Depends, Header
 from flask import Flask
-from pydantic import Field, SecretStr, create_model
+from pydantic import BaseModel, Field, SecretStr, create_model
 from sqlalchemy import delete, select
 from sqlalchemy.orm import Session, scoped_session, sessionmaker
 
@@ -167,14 +167,30 @@ def test_a_value_that_json_loses_is_reported(bank, annotation, field, value):
         check_handler(take, debit(), barrier=None, reset=list, state=list)
 
 
+@pytest.mark.parametrize("annotation", [Decimal, Decimal | None])
+def test_a_field_that_its_model_does_not_convert_is_reported(annotation):
+    class Row(BaseModel):
+        paid: annotation
+
+        def __init__(self, **values):
+            """Like a table of SQLModel, it validates nothing."""
+            self.__setstate__(self.model_construct(**values).__getstate__())
+
+    def take(payload: Row) -> None: ...
+
+    with pytest.raises(AssertionError, match=r"payload\.paid is not read back"):
+        check_handler(take, Row(paid=Decimal("1.10")), barrier=None, reset=list, state=list)
+
+
 def test_a_documented_conversion_is_not_reported():
-    noted = create_model("Noted", note=(dict[str, Any], ...))
+    noted = create_model("Noted", note=(dict[str, Any], ...), fee=(Decimal | str, ...))
 
     def take(payload: noted) -> None: ...
     def count(payload: dict[str, int]) -> None: ...
 
     options = {"barrier": None, "reset": list, "state": list}
-    check_handler(take, noted(note={"sum": Decimal("1.10"), "pair": (1, 2)}), **options)
+    note = {"sum": Decimal("1.10"), "pair": (1, 2)}
+    check_handler(take, noted(note=note, fee=Decimal("0.10")), **options)
     check_handler(count, {"sum": "05"}, **options)
 
 

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator, Mapping
 from copy import deepcopy
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any
+from typing import Any, get_args
 
 import httpx
 from pydantic import BaseModel
@@ -179,6 +179,7 @@ def _losses(written: Any, read: Any, path: str, *, is_field: bool = False) -> It
         if isinstance(written, type(read)):
             parts = {name: (getattr(written, name), getattr(read, name)) for name in _fields(read)}
             is_field = True
+            yield from (f"{path}.{name}" for name in _unconverted(written, read))
     elif isinstance(written, dict) and isinstance(read, dict) and len(written) == len(read):
         parts = {key: (written[key], read[key]) for key in written.keys() & read.keys()}
     elif isinstance(written, _LISTS) and isinstance(read, _LISTS) and len(written) == len(read):
@@ -193,6 +194,16 @@ def _fields(value: Any) -> list[str]:
     if isinstance(value, BaseModel):
         return list(type(value).model_fields)
     return [one.name for one in dataclasses.fields(value)]
+
+
+def _unconverted(written: object, read: object) -> Iterator[str]:
+    """Yield the fields that have lost their declared type, as in a table of SQLModel."""
+    if isinstance(read, BaseModel):
+        for name, declared in type(read).model_fields.items():
+            types = (declared.annotation, *get_args(declared.annotation))
+            before, after = getattr(written, name), getattr(read, name)
+            if before != after and type(before) in types and type(after) not in types:
+                yield name
 
 
 def _is_converted(written: object, read: object) -> bool:
