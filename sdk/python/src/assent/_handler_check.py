@@ -197,8 +197,8 @@ def _fields(value: Any) -> list[str]:
 
 
 def _unconverted(written: object, read: object) -> Iterator[str]:
-    """Yield the fields that have lost their declared type, as in a table of SQLModel."""
-    if isinstance(read, BaseModel):
+    """A model's own `__init__` may skip the conversion to the declared types, as in SQLModel."""
+    if isinstance(read, BaseModel) and read.__pydantic_custom_init__:
         for name, declared in type(read).model_fields.items():
             types = (declared.annotation, *get_args(declared.annotation))
             before, after = getattr(written, name), getattr(read, name)
