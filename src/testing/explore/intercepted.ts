@@ -1,5 +1,6 @@
 // An intercepted call, workflow step or request, and what the fault injector can do with it.
 
+import { EMPTY_RECEIPT, RECEIPT_HEADER } from '../../client/barrier/evidence.ts';
 import type { CodeStep } from '../../client/core/clock.ts';
 import { messageOf } from '../../client/core/errors.ts';
 import type { MemoryCluster } from '../cluster.ts';
@@ -39,7 +40,11 @@ export interface Caller<T> {
 }
 
 const REFUSED = 'refused by the test';
-const REFUSAL = textResponse(409, JSON.stringify({ dtm_result: 'FAILURE', message: REFUSED }));
+/** Without a receipt, a step that requires one would be retried, and its rollback never tested. */
+const REFUSAL: ReceivedResponse = {
+  ...textResponse(409, JSON.stringify({ dtm_result: 'FAILURE', message: REFUSED })),
+  headers: { [RECEIPT_HEADER]: EMPTY_RECEIPT },
+};
 
 export function interceptRequest(
   { network }: MemoryCluster,
