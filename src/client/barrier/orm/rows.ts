@@ -1,5 +1,6 @@
 // The barrier's statements in the transaction of an ORM.
 
+import { invalidOption } from '../../core/arguments.ts';
 import { CommitUnknownError, UsageError } from '../../core/errors.ts';
 import { hasCode, unwrap } from '../driver-errors.ts';
 import type { Dialect } from '../guard/statements.ts';
@@ -75,7 +76,10 @@ export class OrmRows<Handle> implements SqlRows<Handle> {
   async insert(row: BarrierRow): Promise<boolean> {
     if (this.#dialect === 'mysql') checkTrailingSpaces(row);
     const { insert } = literalStatements(this.#dialect, this.#table, row);
-    return (await this.#transaction.execute(insert)) === 1;
+    const count: unknown = await this.#transaction.execute(insert);
+    // Only 0 shows a repeat. Taking anything else for one would report success without the work.
+    if (count === 0 || count === 1) return count === 1;
+    throw invalidOption("the result of an adapter's execute", 'the number of affected rows', count);
   }
 
   readReason(row: BarrierRow): Promise<string | undefined> {
