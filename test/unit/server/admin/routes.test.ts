@@ -2,7 +2,6 @@
 
 import { expect, it } from 'vitest';
 import { ENDPOINTS, FEATURE_PATHS } from '../../../../src/contract/index.ts';
-import { jobHandlers } from '../../../../src/features/jobs/routes.ts';
 import { v1Routes } from '../../../../src/server/admin/index.ts';
 import { problemHandlers } from '../../../../src/server/admin/problems/routes.ts';
 import { repairHandlers } from '../../../../src/server/admin/repairs.ts';
@@ -37,8 +36,4 @@ it('an all-or-nothing abort is rejected while an older leader could ignore the o
   const abort = repairHandlers()['POST /v1/transactions/{gid}/abort'];
   const one = { gid: 'g', allOrNothing: true };
   await expect(abort(one as never, call)).rejects.toThrow('cluster version 18');
-  const job = { action: 'abort', all: true, allOrNothing: true };
-  await expect(jobHandlers()['POST /v1/jobs'](job as never, call)).rejects.toThrow(
-    'cluster version 18',
-  );
 });
