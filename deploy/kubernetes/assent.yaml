@@ -564,7 +564,7 @@ metadata:
     app.kubernetes.io/component: record
     app.kubernetes.io/instance: assent
     app.kubernetes.io/name: assent
-  name: assent-record-68fdfdd2
+  name: assent-record-e5724651
   namespace: assent
 spec:
   backoffLimit: 20
