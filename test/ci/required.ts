@@ -119,7 +119,7 @@ export const REQUIRED: readonly Suite[] = [
     'recorded-data',
     110,
     'upgrade migrate history features/archive/upgrade features/tracing/upgrade features/webhooks/upgrade',
-    { node: 24 },
+    { node: 24, env: { ASSENT_RECORDED: 'sample' } },
   ),
   integration('rolling-upgrade', 100, 'changes-under-load', { ...UNDER_LOAD, tag: 'smoke' }),
   {

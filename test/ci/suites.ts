@@ -411,6 +411,7 @@ export const SUITES: readonly Suite[] = [
     env: { ASSENT_UPGRADE_FROM: '0.8.0' },
     coveredBy: 'rolling-upgrade',
   },
+  integration('recorded-features', 200, 'upgrade', { node: 24, coveredBy: 'recorded-data' }),
   integration('upgrade-from-rc.3', 150, 'upgrade-with-workflows', {
     node: 24,
     env: { ASSENT_UPGRADE_FROM: '1.0.0-rc.3' },

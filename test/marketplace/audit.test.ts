@@ -7,7 +7,7 @@ import { DtmClient } from '../../src/client/index.ts';
 import { until } from '../helpers/local-cluster.ts';
 import { Prng } from '../simulation/prng.ts';
 import { wrongBalances, wrongReports } from './lib/audit.ts';
-import { deploy, WALLETS, type Wallet } from './lib/deployment.ts';
+import { deploy, type Wallet } from './lib/deployment.ts';
 import { createProject } from './lib/project.ts';
 import { MockStripe } from './lib/stripe.ts';
 import { Traffic } from './lib/traffic.ts';
@@ -27,7 +27,7 @@ async function open(project: string, wallet: Wallet) {
   return { ...deployment, stripe, traffic };
 }
 
-it.for(WALLETS)('keeps every balance with the wallet in %s', { tags: 'smoke' }, async (wallet) => {
+async function audit(wallet: Wallet): Promise<void> {
   const { cluster, services, balances, explain, stripe, traffic } = await open(
     await createProject(),
     wallet,
@@ -88,7 +88,12 @@ it.for(WALLETS)('keeps every balance with the wallet in %s', { tags: 'smoke' }, 
   ] as const)
     expect(faults[name], name).toBeGreaterThan(0);
   expect(ends.length, 'the traffic outlasts the faults').toBeLessThan(WORKFLOWS_MAX);
-});
+}
+
+it('keeps every balance with the wallet in TypeScript', { tags: 'smoke' }, () =>
+  audit('TypeScript'),
+);
+it('keeps every balance with the wallet in Go', () => audit('Go'));
 
 it('shows progress, pays out at night, and erases the history of a seller', async () => {
   const { url, cluster, balances, stripe, startBackOffice } = await open(

@@ -20,12 +20,17 @@ export const VERSIONS = readdirSync(FIXTURES).flatMap(
   (name) => /^data-([\d.]+(-rc\.\d+)?)$/.exec(name)?.[1] ?? [],
 );
 
-/** The recorded versions from `first` on. A release comes after its candidates. */
+/**
+ * The recorded versions from `first` on. A release comes after its candidates. With
+ * ASSENT_RECORDED=sample, only the first and the last two.
+ */
 export function versionsFrom(first: string): readonly string[] {
   const sortable = (version: string) => (version.includes('-') ? version : `${version}-z`);
-  return VERSIONS.filter(
-    (version) => sortable(version).localeCompare(sortable(first), 'en', { numeric: true }) >= 0,
-  );
+  const compare = (a: string, b: string) =>
+    sortable(a).localeCompare(sortable(b), 'en', { numeric: true });
+  const versions = VERSIONS.filter((version) => compare(version, first) >= 0).toSorted(compare);
+  if (process.env['ASSENT_RECORDED'] !== 'sample') return versions;
+  return versions.filter((_, at) => at === 0 || at >= versions.length - 2);
 }
 
 export function unpack(from: string, to: string): void {

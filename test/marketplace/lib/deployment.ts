@@ -10,8 +10,7 @@ import { Service } from '../../helpers/service.ts';
 import { inGoWallet, shell } from './project.ts';
 import { STRIPE_KEY } from './stripe.ts';
 
-export const WALLETS = ['TypeScript', 'Go'] as const;
-export type Wallet = (typeof WALLETS)[number];
+export type Wallet = 'TypeScript' | 'Go';
 
 function setupOf(page: string, name = 'setup'): string {
   const block = blocksOf(page).find(({ comment }) => comment === name);
