@@ -106,10 +106,13 @@ export class DtmService {
         fieldLimits: { fieldsMax: limits.jsonValuesMax, messages },
       };
     };
-    // A message's length is not known while it arrives, so `#admit` checks the limit of its priority.
+    // Until its prefix has arrived, a message counts as small. `#admit` checks its limit again.
     const routes = [
       routeOf(deps.newGid),
-      ...deps.methods.map((one) => routeOf(one, priorityOfBody(one, 0))),
+      ...deps.methods.map((one) => ({
+        ...routeOf(one, priorityOfBody(one, 0)),
+        priorityOfLength: (bytes: number): Priority => priorityOfBody(one, bytes),
+      })),
     ];
     this.#routes = new Map(routes.map((route) => [route.path, route]));
   }

@@ -83,14 +83,17 @@ export class Transfer {
         : setTimeout(() => stream.reset(ERROR.CANCEL), host.limits.receiveTimeoutMs);
   }
 
-  /** False: the bytes exceed a limit, and the stream has been reset. */
-  received(bytes: number): boolean {
+  /**
+   * False: the bytes exceed a limit, and the stream has been reset. `priority` replaces the method's
+   * once the message's length is known.
+   */
+  received(bytes: number, priority = this.#priority): boolean {
     const host = this.#host;
     const reservedBytes = this.#requestBytes;
     host.contentArrived(bytes);
     if (
       reservedBytes + bytes > this.#bytesMax ||
-      !host.admission.tryReserveBytes(bytes, this.#priority, reservedBytes)
+      !host.admission.tryReserveBytes(bytes, priority, reservedBytes)
     ) {
       this.#stream.reset(ERROR.ENHANCE_YOUR_CALM);
       return false;

@@ -21,6 +21,8 @@ import { Transfer, type TransferHost } from './transfer.ts';
 export interface UnaryMethod {
   readonly path: string;
   readonly priority: Priority | undefined;
+  /** The priority of a message of this length, if that can be lower. */
+  readonly priorityOfLength?: ((bytes: number) => Priority) | undefined;
   readonly messageBytesMax: number;
 }
 
@@ -81,12 +83,12 @@ export class UnaryCall implements StreamReader {
   }
 
   data(bytes: Buffer): void {
-    if (!this.#transfer.received(bytes.length)) return;
     const received = this.#received;
     received.append(bytes);
-    if (received.length < MESSAGE_PREFIX_BYTES) return;
-    const { path, messageBytesMax } = this.#method;
-    const length = received.bytes.readUInt32BE(1);
+    const { path, messageBytesMax, priorityOfLength } = this.#method;
+    const hasPrefix = received.length >= MESSAGE_PREFIX_BYTES;
+    const length = hasPrefix ? received.bytes.readUInt32BE(1) : 0;
+    if (!this.#transfer.received(bytes.length, priorityOfLength?.(length)) || !hasPrefix) return;
     const problem = checkFlag(received.bytes[0] ?? 0, this.#headers);
     if (problem !== undefined) this.fail(problem);
     else if (length > messageBytesMax) {
