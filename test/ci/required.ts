@@ -15,6 +15,9 @@ export const PYTHON: More = {
 /** For commands. vitest.config.ts sets it for its projects. */
 export const LONG_TIMEOUTS = { ASSENT_TEST_TIMEOUTS: 'long' };
 
+/** See test/helpers/variants.ts. */
+const SAMPLE = { ASSENT_VARIANTS: 'sample' };
+
 /** The clients never pause, so they take both cores. The tag `smoke` selects the upgrade and its audit. */
 export const UNDER_LOAD = { needs: ['build', 'old-releases'], node: 24, load: 'alone' } as const;
 
@@ -80,6 +83,7 @@ export const REQUIRED: readonly Suite[] = [
     seconds: 190,
     vitest: projects('databases'),
     files: ['test/databases/'],
+    env: SAMPLE,
     needs: ['build', 'debian', 'database-servers'],
   },
   {
@@ -119,7 +123,7 @@ export const REQUIRED: readonly Suite[] = [
     'recorded-data',
     110,
     'upgrade migrate history features/archive/upgrade features/tracing/upgrade features/webhooks/upgrade',
-    { node: 24, env: { ASSENT_RECORDED: 'sample' } },
+    { node: 24, env: SAMPLE },
   ),
   integration('rolling-upgrade', 100, 'changes-under-load', { ...UNDER_LOAD, tag: 'smoke' }),
   {

@@ -411,7 +411,16 @@ export const SUITES: readonly Suite[] = [
     env: { ASSENT_UPGRADE_FROM: '0.8.0' },
     coveredBy: 'rolling-upgrade',
   },
-  integration('recorded-features', 200, 'upgrade', { node: 24, coveredBy: 'recorded-data' }),
+  {
+    name: 'databases-variants',
+    lane: 'system',
+    seconds: 130,
+    vitest: projects('databases'),
+    files: ['test/databases/msg-check-back.test.ts', 'test/databases/xa-coordinator-kill.test.ts'],
+    needs: ['build', 'debian', 'database-servers'],
+    coveredBy: 'databases',
+  },
+  integration('recorded-variants', 200, 'upgrade', { node: 24, coveredBy: 'recorded-data' }),
   integration('upgrade-from-rc.3', 150, 'upgrade-with-workflows', {
     node: 24,
     env: { ASSENT_UPGRADE_FROM: '1.0.0-rc.3' },

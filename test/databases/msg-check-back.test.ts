@@ -8,6 +8,7 @@ import { createInterface } from 'node:readline';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { DtmClient, newGid } from '../../src/client/index.ts';
 import { LocalCluster, until } from '../helpers/local-cluster.ts';
+import { sampled } from '../helpers/variants.ts';
 import { type Skipped, type SqlServer, startMariaDb, startPostgreSql } from './index.ts';
 import { type BranchService, startBranchService } from './lib/branch-service.ts';
 import { add, balanceOf, type Ledger, openLedger } from './lib/ledger.ts';
@@ -108,7 +109,7 @@ describe.each([
     );
   }
 
-  it.each(['http', 'grpc'] as const)(
+  it.each(sampled(['http', 'grpc'] as const))(
     'after its commit is delivered, once (over %s)',
     async (protocol) => {
       const gid = await sendAndDie(protocol, 'after-commit');
@@ -118,7 +119,7 @@ describe.each([
     },
   );
 
-  it.each(['http', 'grpc'] as const)(
+  it.each(sampled(['http', 'grpc'] as const))(
     'before its commit is never delivered (over %s)',
     async (protocol) => {
       const gid = await sendAndDie(protocol, 'before-commit');

@@ -423,6 +423,7 @@ describe.each(VERSIONS)('the data directory of version %s', (version) => {
     await expectRecorded(client, answers);
   });
 
+  if (!versionsFrom('0.0.0').includes(version)) return;
   it('is worked on where it was left', async () => {
     const { node, client, answers } = await openRecorded(version);
     const of = (status: string): readonly TransactionView[] =>

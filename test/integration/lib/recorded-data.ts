@@ -5,6 +5,7 @@ import { dirname, join, relative } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { onTestFinished } from 'vitest';
 import { LocalCluster } from '../../helpers/local-cluster.ts';
+import { sampled } from '../../helpers/variants.ts';
 import { Client, type QueryView } from './client.ts';
 
 export const FIXTURES = join(import.meta.dirname, '../../fixtures');
@@ -20,17 +21,13 @@ export const VERSIONS = readdirSync(FIXTURES).flatMap(
   (name) => /^data-([\d.]+(-rc\.\d+)?)$/.exec(name)?.[1] ?? [],
 );
 
-/**
- * The recorded versions from `first` on. A release comes after its candidates. With
- * ASSENT_RECORDED=sample, only the first and the last two.
- */
+/** The recorded versions from `first` on, or a sample. A release comes after its candidates. */
 export function versionsFrom(first: string): readonly string[] {
   const sortable = (version: string) => (version.includes('-') ? version : `${version}-z`);
   const compare = (a: string, b: string) =>
     sortable(a).localeCompare(sortable(b), 'en', { numeric: true });
   const versions = VERSIONS.filter((version) => compare(version, first) >= 0).toSorted(compare);
-  if (process.env['ASSENT_RECORDED'] !== 'sample') return versions;
-  return versions.filter((_, at) => at === 0 || at >= versions.length - 2);
+  return sampled(versions, 2);
 }
 
 export function unpack(from: string, to: string): void {
