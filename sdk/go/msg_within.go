@@ -32,16 +32,18 @@ func (c *Client) DoAndSubmitWithin(ctx context.Context, gid string, msg Msg, fn 
 		return needsRetry(err)
 	}
 	message := &core.PendingMessage{GID: body.GID}
-	switch err := fn(core.WithMessage(ctx, message)); {
-	case err != nil:
+	if err := fn(core.WithMessage(ctx, message)); err != nil {
 		return err
-	case !message.WasTried:
+	}
+	wasTried, readRow := message.State()
+	switch {
+	case !wasTried:
 		return usagef("the function has made no barrier call with its context, so nothing is sent")
-	case hasEnded || message.HasCommitted == nil:
+	case hasEnded || readRow == nil:
 		return nil
 	}
 	// Without a commit, as after the compensation, the check-back aborts the message.
-	if hasCommitted, err := message.HasCommitted(ctx); err != nil || !hasCommitted {
+	if hasCommitted, err := readRow(ctx); err != nil || !hasCommitted {
 		return needsRetry(err)
 	}
 	return needsRetry(c.change(ctx, submit, body))

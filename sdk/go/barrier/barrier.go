@@ -102,10 +102,11 @@ func (b *Barrier[Tx]) transact(ctx context.Context, work func(Tx, entry) error) 
 	if err := settleFailed(ctx, scope, key); err != nil {
 		return err
 	}
+	endMessage := b.takeMessage(ctx, own)
+	defer func() { endMessage(committed) }()
 	outcome := b.runMarked(ctx, own, key, work)
 	err = b.tracked(b.storeFinalRefusal(ctx, own, number, outcome.err))
 	committed = err == nil
-	b.noteMessage(ctx, committed)
 	// A message's local transaction is never redelivered.
 	if own.op != opMsg {
 		b.noteOutcome(ctx, own, key, err, outcome)
@@ -153,7 +154,7 @@ func (b *Barrier[Tx]) runOnce(ctx context.Context, own row, claim *row, work fun
 	}
 	if !entered.skips {
 		id = marked
-		if err := b.insertMessage(ctx, s); err != nil {
+		if err := b.insertMessage(ctx, s, own); err != nil {
 			return err
 		}
 	}

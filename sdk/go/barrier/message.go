@@ -12,9 +12,9 @@ func messageRow(gid string) row {
 }
 
 // insertMessage lets a call that runs commit the message of assent.Client.DoAndSubmitWithin, if it is in one.
-func (b *Barrier[Tx]) insertMessage(ctx context.Context, s session) error {
+func (b *Barrier[Tx]) insertMessage(ctx context.Context, s session, own row) error {
 	message := core.MessageFrom(ctx)
-	if message == nil {
+	if message == nil || !message.IsHeldBy(own.barrierID) {
 		return nil
 	}
 	isFirst, err := b.table.insert(ctx, s, messageRow(message.GID))
@@ -24,16 +24,20 @@ func (b *Barrier[Tx]) insertMessage(ctx context.Context, s session) error {
 	return err
 }
 
-// noteMessage leaves the message to the next call, unless this call has returned nil.
-func (b *Barrier[Tx]) noteMessage(ctx context.Context, hasReturned bool) {
+// takeMessage returns the function that ends the call. A call that has not returned nil leaves the message to the next.
+func (b *Barrier[Tx]) takeMessage(ctx context.Context, own row) (end func(hasReturned bool)) {
 	message := core.MessageFrom(ctx)
-	if message == nil {
-		return
+	if message == nil || !message.Take(own.barrierID) {
+		return func(bool) {}
 	}
-	if message.WasTried = true; hasReturned {
-		message.HasCommitted = func(ctx context.Context) (bool, error) {
+	return func(hasReturned bool) {
+		if !hasReturned {
+			message.Release()
+			return
+		}
+		message.Keep(func(ctx context.Context) (bool, error) {
 			reason, err := b.readRow(ctx, messageRow(message.GID))
 			return reason == opMsg, err
-		}
+		})
 	}
 }

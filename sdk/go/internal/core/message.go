@@ -1,16 +1,60 @@
 package core
 
-import "context"
+import (
+	"context"
+	"sync"
+)
 
 // A PendingMessage is a two-phase message that the next barrier call of a branch commits along with its own rows.
 type PendingMessage struct {
 	GID string
-	// WasTried says that a barrier call has begun.
-	WasTried bool
-	// HasCommitted reads the message's row. It is set once a barrier call has returned nil.
-	HasCommitted func(context.Context) (bool, error)
 
 	scope *Scope
+
+	mu       sync.Mutex
+	wasTried bool
+	// holder is the id of the barrier call that has taken the message, so that no simultaneous call inserts its row.
+	holder       string
+	hasCommitted func(context.Context) (bool, error)
+}
+
+// Take gives the message to a barrier call, unless another call has it.
+func (m *PendingMessage) Take(barrierID string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.holder != "" {
+		return false
+	}
+	m.wasTried, m.holder = true, barrierID
+	return true
+}
+
+// IsHeldBy reports whether that barrier call has taken the message.
+func (m *PendingMessage) IsHeldBy(barrierID string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.holder == barrierID
+}
+
+// Release leaves the message to the next call, after its holder has failed.
+func (m *PendingMessage) Release() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.holder = ""
+}
+
+// Keep records that the holder has returned nil. hasCommitted reads the message's row.
+func (m *PendingMessage) Keep(hasCommitted func(context.Context) (bool, error)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.hasCommitted = hasCommitted
+}
+
+// State reports whether a barrier call has begun. hasCommitted is nil until a call has returned nil.
+func (m *PendingMessage) State() (wasTried bool, hasCommitted func(context.Context) (bool, error)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.wasTried, m.hasCommitted
 }
 
 type messageKey struct{}
@@ -24,7 +68,10 @@ func WithMessage(ctx context.Context, message *PendingMessage) context.Context {
 // MessageFrom returns the message that still waits for a barrier call, or nil.
 func MessageFrom(ctx context.Context) *PendingMessage {
 	message, _ := ctx.Value(messageKey{}).(*PendingMessage)
-	if message == nil || message.scope != ScopeFrom(ctx) || message.HasCommitted != nil {
+	if message == nil || message.scope != ScopeFrom(ctx) {
+		return nil
+	}
+	if _, hasCommitted := message.State(); hasCommitted != nil {
 		return nil
 	}
 	return message

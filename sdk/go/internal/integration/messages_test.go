@@ -31,6 +31,32 @@ func TestMessagesWithORMs(t *testing.T) {
 	}
 }
 
+func TestOneOfSimultaneousCallsCommitsTheMessage(t *testing.T) {
+	node, b := assenttest.Start(t), sqlBank(t, "pgx", "postgresql")
+	var received atomic.Int32
+	receiver := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { received.Add(1) }))
+	defer receiver.Close()
+	msg := assent.Msg{Steps: []assent.MsgStep{{Action: receiver.URL}}, CheckBack: receiver.URL}
+	ctx := assent.WithBranch(t.Context(), &assent.Branch{GID: t.Name(), TransType: "saga", BranchID: "01", Op: "action"})
+	// The second call ends while the first is open. If both inserted the message's row, the second would wait for good.
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	is(t, node.Client.DoAndSubmitWithin(ctx, "simultaneous", msg, func(ctx context.Context) error {
+		opened, second := make(chan struct{}), make(chan error, 1)
+		go func() {
+			<-opened
+			second <- b.Call(barrier.Nth(ctx, 2), b.book(t.Name(), 20))
+		}()
+		return b.Call(ctx, func(tx *sql.Tx) error {
+			close(opened)
+			return errors.Join(<-second, b.book(t.Name(), 10)(tx))
+		})
+	}), nil)
+	node.Skip(0)
+	equal(t, received.Load(), 1)
+	equal(t, b.balance(t.Name()), 30)
+}
+
 // held is the adapter that the guide shows for a connection of database/sql.
 type held struct{ *sql.Conn }
 
