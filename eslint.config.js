@@ -66,13 +66,13 @@ export default tseslint.config(
       'coverage',
       '**/*.config.*',
       '.dependency-cruiser.cjs',
-      'test/fixtures',
+      'test/support/fixtures',
       // Their packages are installed on demand.
       'bench/workflows/peers',
       'examples/nestjs',
-      'test/host/app',
-      'test/host/values.test.ts',
-      'test/orms/generated',
+      'test/sdk/host-application/app',
+      'test/sdk/host-application/values.test.ts',
+      'test/sdk/orms/generated',
     ],
   },
   {

@@ -24,24 +24,25 @@ function benchmark(name: string, builds: readonly BuildScript[], summary: string
   return { name, summary, builds, file: `${name}.ts`, args: [] };
 }
 
+function inFolder(name: string, builds: readonly BuildScript[], summary: string): Benchmark {
+  return { ...benchmark(name, builds, summary), file: `${name}/run.ts` };
+}
+
 export const BENCHMARKS: readonly Benchmark[] = [
   benchmark('cluster', PROGRAMS, 'Throughput and latency of every pattern, or of any dtm server'),
   benchmark('compare', EVERYTHING, 'Sagas in Assent, in dtm and in a minimal replicated server'),
   benchmark('concurrency-keys', PROGRAMS, 'The cost of concurrency keys, and of 100,000 waiters'),
-  {
-    ...benchmark('console', EVERYTHING, "The console's requests among a million transactions"),
-    file: 'console/run.ts',
-  },
+  inFolder('console', EVERYTHING, "The console's requests among a million transactions"),
   benchmark('cpu', EVERYTHING, 'The CPU time of a saga, against another build or with signing'),
   benchmark('distance', PROGRAMS, 'The latency between distant nodes, in round trips'),
   benchmark('engine', NOTHING, 'Whole sagas in one process, without sockets or disk waits'),
   benchmark('failover', PROGRAMS, 'The downtime when the leader is killed, paused or stopped'),
   benchmark('fast-path', PROGRAMS, 'The CPU time that the HTTP fast path saves'),
   benchmark('full', EVERYTHING, 'A cluster with a million transactions against an empty one'),
-  benchmark('libraries', NOTHING, 'The CPU time that each replacement of a library saves'),
-  benchmark('micro', NOTHING, 'Encoding, the log, consensus and command execution (the default)'),
+  inFolder('libraries', NOTHING, 'The CPU time that each replacement of a library saves'),
+  inFolder('micro', NOTHING, 'Encoding, the log, consensus and command execution (the default)'),
   benchmark('new-gid', NOTHING, 'The time to find that a gid is in no history file'),
-  benchmark('open-loop', PROGRAMS, 'Goodput, latency and CPU from light load to overload'),
+  inFolder('open-loop', PROGRAMS, 'Goodput, latency and CPU from light load to overload'),
   benchmark('overload', PROGRAMS, 'Goodput and latency at two and three times the capacity'),
   benchmark('page', NOTHING, 'Writes the results of other benchmarks into docs/benchmarks.md'),
   {
@@ -49,19 +50,19 @@ export const BENCHMARKS: readonly Benchmark[] = [
     file: 'compare.ts',
     args: ['--systems', 'assent,dtm-redis', '--clients', '64', '--kinds', PATTERN_KINDS],
   },
-  benchmark('payout', PROGRAMS, 'A payout to 100,000 sellers while leaders and workers are killed'),
-  benchmark('production', PROGRAMS, 'Slow services, TLS, distant nodes, slow disks, a full store'),
+  inFolder('payout', PROGRAMS, 'A payout to 100,000 sellers while leaders and workers are killed'),
+  inFolder('production', PROGRAMS, 'Slow services, TLS, distant nodes, slow disks, a full store'),
   benchmark('release', PROGRAMS, 'The bulk release of sleeping workflows after a restore'),
   benchmark('restarts', PROGRAMS, 'What a leader kill and a rolling restart refuse under load'),
   benchmark('search', PROGRAMS, 'The search by name and label among millions of transactions'),
   benchmark('sleepers', PROGRAMS, 'The CPU and memory that sleeping workflows take'),
-  benchmark('slow-services', PROGRAMS, 'Services that are slow, hang or collapse'),
+  inFolder('slow-services', PROGRAMS, 'Services that are slow, hang or collapse'),
   benchmark('stale-reads', NOTHING, 'Looks for stale reads during continuous backups'),
   benchmark('start', PROGRAMS, 'The time until a node is ready, and the size of the package'),
   benchmark('steady', EVERYTHING, 'Millions of stored sagas, while retention deletes old ones'),
   benchmark('testing', EVERYTHING, 'The test kit: its start, a time skip and an exploration'),
   benchmark('tombstones', NOTHING, 'The bytes that a remembered gid takes'),
-  benchmark('workflows', [...PROGRAMS, 'build:client'], 'Assent beside Restate and Temporal'),
+  inFolder('workflows', [...PROGRAMS, 'build:client'], 'Assent beside Restate and Temporal'),
 ];
 
 export type Choice =

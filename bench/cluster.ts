@@ -13,8 +13,8 @@
 import type { ChildProcess } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { LocalCluster } from '../test/helpers/local-cluster.ts';
-import { cpuMicros, pidOf, residentMiB, startListener } from '../test/helpers/processes.ts';
+import { LocalCluster } from '../test/support/local-cluster.ts';
+import { cpuMicros, pidOf, residentMiB, startListener } from '../test/support/processes.ts';
 import { conditions, conditionsLine } from './lib/conditions.ts';
 import type { Kind } from './lib/kinds.ts';
 import { loadKinds } from './lib/kinds.ts';

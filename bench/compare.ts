@@ -1,4 +1,4 @@
-// Assent beside the floor (bench/floor.ts) and beside dtm: the same sagas, clients and participants, in
+// Assent beside the floor (bench/lib/floor.ts) and beside dtm: the same sagas, clients and participants, in
 // turn for several rounds, so that whatever else the machine does hits all of them.
 //
 //   npm run bench -- compare                                 about eight minutes
@@ -19,7 +19,7 @@ import {
   mainThreadCpuMicros,
   startListener,
   stopProcess,
-} from '../test/helpers/processes.ts';
+} from '../test/support/processes.ts';
 import type { Comparison, Measurement } from './lib/comparison.ts';
 import { conditionsText, floorWarnings, renderTable, USUAL_KIND } from './lib/comparison.ts';
 import type { FlushTime } from './lib/conditions.ts';

@@ -4,7 +4,7 @@
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { cpuMicros, startListener, stopProcess } from '../test/helpers/processes.ts';
+import { cpuMicros, startListener, stopProcess } from '../test/support/processes.ts';
 import { cell, spreadOf } from './lib/comparison.ts';
 import { conditions, conditionsLine } from './lib/conditions.ts';
 import { HttpWire } from './lib/http-wire.ts';

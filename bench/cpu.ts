@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { generateKey } from '../src/shared/signature/keys.ts';
-import { cpuMicros, startListener, stopProcess } from '../test/helpers/processes.ts';
+import { cpuMicros, startListener, stopProcess } from '../test/support/processes.ts';
 import { USUAL_KIND } from './lib/comparison.ts';
 import { runLoad } from './lib/load.ts';
 import { type AssentOptions, type RunningSystem, startAssent } from './lib/systems.ts';

@@ -7,8 +7,8 @@
 import type { ChildProcess } from 'node:child_process';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { LocalCluster } from '../test/helpers/local-cluster.ts';
-import { startListener, stopProcess } from '../test/helpers/processes.ts';
+import { LocalCluster } from '../test/support/local-cluster.ts';
+import { startListener, stopProcess } from '../test/support/processes.ts';
 import { USUAL_KIND } from './lib/comparison.ts';
 import { conditions, conditionsLine } from './lib/conditions.ts';
 import { runLoad } from './lib/load.ts';

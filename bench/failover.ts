@@ -7,8 +7,8 @@
 //   npm run bench -- failover --main ../old/dist/server/main.js       another version
 
 import { parseArgs } from 'node:util';
-import type { LocalNode } from '../test/helpers/local-cluster.ts';
-import { LocalCluster } from '../test/helpers/local-cluster.ts';
+import type { LocalNode } from '../test/support/local-cluster.ts';
+import { LocalCluster } from '../test/support/local-cluster.ts';
 import { USUAL_KIND } from './lib/comparison.ts';
 import { conditions, conditionsLine } from './lib/conditions.ts';
 import { runLoad } from './lib/load.ts';

@@ -9,7 +9,7 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { loadavg } from 'node:os';
 import { parseArgs } from 'node:util';
-import { cpuMicros, startListener, stopProcess } from '../test/helpers/processes.ts';
+import { cpuMicros, startListener, stopProcess } from '../test/support/processes.ts';
 import { startAssent } from './lib/systems.ts';
 
 const { values } = parseArgs({

@@ -11,14 +11,14 @@ import { randomInt, randomUUID } from 'node:crypto';
 import { readdirSync, statSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
-import { LocalCluster, type LocalNode, until } from '../test/helpers/local-cluster.ts';
+import { LocalCluster, type LocalNode, until } from '../test/support/local-cluster.ts';
 import {
   peakResidentMiB,
   pidOf,
   residentMiB,
   startListener,
   stopProcess,
-} from '../test/helpers/processes.ts';
+} from '../test/support/processes.ts';
 import { spreadOf } from './lib/comparison.ts';
 import { conditions, conditionsLine } from './lib/conditions.ts';
 import { HttpWire } from './lib/http-wire.ts';

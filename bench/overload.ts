@@ -4,7 +4,7 @@
 
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { startListener, stopProcess } from '../test/helpers/processes.ts';
+import { startListener, stopProcess } from '../test/support/processes.ts';
 import { cell, spreadOf } from './lib/comparison.ts';
 import { conditions, conditionsLine } from './lib/conditions.ts';
 import { startAssent } from './lib/systems.ts';

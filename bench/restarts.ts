@@ -6,8 +6,8 @@
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { LocalCluster, type LocalNode } from '../test/helpers/local-cluster.ts';
-import { startListener, stopProcess } from '../test/helpers/processes.ts';
+import { LocalCluster, type LocalNode } from '../test/support/local-cluster.ts';
+import { startListener, stopProcess } from '../test/support/processes.ts';
 import { short } from './lib/comparison.ts';
 import { conditions, conditionsLine } from './lib/conditions.ts';
 import type { Target } from './lib/systems.ts';

@@ -12,8 +12,8 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import type { InputOf } from '../src/contract/index.ts';
 import { draftOf, type Transaction } from '../src/engine/transaction/index.ts';
-import { restoredNode } from '../test/helpers/restored-node.ts';
-import { v1At } from '../test/helpers/v1.ts';
+import { restoredNode } from '../test/support/restored-node.ts';
+import { v1At } from '../test/support/v1.ts';
 import { conditions, conditionsLine } from './lib/conditions.ts';
 import { writeBackupOf } from './lib/stored-sagas.ts';
 

@@ -10,7 +10,7 @@ import type { AddressInfo } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { DtmClient, defineWorkflow, newGid, typed } from '../src/client/index.ts';
-import { LocalCluster, until } from '../test/helpers/local-cluster.ts';
+import { LocalCluster, until } from '../test/support/local-cluster.ts';
 import { conditions, conditionsLine } from './lib/conditions.ts';
 
 const { values } = parseArgs({

@@ -9,8 +9,8 @@ import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { LocalCluster } from '../test/helpers/local-cluster.ts';
-import { cpuMicros } from '../test/helpers/processes.ts';
+import { LocalCluster } from '../test/support/local-cluster.ts';
+import { cpuMicros } from '../test/support/processes.ts';
 import { conditions, conditionsLine } from './lib/conditions.ts';
 
 const { values } = parseArgs({

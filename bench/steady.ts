@@ -13,7 +13,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs, promisify } from 'node:util';
-import { LocalCluster, until } from '../test/helpers/local-cluster.ts';
+import { LocalCluster, until } from '../test/support/local-cluster.ts';
 import {
   cpuMicros,
   peakResidentMiB,
@@ -21,8 +21,8 @@ import {
   resetPeakResident,
   startListener,
   stopProcess,
-} from '../test/helpers/processes.ts';
-import { v1At } from '../test/helpers/v1.ts';
+} from '../test/support/processes.ts';
+import { v1At } from '../test/support/v1.ts';
 import { spreadOf } from './lib/comparison.ts';
 import { conditions, conditionsLine } from './lib/conditions.ts';
 import { runLoad } from './lib/load.ts';

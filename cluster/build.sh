@@ -41,7 +41,7 @@ if [ "$build" != checkout ]; then
   is_release "$build" ||
     die "there is no $(program_of "$build"); a build is 'checkout', a release such as 0.4.0, or the folder of a built checkout"
   build_release
-elif [ ! -f dist/.built ] || [ -n "$(find src deploy/package tsconfig.json tsconfig.build.json package-lock.json -path src/client/dist -prune -o -newer dist/.built -print -quit)" ]; then
+elif [ ! -f dist/.built ] || [ -n "$(find src scripts tsconfig.json tsconfig.build.json package-lock.json -path src/client/dist -prune -o -newer dist/.built -print -quit)" ]; then
   echo "building…"
   npm run --silent build || die "the build failed: see above"
   touch dist/.built

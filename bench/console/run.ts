@@ -10,9 +10,9 @@ import { loadavg } from 'node:os';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import type { Page } from 'playwright-core';
-import { startBrowser } from '../../test/console/lib/browser.ts';
-import { LocalCluster } from '../../test/helpers/local-cluster.ts';
-import { v1At } from '../../test/helpers/v1.ts';
+import { startBrowser } from '../../test/cluster/console/lib/browser.ts';
+import { LocalCluster } from '../../test/support/local-cluster.ts';
+import { v1At } from '../../test/support/v1.ts';
 import { conditions, conditionsLine } from '../lib/conditions.ts';
 import { fill, gidOf } from './fill.ts';
 

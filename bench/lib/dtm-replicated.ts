@@ -2,9 +2,9 @@
 // one must acknowledge each commit (semi-synchronous replication). Redis would acknowledge before that.
 
 import { createConnection, type RowDataPacket } from 'mysql2/promise';
-import { startMariaDb } from '../../test/databases/index.ts';
-import type { SqlServer } from '../../test/databases/types.ts';
-import { until } from '../../test/helpers/local-cluster.ts';
+import { startMariaDb } from '../../test/sdk/databases/index.ts';
+import type { SqlServer } from '../../test/sdk/databases/types.ts';
+import { until } from '../../test/support/local-cluster.ts';
 import { dtmMysqlSchema, MARIADB_OPTIONS, startDtmServer } from './dtm.ts';
 import type { RunningSystem } from './systems.ts';
 

@@ -1,13 +1,17 @@
-// dtm itself, built from the version that bench/dtm/go.mod pins, on a store of its own on this machine.
+// dtm itself, built from the version that bench/lib/dtm/go.mod pins, on a store of its own on this machine.
 
 import { readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { findBinary, ServerProcess, temporaryFolder } from '../../test/databases/server-process.ts';
-import { freePort } from '../../test/helpers/free-ports.ts';
+import {
+  findBinary,
+  ServerProcess,
+  temporaryFolder,
+} from '../../test/sdk/databases/server-process.ts';
+import { freePort } from '../../test/support/free-ports.ts';
 import { buildGo, goModule } from './go.ts';
 
-const MODULE = join(import.meta.dirname, '../dtm');
+const MODULE = join(import.meta.dirname, 'dtm');
 
 /** A dtm program to measure instead. */
 const GIVEN_BINARY = process.env['ASSENT_BENCH_DTM'];

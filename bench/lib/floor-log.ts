@@ -1,4 +1,4 @@
-// The log of the floor (bench/floor.ts): a file that is only ever written, and what carries its records
+// The log of the floor (bench/lib/floor.ts): a file that is only ever written, and what carries its records
 // from the leader to the followers.
 
 import {

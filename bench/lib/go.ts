@@ -3,7 +3,7 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { findBinary } from '../../test/databases/server-process.ts';
+import { findBinary } from '../../test/sdk/databases/server-process.ts';
 
 const BINARIES = join(import.meta.dirname, '../../node_modules/.cache/assent-bench');
 /** The first build also downloads the dependencies. */

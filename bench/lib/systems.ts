@@ -3,9 +3,9 @@
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { temporaryFolder } from '../../test/databases/server-process.ts';
-import { LocalCluster } from '../../test/helpers/local-cluster.ts';
-import { pidOf, startListener, stopProcess } from '../../test/helpers/processes.ts';
+import { temporaryFolder } from '../../test/sdk/databases/server-process.ts';
+import { LocalCluster } from '../../test/support/local-cluster.ts';
+import { pidOf, startListener, stopProcess } from '../../test/support/processes.ts';
 import type { DtmStore } from './dtm.ts';
 import { startDtm } from './dtm.ts';
 
@@ -33,7 +33,7 @@ export interface RunningSystem {
 
 /** For four cores or more. With fewer, only the CPU of the main thread means anything. */
 const IO_THREADS = { 'node.ioThreads': '2' };
-const FLOOR = join(import.meta.dirname, '../floor.ts');
+const FLOOR = join(import.meta.dirname, 'floor.ts');
 
 export interface AssentOptions {
   readonly nodes?: number;

@@ -2,8 +2,8 @@
 // The clients talk to the leader, and move to the next one as soon as it is elected.
 
 import { join } from 'node:path';
-import { LocalCluster, type LocalClusterOptions } from '../../test/helpers/local-cluster.ts';
-import { startListener, stopProcess } from '../../test/helpers/processes.ts';
+import { LocalCluster, type LocalClusterOptions } from '../../test/support/local-cluster.ts';
+import { startListener, stopProcess } from '../../test/support/processes.ts';
 import { runLoad } from './load.ts';
 
 const CLIENTS = 64;

@@ -8,7 +8,7 @@ import { FairScheduler } from '../../src/server/participants/fair-scheduler.ts';
 import { Http1Pool } from '../../src/server/participants/http/http1-pool.ts';
 import { ReusePolicy } from '../../src/server/participants/http/reuse-policy.ts';
 import { DEFAULT_PARTICIPANTS_CONFIG, GrpcCaller } from '../../src/server/participants/index.ts';
-import { startListener, stopProcess } from '../../test/helpers/processes.ts';
+import { startListener, stopProcess } from '../../test/support/processes.ts';
 import type { Pair } from './pair.ts';
 
 const PAYLOAD = Buffer.from('{"amount":30,"account":"a1"}');

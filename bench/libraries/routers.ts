@@ -1,7 +1,7 @@
 // A saga's submit, served by `ApiServer` directly and through Fastify.
 
 import { once } from 'node:events';
-import { startListener, stopProcess } from '../../test/helpers/processes.ts';
+import { startListener, stopProcess } from '../../test/support/processes.ts';
 import { HttpWire } from '../lib/http-wire.ts';
 import type { Route } from '../lib/wire.ts';
 import type { Pair } from './pair.ts';

@@ -3,8 +3,8 @@
 import { randomUUID } from 'node:crypto';
 import { createHistogram, performance } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
-import { cpuMicros } from '../../test/helpers/processes.ts';
-import { SeededRandom } from '../../test/helpers/raft-memory.ts';
+import { cpuMicros } from '../../test/support/processes.ts';
+import { SeededRandom } from '../../test/support/raft-memory.ts';
 import { GrpcWire } from '../lib/grpc-wire.ts';
 import { HttpWire } from '../lib/http-wire.ts';
 import { runAtPace } from '../lib/pace.ts';

@@ -1,4 +1,4 @@
-// The program of bench/payout.ts. Its arguments are its port and the nodes' URLs.
+// The program of bench/payout/run.ts. Its arguments are its port and the nodes' URLs.
 
 import { createServer } from 'node:http';
 import { DtmClient } from '../../src/client/index.ts';

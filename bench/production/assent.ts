@@ -5,10 +5,10 @@ import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { ServerProcess, temporaryFolder } from '../../test/databases/server-process.ts';
-import { freePorts } from '../../test/helpers/free-ports.ts';
-import { until } from '../../test/helpers/local-cluster.ts';
-import { v1At } from '../../test/helpers/v1.ts';
+import { ServerProcess, temporaryFolder } from '../../test/sdk/databases/server-process.ts';
+import { freePorts } from '../../test/support/free-ports.ts';
+import { until } from '../../test/support/local-cluster.ts';
+import { v1At } from '../../test/support/v1.ts';
 import { writeBackupOf } from '../lib/stored-sagas.ts';
 import type { Deployment, Stage } from './stage.ts';
 

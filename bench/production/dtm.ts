@@ -2,7 +2,7 @@
 
 import { Redis } from 'ioredis';
 import { createConnection, type RowDataPacket } from 'mysql2/promise';
-import { startMariaDb } from '../../test/databases/index.ts';
+import { startMariaDb } from '../../test/sdk/databases/index.ts';
 import { dtmMysqlSchema, MARIADB_OPTIONS, startDtmServer, startRedis } from '../lib/dtm.ts';
 import type { Deployment, Stage } from './stage.ts';
 

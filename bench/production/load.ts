@@ -3,8 +3,8 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import { createHistogram } from 'node:perf_hooks';
 import { systemClock } from '../../src/base/system.ts';
-import { cpuMicros } from '../../test/helpers/processes.ts';
-import { SeededRandom } from '../../test/helpers/raft-memory.ts';
+import { cpuMicros } from '../../test/support/processes.ts';
+import { SeededRandom } from '../../test/support/raft-memory.ts';
 import { GrpcWire } from '../lib/grpc-wire.ts';
 import { HttpWire } from '../lib/http-wire.ts';
 import { runAtPace, type Timing } from '../lib/pace.ts';

@@ -1,62 +1,60 @@
-// Runs the production profile, as started by ../production.ts. Progress goes to standard error, the table to standard output.
+// The production profile: slow services, TLS and tokens, distant nodes, a slow disk and a full store.
+// docs/benchmarks.md has the method, and production/options.ts the options.
+//
+//   npm run bench -- production
+//   npm run bench -- production --systems assent --stored 10000 --rounds 1
+//
+// This file sets what a process cannot change for itself: the CA that it trusts, and the time of an fsync.
 
-import { short } from '../lib/comparison.ts';
-import { conditions, conditionsLine, measureFlush } from '../lib/conditions.ts';
-import { deployAssent } from './assent.ts';
-import { deployDtmOnMariaDb, deployDtmOnRedis } from './dtm.ts';
-import { type Clients, clientsOf, offer, warmUp } from './load.ts';
-import { readOptions, type SystemName } from './options.ts';
-import { meetsBound, type Round, ramp, type Sample, tableOf } from './ramp.ts';
-import { type Deployment, Stage } from './stage.ts';
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { findBinary } from '../../test/sdk/databases/server-process.ts';
+import { readOptions } from './options.ts';
 
-const DEPLOY: Readonly<Record<SystemName, (stage: Stage) => Promise<Deployment>>> = {
-  assent: deployAssent,
-  'dtm-redis-always': deployDtmOnRedis,
-  'dtm-mariadb': deployDtmOnMariaDb,
-};
-/** Until as many slow sagas end as begin, and their connections are open. */
-const WARMUP_MS = 3_000;
-/** For the JIT compiler and the stores' caches. */
-const FIRST_WARMUP_MS = 60_000;
+const { fsyncMs } = readOptions();
+const strace = findBinary(['strace']);
+if (strace === undefined) throw new Error('strace is missing: it slows every fsync');
 
-const options = readOptions();
-const stage = new Stage(options, process.env['ASSENT_BENCH_CERTIFICATES'] ?? '');
-const deployments = new Map<SystemName, Clients>();
-
-function say(text: string): void {
-  console.error(`[${process.uptime().toFixed(0)} s] ${text}`);
-}
-
-async function measure(name: SystemName, perSecond: number): Promise<Sample> {
-  const deployment = deployments.get(name);
-  if (deployment === undefined) throw new Error(`${name} is not deployed`);
-  const timing = { warmupMs: WARMUP_MS, measureMs: 1000 * options.seconds };
-  const sample = await offer(stage, deployment, perSecond, timing);
-  const { addedP50Ms, addedP99Ms, errorShare, cpuMicros } = sample;
-  const added = `adds ${short(addedP50Ms)} ms, p99 ${short(addedP99Ms)} ms`;
-  const verdict = meetsBound(sample, options.boundMs) ? '' : ': misses the bound';
-  say(
-    `${name} at ${perSecond}/s: ${added}, ${short(100 * errorShare)} % errors, ${short(cpuMicros)} µs of CPU${verdict}`,
-  );
-  return sample;
-}
-
+const scratch = mkdtempSync(join(tmpdir(), 'assent-production-'));
 try {
-  const [flush, roundTripMs] = [measureFlush(), await stage.measureRoundTripMs()];
-  await stage.startServices();
-  for (const name of options.systems) {
-    say(`${name}: storing ${options.stored} sagas`);
-    deployments.set(name, clientsOf(stage, await DEPLOY[name](stage)));
-  }
-  for (const [name, deployment] of deployments) {
-    say(`${name}: warming up`);
-    say(`${name}: ${await warmUp(stage, deployment, FIRST_WARMUP_MS)} sagas with instant services`);
-    await offer(stage, deployment, options.from, { warmupMs: 0, measureMs: 3 * WARMUP_MS });
-  }
-  const rounds: Round[] = [];
-  while (rounds.length < options.rounds) rounds.push(await ramp(options.systems, options, measure));
-  const measured = `an fsync took ${short(flush.p50Ms)} ms, and a round trip ${short(roundTripMs)} ms`;
-  console.log(`${conditionsLine(conditions())} · ${measured}\n\n${tableOf(rounds)}`);
+  const cli = join(import.meta.dirname, '../../dist/cli/main.js');
+  // It wants three hosts. All nodes and services use the certificates of the first.
+  const hosts = ['127.0.0.1', '127.0.0.2', '127.0.0.3'];
+  execFileSync(process.execPath, [cli, 'init', ...hosts], { cwd: scratch, encoding: 'utf8' });
+  const certificates = join(scratch, 'assent-cluster/hosts/127.0.0.1');
+  const ca = join(certificates, 'authority.pem');
+  // With seccomp, other system calls run at full speed, but only once their thread has made a traced one.
+  // The threads of glibc begin with set_robust_list, and those of Go with sigaltstack.
+  const tracing = [
+    '--follow-forks',
+    '--seccomp-bpf',
+    '--output=/dev/null',
+    '--trace=fsync,fdatasync,set_robust_list,sigaltstack',
+  ];
+  const delay = `--inject=fsync,fdatasync:delay_exit=${Math.round(1000 * fsyncMs)}`;
+  const run = ['--import', 'tsx', join(import.meta.dirname, 'measure.ts')];
+  const child = spawn(
+    strace,
+    [...tracing, delay, process.execPath, ...run, ...process.argv.slice(2)],
+    {
+      stdio: 'inherit',
+      env: {
+        ...process.env,
+        ASSENT_BENCH_CERTIFICATES: certificates,
+        NODE_EXTRA_CA_CERTS: ca,
+        SSL_CERT_FILE: ca,
+        TMPDIR: scratch,
+        UV_THREADPOOL_SIZE: '16',
+      },
+    },
+  );
+  // Ctrl+C reaches all its processes, and this one then removes their files.
+  process.on('SIGINT', () => undefined);
+  const [code] = (await once(child, 'exit')) as [number | null];
+  process.exitCode = code ?? 1;
 } finally {
-  await stage.end();
+  rmSync(scratch, { recursive: true, force: true, maxRetries: 5 });
 }

@@ -3,8 +3,8 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
-import { freePort } from '../../test/helpers/free-ports.ts';
-import { startListener, stopProcess } from '../../test/helpers/processes.ts';
+import { freePort } from '../../test/support/free-ports.ts';
+import { startListener, stopProcess } from '../../test/support/processes.ts';
 import { spreadOf } from '../lib/comparison.ts';
 import type { Options } from './options.ts';
 import { PROTOCOLS, type Protocol } from './saga-plan.ts';

@@ -5,10 +5,10 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ServerProcess, temporaryFolder } from '../../test/databases/server-process.ts';
-import { freePorts } from '../../test/helpers/free-ports.ts';
-import { until } from '../../test/helpers/local-cluster.ts';
-import { peakResidentMiB } from '../../test/helpers/processes.ts';
+import { ServerProcess, temporaryFolder } from '../../test/sdk/databases/server-process.ts';
+import { freePorts } from '../../test/support/free-ports.ts';
+import { until } from '../../test/support/local-cluster.ts';
+import { peakResidentMiB } from '../../test/support/processes.ts';
 import { short } from '../lib/comparison.ts';
 import { GrpcWire } from '../lib/grpc-wire.ts';
 import { HttpWire } from '../lib/http-wire.ts';

@@ -15,7 +15,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { seededRandom } from '../../test/helpers/scheduler-clock.ts';
+import { seededRandom } from '../../test/support/scheduler-clock.ts';
 import { type ServiceCall, serviceServer } from '../lib/service-server.ts';
 import { CONCURRENCY_MAX, OVER_QUOTA } from './service-counts.ts';
 

@@ -1,8 +1,8 @@
 // Every measurement gets a new service and a new coordinator, so that none inherits a backlog.
 
 import { join } from 'node:path';
-import { freePort } from '../../test/helpers/free-ports.ts';
-import { startListener, stopProcess } from '../../test/helpers/processes.ts';
+import { freePort } from '../../test/support/free-ports.ts';
+import { startListener, stopProcess } from '../../test/support/processes.ts';
 import { HttpWire } from '../lib/http-wire.ts';
 import { startAssent, startDtmOn } from '../lib/systems.ts';
 import type { Body, Wire } from '../lib/wire.ts';
@@ -10,7 +10,7 @@ import type { Protocol } from '../production/saga-plan.ts';
 import type { Options, SystemName } from './options.ts';
 import type { ServiceCounts } from './service-counts.ts';
 
-const TLS = join(import.meta.dirname, '../../test/fixtures/tls');
+const TLS = join(import.meta.dirname, '../../test/support/fixtures/tls');
 export const AUTHORITY_FILE = join(TLS, 'authority.pem');
 export const CERTIFICATE_FILE = join(TLS, 'server.pem');
 export const KEY_FILE = join(TLS, 'server-key.pem');

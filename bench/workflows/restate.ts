@@ -3,8 +3,8 @@
 import { readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ServerProcess, temporaryFolder } from '../../test/databases/server-process.ts';
-import { freePort } from '../../test/helpers/free-ports.ts';
+import { ServerProcess, temporaryFolder } from '../../test/sdk/databases/server-process.ts';
+import { freePort } from '../../test/support/free-ports.ts';
 import type { StartServers } from './servers.ts';
 
 const PACKAGE = join(

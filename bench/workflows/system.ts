@@ -10,8 +10,8 @@ import {
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { dirname, isAbsolute, join, resolve } from 'node:path';
-import { freePort } from '../../test/helpers/free-ports.ts';
-import { cpuMicros, pidOf, treeCpuMicros } from '../../test/helpers/processes.ts';
+import { freePort } from '../../test/support/free-ports.ts';
+import { cpuMicros, pidOf, treeCpuMicros } from '../../test/support/processes.ts';
 import { startAssent } from '../lib/systems.ts';
 import type { Driven, Load } from './driver.ts';
 import { startRestate } from './restate.ts';

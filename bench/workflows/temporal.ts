@@ -5,10 +5,10 @@ import { readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import pg from 'pg';
-import { startPostgreSql, startStandby } from '../../test/databases/postgresql.ts';
-import { ServerProcess, temporaryFolder } from '../../test/databases/server-process.ts';
-import type { SqlServer } from '../../test/databases/types.ts';
-import { freePort } from '../../test/helpers/free-ports.ts';
+import { startPostgreSql, startStandby } from '../../test/sdk/databases/postgresql.ts';
+import { ServerProcess, temporaryFolder } from '../../test/sdk/databases/server-process.ts';
+import type { SqlServer } from '../../test/sdk/databases/types.ts';
+import { freePort } from '../../test/support/free-ports.ts';
 import { buildGo, goModule } from '../lib/go.ts';
 import type { Defer, StartServers } from './servers.ts';
 

@@ -17,7 +17,7 @@ import {
   type RaftEvent,
   type SnapshotMeta,
 } from '../../src/raft/core/index.ts';
-import { offerOf } from '../helpers/entry-offer.ts';
+import { offerOf } from '../support/entry-offer.ts';
 import { describeMessage, laneOf } from './describe-message.ts';
 import type { Prng } from './prng.ts';
 import type { RaftCheckers } from './raft-checkers.ts';

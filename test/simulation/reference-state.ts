@@ -23,7 +23,7 @@ import {
 } from '../../src/engine/state/index.ts';
 import { encodeOutcomes } from '../../src/engine/wire/index.ts';
 import { InvariantViolation } from '../../src/raft/index.ts';
-import { moveIndexKeys } from '../helpers/index-keys.ts';
+import { moveIndexKeys } from '../support/index-keys.ts';
 import { describeApplied } from './describe-applied.ts';
 import { FEATURES } from './features.ts';
 import { imageOf, type StateImage } from './state-image.ts';

@@ -21,7 +21,7 @@ import { DEFAULT_SCHEDULER_CONFIG } from '../../src/engine/scheduler/index.ts';
 import { DEFAULT_STORE_CONFIG } from '../../src/engine/store/index.ts';
 import { generationPath } from '../../src/engine/store/store.ts';
 import { CLUSTER_VERSION_MAX, raftNodeConfig } from '../../src/raft/index.ts';
-import { MemoryKvDisk } from '../helpers/memory-kv.ts';
+import { MemoryKvDisk } from '../support/memory-kv.ts';
 import type { ReplicaOptions } from './options.ts';
 import type { Prng } from './prng.ts';
 import type { SimProcess } from './sim-clock.ts';

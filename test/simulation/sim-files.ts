@@ -5,7 +5,7 @@
 // A torn write is a write of which some sectors survived and others did not.
 
 import type { FileHandle, Files } from '../../src/engine/log/ports.ts';
-import { KEEP_UNSYNCED, MemoryFiles } from '../helpers/memory-files.ts';
+import { KEEP_UNSYNCED, MemoryFiles } from '../support/memory-files.ts';
 import type { Prng } from './prng.ts';
 import type { DiskOptions } from './raft-options.ts';
 import type { SimProcess } from './sim-clock.ts';

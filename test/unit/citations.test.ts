@@ -9,7 +9,18 @@ import { STATEMENTS } from './statements/statements.ts';
 const ROOT = join(import.meta.dirname, '../..');
 /** Its examples of wrong references are on purpose. */
 const THIS = 'test/unit/citations.test.ts';
-const FOLDERS = ['src', 'test', 'bench', 'cluster', 'examples', 'docs', 'proto', 'sdk', '.ci'];
+const FOLDERS = [
+  'src',
+  'test',
+  'bench',
+  'cluster',
+  'examples',
+  'docs',
+  'proto',
+  'sdk',
+  'scripts',
+  '.ci',
+];
 const TEXT = /\.(?:ts|mjs|sh|md|proto)$/;
 const NOT_OURS = /(?:^|\/)(?:node_modules|dist|data-[^/]+)\//;
 

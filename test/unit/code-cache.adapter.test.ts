@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { HEAD, Program, TAIL } from '../../deploy/package/program.ts';
+import { HEAD, Program, TAIL } from '../../scripts/program.ts';
 
 function cachedProgram() {
   const folder = mkdtempSync(join(tmpdir(), 'assent-cache-'));

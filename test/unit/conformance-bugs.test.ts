@@ -2,11 +2,11 @@
 // the thin SDKs.
 
 import { expect, it } from 'vitest';
-import { BUGS } from '../conformance/bugs.ts';
-import { CASES } from '../conformance/cases/index.ts';
-import { APPLICABLE } from '../conformance/cases/thin.ts';
-import { edited } from '../conformance/lib/sdks.ts';
-import { casesOf, SDKS } from '../conformance/sdks/index.ts';
+import { BUGS } from '../sdk/conformance/bugs.ts';
+import { CASES } from '../sdk/conformance/cases/index.ts';
+import { APPLICABLE } from '../sdk/conformance/cases/thin.ts';
+import { edited } from '../sdk/conformance/lib/sdks.ts';
+import { casesOf, SDKS } from '../sdk/conformance/sdks/index.ts';
 
 const PLANTED = Object.values(SDKS).flatMap((sdk) => sdk.bugs.map((bug) => ({ ...bug, sdk })));
 

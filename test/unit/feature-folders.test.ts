@@ -6,9 +6,19 @@ import { expect, it } from 'vitest';
 
 const ROOT = join(import.meta.dirname, '../..');
 const LIST = 'src/features/index.ts';
-const FOLDERS = ['src', 'test', 'bench', 'cluster', 'console/src', 'deploy', 'examples'];
+const FOLDERS = [
+  'src',
+  'test',
+  'bench',
+  'cluster',
+  'console/src',
+  'deploy',
+  'scripts',
+  '.ci',
+  'examples',
+];
 
-const featureOf = (path: string) => /^(?:src|test\/[^/]+)\/features\/([^/]+)\//.exec(path)?.[1];
+const featureOf = (path: string) => /^(?:src|test\/.+?)\/features\/([^/]+)\//.exec(path)?.[1];
 
 /** Each import of a feature from outside its folders. */
 function foreignImports(file: string): string[] {

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { allocatePorts } from '../helpers/free-ports.ts';
+import { allocatePorts } from '../support/free-ports.ts';
 
 describe('the ports for tests', () => {
   it('differ between allocators that start at the same block, while nothing listens on them', async () => {

@@ -17,9 +17,13 @@ const hasRetry = (text: string): boolean => VITEST_RETRIES.some((form) => form.t
 const read = (file: string): string => readFileSync(join(ROOT, file), 'utf8');
 
 it("no test, script or configuration uses Vitest's retry", () => {
-  const files = readdirSync(join(ROOT, 'test'), { recursive: true, encoding: 'utf8' })
+  const files = ['test', '.ci']
+    .flatMap((folder) =>
+      readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' }).map((file) =>
+        join(folder, file),
+      ),
+    )
     .filter((file) => file.endsWith('.ts') && !file.includes('node_modules'))
-    .map((file) => join('test', file))
     .filter((file) => file !== relative(ROOT, import.meta.filename));
   expect([...files, 'package.json'].filter((file) => hasRetry(read(file)))).toEqual([]);
   expect(read('vitest.config.ts')).not.toMatch(/\bretry\s*[:,}]/);

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { releasedNames, SURFACES } from '../helpers/surface.ts';
+import { releasedNames, SURFACES } from '../support/surface.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 

@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { ROOT } from '../helpers/pattern-pages.ts';
+import { ROOT } from '../support/pattern-pages.ts';
 
 /** These are for contributors, or say how a result was measured. */
 const OF_THE_SOURCE = /^docs\/(?:architecture|testing|benchmarks|roadmap|interop)\.md$/;

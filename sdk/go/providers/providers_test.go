@@ -23,7 +23,7 @@ import (
 	"assent.example/assent/workflow"
 )
 
-// A scene is described in test/integration/presets.test.ts, which plays the same.
+// A scene is described in test/cluster/integration/access/presets.test.ts, which plays the same.
 type scene struct {
 	What, Provider, End string
 	IsRolledBack        bool

@@ -1,8 +1,8 @@
 // The planned workflows, whose steps move money at the bank.
 
 import { type Branch, branchFromQuery, FailureError } from '../../../src/client/index.ts';
-import { type Part, plannedWorkflow, type Services } from '../../helpers/planned-workflow.ts';
-import { stacklessError } from '../../helpers/stackless-error.ts';
+import { type Part, plannedWorkflow, type Services } from '../../support/planned-workflow.ts';
+import { stacklessError } from '../../support/stackless-error.ts';
 import { type Answer, encodeMovement } from '../bank.ts';
 import type { Participants } from '../sim-participants.ts';
 import type { Application } from './program.ts';

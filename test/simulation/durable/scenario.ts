@@ -4,7 +4,7 @@
 import type { WorkflowHandle } from '../../../src/client/index.ts';
 import type { AppliedEntry } from '../../../src/engine/commands/index.ts';
 import type { BranchCall } from '../../../src/engine/targets/index.ts';
-import { commits, drawPlan, type Part } from '../../helpers/planned-workflow.ts';
+import { commits, drawPlan, type Part } from '../../support/planned-workflow.ts';
 import { drawReplicaOptions, type ReplicaOptions } from '../options.ts';
 import type { Prng } from '../prng.ts';
 import type { ReplicaHost } from '../replica-host.ts';

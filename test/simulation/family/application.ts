@@ -1,6 +1,6 @@
 // The workflows of a family, whose steps move money at the bank.
 
-import { familyWorkflows, type Plan } from '../../helpers/family-workflow.ts';
+import { familyWorkflows, type Plan } from '../../support/family-workflow.ts';
 import { bankServices } from '../durable/bank-application.ts';
 import type { Application } from '../durable/program.ts';
 import type { Participants } from '../sim-participants.ts';

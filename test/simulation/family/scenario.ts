@@ -12,14 +12,14 @@ import {
   type Member,
   memberOf,
   membersOf,
-} from '../../helpers/family-judge.ts';
+} from '../../support/family-judge.ts';
 import {
   drawFamily,
   type Family,
   type Plan,
   type Report,
   signalCountOf,
-} from '../../helpers/family-workflow.ts';
+} from '../../support/family-workflow.ts';
 import { type Answer, type LedgerEntry, SUCCESS } from '../bank.ts';
 import { BANK } from '../durable/bank-application.ts';
 import { Fleet } from '../durable/fleet.ts';

@@ -117,10 +117,10 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
   ]),
 ];
 
-const COMMITS_TEST = 'unit/client/typed-workflows/commit-points.test.ts';
-const DEPLOYS_TEST = 'unit/client/typed-workflows/deploys.test.ts';
+const COMMITS_TEST = 'unit/client/typed-workflows/commit-points.slow.test.ts';
+const DEPLOYS_TEST = 'unit/client/typed-workflows/deploys.long.test.ts';
 const MACHINE_TEST = 'unit/engine/execution/durable.test.ts';
-const OUTAGES_TEST = 'unit/client/typed-workflows/outages.test.ts';
+const OUTAGES_TEST = 'unit/client/typed-workflows/outages.slow.test.ts';
 
 /** Those that unit tests find (guards.test.ts). */
 export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [

@@ -91,7 +91,7 @@ export const KEYED_GUARD_MUTANTS: readonly GuardMutant[] = [
   {
     name: 'trustsClocksSetBack',
     what: 'an outage that wrong clocks hide adds nothing to the age of a key (IK4)',
-    testFile: 'unit/engine/replica/key-lifetimes.test.ts',
+    testFile: 'unit/engine/replica/key-lifetimes.slow.test.ts',
     testName: 'an outage has an unknown length',
     edits: [
       { file: 'engine/patterns/key-age.ts', replace: 'return isAgeUnknown || ', by: 'return ' },
@@ -100,7 +100,7 @@ export const KEYED_GUARD_MUTANTS: readonly GuardMutant[] = [
   {
     name: 'forgetClocksSetBack',
     what: 'a leader trusts clocks that an earlier one has seen set back (IK4)',
-    testFile: 'unit/engine/replica/key-lifetimes.test.ts',
+    testFile: 'unit/engine/replica/key-lifetimes.slow.test.ts',
     testName: 'a later leader knows',
     edits: [{ file: GATE, replace: 'deps.recordedAheadOfWallUntilMs?.() ?? 0', by: '0' }],
   },

@@ -29,7 +29,7 @@ export const SLEEPER_GUARD_MUTANTS: readonly GuardMutant[] = [
   {
     name: 'searchIndexStartsTooEarly',
     what: 'a search misses a transaction that was stored in the millisecond in which the index began',
-    testFile: 'unit/engine/queries/search-index.test.ts',
+    testFile: 'unit/engine/queries/search-index.slow.test.ts',
     testName: 'in the millisecond in which the index began',
     edits: [
       {

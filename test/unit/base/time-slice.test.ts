@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { type Pace, REQUEST_PACE, TimeSlice } from '../../../src/base/time-slice.ts';
-import { ManualClock } from '../../helpers/scheduler-clock.ts';
+import { ManualClock } from '../../support/scheduler-clock.ts';
 
 const PIECE_MS = 3;
 

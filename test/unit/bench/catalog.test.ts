@@ -7,8 +7,8 @@ import { BENCHMARKS, choose } from '../../../bench/catalog.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
 const NAMES = BENCHMARKS.map(({ name }) => name);
-/** The runner, and the programs that a benchmark starts. */
-const NO_BENCHMARKS = ['catalog.ts', 'run.ts', 'floor.ts', 'production/run.ts'];
+/** The runner. */
+const NO_BENCHMARKS = ['catalog.ts', 'run.ts'];
 
 const read = (file: string): string => readFileSync(join(ROOT, file), 'utf8');
 
@@ -36,8 +36,8 @@ it('the manual has a command for each benchmark, and for no other', () => {
 });
 
 it.each([
-  [[], 'micro.ts', []],
-  [['--filter', 'search'], 'micro.ts', ['--filter', 'search']],
+  [[], 'micro/run.ts', []],
+  [['--filter', 'search'], 'micro/run.ts', ['--filter', 'search']],
   [['engine', '--rounds', '2'], 'engine.ts', ['--rounds', '2']],
 ])('%j runs %s', (words, file, args) => {
   expect(choose(words)).toMatchObject({ kind: 'run', benchmark: { file }, args });

@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest';
 import type { Comparison, Measurement } from '../../../bench/lib/comparison.ts';
 import { floorWarnings, renderTable, spreadOf, summarise } from '../../../bench/lib/comparison.ts';
 import { pictures, section, withSection } from '../../../bench/lib/page-section.ts';
-import { ROOT } from '../../helpers/pattern-pages.ts';
+import { ROOT } from '../../support/pattern-pages.ts';
 
 /** Sagas per second of each round, by system and number of clients. */
 const RATES = {

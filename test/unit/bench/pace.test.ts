@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Pace } from '../../../bench/lib/pace.ts';
 import { runAtPace } from '../../../bench/lib/pace.ts';
-import { ManualClock } from '../../helpers/manual-clock.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
 
 /** Answers after 1 ms, except from `from` until `until`, when it stands still. */
 class StallingServer {

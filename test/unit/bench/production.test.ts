@@ -11,7 +11,7 @@ import {
   replyTo,
   servicesMs,
 } from '../../../bench/production/saga-plan.ts';
-import { SeededRandom } from '../../helpers/raft-memory.ts';
+import { SeededRandom } from '../../support/raft-memory.ts';
 
 const random = new SeededRandom(1);
 const PLANS = Array.from({ length: 100_000 }, () => drawPlan(random));

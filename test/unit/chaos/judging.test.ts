@@ -2,11 +2,11 @@
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { Books } from '../../chaos/history/books.ts';
-import type { Plan, Status } from '../../chaos/history/model.ts';
-import { outcomeOfAnswer, outcomeOfError } from '../../chaos/history/outcomes.ts';
-import { longestSilence, silenceTable } from '../../chaos/history/silence.ts';
-import { FAULTS, withSequel } from '../../chaos/rig/faults.ts';
+import { Books } from '../../cluster/chaos/history/books.ts';
+import type { Plan, Status } from '../../cluster/chaos/history/model.ts';
+import { outcomeOfAnswer, outcomeOfError } from '../../cluster/chaos/history/outcomes.ts';
+import { longestSilence, silenceTable } from '../../cluster/chaos/history/silence.ts';
+import { FAULTS, withSequel } from '../../cluster/chaos/rig/faults.ts';
 
 describe('the outcome of a request', () => {
   it.each([

@@ -1,9 +1,15 @@
 // The checker of the chaos runs must accept what a single server can answer, and nothing else.
 
 import { describe, expect, it } from 'vitest';
-import { unexplained } from '../../chaos/history/linearizable.ts';
-import type { Operation, Outcome, Plan, Request, State } from '../../chaos/history/model.ts';
-import { ABSENT, carryOut, stepByItself } from '../../chaos/history/model.ts';
+import { unexplained } from '../../cluster/chaos/history/linearizable.ts';
+import type {
+  Operation,
+  Outcome,
+  Plan,
+  Request,
+  State,
+} from '../../cluster/chaos/history/model.ts';
+import { ABSENT, carryOut, stepByItself } from '../../cluster/chaos/history/model.ts';
 import { Prng } from '../../simulation/prng.ts';
 
 const SAGA: Plan = { type: 'saga', isRefused: false };

@@ -6,10 +6,10 @@ import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { PassedSuites } from '../../ci/record.ts';
-import { hasNamespaces, Shell } from '../../ci/shell.ts';
-import type { Step } from '../../ci/step.ts';
-import { served } from '../../helpers/guarded-callers.ts';
+import { PassedSuites } from '../../../.ci/record.ts';
+import { hasNamespaces, Shell } from '../../../.ci/shell.ts';
+import type { Step } from '../../../.ci/step.ts';
+import { served } from '../../support/guarded-callers.ts';
 
 function newFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), 'assent-runner-'));
@@ -45,7 +45,7 @@ it.each(['committed', 'untracked'])(
   },
 );
 
-const CACHED = 'test/ci/cached.sh';
+const CACHED = '.ci/cached.sh';
 
 describe.runIf(process.platform === 'linux')('on Linux', () => {
   it('an install counts as cached only when it has succeeded', () => {

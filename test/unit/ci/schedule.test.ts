@@ -2,10 +2,10 @@
 
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { DEFAULT_RUN, suitesOf, withoutNamespaces, withSetups } from '../../ci/plan.ts';
-import { schedule } from '../../ci/schedule.ts';
-import { setupsIn } from '../../ci/setups.ts';
-import type { Step } from '../../ci/step.ts';
+import { DEFAULT_RUN, suitesOf, withoutNamespaces, withSetups } from '../../../.ci/plan.ts';
+import { schedule } from '../../../.ci/schedule.ts';
+import { setupsIn } from '../../../.ci/setups.ts';
+import type { Step } from '../../../.ci/step.ts';
 
 const SETUPS = setupsIn('cache');
 const DEFAULT = withSetups(DEFAULT_RUN, SETUPS);

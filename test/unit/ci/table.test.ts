@@ -3,11 +3,11 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { createVitest } from 'vitest/node';
-import { DEFAULT_RUN, suitesOf, withSetups } from '../../ci/plan.ts';
-import { setupsIn } from '../../ci/setups.ts';
-import type { Step } from '../../ci/step.ts';
-import { SUITES } from '../../ci/suites.ts';
-import { testFilesOf } from '../../ci/vitest.ts';
+import { DEFAULT_RUN, suitesOf, withSetups } from '../../../.ci/plan.ts';
+import { setupsIn } from '../../../.ci/setups.ts';
+import type { Step } from '../../../.ci/step.ts';
+import { SUITES } from '../../../.ci/suites.ts';
+import { testFilesOf } from '../../../.ci/vitest.ts';
 
 const namesOf = (steps: readonly Step[]): readonly string[] => steps.map(({ name }) => name);
 

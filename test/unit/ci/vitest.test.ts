@@ -1,8 +1,8 @@
 // Vitest exits with 0 after it has skipped tests. CI must not.
 
 import { expect, it } from 'vitest';
-import type { Step } from '../../ci/step.ts';
-import { judgeReport, vitestCommand } from '../../ci/vitest.ts';
+import type { Step } from '../../../.ci/step.ts';
+import { judgeReport, vitestCommand } from '../../../.ci/vitest.ts';
 
 const REQUIRED: Step = { name: 'suite', isRequired: true };
 const SMOKE: Step = { ...REQUIRED, tag: 'smoke' };
@@ -36,7 +36,9 @@ it('a smoke test may skip only the tests without its tag', () => {
 
 it('a selection that matches nothing fails', () => {
   expect(judged(SMOKE, ['passed smoke'], ['skipped'])).toBe('it selects no test of file 1');
-  expect(() => vitestCommand({ ...SMOKE, files: ['test/scenarios/'] }, '')).toThrow('no test has');
+  expect(() => vitestCommand({ ...SMOKE, files: ['test/unit/raft/scenarios/'] }, '')).toThrow(
+    'no test has',
+  );
 });
 
 it('a tagged test may not be skipped, even if its suite is not required', () => {

@@ -11,8 +11,8 @@ import { EXIT } from '../../../src/cli/failure.ts';
 import { CHANGE_OPTIONS, GLOBAL_OPTIONS, type Parameters } from '../../../src/cli/parameters.ts';
 import type { Definition } from '../../../src/cli/session.ts';
 import { OUTPUTS } from '../../../src/contract/command.ts';
-import { assent, assertFits } from '../../helpers/command.ts';
-import { ROOT } from '../../helpers/pattern-pages.ts';
+import { assent, assertFits } from '../../support/command.ts';
+import { ROOT } from '../../support/pattern-pages.ts';
 
 /** If a mistake should pass, it must not reach a cluster on the default port. */
 const NOWHERE = { ASSENT_ENDPOINTS: '127.0.0.1:1' };

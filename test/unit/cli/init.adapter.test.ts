@@ -23,8 +23,8 @@ import type { Globals } from '../../../src/cli/parameters.ts';
 import type { Terminal } from '../../../src/cli/terminal.ts';
 import { loadConfig } from '../../../src/server/config/index.ts';
 import type { Jwks } from '../../../src/shared/signature/keys.ts';
-import { assent, assertFits } from '../../helpers/command.ts';
-import { ROOT } from '../../helpers/pattern-pages.ts';
+import { assent, assertFits } from '../../support/command.ts';
+import { ROOT } from '../../support/pattern-pages.ts';
 
 const DAY_MS = 86_400_000;
 const YEAR = { nowMs: Date.now(), lifeMs: 365 * DAY_MS };
@@ -291,7 +291,7 @@ it('assent cert issue creates a CA once, and overwrites no certificate', async (
 describe('the folder that 0.12 wrote', () => {
   function recorded(): string {
     const folder = newFolder();
-    cpSync(join(ROOT, 'test/fixtures/cluster-folder-0.12'), folder, { recursive: true });
+    cpSync(join(ROOT, 'test/support/fixtures/cluster-folder-0.12'), folder, { recursive: true });
     return folder;
   }
   const THEN = { ...YEAR, nowMs: Date.UTC(2027, 0) };

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import { assent } from '../../helpers/command.ts';
+import { assent } from '../../support/command.ts';
 
 async function preview(list: string) {
   const members = ['a:1', 'b:1', 'c:1'].map((address) => ({ address }));

@@ -1,7 +1,7 @@
 import { createServer } from 'node:http';
 import { expect, it } from 'vitest';
 import { Cluster } from '../../../src/cli/cluster.ts';
-import { served } from '../../helpers/guarded-callers.ts';
+import { served } from '../../support/guarded-callers.ts';
 
 it('reuses a connection only if asked to, and repeats a read that met a closed one', async () => {
   let requestCount = 0;

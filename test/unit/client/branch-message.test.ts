@@ -1,4 +1,4 @@
-// A two-phase message in a handler. test/conformance/cases/orders.ts has the orders of its events.
+// A two-phase message in a handler. test/sdk/conformance/cases/orders.ts has the orders of its events.
 
 import Database from 'libsql';
 import { expect, it, onTestFinished } from 'vitest';
@@ -13,7 +13,7 @@ import {
   sqliteBarrier,
 } from '../../../src/client/index.ts';
 import { startCluster } from '../../../src/testing/index.ts';
-import { handlerOf } from '../../helpers/shop.ts';
+import { handlerOf } from '../../support/shop.ts';
 import { MemoryMongo } from './lib/memory-mongo.ts';
 
 const CHECK = 'http://bank/check';

@@ -9,8 +9,8 @@ import { describe, expect, it } from 'vitest';
 import { ServiceFailure } from '../../../src/client/core/errors.ts';
 import * as own from '../../../src/client/index.ts';
 import { ExplorationError } from '../../../src/testing/index.ts';
-import { freePort } from '../../helpers/free-ports.ts';
-import { ROOT } from '../../helpers/pattern-pages.ts';
+import { freePort } from '../../support/free-ports.ts';
+import { ROOT } from '../../support/pattern-pages.ts';
 import { ONE_ROUND } from './lib/timeouts.ts';
 import { begun, S, status, undoable, world } from './typed-workflows/world.ts';
 

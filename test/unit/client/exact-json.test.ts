@@ -13,7 +13,7 @@ import {
   type RouteOptions,
   typed,
 } from '../../../src/client/index.ts';
-import { listen } from '../../helpers/frameworks.ts';
+import { listen } from '../../support/frameworks.ts';
 
 const ID = '616581622363398143';
 const ROUNDED = 'is a number that JavaScript would round';

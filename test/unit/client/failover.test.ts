@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { DtmClient, defineWorkflow } from '../../../src/client/index.ts';
-import { holdTimers } from '../../helpers/held-timers.ts';
+import { holdTimers } from '../../support/held-timers.ts';
 import { deadUrl, refusal, SUCCESS, startServer, stopServers } from './lib/fake-dtm.ts';
 import { LONG_TIMEOUTS, ONE_ROUND } from './lib/timeouts.ts';
 

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import { GrpcChannels } from '../../../src/client/coordinator/grpc-channels.ts';
-import { answerOk, startGrpcService } from '../../helpers/grpc-service.ts';
+import { answerOk, startGrpcService } from '../../support/grpc-service.ts';
 
 it('is replaced once a call has been given up without a response', async () => {
   const service = await startGrpcService(answerOk);

@@ -5,7 +5,7 @@ import { BranchCaller } from '../../../src/client/branches/branch-caller.ts';
 import { GrpcChannels } from '../../../src/client/coordinator/grpc-channels.ts';
 import { SYSTEM_DEPS } from '../../../src/client/deps.ts';
 import { BranchError, FailureError, grpcBranchHandler } from '../../../src/client/index.ts';
-import { answerOk, startGrpcService } from '../../helpers/grpc-service.ts';
+import { answerOk, startGrpcService } from '../../support/grpc-service.ts';
 
 async function tryAt(handler: Parameters<typeof startGrpcService>[0]) {
   const [service, channels] = [await startGrpcService(handler), new GrpcChannels()];

@@ -14,7 +14,7 @@ import {
   OngoingError,
   UsageError,
 } from '../../../src/client/index.ts';
-import { EXPRESS_VERSIONS, listen, MOUNTS, PREFIX } from '../../helpers/frameworks.ts';
+import { EXPRESS_VERSIONS, listen, MOUNTS, PREFIX } from '../../support/frameworks.ts';
 
 const QUERY = '?gid=g%3F1&trans_type=saga&branch_id=01&op=action';
 const JSON_TYPE = { 'content-type': 'application/json' };

@@ -1,5 +1,5 @@
 // The barrier on MongoDB against an in-memory stand-in of it (docs/protocol.md §10.3); the same barrier runs
-// against a real server in test/databases where there is one.
+// against a real server in test/sdk/databases where there is one.
 
 import { beforeEach, describe, expect, it } from 'vitest';
 import { Branch, FailureError, mongoBarrier } from '../../../src/client/index.ts';

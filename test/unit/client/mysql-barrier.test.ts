@@ -1,5 +1,5 @@
 // What the barrier on MySQL refuses before it asks the database; the barrier itself runs against a real
-// server in test/databases.
+// server in test/sdk/databases.
 
 import { describe, expect, it } from 'vitest';
 import { Branch, mysqlBarrier } from '../../../src/client/index.ts';

@@ -1,4 +1,4 @@
-// The parts of `requireReceipt` that test/conformance/cases/receipts.ts does not reach.
+// The parts of `requireReceipt` that test/sdk/conformance/cases/receipts.ts does not reach.
 
 import { expect, it, onTestFinished } from 'vitest';
 import {

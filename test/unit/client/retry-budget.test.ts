@@ -6,7 +6,7 @@ import {
   Failover,
   OverloadError,
 } from '../../../src/client/coordinator/failover.ts';
-import { SeededRandom } from '../../helpers/raft-memory.ts';
+import { SeededRandom } from '../../support/raft-memory.ts';
 
 /** Sends `count` requests at once, on a virtual clock. */
 async function send(count: number, admits: (nowMs: number) => boolean) {

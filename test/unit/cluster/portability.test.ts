@@ -1,5 +1,5 @@
 // The scripts of cluster/ keep to what macOS has: bash 3.2 and BSD tools. The imitation of macOS, under
-// which test/platform/package runs them, has the bash and the tools of Linux.
+// which test/deploy/package runs them, has the bash and the tools of Linux.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';

@@ -1,4 +1,4 @@
-// The decisions of the chart's hook. test/lab runs the hook itself.
+// The decisions of the chart's hook. test/deploy/end-to-end runs the hook itself.
 
 import { describe, expect, it } from 'vitest';
 import { blindStep, type DesiredState, nextStep } from '../../../deploy/helm/assent/jobs/plan.mts';

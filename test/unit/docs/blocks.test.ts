@@ -1,5 +1,5 @@
 // No fenced block of the manual escapes its check, and quoted code is what its file has.
-// test/platform/blocks has the checks that need a compiler or a program.
+// test/deploy/docs-blocks has the checks that need a compiler or a program.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,8 +15,8 @@ import {
   placeOf,
   ROOT,
   RUN_ELSEWHERE,
-} from '../../helpers/manual.ts';
-import { excerptOf } from '../../helpers/pattern-pages.ts';
+} from '../../support/manual.ts';
+import { excerptOf } from '../../support/pattern-pages.ts';
 
 const BLOCKS = manualBlocks();
 const placesOf = (isWrong: (block: Block) => boolean) => BLOCKS.filter(isWrong).map(placeOf);

@@ -9,8 +9,8 @@ import { CONSOLE_PAGES, DEV_RULES, RULES } from '../../../src/server/access/inde
 import { DEPRECATED_KEYS } from '../../../src/server/config/deprecated-keys.ts';
 import { dtmKeysTable, settingsTable } from '../../../src/server/config/text.ts';
 import { errorsTable } from '../../../src/server/listener/errors.ts';
-import { allMetrics } from '../../helpers/all-metrics.ts';
-import { ROOT } from '../../helpers/pattern-pages.ts';
+import { allMetrics } from '../../support/all-metrics.ts';
+import { ROOT } from '../../support/pattern-pages.ts';
 
 type Row = readonly string[];
 /** By the name in their marks. */

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { DEPRECATED_KEYS } from '../../../src/server/config/deprecated-keys.ts';
 import { SCHEMA, SETTINGS } from '../../../src/server/config/schema.ts';
-import { allMetrics } from '../../helpers/all-metrics.ts';
-import { ROOT } from '../../helpers/pattern-pages.ts';
+import { allMetrics } from '../../support/all-metrics.ts';
+import { ROOT } from '../../support/pattern-pages.ts';
 
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
 const matches = (text: string, pattern: RegExp): string[] => [...(text.match(pattern) ?? [])];

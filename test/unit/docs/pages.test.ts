@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { slugOf } from '../../../site/markdown.ts';
-import { ROOT } from '../../helpers/pattern-pages.ts';
+import { ROOT } from '../../support/pattern-pages.ts';
 
 const SDKS = ['sdk/go', 'sdk/java', 'sdk/python'];
 const PAGES = [
@@ -16,8 +16,8 @@ const PAGES = [
   ...['compose', 'container', 'helm/assent', 'proxies'].map((name) => `deploy/${name}/README.md`),
   'examples/README.md',
   'examples/marketplace/README.md',
-  'test/conformance/README.md',
-  'test/interop/README.md',
+  'test/sdk/conformance/README.md',
+  'test/sdk/interop/README.md',
   ...SDKS.map((sdk) => `${sdk}/README.md`),
   ...['docs', ...SDKS.map((sdk) => `${sdk}/docs`)].flatMap((folder) =>
     readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' })

@@ -3,7 +3,7 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { blocksOf, EXAMPLES_PAGE, pages, pageText, ROOT } from '../../helpers/pattern-pages.ts';
+import { blocksOf, EXAMPLES_PAGE, pages, pageText, ROOT } from '../../support/pattern-pages.ts';
 
 const MARKED = new Map([
   ['ts', /^excerpt: /],
@@ -37,6 +37,8 @@ describe.each(pages())('docs/patterns/%s', (page) => {
 
 it('examples/README.md shows the output of every example', () => {
   const outputs = blocksOf(EXAMPLES_PAGE).map(({ comment }) => comment);
-  const examples = readdirSync(join(ROOT, 'examples')).filter((name) => name.endsWith('.ts'));
-  for (const name of examples) expect(outputs).toContain(`output: examples/${name}`);
+  const examples = readdirSync(join(ROOT, 'examples/patterns')).filter((name) =>
+    name.endsWith('.ts'),
+  );
+  for (const name of examples) expect(outputs).toContain(`output: examples/patterns/${name}`);
 });

@@ -1,9 +1,9 @@
-// docs/safe-transactions.md quotes examples/marketplace, which test/marketplace compiles and runs.
+// docs/safe-transactions.md quotes examples/marketplace, which test/sdk/marketplace compiles and runs.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { blocksOf, ROOT } from '../../helpers/pattern-pages.ts';
+import { blocksOf, ROOT } from '../../support/pattern-pages.ts';
 
 const FOLDER = 'examples/marketplace';
 const BLOCKS = blocksOf('../safe-transactions.md');

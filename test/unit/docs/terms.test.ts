@@ -4,7 +4,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { ROOT } from '../../helpers/pattern-pages.ts';
+import { ROOT } from '../../support/pattern-pages.ts';
 
 const PAGES = ['docs', 'sdk/go/docs']
   .flatMap((folder) =>

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import ts from 'typescript';
 import { expect, it } from 'vitest';
-import { blocksOf, ROOT, tutorialFiles } from '../../helpers/pattern-pages.ts';
+import { blocksOf, ROOT, tutorialFiles } from '../../support/pattern-pages.ts';
 
 const FOLDER = join(ROOT, 'examples/orders');
 

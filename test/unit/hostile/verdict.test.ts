@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { Observation } from '../../hostile/lib/protocol.ts';
-import { violations } from '../../hostile/lib/verdict.ts';
+import type { Observation } from '../../cluster/hostile-requests/lib/protocol.ts';
+import { violations } from '../../cluster/hostile-requests/lib/verdict.ts';
 
 const BOUNDS = { waitMsMax: 1_000, memoryMiBMax: 500, quietMs: 50 };
 const CALM: Observation = {

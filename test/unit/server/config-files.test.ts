@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { printConfig } from '../../../src/server/config/text.ts';
 import { parseCommandLine } from '../../../src/server/node/command-line.ts';
 import { decodeTextFile } from '../../../src/shared/text-file.ts';
-import { load, problems } from '../../helpers/load-config.ts';
+import { load, problems } from '../../support/load-config.ts';
 
 describe('a file that dtm starts with', () => {
   it.each([

@@ -4,7 +4,7 @@ import { SETTINGS } from '../../../src/server/config/schema.ts';
 import { environmentName } from '../../../src/server/config/sources.ts';
 import { printConfig } from '../../../src/server/config/text.ts';
 import { transactionDefaults } from '../../../src/server/dtm/input-defaults.ts';
-import { load, problems } from '../../helpers/load-config.ts';
+import { load, problems } from '../../support/load-config.ts';
 
 /** docs/protocol.md §7, key by key. */
 const REFERENCE_KEYS: readonly string[] = [

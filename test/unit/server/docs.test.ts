@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { alertBody } from '../../../src/server/dtm/alert-payload.ts';
 import { EXIT } from '../../../src/server/node/exit.ts';
-import { ALERT } from '../../helpers/alert.ts';
+import { ALERT } from '../../support/alert.ts';
 
 function read(path: string): string {
   return readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8');

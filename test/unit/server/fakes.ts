@@ -31,9 +31,9 @@ import type { NodeStatusSource } from '../../../src/server/metrics/status-source
 import { createFeatures } from '../../../src/server/node/features.ts';
 import { createApiServer } from '../../../src/server/node/http-api.ts';
 import { Certificates } from '../../../src/server/tls/index.ts';
-import { STACK_ENVIRONMENT } from '../../helpers/chosen-stack.ts';
-import { threadsOfServer } from '../../helpers/chosen-threads.ts';
-import { REAL_CLOCK } from '../../helpers/real-clock.ts';
+import { STACK_ENVIRONMENT } from '../../support/chosen-stack.ts';
+import { threadsOfServer } from '../../support/chosen-threads.ts';
+import { REAL_CLOCK } from '../../support/real-clock.ts';
 
 type TopicFilter = Parameters<Coordinator['topics']>[0];
 

@@ -15,8 +15,8 @@ import { secureContextOf } from '../../../src/client/coordinator/identity.ts';
 import { guardedRequest } from '../../../src/server/egress/index.ts';
 import { readCredential } from '../../../src/server/participants/credentials/credential.ts';
 import { optionsOf, SecretFiles } from '../../../src/server/tls/index.ts';
-import { guardedCallers, policyWith, served } from '../../helpers/guarded-callers.ts';
-import { REAL_CLOCK } from '../../helpers/real-clock.ts';
+import { guardedCallers, policyWith, served } from '../../support/guarded-callers.ts';
+import { REAL_CLOCK } from '../../support/real-clock.ts';
 import { certificatesWith } from './fakes.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'assent-pem-'));

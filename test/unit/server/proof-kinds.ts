@@ -1,4 +1,4 @@
-// For settings.test.ts: the two kinds of proof, and builders for those that recur.
+// For settings.adapter.test.ts: the two kinds of proof, and builders for those that recur.
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -22,7 +22,7 @@ interface Tried {
 }
 
 export const pemFile = (name: string): string =>
-  fileURLToPath(new URL(`../../fixtures/tls/${name}`, import.meta.url));
+  fileURLToPath(new URL(`../../support/fixtures/tls/${name}`, import.meta.url));
 export const pem = (name: string): string => readFileSync(pemFile(name), 'utf8');
 
 /** A number that arrives unchanged in each of these places. */
@@ -79,7 +79,7 @@ export function choosesProxy(path: string, url: string): Tried {
 
 export function addsAuthority(path: string, name: string): Tried {
   const fixture = (of: string) =>
-    fileURLToPath(new URL(`../../fixtures/tls/${of}`, import.meta.url));
+    fileURLToPath(new URL(`../../support/fixtures/tls/${of}`, import.meta.url));
   return {
     shows: () =>
       expect(testEgress({ [path]: fixture(name) }).trustedCas).toContain(

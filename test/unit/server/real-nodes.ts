@@ -7,10 +7,10 @@ import { format } from '../../../src/server/cluster/format.ts';
 import type { Config } from '../../../src/server/config/index.ts';
 import { Node } from '../../../src/server/node/node.ts';
 import { localReplicas } from '../../../src/server/node/replica.ts';
-import { CHOSEN_TIMEOUTS } from '../../helpers/chosen-timeouts.ts';
-import { freePorts } from '../../helpers/free-ports.ts';
-import { SOCKET_THREAD } from '../../helpers/socket-thread.ts';
-import { type V1, v1At } from '../../helpers/v1.ts';
+import { CHOSEN_TIMEOUTS } from '../../support/chosen-timeouts.ts';
+import { freePorts } from '../../support/free-ports.ts';
+import { SOCKET_THREAD } from '../../support/socket-thread.ts';
+import { type V1, v1At } from '../../support/v1.ts';
 import { configWith, RecordingLog } from './fakes.ts';
 
 type Flags = Readonly<Record<string, string>>;

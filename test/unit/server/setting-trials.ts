@@ -16,9 +16,9 @@ import { Health } from '../../../src/server/metrics/health.ts';
 import { Metrics } from '../../../src/server/metrics/index.ts';
 import { createGrpcServer } from '../../../src/server/node/grpc-api.ts';
 import { Node } from '../../../src/server/node/node.ts';
-import { ALERT } from '../../helpers/alert.ts';
-import { freePort } from '../../helpers/free-ports.ts';
-import { SOCKET_THREAD } from '../../helpers/socket-thread.ts';
+import { ALERT } from '../../support/alert.ts';
+import { freePort } from '../../support/free-ports.ts';
+import { SOCKET_THREAD } from '../../support/socket-thread.ts';
 import type { Flags } from './composition.ts';
 import {
   applied,

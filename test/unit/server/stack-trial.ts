@@ -2,7 +2,7 @@
 
 import { once } from 'node:events';
 import { connect, type IncomingHttpHeaders } from 'node:http2';
-import { startGrpcPort } from '../../helpers/grpc-port.ts';
+import { startGrpcPort } from '../../support/grpc-port.ts';
 import { testApi } from './fakes.ts';
 
 export async function librariesThatServe(flags: Record<string, string>): Promise<string[]> {

@@ -7,7 +7,7 @@ import { SETTINGS } from '../../../src/server/config/schema.ts';
 import type { Findings } from '../../../src/server/config/sources.ts';
 import { parseSetting } from '../../../src/server/config/values.ts';
 import { readYaml } from '../../../src/server/config/yaml-file.ts';
-import { load } from '../../helpers/load-config.ts';
+import { load } from '../../support/load-config.ts';
 
 const TEXT_PATHS = [...SETTINGS].filter(([, { kind }]) => kind === 'text').map(([path]) => path);
 const numerals = fc.stringMatching(

@@ -1,4 +1,4 @@
-// What the site is built from. test/site checks the result.
+// What the site is built from. test/deploy/docs-site checks the result.
 
 import { describe, expect, it } from 'vitest';
 import { navigationOf } from '../../../site/navigation.ts';

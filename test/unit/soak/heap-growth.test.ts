@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { type HeapSnapshot, heapGrowth } from '../../soak/trends/heap-growth.ts';
+import { type HeapSnapshot, heapGrowth } from '../../cluster/soak/trends/heap-growth.ts';
 
 function snapshotOf(
   ...nodes: (readonly [type: number, name: number, kib: number])[]

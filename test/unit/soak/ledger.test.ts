@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { type End, Ledger } from '../../soak/load/ledger.ts';
+import { type End, Ledger } from '../../cluster/soak/load/ledger.ts';
 
 const LEGS = {
   debit: { transfer: 't', account: 1, cents: -5, isRefused: false },

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { type Point, trendOf } from '../../cluster/soak/trends/trend.ts';
 import { Prng } from '../../simulation/prng.ts';
-import { type Point, trendOf } from '../../soak/trends/trend.ts';
 
 const PERIOD = { fromMs: 0, toMs: 100 };
 const TOLERANCE = { absolute: 4, share: 0 };

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import type { NodeSample, Sample } from '../../soak/trends/samples.ts';
-import { judgeTrends } from '../../soak/trends/verdict.ts';
+import type { NodeSample, Sample } from '../../cluster/soak/trends/samples.ts';
+import { judgeTrends } from '../../cluster/soak/trends/verdict.ts';
 
 const LATENCY_RISES = ['leads', 'follows'].map((role) => `latencyMs while node 1 ${role} rises`);
 

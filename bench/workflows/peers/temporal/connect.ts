@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { Client, WorkflowFailedError } from '@temporalio/client';
 import { DefaultLogger, NativeConnection, Runtime, Worker } from '@temporalio/worker';
-import { until } from '../../../../test/helpers/local-cluster.ts';
+import { until } from '../../../../test/support/local-cluster.ts';
 import type { Connect } from '../../orders.ts';
 import * as activities from './activities.ts';
 import { approvalSignal, order } from './order.ts';

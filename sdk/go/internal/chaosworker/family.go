@@ -1,6 +1,6 @@
 package main
 
-// As in test/helpers/family-workflow.ts.
+// As in test/support/family-workflow.ts.
 
 import (
 	"cmp"

@@ -1,4 +1,4 @@
-// Chaosworker runs the workflows of test/chaos, as their TypeScript definitions do. So each can take over the
+// Chaosworker runs the workflows of test/cluster/chaos, as their TypeScript definitions do. So each can take over the
 // other's journals.
 //
 // Arguments: the origin of the services and the callback, then the nodes. It prints its URL, logs what has

@@ -8,7 +8,7 @@ import (
 	"assent.example/assent/workflow"
 )
 
-// As in test/chaos/payments.test.ts.
+// As in test/cluster/chaos/payments.test.ts.
 var order = workflow.Define("order", func(flow *workflow.Flow, none workflow.Void) (workflow.Void, error) {
 	for _, card := range []string{"first", "second"} {
 		err := flow.Call(card, origin+"/pay/charges", map[string]string{"customer": flow.GID()},

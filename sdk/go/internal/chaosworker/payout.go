@@ -12,7 +12,7 @@ import (
 	"assent.example/assent/workflow"
 )
 
-// As in test/chaos/lib/payouts.ts.
+// As in test/cluster/chaos/lib/payouts.ts.
 type payout struct {
 	Cents  int    `json:"cents"`
 	GID    string `json:"gid"`

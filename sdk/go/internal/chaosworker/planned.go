@@ -69,7 +69,7 @@ func timeoutOf(ms int) workflow.Option {
 
 var approval = workflow.NewSignal[bool]("approval")
 
-// As in test/helpers/planned-workflow.ts.
+// As in test/support/planned-workflow.ts.
 var planned = workflow.Define("planned", func(flow *workflow.Flow, plan []part) ([]int, error) {
 	signalled := []int{}
 	for at, p := range plan {

@@ -1,6 +1,6 @@
 package main
 
-// The suite's JSON. test/conformance/language.ts says what the fields mean.
+// The suite's JSON. test/sdk/conformance/language.ts says what the fields mean.
 
 import (
 	"encoding/json"

@@ -1,4 +1,4 @@
-// Command conformance is the test service through which test/conformance drives this SDK. It uses only the
+// Command conformance is the test service through which test/sdk/conformance drives this SDK. It uses only the
 // public API, and is a module of its own because it needs a database driver.
 package main
 

@@ -55,7 +55,7 @@ func testBarrier[Tx any](t *testing.T, b bank[Tx]) {
 	}
 
 	if b.kind == "postgresql" {
-		// test/databases/measured-postgresql.ts has the two functions.
+		// test/sdk/databases/measured-postgresql.ts has the two functions.
 		t.Run("uses the index of a large table", func(t *testing.T) {
 			must(b.db.Exec("SELECT fill_barrier()"))
 			is(t, b.Call(delivery(t, "try"), func(Tx) error { return assent.Fail("no funds") }), assent.ErrFailure)

@@ -23,7 +23,7 @@ import (
 	"assent.example/assent/barrier"
 )
 
-// See test/interop/go-sdk/fixtures.ts.
+// See test/sdk/interop/go-sdk/fixtures.ts.
 var fixtures struct {
 	Service   string
 	Databases map[string]string

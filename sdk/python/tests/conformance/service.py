@@ -1,4 +1,4 @@
-"""The test service of test/conformance, whose README describes it. It uses only the public API.
+"""The test service of test/sdk/conformance, whose README describes it. It uses only the public API.
 
 Handlers on PostgreSQL are async, and those on MariaDB are not. Commands take turns between the two
 clients, by a hash of their gid.

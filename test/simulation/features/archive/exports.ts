@@ -13,7 +13,7 @@ import {
 } from '../../../../src/features/archive/destination.ts';
 import { archiveEngine } from '../../../../src/features/archive/engine.ts';
 import type { ExportConfig } from '../../../../src/features/archive/status.ts';
-import { SILENT } from '../../../helpers/raft-memory.ts';
+import { SILENT } from '../../../support/raft-memory.ts';
 import type { Prng } from '../../prng.ts';
 import type { ReplicaHost } from '../../replica-host.ts';
 import type { Scenario, ScenarioWorld } from '../../scenario.ts';

@@ -1,4 +1,4 @@
-// Which stores a cluster takes for its own. test/migration/identity.test.ts has the real servers.
+// Which stores a cluster takes for its own. test/cluster/dtm-migration/identity.test.ts has the real servers.
 
 import { expect, it } from 'vitest';
 import { pairingByContents, pairingByMarker } from '../../../../src/cli/migration/pairing.ts';

@@ -8,9 +8,9 @@ import { BoltStore } from '../../../../src/cli/migration/bolt-store.ts';
 import { readDtmConfig } from '../../../../src/cli/migration/dtm-config.ts';
 import type { Migration, Phase } from '../../../../src/cli/migration/phases.ts';
 import { Router } from '../../../../src/cli/migration/router.ts';
-import { recordedBolt } from '../../../helpers/dtm-bolt.ts';
-import { freePorts } from '../../../helpers/free-ports.ts';
-import { served } from '../../../helpers/guarded-callers.ts';
+import { recordedBolt } from '../../../support/dtm-bolt.ts';
+import { freePorts } from '../../../support/free-ports.ts';
+import { served } from '../../../support/guarded-callers.ts';
 
 async function start(phase: Phase, reached: Phase) {
   const dtm = { listed: 'order1', waiting: [] as ServerResponse[] };

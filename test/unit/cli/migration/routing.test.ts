@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { Phase } from '../../../../src/cli/migration/phases.ts';
 import { type Backend, Routing } from '../../../../src/cli/migration/routing.ts';
 import { grpcSubject, httpSubject } from '../../../../src/cli/migration/subjects.ts';
-import { grpcMethods } from '../../../helpers/dtm-grpc.ts';
+import { grpcMethods } from '../../../support/dtm-grpc.ts';
 
 function world(phase: Phase) {
   const dtm = new Map([

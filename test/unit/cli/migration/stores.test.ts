@@ -1,4 +1,4 @@
-// dtm's settings and its bolt file. test/migration has the other stores, with a real dtm.
+// dtm's settings and its bolt file. test/cluster/dtm-migration has the other stores, with a real dtm.
 
 import { copyFileSync, readdirSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -7,7 +7,7 @@ import { BoltStore } from '../../../../src/cli/migration/bolt-store.ts';
 import { readDtmConfig } from '../../../../src/cli/migration/dtm-config.ts';
 import type { DtmStore } from '../../../../src/cli/migration/store.ts';
 import { localTimeParser } from '../../../../src/cli/migration/time-zone.ts';
-import { recordedBolt } from '../../../helpers/dtm-bolt.ts';
+import { recordedBolt } from '../../../support/dtm-bolt.ts';
 
 function open(path: string): DtmStore {
   const store = new BoltStore(path);

@@ -20,10 +20,10 @@ import {
 } from '../../../../src/client/index.ts';
 import { exchange } from '../../../../src/client/typed-workflows/worker/exchange.ts';
 import { startCluster } from '../../../../src/testing/index.ts';
-import { listen } from '../../../helpers/frameworks.ts';
-import { answerOk, answerStatus, startGrpcService } from '../../../helpers/grpc-service.ts';
-import { pemOf, served } from '../../../helpers/guarded-callers.ts';
-import { IDENTITY } from '../../../helpers/secure-callers.ts';
+import { listen } from '../../../support/frameworks.ts';
+import { answerOk, answerStatus, startGrpcService } from '../../../support/grpc-service.ts';
+import { pemOf, served } from '../../../support/guarded-callers.ts';
+import { IDENTITY } from '../../../support/secure-callers.ts';
 import { folderWith } from '../../server/participants/credentials/fixture.ts';
 
 const KEY = 'sk_live_0123456789';

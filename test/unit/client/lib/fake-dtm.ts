@@ -4,7 +4,7 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { freePort } from '../../../helpers/free-ports.ts';
+import { freePort } from '../../../support/free-ports.ts';
 
 export interface Received {
   readonly method: string;

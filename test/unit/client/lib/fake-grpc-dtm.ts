@@ -4,7 +4,7 @@
 import { fileURLToPath } from 'node:url';
 import { Metadata, type ServiceDefinition, type status as Status } from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
-import { type GrpcTestService, startGrpcService } from '../../../helpers/grpc-service.ts';
+import { type GrpcTestService, startGrpcService } from '../../../support/grpc-service.ts';
 
 export interface GrpcReceived {
   readonly method: string;

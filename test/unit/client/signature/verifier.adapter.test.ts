@@ -14,7 +14,7 @@ import {
   publicKeys,
 } from '../../../../src/shared/signature/keys.ts';
 import { type SignedCall, signerOf } from '../../../../src/shared/signature/token.ts';
-import { listen, MOUNTS, PREFIX } from '../../../helpers/frameworks.ts';
+import { listen, MOUNTS, PREFIX } from '../../../support/frameworks.ts';
 
 const KEY = generateKey();
 const QUERY = '?branch_id=01&gid=g&op=compensate&trans_type=saga';

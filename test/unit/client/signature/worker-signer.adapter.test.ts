@@ -10,7 +10,7 @@ import {
 import { workerSignerOf } from '../../../../src/client/signature/worker-signer.ts';
 import { exchange } from '../../../../src/client/typed-workflows/worker/exchange.ts';
 import { verdictOf } from '../../../../src/client/typed-workflows/worker/response.ts';
-import { listen } from '../../../helpers/frameworks.ts';
+import { listen } from '../../../support/frameworks.ts';
 
 const CALL = {
   gid: 'g',

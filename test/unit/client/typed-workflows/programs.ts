@@ -1,4 +1,4 @@
-// Random workflow programs, for programs.property.test.ts.
+// Random workflow programs, for programs.property.slow.test.ts.
 //
 // An outage delays steps, so only a program without close races has one right outcome. Here every
 // event has a duration of its own, a power of two in hours, so no two of them are within an hour.

@@ -10,8 +10,8 @@ import {
 import type { AlertOutcome } from '../../../../src/engine/alerts/index.ts';
 import { CLUSTER_ACTOR, type OperationRequest } from '../../../../src/engine/commands/index.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
-import { ALERT } from '../../../helpers/alert.ts';
-import { NODE_DEFAULTS, SchedulerNode, saga } from '../../../helpers/scheduler-node.ts';
+import { ALERT } from '../../../support/alert.ts';
+import { NODE_DEFAULTS, SchedulerNode, saga } from '../../../support/scheduler-node.ts';
 
 const MINUTE_MS = 60_000;
 const UNAVAILABLE = {

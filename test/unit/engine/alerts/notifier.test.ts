@@ -3,8 +3,8 @@
 import { expect, it } from 'vitest';
 import type { AlertOutcome } from '../../../../src/engine/alerts/index.ts';
 import { Notifier } from '../../../../src/engine/alerts/notifier.ts';
-import { ALERT } from '../../../helpers/alert.ts';
-import { ManualClock } from '../../../helpers/scheduler-clock.ts';
+import { ALERT } from '../../../support/alert.ts';
+import { ManualClock } from '../../../support/scheduler-clock.ts';
 
 const CONFIG = {
   retryLimit: 3,

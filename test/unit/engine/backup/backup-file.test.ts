@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { encodeBackup } from '../../../../src/engine/backup/backup-file.ts';
 import { countRecords, openBackup, type Source } from '../../../../src/engine/backup/index.ts';
-import { MemoryFiles } from '../../../helpers/memory-files.ts';
+import { MemoryFiles } from '../../../support/memory-files.ts';
 import { sagaInput } from '../machine/fixtures.ts';
 import { contentOf, sourceOf, withSagas } from './fixture.ts';
 

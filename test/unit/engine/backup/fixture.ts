@@ -4,10 +4,10 @@ import type { DataDeps, Source } from '../../../../src/engine/backup/index.ts';
 import { initialConfiguration } from '../../../../src/engine/log/index.ts';
 import { openStorage, type Storage } from '../../../../src/engine/replica/open-storage.ts';
 import { DEFAULT_STORE_CONFIG, type StateImage } from '../../../../src/engine/store/index.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
-import { MemoryFiles } from '../../../helpers/memory-files.ts';
-import { MemoryKvDisk } from '../../../helpers/memory-kv.ts';
-import { SeededRandom, SILENT } from '../../../helpers/raft-memory.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { MemoryFiles } from '../../../support/memory-files.ts';
+import { MemoryKvDisk } from '../../../support/memory-kv.ts';
+import { SeededRandom, SILENT } from '../../../support/raft-memory.ts';
 import { CONFIG } from '../log/fixture.ts';
 import { Replica, sagaInput } from '../machine/fixtures.ts';
 
@@ -65,7 +65,7 @@ class FilesWithStates extends MemoryFiles {
 
 export class Disk implements DataDeps {
   readonly files = new FilesWithStates();
-  /** A state in memory has no files that opening could change. data-commands.test.ts has real ones. */
+  /** A state in memory has no files that opening could change. data-commands.adapter.test.ts has real ones. */
   readonly opener = {
     ...this.files.states.opener,
     openCopy: (path: string) => this.files.states.opener.open(path),

@@ -10,7 +10,7 @@ import {
 } from '../../../../src/engine/commands/index.ts';
 import type { LocalReplica } from '../../../../src/engine/replica/index.ts';
 import { INTEGRITY_VERSION } from '../../../../src/engine/transaction/index.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 import {
   bareInput,
   bytes,

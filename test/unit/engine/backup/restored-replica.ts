@@ -3,8 +3,8 @@
 import { type EngineFeature, LocalReplica } from '../../../../src/engine/replica/index.ts';
 import type { BranchCall } from '../../../../src/engine/targets/index.ts';
 import { replicaConfig } from '../../../../src/server/node/engine-config.ts';
-import type { ManualClock } from '../../../helpers/manual-clock.ts';
-import { SeededRandom, SILENT } from '../../../helpers/raft-memory.ts';
+import type { ManualClock } from '../../../support/manual-clock.ts';
+import { SeededRandom, SILENT } from '../../../support/raft-memory.ts';
 import { configWith } from '../../server/fakes.ts';
 import { type Disk, TARGET } from './fixture.ts';
 

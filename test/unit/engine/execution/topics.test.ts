@@ -11,7 +11,7 @@ import {
 import { StateQueries } from '../../../../src/engine/queries/lists.ts';
 import type { Key, StateReader, Topic } from '../../../../src/engine/state/index.ts';
 import type { OperationResult } from '../../../../src/engine/transaction/index.ts';
-import { REAL_CLOCK } from '../../../helpers/real-clock.ts';
+import { REAL_CLOCK } from '../../../support/real-clock.ts';
 import { Replica, START_MS } from '../machine/fixtures.ts';
 
 function message(outcome: OperationResult): string {

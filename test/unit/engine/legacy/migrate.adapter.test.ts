@@ -1,5 +1,5 @@
 // `data migrate` on wrong, damaged and incomplete sources, and when it is interrupted.
-// test/integration/migrate.test.ts runs nodes on its results.
+// test/cluster/integration/upgrades/migrate.test.ts runs nodes on its results.
 
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,7 +17,7 @@ import { DataDirectoryLock } from '../../../../src/server/cluster/data-directory
 import { birthIdOf } from '../../../../src/server/cluster/joining.ts';
 import { parseCommandLine } from '../../../../src/server/node/command-line.ts';
 import { runDataCommand } from '../../../../src/server/node/data/index.ts';
-import { checksumsIn, temporaryDirectory, unpackLegacy } from '../../../helpers/legacy-data.ts';
+import { checksumsIn, temporaryDirectory, unpackLegacy } from '../../../support/legacy-data.ts';
 import { configWith } from '../../server/fakes.ts';
 import { TARGET } from '../backup/fixture.ts';
 

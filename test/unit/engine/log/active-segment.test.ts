@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { segmentName } from '../../../../src/engine/log/layout.ts';
-import type { MemoryFiles } from '../../../helpers/memory-files.ts';
+import type { MemoryFiles } from '../../../support/memory-files.ts';
 import { append, DIRECTORY, entry, formatted, open, settle } from './fixture.ts';
 
 const SECOND = `${DIRECTORY}/${segmentName(2)}`;

@@ -9,7 +9,7 @@ import { entryRecord } from '../../../../src/engine/log/records.ts';
 import { scanSegments } from '../../../../src/engine/log/segment-scan.ts';
 import { SlotFile } from '../../../../src/engine/log/slots.ts';
 import { InvariantViolation } from '../../../../src/raft/index.ts';
-import { SILENT } from '../../../helpers/raft-memory.ts';
+import { SILENT } from '../../../support/raft-memory.ts';
 import {
   append,
   batch,

@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import type { SnapshotMeta } from '../../../../src/raft/index.ts';
-import type { MemoryFiles } from '../../../helpers/memory-files.ts';
+import type { MemoryFiles } from '../../../support/memory-files.ts';
 import {
   append,
   batch,

@@ -1,7 +1,7 @@
 // The age limit of the log, by which the bytes of deleted transactions leave it.
 
 import { expect, it } from 'vitest';
-import { containsText } from '../../../helpers/stored-bytes.ts';
+import { containsText } from '../../../support/stored-bytes.ts';
 import { append, entry, formatted, open, readAll, settle, summary } from './fixture.ts';
 import { reopened } from './log-fixtures.ts';
 

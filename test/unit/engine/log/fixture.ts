@@ -10,7 +10,7 @@ import {
   type SegmentedLog,
 } from '../../../../src/engine/log/index.ts';
 import type { CommandsEntry, Entry, HardState, LogBatch } from '../../../../src/raft/index.ts';
-import { MemoryFiles } from '../../../helpers/memory-files.ts';
+import { MemoryFiles } from '../../../support/memory-files.ts';
 import { StepClock } from './step-clock.ts';
 
 export const DIRECTORY = '/data';

@@ -5,7 +5,7 @@ import { crc32 } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { LogError } from '../../../../src/engine/log/index.ts';
 import { FORMAT_VERSION } from '../../../../src/engine/log/layout.ts';
-import type { MemoryFiles } from '../../../helpers/memory-files.ts';
+import type { MemoryFiles } from '../../../support/memory-files.ts';
 import { append, DIRECTORY, entries, formatted, IDENTITY, open } from './fixture.ts';
 
 const SEED = crc32(`${IDENTITY.clusterId}\n${IDENTITY.nodeId}\n${IDENTITY.birthId}`);

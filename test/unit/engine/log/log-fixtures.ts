@@ -1,6 +1,6 @@
 // What the tests of the segmented log share.
 
-import type { MemoryFiles } from '../../../helpers/memory-files.ts';
+import type { MemoryFiles } from '../../../support/memory-files.ts';
 import { IDENTITY, open } from './fixture.ts';
 
 export const CONFIGURATION = {

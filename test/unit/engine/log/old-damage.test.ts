@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import type { SegmentedLog } from '../../../../src/engine/log/index.ts';
 import { segmentName } from '../../../../src/engine/log/layout.ts';
-import type { MemoryFiles } from '../../../helpers/memory-files.ts';
+import type { MemoryFiles } from '../../../support/memory-files.ts';
 import {
   append,
   CONFIG,

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { Files } from '../../../../src/engine/log/ports.ts';
 import { SegmentSupply } from '../../../../src/engine/log/segment-supply.ts';
-import { realClock } from '../../../helpers/scheduler-clock.ts';
+import { realClock } from '../../../support/scheduler-clock.ts';
 import { RecordingLog } from '../../server/fakes.ts';
 
 it('fills a segment in large slices from the moment in which none is ready', async () => {

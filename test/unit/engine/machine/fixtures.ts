@@ -17,7 +17,7 @@ import type {
   TransactionStatus,
 } from '../../../../src/engine/transaction/index.ts';
 import { decodeCommand, encodeCommand } from '../../../../src/engine/wire/index.ts';
-import { moveIndexKeys } from '../../../helpers/index-keys.ts';
+import { moveIndexKeys } from '../../../support/index-keys.ts';
 
 export const DAY_MS = 86_400_000;
 

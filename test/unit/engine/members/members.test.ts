@@ -7,7 +7,7 @@ import {
   type MembershipRequest,
 } from '../../../../src/engine/members/index.ts';
 import { type ForwardTransport, PeerRpc } from '../../../../src/engine/operations/index.ts';
-import { MemoryCluster } from '../../../helpers/raft-memory.ts';
+import { MemoryCluster } from '../../../support/raft-memory.ts';
 
 const FINALIZE: MembershipRequest = { kind: 'finalize', clusterVersion: 2 };
 const remove = (id: number, acceptsNoTolerance = false): MembershipRequest => ({

@@ -23,7 +23,7 @@ import type {
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
 import { decodeCommand } from '../../../../src/engine/wire/index.ts';
 import type { ProposeResult } from '../../../../src/raft/index.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 
 const CONFIG = { openOperationsMax: 3, waitLeaderMs: 5000, retryMs: 20 };
 const ABORT: OperationRequest = { kind: 'abort', gid: 'g', type: 'saga', rollbackReason: '' };

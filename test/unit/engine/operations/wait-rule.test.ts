@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { isNotFinishedButIdle } from '../../../../src/engine/operations/wait-rule.ts';
-import { SchedulerNode, saga } from '../../../helpers/scheduler-node.ts';
+import { SchedulerNode, saga } from '../../../support/scheduler-node.ts';
 
 async function look(
   node: SchedulerNode,

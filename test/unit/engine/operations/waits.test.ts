@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import type { AppliedEntry } from '../../../../src/engine/commands/index.ts';
 import { Waits } from '../../../../src/engine/operations/waits.ts';
 import type { Transaction } from '../../../../src/engine/transaction/index.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 import { Replica, result, START_MS, sagaInput } from '../machine/fixtures.ts';
 
 const NOTHING: AppliedEntry = {

@@ -8,7 +8,7 @@ import type {
   TransactionInput,
   TransactionType,
 } from '../../../../src/engine/transaction/index.ts';
-import { processorMs } from '../../../helpers/processor-time.ts';
+import { processorMs } from '../../../support/processor-time.ts';
 
 const patterns = createPatterns();
 const DEFAULTS = {

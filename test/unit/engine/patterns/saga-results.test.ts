@@ -5,7 +5,7 @@ import { validateInput } from '../../../../src/engine/execution/index.ts';
 import type { BranchCall } from '../../../../src/engine/targets/index.ts';
 import type { StepOptions, TransactionInput } from '../../../../src/engine/transaction/index.ts';
 import { decodeCommand, encodeCommand } from '../../../../src/engine/wire/index.ts';
-import { NODE_DEFAULTS, type Plan, saga } from '../../../helpers/scheduler-node.ts';
+import { NODE_DEFAULTS, type Plan, saga } from '../../../support/scheduler-node.ts';
 import { OperatedNode } from '../repairs/operated-node.ts';
 
 const bytes = (text: string) => new TextEncoder().encode(text);

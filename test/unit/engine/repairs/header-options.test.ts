@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { validateInput } from '../../../../src/engine/execution/index.ts';
 import { isNotFinishedButIdle } from '../../../../src/engine/operations/wait-rule.ts';
-import { saga } from '../../../helpers/scheduler-node.ts';
+import { saga } from '../../../support/scheduler-node.ts';
 import { failingAt } from './operated-node.ts';
 
 const parking = (limit: string) => ({

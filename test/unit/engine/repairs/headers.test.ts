@@ -1,7 +1,7 @@
 // Corrections of stored headers, with the real machine and scheduler.
 
 import { expect, it } from 'vitest';
-import { saga } from '../../../helpers/scheduler-node.ts';
+import { saga } from '../../../support/scheduler-node.ts';
 import { KEYED, keyedInput } from '../machine/keyed-fixtures.ts';
 import { KeyedLeader, UNKNOWN } from '../scheduler/keyed-leader.ts';
 import { OperatedNode } from './operated-node.ts';

@@ -10,7 +10,7 @@ import type {
   OperationRequest,
   RepairRequest,
 } from '../../../../src/engine/commands/index.ts';
-import { type NodeOptions, SchedulerNode } from '../../../helpers/scheduler-node.ts';
+import { type NodeOptions, SchedulerNode } from '../../../support/scheduler-node.ts';
 
 export class OperatedNode extends SchedulerNode {
   actor: Actor = { method: 'local', name: 'ann', roles: ['admin'], address: '' };

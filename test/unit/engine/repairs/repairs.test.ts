@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { encodeRestorePoint, RESTORE_POINT_KEY } from '../../../../src/engine/state/index.ts';
 import { decodeCommand, encodeCommand } from '../../../../src/engine/wire/index.ts';
-import { NODE_DEFAULTS as defaults, saga } from '../../../helpers/scheduler-node.ts';
+import { NODE_DEFAULTS as defaults, saga } from '../../../support/scheduler-node.ts';
 import { failingAt, OperatedNode } from './operated-node.ts';
 
 const ABORT = { action: 'abort' } as const;

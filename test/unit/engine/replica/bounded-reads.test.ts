@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../../../src/base/ports.ts';
 import { StateQueries } from '../../../../src/engine/queries/lists.ts';
 import type { Key, StateReader } from '../../../../src/engine/state/index.ts';
-import { REAL_CLOCK } from '../../../helpers/real-clock.ts';
+import { REAL_CLOCK } from '../../../support/real-clock.ts';
 import { Replica, sagaInput } from '../machine/fixtures.ts';
 
 const KIB = 1024;

@@ -5,7 +5,7 @@ import type { LogConfig } from '../../../../src/engine/log/index.ts';
 import { manageDiskSpace } from '../../../../src/engine/replica/disk-space.ts';
 import { REBUILD_MARKER, setMarker } from '../../../../src/engine/replica/markers.ts';
 import type { Storage } from '../../../../src/engine/replica/open-storage.ts';
-import { SILENT } from '../../../helpers/raft-memory.ts';
+import { SILENT } from '../../../support/raft-memory.ts';
 import { append, DIRECTORY, entries, formatted } from '../log/fixture.ts';
 import { apply, StorageFixture } from './storage-fixture.ts';
 

@@ -4,7 +4,7 @@ import { expect, it, vi } from 'vitest';
 import { ORPHAN_QUEUE } from '../../../../src/engine/execution/index.ts';
 import { LeaderTasks } from '../../../../src/engine/replica/leader-tasks.ts';
 import { orphanTask } from '../../../../src/engine/replica/orphan-task.ts';
-import { ManualClock } from '../../../helpers/scheduler-clock.ts';
+import { ManualClock } from '../../../support/scheduler-clock.ts';
 import { Replica } from '../machine/fixtures.ts';
 
 /** A batch takes 100 ms, and the queue never empties. */

@@ -9,7 +9,7 @@ import {
   RESTORE_POINT_KEY,
   restorePointOf,
 } from '../../../../src/engine/state/index.ts';
-import { SILENT } from '../../../helpers/raft-memory.ts';
+import { SILENT } from '../../../support/raft-memory.ts';
 import { Disk, sourceOf, TARGET, withSagas } from '../backup/fixture.ts';
 
 /** The terms for which the scheduler begins, if the quarantine is released after `events`. */

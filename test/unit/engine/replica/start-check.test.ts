@@ -1,8 +1,8 @@
 import { expect, it, vi } from 'vitest';
 import { StartCheck, type StartCheckDeps } from '../../../../src/engine/replica/start-check.ts';
 import type { Message, TransportReceiver } from '../../../../src/raft/index.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
-import { SILENT } from '../../../helpers/raft-memory.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { SILENT } from '../../../support/raft-memory.ts';
 import { MemoryState } from '../machine/fixtures.ts';
 
 it('SK1: a copy counts as verified only when what it has caught up on is on its disk', async () => {

@@ -1,11 +1,11 @@
-// One node's part in the comparison. Whole clusters are in differing-states.test.ts.
+// One node's part in the comparison. Whole clusters are in differing-states.adapter.test.ts.
 
 import { describe, expect, it } from 'vitest';
 import type { Comparison } from '../../../../src/engine/commands/index.ts';
 import { StateComparison } from '../../../../src/engine/replica/state-comparison.ts';
 import { DEFAULT_STORE_CONFIG } from '../../../../src/engine/store/index.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
-import { SILENT } from '../../../helpers/raft-memory.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { SILENT } from '../../../support/raft-memory.ts';
 import { CONFIGURATION, StoreFixture } from '../store/harness.ts';
 
 const INTERVAL_MS = DEFAULT_STORE_CONFIG.compareIntervalMs;

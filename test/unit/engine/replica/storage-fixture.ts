@@ -4,10 +4,10 @@ import type { LogConfig } from '../../../../src/engine/log/index.ts';
 import { openStorage, type Storage } from '../../../../src/engine/replica/open-storage.ts';
 import { DEFAULT_STORE_CONFIG } from '../../../../src/engine/store/index.ts';
 import type { Entry } from '../../../../src/raft/index.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
-import { DiskError, type MemoryFiles } from '../../../helpers/memory-files.ts';
-import { MemoryKvDisk } from '../../../helpers/memory-kv.ts';
-import { SeededRandom, SILENT } from '../../../helpers/raft-memory.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { DiskError, type MemoryFiles } from '../../../support/memory-files.ts';
+import { MemoryKvDisk } from '../../../support/memory-kv.ts';
+import { SeededRandom, SILENT } from '../../../support/raft-memory.ts';
 import { CONFIG, DIRECTORY } from '../log/fixture.ts';
 
 export class StorageFixture {

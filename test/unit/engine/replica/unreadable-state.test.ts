@@ -14,12 +14,12 @@ import {
   type OrderedKv,
 } from '../../../../src/engine/store/index.ts';
 import { raftNodeConfig } from '../../../../src/raft/index.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
-import { MemoryFiles } from '../../../helpers/memory-files.ts';
-import { MemoryKvDisk } from '../../../helpers/memory-kv.ts';
-import { SeededRandom, SILENT } from '../../../helpers/raft-memory.ts';
 import { Prng } from '../../../simulation/prng.ts';
 import { drawRaftConfig } from '../../../simulation/raft-options.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { MemoryFiles } from '../../../support/memory-files.ts';
+import { MemoryKvDisk } from '../../../support/memory-kv.ts';
+import { SeededRandom, SILENT } from '../../../support/raft-memory.ts';
 import { DEFAULTS, sagaInput } from '../machine/fixtures.ts';
 
 const DIRECTORY = '/data';

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { Vacuum } from '../../../../src/engine/replica/vacuum.ts';
 import { SILENT } from '../../../../src/testing/settings.ts';
-import { MemoryFiles } from '../../../helpers/memory-files.ts';
+import { MemoryFiles } from '../../../support/memory-files.ts';
 import { CONFIGURATION, ManualClock } from '../store/harness.ts';
 
 const HOUR_MS = 3_600_000;

@@ -3,7 +3,7 @@
 import { blockerOf } from '../../../../src/engine/descriptions/index.ts';
 import type { BranchCall } from '../../../../src/engine/targets/index.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
-import type { NodeOptions, Plan } from '../../../helpers/scheduler-node.ts';
+import type { NodeOptions, Plan } from '../../../support/scheduler-node.ts';
 import { restore } from '../machine/keyed-fixtures.ts';
 import { OperatedNode } from '../repairs/operated-node.ts';
 

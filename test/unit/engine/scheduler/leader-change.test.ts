@@ -1,7 +1,7 @@
 // What the leader's loop does when leadership moves.
 
 import { describe, expect, it } from 'vitest';
-import { NODE_DEFAULTS, SchedulerNode, saga } from '../../../helpers/scheduler-node.ts';
+import { NODE_DEFAULTS, SchedulerNode, saga } from '../../../support/scheduler-node.ts';
 import { leading } from './leading-node.ts';
 
 describe('a change of leader', () => {

@@ -1,6 +1,6 @@
 // A scheduler on a node that leads.
 
-import { SchedulerNode } from '../../../helpers/scheduler-node.ts';
+import { SchedulerNode } from '../../../support/scheduler-node.ts';
 
 export function leading(
   options: ConstructorParameters<typeof SchedulerNode>[0] = {},

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest';
 import { createPatterns } from '../../../../src/engine/patterns/index.ts';
 import { memoryBytesOf } from '../../../../src/engine/scheduler/run.ts';
-import { NODE_DEFAULTS, SchedulerNode, saga } from '../../../helpers/scheduler-node.ts';
+import { NODE_DEFAULTS, SchedulerNode, saga } from '../../../support/scheduler-node.ts';
 
 const MIB = 1024 * 1024;
 const long = 'x'.repeat(MIB);

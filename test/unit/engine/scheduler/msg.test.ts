@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { unfinishedReasonOf } from '../../../../src/engine/operations/index.ts';
 import { isNotFinishedButIdle } from '../../../../src/engine/operations/wait-rule.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
-import { NODE_DEFAULTS, SchedulerNode, saga } from '../../../helpers/scheduler-node.ts';
+import { NODE_DEFAULTS, SchedulerNode, saga } from '../../../support/scheduler-node.ts';
 
 type Options = ConstructorParameters<typeof SchedulerNode>[0];
 

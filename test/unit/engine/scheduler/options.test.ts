@@ -7,7 +7,7 @@ import type {
   TransactionInput,
   TransactionOptions,
 } from '../../../../src/engine/transaction/index.ts';
-import { NODE_DEFAULTS, SchedulerNode, saga } from '../../../helpers/scheduler-node.ts';
+import { NODE_DEFAULTS, SchedulerNode, saga } from '../../../support/scheduler-node.ts';
 
 type Options = Partial<TransactionOptions>;
 type Shape = (over: Partial<TransactionInput>) => readonly OperationRequest[];

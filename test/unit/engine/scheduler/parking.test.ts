@@ -11,7 +11,7 @@ import type {
   TransactionInput,
   TransactionType,
 } from '../../../../src/engine/transaction/index.ts';
-import { NODE_DEFAULTS, SchedulerNode, saga } from '../../../helpers/scheduler-node.ts';
+import { NODE_DEFAULTS, SchedulerNode, saga } from '../../../support/scheduler-node.ts';
 
 const defaults = NODE_DEFAULTS;
 const EMPTY = { steps: undefined, payloads: undefined };

@@ -1,7 +1,7 @@
 // Only a call that has left its target's queue is in doubt after a change of leader (calls.ts CL5).
 
 import { expect, it } from 'vitest';
-import { NODE_DEFAULTS } from '../../../helpers/scheduler-node.ts';
+import { NODE_DEFAULTS } from '../../../support/scheduler-node.ts';
 import { DAY_MS } from '../machine/fixtures.ts';
 import { KEYED, keyedInput } from '../machine/keyed-fixtures.ts';
 import { PAUSE, RESUME } from '../targets/leader.ts';

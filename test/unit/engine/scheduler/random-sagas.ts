@@ -6,8 +6,8 @@ import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import type { SchedulerConfig } from '../../../../src/engine/scheduler/index.ts';
 import type { BranchCall } from '../../../../src/engine/targets/index.ts';
 import { targetNameOf } from '../../../../src/engine/transaction/index.ts';
-import { seededRandom } from '../../../helpers/scheduler-clock.ts';
-import { type Plan, SchedulerNode, saga } from '../../../helpers/scheduler-node.ts';
+import { seededRandom } from '../../../support/scheduler-clock.ts';
+import { type Plan, SchedulerNode, saga } from '../../../support/scheduler-node.ts';
 
 const SAGA_COUNT = 12;
 

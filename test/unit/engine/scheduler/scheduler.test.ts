@@ -1,7 +1,7 @@
 // The leader's loop with the real machine and the real saga pattern.
 
 import { describe, expect, it } from 'vitest';
-import { NODE_DEFAULTS, saga } from '../../../helpers/scheduler-node.ts';
+import { NODE_DEFAULTS, saga } from '../../../support/scheduler-node.ts';
 import { leading } from './leading-node.ts';
 
 describe('a saga', () => {

@@ -6,7 +6,7 @@ import { unfinishedReasonOf } from '../../../../src/engine/operations/index.ts';
 import { isNotFinishedButIdle } from '../../../../src/engine/operations/wait-rule.ts';
 import { StateTransactionSource } from '../../../../src/engine/scheduler/index.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
-import { NODE_DEFAULTS, SchedulerNode, saga } from '../../../helpers/scheduler-node.ts';
+import { NODE_DEFAULTS, SchedulerNode, saga } from '../../../support/scheduler-node.ts';
 
 type Kind = 'tcc' | 'xa';
 const COMMIT_MS = 2;

@@ -3,7 +3,7 @@
 
 import { describe, expect, it } from 'vitest';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
-import { NODE_DEFAULTS, SchedulerNode, saga } from '../../../helpers/scheduler-node.ts';
+import { NODE_DEFAULTS, SchedulerNode, saga } from '../../../support/scheduler-node.ts';
 
 function leading(options: ConstructorParameters<typeof SchedulerNode>[0] = {}): SchedulerNode {
   const node = new SchedulerNode(options);

@@ -6,7 +6,7 @@ import { FileWriter } from '../../../../src/engine/history/file-writer.ts';
 import { EMPTY_MANIFEST, History, HistoryFolder } from '../../../../src/engine/history/index.ts';
 import { encodeWatermark, isKeyByGid, WATERMARK_KEY } from '../../../../src/engine/state/index.ts';
 import { InvariantViolation } from '../../../../src/raft/index.ts';
-import { MemoryFiles } from '../../../helpers/memory-files.ts';
+import { MemoryFiles } from '../../../support/memory-files.ts';
 import { recordOf, TINY } from '../history/fixtures.ts';
 import { applyEntry, bytes, CONFIGURATION, SMALL_CONFIG, StoreFixture, settle } from './harness.ts';
 

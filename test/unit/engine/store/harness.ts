@@ -13,8 +13,8 @@ import {
   type StoreDeps,
 } from '../../../../src/engine/store/index.ts';
 import type { Configuration } from '../../../../src/raft/index.ts';
-import { type CrashChoices, KEEP_UNSYNCED, MemoryFiles } from '../../../helpers/memory-files.ts';
-import { MemoryKvDisk } from '../../../helpers/memory-kv.ts';
+import { type CrashChoices, KEEP_UNSYNCED, MemoryFiles } from '../../../support/memory-files.ts';
+import { MemoryKvDisk } from '../../../support/memory-kv.ts';
 
 /** mulberry32: small, seeded, good enough to choose faults. */
 export function seededRandom(seed: number): { next(): number } {

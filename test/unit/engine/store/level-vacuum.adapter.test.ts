@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { type KvOperation, LevelKvOpener } from '../../../../src/engine/store/index.ts';
-import { filesWith } from '../../../helpers/stored-bytes.ts';
+import { filesWith } from '../../../support/stored-bytes.ts';
 import { bytes, text } from './harness.ts';
 
 const SECRET = 'q7zk4w9x@customer.example';

@@ -7,7 +7,7 @@ import {
   type NodeOptions,
   SchedulerNode,
   saga,
-} from '../../../helpers/scheduler-node.ts';
+} from '../../../support/scheduler-node.ts';
 
 export const S1 = 'http://s1:80';
 export const PAUSE = { kind: 'pause', forMs: null } as const;

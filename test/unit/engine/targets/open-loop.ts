@@ -5,7 +5,7 @@ import type { Cancel, Clock } from '../../../../src/base/ports.ts';
 import { nextAttempt } from '../../../../src/engine/patterns/attempts.ts';
 import { DEFAULT_SCHEDULER_CONFIG } from '../../../../src/engine/scheduler/config.ts';
 import { type CallOutcome, TargetThrottle } from '../../../../src/engine/targets/index.ts';
-import { seededRandom } from '../../../helpers/scheduler-clock.ts';
+import { seededRandom } from '../../../support/scheduler-clock.ts';
 
 const TARGET = 'http://s1:80';
 const START_MS = 1_000_000;

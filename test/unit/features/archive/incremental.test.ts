@@ -9,7 +9,7 @@ import type { Store } from '../../../../src/engine/store/index.ts';
 import { backUpIfDue } from '../../../../src/features/archive/backups.ts';
 import type { ExportContext } from '../../../../src/features/archive/context.ts';
 import { DestinationError, type StoredFile } from '../../../../src/features/archive/destination.ts';
-import { MemoryFiles } from '../../../helpers/memory-files.ts';
+import { MemoryFiles } from '../../../support/memory-files.ts';
 import { RECIPIENT, SECRET_KEY } from '../../engine/backup/keys.ts';
 import { recordOf, TINY } from '../../engine/history/fixtures.ts';
 import { DAY_MS } from '../../engine/machine/fixtures.ts';

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { Bucket } from '../../../../src/features/archive/s3.ts';
 import { bucketUrl } from '../../../../src/features/archive/s3-requests.ts';
-import { answering, crumbs, OK } from '../../../helpers/scripted-server.ts';
+import { answering, crumbs, OK } from '../../../support/scripted-server.ts';
 import { configWith, testEgress } from '../../server/fakes.ts';
 
 const listOf = (items: string) => `${OK}\r\n<ListBucketResult>${items}</ListBucketResult>`;

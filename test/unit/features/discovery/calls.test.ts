@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import { answerOk, startGrpcService } from '../../../helpers/grpc-service.ts';
+import { answerOk, startGrpcService } from '../../../support/grpc-service.ts';
 import { type RealNode, startCluster, until } from '../../server/real-nodes.ts';
 import { startNacos } from './fake-nacos.ts';
 import { webServer } from './parts.ts';

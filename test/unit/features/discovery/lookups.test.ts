@@ -1,5 +1,5 @@
 // What is asked of Consul and Kubernetes, and which registry is asked. The real servers are in
-// test/platform.
+// test/deploy.
 
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

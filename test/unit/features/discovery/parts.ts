@@ -9,7 +9,7 @@ import { Discovery } from '../../../../src/features/discovery/discovery.ts';
 import { DiscoveryMetrics } from '../../../../src/features/discovery/metrics.ts';
 import { Metrics } from '../../../../src/server/metrics/index.ts';
 import { Certificates } from '../../../../src/server/tls/index.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 import { configWith, RecordingLog, testEgress } from '../../server/fakes.ts';
 
 export function testDiscovery(

@@ -12,7 +12,7 @@ import {
 } from '../../../../src/features/jobs/commands.ts';
 import { JOBS_ENGINE } from '../../../../src/features/jobs/engine.ts';
 import { JobRunner } from '../../../../src/features/jobs/runner.ts';
-import { NODE_DEFAULTS as defaults, saga } from '../../../helpers/scheduler-node.ts';
+import { NODE_DEFAULTS as defaults, saga } from '../../../support/scheduler-node.ts';
 import { failingAt, OperatedNode } from '../../engine/repairs/operated-node.ts';
 import { RecordingLog } from '../../server/fakes.ts';
 

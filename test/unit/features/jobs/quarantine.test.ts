@@ -6,7 +6,7 @@ import { bootstrapCluster } from '../../../../src/engine/backup/index.ts';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import { startJob } from '../../../../src/features/jobs/commands.ts';
 import { JOBS_ENGINE } from '../../../../src/features/jobs/engine.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 import { Disk, sourceOf, TARGET } from '../../engine/backup/fixture.ts';
 import { settled, startRestored } from '../../engine/backup/restored-replica.ts';
 import { DAY_MS, Replica, sagaInput } from '../../engine/machine/fixtures.ts';

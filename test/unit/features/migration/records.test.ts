@@ -5,7 +5,7 @@ import { recordOf } from '../../../../src/cli/migration/json-records.ts';
 import { checkedRecord } from '../../../../src/features/migration/records.ts';
 import { TransactionInputs } from '../../../../src/server/dtm/index.ts';
 import { inputLimits } from '../../../../src/server/dtm/input-defaults.ts';
-import { policyWith } from '../../../helpers/guarded-callers.ts';
+import { policyWith } from '../../../support/guarded-callers.ts';
 
 function check(fields: object, url = 'http://bank.test/in') {
   const { egress, settings } = policyWith({ 'egress.deny': 'denied.test' });

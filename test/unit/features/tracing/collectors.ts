@@ -7,7 +7,7 @@ import type { Delivery } from '../../../../src/features/tracing/span-queue.ts';
 import { configWith, testEgress } from '../../server/fakes.ts';
 
 export const pemFile = (name: string): string =>
-  fileURLToPath(new URL(`../../../fixtures/tls/${name}.pem`, import.meta.url));
+  fileURLToPath(new URL(`../../../support/fixtures/tls/${name}.pem`, import.meta.url));
 
 export const MUTUAL_TLS = {
   'tracing.authoritiesFile': pemFile('authority'),

@@ -5,7 +5,7 @@ import { readContext, traceFor } from '../../../../src/features/tracing/context.
 import type { Span } from '../../../../src/features/tracing/span.ts';
 import { type Delivery, SpanQueue } from '../../../../src/features/tracing/span-queue.ts';
 import { loadConfig } from '../../../../src/server/config/index.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 import { RecordingLog } from '../../server/fakes.ts';
 
 const [traceId, spanId] = ['a'.repeat(32), 'b'.repeat(16)];

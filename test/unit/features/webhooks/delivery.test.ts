@@ -26,8 +26,8 @@ import {
 } from '../../../../src/features/webhooks/outbox.ts';
 import { WEBHOOK_PROBLEMS } from '../../../../src/features/webhooks/problems.ts';
 import type { Rejection } from '../../../../src/server/egress/signed-poster.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
-import { SILENT } from '../../../helpers/raft-memory.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { SILENT } from '../../../support/raft-memory.ts';
 import { Replica, START_MS, sagaInput } from '../../engine/machine/fixtures.ts';
 import { WEBHOOK } from './webhook.ts';
 

@@ -20,7 +20,7 @@ import {
   type RecoveredState,
   type TermRun,
 } from '../../../../src/raft/core/index.ts';
-import { offerOf } from '../../../helpers/entry-offer.ts';
+import { offerOf } from '../../../support/entry-offer.ts';
 
 export const ET = 1_000;
 export const EPOCH = 1_800_000_000_000;

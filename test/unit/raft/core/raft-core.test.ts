@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from 'vitest';
 import type { Message, RaftStatus } from '../../../../src/raft/core/index.ts';
-import { offerOf } from '../../../helpers/entry-offer.ts';
+import { offerOf } from '../../../support/entry-offer.ts';
 import { Cluster, CONFIG, EPOCH, ET, type Node } from './cluster.ts';
 
 const termOf = (node: Node): number => node.status.term;

@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import type { Entry, LogIndex } from '../../../../src/raft/index.ts';
 import { Applier } from '../../../../src/raft/node/applier.ts';
 import { NO_OBSERVER } from '../../../../src/raft/node/status.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
-import { configurationOf, MemoryLog, MemoryMachine } from '../../../helpers/raft-memory.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { configurationOf, MemoryLog, MemoryMachine } from '../../../support/raft-memory.ts';
 
 function entry(index: LogIndex): Entry {
   return { kind: 'noop', index, term: 1, timeMs: 0 };

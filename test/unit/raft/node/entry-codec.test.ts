@@ -8,8 +8,8 @@ import {
   encodeEntry,
   encodeSnapshotMeta,
 } from '../../../../src/raft/index.ts';
-import { plain } from '../../../helpers/plain.ts';
-import { anyConfiguration, anyEntry, anyUint } from '../../../helpers/raft-arbitraries.ts';
+import { plain } from '../../../support/plain.ts';
+import { anyConfiguration, anyEntry, anyUint } from '../../../support/raft-arbitraries.ts';
 
 const parameters = { numRuns: 200, verbose: true } as const;
 

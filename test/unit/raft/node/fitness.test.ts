@@ -1,7 +1,7 @@
 // Leaders with a bad disk, and clusters with bad clocks: whole nodes on ports in memory.
 
 import { describe, expect, it } from 'vitest';
-import { MemoryCluster } from '../../../helpers/raft-memory.ts';
+import { MemoryCluster } from '../../../support/raft-memory.ts';
 
 const HOUR_MS = 3_600_000;
 

@@ -8,8 +8,8 @@ import {
   encodeMessage,
   type Message,
 } from '../../../../src/raft/index.ts';
-import { plain } from '../../../helpers/plain.ts';
-import { anyMessage } from '../../../helpers/raft-arbitraries.ts';
+import { plain } from '../../../support/plain.ts';
+import { anyMessage } from '../../../support/raft-arbitraries.ts';
 
 const parameters = { numRuns: 500, verbose: true } as const;
 

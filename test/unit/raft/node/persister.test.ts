@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import type { Entry, Message, PersistEffect } from '../../../../src/raft/index.ts';
 import { Persister } from '../../../../src/raft/node/persister.ts';
 import { NO_OBSERVER } from '../../../../src/raft/node/status.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
-import { configurationOf, MemoryLog } from '../../../helpers/raft-memory.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { configurationOf, MemoryLog } from '../../../support/raft-memory.ts';
 
 function effect(writeId: number, indexes: readonly number[]): PersistEffect {
   const entries: Entry[] = indexes.map((index) => ({ kind: 'noop', index, term: 1, timeMs: 0 }));

@@ -3,7 +3,7 @@ import type { Priority } from '../../../../src/base/priority.ts';
 import type { ProposeResult } from '../../../../src/raft/index.ts';
 import { Proposals } from '../../../../src/raft/node/proposals.ts';
 import { NO_OBSERVER } from '../../../../src/raft/node/status.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 
 function setUp() {
   const clock = new ManualClock();

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { ProposeResult, RaftNodeError } from '../../../../src/raft/index.ts';
-import { bytesOf, MemoryCluster, type MemoryNode } from '../../../helpers/raft-memory.ts';
+import { bytesOf, MemoryCluster, type MemoryNode } from '../../../support/raft-memory.ts';
 
 const IDS = [1, 2, 3] as const;
 

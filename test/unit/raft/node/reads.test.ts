@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { RaftNodeError } from '../../../../src/raft/index.ts';
 import { Reads } from '../../../../src/raft/node/reads.ts';
 import { AppliedWaiters } from '../../../../src/raft/node/waiters.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 
 function setUp() {
   const clock = new ManualClock();

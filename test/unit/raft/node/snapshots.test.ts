@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { MemoryCluster } from '../../../helpers/raft-memory.ts';
+import { MemoryCluster } from '../../../support/raft-memory.ts';
 
 const STALL_MS = 300;
 

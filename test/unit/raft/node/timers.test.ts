@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { DispatchLease } from '../../../../src/raft/node/lease.ts';
 import { NO_OBSERVER } from '../../../../src/raft/node/status.ts';
 import { DeadlineTimer } from '../../../../src/raft/node/timers.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 
 describe('the deadline timer', () => {
   it('fires once at the deadline, and not before', async () => {

@@ -2,7 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { IdentityProvider } from '../../../helpers/identity-provider.ts';
+import { IdentityProvider } from '../../../support/identity-provider.ts';
 import { startCluster } from '../real-nodes.ts';
 import { authorizerWith, bearer, type Texts } from './authorizers.ts';
 

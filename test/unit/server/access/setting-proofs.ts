@@ -1,8 +1,8 @@
-// For settings.test.ts: each setting of access changes what a client is answered.
+// For settings.adapter.test.ts: each setting of access changes what a client is answered.
 
 import { TLSSocket } from 'node:tls';
 import { expect } from 'vitest';
-import { IdentityProvider } from '../../../helpers/identity-provider.ts';
+import { IdentityProvider } from '../../../support/identity-provider.ts';
 import { startCluster } from '../real-nodes.ts';
 import { ADMIN_TOKEN, authorizerWith, bearer, type Texts } from './authorizers.ts';
 

@@ -1,4 +1,4 @@
-// How the event stream reads the log. test/integration/queries.test.ts has real nodes.
+// How the event stream reads the log. test/cluster/integration/protocol/queries.test.ts has real nodes.
 
 import { getEventListeners } from 'node:events';
 import { expect, it, vi } from 'vitest';

@@ -13,8 +13,8 @@ import {
 import { KEY_PROBLEMS } from '../../../../src/server/admin/problems/keys.ts';
 import type { ProblemSource } from '../../../../src/server/admin/problems/source.ts';
 import { MemoryCluster } from '../../../../src/testing/cluster.ts';
-import { ALERT } from '../../../helpers/alert.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { ALERT } from '../../../support/alert.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 import { operatorOf } from '../../client/typed-workflows/operator.ts';
 import { S, status, world } from '../../client/typed-workflows/world.ts';
 

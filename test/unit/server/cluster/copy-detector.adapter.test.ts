@@ -17,8 +17,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { DirectoryCopyDetector } from '../../../../src/server/cluster/copy-detector.ts';
-import { findBinary } from '../../../databases/server-process.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { findBinary } from '../../../sdk/databases/server-process.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 
 const IDENTITY = { clusterId: 'c', nodeId: 1, birthId: 'born', voters: [] };
 const STAMP = 'identity.new';

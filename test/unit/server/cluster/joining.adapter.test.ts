@@ -23,8 +23,8 @@ import {
   probeSecrets,
   trustOf,
 } from '../../../../src/server/peer/index.ts';
-import { freePort } from '../../../helpers/free-ports.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { freePort } from '../../../support/free-ports.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 
 type Settings = Readonly<Record<string, string>>;
 

@@ -1,10 +1,10 @@
-// For settings.test.ts: the settings by which real nodes form a cluster and find each other.
+// For settings.adapter.test.ts: the settings by which real nodes form a cluster and find each other.
 
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { freePort, freePorts } from '../../../helpers/free-ports.ts';
+import { freePort, freePorts } from '../../../support/free-ports.ts';
 import { type RealCluster, startCluster, until } from '../real-nodes.ts';
 
 async function withCluster(

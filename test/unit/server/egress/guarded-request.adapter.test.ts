@@ -9,7 +9,7 @@ import {
   retryAfterMsOf,
 } from '../../../../src/server/egress/index.ts';
 import { SignedPoster } from '../../../../src/server/egress/signed-poster.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 import { testEgress } from '../fakes.ts';
 
 async function serve(listener: RequestListener) {

@@ -6,7 +6,7 @@ import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
 import type { Egress } from '../../../../src/server/egress/index.ts';
 import { isCallLoop } from '../../../../src/server/participants/index.ts';
-import { policyWith } from '../../../helpers/guarded-callers.ts';
+import { policyWith } from '../../../support/guarded-callers.ts';
 import { configWith } from '../fakes.ts';
 
 const STRICT = { 'security.profile': 'strict', 'listen.host': '127.0.0.1' };

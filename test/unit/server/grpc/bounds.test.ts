@@ -3,7 +3,7 @@
 import { connect } from 'node:net';
 import { compressionAlgorithms, status as Status } from '@grpc/grpc-js';
 import { describe, expect, it } from 'vitest';
-import { holdTimers } from '../../../helpers/held-timers.ts';
+import { holdTimers } from '../../../support/held-timers.ts';
 import { applied, transaction } from '../fakes.ts';
 import {
   closeAfterEach,

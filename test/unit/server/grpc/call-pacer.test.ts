@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { CallPacer, type Connection } from '../../../../src/server/grpc/call-pacer.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 
 /** Connections named by letters; which calls have begun, and which connections are read. */
 function setUp(names: string) {

@@ -9,7 +9,7 @@ import {
 } from '@grpc/grpc-js';
 import { loadFileDescriptorSetFromBuffer } from '@grpc/proto-loader';
 import { describe, expect, it } from 'vitest';
-import { writeUntilStalled } from '../../../helpers/backpressure.ts';
+import { writeUntilStalled } from '../../../support/backpressure.ts';
 import { applied } from '../fakes.ts';
 import { closeAfterEach, fixture, methodOf, proto, saga, unary, until } from './server-fixture.ts';
 

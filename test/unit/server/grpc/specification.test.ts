@@ -7,8 +7,8 @@ import { gzipSync } from 'node:zlib';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { OperationOutcome } from '../../../../src/engine/operations/index.ts';
 import { ERROR, FLAG, FRAME, PREFACE } from '../../../../src/server/http2/frames.ts';
-import { STACK_ENVIRONMENT } from '../../../helpers/chosen-stack.ts';
-import { literalHeaders, startGrpcPort } from '../../../helpers/grpc-port.ts';
+import { STACK_ENVIRONMENT } from '../../../support/chosen-stack.ts';
+import { literalHeaders, startGrpcPort } from '../../../support/grpc-port.ts';
 import { applied } from '../fakes.ts';
 import { frame, framesIn } from '../http2/raw-peer.ts';
 

@@ -26,7 +26,7 @@ import {
 } from '../fakes.ts';
 
 const file = (name: string): string =>
-  fileURLToPath(new URL(`../../../fixtures/tls/${name}`, import.meta.url));
+  fileURLToPath(new URL(`../../../support/fixtures/tls/${name}`, import.meta.url));
 const pem = (name: string): Buffer => readFileSync(file(name));
 
 const SERVER = {

@@ -20,7 +20,7 @@ import { Admission } from '../../../../src/server/listener/admission.ts';
 import { Health } from '../../../../src/server/metrics/health.ts';
 import { Metrics } from '../../../../src/server/metrics/index.ts';
 import { createGrpcServer } from '../../../../src/server/node/grpc-api.ts';
-import { holdTimers } from '../../../helpers/held-timers.ts';
+import { holdTimers } from '../../../support/held-timers.ts';
 import {
   configWith,
   FakeCoordinator,

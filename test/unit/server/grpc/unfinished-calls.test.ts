@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { UnfinishedCalls } from '../../../../src/server/grpc/unfinished-calls.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 
 function setUp() {
   const clock = new ManualClock();

@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { expect, it } from 'vitest';
-import { startHttpPort } from '../../../helpers/http-port.ts';
+import { startHttpPort } from '../../../support/http-port.ts';
 import { saga } from '../fakes.ts';
 
 const TOPIC = '订单1';

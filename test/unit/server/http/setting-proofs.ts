@@ -1,4 +1,4 @@
-// For settings.test.ts: the settings of the section api.
+// For settings.adapter.test.ts: the settings of the section api.
 
 import { expect } from 'vitest';
 import { saga, testApi } from '../fakes.ts';

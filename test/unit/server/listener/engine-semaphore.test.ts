@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { EngineSemaphore } from '../../../../src/server/listener/engine-semaphore.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 
 const TIMEOUT_MS = 5_000;
 

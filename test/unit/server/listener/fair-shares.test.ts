@@ -4,7 +4,7 @@ import { Socket } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import { Connections } from '../../../../src/server/listener/listening.ts';
 import { HandshakePacer } from '../../../../src/server/tls/handshake-pacer.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 
 describe('a full port', () => {
   function port(connectionsMax: number) {

@@ -16,7 +16,7 @@ import { ruleOf } from '../../../../src/server/access/index.ts';
 import { RULES } from '../../../../src/server/access/table.ts';
 import { Admission } from '../../../../src/server/listener/admission.ts';
 import { ERROR_CODES, type ErrorCode } from '../../../../src/server/listener/errors.ts';
-import { grpcCallOf, grpcMethods } from '../../../helpers/dtm-grpc.ts';
+import { grpcCallOf, grpcMethods } from '../../../support/dtm-grpc.ts';
 import { type RealCluster, startCluster } from '../real-nodes.ts';
 import {
   type Body,

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { Admission, OverloadedError } from '../../../../src/server/listener/admission.ts';
 import { EngineSemaphore } from '../../../../src/server/listener/engine-semaphore.ts';
 import { AdmissionTicket } from '../../../../src/server/listener/ticket.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 
 const LIMITS = { inflightRequestsMax: 2, inflightBytesMax: 1_000, waitingRequestsMax: 3 };
 

@@ -18,7 +18,7 @@ import { LiveSettings } from '../../../../src/server/config/index.ts';
 import { estimatedMemoryBytes } from '../../../../src/server/dtm/http/transaction-text.ts';
 import { Admission } from '../../../../src/server/listener/admission.ts';
 import { createGrpcServer } from '../../../../src/server/node/grpc-api.ts';
-import { until } from '../../../helpers/scheduler-http.ts';
+import { until } from '../../../support/scheduler-http.ts';
 import {
   applied,
   configWith,

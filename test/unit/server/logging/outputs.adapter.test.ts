@@ -1,4 +1,4 @@
-// Real outputs that take nothing. test/integration/log-output.test.ts has those of a whole process.
+// Real outputs that take nothing. test/cluster/integration/runtime/log-output.test.ts has those of a whole process.
 
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';

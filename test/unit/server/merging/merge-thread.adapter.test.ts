@@ -17,9 +17,9 @@ import {
   JOB_MS_MAX,
   MergeThread,
 } from '../../../../src/server/merging/merge-thread.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
-import { eventually, REAL_CLOCK } from '../../../helpers/real-clock.ts';
-import { threadModule } from '../../../helpers/socket-thread.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { eventually, REAL_CLOCK } from '../../../support/real-clock.ts';
+import { threadModule } from '../../../support/socket-thread.ts';
 import { recordOf } from '../../engine/history/fixtures.ts';
 
 const THREAD = threadModule('../merging/thread-main.ts');

@@ -12,8 +12,8 @@ import { type Config, loadConfig } from '../../../../src/server/config/index.ts'
 import { devDefaults, prepareDevData } from '../../../../src/server/node/dev.ts';
 import { Node } from '../../../../src/server/node/node.ts';
 import { localReplicas } from '../../../../src/server/node/replica.ts';
-import { freePorts } from '../../../helpers/free-ports.ts';
-import { SOCKET_THREAD } from '../../../helpers/socket-thread.ts';
+import { freePorts } from '../../../support/free-ports.ts';
+import { SOCKET_THREAD } from '../../../support/socket-thread.ts';
 import { RecordingLog } from '../fakes.ts';
 
 export function nodeWith(config: Config, skipsTime: boolean): Node {

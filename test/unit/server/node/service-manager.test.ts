@@ -4,7 +4,7 @@ import {
   type NodeView,
   reportToServiceManager,
 } from '../../../../src/server/node/service-manager.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 
 const ELECTION_MS = 1_000;
 

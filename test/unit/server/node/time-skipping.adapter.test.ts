@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest';
 import { defineWorkflow, typed } from '../../../../src/client/index.ts';
 import { parseCommandLine } from '../../../../src/server/node/command-line.ts';
 import { runDataCommand } from '../../../../src/server/node/data/index.ts';
-import { assent } from '../../../helpers/command.ts';
+import { assent } from '../../../support/command.ts';
 import { configWith } from '../fakes.ts';
 import { folderWith } from '../participants/credentials/fixture.ts';
 import { nodeWith, serve, startDevNode, startWorker } from './dev-node.ts';

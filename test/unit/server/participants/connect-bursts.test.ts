@@ -11,11 +11,11 @@ import {
   type ParticipantsConfig,
 } from '../../../../src/server/participants/index.ts';
 import { CONNECTING_MAX } from '../../../../src/server/participants/target.ts';
-import { freePort } from '../../../helpers/free-ports.ts';
-import { OPEN_EGRESS } from '../../../helpers/open-egress.ts';
-import { seededRandom } from '../../../helpers/scheduler-clock.ts';
-import { branchCall, callOnce, until } from '../../../helpers/scheduler-http.ts';
-import { turnClock } from '../../../helpers/turn-clock.ts';
+import { freePort } from '../../../support/free-ports.ts';
+import { OPEN_EGRESS } from '../../../support/open-egress.ts';
+import { seededRandom } from '../../../support/scheduler-clock.ts';
+import { branchCall, callOnce, until } from '../../../support/scheduler-http.ts';
+import { turnClock } from '../../../support/turn-clock.ts';
 
 const COUNT = 2 * CONNECTING_MAX + 10;
 const HOUR_MS = 3_600_000;

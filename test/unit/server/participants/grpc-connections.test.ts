@@ -18,8 +18,8 @@ import {
   DEFAULT_PARTICIPANTS_CONFIG,
   GrpcCaller,
 } from '../../../../src/server/participants/index.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
-import { OPEN_EGRESS } from '../../../helpers/open-egress.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { OPEN_EGRESS } from '../../../support/open-egress.ts';
 import {
   caller,
   callTo,
@@ -28,10 +28,10 @@ import {
   EMPTY,
   ok,
   service,
-} from '../../../helpers/raw-grpc.ts';
-import { seededRandom } from '../../../helpers/scheduler-clock.ts';
-import { callOnce, until } from '../../../helpers/scheduler-http.ts';
-import { turnClock } from '../../../helpers/turn-clock.ts';
+} from '../../../support/raw-grpc.ts';
+import { seededRandom } from '../../../support/scheduler-clock.ts';
+import { callOnce, until } from '../../../support/scheduler-http.ts';
+import { turnClock } from '../../../support/turn-clock.ts';
 
 afterEach(closeAll);
 

@@ -12,8 +12,8 @@ import {
   HEADERS,
   ok,
   service,
-} from '../../../helpers/raw-grpc.ts';
-import { callOnce, until } from '../../../helpers/scheduler-http.ts';
+} from '../../../support/raw-grpc.ts';
+import { callOnce, until } from '../../../support/scheduler-http.ts';
 
 afterEach(closeAll);
 

@@ -5,10 +5,10 @@ import { createServer } from 'node:net';
 import { setEnvironmentData } from 'node:worker_threads';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import type { ParticipantsConfig } from '../../../../src/server/participants/index.ts';
-import { served } from '../../../helpers/guarded-callers.ts';
-import { callTo, closeAll, ok, service } from '../../../helpers/raw-grpc.ts';
-import { branchCall, callOnce, until } from '../../../helpers/scheduler-http.ts';
-import { IDENTITY, rawService, response, secureCallers } from '../../../helpers/secure-callers.ts';
+import { served } from '../../../support/guarded-callers.ts';
+import { callTo, closeAll, ok, service } from '../../../support/raw-grpc.ts';
+import { branchCall, callOnce, until } from '../../../support/scheduler-http.ts';
+import { IDENTITY, rawService, response, secureCallers } from '../../../support/secure-callers.ts';
 
 afterEach(closeAll);
 

@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
 import { PacedReading } from '../../../../src/server/participants/fair-scheduler.ts';
-import { realClock } from '../../../helpers/scheduler-clock.ts';
-import { until } from '../../../helpers/scheduler-http.ts';
+import { realClock } from '../../../support/scheduler-clock.ts';
+import { until } from '../../../support/scheduler-http.ts';
 
 const MB = 1024 * 1024;
 const SLICE_MS_MAX = 2;

@@ -13,8 +13,8 @@ import {
 } from '../../../../src/server/participants/http/call-url.ts';
 import { ProtocolCaller } from '../../../../src/server/participants/index.ts';
 import { Circuit } from '../../../../src/server/participants/target.ts';
-import { ManualClock } from '../../../helpers/scheduler-clock.ts';
-import { branchCall, callOnce } from '../../../helpers/scheduler-http.ts';
+import { ManualClock } from '../../../support/scheduler-clock.ts';
+import { branchCall, callOnce } from '../../../support/scheduler-http.ts';
 
 describe('the transport rule (docs/protocol.md §4.1)', () => {
   it.each([

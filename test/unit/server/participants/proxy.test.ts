@@ -11,8 +11,8 @@ import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Ca, createCa } from '../../../../src/cli/init/ca.ts';
 import { proxyChoiceOf } from '../../../../src/server/config/index.ts';
 import { guardedRequest } from '../../../../src/server/egress/index.ts';
-import { answerOk, startGrpcService } from '../../../helpers/grpc-service.ts';
-import { guardedCallers, served } from '../../../helpers/guarded-callers.ts';
+import { answerOk, startGrpcService } from '../../../support/grpc-service.ts';
+import { guardedCallers, served } from '../../../support/guarded-callers.ts';
 import { configWith } from '../fakes.ts';
 
 const VALIDITY = { nowMs: Date.now(), lifeMs: 86_400_000 };

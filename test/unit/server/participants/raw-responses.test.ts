@@ -2,9 +2,9 @@
 
 import { describe, expect, it } from 'vitest';
 import { sendHttp } from '../../../../src/client/coordinator/http-request.ts';
-import { RAW_ANSWERS } from '../../../helpers/raw-responses.ts';
-import { branchCall, callOnce } from '../../../helpers/scheduler-http.ts';
-import { rawService, response, SCHEMES, secureCallers } from '../../../helpers/secure-callers.ts';
+import { RAW_ANSWERS } from '../../../support/raw-responses.ts';
+import { branchCall, callOnce } from '../../../support/scheduler-http.ts';
+import { rawService, response, SCHEMES, secureCallers } from '../../../support/secure-callers.ts';
 
 describe.each(SCHEMES)('over %s', (scheme) => {
   it('every answer of the corpus has its outcome, and none is called missing', async () => {

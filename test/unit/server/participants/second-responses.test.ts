@@ -4,8 +4,8 @@ import type { Socket } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import { ReusePolicy } from '../../../../src/server/participants/http/reuse-policy.ts';
 import type { ParticipantsConfig } from '../../../../src/server/participants/index.ts';
-import { branchCall, callOnce, until } from '../../../helpers/scheduler-http.ts';
-import { rawService, response, SCHEMES, secureCallers } from '../../../helpers/secure-callers.ts';
+import { branchCall, callOnce, until } from '../../../support/scheduler-http.ts';
+import { rawService, response, SCHEMES, secureCallers } from '../../../support/secure-callers.ts';
 
 describe.each(SCHEMES)('over %s', (scheme) => {
   /** `/twice` is answered again when `/refuse` arrives, and `/refuse` once the caller has hung up on that. */

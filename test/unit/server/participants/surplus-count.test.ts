@@ -7,7 +7,7 @@ import {
   ConnectionPool,
   SURPLUS_MAX,
 } from '../../../../src/server/participants/grpc/connection-pool.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 
 it('an address that leaves the pool gives the room of its surplus connections back', () => {
   const busy = { isConnected: true, isFree: false, streamsMax: 1, retire: () => undefined };

@@ -8,7 +8,7 @@ import {
 } from '../../../../src/server/participants/config.ts';
 import type { Connections, QueuedCall } from '../../../../src/server/participants/target.ts';
 import { TargetTable } from '../../../../src/server/participants/target-table.ts';
-import { ManualClock } from '../../../helpers/scheduler-clock.ts';
+import { ManualClock } from '../../../support/scheduler-clock.ts';
 
 /** Each call takes a millisecond to be sent; `sent` has the names of their targets. */
 function table() {

@@ -7,7 +7,7 @@ import type { ForwardResult } from '../../../../src/engine/operations/index.ts';
 import { ForwardClient, ForwardServer } from '../../../../src/server/peer/forwarding.ts';
 import { FRAME, FRAME_HEADER_BYTES } from '../../../../src/server/peer/frames.ts';
 import { DEFAULT_PEER_LIMITS } from '../../../../src/server/peer/limits.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 
 const TIMEOUT_MS = 1_000;
 /** Expired requests are looked for twenty times in each timeout. */

@@ -10,8 +10,8 @@ import {
   plainTcp,
   probe,
 } from '../../../../src/server/peer/index.ts';
-import { freePort } from '../../../helpers/free-ports.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { freePort } from '../../../support/free-ports.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 
 const SELF = { birthId: 'new', clusterVersionMax: 2, expect: 0 };
 const FOUNDER = { nodeId: 1, birthId: 'founder' };

@@ -3,9 +3,9 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { ForwardResult } from '../../../../src/engine/operations/index.ts';
 import type { Message } from '../../../../src/raft/index.ts';
 import { makeFrame } from '../../../../src/server/peer/frames.ts';
-import { heartbeat, introduce, lanes, PeerFixture } from '../../../helpers/peer-fixture.ts';
-import { eventually } from '../../../helpers/real-clock.ts';
-import { turnClock } from '../../../helpers/turn-clock.ts';
+import { heartbeat, introduce, lanes, PeerFixture } from '../../../support/peer-fixture.ts';
+import { eventually } from '../../../support/real-clock.ts';
+import { turnClock } from '../../../support/turn-clock.ts';
 
 let fixture: PeerFixture;
 beforeEach(() => {

@@ -19,16 +19,16 @@ import {
   probeSecrets,
 } from '../../../../src/server/peer/index.ts';
 import { DEFAULT_TRUST } from '../../../../src/server/peer/secrets.ts';
-import { freePort } from '../../../helpers/free-ports.ts';
-import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { freePort } from '../../../support/free-ports.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 import {
   heartbeat,
   introduce,
   lanes,
   PeerFixture,
   type PeerOptions,
-} from '../../../helpers/peer-fixture.ts';
-import { eventually } from '../../../helpers/real-clock.ts';
+} from '../../../support/peer-fixture.ts';
+import { eventually } from '../../../support/real-clock.ts';
 import { configWith } from '../fakes.ts';
 
 const host = '127.0.0.1';

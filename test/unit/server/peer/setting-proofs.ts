@@ -1,4 +1,4 @@
-// For settings.test.ts: the settings reach the peer port. What they do there is tried in secrets.test.ts and peer-binding.test.ts.
+// For settings.adapter.test.ts: the settings reach the peer port. What they do there is tried in secrets.test.ts and peer-binding.test.ts.
 
 import { expect } from 'vitest';
 import { trustOf } from '../../../../src/server/peer/index.ts';

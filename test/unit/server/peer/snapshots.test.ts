@@ -5,15 +5,15 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { encodeSnapshotMeta } from '../../../../src/raft/index.ts';
 import { FRAME, FrameParser, makeFrame } from '../../../../src/server/peer/frames.ts';
 import { encodeHello } from '../../../../src/server/peer/handshake.ts';
-import { untilStalled } from '../../../helpers/backpressure.ts';
+import { untilStalled } from '../../../support/backpressure.ts';
 import {
   introduce,
   META,
   PeerFixture,
   snapshotOf,
   type TestPeer,
-} from '../../../helpers/peer-fixture.ts';
-import { eventually } from '../../../helpers/real-clock.ts';
+} from '../../../support/peer-fixture.ts';
+import { eventually } from '../../../support/real-clock.ts';
 
 let fixture: PeerFixture;
 beforeEach(() => {

@@ -5,8 +5,8 @@ import { expect, it, onTestFinished } from 'vitest';
 import { Receiver, Sender } from '../../../../src/server/threads/channel.ts';
 import { type ToThread, WRITES } from '../../../../src/server/threads/messages.ts';
 import { RECORD_BYTES_MAX, Ring, ringMemory } from '../../../../src/server/threads/ring.ts';
-import { seededRandom } from '../../../helpers/scheduler-clock.ts';
-import { threadModule } from '../../../helpers/socket-thread.ts';
+import { seededRandom } from '../../../support/scheduler-clock.ts';
+import { threadModule } from '../../../support/socket-thread.ts';
 
 it('echoes every message in order, in bursts that overflow the ring and one by one', async () => {
   const program = `import { parentPort, workerData } from 'node:worker_threads';

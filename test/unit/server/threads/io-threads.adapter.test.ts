@@ -20,13 +20,13 @@ import {
   WriteGate,
 } from '../../../../src/server/threads/index.ts';
 import { STUCK_MS } from '../../../../src/server/threads/watchdog.ts';
-import { served, trustingThread } from '../../../helpers/guarded-callers.ts';
-import { ioThreads } from '../../../helpers/io-threads.ts';
-import { OPEN_EGRESS } from '../../../helpers/open-egress.ts';
-import { realClock, seededRandom } from '../../../helpers/scheduler-clock.ts';
-import { branchCall, callOnce } from '../../../helpers/scheduler-http.ts';
-import { IDENTITY, rawService, response, SCHEMES } from '../../../helpers/secure-callers.ts';
-import { SOCKET_THREAD } from '../../../helpers/socket-thread.ts';
+import { served, trustingThread } from '../../../support/guarded-callers.ts';
+import { ioThreads } from '../../../support/io-threads.ts';
+import { OPEN_EGRESS } from '../../../support/open-egress.ts';
+import { realClock, seededRandom } from '../../../support/scheduler-clock.ts';
+import { branchCall, callOnce } from '../../../support/scheduler-http.ts';
+import { IDENTITY, rawService, response, SCHEMES } from '../../../support/secure-callers.ts';
+import { SOCKET_THREAD } from '../../../support/socket-thread.ts';
 
 /** In a thread: while `isThrottled` is set, it stands still before it sends a request. */
 const HOLDABLE = `import { Socket } from 'node:net';

@@ -5,7 +5,7 @@ import {
   AccessTokens,
   type TokenRequest,
 } from '../../../../../src/shared/credentials/access-tokens.ts';
-import { REAL_CLOCK } from '../../../../helpers/real-clock.ts';
+import { REAL_CLOCK } from '../../../../support/real-clock.ts';
 import { RecordingLog } from '../../fakes.ts';
 
 function tokensWith(answer: (count: number) => object | Error) {

@@ -5,9 +5,9 @@ import { TLSSocket } from 'node:tls';
 import { ServerCredentials, status } from '@grpc/grpc-js';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { errorKindOf } from '../../../../../src/engine/descriptions/index.ts';
-import { answerOk, answerStatus, startGrpcService } from '../../../../helpers/grpc-service.ts';
-import { pemOf, served } from '../../../../helpers/guarded-callers.ts';
-import { IDENTITY } from '../../../../helpers/secure-callers.ts';
+import { answerOk, answerStatus, startGrpcService } from '../../../../support/grpc-service.ts';
+import { pemOf, served } from '../../../../support/guarded-callers.ts';
+import { IDENTITY } from '../../../../support/secure-callers.ts';
 import { callerWith, service, via } from './fixture.ts';
 
 const KEY = 'sk_live/0123456789+abc=';

@@ -17,10 +17,10 @@ import {
   ProtocolCaller,
   SigningKeys,
 } from '../../../../../src/server/participants/index.ts';
-import { THREADS_OF_CALLERS } from '../../../../helpers/chosen-threads.ts';
-import { policyWith, served, trustingThread } from '../../../../helpers/guarded-callers.ts';
-import { SeededRandom } from '../../../../helpers/raft-memory.ts';
-import { REAL_CLOCK } from '../../../../helpers/real-clock.ts';
+import { THREADS_OF_CALLERS } from '../../../../support/chosen-threads.ts';
+import { policyWith, served, trustingThread } from '../../../../support/guarded-callers.ts';
+import { SeededRandom } from '../../../../support/raft-memory.ts';
+import { REAL_CLOCK } from '../../../../support/real-clock.ts';
 import { RecordingLog } from '../../fakes.ts';
 
 type Contents = Readonly<Record<string, string | Uint8Array>>;

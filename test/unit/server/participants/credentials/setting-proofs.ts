@@ -1,4 +1,4 @@
-// For test/unit/server/settings.test.ts: the two files reach the calls of a whole node.
+// For test/unit/server/settings.adapter.test.ts: the two files reach the calls of a whole node.
 
 import { expect, onTestFinished } from 'vitest';
 import { generateKey } from '../../../../../src/shared/signature/keys.ts';

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { createLocalJWKSet, decodeProtectedHeader, type JSONWebKeySet, jwtVerify } from 'jose';
 import { expect, it, onTestFinished } from 'vitest';
 import { derivedKey, generateKey, parseKeys } from '../../../../../src/shared/signature/keys.ts';
-import { answerOk, startGrpcService } from '../../../../helpers/grpc-service.ts';
+import { answerOk, startGrpcService } from '../../../../support/grpc-service.ts';
 import { callerWith, service, via } from './fixture.ts';
 
 const fileOf = (...keys: object[]) => ({ 'keys.json': JSON.stringify({ keys }) });

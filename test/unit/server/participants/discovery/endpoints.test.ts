@@ -11,8 +11,8 @@ import {
   resolveTarget,
   srvServiceOf,
 } from '../../../../../src/server/participants/index.ts';
-import { ManualClock } from '../../../../helpers/manual-clock.ts';
-import { OPEN_EGRESS } from '../../../../helpers/open-egress.ts';
+import { ManualClock } from '../../../../support/manual-clock.ts';
+import { OPEN_EGRESS } from '../../../../support/open-egress.ts';
 
 function at(port: number, weight = 1, priority = 0): Instance {
   return { host: '127.0.0.1', name: 'pay.test', port, weight, priority };

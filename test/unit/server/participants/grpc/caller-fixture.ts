@@ -14,12 +14,12 @@ import {
   type GrpcAnswer,
   type GrpcTestService,
   startGrpcService,
-} from '../../../../helpers/grpc-service.ts';
-import { OPEN_EGRESS } from '../../../../helpers/open-egress.ts';
-import { seededRandom } from '../../../../helpers/scheduler-clock.ts';
-import { branchCall } from '../../../../helpers/scheduler-http.ts';
-import { SOCKET_THREAD } from '../../../../helpers/socket-thread.ts';
-import { turnClock } from '../../../../helpers/turn-clock.ts';
+} from '../../../../support/grpc-service.ts';
+import { OPEN_EGRESS } from '../../../../support/open-egress.ts';
+import { seededRandom } from '../../../../support/scheduler-clock.ts';
+import { branchCall } from '../../../../support/scheduler-http.ts';
+import { SOCKET_THREAD } from '../../../../support/socket-thread.ts';
+import { turnClock } from '../../../../support/turn-clock.ts';
 
 const services: GrpcTestService[] = [];
 const callers: GrpcCaller[] = [];

@@ -10,10 +10,10 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { encodeWorkflowData } from '../../../../../src/server/participants/grpc/messages.ts';
 import { metadataText, parseGrpcUrl } from '../../../../../src/server/participants/grpc/request.ts';
-import { answerOk, answerStatus } from '../../../../helpers/grpc-service.ts';
-import { OPEN_EGRESS } from '../../../../helpers/open-egress.ts';
-import { branchCall, callOnce, until } from '../../../../helpers/scheduler-http.ts';
-import { turnClock } from '../../../../helpers/turn-clock.ts';
+import { answerOk, answerStatus } from '../../../../support/grpc-service.ts';
+import { OPEN_EGRESS } from '../../../../support/open-egress.ts';
+import { branchCall, callOnce, until } from '../../../../support/scheduler-http.ts';
+import { turnClock } from '../../../../support/turn-clock.ts';
 import { caller, closeAfterEach, grpcCall, like, listen, service } from './caller-fixture.ts';
 
 closeAfterEach();

@@ -11,19 +11,19 @@ import {
   GrpcCaller,
   type ParticipantsConfig,
 } from '../../../../../src/server/participants/index.ts';
-import { startGrpcService } from '../../../../helpers/grpc-service.ts';
-import { ManualClock } from '../../../../helpers/manual-clock.ts';
-import { OPEN_EGRESS } from '../../../../helpers/open-egress.ts';
-import { callTo, closeAll, closing, ok, service } from '../../../../helpers/raw-grpc.ts';
-import { seededRandom } from '../../../../helpers/scheduler-clock.ts';
-import { callOnce, until } from '../../../../helpers/scheduler-http.ts';
-import { SOCKET_THREAD } from '../../../../helpers/socket-thread.ts';
+import { startGrpcService } from '../../../../support/grpc-service.ts';
+import { ManualClock } from '../../../../support/manual-clock.ts';
+import { OPEN_EGRESS } from '../../../../support/open-egress.ts';
+import { callTo, closeAll, closing, ok, service } from '../../../../support/raw-grpc.ts';
+import { seededRandom } from '../../../../support/scheduler-clock.ts';
+import { callOnce, until } from '../../../../support/scheduler-http.ts';
+import { SOCKET_THREAD } from '../../../../support/socket-thread.ts';
 
 afterEach(closeAll);
 
 const HOUR_MS = 3_600_000;
 const pem = (name: string): Buffer =>
-  readFileSync(new URL(`../../../../fixtures/tls/${name}`, import.meta.url));
+  readFileSync(new URL(`../../../../support/fixtures/tls/${name}`, import.meta.url));
 
 /** Its time passes only when the test says so. */
 function poolCaller(config: Partial<ParticipantsConfig> = {}, addresses = ['127.0.0.1']) {

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { grpcBranchHandler } from '../../../../../src/client/index.ts';
-import { callOnce } from '../../../../helpers/scheduler-http.ts';
+import { callOnce } from '../../../../support/scheduler-http.ts';
 import { caller, closeAfterEach, grpcCall, service } from './caller-fixture.ts';
 
 closeAfterEach();

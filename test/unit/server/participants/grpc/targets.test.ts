@@ -7,15 +7,15 @@ import { type AddressInfo, createServer as createTcpServer, type LookupFunction 
 import { fileURLToPath } from 'node:url';
 import { ServerCredentials } from '@grpc/grpc-js';
 import { describe, expect, it } from 'vitest';
-import { freePort } from '../../../../helpers/free-ports.ts';
+import { freePort } from '../../../../support/free-ports.ts';
 import {
   answerOk,
   type GrpcTestService,
   startGrpcService,
-} from '../../../../helpers/grpc-service.ts';
-import { OPEN_EGRESS } from '../../../../helpers/open-egress.ts';
-import { callOnce, until } from '../../../../helpers/scheduler-http.ts';
-import { turnClock } from '../../../../helpers/turn-clock.ts';
+} from '../../../../support/grpc-service.ts';
+import { OPEN_EGRESS } from '../../../../support/open-egress.ts';
+import { callOnce, until } from '../../../../support/scheduler-http.ts';
+import { turnClock } from '../../../../support/turn-clock.ts';
 import {
   caller,
   closeAfterEach,
@@ -266,7 +266,9 @@ describe('names', () => {
 
 describe('TLS', () => {
   const pem = (name: string): Buffer =>
-    readFileSync(fileURLToPath(new URL(`../../../../fixtures/tls/${name}`, import.meta.url)));
+    readFileSync(
+      fileURLToPath(new URL(`../../../../support/fixtures/tls/${name}`, import.meta.url)),
+    );
   const trustedCas = pem('authority.pem');
   const certificates = pem('client.pem');
   const privateKey = pem('client-key.pem');

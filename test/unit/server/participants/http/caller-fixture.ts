@@ -9,12 +9,12 @@ import {
   HttpCaller,
   type ParticipantsConfig,
 } from '../../../../../src/server/participants/index.ts';
-import { THREADS_OF_CALLERS } from '../../../../helpers/chosen-threads.ts';
-import { OPEN_EGRESS } from '../../../../helpers/open-egress.ts';
-import { seededRandom } from '../../../../helpers/scheduler-clock.ts';
-import { type Answer, startService, type TestService } from '../../../../helpers/scheduler-http.ts';
-import { SOCKET_THREAD } from '../../../../helpers/socket-thread.ts';
-import { turnClock } from '../../../../helpers/turn-clock.ts';
+import { THREADS_OF_CALLERS } from '../../../../support/chosen-threads.ts';
+import { OPEN_EGRESS } from '../../../../support/open-egress.ts';
+import { seededRandom } from '../../../../support/scheduler-clock.ts';
+import { type Answer, startService, type TestService } from '../../../../support/scheduler-http.ts';
+import { SOCKET_THREAD } from '../../../../support/socket-thread.ts';
+import { turnClock } from '../../../../support/turn-clock.ts';
 
 const services: TestService[] = [];
 const callers: HttpCaller[] = [];

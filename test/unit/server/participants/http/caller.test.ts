@@ -4,13 +4,13 @@ import { randomBytes } from 'node:crypto';
 import { brotliCompressSync, deflateSync, gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import type { CallOutcome, EgressPolicy } from '../../../../../src/engine/targets/index.ts';
-import { OPEN_EGRESS } from '../../../../helpers/open-egress.ts';
+import { OPEN_EGRESS } from '../../../../support/open-egress.ts';
 import {
   type Answer,
   branchCall,
   callOnce,
   startService,
-} from '../../../../helpers/scheduler-http.ts';
+} from '../../../../support/scheduler-http.ts';
 import { caller, closeAfterEach, ok, service } from './caller-fixture.ts';
 
 closeAfterEach();

@@ -4,9 +4,9 @@ import { describe, expect, it } from 'vitest';
 import { httpBranchError } from '../../../../../src/client/branches/branch-outcome.ts';
 import { classifyHttpResponse } from '../../../../../src/server/participants/http/form.ts';
 import { classifyJsonRpcResponse } from '../../../../../src/server/participants/http/json-rpc-caller.ts';
-import { callTo, closeAll, service } from '../../../../helpers/raw-grpc.ts';
-import { branchCall, callOnce } from '../../../../helpers/scheduler-http.ts';
-import { rawService, response, secureCallers } from '../../../../helpers/secure-callers.ts';
+import { callTo, closeAll, service } from '../../../../support/raw-grpc.ts';
+import { branchCall, callOnce } from '../../../../support/scheduler-http.ts';
+import { rawService, response, secureCallers } from '../../../../support/secure-callers.ts';
 
 const TLS_ERROR = 'TLS error: OPENSSL_internal:SSLV3_ALERT_HANDSHAKE_FAILURE';
 const CLIENT_ERRORS = { unknown: 'BranchError', failure: 'FailureError', ongoing: 'OngoingError' };

@@ -7,9 +7,9 @@ import { DEFAULT_PARTICIPANTS_CONFIG } from '../../../../../src/server/participa
 import { FairScheduler } from '../../../../../src/server/participants/fair-scheduler.ts';
 import { ConnectionBudget } from '../../../../../src/server/participants/http/connection-budget.ts';
 import { Http1Pool } from '../../../../../src/server/participants/http/http1-pool.ts';
-import { THREADS_OF_CALLERS } from '../../../../helpers/chosen-threads.ts';
-import { realClock } from '../../../../helpers/scheduler-clock.ts';
-import { until } from '../../../../helpers/scheduler-http.ts';
+import { THREADS_OF_CALLERS } from '../../../../support/chosen-threads.ts';
+import { realClock } from '../../../../support/scheduler-clock.ts';
+import { until } from '../../../../support/scheduler-http.ts';
 import {
   answering,
   Call,

@@ -15,15 +15,15 @@ import {
   HttpCaller,
   JsonRpcCaller,
 } from '../../../../../src/server/participants/index.ts';
-import { OPEN_EGRESS } from '../../../../helpers/open-egress.ts';
-import { realClock, seededRandom } from '../../../../helpers/scheduler-clock.ts';
+import { OPEN_EGRESS } from '../../../../support/open-egress.ts';
+import { realClock, seededRandom } from '../../../../support/scheduler-clock.ts';
 import {
   type Answer,
   branchCall,
   callOnce,
   startService,
   type TestService,
-} from '../../../../helpers/scheduler-http.ts';
+} from '../../../../support/scheduler-http.ts';
 
 const services: TestService[] = [];
 const callers: HttpCaller[] = [];

@@ -15,10 +15,10 @@ import { FairScheduler } from '../../../../../src/server/participants/fair-sched
 import { Http1Pool } from '../../../../../src/server/participants/http/http1-pool.ts';
 import type { HttpConnections } from '../../../../../src/server/participants/http/ports.ts';
 import { ThreadConnections } from '../../../../../src/server/participants/http/thread-connections.ts';
-import { THREADS_OF_CALLERS } from '../../../../helpers/chosen-threads.ts';
-import { realClock } from '../../../../helpers/scheduler-clock.ts';
-import { holdUp, until } from '../../../../helpers/scheduler-http.ts';
-import { SOCKET_THREAD } from '../../../../helpers/socket-thread.ts';
+import { THREADS_OF_CALLERS } from '../../../../support/chosen-threads.ts';
+import { realClock } from '../../../../support/scheduler-clock.ts';
+import { holdUp, until } from '../../../../support/scheduler-http.ts';
+import { SOCKET_THREAD } from '../../../../support/socket-thread.ts';
 import {
   answering,
   Call,
@@ -296,7 +296,9 @@ it('tells the calls of a service that dies one by one, and lets others go on in 
 
 it('sends the same to services with TLS', async () => {
   const pem = (name: string): Buffer =>
-    readFileSync(fileURLToPath(new URL(`../../../../fixtures/tls/${name}`, import.meta.url)));
+    readFileSync(
+      fileURLToPath(new URL(`../../../../support/fixtures/tls/${name}`, import.meta.url)),
+    );
   const bodies: string[] = [];
   const identity = { cert: pem('server.pem'), key: pem('server-key.pem') };
   const server = createSecureServer(identity, (request, response) => {

@@ -17,9 +17,9 @@ import type {
 } from '../../../../../src/server/participants/http/ports.ts';
 import { ReusePolicy } from '../../../../../src/server/participants/http/reuse-policy.ts';
 import { ThreadConnections } from '../../../../../src/server/participants/http/thread-connections.ts';
-import { THREADS_OF_CALLERS } from '../../../../helpers/chosen-threads.ts';
-import { realClock } from '../../../../helpers/scheduler-clock.ts';
-import { until } from '../../../../helpers/scheduler-http.ts';
+import { THREADS_OF_CALLERS } from '../../../../support/chosen-threads.ts';
+import { realClock } from '../../../../support/scheduler-clock.ts';
+import { until } from '../../../../support/scheduler-http.ts';
 
 export const OK = 'HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok';
 

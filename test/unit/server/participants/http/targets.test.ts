@@ -7,16 +7,16 @@ import { Worker } from 'node:worker_threads';
 import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../../../../src/base/ports.ts';
 import type { CallOutcome } from '../../../../../src/engine/targets/index.ts';
-import { freePort } from '../../../../helpers/free-ports.ts';
-import { OPEN_EGRESS } from '../../../../helpers/open-egress.ts';
+import { freePort } from '../../../../support/free-ports.ts';
+import { OPEN_EGRESS } from '../../../../support/open-egress.ts';
 import {
   type Answer,
   branchCall,
   callOnce,
   startService,
   until,
-} from '../../../../helpers/scheduler-http.ts';
-import { turnClock } from '../../../../helpers/turn-clock.ts';
+} from '../../../../support/scheduler-http.ts';
+import { turnClock } from '../../../../support/turn-clock.ts';
 import { caller, closeAfterEach, ok, service } from './caller-fixture.ts';
 
 closeAfterEach();

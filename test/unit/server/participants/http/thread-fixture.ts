@@ -8,12 +8,12 @@ import { fileURLToPath } from 'node:url';
 import { type Dispatcher, Pool } from 'undici';
 import { afterEach } from 'vitest';
 import { ThreadConnections } from '../../../../../src/server/participants/http/thread-connections.ts';
-import { realClock } from '../../../../helpers/scheduler-clock.ts';
-import { SOCKET_THREAD } from '../../../../helpers/socket-thread.ts';
+import { realClock } from '../../../../support/scheduler-clock.ts';
+import { SOCKET_THREAD } from '../../../../support/socket-thread.ts';
 
 export const fixture = (name: string): string =>
   readFileSync(
-    fileURLToPath(new URL(`../../../../fixtures/tls/${name}`, import.meta.url)),
+    fileURLToPath(new URL(`../../../../support/fixtures/tls/${name}`, import.meta.url)),
     'latin1',
   );
 export const IDENTITY = { cert: fixture('server.pem'), key: fixture('server-key.pem') };

@@ -8,7 +8,7 @@ import { expect, it, vi } from 'vitest';
 import type { ThreadConnections } from '../../../../../src/server/participants/http/thread-connections.ts';
 import { SocketThread, sharedNowMs } from '../../../../../src/server/threads/index.ts';
 import type { ConnectionMessage, ToThread } from '../../../../../src/server/threads/messages.ts';
-import { SOCKET_THREAD, threadModule } from '../../../../helpers/socket-thread.ts';
+import { SOCKET_THREAD, threadModule } from '../../../../support/socket-thread.ts';
 import {
   closeAfterEach,
   connectedTo,

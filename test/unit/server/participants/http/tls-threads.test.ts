@@ -3,8 +3,8 @@ import type { Worker } from 'node:worker_threads';
 import { expect, it } from 'vitest';
 import { ThreadConnections } from '../../../../../src/server/participants/http/thread-connections.ts';
 import { IDLE_EXIT_MS } from '../../../../../src/server/participants/http/tls-threads.ts';
-import { ManualClock } from '../../../../helpers/manual-clock.ts';
-import { SOCKET_THREAD } from '../../../../helpers/socket-thread.ts';
+import { ManualClock } from '../../../../support/manual-clock.ts';
+import { SOCKET_THREAD } from '../../../../support/socket-thread.ts';
 import {
   closeAfterEach,
   connectedTo,

@@ -1,0 +1,465 @@
+// The recorded data directories of all released versions open, say what they said then, and go on
+// (test/support/fixtures/record.ts makes them).
+
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { DtmClient } from '../../../../src/client/index.ts';
+import {
+  amendedWorkflow,
+  committedWorkflow,
+  continuedWorkflows,
+  pivotWorkflows,
+  recordedWorkflow,
+  stalledWorkflows,
+  timedWorkflows,
+} from '../../../support/fixtures/recorded-workflow.ts';
+import { listen } from '../../../support/frameworks.ts';
+import { v1At } from '../../../support/v1.ts';
+import type { BranchView, Client, QueryView, TransactionView } from '../lib/client.ts';
+import { openRecorded, VERSIONS, versionsFrom } from '../lib/recorded-data.ts';
+
+function rows(branches: readonly BranchView[]): readonly unknown[] {
+  return branches.map(({ branch_id, op, status, url, bin_data }) => {
+    return { branch_id, op, status, url, bin_data };
+  });
+}
+
+async function expectRecorded(
+  client: Client,
+  answers: ReadonlyMap<string, QueryView>,
+): Promise<void> {
+  for (const [gid, { transaction, branches }] of answers) {
+    const now = await client.query(gid);
+    if (transaction?.status === 'submitted') {
+      // Its next attempt may have been due since.
+      expect(now.transaction?.status, gid).toBe('submitted');
+      expect(rows(now.branches), gid).toEqual(rows(branches));
+    } else {
+      // Later versions tell more, and nothing else.
+      expect(now, gid).toMatchObject({ transaction, branches });
+    }
+  }
+}
+
+it('there are recorded versions', () => {
+  expect(VERSIONS).not.toEqual([]);
+});
+
+it('URLs that 0.7 cannot read are refused until the upgrade is finalized, also behind a prepare', async () => {
+  const { client } = await openRecorded('0.6.0');
+  const msg = (gid: string, action: string) => ({
+    gid,
+    trans_type: 'msg',
+    protocol: 'grpc',
+    steps: [{ action }],
+    payloads: [''],
+  });
+  const prepared = { ...msg('known', ''), query_prepared: '127.0.0.1:4/a.B/C' };
+  expect((await client.post('prepare', prepared)).status).toBe(200);
+  for (const action of ['dns:///127.0.0.1:4/a.B/C', '_a._tcp.localhost/a.B/C']) {
+    for (const gid of ['known', 'new']) {
+      expect(JSON.stringify(await client.post('submit', msg(gid, action)))).toContain(
+        'until the upgrade',
+      );
+    }
+  }
+});
+
+it('names, labels and options of steps are refused until the upgrade is finalized, also in a job', async () => {
+  const { client, node } = await openRecorded('0.13.0');
+  const v1 = v1At(node.node(1).url);
+  const plain = { gid: 'named', trans_type: 'saga', steps: [{}], payloads: [''] };
+  for (const more of [
+    { name: 'checkout' },
+    { steps: [{ headers: { a: 'b' } }] },
+    { branch_headers: { 'Assent-Options': '{"labels":{"a":"b"}}' } },
+  ]) {
+    for (const route of ['prepare', 'submit']) {
+      expect((await client.post(route, { ...plain, ...more })).text).toContain('cluster version 9');
+    }
+  }
+  expect((await client.query('named')).transaction).toBeNull();
+  await expect(v1('POST /v1/jobs', { action: 'retry', name: 'checkout' })).rejects.toThrow(
+    'cluster version 9',
+  );
+  await v1('POST /v1/upgrade/finalize');
+  expect((await client.post('submit', { ...plain, name: 'checkout' })).status).toBe(200);
+});
+
+it('a concurrency key is refused until the upgrade is finalized', async () => {
+  const { node } = await openRecorded('0.23.0');
+  const client = new DtmClient({ endpoints: [node.node(1).url] });
+  const submit = () => client.msg({ concurrencyKey: 'k' }).add({ action: '' }).submit();
+  await expect(submit()).rejects.toThrow('cluster version 15');
+  await v1At(node.node(1).url)('POST /v1/upgrade/finalize');
+  await submit();
+});
+
+it.each(versionsFrom('0.27.0'))(
+  'the waiters of version %s run when their kept key is released',
+  async (version) => {
+    const { node, client } = await openRecorded(version);
+    const release = { key: 'account:42', holder: 'holder' };
+    const v1 = v1At(node.node(1).url);
+    expect((await v1('POST /v1/concurrency-keys/{key}/release', release)).next).toBe('waiter-1');
+    await client.ended('waiter-2', 'succeed');
+  },
+);
+
+it('erasure is refused until the upgrade is finalized', async () => {
+  const { node } = await openRecorded('0.27.0');
+  const erase = () => v1At(node.node(1).url)('POST /v1/erasures', { gids: ['told-1'] });
+  await expect(erase()).rejects.toThrow('cluster version 16');
+  await v1At(node.node(1).url)('POST /v1/upgrade/finalize');
+  expect(await erase()).toMatchObject({ count: 1 });
+});
+
+it.each(versionsFrom('0.28.0'))(
+  'version %s keeps its schedule, its progress and its erasure',
+  async (version) => {
+    const { node, client } = await openRecorded(version);
+    const { url } = node.node(1);
+    const gid = await new DtmClient({ endpoints: [url] }).schedule('nightly').trigger();
+    await client.ended(gid, 'succeed');
+    const workflow = await fetch(`${url}/api/dtmsvr/queryWorkflow?gid=progress`);
+    expect(await workflow.json()).toMatchObject({
+      progress: { data: '{"stage":"paying"}', version: 1 },
+    });
+    expect(await client.query('erased')).toMatchObject({
+      transaction: { status: 'succeed', erased: true },
+      branches: [],
+    });
+  },
+);
+
+it.each(versionsFrom('1.0.0-rc.2'))('version %s remembers its triggers', async (version) => {
+  const { node } = await openRecorded(version);
+  const schedule = new DtmClient({ endpoints: [node.node(1).url] }).schedule('bonus');
+  await v1At(node.node(1).url)('POST /v1/upgrade/finalize');
+  const { events } = (await schedule.describe())!;
+  const first = events.findLast(({ outcome }) => outcome === 'started')!;
+  const gid = await schedule.trigger({ id: 'bonus-1' });
+  // The recorded ids expire too, unless the cluster takes the time since then for a jump of the clocks.
+  if (Date.now() - first.scheduledMs < 89 * 86_400_000) expect(gid).toBe(first.gid);
+  expect(await schedule.trigger({ id: 'bonus-1' })).toBe(gid);
+  // The services of 1.0.0-rc.2 read the time from the gid, even if their script declares it again.
+  const transaction = { trans_type: 'msg', steps: [{ action: '' }], payloads: [''] };
+  const declare = (more = {}) =>
+    v1At(node.node(1).url)('POST /v1/schedules/{id}', {
+      id: 'bonus',
+      everyMs: 3_600_000,
+      transaction: { ...transaction, ...more },
+    });
+  const derived = /^bonus@trigger-[\da-f]{24}$/;
+  await declare();
+  const next = await schedule.trigger({ id: 'bonus-10' });
+  expect(next).toMatch(version === '1.0.0-rc.2' ? /Z-t\d+$/ : derived);
+  await declare({ stable_gids: true });
+  expect(await schedule.trigger({ id: 'bonus-10' })).toBe(next);
+  expect(await schedule.trigger({ id: 'bonus-11' })).toMatch(derived);
+});
+
+it('a typed workflow is refused until the upgrade is finalized', async () => {
+  const { node } = await openRecorded('0.13.0');
+  const { worker, workflow } = workerAt(node.node(1).url);
+  await expect(worker.start(workflow, { cents: 1 })).rejects.toThrow('needs cluster version 9');
+});
+
+it.each(versionsFrom('0.14.0'))(
+  'the typed workflow of version %s is replayed to its end',
+  async (version) => {
+    const { node } = await openRecorded(version);
+    const { worker, workflow } = workerAt(node.node(1).url);
+    const handle = worker.handle(workflow, 'durable');
+    await handle.signal('approval', 'last');
+    expect(await handle.result()).toEqual([7, true, 'first', 'last']);
+  },
+);
+
+it.each(versionsFrom('0.15.0'))(
+  'the workflow of version %s whose compensation was added later is replayed to its end',
+  async (version) => {
+    const { node } = await openRecorded(version);
+    const workflow = amendedWorkflow('http://127.0.0.1:9', true);
+    const options = {
+      callback: 'http://127.0.0.1:9/',
+      workflows: [workflow],
+      verifyCallback: false,
+    };
+    const worker = new DtmClient({ endpoints: [node.node(1).url] }).worker(options);
+    const handle = worker.handle(workflow, 'amended');
+    await handle.signal('approval', 'last');
+    expect(await handle.result()).toBe('last');
+  },
+);
+
+it.each(versionsFrom('0.17.0'))(
+  'the open step of version %s has the idempotency key that its provider has seen',
+  async (version) => {
+    const { node } = await openRecorded(version);
+    const v1 = v1At(node.node(1).url);
+    const { labels } = await v1('GET /v1/transactions/{gid}', { gid: 'keyed-saga' });
+    const { summary } = await v1('POST /v1/transactions/{gid}/resolve-branch', {
+      gid: 'keyed',
+      branchId: 'fee',
+      op: 'action',
+      outcome: 'refused',
+      reason: 'declined',
+    });
+    expect(summary).toContain(`with the key ${labels['key']}, counts as refused`);
+  },
+);
+
+it.each(versionsFrom('0.17.0'))(
+  'the committed steps of version %s are replayed, and stand after a rollback',
+  async (version) => {
+    const { node } = await openRecorded(version);
+    const callback = 'http://127.0.0.1:9/';
+    const workflow = committedWorkflow('http://127.0.0.1:9');
+    const client = new DtmClient({ endpoints: [node.node(1).url] });
+    const worker = client.worker({ callback, workflows: [workflow], verifyCallback: false });
+    const handle = worker.handle(workflow, 'committed');
+    await handle.signal('approval', 'declined');
+    await expect(handle.result()).rejects.toMatchObject({
+      reason: 'declined',
+      committed: ['plain', 'keyed'],
+    });
+  },
+);
+
+it.each(versionsFrom('0.18.0'))(
+  'the second run of version %s is replayed, knows its signals, and ends with its children',
+  async (version) => {
+    const { node } = await openRecorded(version);
+    const { parent, workflows } = continuedWorkflows('http://127.0.0.1:9');
+    const client = new DtmClient({ endpoints: [node.node(1).url] });
+    const options = { callback: 'http://127.0.0.1:9/', workflows, verifyCallback: false };
+    const handle = client.worker(options).handle(parent, 'continued');
+    for (const id of ['first', 'second', 'last']) await handle.signal('note', id, { id });
+    expect(await handle.result()).toEqual(['first', 'second', true, [2, [4, 6]], 'last']);
+    for (const gid of ['continued~1', 'continued~2.one', 'continued~2.all:0~item-1'])
+      expect(await client.query(gid)).toMatchObject({ status: 'succeed' });
+  },
+);
+
+it.each(versionsFrom('1.0.0-rc.4'))(
+  'version %s lists its timeouts after a pivot and its lost runs, until they are settled',
+  async (version) => {
+    const { url } = (await openRecorded(version)).node.node(1);
+    const v1 = v1At(url);
+    const kinds = async () => (await v1('GET /v1/problems', {})).problems.map(({ kind }) => kind);
+    const listed = ['workflow_overdue', 'workflow_interrupted', 'schedule_dropped'];
+    await expect.poll(kinds).toEqual(expect.arrayContaining(listed));
+    const workflows = timedWorkflows('http://127.0.0.1:9');
+    const options = { callback: 'http://127.0.0.1:9', workflows, verifyCallback: false };
+    const worker = new DtmClient({ endpoints: [url] }).worker(options);
+    onTestFinished(() => worker.close());
+    const overdue = worker.handle(workflows[0]!, 'timed-tryCancel');
+    await overdue.signal('receipt', 'booked');
+    expect(await overdue.result()).toBe('booked');
+    await v1('POST /v1/transactions/{gid}/acknowledge', { gid: 'timed-cancel', reason: 'booked' });
+    await v1('POST /v1/schedules/{id}/acknowledge', { id: 'dropped' });
+    await expect
+      .poll(async () => (await kinds()).filter((one) => listed.includes(one)))
+      .toEqual([]);
+  },
+);
+
+it.each(versionsFrom('0.22.0'))(
+  'the cancellation of version %s awaits its pivot, whose success keeps the debit',
+  async (version) => {
+    const { node } = await openRecorded(version);
+    const client = new DtmClient({ endpoints: [node.node(1).url] });
+    const handle = client.workflow(pivotWorkflows('http://127.0.0.1:9').parent, 'pivot');
+    expect(await handle.cancel('again')).toEqual({ state: 'pending' });
+    await v1At(node.node(1).url)('POST /v1/transactions/{gid}/resolve-branch', {
+      gid: 'pivot~send',
+      branchId: 'payout',
+      op: 'action',
+      outcome: 'succeeded',
+      response: '{}',
+      reason: 'the bank has paid',
+    });
+    // Its end needs a replay, but nobody listens at its recorded callback URL.
+    await expect
+      .poll(() => handle.status(), { timeout: 30_000 })
+      .toMatchObject({
+        cancellation: 'too_late',
+        committed: ['debit', 'send'],
+        effects: [
+          { gid: 'pivot', step: 'debit', state: 'done' },
+          { gid: 'pivot~send', step: 'payout', state: 'done' },
+        ],
+      });
+    expect((await handle.status()).untakenSignals).toMatchObject([{ name: 'note', count: 1 }]);
+  },
+);
+
+it.each(versionsFrom('0.23.0'))(
+  'the stalled fan-out of version %s ends, and its unread signal stays reported',
+  async (version) => {
+    const { node, client: admin } = await openRecorded(version);
+    const { parent, item, workflows } = stalledWorkflows();
+    const client = new DtmClient({ endpoints: [node.node(1).url] });
+    const recorded = String((await admin.query('stalled')).transaction?.['query_prepared']);
+    const worker = client.worker({ callback: recorded, workflows, verifyCallback: false });
+    await worker.handle(item, 'stalled~2.all:0~item-0').signal('go', null);
+    const handle = worker.handle(parent, 'stalled');
+    // Nobody listens at the recorded callback URL, so the test makes the callbacks.
+    const resume = (gid: string, op: string) =>
+      worker.serveCallback({ gid, op, branch_id: '00', trans_type: 'workflow' });
+    const statusAfterCallbacks = async () => {
+      for (const at of [0, 1]) await resume(`stalled~2.all:${at}`, 'assent.fanOutIndependent');
+      await resume('stalled', 'stalled');
+      return await handle.status();
+    };
+    await expect
+      .poll(statusAfterCallbacks, { timeout: 30_000 })
+      .toMatchObject({ status: 'succeed', untakenSignals: [{ name: 'lost', count: 1 }] });
+    expect(await handle.result()).toEqual([5, 'none', 131_060]);
+  },
+);
+
+it('a pivot is refused until the upgrade is finalized', async () => {
+  const { client, node } = await openRecorded('0.18.0');
+  const steps = [{ action: 'http://127.0.0.1:9/payouts', pivot: true }];
+  const saga = { gid: 'pivot', trans_type: 'saga', steps, payloads: ['{}'] };
+  expect((await client.post('submit', saga)).text).toContain('needs cluster version 14');
+  expect((await client.query('pivot')).transaction).toBeNull();
+  await v1At(node.node(1).url)('POST /v1/upgrade/finalize');
+  expect((await client.post('submit', saga)).status).toBe(200);
+});
+
+it('a child or a repeatable signal is refused until the upgrade is finalized', async () => {
+  const { node } = await openRecorded('0.17.0');
+  const { parent, workflows } = continuedWorkflows('http://127.0.0.1:9');
+  const options = { callback: 'http://127.0.0.1:9/', workflows, verifyCallback: false };
+  const worker = new DtmClient({ endpoints: [node.node(1).url] }).worker(options);
+  await expect(worker.start(parent, [])).rejects.toThrow('needs cluster version 13');
+  await expect(worker.handle(parent, 'committed').signal('note', 'a')).rejects.toThrow(
+    'needs cluster version 13',
+  );
+});
+
+it('a step with an idempotency key is refused until the upgrade is finalized', async () => {
+  const { client } = await openRecorded('0.16.0');
+  const steps = [{ action: 'http://127.0.0.1:9/charges', idempotency: {} }];
+  const saga = { gid: 'keyed', trans_type: 'saga', steps, payloads: ['{}'] };
+  expect((await client.post('submit', saga)).text).toContain('needs cluster version 12');
+});
+
+it('outcomes and corrections of headers are refused until the upgrade is finalized', async () => {
+  const { client, node } = await openRecorded('0.16.0');
+  const v1 = v1At(node.node(1).url);
+  const gid = 'repaired';
+  const steps = [{ action: await listen((_request, response) => response.writeHead(503).end()) }];
+  const saga = { gid, trans_type: 'saga', steps, payloads: ['{}'] };
+  expect(await client.post('submit', saga)).toMatchObject({ status: 200 });
+  const edit = (dryRun: boolean) =>
+    v1('POST /v1/transactions/{gid}/edit-headers', {
+      gid,
+      headers: { a: 'b' },
+      reason: 'why',
+      dryRun,
+    });
+  const step = { gid, branchId: '01', op: 'action', reason: 'why' };
+  const resolve = (outcome: 'succeeded' | 'refused' | 'not-done', dryRun: boolean) =>
+    v1('POST /v1/transactions/{gid}/resolve-branch', { ...step, outcome, dryRun });
+  const listed = () => v1('GET /v1/transactions/{gid}/repairs', { gid });
+  for (const dryRun of [true, false]) {
+    await expect(edit(dryRun)).rejects.toThrow('needs cluster version 12');
+    for (const outcome of ['succeeded', 'refused', 'not-done'] as const)
+      await expect(resolve(outcome, dryRun)).rejects.toThrow('needs cluster version 12');
+  }
+  expect((await listed()).repairs).toEqual([]);
+  expect((await listed()).actions.map(({ action }) => action)).not.toContain('edit-headers');
+  await v1('POST /v1/upgrade/finalize');
+  expect((await listed()).actions).toContainEqual(
+    expect.objectContaining({ action: 'edit-headers', possible: true }),
+  );
+  expect(await edit(false)).toMatchObject({ changed: true });
+  expect(await resolve('succeeded', false)).toMatchObject({ changed: true });
+});
+
+/** Nobody listens at its URLs, so a repeated step would never end. */
+function workerAt(url: string) {
+  const workflow = recordedWorkflow('http://127.0.0.1:9');
+  const options = { callback: 'http://127.0.0.1:9/', workflows: [workflow], verifyCallback: false };
+  return { workflow, worker: new DtmClient({ endpoints: [url] }).worker(options) };
+}
+
+it('URLs that 0.12 cannot call are refused until the upgrade is finalized', async () => {
+  const { client } = await openRecorded('0.11.0');
+  const submit = async (action: string, protocol: string) => {
+    const saga = {
+      gid: protocol,
+      trans_type: 'saga',
+      protocol,
+      steps: [{ action }],
+      payloads: [''],
+    };
+    return JSON.stringify(await client.post('submit', saga));
+  };
+  for (const target of [
+    'direct:///127.0.0.1:4',
+    'consul://127.0.0.1:4/a',
+    'etcd:///127.0.0.1:4?key=a',
+  ])
+    expect(await submit(`${target}/a.B/C`, 'grpc')).toContain('until the upgrade');
+  expect(await submit('daprhttp://127.0.0.1:4/a/b', 'http')).toContain('until the upgrade');
+  expect(await submit('etcd://127.0.0.1:4/a/a.B/C', 'grpc')).toContain('SUCCESS');
+});
+
+describe.each(VERSIONS)('the data directory of version %s', (version) => {
+  it('opens, and every member, document, transaction and branch is as it was', async () => {
+    const { node, client, answers, members, documents } = await openRecorded(version);
+    for (const [path, said] of Object.entries(documents)) {
+      const now: unknown = await (await fetch(`${node.node(1).url}/v1/${path}`)).json();
+      expect(now, path).toMatchObject(said as object);
+    }
+    expect(await (await fetch(`${node.node(1).url}/v1/members`)).json()).toMatchObject(members);
+    expect(answers.size).toBeGreaterThanOrEqual(50);
+    const statuses = new Set([...answers.values()].map(({ transaction }) => transaction?.status));
+    expect([...statuses].sort()).toEqual(['failed', 'prepared', 'submitted', 'succeed']);
+    await expectRecorded(client, answers);
+  });
+
+  if (!versionsFrom('0.0.0').includes(version)) return;
+  it('is worked on where it was left', async () => {
+    const { node, client, answers } = await openRecorded(version);
+    const of = (status: string): readonly TransactionView[] =>
+      [...answers.values()].flatMap(({ transaction }) =>
+        transaction?.status === status ? [transaction] : [],
+      );
+    const touched = new Map(answers);
+
+    for (const { gid, trans_type, steps, payloads } of of('prepared')) {
+      const reply = await client.post('submit', { gid, trans_type, steps, payloads });
+      expect([gid, reply.status]).toEqual([gid, 200]);
+      await client.ended(gid, 'succeed');
+      touched.delete(gid);
+    }
+    for (const { gid } of of('submitted')) {
+      expect((await client.post('forceStop', { gid })).status).toBe(200);
+      await client.ended(gid, 'failed');
+      touched.delete(gid);
+    }
+    for (const { gid, trans_type, steps, payloads } of of('succeed')) {
+      // A repeat of what was decided long ago (P6).
+      const reply = await client.post('submit', { gid, trans_type, steps, payloads });
+      expect([gid, reply.status]).toEqual([gid, 200]);
+    }
+    const fresh = { gid: 'fresh', trans_type: 'saga', steps: [{ action: '', compensate: '' }] };
+    const reply = await client.post('submit', { ...fresh, payloads: ['{}'], wait_result: true });
+    expect(reply.status).toBe(200);
+
+    await node.stop(1);
+    await node.startAll();
+    await expectRecorded(client, touched);
+    for (const { gid } of of('prepared')) {
+      expect((await client.transaction(gid)).status).toBe('succeed');
+    }
+    for (const { gid } of of('submitted')) {
+      expect((await client.transaction(gid)).status).toBe('failed');
+    }
+  });
+});

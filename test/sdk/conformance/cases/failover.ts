@@ -1,0 +1,214 @@
+// Every pattern, while nodes fail and their responses are lost (docs/client.md, "Failover").
+
+import { expect } from 'vitest';
+import { LocalCluster } from '../../../support/local-cluster.ts';
+import type { Statement } from '../language.ts';
+import type { App } from '../lib/app.ts';
+import { RESET, refusingAddress } from '../lib/http.ts';
+import { gate } from '../lib/participants.ts';
+import {
+  type Case,
+  type Cases,
+  GO,
+  returns,
+  type Stage,
+  variable,
+  workflow,
+} from '../lib/stage.ts';
+
+type Endpoints = (s: Stage) => Promise<readonly string[]>;
+
+const FAULTS: Readonly<Record<string, Endpoints>> = {
+  'the first nodes are down or have no leader': async (s) => [
+    await refusingAddress(),
+    ...(await Promise.all([503, 502, 429].map((status) => s.proxy(async () => ({ status }))))),
+    s.node.origin,
+  ],
+  'the first response to every request is lost': async (s) => {
+    const seen = new Set<string>();
+    const lossy = (): Promise<string> =>
+      s.proxy(async ({ target, text }, forward) => {
+        const isNew = seen.size < seen.add(target + text).size;
+        const response = await forward();
+        return isNew ? RESET : response;
+      });
+    return [await lossy(), await lossy()];
+  },
+};
+
+const PATTERNS: Readonly<
+  Record<string, (s: Stage, endpoints: readonly string[]) => Promise<void>>
+> = {
+  async 'a saga'(s, endpoints) {
+    const app = await s.app([], { endpoints });
+    expect(
+      await app.do('saga', { gid: s.gid, run: true, steps: [s.sagaStep('out'), s.sagaStep('in')] }),
+    ).toMatchObject({ status: 'succeeded' });
+    expect(s.services.trace).toEqual(['out', 'in']);
+  },
+  async 'a saga that is awaited'(s, endpoints) {
+    const app = await s.app([], { endpoints });
+    await app.do('saga', { gid: s.gid, waitResult: true, steps: [s.sagaStep('out')] });
+    expect(s.services.trace).toEqual(['out']);
+  },
+  async 'a TCC'(s, endpoints) {
+    const app = await s.app([], { endpoints });
+    await app.do('tcc', {
+      gid: s.gid,
+      waitResult: true,
+      branches: [s.tccBranch('out'), s.tccBranch('in')],
+    });
+    expect(s.services.trace).toEqual(['try-out', 'try-in', 'confirm-in', 'confirm-out']);
+  },
+  async 'a message'(s, endpoints) {
+    const database = await s.world.database();
+    const app = await s.app([], { endpoints, database: database.url });
+    await app.do('message', {
+      gid: s.gid,
+      checkBack: app.url('check-back'),
+      steps: [{ action: s.services.url('in'), payload: {} }],
+    });
+    expect(await s.end()).toBe('succeed');
+    expect(s.services.trace).toEqual(['handler', 'in']);
+  },
+  async 'a workflow'(s, endpoints) {
+    const plan = (name: string): Statement => ({ do: 'wait', name, signal: 'plan' });
+    const first = [
+      s.call('charge'),
+      { do: 'child', name: 'ship', workflow: 'shipping' },
+      { do: 'continueAsNew', value: 2 },
+    ] as const;
+    const main = workflow(
+      [
+        { do: 'if', value: variable('input'), equals: 1, yes: first },
+        s.code('mail'),
+        GO,
+        plan('a'),
+        plan('b'),
+        returns('a', 'b'),
+      ],
+      { signals: { plan: { repeatable: true } } },
+    );
+    const run = await s.start(
+      await s.app([main, workflow([s.call('label')], { name: 'shipping' })], { endpoints }),
+    );
+    await run.waiting();
+    await run.signal('plan', 'basic');
+    await run.signal('plan', 'pro');
+    await run.signal('go', 1, { viaWorker: true });
+    expect(await run.result()).toEqual(['basic', 'pro']);
+    expect(s.services.trace).toEqual(['charge', 'label', 'mail']);
+  },
+};
+
+const EACH_FAULT = Object.entries(FAULTS).flatMap(([fault, endpointsOf]) =>
+  Object.entries(PATTERNS).map(([pattern, run]): [string, Case] => [
+    `${pattern} runs once when ${fault}`,
+    async (s) => run(s, await endpointsOf(s)),
+  ]),
+);
+
+function submit(s: Stage, app: App) {
+  return app.problem('saga', { gid: s.gid, steps: [s.sagaStep('out')] });
+}
+
+export const FAILOVER: Cases = {
+  async 'all patterns end after a kill of the leader of three nodes'(s) {
+    const cluster = await LocalCluster.create({ nodes: 3 });
+    s.defer(() => cluster.destroy());
+    await cluster.startAll();
+    const leader = await cluster.leader();
+    const endpoints = [...new Set([leader, ...cluster.nodes])].map(({ url }) => url);
+    const database = await s.world.database();
+    const app = await s.app([workflow([s.call('reserve'), s.call('charge'), s.call('ship')])], {
+      endpoints,
+      database: database.url,
+    });
+    const names = ['out', 'try-a', 'handler', 'charge'];
+    const { held, open } = gate();
+    for (const name of names) s.services.on(name, held);
+    const options = (pattern: string) => ({
+      gid: `${s.gid}-${pattern}`,
+      retryIntervalMs: 1_000,
+      timeoutMs: 600_000,
+    });
+    const all = Promise.all([
+      app.do('saga', {
+        ...options('saga'),
+        run: true,
+        steps: [s.sagaStep('out'), s.sagaStep('in')],
+      }),
+      app.do('tcc', { ...options('tcc'), branches: [s.tccBranch('a'), s.tccBranch('b')] }),
+      app.do('message', {
+        ...options('message'),
+        checkBack: app.url('check-back'),
+        steps: [{ action: s.services.url('deliver'), payload: {} }],
+      }),
+      s.start(app).then((run) => run.result()),
+    ]);
+    await Promise.race([all, Promise.all(names.map((name) => s.services.called(name)))]);
+    cluster.signal(leader.id, 'SIGKILL');
+    open();
+    expect((await all)[0]).toMatchObject({ status: 'succeeded' });
+    await Promise.all([s.services.called('confirm-a'), s.services.called('deliver')]);
+    expect([...new Set(s.services.trace)].sort()).toEqual([
+      'charge',
+      'confirm-a',
+      'confirm-b',
+      'deliver',
+      'handler',
+      'in',
+      'out',
+      'reserve',
+      'ship',
+      'try-a',
+      'try-b',
+    ]);
+    for (const name of ['reserve', 'try-a', 'try-b', 'handler'])
+      expect(s.services.to(name)).toHaveLength(1);
+  },
+
+  ...Object.fromEntries(EACH_FAULT),
+
+  async 'a request that no node has got did nothing'(s) {
+    const app = await s.app([], { endpoints: [await refusingAddress()], totalTimeoutMs: 3_000 });
+    expect(await submit(s, app)).toMatchObject({ kind: 'unavailable', isOutcomeUnknown: false });
+  },
+
+  async 'a request whose response is lost has an unknown outcome, whatever comes after'(s) {
+    let requests = 0;
+    const lossy = await s.proxy(async (_request, forward) => {
+      requests += 1;
+      return requests === 1 ? forward().then(() => RESET) : { status: 429 };
+    });
+    const app = await s.app([], { endpoints: [lossy], totalTimeoutMs: 5_000 });
+    expect(await submit(s, app)).toMatchObject({ kind: 'unavailable', isOutcomeUnknown: true });
+  },
+
+  async 'a request that the cluster rejects is not sent again'(s) {
+    let requests = 0;
+    const counting = await s.proxy((_request, forward) => {
+      requests += 1;
+      return forward();
+    });
+    const app = await s.app([], { endpoints: [counting] });
+    const problem = await app.problem('message', {
+      gid: s.gid,
+      steps: [{ action: 'topic://nobody-listens', payload: {} }],
+    });
+    expect(problem).toMatchObject({ kind: 'invalidRequest', isOutcomeUnknown: false });
+    expect(requests).toBe(1);
+  },
+
+  async 'a 200 from something that is no node is no success'(s) {
+    const page = await s.proxy(async () => ({ body: '<html>Please log in</html>' }));
+    const app = await s.app([workflow([s.call('charge')])], {
+      endpoints: [page],
+      totalTimeoutMs: 3_000,
+    });
+    await submit(s, app);
+    await app.problem('tcc', { gid: s.gid, branches: [s.tccBranch('a')] });
+    await app.problem('start', { workflow: 'main', gid: s.gid, input: 1 });
+    expect(s.services.trace).toEqual([]);
+  },
+};

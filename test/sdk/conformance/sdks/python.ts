@@ -1,0 +1,73 @@
+// The Python SDK. Its test service is in sdk/python/tests/conformance.
+
+import { cpSync, mkdtempSync, writeFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import { PYTHON, PYTHON_SDK } from '../../../support/python.ts';
+import type { Bug } from '../bugs.ts';
+import { type Edit, edited } from '../lib/sdks.ts';
+import type { Command } from '../lib/service.ts';
+import type { SdkEntry } from './entry.ts';
+
+const SOURCE = 'sdk/python/src';
+
+async function build(folder: string, edit?: Edit): Promise<Command> {
+  const own = mkdtempSync(join(folder, 'python-'));
+  const filter = (path: string) => !path.endsWith('__pycache__');
+  cpSync(join(PYTHON_SDK, 'src'), own, { recursive: true, filter });
+  if (edit !== undefined) writeFileSync(join(own, relative(SOURCE, edit.file)), edited(edit));
+  return ['env', `PYTHONPATH=${own}`, PYTHON, join(PYTHON_SDK, 'tests/conformance/service.py')];
+}
+
+const BUGS: readonly Bug[] = [
+  {
+    what: 'a compensation runs without its action',
+    file: `${SOURCE}/assent/_barrier.py`,
+    from: 'ID, branch.op) is None',
+    to: 'ID, branch.op) is None and False',
+    caughtBy: 'barriers: an empty compensation and the action after it do nothing',
+    symptom: /\[ 'compensate' \] to deeply equal \[\]/,
+  },
+  {
+    what: 'a refusal is not stored, so a delayed attempt takes effect',
+    file: `${SOURCE}/assent/_branch.py`,
+    from: 'return is_step or self.is_pivot or self.op == "try"',
+    to: 'return False',
+    caughtBy: "barriers: a pivot's refusal also refuses a delayed attempt",
+    symptom: /status: 409/,
+  },
+  {
+    what: "a signature's digest is not compared with the body",
+    file: `${SOURCE}/assent/_http.py`,
+    from: 'self.signed.body_digest != digest_of(body)',
+    to: 'False',
+    caughtBy: 'signatures: another body is rejected',
+    symptom: /expected 200 to be 401/,
+  },
+  {
+    what: 'a later rejection hides an attempt whose response was lost',
+    file: `${SOURCE}/assent/_cluster.py`,
+    from: 'is_unknown |= error.is_unknown',
+    to: 'is_unknown = error.is_unknown',
+    caughtBy:
+      'failover: a request whose response is lost has an unknown outcome, whatever comes after',
+    symptom: /to match object \{ kind: 'unavailable'/,
+  },
+  {
+    what: 'a TCC is confirmed although a try has failed',
+    file: `${SOURCE}/assent/_tcc.py`,
+    from: 'return self._succeeded == self._started',
+    to: 'return True',
+    caughtBy: 'patterns: a TCC is cancelled although its function ignores a failed try',
+    symptom: /the response to tcc/,
+  },
+  {
+    what: 'a workflow whose steps stand counts as rolled back',
+    file: `${SOURCE}/assent/_handle.py`,
+    from: 'why.get("outcome") == "none"',
+    to: 'True',
+    caughtBy: 'function: a handler refuses with a failed workflow only if nothing of it stands',
+    symptom: /status: 500/,
+  },
+];
+
+export const PYTHON_ENTRY: SdkEntry = { isThin: true, build, bugs: BUGS };

@@ -1,0 +1,223 @@
+// One deployment: a client, a worker and the handlers.
+
+import {
+  type Branch,
+  branchHandler,
+  DtmClient,
+  type ExpressMiddleware,
+  expressMiddleware,
+  FailureError,
+  type SignatureOptions,
+  typed,
+  type Worker,
+  type WorkflowHandle,
+} from '../../../../src/client/index.ts';
+import type { Commands, Deployment, Status } from '../language.ts';
+import { CHECKED } from './checked.ts';
+import { runCode } from './code.ts';
+import { type Connection, type Database, openDatabase } from './database.ts';
+import { defined } from './defined.ts';
+import { type Workflows, workflowNamed, workflowsOf } from './interpreter.ts';
+import { concurrencyOf, message, operateSchedule, saga, tcc } from './patterns.ts';
+
+type Handlers = {
+  readonly [Name in Exclude<keyof Commands, 'deploy' | 'close'>]: (
+    given: Commands[Name],
+  ) => Promise<unknown>;
+};
+
+function signatureOf(given: NonNullable<Deployment['signature']>): SignatureOptions {
+  const workers = Object.entries(given.workerKeysFiles ?? {}).map(
+    ([name, file]) => [name, { file }] as const,
+  );
+  return {
+    audience: given.audience,
+    callers: given.callers ?? 'any',
+    keys: { file: given.keysFile },
+    workerKeys: Object.fromEntries(workers),
+  };
+}
+
+export class App {
+  readonly routes: ExpressMiddleware;
+  readonly #handlerUrl: string;
+  readonly #client: DtmClient;
+  readonly #workflows: Workflows;
+  readonly #worker: Worker;
+  readonly #database: Database;
+
+  readonly commands: Handlers = {
+    shutdown: () => this.#worker.close(),
+    verify: () => this.#worker.verify(),
+    start: async (given) => {
+      const { workflow: name, input, gid, labels, callback } = given;
+      const [workflow, options] = [
+        workflowNamed(name, this.#workflows),
+        defined({ gid, labels, ...concurrencyOf(given) }),
+      ];
+      if (callback === undefined) await this.#worker.start(workflow, input, options);
+      else await this.#client.startWorkflow(workflow, input, { ...options, callback });
+    },
+    signal: (given) =>
+      this.#handle(given).signal(
+        given.signal,
+        given.data,
+        defined({ key: given.key, id: given.id }),
+      ),
+    signalWithStart: async (given) => {
+      const { input, signal, data, gid, id, callback } = given;
+      const workflow = workflowNamed(given.workflow, this.#workflows);
+      const options = defined({ gid, id, ...concurrencyOf(given) });
+      if (callback === undefined)
+        await this.#worker.signalWithStart(workflow, input, signal, data, options);
+      else
+        await this.#client.signalWithStart(workflow, input, signal, data, { ...options, callback });
+    },
+    progress: (given) =>
+      given.equals === undefined
+        ? this.#handle(given).progress()
+        : this.#handle(given).waitForProgress((value) => value === given.equals),
+    schedule: async (given) => {
+      const { id, input, cron, timeZone, everyMs: every, overlap, paused } = given;
+      const options = defined({
+        id,
+        cron,
+        timeZone,
+        every,
+        overlap,
+        paused,
+        ...concurrencyOf(given),
+      });
+      await this.#worker.schedule(workflowNamed(given.workflow, this.#workflows), input, options);
+    },
+    operateSchedule: (given) => operateSchedule(this.#client, given),
+    tryCancel: async (given) => (await this.#handle(given).tryCancel(given.reason)).state,
+    cancel: async (given) => (await this.#handle(given).cancel(given.reason)).state,
+    status: async (given): Promise<Status> => {
+      const {
+        status,
+        waitingFor = '',
+        error = '',
+        committed = [],
+        generation = 1,
+        untakenSignals = [],
+        activity = '',
+        pending = [],
+        cancelled = false,
+      } = await this.#handle(given).status();
+      const work = pending.map(({ until, ...one }) => ({
+        gid: '',
+        attempts: 0,
+        error: '',
+        ...one,
+        untilMs: until?.getTime() ?? 0,
+      }));
+      return {
+        status,
+        waitingFor,
+        error,
+        committed,
+        generation,
+        untakenSignals,
+        activity,
+        pending: work,
+        cancelled,
+      };
+    },
+    result: (given) => this.#handle(given).result(),
+    replay: async ({ workflows, gids }) => {
+      const report = await this.#client.replayWorkflows([...workflowsOf(workflows).values()], {
+        gids,
+      });
+      return report.findings.map(({ gid }) => gid);
+    },
+    saga: (given) => saga(this.#client, given),
+    tcc: (given) => tcc(this.#client, given),
+    message: (given) =>
+      message(this.#client, given, (branch) =>
+        this.#database.barrier.call(branch, this.#business(branch, null)),
+      ),
+  };
+
+  constructor(deployment: Deployment) {
+    const { endpoints, callback, totalTimeoutMs, signingKeysFile: file, signature } = deployment;
+    const signingKeys = file === undefined ? undefined : { file };
+    this.#handlerUrl = deployment.handlerUrl;
+    this.#client = new DtmClient(defined({ endpoints, totalTimeoutMs, signingKeys }));
+    this.#workflows = workflowsOf(deployment.workflows);
+    this.#worker = this.#client.worker({
+      callback,
+      workflows: [...this.#workflows.values()],
+      verifyCallback: false,
+      onError: (error, gid) => console.error(`${gid}: ${String(error)}`),
+    });
+    this.#database = openDatabase(deployment.database);
+    const { barrier } = this.#database;
+    const routes = {
+      '/callback': this.#worker,
+      '/plain': branchHandler((branch, payload) => runCode(this.#handlerUrl, branch, payload)),
+      '/checked': branchHandler(CHECKED, (branch, payload) =>
+        runCode(this.#handlerUrl, branch, payload),
+      ),
+      '/result': branchHandler(typed<Commands['result']>(), (_branch, given) =>
+        this.#handle(given).result(),
+      ),
+      '/call': branchHandler(async (branch, payload) => {
+        await barrier.call(branch, this.#business(branch, payload));
+      }),
+      '/remember': branchHandler((branch, payload) =>
+        barrier.remember(branch, this.#business(branch, payload)),
+      ),
+      '/undo': branchHandler(async (branch) => {
+        await barrier.undo(branch, (connection, result) =>
+          this.#business(branch, result)(connection),
+        );
+      }),
+      '/fallback': branchHandler(typed<{ declare?: boolean }>(), async (branch, payload) => {
+        try {
+          await barrier.call(branch, this.#business(branch, payload));
+        } catch (error) {
+          if (!(error instanceof FailureError)) throw error;
+          if (payload.declare === true) await branch.declareFallback();
+          await runCode(this.#handlerUrl, branch, 'fallback');
+        }
+      }),
+      '/message': branchHandler(
+        typed<{ action: string; checkBack: string }>(),
+        async (branch, { action, checkBack }) => {
+          await this.#client
+            .msg({ gid: branch.deriveGid('message') })
+            .add({ action, payload: {} })
+            .doAndSubmitWithin(branch, checkBack, () =>
+              barrier.call(branch, this.#business(branch, null)),
+            );
+        },
+      ),
+      '/check-back': branchHandler((branch) => barrier.queryPrepared(branch)),
+    };
+    this.routes = expressMiddleware(routes, signature && { signature: signatureOf(signature) });
+  }
+
+  async close(): Promise<void> {
+    await this.#worker.close();
+    await this.#database.close();
+  }
+
+  #handle({
+    workflow: name,
+    gid,
+    viaWorker,
+  }: Commands['status'] & { viaWorker?: boolean }): WorkflowHandle {
+    const workflow = workflowNamed(name, this.#workflows);
+    return viaWorker === true
+      ? this.#worker.handle(workflow, gid)
+      : this.#client.workflow(workflow, gid);
+  }
+
+  #business(branch: Branch, argument: unknown) {
+    return async (connection: Connection): Promise<unknown> => {
+      await this.#database.noteEffect(connection, branch);
+      return runCode(this.#handlerUrl, branch, argument);
+    };
+  }
+}

@@ -1,0 +1,54 @@
+// Tests sdk/java on Spring Boot 3 and 4, and follows its README. Needs a build, Maven and the databases.
+//
+// Arguments go to one `mvn test`, and leave out the rest: `npm run test:java-sdk -- -pl core`.
+// `--short` runs offline: the host application, and the tests that need no database.
+// With ASSENT_RELEASE=VERSION, it runs that release's host application and README on this SDK.
+
+import { join } from 'node:path';
+import { startMariaDb, startMySql, startPostgreSql } from '../databases/index.ts';
+import type { Stops } from './go-sdk/fixtures.ts';
+import { followReadme } from './java-sdk/readme.ts';
+import { readmeOf, sdkWithHostOf } from './java-sdk/release.ts';
+import { run } from './java-sdk/run.ts';
+
+const ROOT = join(import.meta.dirname, '../../..');
+const DATABASES = { POSTGRESQL: startPostgreSql, MARIADB: startMariaDb, MYSQL: startMySql };
+
+const SHORT = ['-o', '-Dtest=*Test,!bank.*Test,!wiring.*Test,!JdbcBarrierTest*'];
+
+const HOST_ONLY = ['-Dtest=host.*Test', '-Dsurefire.failIfNoSpecifiedTests=false'];
+
+const release = process.env['ASSENT_RELEASE'];
+const isShort = process.argv.includes('--short');
+const given = isShort ? SHORT : process.argv.slice(2);
+const stops: Stops = [];
+try {
+  const env: NodeJS.ProcessEnv = {
+    ...process.env,
+    ASSENT_NODE: join(ROOT, 'dist/server/assent-node.cjs'),
+  };
+  for (const [name, start] of Object.entries(
+    isShort || release !== undefined ? { POSTGRESQL: startPostgreSql } : DATABASES,
+  )) {
+    const server = await start();
+    if (server.kind === 'skipped') throw new Error(server.reason);
+    stops.push(() => server.stop());
+    env[`ASSENT_TEST_${name}`] = server.url;
+  }
+  const onBoot4 = [
+    '-Pboot4',
+    '-Dtest=bank.*Test,host.*Test,wiring.*Test,assent.spring.*Test',
+    '-Dsurefire.failIfNoSpecifiedTests=false',
+  ];
+  if (release === undefined) {
+    for (const args of given.length > 0 ? [given] : [[], onBoot4])
+      await run('mvn', ['-B', '-ntp', 'test', ...args], { cwd: join(ROOT, 'sdk/java'), env });
+    if (given.length === 0) await followReadme(stops);
+  } else {
+    const cwd = sdkWithHostOf(release, stops);
+    await run('mvn', ['-B', '-ntp', 'test', ...HOST_ONLY], { cwd, env });
+    await followReadme(stops, readmeOf(release));
+  }
+} finally {
+  for (const stop of stops.reverse()) await stop();
+}

@@ -1,0 +1,166 @@
+// A two-phase message uses the connection that its request holds, so it cannot exhaust the pool.
+
+import { randomUUID } from 'node:crypto';
+import { Kysely, PostgresDialect, sql } from 'kysely';
+import { createPool, type PoolConnection } from 'mysql2/promise';
+import pg from 'pg';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import {
+  Branch,
+  FailureError,
+  kyselyBarrier,
+  mysqlBarrier,
+  postgresBarrier,
+} from '../../../src/client/index.ts';
+import { startCluster } from '../../../src/testing/index.ts';
+import { type SqlServer, startMariaDb, startPostgreSql } from '../databases/index.ts';
+import { type Ledger, openLedger } from '../databases/lib/ledger.ts';
+
+const CONNECTIONS = 2;
+const DEBIT = 'UPDATE account SET balance = balance - 1';
+
+type Query = (text: string) => Promise<unknown>;
+interface Held {
+  readonly query: Query;
+  call(branch: Branch, work: (query: Query) => Promise<unknown>): Promise<unknown>;
+}
+interface Pool {
+  /** Holds a connection for the request, as a middleware does. */
+  hold(request: (held: Held) => Promise<unknown>): Promise<unknown>;
+  end(): Promise<void>;
+}
+
+function openPg({ url }: SqlServer): Pool {
+  const pool = new pg.Pool({ connectionString: url, max: CONNECTIONS });
+  return {
+    async hold(request) {
+      const client = await pool.connect();
+      const barrier = postgresBarrier<pg.PoolClient>(client);
+      return await request({
+        query: (text) => client.query(text),
+        call: (branch, work) => barrier.call(branch, (own) => work((text) => own.query(text))),
+      }).finally(() => client.release());
+    },
+    end: () => pool.end(),
+  };
+}
+
+function openMysql({ url }: SqlServer): Pool {
+  const pool = createPool({ uri: url, connectionLimit: CONNECTIONS });
+  return {
+    async hold(request) {
+      const connection = await pool.getConnection();
+      const barrier = mysqlBarrier<PoolConnection>(connection);
+      return await request({
+        query: (text) => connection.query(text),
+        call: (branch, work) => barrier.call(branch, (own) => work((text) => own.query(text))),
+      }).finally(() => connection.release());
+    },
+    end: () => pool.end(),
+  };
+}
+
+function openKysely({ url }: SqlServer): Pool {
+  const pool = new pg.Pool({ connectionString: url, max: CONNECTIONS });
+  const db = new Kysely<object>({ dialect: new PostgresDialect({ pool }) });
+  return {
+    hold: (request) =>
+      db.connection().execute((held) =>
+        request({
+          query: (text) => sql.raw(text).execute(held),
+          call: (branch, work) =>
+            kyselyBarrier(held).call(branch, (trx) => work((text) => sql.raw(text).execute(trx))),
+        }),
+      ),
+    end: () => db.destroy(),
+  };
+}
+
+describe.each([
+  ['PostgreSQL', startPostgreSql, openPg, { pg: openPg, Kysely: openKysely }],
+  ['MariaDB', startMariaDb, openMysql, { mysql2: openMysql }],
+])('on %s', (database, start, openDriver, libraries) => {
+  let server: SqlServer;
+  let ledger: Ledger;
+
+  beforeAll(async () => {
+    const started = await start();
+    if (started.kind === 'skipped') throw new Error(started.reason);
+    server = started;
+    ledger = await openLedger(server, 1);
+  });
+  afterAll(() => ledger.close().then(() => server.stop()));
+  beforeEach(() => ledger.query('UPDATE account SET balance = 100'));
+
+  const balance = async () => (await ledger.query('SELECT balance FROM account'))[0]?.['balance'];
+  const branch = () =>
+    new Branch({ gid: randomUUID(), op: 'action', transactionType: 'saga', branchId: '01' });
+  const debit = (held: Held) => held.call(branch(), (query) => query(DEBIT));
+  function opened(open: (server: SqlServer) => Pool): Pool {
+    const pool = open(server);
+    onTestFinished(() => pool.end());
+    return pool;
+  }
+
+  it.each(Object.entries(libraries))(
+    '%s serves more requests than it has connections',
+    async (_, open) => {
+      const pool = opened(open);
+      const cluster = await startCluster({ services: { 'http://mail': () => Response.json({}) } });
+      onTestFinished(() => cluster.close());
+      const send = (held: Held, isRefused: boolean) =>
+        cluster.client
+          .msg({ gid: randomUUID() })
+          .add({ action: 'http://mail/receipt' })
+          .doAndSubmit('http://shop/check-back', (own) =>
+            held.call(own, async (query) => {
+              await query(DEBIT);
+              if (isRefused) throw new FailureError('no');
+            }),
+          );
+      const requests = Array.from({ length: 6 * CONNECTIONS }, (_, at) =>
+        pool.hold((held) =>
+          send(held, at % 3 === 0).then(
+            () => held.query('SELECT 1'),
+            (error: unknown) => expect(error).toBeInstanceOf(FailureError),
+          ),
+        ),
+      );
+      await cluster.run(Promise.all(requests));
+      await cluster.skip('1s');
+      expect([await balance(), cluster.calls.length]).toEqual([92, 8]);
+    },
+  );
+
+  it("neither commits nor rolls back the request's open transaction", async () => {
+    await opened(openDriver).hold(async (held) => {
+      await held.query('BEGIN');
+      await held.query(DEBIT);
+      await expect(debit(held)).rejects.toThrow('is in a transaction');
+      expect(await balance()).toBe(100);
+      await held.query('COMMIT');
+      await debit(held);
+    });
+    expect(await balance()).toBe(98);
+  });
+
+  it('does not mix two calls in one transaction', async () => {
+    await opened(openDriver).hold(async (held) => {
+      const first = debit(held);
+      await expect(debit(held)).rejects.toThrow('one call at a time');
+      await first;
+    });
+    expect(await balance()).toBe(99);
+  });
+
+  it('keeps a read-only connection from going back into the pool', async () => {
+    const pool = opened(openDriver);
+    await pool.hold(async (held) => {
+      const scope = database === 'PostgreSQL' ? 'SESSION CHARACTERISTICS AS' : 'SESSION';
+      await held.query(`SET ${scope} TRANSACTION READ ONLY`);
+      await expect(debit(held)).rejects.toThrow(/read.only/i);
+    });
+    await pool.hold(debit);
+    expect(await balance()).toBe(99);
+  });
+});
