@@ -50,7 +50,8 @@ func (o Outcome) MarshalJSON() ([]byte, error) {
 }
 
 // Idempotency is for a step at a provider that has idempotency keys and no barrier, such as Stripe. The
-// cluster makes the keys. Any 2xx is a success, and only RefusedBy refuses. See docs/payments.md.
+// cluster makes the keys. Any 2xx is a success, and only RefusedBy refuses.
+// See docs/reference/payments.md.
 type Idempotency struct {
 	// Header carries the key. Default: Idempotency-Key.
 	Header string

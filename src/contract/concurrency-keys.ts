@@ -1,4 +1,4 @@
-// The endpoints for concurrency keys (docs/concurrency-keys.md).
+// The endpoints for concurrency keys (docs/reference/concurrency-keys.md).
 
 import { z } from 'zod';
 import { dryRun, type Endpoints, limit, raftIndex, reason, text } from './endpoint.ts';

@@ -1,5 +1,5 @@
 // What a family of workflows (family-workflow.ts) must have left at the bank when it has ended.
-// Written from docs/long-workflows.md. It knows the plan, the ledger and what clients are told, but
+// Written from docs/reference/workflows.md. It knows the plan, the ledger and what clients are told, but
 // no journal.
 
 import type { LedgerEntry } from '../simulation/bank.ts';

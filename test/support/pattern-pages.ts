@@ -1,22 +1,17 @@
-// The pages of docs/patterns as tests see them: their blocks of code, each with the comment before it
+// The pages about patterns as tests see them: their blocks of code, each with the comment before it
 // that says where it comes from.
 
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { type Block, blocksIn, ROOT } from './manual.ts';
 
 export { ROOT };
 
-const PAGES = join(ROOT, 'docs/patterns');
 /** It shows what each example prints. Relative to docs/patterns, like the other pages. */
 export const EXAMPLES_PAGE = '../../examples/README.md';
 
 export function pages(): readonly string[] {
-  return readdirSync(PAGES).filter((name) => name.endsWith('.md'));
-}
-
-export function pageText(page: string): string {
-  return readFileSync(join(PAGES, page), 'utf8');
+  return ['../patterns.md', '../reference/patterns.md', 'workflow.md'];
 }
 
 export function blocksOf(page: string): readonly Block[] {

@@ -1,4 +1,4 @@
-// The code of docs/payments.md. A test compares the two.
+// The code of docs/reference/payments.md. A test compares the two.
 
 import {
   createWorkflow,

@@ -20,7 +20,7 @@ import type { Awaitable } from './steps.ts';
 /** Each repeat stores one more refusal, and reads the earlier ones. This bounds what it costs. */
 const NEXT_CALLS_MAX = 3;
 const STAYS_REFUSED =
-  'a barrier call stays refused, because its handler keeps ending with another error, and may have paid in another way. See "Release a pending refusal" in docs/barriers.md';
+  'a barrier call stays refused, because its handler keeps ending with another error, and may have paid in another way. See "Release a pending refusal" in docs/reference/barriers.md';
 
 const undoneOf = (action: BarrierRow): BarrierRow => noteOf(action, 'undone', 'undone');
 

@@ -65,7 +65,7 @@ export class BranchIds {
   }
 }
 
-/** Its form never changes (docs/schedules.md). */
+/** Its form never changes (docs/reference/schedules.md). */
 const SCHEDULED_GID = /@(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ)(?:-t\d+)?$/;
 
 /** The time in the gid of an occurrence, or of a trigger without an id. Undefined for other gids. */

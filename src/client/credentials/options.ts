@@ -1,5 +1,5 @@
 // Validates the client option `targets`: the credentials with which a workflow worker calls each
-// target service (docs/client.md "Credentials of targets"). Pure.
+// target service (docs/reference/client.md "Credentials of targets"). Pure.
 
 import {
   checkedEntry,

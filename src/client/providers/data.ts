@@ -1,4 +1,4 @@
-// The presets, as data. docs/payments.md names the specifications that they follow. The Go SDK embeds
+// The presets, as data. docs/reference/payments.md names the specifications that they follow. The Go SDK embeds
 // a copy, which `npx vitest run -u test/unit/client/providers/data.test.ts` rewrites.
 //
 // Invariants

@@ -1,4 +1,4 @@
-// The all-or-nothing cancellation of a typed workflow (docs/pivots.md). A plain cancellation also
+// The all-or-nothing cancellation of a typed workflow (docs/reference/pivots.md). A plain cancellation also
 // ends a workflow that has paid, which then never books or confirms the payment.
 //
 // Invariants

@@ -1,4 +1,4 @@
-// Pivots: steps that cannot be undone, such as a payout (docs/pivots.md). Every pivot has a key
+// Pivots: steps that cannot be undone, such as a payout (docs/reference/pivots.md). Every pivot has a key
 // record, so the log knows whether it may have been sent (keyed-steps.ts IK1). saga-pivot.ts has
 // what differs in a saga.
 //

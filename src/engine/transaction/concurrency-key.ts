@@ -1,5 +1,5 @@
 // A transaction's concurrency key: those with the same key run one at a time
-// (docs/concurrency-keys.md). execution/concurrency-keys.ts keeps their order.
+// (docs/reference/concurrency-keys.md). execution/concurrency-keys.ts keeps their order.
 
 import type { Transaction } from './types.ts';
 

@@ -1,5 +1,5 @@
 // The progress of a typed workflow: one value that its function publishes for any client to read
-// (docs/progress.md).
+// (docs/reference/workflows.md).
 //
 // It is part of the definition, like the results of steps. So it costs other transactions nothing,
 // outlasts continue-as-new, and a large value is written only when it changes (state/parts-codec.ts).

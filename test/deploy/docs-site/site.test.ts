@@ -64,7 +64,7 @@ describe('in a browser', () => {
     const counts = [...PAGES]
       .map(([path, html]) => [path, html.split('<pre class="diagram"').length - 1] as const)
       .filter(([, count]) => count > 0);
-    expect(counts.map(([path]) => path)).toContain('docs/typed-workflows.html');
+    expect(counts.map(([path]) => path)).toContain('docs/concepts.html');
     for (const [path, count] of counts) {
       const drawings = (await open(path)).locator('.diagram > svg');
       await expect.poll(() => drawings.count(), { message: path }).toBe(count);

@@ -278,7 +278,10 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
     });
 
     it('runs the call once an operator has released its refusal, as the manual shows', async () => {
-      const manual = readFileSync(new URL('../../../docs/barriers.md', import.meta.url), 'utf8');
+      const manual = readFileSync(
+        new URL('../../../docs/reference/barriers.md', import.meta.url),
+        'utf8',
+      );
       const release = /DELETE FROM [^;]+/.exec(manual)![0].replace('invoice-1', `g${gids}`);
       const hiding = (pay: Handler) => (branch: Branch) =>
         pay(branch).catch(() => Promise.reject(new Error('not paid')));

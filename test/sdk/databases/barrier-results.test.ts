@@ -1,4 +1,4 @@
-// Barriers that store their result, on every database (docs/client.md).
+// Barriers that store their result, on every database (docs/reference/barriers.md).
 
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';

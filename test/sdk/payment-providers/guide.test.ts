@@ -1,4 +1,4 @@
-// docs/payments.md against servers that others have written (servers.py).
+// docs/reference/payments.md against servers that others have written (servers.py).
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

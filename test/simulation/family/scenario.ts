@@ -1,7 +1,7 @@
 // Typed workflows with children, later runs, optional steps, cleanups and repeatable signals, run by
 // programs that crash and freeze. Their clients signal the root, and cancel or stop any member.
 //
-// Source: docs/long-workflows.md.
+// Source: docs/reference/workflows.md.
 
 import type { AppliedEntry } from '../../../src/engine/commands/index.ts';
 import type { BranchCall } from '../../../src/engine/targets/index.ts';

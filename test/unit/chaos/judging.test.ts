@@ -102,7 +102,10 @@ describe('silence', () => {
   });
 });
 
-it('docs/guarantees.md names every class of faults', () => {
-  const page = readFileSync(new URL('../../../docs/guarantees.md', import.meta.url), 'utf8');
+it('docs/reference/guarantees.md names every class of faults', () => {
+  const page = readFileSync(
+    new URL('../../../docs/reference/guarantees.md', import.meta.url),
+    'utf8',
+  );
   for (const { name } of FAULTS.flatMap(withSequel)) expect(page).toContain(`\`${name}\``);
 });

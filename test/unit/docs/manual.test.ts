@@ -29,8 +29,8 @@ const KINDS = new Map(
     ]),
 );
 
-it('the index lists every page once, under one of four kinds', () => {
-  expect([...KINDS.keys()]).toEqual(['Tutorial', 'Guides', 'Reference', 'Explanation']);
+it('the index lists every page once, under one of five kinds', () => {
+  expect([...KINDS.keys()]).toEqual(['Learn', 'Build', 'Operate', 'Reference', 'Internals']);
   expect([INDEX, ...[...KINDS.values()].flat()].sort()).toEqual(PAGES.toSorted());
 });
 

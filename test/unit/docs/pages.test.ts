@@ -1,4 +1,4 @@
-// The pages outside docs/patterns against what they speak of: their links, and the routes of docs/api.md.
+// The pages against what they speak of: their links, and the routes of docs/api.md.
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

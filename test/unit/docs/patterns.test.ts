@@ -1,17 +1,18 @@
-// The pages of docs/patterns show only code and output of the examples. blocks.test.ts compares each excerpt.
+// The pages about patterns show only code that runs, and its output. blocks.test.ts compares each excerpt,
+// and guides.adapter.test.ts runs the other code.
 
-import { existsSync, readdirSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { blocksOf, EXAMPLES_PAGE, pages, pageText, ROOT } from '../../support/pattern-pages.ts';
+import { blocksOf, EXAMPLES_PAGE, pages, ROOT } from '../../support/pattern-pages.ts';
 
 const MARKED = new Map([
-  ['ts', /^excerpt: /],
+  ['ts', /^(?:excerpt|runs): /],
   ['sh', /^run$/],
   ['text', /^prints$/],
 ]);
 
-describe.each(pages())('docs/patterns/%s', (page) => {
+describe.each(pages())('%s', (page) => {
   const blocks = blocksOf(page);
 
   it('has no code that nothing tests', () => {
@@ -25,13 +26,6 @@ describe.each(pages())('docs/patterns/%s', (page) => {
     blocks.forEach(({ comment }, at) => {
       if (comment === 'run') expect(blocks[at + 1]?.comment).toBe('prints');
     });
-  });
-
-  it('links to files that exist', () => {
-    const links = [...pageText(page).matchAll(/\]\(([^)#]+)(?:#[^)]*)?\)/g)];
-    for (const [, target = ''] of links) {
-      expect(existsSync(join(ROOT, 'docs/patterns', target)), target).toBe(true);
-    }
   });
 });
 

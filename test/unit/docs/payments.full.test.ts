@@ -1,4 +1,4 @@
-// docs/payments.md against the test kit's provider.
+// docs/reference/payments.md against the test kit's provider.
 
 import { readFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
@@ -50,7 +50,7 @@ function chargesOn(cluster: TestCluster): readonly Charge[] {
 
 it('shows the code that is tested, in under 50 lines', () => {
   const read = (path: string) => readFileSync(new URL(path, import.meta.url), 'utf8');
-  const [, shown = ''] = /```ts\n(.*?)```/s.exec(read('../../../docs/payments.md')) ?? [];
+  const [, shown = ''] = /```ts\n(.*?)```/s.exec(read('../../../docs/reference/payments.md')) ?? [];
   const tested = read('../../support/payment-guide.ts').replace(
     '../../src/client/index.ts',
     'assent/client',

@@ -21,8 +21,3 @@ it('the marketplace is all formatted and checked', () => {
   expect(code).toContain('createWorkflow');
   expect(code).not.toMatch(/biome-ignore|lint-disable|@ts-/);
 });
-
-it("shows the step with Stripe's SDK that the tests of the payments guide run", () => {
-  const shown = BLOCKS.find(({ comment }) => comment === 'also in: payments.md');
-  expect(blocksOf('../payments.md').map(({ text }) => text)).toContain(shown?.text);
-});

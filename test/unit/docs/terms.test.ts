@@ -45,7 +45,12 @@ it.each(RETIRED)('the manual says "%s" instead of /%s/', (_word, source, example
   expect(uses).toEqual([]);
 });
 
-it.each(['README.md', 'README.zh-CN.md', 'docs/tutorial.md', 'docs/safe-transactions.md'])(
+const GUIDES = [
+  ...['tutorial', 'concepts', 'safe-transactions', 'guarantees', 'workflows', 'changing-workflows'],
+  ...['handlers', 'payments', 'gids-and-keys', 'schedules', 'patterns', 'testing-applications'],
+].map((name) => `docs/${name}.md`);
+
+it.each(['README.md', 'README.zh-CN.md', ...GUIDES])(
   '%s, which newcomers read, has no cluster version and no deprecated function',
   (page) => {
     const source = readdirSync(join(ROOT, 'src/client'), { recursive: true, encoding: 'utf8' })

@@ -135,7 +135,7 @@ func (s *Scope) Settle(err error) error {
 func (s *Scope) warnIfStuck(key BarrierKey) {
 	if slices.ContainsFunc(s.pending[key], func(marker PendingRefusal) bool { return marker.IsJoined && !marker.IsStored }) {
 		warnStaysRefused.Do(func() {
-			slog.Warn(`assent: a barrier call stays refused, because its handler keeps ending with another error, and may have paid in another way. See "Release a pending refusal" in docs/barriers.md`)
+			slog.Warn(`assent: a barrier call stays refused, because its handler keeps ending with another error, and may have paid in another way. See "Release a pending refusal" in docs/reference/barriers.md`)
 		})
 	}
 }

@@ -104,7 +104,7 @@ class UntakenSignal:
 
 @dataclass(frozen=True, kw_only=True)
 class WorkflowStatus:
-    """How far a workflow has got (docs/progress.md)."""
+    """How far a workflow has got (docs/reference/workflows.md)."""
 
     state: State
     activity: str

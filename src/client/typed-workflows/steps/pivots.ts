@@ -1,4 +1,4 @@
-// The options `pivot` and `readOnly` of a workflow's steps (docs/pivots.md). Pure.
+// The options `pivot` and `readOnly` of a workflow's steps (docs/reference/pivots.md). Pure.
 
 import { flagOf } from '../../core/arguments.ts';
 import { UsageError } from '../../core/errors.ts';

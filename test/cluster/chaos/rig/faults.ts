@@ -1,4 +1,4 @@
-// The classes of faults. docs/guarantees.md describes each, and must name them all.
+// The classes of faults. docs/reference/guarantees.md describes each, and must name them all.
 
 import { namesOf } from './fleet.ts';
 import type { Harm, Heal, Scene } from './harms.ts';

@@ -1,4 +1,4 @@
-// Child workflows and fan-outs (docs/long-workflows.md).
+// Child workflows and fan-outs (docs/reference/workflows.md).
 
 import { expect } from 'vitest';
 import type { ChildStatement, Definition, Statement } from '../language.ts';

@@ -1,4 +1,4 @@
-// Concurrency keys (docs/concurrency-keys.md).
+// Concurrency keys (docs/reference/concurrency-keys.md).
 
 import { expect } from 'vitest';
 import { gate } from '../lib/participants.ts';

@@ -1,4 +1,4 @@
-// Workers that die, freeze or take long (docs/typed-workflows.md, "When something fails").
+// Workers that die, freeze or take long (docs/reference/workflows.md, "Failures").
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect } from 'vitest';

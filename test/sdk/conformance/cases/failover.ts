@@ -1,4 +1,4 @@
-// Every pattern, while nodes fail and their responses are lost (docs/client.md, "Failover").
+// Every pattern, while nodes fail and their responses are lost (docs/reference/client.md).
 
 import { expect } from 'vitest';
 import { LocalCluster } from '../../../support/local-cluster.ts';

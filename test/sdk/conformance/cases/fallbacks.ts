@@ -1,4 +1,4 @@
-// What a handler's end after a refusal means for its repeats (docs/barriers.md §Fallbacks).
+// What a handler's end after a refusal means for its repeats (docs/reference/barriers.md §Fallbacks).
 
 import { expect } from 'vitest';
 import { callBranch } from '../lib/branch-call.ts';

@@ -1,4 +1,4 @@
-// Steps that cannot be undone (docs/pivots.md).
+// Steps that cannot be undone (docs/reference/pivots.md).
 
 import { expect } from 'vitest';
 import type { CallStatement, CodeStatement } from '../language.ts';

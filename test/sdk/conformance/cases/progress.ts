@@ -1,4 +1,4 @@
-// A workflow's progress, and the fields of its status (docs/progress.md).
+// A workflow's progress, and the fields of its status (docs/reference/workflows.md).
 
 import { expect } from 'vitest';
 import type { Statement } from '../language.ts';

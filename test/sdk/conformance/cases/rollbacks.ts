@@ -1,4 +1,4 @@
-// Rollbacks, commit points, optional steps and cleanups (docs/typed-workflows.md, docs/long-workflows.md).
+// Rollbacks, commit points, optional steps and cleanups (docs/reference/workflows.md).
 
 import { expect } from 'vitest';
 import { gate, instruct, json, NEVER, OK, REFUSE, UNAVAILABLE } from '../lib/participants.ts';

@@ -1,4 +1,4 @@
-// Signal-with-start (docs/long-workflows.md).
+// Signal-with-start (docs/reference/workflows.md).
 
 import { expect } from 'vitest';
 import type { Statement } from '../language.ts';

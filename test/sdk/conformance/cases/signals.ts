@@ -1,4 +1,4 @@
-// Signals, and their order with timers (docs/typed-workflows.md, docs/long-workflows.md).
+// Signals, and their order with timers (docs/reference/workflows.md).
 
 import { expect } from 'vitest';
 import { stepName } from '../../../../src/client/index.ts';

@@ -1,4 +1,4 @@
-// Starting a typed workflow, its steps, and its end (docs/typed-workflows.md).
+// Starting a typed workflow, its steps, and its end (docs/reference/workflows.md).
 
 import { expect } from 'vitest';
 import { gate, instruct, json, NEVER, OK, UNAVAILABLE } from '../lib/participants.ts';

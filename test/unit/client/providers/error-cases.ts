@@ -1,5 +1,5 @@
 // The errors of each preset's operations, by what they prove. The codes and statuses are those of the
-// providers' OpenAPI files and SDKs that docs/payments.md names.
+// providers' OpenAPI files and SDKs that docs/reference/payments.md names.
 
 export type Response = readonly [status: number, body: object];
 

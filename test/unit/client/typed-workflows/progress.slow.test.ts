@@ -1,4 +1,4 @@
-// The progress of a workflow, as its function and its clients see it (docs/progress.md).
+// The progress of a workflow, as its function and its clients see it (docs/reference/workflows.md).
 
 import { describe, expect, expectTypeOf, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';

@@ -8,7 +8,8 @@ import java.util.Arrays;
 
 /**
  * The options of a step at a provider that has idempotency keys. The cluster makes the keys. Any
- * 2xx is a success, and only what {@link #refusedBy} lists is a refusal (docs/payments.md).
+ * 2xx is a success, and only what {@link #refusedBy} lists is a refusal
+ * (docs/reference/payments.md).
  */
 public final class Idempotency {
   private static final String PLACEHOLDER = "{idempotency_key}";

@@ -11,7 +11,10 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.stream.IntStream;
 
-/** Deletes the barrier rows of transactions that the cluster no longer needs (docs/barriers.md). */
+/**
+ * Deletes the barrier rows of transactions that the cluster no longer needs
+ * (docs/reference/barriers.md).
+ */
 public final class Pruning {
   private static final int BATCH_GIDS = 200;
 

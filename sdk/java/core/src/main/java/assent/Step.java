@@ -48,7 +48,8 @@ public final class Step {
 
   /**
    * Says that the action cannot be undone, so after its success the saga only goes forward. Without
-   * {@link #usesBarrier} or {@link #idempotency} it is sent at most once (docs/pivots.md).
+   * {@link #usesBarrier} or {@link #idempotency} it is sent at most once
+   * (docs/reference/pivots.md).
    */
   public Step pivot() {
     fields.put("pivot", true);

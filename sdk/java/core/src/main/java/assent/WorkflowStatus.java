@@ -7,7 +7,7 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * How far a workflow has got (docs/progress.md).
+ * How far a workflow has got (docs/reference/workflows.md).
  *
  * @param activity a word such as {@code running} or {@code waiting}, and empty after the end
  * @param pending what it waits for

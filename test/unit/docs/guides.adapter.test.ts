@@ -1,0 +1,148 @@
+// Runs the blocks of the guides that are marked with `runs: NAME`, against the test kit.
+
+import { transformSync } from 'esbuild';
+import Database from 'libsql';
+import { beforeEach, expect, it, onTestFinished } from 'vitest';
+import { z } from 'zod';
+import * as assent from '../../../src/client/index.ts';
+import { startCluster, type TestCluster } from '../../../src/testing/index.ts';
+import { manualBlocks } from '../../support/manual.ts';
+
+const BLOCKS = manualBlocks().filter(({ comment }) => comment.startsWith('runs: '));
+const AsyncFunction = (async () => {}).constructor as FunctionConstructor;
+const SHOP = 'http://shop/internal';
+
+let cluster: TestCluster;
+beforeEach(async () => {
+  cluster = await startCluster({ requireIds: true });
+  onTestFinished(() => cluster.close());
+});
+
+/** Runs the block with Assent's exports and `given` in scope, and returns the value of `result`. */
+function run<Result>(name: string, given: object, result: string): Promise<Result> {
+  const { text } = BLOCKS.find(({ comment }) => comment === `runs: ${name}`)!;
+  const scope = { ...assent, z, client: cluster.client, ...given };
+  const { code } = transformSync(text, { loader: 'ts' });
+  const block = new AsyncFunction(...Object.keys(scope), `${code}; return ${result};`);
+  return cluster.run(Reflect.apply(block, undefined, Object.values(scope)) as Promise<Result>);
+}
+
+/** Serves a handler at each URL, and returns the list of their calls. */
+function serve(results: Readonly<Record<string, unknown>>): readonly unknown[] {
+  const calls: unknown[] = [];
+  for (const [url, result] of Object.entries(results)) {
+    const handler = assent.branchHandler(async (_branch, payload) => {
+      calls.push([url, payload]);
+      if (result instanceof Error) throw result;
+      return result;
+    });
+    mount(url, handler);
+  }
+  return calls;
+}
+
+function mount(url: string, route: assent.Routes[string]): void {
+  cluster.serve(url, assent.createRouter({ [new URL(url).pathname]: route }, { signature: false }));
+}
+
+const CASES: Readonly<Record<string, () => Promise<void>>> = {
+  async order() {
+    const calls = serve({ 'http://stock/reserve': null, 'http://stock/release': null });
+    const routes = { 'POST /v1/payment_intents': () => Response.json({}, { status: 402 }) };
+    cluster.provider(assent.stripe.url, { routes });
+    const Order = z.object({ item: z.string(), cents: z.int(), card: z.string() });
+    const client = {
+      worker(options: assent.WorkerOptions): assent.Worker {
+        const worker = cluster.client.worker(options);
+        mount(options.callback, worker);
+        return worker;
+      },
+    };
+    const approve = "worker.handle(order, 'order-7').signal('approval', { approved: true })";
+    await run('order', { Order, client }, approve);
+    expect(await cluster.ended('order-7')).toMatchObject({ status: 'failed', outcome: 'none' });
+    expect(calls).toEqual([
+      ['http://stock/reserve', { item: 'book' }],
+      ['http://stock/release', { item: 'book' }],
+    ]);
+  },
+
+  async refund() {
+    const calls = serve({ [`${SHOP}/debit`]: null, [`${SHOP}/credit`]: null });
+    cluster.provider(assent.stripe.url, {
+      routes: {
+        'POST /v1/refunds': ({ body }) =>
+          body['payment_intent'] === 'pi_1' && Number(body['amount']) === 500
+            ? { id: 're_1', status: 'succeeded' }
+            : Response.json({ error: { code: 'charge_already_refunded' } }, { status: 400 }),
+      },
+    });
+    const refund = await run<assent.Workflow>('refund', { WALLET: SHOP }, 'refund');
+    const worker = cluster.client.worker({ callback: `${SHOP}/callback`, workflows: [refund] });
+    mount(`${SHOP}/callback`, worker);
+    const amount = { seller: 'acct_1', cents: 500 };
+    const resultFor = (paymentId: string) =>
+      cluster.run(async () => (await worker.start(refund, { ...amount, paymentId })).result());
+    expect(await resultFor('pi_1')).toBe('re_1');
+    await expect(resultFor('pi_2')).rejects.toMatchObject({ kind: 'refused', outcome: 'none' });
+    expect(calls).toEqual(['debit', 'debit', 'credit'].map((path) => [`${SHOP}/${path}`, amount]));
+  },
+
+  async nightly() {
+    const calls = serve({ [`${SHOP}/pay`]: null });
+    const amount = { seller: 'acct_1', cents: 500 };
+    const payout = assent.createWorkflow({
+      name: 'payout',
+      input: assent.typed<typeof amount>(),
+      run: (flow, payload) => flow.call('pay', { url: `${SHOP}/pay`, payload, compensate: false }),
+    });
+    const given = { payout, SELF: 'http://shop', readPayableWallets: async () => [amount] };
+    mount(`${SHOP}/callback`, await run<assent.Worker>('nightly', given, 'worker'));
+    await cluster.skip('3d');
+    expect(calls).toEqual(Array(3).fill([`${SHOP}/pay`, amount]));
+  },
+
+  async saga() {
+    const results = {
+      'http://bank-a/debit': null,
+      'http://bank-b/credit': new assent.FailureError('no such account'),
+      'http://bank-b/undo-credit': null,
+      'http://bank-a/undo-debit': null,
+    };
+    const calls = serve(results);
+    const given = { transferId: '1', console: { log() {} } };
+    expect(await run('saga', given, 'result.status')).toBe('rolled-back');
+    expect(calls).toEqual(Object.keys(results).map((url) => [url, { cents: 3000 }]));
+  },
+
+  async inputs() {
+    const calls = serve({ 'http://pay/charge': { id: 'p1' }, 'http://ship/send': null });
+    expect(await run('inputs', {}, "checkout('1', 30)")).toBe('succeeded');
+    expect(calls.at(-1)).toEqual(['http://ship/send', { paymentId: 'p1' }]);
+  },
+
+  async message() {
+    const calls = serve({ 'http://mail/welcome': null });
+    const database = new Database(':memory:');
+    database.exec(`${assent.barrierSchema('sqlite').join(';')}; CREATE TABLE account (id)`);
+    const sqlite = assent.sqliteBarrier(database);
+    // The page is written for pg.
+    const query = (sql: string, values: unknown[]) =>
+      database.prepare(sql.replace('$1', '?')).run(values);
+    const barrier = {
+      call: async (branch: assent.Branch, work: (db: object) => unknown) =>
+        sqlite.call(branch, () => work({ query })),
+    };
+    await run('message', { barrier, accountId: 7 }, 'undefined');
+    expect(await cluster.ended('welcome-7')).toMatchObject({ status: 'succeed' });
+    expect(database.prepare('SELECT id FROM account').pluck().all()).toEqual([7]);
+    expect(calls).toEqual([['http://mail/welcome', { accountId: 7 }]]);
+  },
+};
+
+it.each(BLOCKS)('$page $comment', ({ comment }) => CASES[comment.slice('runs: '.length)]!());
+
+it('every case has its block', () => {
+  const names = Object.keys(CASES).map((name) => `runs: ${name}`);
+  expect(BLOCKS.map(({ comment }) => comment).sort()).toEqual(names.sort());
+});
