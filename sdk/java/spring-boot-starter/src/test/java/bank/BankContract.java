@@ -233,9 +233,9 @@ abstract class BankContract extends HandoffContract {
         .add(url("/plain"), url("/mistake"), new Steps.Move(gid, 30))
         .add(url("/plain"), url("/credit"), new Steps.Move(gid, 60))
         .submit();
-    while (assent.query(gid).orElseThrow().state() != State.ROLLING_BACK) {
-      Thread.sleep(20);
-    }
+    // The second step's compensation must have ended, or its row would be young.
+    NODE.skipTime(Duration.ofSeconds(1));
+    assertEquals(State.ROLLING_BACK, assent.query(gid).orElseThrow().state());
     Barrier barrier = context.getBean(Barrier.class);
     Stream.of("~child", "-gone'é😀", "-gone", "-young")
         .forEach(suffix -> barrier.checkBack(gid + suffix));
