@@ -46,6 +46,7 @@ type invoice struct {
 	stamps
 	ID       int64 `json:"id,string"`
 	Untagged string
+	//lint:ignore SA5008 The field is named "-" on purpose.
 	Dash     bool            `json:"-,"`
 	Rate     float64         `json:"rate,omitempty"`
 	Small    float32         `json:"small"`
