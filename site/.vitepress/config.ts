@@ -13,6 +13,9 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const PAGES = join(ROOT, 'site/.vitepress/pages');
 
 const repository = repositoryAt(ROOT);
+const { nav, sidebar } = navigationOf(repository);
+// TypeDoc writes these pages after VitePress, whose router must leave the link to the browser.
+const api = { text: 'TypeScript API', link: '/typescript/index.html', target: '_self' };
 const logo = { copyOf: 'console/src/logo.svg' };
 writeInputs(ROOT, new Map([...inputsOf(repository), ['public/logo.svg', logo]]), PAGES);
 
@@ -42,7 +45,8 @@ export default defineConfig({
   transformHead: ({ siteData }) => [['link', { rel: 'icon', href: `${siteData.base}logo.svg` }]],
   markdown: { anchor: { slugify: slugOf }, attrs: { disable: true }, config: asOnGitHub },
   themeConfig: {
-    ...navigationOf(repository),
+    nav: [...nav, api],
+    sidebar,
     logo: '/logo.svg',
     outline: [2, 3],
     search: {

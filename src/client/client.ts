@@ -60,17 +60,23 @@ export interface ClientOptions extends Partial<FailoverOptions> {
   readonly endpoints: readonly string[];
   /** Default: http. */
   readonly protocol?: 'http' | 'grpc';
-  /** Timeout of each branch call that this client makes itself. Default: 10,000. */
+  /**
+   * The timeout of each call that this client itself sends to a service: `flow.call`, a TCC try or
+   * an XA action. Default: 10,000.
+   */
   readonly branchTimeoutMs?: number;
   /**
-   * Headers or metadata for every request to `endpoints`. They are never sent to a coordinator that
-   * an incoming call names, because its sender could steal them.
+   * Headers or metadata for every request to `endpoints`, or a function that returns them, as for
+   * tracing. They are never sent to a coordinator that an incoming call names, because the sender
+   * of that call could steal them.
    */
   readonly headers?: HeaderSource;
-  /** Sent as `authorization: Bearer …`, like `headers` only to `endpoints`. */
+  /** A bearer token, or a function that returns the token. It is sent only to `endpoints`. */
   readonly token?: Token;
   /**
-   * TLS for `endpoints`, over HTTP and gRPC. The client certificate is presented to nobody else.
+   * TLS for `endpoints`, over HTTP and gRPC: `ca`, `cert` and `key` as PEM text, each optional. The
+   * client certificate is presented to nobody else. Default: Node's CAs for `https://`, and plain
+   * text for gRPC.
    */
   readonly tls?: TlsOptions;
   /**
@@ -85,8 +91,8 @@ export interface ClientOptions extends Partial<FailoverOptions> {
    */
   readonly targets?: readonly TargetCredentials[];
   /**
-   * Receives an error that no caller gets, because another error masks it, or it occurs in the
-   * background or in an auxiliary request. Default: a process warning.
+   * Receives an error that no caller gets, because it occurs in the background, or because another
+   * error masks it, such as a failed abort after a failed try. Default: a process warning.
    */
   readonly onHiddenError?: (error: unknown, operation: string) => void;
   /**
@@ -120,7 +126,16 @@ const BRANCH_TIMEOUT_MS = 10_000;
 /** The size of the cache of foreign coordinators: those that only an incoming call names. */
 const FOREIGN_MAX = 16;
 
-/** Creates a client with the safe defaults. Use one for each process. */
+/**
+ * Creates a client for an Assent cluster. Use one client for each process.
+ *
+ * @example
+ * ```ts
+ * const client = createClient({
+ *   endpoints: ['http://10.0.0.1:36789', 'http://10.0.0.2:36789', 'http://10.0.0.3:36789'],
+ * });
+ * ```
+ */
 export function createClient(options: ClientOptions): AssentClient {
   checkClientOptions(options, CLIENT_OPTIONS);
   return new AssentClient({ ...options, requireIds: options.requireIds ?? true });
@@ -164,6 +179,20 @@ export class DtmClient {
     this.#context = { coordinator, caller, clock, newRunId, missingIds, onHiddenError };
   }
 
+  /**
+   * Begins to build a saga: a list of steps that the cluster calls in order, and compensates in
+   * reverse order if one is refused. Nothing is sent until you call `run` or `submit`.
+   *
+   * @example
+   * ```ts
+   * const payload = { cents: 3000 };
+   * const { status } = await client
+   *   .saga({ gid: 'transfer-7', requireReceipt: true })
+   *   .add({ action: 'http://bank-a/debit', compensate: 'http://bank-a/undo-debit', payload })
+   *   .add({ action: 'http://bank-b/credit', compensate: 'http://bank-b/undo-credit', payload })
+   *   .run();
+   * ```
+   */
   saga(options: SagaOptions = {}): Saga {
     return new Saga(this.#context, options);
   }
@@ -179,16 +208,50 @@ export class DtmClient {
       .catch(rethrowCancelError);
   }
 
+  /**
+   * Begins to build a two-phase message, which the cluster delivers if, and only if, your database
+   * transaction commits.
+   *
+   * @example
+   * ```ts
+   * await client
+   *   .msg({ gid: 'welcome-7', requireReceipt: true })
+   *   .add({ action: 'http://mail/welcome', payload: { account: 7 } })
+   *   .doAndSubmit('http://accounts/check-back', (branch) =>
+   *     barrier.call(branch, (db) => db.query('INSERT INTO account (id) VALUES (7)')),
+   *   );
+   * ```
+   */
   msg(options: MsgOptions = {}): Msg {
     return new Msg(this.#context, options);
   }
 
-  /** Prepares, runs `execute`, then submits. If `execute` throws, aborts and rethrows. */
+  /**
+   * Runs a TCC transaction, whose tries `execute` calls. If `execute` returns, the cluster confirms
+   * all branches. If it throws, the cluster cancels all branches, and the error is rethrown.
+   *
+   * @example
+   * ```ts
+   * const seat = { try: 'http://seats/hold', confirm: 'http://seats/book', cancel: 'http://seats/free' };
+   * await client.tcc((tcc) => tcc.callBranch({ ...seat, payload: { seat: '4A' } }), { gid: 'trip-7' });
+   * ```
+   */
   tcc<T>(execute: (tcc: Tcc) => Promise<T>, options: StartOptions = {}): Promise<T> {
     return runAndSubmit(this.#context, 'tcc', Tcc, execute, options);
   }
 
-  /** Prepares, runs `execute`, then submits. If `execute` throws, aborts and rethrows. */
+  /**
+   * Runs an XA transaction, whose branches `execute` calls. If `execute` returns, the cluster
+   * commits all branches. If it throws, the cluster rolls them back, and the error is rethrown.
+   *
+   * @example
+   * ```ts
+   * await client.xa(async (xa) => {
+   *   await xa.callBranch({ url: 'http://bank-a/debit', payload: { cents: 3000 } });
+   *   await xa.callBranch({ url: 'http://bank-b/credit', payload: { cents: 3000 } });
+   * });
+   * ```
+   */
   xa<T>(execute: (xa: Xa) => Promise<T>, options: StartOptions = {}): Promise<T> {
     return runAndSubmit(this.#context, 'xa', Xa, execute, options);
   }
@@ -200,13 +263,18 @@ export class DtmClient {
     return new Tcc(this.#contextOf(branch.dtm), transaction, { parent, calls });
   }
 
+  /** Lets an XA participant add nested branches to the same transaction. */
   xaWithin(branch: Branch, options: NestedOptions = {}): Xa {
     const transaction = parentTransaction(branch, 'xa', options);
     const { branchId: parent, calls } = branch;
     return new Xa(this.#contextOf(branch.dtm), transaction, { parent, calls });
   }
 
-  /** Serves either phase of an XA branch, according to `branch.op`. */
+  /**
+   * Serves the action, the commit and the rollback of an XA branch, according to `branch.op`.
+   * `resource` is `postgresXa(pool)` or `mysqlXa(pool)`. The database needs the barrier's table,
+   * and must allow prepared transactions.
+   */
   xaLocal<Connection>(
     branch: Branch,
     resource: XaResource<Connection>,
@@ -217,7 +285,16 @@ export class DtmClient {
     return branch.calls.start('the local transaction of a branch', run);
   }
 
-  /** Runs typed workflows in this process. */
+  /**
+   * Creates a worker, which runs workflows in this process. Serve the worker at its callback URL
+   * with `createRouter`.
+   *
+   * @example
+   * ```ts
+   * const order = createWorkflow({ name: 'order', run: (flow) => flow.sleep('pause', '1h') });
+   * const worker = client.worker({ callback: 'http://shop/internal/callback', workflows: [order] });
+   * ```
+   */
   worker(options: WorkerOptions): Worker {
     return new Worker(this.#context, options);
   }
@@ -235,7 +312,10 @@ export class DtmClient {
     });
   }
 
-  /** As `worker.start`, for a process that does not run the workflow. The cluster calls a worker. */
+  /**
+   * Like `worker.start`, for a process that does not run the workflow. The cluster immediately
+   * calls the workers at `options.callback`.
+   */
   startWorkflow<Input, Result, Declared extends Signals, Progress = unknown>(
     workflow: Workflow<Input, Result, Declared, Progress>,
     input: NoInfer<Input>,
@@ -276,7 +356,17 @@ export class DtmClient {
     return new ScheduleHandle(this.#context, id);
   }
 
-  /** Before a deploy: replays the running workflows against these definitions, and runs no step. */
+  /**
+   * Checks new code before a deploy. It replays the running workflows against these definitions,
+   * runs no step, and reports the workflows that would get stuck, roll back or take a new step.
+   *
+   * @example
+   * ```ts
+   * const order = createWorkflow({ name: 'order', run: (flow) => flow.sleep('pause', '1h') });
+   * const { findings } = await client.replayWorkflows([order]);
+   * for (const { gid, error } of findings) console.log(gid, error);
+   * ```
+   */
   async replayWorkflows(
     workflows: readonly Workflow[],
     options: ReplayOptions = {},
@@ -327,6 +417,7 @@ export class DtmClient {
     );
   }
 
+  /** Adds a URL to a topic. Messages that are created from now on are delivered to that URL. */
   subscribe(subscription: Subscription, options: CallOptions = {}): Promise<void> {
     return this.#context.coordinator.subscribe(subscription, options);
   }
@@ -339,6 +430,7 @@ export class DtmClient {
     return this.#context.coordinator.deleteTopic(topic, options);
   }
 
+  /** Closes the client's gRPC channels and its other connections. */
   close(): void {
     this.#context.coordinator.close();
     this.#channels.close();

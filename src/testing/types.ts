@@ -46,11 +46,18 @@ export interface ClusterOptions<Client = AssentClient> {
   readonly services?: Readonly<Record<string, Service>>;
   /** A node's settings by path, such as `{ 'transactions.timeoutToFailMs': 60_000 }`. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>;
-  /** For an application that imports `assent-client`. Default: `assent/client`. */
+  /**
+   * If your application imports `assent-client`, pass that module (`import * as library from
+   * 'assent-client'`), so that the test runs that version, with its types. Default:
+   * `assent/client`.
+   */
   readonly library?: ClientLibrary<Client>;
   /** How long, in real time, a handler or a step may block time skipping. Default: '20s'. */
   readonly patience?: Duration;
-  /** Set it if the application uses `createClient`, so that the clients here behave the same. */
+  /**
+   * Set this if the application uses `createClient`, so that the test's clients also require ids in
+   * handlers and steps.
+   */
   readonly requireIds?: boolean;
 }
 
@@ -121,7 +128,10 @@ export interface ProviderOptions {
   readonly declineStatus?: number;
   /** The JSON body of a decline. With it, the status can be 200. */
   readonly declineBody?: object;
-  /** Checks a request's credentials. If it returns false, the response is 401. */
+  /**
+   * Checks a request's credentials. If it returns false, the response is 401. To test a rotation,
+   * change what it accepts.
+   */
   readonly authorize?: (headers: Headers) => boolean | PromiseLike<boolean>;
 }
 
@@ -139,12 +149,17 @@ export interface Provider {
 }
 
 export interface TestCluster<Client = AssentClient> {
+  /** A client of this cluster. Give it to your application. */
   readonly client: Client;
   /** The last 10,000 calls of services, in the order of their arrival. */
   readonly calls: readonly ServiceCall[];
   /** Another client, as a second process would have. */
   newClient(options?: TestClientOptions): Client;
-  /** Routes calls under this origin or URL to the service. Returns a function that removes it. */
+  /**
+   * Sends the calls for an origin or a URL prefix to the service, and returns a function that takes
+   * the service down. An app need not listen. For NestJS, pass `app.getHttpServer()` after
+   * `app.init()`. Calls to URLs that nothing serves fail, and never leave the process.
+   */
   serve(url: string, service: Service): () => void;
   /** Serves a fake provider at the URL: a service with idempotency keys and no branch barrier. */
   provider(url: string, options: ProviderOptions): Provider;
@@ -227,7 +242,7 @@ export interface Failure {
 export interface Outcome<Value = unknown> {
   /** The status of the first transaction. Undefined if the application crashed before it began. */
   readonly status: 'succeed' | 'failed' | undefined;
-  /** All transactions that have begun since the setup, in order. All have ended. */
+  /** All transactions that have begun since the setup, in order. All of them have ended. */
   readonly transactions: readonly TransactionRecord[];
   /** What `transaction` returned. Undefined if it threw or crashed. */
   readonly value: Value | undefined;
@@ -238,20 +253,36 @@ export interface Outcome<Value = unknown> {
 
 export interface Scenario<State, Value = unknown, Client = AssentClient>
   extends Omit<ClusterOptions<Client>, 'services'> {
-  /** Makes fresh state for each run, and registers the services with `cluster.serve`. */
+  /**
+   * Makes fresh state for each run, and registers the services with `cluster.serve`. Empty your
+   * tables here, including the barrier's table.
+   */
   readonly setup: (cluster: TestCluster<Client>) => State | PromiseLike<State>;
-  /** Starts the transaction, and sends its signals. It need not wait for the end. */
+  /**
+   * Starts the transaction, and sends its signals. It may use `cluster.skip`, and need not wait for
+   * the end.
+   */
   readonly transaction: (cluster: TestCluster<Client>, state: State) => PromiseLike<Value>;
   /** Throws or returns false if it does not hold. It runs when everything has ended. */
   readonly invariant: (state: State, outcome: Outcome<Value>) => unknown;
   readonly teardown?: (state: State) => unknown;
-  /** Texts that no transaction may store, since queries and backups show what it stores. */
+  /**
+   * Texts of at least 8 characters, such as your test's API key. `explore` reports a transaction
+   * that stores such a text, because a query or a backup could show it. Headers, URLs, inputs,
+   * payloads, signals, results and errors are searched.
+   */
   readonly secrets?: readonly string[];
   /** The most failures in one run. Default: 2. */
   readonly depth?: number;
-  /** Default: 5,000. */
+  /**
+   * The most runs. If this cuts the search short, the result's `isComplete` is false. Default:
+   * 5,000.
+   */
   readonly runsMax?: number;
-  /** Must return a boolean. False leaves a failure out, such as the refusal of a step that never refuses. */
+  /**
+   * Returns true to try a failure, or false to leave it out. Leaving out all failures is an error.
+   * For example: `({ kind, url }) => !(kind === 'refusal' && url.endsWith('/notify'))`.
+   */
   readonly allow?: (failure: Failure) => boolean;
   /** By default, `explore` throws if no transaction ever succeeds. Set false to test a rollback. */
   readonly mustSucceed?: boolean;
@@ -260,8 +291,8 @@ export interface Scenario<State, Value = unknown, Client = AssentClient>
   /** A transaction must end in this virtual time. Default: '90d'. */
   readonly within?: Duration;
   /**
-   * A transaction counts as stuck when a call has been tried this often without a result, and no
-   * new one was made in between. Default: 100.
+   * A transaction counts as stuck when one call has been tried this often without a result, and no
+   * new call was made in between. A workflow's wake-ups are not attempts. Default: 100.
    */
   readonly attemptsMax?: number;
 }
@@ -272,8 +303,8 @@ export interface OutcomeCounts {
   readonly succeeded: number;
   readonly rolledBack: number;
   /**
-   * No transaction has begun, the run was given up, or it needs an operator because an idempotency
-   * key has expired.
+   * No transaction has begun, the run was given up, or the run needs an operator because an
+   * idempotency key has expired. The summary calls these runs "neither".
    */
   readonly other: number;
 }
@@ -304,7 +335,10 @@ export interface Finding {
   readonly seed: string;
 }
 
-/** A `branchHandler`, or a URL that `setup` has served, so that the application's middleware runs. */
+/**
+ * A `branchHandler`, or a URL that `setup` has given to `cluster.serve`. A URL also runs your
+ * application's middleware, and suits a handler that uses `serveBranch`.
+ */
 export type HandlerTarget = Pick<BranchHandler, 'serve'> | string;
 
 /** A handler with its state, as `checkHandler` gets it from the test's `setup`. */
@@ -313,22 +347,36 @@ export interface HandlerFixture {
   readonly compensate?: HandlerTarget;
   /** Needs the pattern `tcc`, in which the action is the try, and the compensation the cancel. */
   readonly confirm?: HandlerTarget;
-  /** Returns what must not depend on repeats, such as balances. It may await background work. */
+  /**
+   * Returns the data that must not depend on retries, such as balances, without gids or timestamps.
+   * Await your background jobs here.
+   */
   readonly state: () => unknown;
-  /** For a handler with a fallback: removes the cause of the refusal, as by topping up a wallet. */
+  /**
+   * For a handler with a fallback: removes the cause of the refusal, as by topping up a wallet. It
+   * runs after the provider's responses were lost.
+   */
   readonly liftRefusal?: () => unknown;
+  /** Runs after each run. */
   readonly teardown?: () => unknown;
 }
 
 export interface HandlerCheck<Client = AssentClient>
   extends Omit<ClusterOptions<Client>, 'services'> {
-  /** Makes the same fresh state for each run. Each run has a new gid, so the barrier's rows may stay. */
+  /**
+   * Makes the same fresh state for each run. Each run has a new gid, so the barrier's rows may
+   * stay. Give the handler `cluster.client` and a `cluster.provider` if it needs them.
+   */
   readonly setup: (cluster: TestCluster<Client>) => HandlerFixture | PromiseLike<HandlerFixture>;
   readonly payload?: unknown;
   /** Decides the ops of the calls. A message has no compensation. Default: `saga`. */
   readonly pattern?: 'saga' | 'tcc' | 'workflow' | 'msg';
-  /** The compensation must restore the first state, also after a failed action or a fallback. */
+  /**
+   * If true, the compensation must restore the first state: after the action, after each of its
+   * failures, and with and without a fallback. Without this check, a refund that debits again would
+   * pass. Leave it out if `state()` shows a trace, such as the two entries of a ledger.
+   */
   readonly restores?: boolean;
-  /** Sent with each call to a URL. */
+  /** Sent with each call to a URL, such as the header that names a tenant. */
   readonly headers?: Readonly<Record<string, string>>;
 }

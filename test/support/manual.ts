@@ -62,8 +62,22 @@ export function blocksIn(
   });
 }
 
+/** The blocks in the doc comments of the client and the test kit, which `@example` introduces. */
+export function exampleBlocks(): readonly Block[] {
+  return ['src/client', 'src/testing']
+    .flatMap((folder) =>
+      readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' })
+        .filter((name) => /^(?!dist|node_modules).*\.ts$/.test(name))
+        .map((name) => `${folder}/${name}`),
+    )
+    .flatMap((path) => {
+      const source = readFileSync(join(ROOT, path), 'utf8');
+      return source.includes('@example') ? blocksIn(path, source.replace(/^ *\* ?/gm, '')) : [];
+    });
+}
+
 export function manualBlocks(): readonly Block[] {
-  return manualPages().flatMap((page) => blocksIn(page));
+  return [...manualPages().flatMap((page) => blocksIn(page)), ...exampleBlocks()];
 }
 
 export const placeOf = ({ page, line }: Block): string => `${page}:${line}`;

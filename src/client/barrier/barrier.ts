@@ -19,18 +19,33 @@ import { runInSequence } from './sequence.ts';
 /** A branch barrier: a deduplication table that makes a service's handlers idempotent. */
 export interface Barrier<Connection> {
   /**
-   * Runs `business` in one transaction with the barrier, which commits at most once for each
-   * branch, op and position among the handler's barrier calls. Each call takes the next position,
-   * so a redelivered request must make its calls in the same order.
+   * Runs `business` in a database transaction that also records the call. The barrier skips
+   * `business` for a duplicate, for a compensation whose action never took effect, and for an
+   * action that arrives after its compensation. Only the work on `connection` happens exactly once.
+   *
+   * If a handler makes several barrier calls, every retry must make them in the same order.
+   *
+   * @example
+   * ```ts
+   * await barrier.call(branch, (db) => db.query('UPDATE stock SET count = count + 1 WHERE id = 7'));
+   * ```
    */
   call<T>(
     branch: Branch,
     business: (connection: Connection) => Promise<T>,
   ): Promise<BarrierResult<T>>;
   /**
-   * As `call`, but stores the result as JSON in the same transaction, and returns it to every
-   * repeat. An action that comes after its compensation throws a FailureError. An empty compensation
-   * returns undefined.
+   * Like `call`, but stores the result as JSON in the same transaction, and returns that result to
+   * every retry. An action that arrives after its compensation throws a `FailureError`. A
+   * compensation that has nothing to undo returns undefined.
+   *
+   * @example
+   * ```ts
+   * const paymentId = await barrier.remember(branch, async (db) => {
+   *   const { rows } = await db.query('INSERT INTO payment (cents) VALUES ($1) RETURNING id', [cents]);
+   *   return Number(rows[0].id);
+   * });
+   * ```
    */
   remember<T>(branch: Branch, business: (connection: Connection) => Promise<T>): Promise<T>;
   /** As `call`, for a compensation. `business` gets what `remember` stored for the action. */

@@ -179,8 +179,18 @@ export class PostgresSession<Connection extends PgConnection> implements SqlSess
 }
 
 /**
- * Call it as `postgresBarrier<PoolClient>(pool)` to give the handler pg's own type. In place of the
- * pool it takes a client that the caller holds, and does not release that.
+ * Creates a barrier on a pool of `pg`. In place of the pool, you can pass a client that you hold,
+ * which the barrier does not release. The type argument gives your function pg's own type.
+ *
+ * @example
+ * ```ts
+ * import { barrierSchema, postgresBarrier } from 'assent/client';
+ * import pg from 'pg';
+ *
+ * const pool = new pg.Pool();
+ * for (const statement of barrierSchema('postgres')) await pool.query(statement);
+ * const barrier = postgresBarrier<pg.PoolClient>(pool);
+ * ```
  */
 export function postgresBarrier<Connection extends PgConnection = PgConnection>(
   source: PgPool<NoInfer<Connection>> | NoInfer<Connection>,

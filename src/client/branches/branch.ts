@@ -66,8 +66,13 @@ export class Branch {
   }
 
   /**
-   * A gid for a transaction that this call starts, which is the same in every repeat of the call.
-   * Give each transaction its own name, such as `fee` or the id of an item.
+   * Returns a gid for a transaction that this call starts. Every retry of the call gets the same
+   * gid. Give each transaction its own name, such as `fee` or the id of an item.
+   *
+   * @example
+   * ```ts
+   * await client.msg({ gid: branch.deriveGid('fee') }).add({ action: 'http://ledger/fee' }).submit();
+   * ```
    */
   deriveGid(name: string): string {
     checkString(name, 'the name of a derived gid');
@@ -77,8 +82,8 @@ export class Branch {
   }
 
   /**
-   * Await it after a barrier call was refused, and before paying in another way. The refusal is then
-   * final, so every repeat of this call takes the fallback too, however this request ends.
+   * Await this after a barrier call was refused, and before you pay in another way. The refusal is
+   * then final, so every retry of this call takes the fallback too, however this request ends.
    */
   declareFallback(): Promise<void> {
     const record = async (): Promise<void> => {

@@ -10,12 +10,15 @@ import { RetryBudget } from './retry-budget.ts';
 
 export interface FailoverOptions {
   readonly endpoints: readonly string[];
-  /** Timeout of one attempt. A submit with `waitResult` takes up to about 8 s. */
+  /**
+   * The timeout of one attempt. A submit with `waitResult` takes up to about 8 s. Default: 12,000.
+   */
   readonly attemptTimeoutMs: number;
-  /** Deadline of a request, including retries. */
+  /** The deadline of a request, including its retries. Default: 30,000. */
   readonly totalTimeoutMs: number;
-  /** Initial backoff after all endpoints were tried. It doubles each round, up to `pauseMsMax`. */
+  /** The first backoff after all endpoints were tried. It doubles each round. Default: 100. */
   readonly pauseMs: number;
+  /** The longest backoff. Default: 2,000. */
   readonly pauseMsMax: number;
 }
 

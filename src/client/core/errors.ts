@@ -158,7 +158,11 @@ export function refusalIn(error: unknown): FailureError | undefined {
   return (error.errors as readonly unknown[]).every(refusalIn) ? failure : undefined;
 }
 
-/** A business failure, which rolls the transaction back. Sent as 409 or ABORTED. */
+/**
+ * A refusal: a definite no, such as "sold out". Throw it in a handler, a step or a workflow's
+ * function to roll the transaction back, and only if nothing was done. It is sent as HTTP 409, or
+ * as ABORTED over gRPC.
+ */
 export class FailureError extends DtmError {
   override readonly name = 'FailureError';
   readonly code = 'FAILURE';

@@ -43,7 +43,21 @@ async function acceptedEarlier(
   return await validateAsOf(schema, () => payload, Date.now() - 1_000 * hints.ageSeconds);
 }
 
-/** The result of `execute` is sent as JSON. It rejects the step by throwing a FailureError. */
+/**
+ * Defines the handler of a step or a compensation. The handler validates the payload, calls
+ * `execute`, and sends the result as JSON. To refuse the step, throw a `FailureError`. After any
+ * other error, the call is retried, so do all database work inside a barrier.
+ *
+ * @example
+ * ```ts
+ * const debit = branchHandler(z.object({ cents: z.int() }), async (branch, { cents }) => {
+ *   await barrier.call(branch, async (db) => {
+ *     const sql = 'UPDATE account SET cents = cents - $1 WHERE id = 7 AND cents >= $1';
+ *     if ((await db.query(sql, [cents])).rowCount === 0) throw new FailureError('insufficient funds');
+ *   });
+ * });
+ * ```
+ */
 export function branchHandler<Payload extends Schema>(
   payload: Payload,
   execute: (branch: Branch, payload: OutputOf<Payload>) => unknown,

@@ -23,6 +23,20 @@ export interface AssentRouter {
   readonly fetch: (request: Request) => Promise<Response>;
 }
 
+/**
+ * Serves handlers and a worker's callback in your web framework. `routes` maps each path to a
+ * handler or a worker. The router accepts only signed calls, unless `signature` is false.
+ *
+ * @example
+ * ```ts
+ * const router = createRouter(
+ *   { '/callback': worker },
+ *   { signature: { keys: { file: 'service-keys.json' }, audience: 'http://shop', callers: ['shop'] } },
+ * );
+ * // Fastify: app.register(router.fastify, { prefix: '/internal' });
+ * // Express: app.use('/internal', router.express);
+ * ```
+ */
 export function createRouter(routes: Routes, options: RouterOptions): AssentRouter {
   const given: unknown = options;
   if ((checkObject(given ?? {}, 'options')['signature'] ?? undefined) === undefined) {

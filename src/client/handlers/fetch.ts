@@ -13,7 +13,7 @@ import {
 } from './routes.ts';
 
 export interface FetchHandlerOptions extends RouteOptions {
-  /** The path in front of all routes, such as '/api/assent'. */
+  /** For Fetch only: the path in front of all routes, such as `'/internal'`. */
   readonly prefix?: string;
 }
 

@@ -37,12 +37,17 @@ export interface RouteOptions {
   /** The largest payload of a branch. Default: 4 MiB, the cluster's limit for a transaction. */
   readonly bodyBytesMax?: number;
   /**
-   * What a handler gets for a number that JavaScript would round, such as a 64-bit id. Default:
-   * `throw`, so reading that field throws, and the call is retried. Without `createRouter`, the
-   * default is to round it with a warning.
+   * What a handler gets for a number that JavaScript would round, such as a 64-bit id or a long
+   * decimal. With the default, `'throw'`, reading that field throws, and the call is retried.
+   * Without `createRouter`, the default is to round with a warning.
+   *
+   * Behind a JSON parser the digits are already lost, and only integers above 2^53 are noticed.
    */
   readonly inexactNumbers?: InexactNumbers;
-  /** Receives what a branch handler threw, unless that is a FailureError or an OngoingError. Default: the log. */
+  /**
+   * Receives what a handler has thrown, unless that is a `FailureError` or an `OngoingError`.
+   * Default: the request's log in Fastify, and otherwise `console.error`.
+   */
   readonly onError?: ErrorListener;
   /** Serves only signed calls. Others get a 401, which the cluster retries. */
   readonly signature?: SignatureOptions;

@@ -94,6 +94,16 @@ function presetOf(
   });
 }
 
+/**
+ * The steps for Stripe. Each step has its idempotency key, the responses that mean "declined", and
+ * its compensation. Give the API key to the client's `targets` and to the nodes.
+ *
+ * @example
+ * ```ts
+ * const payload = { amount: 1200, currency: 'eur', payment_method: 'pm_card_visa' };
+ * const { id } = await flow.call('charge', stripe.paymentIntent({ payload }));
+ * ```
+ */
 export const stripe = presetOf('stripe') as Preset<StripeOperations>;
 /** It calls Adyen's test platform, because every live account has a URL of its own. Give that to `at`. */
 export const adyen = presetOf('adyen') as Preset<AdyenOperations>;

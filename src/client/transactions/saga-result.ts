@@ -10,7 +10,11 @@ import { refusalOf, type StepRefusal } from './step-refusal.ts';
 import { outcomeOfRollback, type TransactionRecord } from './transaction-record.ts';
 
 export interface RunOptions extends CallOptions {
-  /** How long to wait for the end after the saga is accepted. Default: 10,000. */
+  /**
+   * How long to wait for the saga's end after the cluster has accepted the saga. In a handler, keep
+   * this below the request timeout of the handler's own call, which is 3 s by default. Default:
+   * 10,000.
+   */
   readonly waitMs?: number;
 }
 
@@ -20,8 +24,14 @@ export type SagaResult =
   | { readonly status: 'running'; readonly transaction: TransactionRecord | undefined }
   | {
       /**
-       * The saga will never succeed. `rolling-back`: compensations are still due. `stopped`: steps
-       * stay done or in doubt, so do not pay in another way. `transaction.effects` lists them.
+       * The saga will never succeed.
+       *
+       * `rolling-back`: compensations are still due. If a fallback needs what they give back, call
+       * `run` again until they are done.
+       *
+       * `rolled-back`: nothing remains, so it is safe to pay in another way.
+       *
+       * `stopped`: the steps in `transaction.effects` may remain, so do not pay in another way.
        */
       readonly status: 'rolling-back' | 'rolled-back' | 'stopped';
       readonly reason: string;

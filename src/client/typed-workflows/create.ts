@@ -74,11 +74,29 @@ export type ProviderStepOptions<Result> = CodeOptions & {
 /** A `Flow` whose steps say what a rollback does with them. */
 export interface StrictFlow<Declared extends Signals = Signals, Input = unknown, Progress = unknown>
   extends Omit<Flow<Declared, Input, Progress>, 'call' | 'step'> {
-  /** Calls an HTTP service. Its response is recorded only with `result` or `compensate.inputs`. */
+  /**
+   * A step that sends JSON to a service, with `gid`, `trans_type`, `branch_id` and `op=action` in
+   * the query. With a `result` schema, it records and returns the response. A refusal throws a
+   * `StepRefusedError`, and any other failure is retried.
+   *
+   * @example
+   * ```ts
+   * const payment = await flow.call('charge', {
+   *   url: 'http://payments/charge',
+   *   payload: { cents },
+   *   result: z.object({ id: z.string() }),
+   *   compensate: { url: 'http://payments/refund' },
+   * });
+   * ```
+   */
   call<Result extends Schema>(
     name: string,
     step: StrictCall & { readonly result: Result },
   ): Promise<OutputOf<Result>>;
+  /**
+   * A step that sends JSON to a service, and ignores the body of the response. A refusal throws a
+   * `StepRefusedError`, and any other failure is retried.
+   */
   call(name: string, step: StrictCall): Promise<void>;
   /* eslint-disable @typescript-eslint/unified-signatures -- A union leaves `compensate` untyped. */
   /** Runs code that calls a provider. The compensation always gets the step's result. */
@@ -96,7 +114,16 @@ export interface StrictFlow<Declared extends Signals = Signals, Input = unknown,
     execute: Code<Result> & WithBigint<Result>,
     options: StrictStepOptions<Serialized<Result>>,
   ): Promise<Serialized<Result>>;
-  /** Runs code, and records its result as JSON. A `FailureError` refuses the step. */
+  /**
+   * A step that runs your code, and records the result as JSON. A `FailureError` refuses the step,
+   * and any other error is retried. A replay skips the code, so return what later steps need.
+   * Protect the code's effects with a barrier, or with the `idempotencyKey`.
+   *
+   * @example
+   * ```ts
+   * const id = await flow.step('new-id', () => crypto.randomUUID(), { readOnly: true });
+   * ```
+   */
   step<Result>(
     name: string,
     execute: Code<Result>,
@@ -125,8 +152,24 @@ export interface StrictWorkflowDefinition<
 }
 
 /**
- * Defines a workflow. Its replay is strict, each step says what a rollback does with it, and its gid
- * is remembered for at least 90 days after its end.
+ * Defines a workflow: an async function whose steps the cluster records. After a crash or a wait,
+ * the function runs again from the top, and finished steps return their recorded results. If the
+ * function throws a `FailureError`, the cluster compensates the steps in reverse order.
+ *
+ * @example
+ * ```ts
+ * const order = createWorkflow({
+ *   name: 'order',
+ *   input: z.object({ item: z.string() }),
+ *   signals: { approval: z.boolean() },
+ *   async run(flow, payload) {
+ *     const compensate = { url: 'http://stock/release' };
+ *     await flow.call('reserve', { url: 'http://stock/reserve', payload, compensate });
+ *     const isApproved = await flow.waitFor('approval', { timeout: '3d' });
+ *     if (!isApproved) throw new FailureError('not approved');
+ *   },
+ * });
+ * ```
  */
 export function createWorkflow<
   Result,

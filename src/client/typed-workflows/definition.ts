@@ -26,11 +26,14 @@ import type {
 import type { JsonPointer } from '../transactions/outcome-rule.ts';
 import { stepName } from './steps/step-name.ts';
 
-/** How attempts that end without a result are retried. A refusal (a business failure) never is. */
+/**
+ * How Assent retries the attempts that end without a result. A refusal is never retried. The
+ * backoff survives a crash, and an attempt also counts if its worker crashes.
+ */
 export interface RetryPolicy {
   /**
-   * After this many attempts the workflow is rolled back, unless the step is `optional`. Default:
-   * unlimited.
+   * After this many attempts the workflow is rolled back, because the step may have taken effect.
+   * An `optional` step throws instead. Default: unlimited.
    */
   readonly maxAttempts?: number;
   /** Default: 1 s. */
@@ -83,8 +86,9 @@ export interface CallStep extends ProviderRequestOptions, EffectOptions {
   /** Sent as JSON, unless `encoding` says otherwise. That needs `idempotency`. */
   readonly payload?: Payload;
   /**
-   * For a service with idempotency keys and no branch barrier. The action and its compensation each
-   * get a key, and a rollback finds out the action's outcome before it compensates.
+   * For a service that has idempotency keys and no barrier. The action and its compensation each
+   * get an idempotency key, and a rollback finds out the action's outcome before it compensates. A
+   * deploy can add this option to a call, unless that call is in progress.
    */
   readonly idempotency?: 'key' | CallKeyOptions;
   /** With `idempotency`, the headers are stored, and also sent with the compensation. */
@@ -108,7 +112,11 @@ export interface CallStep extends ProviderRequestOptions, EffectOptions {
    * Assent's handlers send, and an error envelope does not.
    */
   readonly requireReceipt?: boolean;
-  /** Sent by the cluster in a rollback. */
+  /**
+   * In a rollback, the cluster posts this call with `op=compensate` until it succeeds. The call is
+   * recorded before the step runs, so its payload cannot use the step's result. The service can get
+   * that result from `barrier.undo`.
+   */
   readonly compensate?: CompensationCall;
   readonly retry?: RetryPolicy;
   /**
@@ -116,7 +124,7 @@ export interface CallStep extends ProviderRequestOptions, EffectOptions {
    * catch, and only this step is compensated.
    */
   readonly optional?: boolean;
-  /** The timeout of one attempt. Default: the client's `branchTimeoutMs`. */
+  /** The timeout of one attempt. Default: the client's `branchTimeoutMs`, which is 10 s. */
   readonly timeout?: Duration;
 }
 
@@ -129,8 +137,11 @@ export interface StepContext {
    */
   readonly signal: AbortSignal;
   /**
-   * The same in every attempt. The step's compensation has another. It is a UUID in a step with
-   * `provider` or `idempotency`, and otherwise 32 hex digits.
+   * The same in every attempt. The step's compensation gets another idempotency key.
+   *
+   * In a step with `provider` or `idempotency`, this is a UUID. Otherwise it has 32 hex digits, and
+   * follows from the workflow's name, the gid and the step, so two environments that share an
+   * account at a provider need different gids.
    */
   readonly idempotencyKey?: string;
   /** `traceparent` and `tracestate`, if the workflow is traced. Send them with your own calls. */
@@ -146,8 +157,9 @@ export interface Provider {
 
 export interface StepOptions<Result> extends EffectOptions {
   /**
-   * A call that the cluster makes, or a function. Its `result` is undefined if none was recorded,
-   * although the step may have taken effect.
+   * A call that the cluster makes, which needs its own `payload`, or a function. The function runs
+   * with `op=rollback`. It needs a worker, and holds up the compensations of earlier steps while it
+   * waits. Its `result` is undefined if none was recorded, although the step may have taken effect.
    */
   readonly compensate?:
     | { readonly url: string; readonly payload?: Payload }
@@ -159,12 +171,16 @@ export interface StepOptions<Result> extends EffectOptions {
    */
   readonly idempotency?: 'key' | KeyOptions;
   /**
-   * The URL that the code calls, such as `https://api.stripe.com`. The step's errors are attributed
-   * to that service. Its pauses and its rate and concurrency limits also delay the step, and a
-   * compensation that is a function.
+   * The URL that the code calls, such as `https://api.stripe.com`. The errors of the step, and of a
+   * compensation that is a function, are attributed to that service instead of your program. The
+   * service's pauses and limits delay both. Below cluster version 13, this option is ignored.
    */
   readonly service?: string;
-  /** The provider to which the code passes `idempotencyKey`. It sets `service` and `idempotency`. */
+  /**
+   * The provider to which the code passes `idempotencyKey`: a preset, or `{ url }`. This sets
+   * `service` and `idempotency`, so the compensation always gets the step's result. Name the
+   * provider of every step that pays.
+   */
   readonly provider?: Provider;
   /** @deprecated It has no effect. */
   readonly idempotent?: boolean;
@@ -252,7 +268,10 @@ export interface Flow<Declared extends Signals = Signals, Input = unknown, Progr
   readonly scheduledTime: Date | undefined;
   /** Whether an earlier run has got past this point. For logs and metrics: no step may depend on it. */
   readonly isReplaying: boolean;
-  /** Wraps a logger, such as `console` or pino's, so that it is silent while `isReplaying`. */
+  /**
+   * Wraps a logger, such as the console, pino or winston, so that a replay does not repeat its
+   * lines. A line that no recorded step follows can still appear again, as after a crash.
+   */
   logger<Logger extends object>(logger: Logger): Logger;
   /**
    * Calls an HTTP service. A 2xx is a success, except for an HTML page, a doubtful redirect (see
@@ -270,14 +289,28 @@ export interface Flow<Declared extends Signals = Signals, Input = unknown, Progr
     execute: (branch: Branch, context: StepContext) => Result | Promise<Result>,
     options?: StepOptions<Serialized<Result>>,
   ): Promise<Serialized<Result>>;
+  /**
+   * Waits for a duration. The timer is kept in the cluster, so it survives crashes and deploys.
+   *
+   * @example
+   * ```ts
+   * await flow.sleep('trial', '14d');
+   * ```
+   */
   sleep(name: string, duration: Duration): Promise<void>;
-  /** Ends at once if the date has passed. */
+  /**
+   * Waits until a date that is at most ten years ahead. Ends immediately if the date has passed.
+   */
   sleepUntil(name: string, date: Date): Promise<void>;
-  /** The time of the last result, or of the start. A replay gets the same. */
+  /**
+   * The time of the last result that the function has received, or of the run's start. It does not
+   * advance between steps, takes no row, and is the same in a replay. After a timer or a child it
+   * is the cluster's time, and after a step or a signal it is the worker's time.
+   */
   now(): Date;
   /**
-   * A number in [0, 1) that is the same in a replay. It is derived from the gid, so it is not
-   * secret.
+   * A number from 0 to below 1 that takes no row, and is the same in a replay. The number follows
+   * from the gid, so make secrets in a `flow.step` instead.
    */
   random(): number;
   /**
@@ -322,9 +355,15 @@ export interface Flow<Declared extends Signals = Signals, Input = unknown, Progr
    */
   commit(options?: CommitOptions): Promise<void>;
   /**
-   * Versions a code change, like Temporal's `patched`. False in a workflow that had passed this
-   * point before a deploy added the call, and otherwise true. An id has one value for the whole
-   * workflow, so in a loop add the iteration to it. It makes the workflow `strict`.
+   * Lets old and new workflows take different paths after a deploy, like Temporal's `patched`.
+   * Returns false in a workflow that had passed this point before the deploy, and otherwise true.
+   * An id has one value for the whole workflow, so in a loop add the iteration to the id. Calling
+   * this makes the workflow `strict`.
+   *
+   * @example
+   * ```ts
+   * if (flow.patched('screening')) await flow.call('screen', { url: 'http://fraud/screen', readOnly: true });
+   * ```
    */
   patched(id: string): boolean;
   /**
@@ -340,7 +379,10 @@ export interface Flow<Declared extends Signals = Signals, Input = unknown, Progr
     signal: Name,
     options?: SignalKey,
   ): Promise<OutputOf<Declared[Name]>[]>;
-  /** Resolves with the signal's data, or with undefined after the timeout, which may be a date. */
+  /**
+   * Waits for a signal, and resolves with its data, or with undefined after the timeout. The
+   * timeout is a duration or a date. A timeout of zero or less has already passed.
+   */
   waitFor<Name extends keyof Declared & string>(
     signal: Name,
     options: SignalKey & { readonly timeout: Duration | Date },
@@ -365,25 +407,30 @@ interface Settings {
    */
   readonly onTimeout?: 'cancel' | 'tryCancel';
   /**
-   * The initial backoff, rounded up to seconds, of the cluster's callbacks to workers and of the
-   * compensations that it sends.
+   * The first backoff of the cluster's callbacks, and of the compensations that the cluster sends,
+   * rounded up to seconds. A worker's lease lasts 1.5 times as long, but at least 5 s and at most
+   * 15 s. Default: 10 s.
    */
   readonly retryInterval?: Duration;
   /**
-   * How long after its end the gid and the outcome are remembered. Children inherit it. Default with
-   * `createWorkflow`: at least 90 days.
+   * How long after the workflow's end the cluster remembers its gid and outcome. Children inherit
+   * this. Default with `createWorkflow`: 90 days, or ten years if the workflow uses both
+   * idempotency keys and barriers.
    */
   readonly gidRetention?: Duration;
   /**
-   * What the function gets for a number that JavaScript would round, such as a 64-bit id. Default with
-   * `createWorkflow`: reading it throws.
+   * What the function gets for a number in an input, a result or a signal that JavaScript would
+   * round, such as a 64-bit id. Default with `createWorkflow`: `'throw'`, so reading that field
+   * throws, and the workflow is stuck until you deploy a fix.
    */
   readonly inexactNumbers?: InexactNumbers;
-  /** Sent with every call, compensation and callback. */
+  /**
+   * Sent with every call, compensation and callback. The cluster stores them, so add no secrets.
+   */
   readonly headers?: Readonly<Record<string, string>>;
   /**
-   * Steps that a deploy has changed, removed or inserted on purpose. A replay of an older workflow
-   * does not stop at them as nondeterministic.
+   * Steps that a deploy has changed, removed or inserted on purpose. An older workflow does not get
+   * stuck at these steps.
    */
   readonly changedSteps?: readonly string[];
   /**
@@ -392,8 +439,9 @@ interface Settings {
    */
   readonly strict?: boolean;
   /**
-   * A replay stops if the workflow has taken a patch that this code lacks, as an earlier version
-   * does in a rolling deploy. To remove a patch, list `patch:<id>` in `changedSteps`.
+   * If true, a workflow gets stuck if it has taken a patch that this code lacks, as the earlier
+   * code does in a rolling deploy. To remove a patch, list `patch:<id>` in `changedSteps`. Default:
+   * false.
    */
   readonly strictPatches?: boolean;
 }

@@ -120,16 +120,19 @@ export class WorkflowHandle<
   }
 
   /**
-   * Stops the workflow, even after a pivot, and resolves when the rollback is decided. Throws a
-   * RefusedError if the workflow has succeeded.
+   * Ends the workflow, even after a pivot, as `assent txn abort` does. Resolves when the rollback
+   * is decided, and says whether a pivot is in its way. A running step may finish first, for up to
+   * 15 s, and the `signal` of a step in code fires. Throws a `RefusedError` if the workflow has
+   * succeeded.
    */
   async cancel(reason = '', options: CallOptions = {}): Promise<CancelResult> {
     return (await this.#cancel(reason, false, options)) as CancelResult;
   }
 
   /**
-   * Cancels all or nothing: the workflow rolls back, or it runs on if it or a child has passed a
-   * pivot. While a pivot is in doubt, the cluster keeps the request, and that outcome decides.
+   * Cancels all or nothing: the workflow either rolls back, or runs to its end because it or a
+   * child has passed a pivot. While a pivot is in doubt, the cluster keeps the request, and the
+   * pivot's outcome decides.
    */
   tryCancel(reason = '', options: CallOptions = {}): Promise<Cancellation> {
     return this.#cancel(reason, true, options);
@@ -151,6 +154,7 @@ export class WorkflowHandle<
     return { state: cancellation };
   }
 
+  /** What the workflow is doing, and what it waits for. */
   async status(options: CallOptions = {}): Promise<WorkflowStatus> {
     const view = await this.#query(false, options).catch((error: unknown): WorkflowView => {
       if (!(error instanceof AlreadyEndedError)) throw error;
@@ -159,7 +163,13 @@ export class WorkflowHandle<
     return statusOf(view);
   }
 
-  /** Waits for the end, however long it takes. Throws a WorkflowFailedError if it has failed. */
+  /**
+   * Waits for the workflow's end, however long that takes. Throws a `WorkflowFailedError` if the
+   * workflow has failed. Unless the error's `outcome` is `none`, some steps remain.
+   *
+   * After a minute, this method may learn of the end late, by 2 % of its wait and at most 5 min.
+   * For long waits, use a webhook.
+   */
   async result(options: CallOptions = {}): Promise<Result> {
     let view = await unlessCancelled(this.#run, options.signal);
     const poll = this.#poller(options);

@@ -8,6 +8,7 @@ import {
   type Block,
   blocksIn,
   checkOf,
+  exampleBlocks,
   FRAGMENT_LINES_MAX,
   manualBlocks,
   manualPages,
@@ -53,6 +54,15 @@ it('finds a block in any fence, also in a list, with the comments directly above
     { line: 16, comment: '', language: 'rust', text: 'd\n' },
   ]);
   expect(blocks.map(checkOf)).toEqual(['go', 'not code', undefined]);
+});
+
+it('every `@example` of a doc comment is a block that is compiled', () => {
+  const examples = exampleBlocks();
+  const files = [...new Set(examples.map(({ page }) => page))];
+  const sources = files.map((file) => readFileSync(join(ROOT, file), 'utf8')).join('');
+  expect(files).toEqual(expect.arrayContaining(['src/client/client.ts', 'src/testing/index.ts']));
+  expect(examples.map(checkOf)).toEqual(sources.match(/@example/g)?.map(() => 'typescript'));
+  expect(BLOCKS).toEqual(expect.arrayContaining([...examples]));
 });
 
 it('every block has a language that is checked, or is marked as a fragment', () => {

@@ -45,7 +45,10 @@ export interface WorkerOptions {
    * Default: false, with a warning on AWS Lambda, Vercel, Cloud Run and Azure Functions.
    */
   readonly serverless?: boolean;
-  /** Whether the first `start` calls `verify`. Default: true, unless `serverless`. */
+  /**
+   * Whether the first `start` calls `verify`, and throws an `UnavailableError` if that fails.
+   * Default: true, unless `serverless`.
+   */
   readonly verifyCallback?: boolean;
   /** With this many runs in progress, a callback gets "retry later". Default: 1,000. */
   readonly runsMax?: number;
@@ -117,9 +120,19 @@ export class Worker {
   }
 
   /**
-   * Resolves when the workflow is durable, and runs it in the background. If this worker is
-   * serverless or closed, the cluster calls one back.
-   * Starting a gid again with the same input returns the same workflow.
+   * Starts a workflow, and runs it in the background. Resolves when the cluster has stored the
+   * workflow, even if the workflow has to wait for its concurrency key. If this worker is
+   * serverless or closed, the cluster calls a worker back.
+   *
+   * A retry with the same gid and input returns the same workflow. The same gid with another input
+   * throws a `GidTakenError`.
+   *
+   * @example
+   * ```ts
+   * const greet = createWorkflow({ name: 'greet', input: z.string(), run: async (_, name) => `Hi ${name}` });
+   * const handle = await worker.start(greet, 'Ada', { gid: 'greet-ada' });
+   * console.log(await handle.result());
+   * ```
    */
   async start<Input, Result, Declared extends Signals, Progress = unknown>(
     workflow: Workflow<Input, Result, Declared, Progress>,
@@ -165,8 +178,14 @@ export class Worker {
   }
 
   /**
-   * Declares a schedule that starts the workflow at each occurrence. Every worker may call it at its
-   * start: the same declaration changes nothing, and a pause stays.
+   * Declares a schedule that starts the workflow at regular times. Every instance may call this at
+   * its start, because the same declaration changes nothing, and does not end a pause.
+   *
+   * @example
+   * ```ts
+   * const billing = createWorkflow({ name: 'billing', run: async (flow) => flow.scheduledTime });
+   * await worker.schedule(billing, undefined, { id: 'billing', cron: '0 3 1 * *', overlap: 'buffer_all' });
+   * ```
    */
   async schedule<Input>(
     workflow: Workflow<Input>,
@@ -190,7 +209,10 @@ export class Worker {
     return new WorkflowHandle(gid, { ...this.#handleDeps, workflow });
   }
 
-  /** Has the cluster call the callback URL, and throws if that does not reach a worker. */
+  /**
+   * Has the cluster call the callback URL, and throws if the call does not reach a worker. Call
+   * this once your server is listening. The check leaves a workflow named `assent.verify`.
+   */
   verify(): Promise<void> {
     const { coordinator, clock } = this.#context;
     const probe = async (): Promise<WorkflowHandle> =>
@@ -241,7 +263,10 @@ export class Worker {
     }
   }
 
-  /** For a shutdown: lets running attempts end, and hands the workflows to other workers. */
+  /**
+   * For a shutdown: lets running attempts end, and hands the workflows to other workers. A later
+   * `start` still records its workflow, for another worker to run.
+   */
   async close(): Promise<void> {
     if (this.#state === 'open') this.#state = 'closed';
     for (const run of this.#runs.keys()) run.close();
