@@ -22,7 +22,7 @@ beforeEach(async () => {
 function run<Result>(name: string, given: object, result: string): Promise<Result> {
   const { text } = BLOCKS.find(({ comment }) => comment === `runs: ${name}`)!;
   const scope = { ...assent, z, client: cluster.client, ...given };
-  const { code } = transformSync(text, { loader: 'ts' });
+  const { code } = transformSync(text.replace(/^export /gm, ''), { loader: 'ts' });
   const block = new AsyncFunction(...Object.keys(scope), `${code}; return ${result};`);
   return cluster.run(Reflect.apply(block, undefined, Object.values(scope)) as Promise<Result>);
 }
@@ -77,7 +77,11 @@ const CASES: Readonly<Record<string, () => Promise<void>>> = {
             : Response.json({ error: { code: 'charge_already_refunded' } }, { status: 400 }),
       },
     });
-    const refund = await run<assent.Workflow>('refund', { WALLET: SHOP }, 'refund');
+    const refund = await run<assent.Workflow>(
+      'refund',
+      { WALLET: SHOP, provider: assent.stripe },
+      'refund',
+    );
     const worker = cluster.client.worker({ callback: `${SHOP}/callback`, workflows: [refund] });
     mount(`${SHOP}/callback`, worker);
     const amount = { seller: 'acct_1', cents: 500 };
