@@ -111,7 +111,9 @@ async function checkCompensation(check: HandlerCheck, initial: Run, done: Run): 
   const undone = await checkRepeats(check, 'compensate');
   const hasEffect = !done.call.isRefused && !isDeepStrictEqual(done.state, initial.state);
   if (hasEffect && isDeepStrictEqual(undone.state, done.state))
-    throw new Error('The compensation changes nothing. Do it and its action use the same barrier?');
+    throw new Error(
+      'The compensation changes nothing. Do the compensation and its action use the same barrier?',
+    );
   // Nobody waits for the response of a late action, so it may be an error.
   const late: Script = (call) => call.send('action');
   await expectState(check, initial, 'the compensation arrives before the action', undo, late, late);

@@ -54,7 +54,7 @@ export function watchFallback(branch: Branch, call: RowStore, refused: RefusedCa
   const isFinal = isFinalRefusal(branch);
   const isLast = (): boolean => branch.barrierCount <= Number(own.barrierId);
   const declaration = noteOf(own, 'fallback', 'declared');
-  const problem = `${nameOf(own)} was refused in an earlier request, which went on. Its repeat must too: catch FailureError itself`;
+  const problem = `${nameOf(own)} was refused in an earlier request, which then took a fallback. Every retry must take that fallback too: catch FailureError itself, and not a subclass`;
   let isDeclared = false;
   let closed: BarrierRow | undefined;
   branch.recordFallback = async () => {

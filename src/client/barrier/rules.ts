@@ -99,7 +99,7 @@ export function barrierRows(branch: Branch): BarrierRows {
   const { transactionType, gid, branchId, op } = branch;
   if (branch.ambiguous !== undefined) {
     throw new UsageError(
-      `the query has ${branch.ambiguous} twice, so the step's URL must call its own parameter something else`,
+      `the query has ${branch.ambiguous} twice, so rename that parameter in the step's URL`,
     );
   }
   const barrierId = branch.nextBarrierId();

@@ -75,7 +75,7 @@ export interface PendingMessage {
 export const pendingMessages = new WeakMap<Branch, PendingMessage>();
 
 const UNSEEN_END =
-  "the SDK does not see this handler's end, so a fallback to a provider could pay in addition to a repeat of the refused call. If it has one, serve it with createRouter or serveBranch";
+  "the SDK does not see this handler's end, so after a refusal, both a fallback and a retry of the refused call could pay. If the handler has a fallback, serve the handler with createRouter or serveBranch";
 
 const sequences = new WeakMap<Branch, Sequence>();
 const storedRefusals = new WeakSet<object>();
@@ -270,13 +270,13 @@ function failRequest(branch: Branch, error: Error): Error {
 
 function earlierFailureError(cause: unknown): UsageError {
   return new UsageError(
-    `a barrier call must not be retried or followed by another after an error. Let the error through, so that the request is repeated, or throw a FailureError to refuse: ${messageOf(cause)}`,
+    `a barrier call must not be retried or followed by another after an error. Rethrow the error, so that the request is retried, or throw a FailureError to refuse: ${messageOf(cause)}`,
     cause,
   );
 }
 
 function cannotWaitError(): Error {
   return new Error(
-    'a SQLite barrier cannot wait until the refusal of an earlier call is stored. The repeated request goes on',
+    'a SQLite barrier cannot wait until the refusal of an earlier call is stored. The retry of this request will continue',
   );
 }

@@ -17,9 +17,9 @@ import { withDoubt } from './doubt.ts';
 import { onceWarner } from './errors.ts';
 import { newGid } from './gid.ts';
 
-const RANDOM = `a handler or a step has started a transaction or sent a signal without an id, so a repeat of the call does that again. ${ADVICE}`;
-const DEPRECATED = `a handler or a step has started a transaction or sent a signal without an id. If a repeat skips it, as in a loop over unpaid items, the next can be taken for it, so the client of createClient rejects this. ${ADVICE}`;
-const IS_REQUIRED = 'it is in a handler, a step or other code that can be repeated';
+const RANDOM = `a handler or a step has started a transaction or sent a signal without an id, so a retry of the call would start or send it again. ${ADVICE}`;
+const DEPRECATED = `a handler or a step has started a transaction or sent a signal without an id. Such requests are numbered in order. If a retry skips one, as in a loop over unpaid items, the next request gets its number and never runs, so the client of createClient rejects this. ${ADVICE}`;
+const IS_REQUIRED = 'it is in a handler, a step or other code that can be retried';
 
 const warnOnce = onceWarner();
 

@@ -19,7 +19,7 @@ const DELETED =
   'its call has made several starts at once, and the cluster has deleted what it could compare them with';
 const EMPTY_CLAIM = Buffer.from(JSON.stringify({ gid: '' }));
 export const ADVICE =
-  'Give it an id from your own data that differs for each payment and is the same in every repeat, such as branch.deriveGid(item.id). Do not use a random id, or an index in a list';
+  'Give it an id from your own data that differs for each payment and is the same in every retry, such as branch.deriveGid(item.id). Do not use a random id, or an index in a list';
 
 export interface Position {
   id: string;

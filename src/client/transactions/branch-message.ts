@@ -40,7 +40,7 @@ export async function doAndSubmitWithin<T>(
   }
   if (branch.barrierCount === callsBefore)
     throw new UsageError(
-      'the function has made no barrier call with its branch, so nothing is sent',
+      'the function has made no barrier call with its branch, so nothing is sent. Call barrier.call(branch, …) inside the function',
     );
   // Without a commit, as after the compensation, the check-back aborts the message.
   if (!hasEnded && (await message.store?.read(message.row)) === MSG_OP)

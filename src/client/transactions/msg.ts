@@ -93,7 +93,9 @@ export class Msg {
 
   add(step: MsgStep): this {
     if (this.#isPrepared)
-      throw new UsageError('this message is prepared, so its steps are fixed: add them before');
+      throw new UsageError(
+        'this message is prepared, so its steps are fixed: add all steps before you prepare it',
+      );
     checkStep(step, 'a step of a message', { action: true, payload: true, ...STEP_OPTIONS });
     const { action } = step;
     checkUrl(action, 'action');

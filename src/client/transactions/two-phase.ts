@@ -25,7 +25,7 @@ import { inTurn } from '../legacy/turns.ts';
 
 const NOT_ABORTED = {
   submitted: 'another call with this gid has submitted it',
-  unknown: 'its abort has failed too, so a repeat of the call may commit it',
+  unknown: 'its abort has failed too, so a retry of the call may commit the transaction',
 };
 
 type Execute<T> = (transaction: TransactionSpec, branches: BranchContext) => Promise<T>;

@@ -41,7 +41,7 @@ export async function validateTwice(
   if ('problem' in first) return first;
   const second = await validateRecorded(schema, read, validAtMs);
   if ('value' in second && textOf(first.value) === textOf(second.value)) return first;
-  return { problem: 'its schema gives another value each time. Make random values in a step' };
+  return { problem: 'its schema gives a different value each time. Make random values in a step' };
 }
 
 /** Returns '' for a value that JSON cannot serialize, so two such values count as equal. */

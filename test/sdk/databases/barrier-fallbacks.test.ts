@@ -310,7 +310,7 @@ it('a fallback on SQLite after a refusal on Redis runs in the repeat', async ({ 
   const sqlite = await BANKS[0][1]();
   const pay = (branch: Branch) => redis.fail(branch, REFUSAL).catch(() => sqlite.call(branch, 10));
   try {
-    await expect(deliver('action', pay)).rejects.toThrow('The repeated request goes on');
+    await expect(deliver('action', pay)).rejects.toThrow('The retry of this request will continue');
     await expect.poll(() => deliver('action', pay)).toMatchObject({ kind: 'done' });
     expect(await sqlite.balance()).toBe(110);
   } finally {

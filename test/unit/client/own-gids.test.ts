@@ -90,7 +90,7 @@ describe.each([true, false])('with requireIds %s', (requireIds) => {
     const { deliver, paid, tccHandler } = await withFallback();
     failOnce('registerBranch');
     failOnce('abort');
-    expect(await deliver(tccHandler)).toContain('a repeat of the call may commit it');
+    expect(await deliver(tccHandler)).toContain('a retry of the call may commit the transaction');
     await deliver(tccHandler);
     expect(await paid()).toEqual(['confirm', 'try']);
   });

@@ -74,7 +74,7 @@ it.each<[string, (client: DtmClient) => Promise<unknown>]>([
   await deliver(async () => {
     error = await start(cluster.newClient({ requireIds: true })).catch((thrown: unknown) => thrown);
   });
-  expect(String(error)).toContain('can be repeated');
+  expect(String(error)).toContain('can be retried');
   expect(error).toMatchObject({ code: 'USAGE', outcome: 'unknown' });
   expect(await paid()).toEqual([]);
 });

@@ -81,7 +81,7 @@ export function stepMismatch(
   const { name, begin } = step;
   const was = recorded.op === 'action' ? 'step' : recorded.op;
   if (was !== begin.type)
-    return `${name} is on record as a ${was}, but is now a ${begin.type}. Give the new one another name`;
+    return `${name} is on record as a ${was}, but is now a ${begin.type}. Give the new step another name`;
   if (begin.type === 'child' && !isRollingBack) return childMismatch(workflow, step, recorded);
   if (begin.type !== 'step') return undefined;
   const hasAddedCompensation = addedCompensationOf(step, recorded) !== undefined;
@@ -95,7 +95,7 @@ export function stepMismatch(
   if (before.kind !== now.kind)
     return `step ${name} is on record as ${before.kind}, but is now ${now.kind}. ${remedy}`;
   return now.kind === 'call' && before.hash !== now.hash
-    ? `step ${name} is on record with another method, path, payload or result option. If a random value or the time is used outside a step, that is the cause. ${remedy}`
+    ? `step ${name} is on record with another method, path, payload or result option. This also happens if the function uses a random value or the current time outside a step. ${remedy}`
     : undefined;
 }
 
@@ -104,7 +104,7 @@ function keyMismatch(
   { data = '' }: JournalRow,
 ): string | undefined {
   if (data.includes(IDEMPOTENCY_KEY_SUFFIX) === (keyed !== undefined)) return undefined;
-  return `step ${name} has begun ${keyed ? 'without' : 'with'} an idempotency key, and a repeat with${keyed ? '' : 'out'} one could do its work twice. Deploy the earlier code until the step has ended`;
+  return `step ${name} has begun ${keyed ? 'without' : 'with'} an idempotency key, and a retry with${keyed ? '' : 'out'} the key could do its work twice. Deploy the earlier code until the step has ended`;
 }
 
 /** Code of `createWorkflow` always gets a key, so it keeps the kind with which it was recorded. */
@@ -115,7 +115,7 @@ function keepsKind({ hasSafeDefaults }: Workflow, { work }: Step): boolean {
 function childMismatch(workflow: Workflow, step: Step, recorded: JournalRow): string | undefined {
   return !hasOtherContent(step, recorded) || isListedAsChanged(workflow, step.name)
     ? undefined
-    : `step ${step.name} is on record with another workflow or input. If a random value or the time is used outside a step, that is the cause. ${REMEDY}`;
+    : `step ${step.name} is on record with another workflow or input. This also happens if the function uses a random value or the current time outside a step. ${REMEDY}`;
 }
 
 export function hasOtherContent({ begin }: Step, { data }: JournalRow): boolean {

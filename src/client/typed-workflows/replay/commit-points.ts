@@ -177,7 +177,7 @@ export class CommitPoints {
         this.#stepsUpTo(step.name).some((name) => others.has(name))
       )
         return new UsageError(
-          `the pivot ${pivot.step.name} would run beside step ${step.name}, and its success commits all earlier steps. Await that branch first, or move each branch, with all its steps, into a child workflow`,
+          `the pivot ${pivot.step.name} would run beside step ${step.name}, and a successful pivot makes all earlier steps final. Await that branch first, or move each parallel branch, with all its steps, into a child workflow`,
         );
     }
     return undefined;

@@ -135,7 +135,7 @@ async function closeSignal(
   const closingWait = (): Step => {
     if (!signalOf(host.workflow, signal, options.key).isRepeatable)
       throw new UsageError(
-        'only a repeatable signal can be closed. Give the wait for any other a timeout',
+        'only a repeatable signal can be closed. For any other signal, give its wait a timeout',
       );
     const wait = nextWait(host, waitCounts, signal, options);
     slot = wait.name;

@@ -56,7 +56,9 @@ export class ProgressOutbox {
 
 function progressJson({ name, progress: schema }: Workflow, value: unknown): string {
   if (schema === undefined)
-    throw new UsageError(`workflow ${name} sets a progress, so it needs the option progress`);
+    throw new UsageError(
+      `workflow ${name} calls flow.setProgress, so it needs the option progress, with a schema`,
+    );
   const json = canonical(toJson(value));
   const bytes = Buffer.byteLength(json);
   if (bytes > BYTES_MAX)

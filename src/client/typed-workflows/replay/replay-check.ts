@@ -52,7 +52,7 @@ const OPTIONS: FieldsOf<ReplayOptions> = { gids: true, signal: true };
 const FINDINGS_MAX = 1_000;
 const CONCURRENCY = 8;
 const AWAITS_NON_STEP_ERROR =
-  'the function awaits something that is not a step, so it cannot be checked. Put that into flow.step()';
+  'the function awaits something that is not a step, so it cannot be checked. Move that work into flow.step()';
 
 export async function replayWorkflows(
   wire: WorkflowWire,

@@ -377,7 +377,9 @@ export class Replayer {
       const step = make();
       const key = step.name.toLowerCase();
       if (this.#requested.has(key))
-        throw new UsageError('another step has this name. In a loop, add an index or an id');
+        throw new UsageError(
+          'another step has this name. In a loop, add an index or an id to the name, as with stepName()',
+        );
       const recorded = this.journal.recorded.get(step.name);
       if (recorded !== undefined) this.#checkPatchesBefore(recorded);
       if (recorded !== undefined) this.comparison.check(step, recorded, this.skippedCount > 0);

@@ -87,6 +87,6 @@ function unrecorded(why: string): string {
 }
 
 export function unrecordedError(name: string, why: string): UsageError {
-  const message = `step ${name} has succeeded and is not repeated, but its result could not be recorded: ${why}. List it in changedSteps to go on without the result, or cancel the workflow`;
+  const message = `step ${name} has succeeded and is not retried, but its result could not be recorded: ${why}. List the step in changedSteps to continue without the result, or cancel the workflow`;
   return markOutcomeUnknown(new UsageError(message));
 }

@@ -266,7 +266,9 @@ export function codeStep(
   const call =
     isCode || compensate === undefined ? undefined : compensationOf(compensate, '{}', undefined);
   if (call && workflow.hasSafeDefaults && !Object.hasOwn(compensate ?? {}, 'payload'))
-    throw new UsageError('compensate needs a payload, because a step in code has none to reuse');
+    throw new UsageError(
+      'compensate needs a payload, because a step in code has no payload to reuse',
+    );
   const { idempotency } = options;
   const keyed =
     idempotency === undefined ? undefined : { idempotency: idempotencyOnWire(idempotency, 'code') };

@@ -80,11 +80,11 @@ const FIRST_ATTEMPT_ONLY_STATUSES = [400, 403, 404, 405, 410, 412, 421, 422];
 /** They decide how a provider reads a request, so a repeat has the recorded ones, or none. */
 const API_VERSION_HEADERS = ['stripe-version', 'square-version'];
 const ONLY_FIRST_ATTEMPT =
-  ', which refuses only a first attempt, and this may be a repeat (if the provider has declined it, record that with "assent txn resolve")';
+  ', which refuses only a first attempt, and this may be a retry (if the provider has declined it, record that with "assent txn resolve")';
 const WRAPPED_REFUSAL = ' (to refuse the step, throw the FailureError itself, not as a cause)';
 const KEY_EXPIRED = "was not sent, because its idempotency key has expired by this worker's clock";
 const OTHER_ROUTE =
-  'was not sent, because its idempotency key is on record with another method, origin or path than the code has. Deploy the earlier code, or list the step in changedSteps to repeat the recorded call';
+  'was not sent, because its idempotency key is on record with another method, origin or path than the code has. Deploy the earlier code, or list the step in changedSteps to retry the recorded call';
 
 /** Nodes before 0.22 take the kind from the prefix of the description. */
 const NETWORK_ERRORS: readonly (readonly [RegExp, prefix: string, kind: string])[] = [

@@ -269,7 +269,7 @@ export class Run {
     this.#blockedSinceMs ??= this.#now();
     if (this.#now() - this.#blockedSinceMs < BLOCKED_MS_MAX) return [];
     const error = new UsageError(
-      'the function awaits something that is not a step. Put it into flow.step()',
+      'the function awaits something that is not a step. Move that work into flow.step()',
     );
     return this.#eventsOf({ kind: 'broken', error });
   }

@@ -301,7 +301,7 @@ export class Worker {
     checkObject(workflow, 'a workflow');
     if (this.#workflows.get(workflow.name) !== workflow)
       throw new UsageError(
-        `the workflow ${workflow.name} is not among the workflows of this worker`,
+        `the workflow ${workflow.name} is not among the workflows of this worker. Add it to the option workflows of client.worker()`,
       );
   }
 

@@ -153,7 +153,7 @@ it.each([
       at.deploy(first, report).start(first, undefined, { gid: 'g' }),
     );
     await at.cluster.skip('5s');
-    expect(at.errors[0]).toMatch(/step pay:0 has succeeded .* List it in changedSteps/);
+    expect(at.errors[0]).toMatch(/step pay:0 has succeeded .* List the step in changedSteps/);
     at.deploy(version(['pay:0']), report);
     expect([await at.cluster.run(handle.result()), runs]).toEqual([Array(6).fill(each), 6]);
   },

@@ -15,9 +15,11 @@ it('rejects a schema that would give every replay another value', async () => {
     run: (flow) => flow.waitFor('go'),
   });
   const worker = deploy(byInput, bySignal);
-  await expect(cluster.run(worker.start(byInput, {}))).rejects.toThrow('another value each time');
+  await expect(cluster.run(worker.start(byInput, {}))).rejects.toThrow(
+    'a different value each time',
+  );
   const handle = await cluster.run(worker.start(bySignal, undefined));
-  await expect(cluster.run(handle.signal('go', {}))).rejects.toThrow('another value each time');
+  await expect(cluster.run(handle.signal('go', {}))).rejects.toThrow('a different value each time');
   await cluster.run(handle.signal('go', { key: 'k' }));
   expect(await cluster.run(handle.result())).toEqual({ key: 'k' });
 });
