@@ -220,7 +220,7 @@ module.exports = {
       name: 'console-talks-over-the-wire',
       severity: 'error',
       from: { path: '^console/' },
-      to: { path: '^(src|test|bench)/', pathNot: '^src/contract/' },
+      to: { path: '^(src|test|bench|[.]ci)/', pathNot: '^src/contract/' },
     },
     {
       name: 'console-takes-only-types',
@@ -244,7 +244,7 @@ module.exports = {
       name: 'src-not-test',
       severity: 'error',
       from: { path: '^src' },
-      to: { path: '^(test|bench)/' },
+      to: { path: '^(test|bench|[.]ci)/' },
     },
   ],
   options: {

@@ -128,7 +128,7 @@ export default tseslint.config(
     },
   },
   {
-    files: ['test/**/*.ts', 'bench/**/*.ts'],
+    files: ['test/**/*.ts', '.ci/*.ts', 'bench/**/*.ts'],
     rules: {
       'max-lines-per-function': 'off',
       'max-lines': 'off',
@@ -137,7 +137,7 @@ export default tseslint.config(
   },
   {
     // Counts every line. Split a longer file by topic.
-    files: ['test/**/*.ts'],
+    files: ['test/**/*.ts', '.ci/*.ts'],
     rules: { 'max-lines': ['error', { max: 500 }] },
   },
 );

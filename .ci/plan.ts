@@ -1,8 +1,11 @@
 // Turns the arguments of .ci/run into steps. Pure: neither the commit nor the machine selects a suite.
 
+import { FIXED_SEEDS } from './seeds.ts';
 import type { Step } from './step.ts';
 import type { Suite } from './suite.ts';
 import { SUITES } from './suites.ts';
+
+export const ALL_SUITES: readonly Suite[] = [...SUITES, ...FIXED_SEEDS];
 
 function smokeTestOf(suite: Suite): readonly Step[] {
   if (suite.isRequired || suite.coveredBy !== undefined) return [];
@@ -11,8 +14,8 @@ function smokeTestOf(suite: Suite): readonly Step[] {
 }
 
 export const DEFAULT_RUN: readonly Step[] = [
-  ...SUITES.filter(({ isRequired }) => isRequired),
-  ...SUITES.flatMap(smokeTestOf),
+  ...ALL_SUITES.filter(({ isRequired }) => isRequired),
+  ...ALL_SUITES.flatMap(smokeTestOf),
 ];
 
 /** After the required ones, the longest go first, so that no core idles beside a long last one. */
@@ -28,7 +31,7 @@ function ordered(suites: readonly Suite[]): readonly Suite[] {
 
 /** Empty if the word is no run, lane or suite. */
 export function suitesOf(word: string): readonly Step[] {
-  const suites = SUITES.filter(({ name, lane, isForRelease }) =>
+  const suites = ALL_SUITES.filter(({ name, lane, isForRelease }) =>
     [name, lane, isForRelease ? 'release' : 'full'].includes(word),
   );
   return suites.length > 0 ? ordered(suites) : DEFAULT_RUN.filter(({ name }) => name === word);

@@ -1,6 +1,7 @@
-// The suites that the default run has in full.
+// The start of the list in suites.ts: the suites that the default run has in full.
 
-import { conformance, integration, type More, projects, type Suite } from './suite.ts';
+import { ADAPTERS, DATABASES, DEPLOY, LONG_TIMEOUTS, SLOW, UNIT } from './projects.ts';
+import { conformance, inFolder, integration, type More, type Suite } from './suite.ts';
 
 export const JAVA: More = {
   env: { CONFORMANCE_SDK: 'java' },
@@ -11,9 +12,6 @@ export const PYTHON: More = {
   env: { CONFORMANCE_SDK: 'python' },
   needs: ['build', 'debian', 'python-packages'],
 };
-
-/** For commands. vitest.config.ts sets it for its projects. */
-export const LONG_TIMEOUTS = { ASSENT_TEST_TIMEOUTS: 'long' };
 
 /** See test/support/variants.ts. */
 const SAMPLE = { ASSENT_VARIANTS: 'sample' };
@@ -35,24 +33,25 @@ export const REQUIRED: readonly Suite[] = [
     seconds: 90,
     command: 'npm install-test',
     prints: /Tests +\d+ passed \(/,
+    projects: [UNIT],
     files: ['test/unit/'],
     network: 'host',
     // The README's command must pass without a build.
     load: 'first',
   },
-  { name: 'slow', lane: 'quick', seconds: 130, vitest: projects('slow'), network: 'noPorts' },
+  { name: 'slow', lane: 'quick', seconds: 130, projects: [SLOW], network: 'noPorts' },
   {
     name: 'adapters',
     lane: 'quick',
     seconds: 320,
-    vitest: projects('adapters'),
+    projects: [ADAPTERS],
     needs: ['build', 'debian'],
   },
   {
     name: 'sample-seeds',
     lane: 'quick',
     seconds: 150,
-    command: 'npm run --silent sim:sample',
+    command: 'node --import tsx test/simulation/sample.ts',
     node: 24,
     network: 'noPorts',
   },
@@ -81,32 +80,28 @@ export const REQUIRED: readonly Suite[] = [
     name: 'databases',
     lane: 'system',
     seconds: 190,
-    vitest: projects('databases'),
+    projects: [DATABASES],
     files: ['test/sdk/databases/'],
     env: SAMPLE,
     needs: ['build', 'debian', 'database-servers'],
   },
   {
-    name: 'orms',
+    ...inFolder('orms', 'test/sdk/orms/', { fileParallelism: false }),
     lane: 'system',
     seconds: 70,
-    vitest: projects('orms'),
-    files: ['test/sdk/orms/'],
     needs: ['debian', 'database-servers', 'orm-packages'],
   },
   {
-    name: 'host',
+    ...inFolder('host', 'test/sdk/host-application/'),
     lane: 'system',
     seconds: 30,
-    vitest: projects('host'),
-    files: ['test/sdk/host-application/'],
     needs: ['build', 'debian', 'host-packages'],
   },
   {
     name: 'blocks',
     lane: 'system',
     seconds: 70,
-    vitest: projects('platform'),
+    projects: [DEPLOY],
     files: ['test/deploy/docs-blocks/'],
     needs: [
       'build',

@@ -3,13 +3,12 @@
 import { chmodSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { DEFAULT_RUN, suitesOf, withoutNamespaces, withSetups } from './plan.ts';
+import { ALL_SUITES, DEFAULT_RUN, suitesOf, withoutNamespaces, withSetups } from './plan.ts';
 import { PassedSuites } from './record.ts';
 import { schedule } from './schedule.ts';
 import { setupsIn } from './setups.ts';
 import { hasNamespaces, Shell } from './shell.ts';
 import type { Step } from './step.ts';
-import { SUITES } from './suites.ts';
 
 const { env } = process;
 /** A default run, or one step of any run, that takes this long hangs, and fails. */
@@ -22,7 +21,7 @@ function named(word: string): readonly Step[] {
   const found = suitesOf(word);
   if (found.length > 0) return found;
   console.error(`.ci/run: ${word} is no lane and no suite. The suites are:`);
-  console.error([...new Set([...SUITES, ...DEFAULT_RUN])].map(({ name }) => name).join(' '));
+  console.error([...new Set([...ALL_SUITES, ...DEFAULT_RUN])].map(({ name }) => name).join(' '));
   process.exit(2);
 }
 

@@ -1,15 +1,19 @@
 // The unit of a CI run: a suite, or a setup that suites need.
 
+import type { Project } from './projects.ts';
+
 export interface Step {
   readonly name: string;
   /** For bash. */
   readonly command?: string;
   /** What `command` must print, if it also exits with 0 after it has skipped its tests. */
   readonly prints?: RegExp;
-  /** Instead of `command`: the arguments of `vitest run`, followed by `files`. */
-  readonly vitest?: readonly string[];
-  /** Its test files, or their folders. */
+  /** Without a `command`, Vitest runs these. vitest.config.ts has the projects of all suites. */
+  readonly projects?: readonly Project[];
+  /** Selects these test files of the projects, or these folders. */
   readonly files?: readonly string[];
+  /** Selects the tests whose names match this regular expression. */
+  readonly testName?: string;
   /** Selects the tests that have this tag. */
   readonly tag?: 'smoke' | 'release';
   /** The default run has it. It fails if it skips a test. */

@@ -1,5 +1,6 @@
 // A suite of CI, and the defaults of its common kinds.
 
+import { CONFORMANCE, DEPLOY, INTEGRATION, type ProjectOptions, project } from './projects.ts';
 import type { Step } from './step.ts';
 
 export interface Suite extends Step {
@@ -16,8 +17,10 @@ export interface Suite extends Step {
 
 export type More = Partial<Suite>;
 
-export const projects = (...names: readonly string[]) =>
-  names.flatMap((name) => ['--project', name]);
+/** The part of a suite that has a folder, and a project of the same name, to itself. */
+export function inFolder(name: string, folder: string, options?: ProjectOptions): Step {
+  return { name, files: [folder], projects: [project(name, [`${folder}**/*.test.ts`], options)] };
+}
 
 /** Each of `paths` is a folder of test/cluster/integration, or a file without its suffix. */
 export function integration(name: string, seconds: number, paths: string, more: More = {}): Suite {
@@ -25,7 +28,7 @@ export function integration(name: string, seconds: number, paths: string, more: 
     name,
     lane: 'cluster',
     seconds,
-    vitest: projects('integration'),
+    projects: [INTEGRATION],
     files: paths
       .split(' ')
       .map((path) => `test/cluster/integration/${path}${path.endsWith('/') ? '' : '.test.ts'}`),
@@ -35,12 +38,12 @@ export function integration(name: string, seconds: number, paths: string, more: 
 }
 
 /** Each of `paths` is in test/deploy. */
-export function platform(name: string, seconds: number, paths: string, more: More = {}): Suite {
+export function deploy(name: string, seconds: number, paths: string, more: More = {}): Suite {
   return {
     name,
     lane: 'system',
     seconds,
-    vitest: projects('platform'),
+    projects: [DEPLOY],
     files: paths.split(' ').map((path) => `test/deploy/${path}`),
     needs: ['build', 'debian', 'tools'],
     smoke: { needs: ['build', 'debian'] },
@@ -55,7 +58,7 @@ export function conformance(name: string, seconds: number, files: string, more: 
     name,
     lane: 'system',
     seconds,
-    vitest: projects('conformance'),
+    projects: [CONFORMANCE],
     files: files.split(' ').map((file) => `test/sdk/conformance/${file}.test.ts`),
     needs: ['build', 'debian', 'go-drivers'],
     ...more,

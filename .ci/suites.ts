@@ -1,37 +1,33 @@
-// Every suite that CI can run. The default run has the required ones, and a smoke test of the others.
+// The list of suites. CI's runs and Vitest's projects both derive from it, and seeds.ts adds a suite
+// for each level of the simulator. The default run has the required suites, and a smoke test of the others.
 
-import { definitionOf, LEVELS } from '../test/simulation/levels.ts';
-import { JAVA, LONG_TIMEOUTS, PYTHON, REQUIRED, UNDER_LOAD } from './required.ts';
-import { conformance, integration, platform, projects, type Suite } from './suite.ts';
+import {
+  ADAPTERS,
+  DATABASES,
+  EXPLORATIONS,
+  HANGS_AFTER_MS,
+  LIKE_UNIT_TESTS,
+  LONG,
+  LONG_TIMEOUTS,
+  polling,
+  REAL_NODES,
+  SHARED_WORKERS,
+  SIMULATION,
+  SLOW,
+  timeouts,
+  UNIT,
+} from './projects.ts';
+import { JAVA, PYTHON, REQUIRED, UNDER_LOAD } from './required.ts';
+import { conformance, deploy, inFolder, integration, type Suite } from './suite.ts';
+import { INTEGRATION_WITH_LIBRARIES, WITH_LIBRARIES, WITH_THREADS } from './variants.ts';
 
-const SIMULATED = { load: 'busy', network: 'noPorts', coveredBy: 'sample-seeds' } as const;
+export const SIMULATED = { load: 'busy', network: 'noPorts', coveredBy: 'sample-seeds' } as const;
 
 /** A suite, and its tests with the tag `release` as another one. */
 function withReleasePart(suite: Suite, seconds: number): readonly Suite[] {
   const part = { name: `${suite.name}-release`, coveredBy: `smoke-${suite.name}`, seconds };
   return [suite, { ...suite, ...part, tag: 'release', isForRelease: true }];
 }
-
-/** The seconds of one seed. */
-const SEED_SECONDS: Readonly<Record<string, number>> = {
-  raft: 0.15,
-  payments: 3,
-  family: 5,
-  combined: 0.3,
-  health: 2,
-};
-
-const FIXED_SEEDS = LEVELS.map(
-  (level): Suite => ({
-    name: `seeds-${level}`,
-    lane: 'cluster',
-    seconds: 10 + Math.round(definitionOf(level).ciSeeds * (SEED_SECONDS[level] ?? 1)),
-    vitest: [...projects('simulation'), '--testNamePattern', `\\(.?${level}.?\\)`],
-    files: ['test/simulation/seeds-1.test.ts', 'test/simulation/seeds-2.test.ts'],
-    node: 24,
-    ...SIMULATED,
-  }),
-);
 
 export const SUITES: readonly Suite[] = [
   ...REQUIRED.map((suite) => ({ ...suite, isRequired: true })),
@@ -42,7 +38,7 @@ export const SUITES: readonly Suite[] = [
   ...Object.entries({ typescript: {}, go: {}, java: JAVA, python: PYTHON }).map(
     ([sdk, more]): Suite => ({
       ...conformance(`orders-${sdk}`, 200, 'sdk', more),
-      vitest: [...projects('conformance'), '--testNamePattern', 'orders: '],
+      testName: 'orders: ',
       env: { CONFORMANCE_SDK: sdk, CONFORMANCE_EVENTS: '4', CONFORMANCE_PATIENCE_MS: '1200000' },
       coveredBy: sdk === 'typescript' ? 'conformance' : `conformance-${sdk}`,
     }),
@@ -136,17 +132,22 @@ export const SUITES: readonly Suite[] = [
     name: 'go-frameworks',
     lane: 'system',
     seconds: 240,
-    command: 'npm run --silent test:go-frameworks',
+    command: 'node --import tsx test/sdk/interop/go-frameworks.ts',
     needs: ['build', 'debian', 'go-framework-modules'],
     env: LONG_TIMEOUTS,
     coveredBy: 'go-test',
   },
   {
-    name: 'console',
+    ...inFolder('console', 'test/cluster/console/', {
+      ...REAL_NODES,
+      ...polling(HANGS_AFTER_MS / 2, 100),
+      testTimeout: 3 * HANGS_AFTER_MS,
+      // One worker keeps one cluster and one browser for all files.
+      isolate: false,
+      sequence: { groupOrder: 3 },
+    }),
     lane: 'cluster',
     seconds: 300,
-    vitest: projects('console'),
-    files: ['test/cluster/console/'],
     needs: ['build', 'debian'],
     node: 24,
   },
@@ -172,7 +173,7 @@ export const SUITES: readonly Suite[] = [
     name: 'threads',
     lane: 'quick',
     seconds: 60,
-    vitest: projects('threads'),
+    projects: [WITH_THREADS],
     needs: ['build'],
     coveredBy: 'smoke-runtime',
   },
@@ -185,7 +186,7 @@ export const SUITES: readonly Suite[] = [
     name: 'long',
     lane: 'quick',
     seconds: 130,
-    vitest: projects('long'),
+    projects: [LONG],
     network: 'noPorts',
     coveredBy: 'slow',
   },
@@ -193,33 +194,33 @@ export const SUITES: readonly Suite[] = [
     name: 'explorations',
     lane: 'quick',
     seconds: 150,
-    vitest: projects('explorations'),
+    projects: [EXPLORATIONS],
     needs: ['build'],
     coveredBy: 'smoke-test-kit',
   },
   {
-    name: 'providers',
+    ...inFolder('providers', 'test/sdk/payment-providers/'),
     lane: 'system',
     seconds: 60,
-    vitest: projects('providers'),
-    files: ['test/sdk/payment-providers/'],
     needs: ['payment-servers'],
   },
   {
-    name: 'marketplace',
+    ...inFolder('marketplace', 'test/sdk/marketplace/', {
+      ...REAL_NODES,
+      testTimeout: 10 * HANGS_AFTER_MS,
+    }),
     lane: 'system',
     seconds: 240,
-    vitest: projects('marketplace'),
-    files: ['test/sdk/marketplace/'],
     smoke: { env: { ASSENT_MARKETPLACE_ROUNDS: '1' } },
     needs: ['build', 'debian', 'orm-packages', 'go-wallet'],
   },
   {
-    name: 'cross-language',
+    ...inFolder('cross-language', 'test/sdk/cross-language/', {
+      env: LONG_TIMEOUTS,
+      testTimeout: 10 * HANGS_AFTER_MS,
+    }),
     lane: 'system',
     seconds: 400,
-    vitest: projects('cross-language'),
-    files: ['test/sdk/cross-language/'],
     needs: ['build', 'debian', 'database-servers', 'go-wallet', 'python-packages'],
     network: 'host',
     coveredBy: 'conformance-java',
@@ -230,11 +231,9 @@ export const SUITES: readonly Suite[] = [
   }),
   {
     // The build is too slow for the default run, where test/unit/docs checks the same links.
-    name: 'site',
+    ...inFolder('site', 'test/deploy/docs-site/'),
     lane: 'quick',
     seconds: 30,
-    vitest: projects('site'),
-    files: ['test/deploy/docs-site/'],
     needs: ['debian', 'site-build'],
     coveredBy: 'unit',
   },
@@ -242,7 +241,7 @@ export const SUITES: readonly Suite[] = [
     name: 'libraries',
     lane: 'cluster',
     seconds: 150,
-    vitest: projects('libraries', 'integration-libraries'),
+    projects: [WITH_LIBRARIES, INTEGRATION_WITH_LIBRARIES],
     smoke: {
       files: [
         'test/cluster/integration/protocol/saga.test.ts',
@@ -253,46 +252,45 @@ export const SUITES: readonly Suite[] = [
     node: 24,
   },
   {
-    name: 'fuzz',
+    ...inFolder('fuzz', 'test/cluster/fuzz/', { ...LIKE_UNIT_TESTS, ...timeouts(10) }),
     lane: 'cluster',
     seconds: 90,
-    vitest: projects('fuzz'),
-    files: ['test/cluster/fuzz/'],
     needs: ['build', 'go-peers'],
   },
   {
     name: 'simulator',
     lane: 'cluster',
     seconds: 300,
-    vitest: projects('simulation'),
+    projects: [SIMULATION],
     files: ['test/simulation/guards.test.ts', 'test/simulation/random-tests.test.ts'],
     node: 24,
     load: 'busy',
     coveredBy: 'sample-seeds',
   },
   {
-    name: 'abuse',
+    ...inFolder('abuse', 'test/cluster/hostile-requests/abuse/', {
+      ...SHARED_WORKERS,
+      env: LONG_TIMEOUTS,
+    }),
     lane: 'cluster',
     seconds: 50,
-    vitest: projects('abuse'),
-    files: ['test/cluster/hostile-requests/abuse/'],
     needs: ['build'],
   },
   {
     name: 'mutants',
     lane: 'quick',
     seconds: 650,
-    vitest: projects('simulation'),
+    projects: [SIMULATION],
     files: ['test/simulation/mutation.test.ts'],
     ...SIMULATED,
   },
-  ...FIXED_SEEDS,
   {
-    name: 'chaos',
+    ...inFolder('chaos', 'test/cluster/chaos/', {
+      fileParallelism: false,
+      testTimeout: 5 * HANGS_AFTER_MS,
+    }),
     lane: 'system',
     seconds: 940,
-    vitest: projects('chaos'),
-    files: ['test/cluster/chaos/'],
     smoke: { env: { ASSENT_CHAOS_KILLS: '2', ASSENT_CHAOS_CLIENTS: '16' } },
     needs: ['build', 'debian'],
     node: 24,
@@ -312,7 +310,7 @@ export const SUITES: readonly Suite[] = [
     name: 'grpc-go',
     lane: 'system',
     seconds: 90,
-    command: 'npm run --silent test:grpc-go',
+    command: 'node --import tsx test/sdk/interop/grpc-go.ts',
     needs: ['build', 'go-peers'],
     coveredBy: 'smoke-interop',
   },
@@ -320,22 +318,26 @@ export const SUITES: readonly Suite[] = [
     name: 'signatures',
     lane: 'system',
     seconds: 90,
-    command: 'npm run --silent test:signatures',
+    command: 'node --import tsx test/sdk/interop/signatures.ts',
     network: 'host',
     coveredBy: 'conformance-go',
     needs: ['build', 'debian'],
   },
-  platform('monitoring', 150, 'monitoring/', { load: 'waiting' }),
-  platform('integrations', 420, 'features/ proxies/', { network: 'host' }),
-  ...withReleasePart(platform('packages', 700, 'package/ container/', { network: 'host' }), 900),
-  platform('frameworks', 600, 'frameworks/', { network: 'host' }),
-  platform('chart', 90, 'helm-chart/', { smoke: { needs: ['helm'] } }),
+  deploy('monitoring', 150, 'monitoring/', { load: 'waiting' }),
+  deploy('integrations', 420, 'features/ proxies/', { network: 'host' }),
+  ...withReleasePart(deploy('packages', 700, 'package/ container/', { network: 'host' }), 900),
+  deploy('frameworks', 600, 'frameworks/', { network: 'host' }),
+  deploy('chart', 90, 'helm-chart/', { smoke: { needs: ['helm'] } }),
   {
-    name: 'drills',
+    ...inFolder('drills', 'test/deploy/alert-drills/', {
+      ...polling(2 * HANGS_AFTER_MS, 250),
+      testTimeout: 5 * HANGS_AFTER_MS,
+      // Drills mostly wait, so all files run at once, and after other projects.
+      maxWorkers: 6,
+      sequence: { groupOrder: 1 },
+    }),
     lane: 'system',
     seconds: 300,
-    vitest: projects('drills'),
-    files: ['test/deploy/alert-drills/'],
     needs: ['build', 'debian'],
     load: 'alone',
   },
@@ -343,7 +345,7 @@ export const SUITES: readonly Suite[] = [
     name: 'hostile',
     lane: 'cluster',
     seconds: 400,
-    command: 'npm run --silent test:hostile -- --minutes 5',
+    command: 'node --import tsx test/cluster/hostile-requests/run.ts --minutes 5',
     isForRelease: true,
     coveredBy: 'smoke-abuse',
     needs: ['build'],
@@ -354,7 +356,7 @@ export const SUITES: readonly Suite[] = [
       name: `node-${node}`,
       lane: 'cluster',
       seconds: 240,
-      vitest: projects('unit', 'scenarios', 'slow', 'long', 'adapters', 'explorations'),
+      projects: [UNIT, SLOW, LONG, ADAPTERS, EXPLORATIONS],
       env: { PROPERTY_SEED: String(node) },
       needs: ['build'],
       node,
@@ -366,22 +368,23 @@ export const SUITES: readonly Suite[] = [
     name: 'interop',
     lane: 'system',
     seconds: 400,
-    command: 'npm run --silent test:interop -- --check',
+    command: 'node --import tsx test/sdk/interop/run.ts --check',
     needs: ['build', 'debian', 'go-peers'],
     network: 'host',
     smoke: {
-      command: 'npm run --silent test:interop -- --only go --scenario saga-rollback',
+      command: 'node --import tsx test/sdk/interop/run.ts --only go --scenario saga-rollback',
       prints: /\] [1-9]\d* passed, 0 failed/,
       env: LONG_TIMEOUTS,
     },
   },
   ...withReleasePart(
     {
-      name: 'dtm-migration',
+      ...inFolder('dtm-migration', 'test/cluster/dtm-migration/', {
+        ...REAL_NODES,
+        testTimeout: 10 * HANGS_AFTER_MS,
+      }),
       lane: 'system',
       seconds: 250,
-      vitest: projects('migration'),
-      files: ['test/cluster/dtm-migration/'],
       needs: ['build', 'debian', 'dtm'],
       smoke: { needs: ['build', 'debian'] },
     },
@@ -397,7 +400,7 @@ export const SUITES: readonly Suite[] = [
     name: 'databases-variants',
     lane: 'system',
     seconds: 130,
-    vitest: projects('databases'),
+    projects: [DATABASES],
     files: [
       'test/sdk/databases/msg-check-back.test.ts',
       'test/sdk/databases/xa-coordinator-kill.test.ts',
@@ -429,16 +432,20 @@ export const SUITES: readonly Suite[] = [
     isForRelease: true,
     lane: 'cluster',
     seconds: 110,
-    command: 'npm run --silent sim:fresh -- --seconds 90',
+    command: 'node --import tsx test/simulation/fresh.ts --seconds 90',
     node: 24,
     ...SIMULATED,
   },
   {
-    name: 'lab',
+    ...inFolder('lab', 'test/deploy/end-to-end/', {
+      ...polling(5 * HANGS_AFTER_MS, 1_000),
+      ...timeouts(15),
+      // Its scenarios mostly wait.
+      maxWorkers: 2,
+      sequence: { groupOrder: 2 },
+    }),
     lane: 'lab',
     seconds: 1_500,
-    vitest: projects('lab'),
-    files: ['test/deploy/end-to-end/'],
     needs: ['build', 'lab-images'],
     network: 'host',
     isForRelease: true,

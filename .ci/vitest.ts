@@ -31,7 +31,9 @@ export function vitestCommand(step: Step, reportPath: string): readonly string[]
   if (step.tag !== undefined && files.length === 0)
     throw new Error(`no test has the tag ${step.tag}`);
   return [
-    ...['node_modules/.bin/vitest', 'run', ...files, ...(step.vitest ?? [])],
+    ...['node_modules/.bin/vitest', 'run', ...files],
+    ...(step.projects ?? []).flatMap(({ name }) => ['--project', name]),
+    ...(step.testName === undefined ? [] : ['--testNamePattern', step.testName]),
     ...['--reporter=default', '--reporter=json', `--outputFile.json=${reportPath}`],
     `--tagsFilter=${step.tag ?? '!release'}`,
   ];

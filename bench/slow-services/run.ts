@@ -1,8 +1,8 @@
 // Services that are slow, fail, hang or collapse, with default settings, beside dtm on Redis.
 // docs/benchmarks.md has the method.
 //
-//   npm run bench:slow-services
-//   npm run bench:slow-services -- --scenarios crowd --protocols grpc
+//   npm run bench -- slow-services
+//   npm run bench -- slow-services --scenarios crowd --protocols grpc
 
 import { conditions, conditionsLine } from '../lib/conditions.ts';
 import { collapse } from './collapse.ts';

@@ -1,4 +1,4 @@
-// `npm run dashboards` writes the JSON files of this folder.
+// `npm run manifests` writes the JSON files of this folder.
 
 import { writeFileSync } from 'node:fs';
 import { DASHBOARDS } from './dashboards.ts';

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Puts the programs that `npm run test:platform` needs and Debian lacks into a folder, from conda-forge.
+# Puts the programs that the tests of this folder need and Debian lacks into a folder, from conda-forge.
 # Name this folder in ASSENT_TOOLS. The others come from test/sdk/interop/install-debian.sh.
 set -euo pipefail
 folder="${1:?usage: test/deploy/install-tools.sh FOLDER}"

@@ -14,7 +14,7 @@ export interface LevelDefinition {
   readonly name: Level;
   /** For `--help`. */
   readonly summary: string;
-  /** The full run of CI has the seeds from 1 to this one. `sim:forever` begins with the next. */
+  /** The full run of CI has the seeds from 1 to this one. `fresh.ts --forever` begins with the next. */
   readonly ciSeeds: number;
   /** Absent: the level has its own harness (run-level.ts). */
   readonly drawOptions?: (random: Prng, nodes: number | undefined) => ReplicaOptions;

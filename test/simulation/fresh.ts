@@ -1,13 +1,13 @@
-// `npm run sim:fresh`: seeds that nobody has run before, for as long as CI can spare.
+// Runs seeds that nobody has run before, for as long as CI can spare.
 //
-//   npm run sim:fresh -- --seconds 600 --commit 4537cf9 --report failures.txt
+//   node --import tsx test/simulation/fresh.ts --seconds 600 --commit 4537cf9 --report failures.txt
 //
 // CI's own seeds are always the same, so what they cannot find stays hidden. These are drawn from
 // the commit: each commit tries others, and the same commit tries the same ones again. A failure is
 // printed with the command that reproduces it. It may be older than the commit, so it fails only
 // `.ci/run release`. Once it is fixed, its seed joins regressions.ts.
 //
-// `npm run sim:forever` goes on, round after round, until it is interrupted. It begins with the fixed seeds that
+// With `--forever` it goes on, round after round, until it is interrupted. It begins with the fixed seeds that
 // follow CI's. Then the time draws its seeds, so that two searches do not try the same ones.
 //
 // Owns: which seeds, the time, what is said at the end. Each level runs in a process of its own
@@ -26,7 +26,7 @@ const RUN = fileURLToPath(new URL('run.ts', import.meta.url));
 /** Above every seed that CI or a search runs. */
 const FIRST_SEED = 1_000_000;
 const SEEDS_MAX = 1_000_000;
-/** `sim:forever` has this many fixed seeds for each one of CI. */
+/** `--forever` has this many fixed seeds for each one of CI. */
 const FIXED_SEEDS_FACTOR = 3;
 /** Further failures are told by their line alone. */
 const REPORTS_MAX = 3;

@@ -1,4 +1,4 @@
-// `npm run sim:sample`: the first seeds of every level and all regressions, in one bundled process.
+// Runs the first seeds of every level and all regressions, in one bundled process.
 //
 // The first failure ends it with exit code 1, and with the command that reproduces the run.
 

@@ -1,4 +1,4 @@
-// The projects `libraries` and `integration-libraries` of vitest.config.ts run the tests of the
+// The projects `libraries` and `integration-libraries` of .ci/variants.ts run the tests of the
 // protocols once more, with Fastify and grpc-js serving all requests.
 
 /** For `loadConfig`. Nodes in processes of their own inherit the variable. */

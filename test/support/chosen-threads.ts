@@ -1,4 +1,4 @@
-// The project `threads` of vitest.config.ts runs the tests of HTTP once more, with I/O threads.
+// The project `threads` of .ci/variants.ts runs the tests of HTTP once more, with I/O threads.
 
 import type { IoThreads } from '../../src/server/threads/index.ts';
 

@@ -1,4 +1,4 @@
-// The timeouts of real nodes in tests. vitest.config.ts says which kinds of test get long ones.
+// The timeouts of real nodes in tests. The suites with `LONG_TIMEOUTS` (.ci/projects.ts) get long ones.
 // Chaos tests, drills and benchmarks judge the defaults, and keep them.
 
 /** A busy machine must neither elect another leader nor repeat a call. A test of either sets its own. */

@@ -1,4 +1,4 @@
-// Rewrites docs/openapi.json from the contract: `npm run openapi`.
+// Rewrites docs/openapi.json from the contract: `npm run docs`.
 
 import { writeFileSync } from 'node:fs';
 import { openApiDocument } from '../../src/server/admin/openapi.ts';

@@ -26,7 +26,8 @@ it("no test, script or configuration uses Vitest's retry", () => {
     .filter((file) => file.endsWith('.ts') && !file.includes('node_modules'))
     .filter((file) => file !== relative(ROOT, import.meta.filename));
   expect([...files, 'package.json'].filter((file) => hasRetry(read(file)))).toEqual([]);
-  expect(read('vitest.config.ts')).not.toMatch(/\bretry\s*[:,}]/);
+  const configuration = ['vitest.config.ts', ...files.filter((file) => file.startsWith('.ci/'))];
+  expect(configuration.filter((file) => /\bretry\s*[:,}]/.test(read(file)))).toEqual([]);
 });
 
 it.each([

@@ -12,7 +12,7 @@ import { Stage } from './lib/stage.ts';
 import { type Row, renderTable } from './lib/table.ts';
 import { type Bounds, violations } from './lib/verdict.ts';
 
-const HELP = `npm run test:hostile -- [options]
+const HELP = `node --import tsx test/cluster/hostile-requests/run.ts [options]
 
 Sends hostile requests to three nodes with default settings, case by case, while honest clients measure how
 long they wait. Prints a table; exits with 1 when a case made others wait too long, ended a node, took too

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Puts what `npm run test:lab` needs into a folder, which ASSENT_LAB then names. Needs root on Debian, and micromamba.
+# Puts what the lab needs into a folder, which ASSENT_LAB then names. Needs root on Debian, and micromamba.
 # Parts that are there already are kept.
 set -euo pipefail
 mkdir -p "${1:?usage: test/deploy/end-to-end/install.sh FOLDER}"

@@ -52,7 +52,7 @@ it('every alert fires for the cluster that has its trouble, and none for those b
   expectFired(input, { stepSeconds: 60, steps: MINUTES }, fired);
 });
 
-it.each(DASHBOARDS)('the file of $uid is what `npm run dashboards` writes', (dashboard) => {
+it.each(DASHBOARDS)('the file of $uid is what `npm run manifests` writes', (dashboard) => {
   expect(JSON.parse(read(`deploy/grafana/${dashboard.uid}.json`))).toEqual(dashboard);
   for (const { gridPos } of dashboard.panels) expect(gridPos.w % 1).toBe(0);
 });

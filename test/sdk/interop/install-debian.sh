@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs, from Debian's own packages, what `npm run test:interop` and `npm run test:databases` need
+# Installs, from Debian's own packages, what the tests of test/sdk need
 # and this machine lacks: the databases, a JDK with Maven, Python's venv, Go where Debian's is new
 # enough. Needs root and apt-get; without them it says so, and installs nothing. Debian keeps only the
 # latest patch of a package, so its release is the pin. Nothing is started: tests start their own servers.
@@ -31,10 +31,10 @@ needs maven mvn
 # A Python that is not Debian's brings its own.
 needs python3-venv '/usr/lib/python3*/ensurepip' '/usr/local/lib/python3*/ensurepip' pyenv
 needs golang-go go
-# `npm run test:console` fails without a browser, and measures texts in this font.
+# The console's tests fail without a browser, and measure texts in this font.
 needs chromium-headless-shell chromium-headless-shell
 needs fonts-dejavu-core /usr/share/fonts/truetype/dejavu/DejaVuSans.ttf
-# `npm run test:platform` fails without these.
+# The tests of test/deploy fail without these.
 needs prometheus promtool
 needs haproxy /usr/sbin/haproxy
 needs nginx /usr/sbin/nginx

@@ -1,4 +1,4 @@
-// `npm run bench` knows every benchmark, and the scripts `bench:NAME` are only aliases of it.
+// `npm run bench` knows every benchmark, and each is one file or one folder.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -23,11 +23,9 @@ it('lists every program of the folder, and nothing else', () => {
   expect(new Set(NAMES).size).toBe(NAMES.length);
 });
 
-it('each script bench:NAME only passes its name on', () => {
-  const { scripts } = JSON.parse(read('package.json')) as { scripts: Record<string, string> };
-  const aliases = Object.keys(scripts).flatMap((script) => /^bench:(.*)/.exec(script)?.[1] ?? []);
-  expect(NAMES).toEqual(expect.arrayContaining(aliases));
-  for (const name of aliases) expect(scripts[`bench:${name}`]).toBe(`${scripts['bench']} ${name}`);
+it('no benchmark is both a file and a folder', () => {
+  const entries = readdirSync(join(ROOT, 'bench'));
+  expect(entries.filter((name) => entries.includes(`${name}.ts`))).toEqual([]);
 });
 
 it('the manual has a command for each benchmark, and for no other', () => {

@@ -1,13 +1,19 @@
 // No test file escapes CI, and no suite escapes its default run.
 
 import { existsSync, readFileSync } from 'node:fs';
+import { relative } from 'node:path';
 import { expect, it } from 'vitest';
 import { createVitest } from 'vitest/node';
-import { DEFAULT_RUN, suitesOf, withSetups } from '../../../.ci/plan.ts';
+import { ALL_SUITES, DEFAULT_RUN, suitesOf, withSetups } from '../../../.ci/plan.ts';
 import { setupsIn } from '../../../.ci/setups.ts';
 import type { Step } from '../../../.ci/step.ts';
-import { SUITES } from '../../../.ci/suites.ts';
 import { testFilesOf } from '../../../.ci/vitest.ts';
+
+const vitest = await createVitest('test', { watch: false });
+/** What `npx vitest run` finds. */
+const FOUND = (await vitest.globTestSpecifications().finally(() => vitest.close())).map(
+  ({ moduleId, project }) => ({ path: relative('.', moduleId), project: project.name }),
+);
 
 const namesOf = (steps: readonly Step[]): readonly string[] => steps.map(({ name }) => name);
 
@@ -23,7 +29,7 @@ it('the default run starts with the static checks and the test command of the RE
 });
 
 it('every other suite has a smoke test, or names the suite of the default run that covers it', () => {
-  const without = SUITES.filter(({ name, isRequired, coveredBy, smoke }) => {
+  const without = ALL_SUITES.filter(({ name, isRequired, coveredBy, smoke }) => {
     if (isRequired || smoke?.command !== undefined) return false;
     if (coveredBy !== undefined) return !namesOf(DEFAULT_RUN).includes(coveredBy);
     return suitesOf(`smoke-${name}`).flatMap(testFilesOf).length === 0;
@@ -31,20 +37,26 @@ it('every other suite has a smoke test, or names the suite of the default run th
   expect(namesOf(without)).toEqual([]);
 });
 
-it('`npm test` has a test of each promise', async () => {
-  const vitest = await createVitest('test', { watch: false, project: ['unit', 'scenarios'] });
-  const files = await vitest.globTestSpecifications().finally(() => vitest.close());
-  const titles = files.flatMap(
-    ({ moduleId }) => readFileSync(moduleId, 'utf8').match(/['`].*['`], (?:async )?\(/g) ?? [],
+it('`npm test` has a test of each promise', () => {
+  const titles = FOUND.filter(({ project }) => project === 'unit').flatMap(
+    ({ path }) => readFileSync(path, 'utf8').match(/['`].*['`], (?:async )?\(/g) ?? [],
   );
   const promises = [1, 2, 3, 4, 5, 6, 7, 8].map((number) => `P${number}`);
   const isTested = (promise: string) => titles.some((one) => RegExp(`\\b${promise}\\b`).test(one));
   expect(promises.filter((promise) => !isTested(promise))).toEqual([]);
 });
 
-it('every test file is in a suite', () => {
-  const covered = new Set(SUITES.flatMap(testFilesOf));
-  const tests = testFilesOf({ files: ['test/'] });
+it('Vitest finds every test file, in a project of a suite that selects the file', () => {
+  const covered = new Set(
+    ALL_SUITES.flatMap(({ projects = [], files = [''] }) =>
+      FOUND.filter(({ project }) => projects.some(({ name }) => name === project))
+        .map(({ path }) => path)
+        .filter((path) => files.some((start) => path.startsWith(start))),
+    ),
+  );
+  const tests = testFilesOf({ files: ['test/'] }).filter(
+    (path) => !path.includes('/node_modules/'),
+  );
   expect(tests.length).toBeGreaterThan(400);
   expect(tests.filter((path) => !covered.has(path))).toEqual([]);
 });
@@ -59,12 +71,12 @@ it.each([
 
 it.each(['full release', 'quick cluster system lab'])('%s have every suite once', (words) => {
   expect(namesOf(words.split(' ').flatMap(suitesOf)).toSorted()).toEqual(
-    namesOf(SUITES).toSorted(),
+    namesOf(ALL_SUITES).toSorted(),
   );
 });
 
 it('the table names only what exists, and each name once', () => {
-  const steps = withSetups([...new Set([...SUITES, ...DEFAULT_RUN])], setupsIn('cache'));
+  const steps = withSetups([...new Set([...ALL_SUITES, ...DEFAULT_RUN])], setupsIn('cache'));
   const names = namesOf(steps);
   expect(names).toEqual([...new Set(names)]);
   expect(steps.flatMap(({ needs = [] }) => needs).filter((one) => !names.includes(one))).toEqual(

@@ -43,9 +43,7 @@ it('a page for contributors names every script', () => {
   const text = ['CONTRIBUTING.md', 'docs/testing.md', 'docs/benchmarks.md'].map(read).join();
   const runByNpm = ['prepare', 'prepack', 'postpack'];
   const isNamed = (name: string) => new RegExp(`(?:npm (?:run )?|\`)${name}[\`\\s]`).test(text);
-  // test/unit/bench/catalog.test.ts checks the aliases of benchmarks.
-  const names = Object.keys(scripts).filter((name) => !name.startsWith('bench:'));
-  expect(names.filter((name) => !isNamed(name))).toEqual(runByNpm);
+  expect(Object.keys(scripts).filter((name) => !isNamed(name))).toEqual(runByNpm);
 });
 
 describe('pages name only existing', () => {

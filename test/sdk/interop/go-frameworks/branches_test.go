@@ -55,7 +55,7 @@ func TestBranches(t *testing.T) {
 	check(os.WriteFile(keys, fmt.Appendf(nil, `{"keys":[{"kty":"OKP","crv":"Ed25519","kid":"k","x":%q,"d":%q}]}`, encode(public), encode(private.Seed())), 0o600))
 	source := os.Getenv("DATABASE_URL")
 	if source == "" {
-		t.Fatal(`run these tests by "npm run test:go-frameworks", which starts PostgreSQL`)
+		t.Fatal(`run these tests by "node --import tsx test/sdk/interop/go-frameworks.ts", which starts PostgreSQL`)
 	}
 	node, db := assenttest.Start(t, "--participants.signingKeysFile", keys), must(sql.Open("pgx", source))
 	defer db.Close()

@@ -1,5 +1,5 @@
 // Package frameworks serves branches with the gRPC servers of go-zero and Kratos. It is a module of its own, so that
-// the SDK has no dependencies. "npm run test:go-frameworks" runs it.
+// the SDK has no dependencies. "node --import tsx test/sdk/interop/go-frameworks.ts" runs it.
 package frameworks
 
 import (

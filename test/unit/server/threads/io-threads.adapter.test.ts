@@ -1,4 +1,4 @@
-// What only I/O threads can get wrong. The tests of HTTP run with them too (vitest.config.ts).
+// What only I/O threads can get wrong. The tests of HTTP run with them too (.ci/variants.ts).
 
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
