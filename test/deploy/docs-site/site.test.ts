@@ -16,6 +16,10 @@ const PAGES = new Map(
     .map((path) => [path, readFileSync(join(SITE, path), 'utf8')]),
 );
 
+/** TypeDoc's pages refer to elements of an image. */
+const ICONS = 'typescript/assets/icons.svg';
+const TARGETS = new Map([...PAGES, [ICONS, readFileSync(join(SITE, ICONS), 'utf8')]]);
+
 const fileOf = ({ pathname }: URL): string =>
   decodeURIComponent(pathname).replace(/\/$/, '/index.html').slice(1);
 
@@ -27,10 +31,15 @@ it('every link and image leads to a file, and every anchor to an element', () =>
   );
   const dead = links.filter(({ url }) => {
     const [file, id] = [fileOf(url), decodeURIComponent(url.hash.slice(1))];
-    return !FILES.has(file) || (id !== '' && !PAGES.get(file)?.includes(` id="${id}"`));
+    return !FILES.has(file) || (id !== '' && !TARGETS.get(file)?.includes(` id="${id}"`));
   });
   expect(links.filter(({ url }) => url.hash !== '').length).toBeGreaterThan(1_000);
   expect(dead.map(({ page, url }) => `${page}: ${url.pathname}${url.hash}`)).toEqual([]);
+});
+
+it('the menu leads to the TypeScript API, which has the examples of the doc comments', () => {
+  expect(PAGES.get('index.html')).toContain('href="/typescript/index.html"');
+  expect(PAGES.get('typescript/functions/client.createWorkflow.html')).toContain('not approved');
 });
 
 describe('in a browser', () => {
