@@ -1,32 +1,11 @@
 // The fields of a schedule's transaction. A submit ignores unknown ones, as dtm does. Here a
 // misspelled one would go unnoticed in every run. Pure.
 
-import { STEP_FIELDS } from '../../server/dtm/json-body.ts';
+import { STEP_FIELDS, TRANSACTION_FIELDS } from '../../server/dtm/json-body.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-const FIELDS = [
-  'trans_type',
-  'steps',
-  'payloads',
-  'query_prepared',
-  'protocol',
-  'custom_data',
-  'rollback_reason',
-  'wait_result',
-  'timeout_to_fail',
-  'request_timeout',
-  'retry_interval',
-  'branch_headers',
-  'concurrent',
-  'retry_limit',
-  'retry_count',
-  'req_extra',
-  'name',
-  'labels',
-  'outcome',
-  'stable_gids',
-];
+const FIELDS: readonly string[] = [...TRANSACTION_FIELDS, 'stable_gids'];
 const FIELDS_OF_STEP = ['action', 'compensate', 'data', ...STEP_FIELDS];
 const SHOWN_LENGTH_MAX = 60;
 

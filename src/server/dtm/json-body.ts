@@ -180,6 +180,29 @@ export const PROVIDER_FIELDS: readonly string[] = [
   'compensate_undone_if',
 ];
 
+/** The fields that a request's transaction and a schedule's template share. */
+export const TRANSACTION_FIELDS = [
+  'trans_type',
+  'steps',
+  'payloads',
+  'query_prepared',
+  'protocol',
+  'custom_data',
+  'rollback_reason',
+  'wait_result',
+  'timeout_to_fail',
+  'request_timeout',
+  'retry_interval',
+  'branch_headers',
+  'concurrent',
+  'retry_limit',
+  'retry_count',
+  'req_extra',
+  'name',
+  'labels',
+  'outcome',
+] as const;
+
 /** The options of a step, which dtm lacks (docs/protocol.md §13). */
 export const STEP_FIELDS: readonly string[] = [
   'name',

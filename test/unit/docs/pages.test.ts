@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { slugOf } from '../../../site/markdown.ts';
+import { TRANSACTION_FIELDS } from '../../../src/server/dtm/json-body.ts';
 import { ROOT } from '../../support/pattern-pages.ts';
 
 const SDKS = ['sdk/go', 'sdk/java', 'sdk/python'];
@@ -76,9 +77,10 @@ describe('docs/api.md', () => {
     const lists = sourceOf('dtm/http/transaction-body.ts').matchAll(
       /^const \w*NAMES = \[(.*?)\] as/gms,
     );
-    const keys = [...lists].flatMap(([, list = '']) => [...list.matchAll(/'(\w+)'/g)]);
-    expect(keys.length).toBeGreaterThan(20);
-    for (const [, key = ''] of keys) expect(text).toContain(`\`${key}\``);
+    const own = [...lists].flatMap(([, list = '']) => [...list.matchAll(/'(\w+)'/g)]);
+    const keys = [...TRANSACTION_FIELDS, ...own.map(([, key = '']) => key)];
+    expect(keys.length).toBeGreaterThan(30);
+    for (const key of keys) expect(text).toContain(`\`${key}\``);
   });
 
   it('names every method of gRPC', () => {
