@@ -1,4 +1,4 @@
-// The routes of typed ("durable") workflows, for the OpenAPI file (docs/workflow-protocol.md). A
+// The routes of typed workflows, for the OpenAPI file (docs/workflow-protocol.md). A
 // node validates their requests in server/dtm/workflow-input.ts, and a test validates real traffic
 // against these schemas.
 //

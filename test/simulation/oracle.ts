@@ -8,7 +8,6 @@
 // Sources: docs/architecture.md §Promises; docs/protocol.md §5, §10.1.
 
 import type { AppliedEntry, TransactionChange } from '../../src/engine/commands/index.ts';
-import { isDurable } from '../../src/engine/patterns/index.ts';
 import type { BranchCall } from '../../src/engine/targets/index.ts';
 import {
   type Payload,
@@ -127,7 +126,7 @@ export class Oracle {
       return;
     }
     const { status } = after.state;
-    const type = isDurable(after) ? 'durable' : after.state.type;
+    const { kind } = after.definition;
     const forced = after.state.forced !== undefined;
     const isNextRun = known !== undefined && runOf(after) !== runOf(known.transaction);
     if (isNextRun) {
@@ -135,16 +134,16 @@ export class Oracle {
       require(isInTurn && known.status === 'prepared' && status === 'prepared', 'P3', () =>
         `entry ${index} starts run ${runOf(after)} of ${gid}, which was ${known.status}`);
     } else if (known !== undefined) {
-      require(mayBecome(type, known.status, status, forced), 'P3', () =>
-        `entry ${index} turns ${type} ${gid} from ${known.status} to ${status}`);
+      require(mayBecome(kind, known.status, status, forced), 'P3', () =>
+        `entry ${index} turns ${kind} ${gid} from ${known.status} to ${status}`);
       this.#requireRecordKept(index, known.transaction, after);
-    } else if (type === 'msg') {
+    } else if (kind === 'msg') {
       this.topics.created(after);
     }
     const transaction =
       known === undefined || isNextRun ? after : withPayloadsOf(after, known.transaction);
     this.#transactions.set(gid, { transaction, status, forced });
-    if (type === 'workflow') {
+    if (kind === 'dtmWorkflow') {
       this.#workflows.changed(entry, known?.transaction, after);
     }
     if (known?.status !== status) {
@@ -223,7 +222,7 @@ export class Oracle {
     const isAlone = this.isOfFamily(call.gid) && isGivenUp(known.transaction, call.branchId);
     require(isAlone || mayCall(call, known.status, known.forced), 'P2', () =>
       `n${nodeId} calls ${name}, which is ${known.status}`);
-    if (call.type === 'workflow' && !isDurable(known.transaction)) {
+    if (known.transaction.definition.kind === 'dtmWorkflow') {
       this.#workflows.called(call.gid, caller);
     }
     if (call.type === 'msg' && call.op === 'action') {

@@ -1,10 +1,10 @@
-// Which status may follow which, by type, and what a coordinator may call while it stands where it stands:
+// Which status may follow which, by kind, and what a coordinator may call while it stands where it stands:
 // the tables of the protocol, written down a second time for the checkers.
 //
 // Source: docs/protocol.md §5.1, §5.9, §5.10.
 
 import type { BranchCall } from '../../src/engine/targets/index.ts';
-import type { TransactionStatus, TransactionType } from '../../src/engine/transaction/index.ts';
+import type { TransactionKind, TransactionStatus } from '../../src/engine/transaction/index.ts';
 
 type Steps = Readonly<Record<TransactionStatus, readonly TransactionStatus[]>>;
 
@@ -16,7 +16,7 @@ const TWO_PHASE: Steps = {
   failed: [],
 };
 
-const STEPS: Readonly<Record<TransactionType | 'durable', Steps>> = {
+const STEPS: Readonly<Record<TransactionKind, Steps>> = {
   saga: {
     prepared: ['submitted', 'failed'],
     submitted: ['aborting', 'succeed'],
@@ -33,14 +33,14 @@ const STEPS: Readonly<Record<TransactionType | 'durable', Steps>> = {
     succeed: [],
     failed: [],
   },
-  durable: {
+  typedWorkflow: {
     prepared: ['succeed', 'submitted', 'aborting'],
     submitted: ['succeed'],
     aborting: ['failed'],
     succeed: [],
     failed: [],
   },
-  workflow: {
+  dtmWorkflow: {
     prepared: ['succeed', 'failed'],
     submitted: [],
     aborting: [],
@@ -54,7 +54,7 @@ export function isFinal(status: TransactionStatus | undefined): boolean {
 }
 
 export function mayBecome(
-  type: TransactionType | 'durable',
+  kind: TransactionKind,
   from: TransactionStatus,
   to: TransactionStatus,
   forced: boolean,
@@ -62,7 +62,7 @@ export function mayBecome(
   if (from === to || (forced && to === 'failed' && !isFinal(from))) {
     return true;
   }
-  return STEPS[type][from].includes(to);
+  return STEPS[kind][from].includes(to);
 }
 
 /** P2: the statuses in which `call` may be written; the oracle may know a later one than its caller. */
@@ -76,7 +76,7 @@ export function mayCall(
     return true;
   }
   if (back) {
-    // A durable workflow that succeeds compensates its refused steps.
+    // A typed workflow that succeeds compensates its refused steps.
     if (type === 'workflow') return status !== 'prepared';
     return status === 'aborting' || status === 'failed';
   }

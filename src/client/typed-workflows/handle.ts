@@ -1,4 +1,4 @@
-// A client's view of one typed (durable) workflow: signal it, cancel it, and get its status,
+// A client's view of one typed workflow: signal it, cancel it, and get its status,
 // progress or result. A worker executes the workflow's function in runs, each under a lease from the cluster.
 
 import type { Context } from '../context.ts';

@@ -1,4 +1,4 @@
-// The requests of typed ("durable") workflows, and their responses (docs/workflow-protocol.md).
+// The requests of typed workflows, and their responses (docs/workflow-protocol.md).
 //
 // A worker takes a workflow's lease, replays the function against the journal (its recorded rows),
 // and reports new steps and results as events, in requests called checkpoints. That is one "run".

@@ -1,4 +1,4 @@
-// The admin command with which an operator signals a typed (durable) workflow. It is audited.
+// The admin command with which an operator signals a typed workflow. It is audited.
 
 import { type AdminOutcome, refuse } from '../commands/index.ts';
 import {
@@ -6,11 +6,11 @@ import {
   applyOutcome,
   isUncertain,
   load,
-  NOT_DURABLE,
+  NOT_TYPED_WORKFLOW,
   recordSignal,
   repeatableNameOf,
 } from '../execution/index.ts';
-import { isDurable, openTimers } from '../patterns/index.ts';
+import { openTimers } from '../patterns/index.ts';
 import { restorePointOf } from '../state/index.ts';
 import { AUTHORING_VERSION, withoutFailure } from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
@@ -34,7 +34,8 @@ export const signalWorkflow = adminCommand({
     const stored = load(context, gid);
     if (stored === undefined)
       return refuse('NO_SUCH_THING', `there is no transaction ${JSON.stringify(gid)}`);
-    if (!isDurable(stored)) return refuse('NOT_POSSIBLE', NOT_DURABLE);
+    if (stored.definition.kind !== 'typedWorkflow')
+      return refuse('NOT_POSSIBLE', NOT_TYPED_WORKFLOW);
     const { state, timeMs, term } = context;
     // In a workflow restored from a backup, and not yet released by an operator, a wait still
     // accepts the signal after its deadline, until the timeout is recorded.

@@ -23,7 +23,7 @@ export function forecastOf(transaction: Transaction, nowMs: number): Forecast {
   const { gid, type, status } = transaction.state;
   const next = isParked(transaction, nowMs)
     ? undefined
-    : PATTERNS[type]?.next(transaction, nowMs, NO_UNCOMMITTED_PROGRESS);
+    : PATTERNS[transaction.definition.kind]?.next(transaction, nowMs, NO_UNCOMMITTED_PROGRESS);
   return { gid, type, status, ...describeNext(transaction, next, nowMs) };
 }
 

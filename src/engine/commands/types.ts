@@ -39,7 +39,7 @@ export interface AdminRequest {
 }
 
 /**
- * Creates a durable workflow with its first checkpoint. `run` is the id of the worker's run that
+ * Creates a typed workflow with its first checkpoint. `run` is the id of the worker's run that
  * takes the lease. Requires cluster version 9.
  */
 export interface StartWorkflow {
@@ -52,7 +52,7 @@ export interface StartWorkflow {
   readonly signal?: Signal;
 }
 
-/** Records a durable workflow's checkpoint or signal. Requires cluster version 9. */
+/** Records a typed workflow's checkpoint or signal. Requires cluster version 9. */
 export interface ChangeWorkflow {
   readonly kind: 'changeWorkflow';
   readonly gid: string;

@@ -1,7 +1,7 @@
 // Which calls a transaction waits for, and whether it is stuck. Derived from committed state alone,
 // so all nodes agree and commands can use it. Terms: docs/glossary.md.
 
-import { isDurable, needsWorker } from '../patterns/index.ts';
+import { needsWorker } from '../patterns/index.ts';
 import {
   awaitsOperator,
   awaitsPermit,
@@ -55,7 +55,7 @@ export function awaitedRows(transaction: Transaction, nowMs: number): readonly n
  */
 function pausedSteps(transaction: Transaction): readonly number[] {
   const { status, branches } = transaction.state;
-  if (!isDurable(transaction)) return [];
+  if (transaction.definition.kind !== 'typedWorkflow') return [];
   return branches.flatMap(({ retryAtMs, attemptCount, isUndoRequired }, row) => {
     const isPlanned = retryAtMs !== undefined && attemptCount === 0;
     return isPlanned && (status === 'prepared' || isUndoRequired) && isRunByWorker(transaction, row)
@@ -86,7 +86,8 @@ export function isFailing(transaction: Transaction, row: number): boolean {
  */
 export function isRunByWorker(transaction: Transaction, row: number | undefined): boolean {
   const op = transaction.definition.branches[row ?? -1]?.op;
-  if ((op !== 'action' && op !== 'rollback') || !isDurable(transaction)) return false;
+  if ((op !== 'action' && op !== 'rollback') || transaction.definition.kind !== 'typedWorkflow')
+    return false;
   const { key } = transaction.state.branches[row ?? -1] ?? {};
   return key === undefined || key.call.isCode === true || transaction.state.status !== 'aborting';
 }

@@ -55,9 +55,8 @@ export function describeTransaction(
  * any reason: after an internal error, the pattern might throw again.
  */
 export function plannedActions(transaction: Transaction, nowMs: number): NextActions | undefined {
-  const { type, parked } = transaction.state;
-  return parked === undefined
-    ? PATTERNS[type]?.next(transaction, nowMs, COMMITTED_ONLY)
+  return transaction.state.parked === undefined
+    ? PATTERNS[transaction.definition.kind]?.next(transaction, nowMs, COMMITTED_ONLY)
     : undefined;
 }
 

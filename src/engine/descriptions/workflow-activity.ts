@@ -1,7 +1,7 @@
-// What a typed ("durable") workflow is doing: running, sleeping or waiting. Its status does not
+// What a typed workflow is doing: running, sleeping or waiting. Its status does not
 // tell, because that is `prepared` in all three cases. Pure.
 
-import { isDurable, isWorkerFailing, openTimers, pendingSignals } from '../patterns/index.ts';
+import { isWorkerFailing, openTimers, pendingSignals } from '../patterns/index.ts';
 import { isQueued, type Transaction } from '../transaction/index.ts';
 
 interface Activity {
@@ -14,7 +14,11 @@ const RUNNING: Activity = { activity: 'running' };
 /** Empty for other transactions, in a rollback, and after the end. */
 export function activityOf(transaction: Transaction, nowMs: number): Activity {
   const { status, lineage, lease } = transaction.state;
-  if (!isDurable(transaction) || (status !== 'prepared' && status !== 'submitted')) return {};
+  if (
+    transaction.definition.kind !== 'typedWorkflow' ||
+    (status !== 'prepared' && status !== 'submitted')
+  )
+    return {};
   if (status === 'submitted') return RUNNING;
   if (isQueued(transaction)) return { activity: 'waiting', waitingOn: 'key' };
   if (lineage?.hasReturned) return { activity: 'waiting', waitingOn: 'parent' };

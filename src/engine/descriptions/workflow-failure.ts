@@ -1,6 +1,5 @@
-// Why a typed (durable) workflow has failed, derived from its stored rollback reason. Pure.
+// Why a typed workflow has failed, derived from its stored rollback reason. Pure.
 
-import { isDurable } from '../patterns/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 
 const KIND_PREFIX = /^(failed|refused|exhausted|cancelled)(?:: |$)/;
@@ -19,6 +18,11 @@ export function parseRollbackReason(stored: string): {
 /** Whether a client, an operator or its parent has cancelled the workflow, and no force stop followed. */
 export function isCancelled(transaction: Transaction): boolean {
   const { rollbackReason, forced } = transaction.state;
-  if (rollbackReason === '' || forced !== undefined || !isDurable(transaction)) return false;
+  if (
+    rollbackReason === '' ||
+    forced !== undefined ||
+    transaction.definition.kind !== 'typedWorkflow'
+  )
+    return false;
   return parseRollbackReason(rollbackReason).kind === 'cancelled';
 }

@@ -4,7 +4,6 @@ import type { RequestOf } from '../commands/index.ts';
 import {
   cancelAllOrNothing,
   cancelledBeforeStart,
-  isDurable,
   type RequestOutcome,
   withReplayPlanned,
 } from '../patterns/index.ts';
@@ -58,9 +57,9 @@ function abortOutcome(
   stored: Transaction,
   request: RequestOf<'abort'>,
 ): RequestOutcome | undefined {
-  return request.isAllOrNothing && isDurable(stored)
+  return request.isAllOrNothing && stored.definition.kind === 'typedWorkflow'
     ? cancelAllOrNothing(stored, request.rollbackReason, timeMs, mayLackPivot(state, stored))
-    : patterns[stored.definition.type]?.abort?.(stored, request, timeMs);
+    : patterns[stored.definition.kind]?.abort?.(stored, request, timeMs);
 }
 
 /** For a gid that has no transaction. */

@@ -17,7 +17,6 @@
 import type { Command, TimeJump } from '../commands/index.ts';
 import {
   finalRowStatus,
-  isDurable,
   isSuperseded,
   type Pattern,
   type Patterns,
@@ -70,7 +69,7 @@ export function advance(
   const stored = table.load(command.gid);
   // The transaction was deleted meanwhile: there is nothing to record.
   if (stored === undefined) return undefined;
-  const pattern = context.patterns[stored.definition.type];
+  const pattern = context.patterns[stored.definition.kind];
   if (pattern === undefined) throw new Error(`${stored.definition.type} has no pattern`);
   let after = stored;
   try {
@@ -96,7 +95,7 @@ export function advance(
       after = { definition, state: { ...state, retryCount } };
     }
     if (after === stored) {
-      if (isDurable(stored)) notifyChildren(context, stored);
+      if (stored.definition.kind === 'typedWorkflow') notifyChildren(context, stored);
       return undefined;
     }
     const next = isParked(stored, timeMs) ? after : unparked(after);
@@ -120,7 +119,7 @@ function withDecision(
 ): Transaction {
   const decided = withReplayPlanned(stored, decide(stored, decision, context.timeMs), context);
   // The leader begins the rollback of a typed workflow only at its timeout.
-  const isTimeout = decision.to === 'aborting' && isDurable(stored);
+  const isTimeout = decision.to === 'aborting' && stored.definition.kind === 'typedWorkflow';
   return isTimeout ? timedOut(context, stored, decided) : decided;
 }
 
@@ -194,7 +193,7 @@ export function decide(
       if (decision.reason !== '') draft.rollbackReason = bounded(decision.reason);
       // Only the client can undo the steps of a dtm-style workflow. So an expired one is marked as
       // forced, which shows its steps as not undone.
-      if (definition.type === 'workflow' && state.status === 'prepared')
+      if (definition.kind === 'dtmWorkflow')
         draft.forced = { by: 'expiry', reason: draft.rollbackReason };
       break;
     case 'aborting': {

@@ -14,14 +14,15 @@ import {
   rememberedIn,
   tombstoneIn,
 } from '../state/index.ts';
-import type { OwnCallsOf } from '../transaction/index.ts';
 import {
   calledTargetOf,
+  dtmKindOf,
   error,
   headerOptionsProblem,
   isJsonPayload,
   metadataProblem,
   type OperationResult,
+  type OwnCallsOf,
   stepOptionsOf,
   success,
   TRANSACTION_TYPES,
@@ -29,6 +30,7 @@ import {
   type TransactionDefaults,
   type TransactionDefinition,
   type TransactionInput,
+  type TransactionKind,
   type TransactionTrace,
   transportOf,
   workflowNameIn,
@@ -85,6 +87,7 @@ const PATTERNS = createPatterns();
 /** Returns what is wrong with a new transaction, or undefined. */
 export function validateInput(
   input: TransactionInput,
+  kind: TransactionKind = dtmKindOf(input.type),
   patterns: Patterns = PATTERNS,
 ): OperationResult | undefined {
   const problem = gidProblem(input.gid);
@@ -93,7 +96,7 @@ export function validateInput(
     // The type's length is limited, because this result is stored to deduplicate retries.
     return error(`unknown trans type: '${input.type}'`);
   }
-  const pattern = patterns[input.type];
+  const pattern = patterns[kind];
   if (pattern === undefined) {
     return error(`trans type '${input.type}' is not supported yet`);
   }
@@ -191,7 +194,7 @@ export function create(
   submitted: boolean,
   replaced?: Transaction,
 ): OperationResult {
-  const created = buildTransaction(context, input, defaults, submitted);
+  const created = buildTransaction(context, dtmKindOf(input.type), input, defaults, submitted);
   if ('kind' in created) return created;
   return success(context.table.save(replaced, created, { opId: context.opId }));
 }
@@ -199,6 +202,7 @@ export function create(
 /** The new transaction, not yet saved, or why it is refused. */
 export function buildTransaction(
   context: OperationContext,
+  kind: TransactionKind,
   input: TransactionInput,
   defaults: TransactionDefaults,
   submitted: boolean,
@@ -210,10 +214,11 @@ export function buildTransaction(
   // Read the subscribers first, so that a storage error is not blamed on the pattern.
   const subscribers = subscribersFor(topics, input);
   const refused =
-    validateInput(input, context.patterns) ?? publishProblem(subscribers, input, defaults.rowsMax);
+    validateInput(input, kind, context.patterns) ??
+    publishProblem(subscribers, input, defaults.rowsMax);
   if (refused !== undefined) return refused;
-  const pattern = context.patterns[input.type];
-  if (pattern === undefined) throw new Error(`${input.type} was validated without a pattern`);
+  const pattern = context.patterns[kind];
+  if (pattern === undefined) throw new Error(`${kind} was validated without a pattern`);
   const principals = initialPrincipals(context);
   const created = pattern.create(input, defaults, {
     timeMs: context.timeMs,

@@ -12,7 +12,7 @@
 //   GR4. Compensations under a reused gid say so, and a barrier then undoes nothing: it may have
 //        skipped the step, whose effect belongs to the first workflow.
 
-import { isDurable, outcomeOf, stepsOf } from '../patterns/index.ts';
+import { outcomeOf, stepsOf } from '../patterns/index.ts';
 import {
   encodeTombstone,
   endedMs,
@@ -112,8 +112,8 @@ export function inheritedFlagsOf(workflow: Transaction, gid: string): Lineage | 
 
 /** Writes the tombstone of a finished transaction, if it needs one (GR1, GR2). */
 export function writeTombstone(state: MutableState, table: Table, ended: Transaction): void {
-  const { gid, type, options, retentionMs: recordMs } = ended.definition;
-  if (options.extensions === undefined && !isDurable(ended)) return;
+  const { gid, type, kind, options, retentionMs: recordMs } = ended.definition;
+  if (options.extensions === undefined && kind !== 'typedWorkflow') return;
   const { gidRetentionMs: exactMs, gidRetentionMsMin: minMs } = options.extensions ?? {};
   const hasDefault = exactMs === undefined && needsTombstone(ended);
   const wantedMs = exactMs ?? minMs ?? 0;
@@ -152,7 +152,9 @@ function needsTombstone(ended: Transaction): boolean {
   const { gid, lineage } = ended.state;
   // A derived gid recurs only with the parent's, so one tombstone serves a whole fan-out.
   if (lineage?.parent && gid.startsWith(lineage.parent.gid + GENERATION_SEPARATOR)) return false;
-  return (isDurable(ended) || usesKeys(ended)) && mayHaveUsedBarriers(ended);
+  return (
+    (ended.definition.kind === 'typedWorkflow' || usesKeys(ended)) && mayHaveUsedBarriers(ended)
+  );
 }
 
 function endingOf(ended: Transaction): RememberedGid['ending'] {

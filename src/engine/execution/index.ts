@@ -16,7 +16,7 @@ export { clearDeferredHistory, deferredExpiryMs, hasDeferredHistory } from './de
 export { affectedAncestors, ancestorsOf } from './durable/ancestors.ts';
 export { WorkflowDraft } from './durable/draft.ts';
 export { rowsOfWorker } from './durable/keyed.ts';
-export { NOT_DURABLE, RUN_NOT_STARTED } from './durable/operations.ts';
+export { NOT_TYPED_WORKFLOW, RUN_NOT_STARTED } from './durable/operations.ts';
 export { ORPHAN_QUEUE, orphanQueuedChildren, splitQueuedChildren } from './durable/orphans.ts';
 export { resolveStep } from './durable/resolutions.ts';
 export { mayLackPivot } from './durable/restore-doubt.ts';

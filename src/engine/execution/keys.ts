@@ -44,7 +44,9 @@ export function withKeysUpdated(
   if (isFinal(transaction.state.status)) return transaction;
   // A child's pivot also commits steps of a parent without keys.
   if (!hasKeys(transaction))
-    return transaction.state.type === 'workflow' ? withPivotsCommitted(transaction) : transaction;
+    return transaction.definition.kind === 'typedWorkflow'
+      ? withPivotsCommitted(transaction)
+      : transaction;
   return withCompensationsAligned(withRestoredKeys(state, transaction), timeMs);
 }
 

@@ -22,7 +22,7 @@ import {
 } from '../transaction/index.ts';
 import { abort, forceStop } from './abort.ts';
 import { applyOutcome, load, type OperationContext, refusalIfOverloaded } from './creation.ts';
-import { changeDurable, startDurable } from './durable/operations.ts';
+import { changeTypedWorkflow, startTypedWorkflow } from './durable/operations.ts';
 import { subscribingPrincipal, withAuthorRecorded } from './principals.ts';
 import { prepare, prepareWorkflow, submit } from './submit.ts';
 import { runTopicOperation } from './topics.ts';
@@ -45,9 +45,9 @@ export function runOperation(context: OperationContext, request: DtmOperation): 
     case 'prepareWorkflow':
       return prepareWorkflow(context, request);
     case 'startWorkflow':
-      return startDurable(context, request);
+      return startTypedWorkflow(context, request);
     case 'changeWorkflow':
-      return changeDurable(context, request);
+      return changeTypedWorkflow(context, request);
     case 'subscribe':
     case 'unsubscribe':
     case 'deleteTopic':
@@ -94,7 +94,9 @@ function registerBranch(context: OperationContext, request: RegisterRequest): Op
   const stored = load(context, gid);
   if (stored !== undefined && isHeld(stored)) return HELD_ERROR;
   const pattern =
-    stored?.definition.type === registration.kind ? context.patterns[registration.kind] : undefined;
+    stored?.definition.type === registration.kind
+      ? context.patterns[stored.definition.kind]
+      : undefined;
   const outcome =
     stored === undefined
       ? undefined

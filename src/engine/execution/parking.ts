@@ -94,7 +94,8 @@ export function guardPatterns(patterns: Patterns): Patterns {
     tcc: guard('tcc', patterns.tcc),
     xa: guard('xa', patterns.xa),
     msg: guard('msg', patterns.msg),
-    workflow: guard('workflow', patterns.workflow),
+    dtmWorkflow: guard('workflow', patterns.dtmWorkflow),
+    typedWorkflow: guard('workflow', patterns.typedWorkflow),
   };
 }
 

@@ -4,7 +4,6 @@ import type { RequestOf } from '../commands/index.ts';
 import {
   endWorkflow,
   hasPlannedAttempt,
-  isDurable,
   outcomeOf,
   retryNow,
   startWorkflow,
@@ -194,9 +193,9 @@ function submitPrepared(
   const merged = mergeSubmit(definition, input, state.rollbackReason);
   const refused =
     refusalIfOtherKey(input, stored) ??
-    validateInput(merged, context.patterns) ??
+    validateInput(merged, definition.kind, context.patterns) ??
     protocolProblem(definition, input.protocol);
-  const pattern = context.patterns[merged.type];
+  const pattern = context.patterns[definition.kind];
   if (refused !== undefined || pattern === undefined) return refused ?? cannotSubmit(stored, true);
   const principals = isRescue
     ? definition.options.principals
@@ -272,7 +271,9 @@ export function prepareWorkflow(
   const stored = load(context, input.gid);
   if (stored !== undefined) {
     if (isHeld(stored)) return HELD_ERROR;
-    const differsIn = isDurable(stored) ? 'trans_type' : differingWork(input, stored.definition);
+    const { definition } = stored;
+    const differsIn =
+      definition.kind === 'typedWorkflow' ? 'trans_type' : differingWork(input, definition);
     if (differsIn !== undefined) return cannotPrepare(stored, differsIn);
     return applyOutcome(context, stored, startWorkflow(stored, input.workflowRun, context));
   }

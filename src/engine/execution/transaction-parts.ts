@@ -46,6 +46,7 @@ import {
   type Payload,
   type Transaction,
   type TransactionDefinition,
+  withRows,
 } from '../transaction/index.ts';
 import type { CommandBudget } from './command-budget.ts';
 
@@ -121,8 +122,8 @@ export class TransactionParts {
     const known = this.#partsCache.get(gid);
     const head = decodeStateHead(stateBytes);
     const old = known?.definition.bytes === definitionBytes ? known.definition.value : undefined;
-    let definition = old ?? decodeDefinitionHead(definitionBytes);
-    const steps = packSteps(definition.steps);
+    const definitionHead = old ?? decodeDefinitionHead(definitionBytes);
+    const steps = packSteps(definitionHead.steps);
     const rows: Decoded<RowsPart>[] = [];
     const progress: Decoded<ProgressPart>[] = [];
     let size = definitionBytes.length;
@@ -141,13 +142,13 @@ export class TransactionParts {
       progress.push(readProgress);
     }
     // Return the same object if unchanged, because patterns cache what they derive from it.
-    if (!isSame) {
-      definition = {
-        ...definition,
-        branches: joined(rows, ({ branches }) => branches),
-        payloads: joined(rows, ({ payloads }) => payloads),
-      };
-    }
+    const definition =
+      (isSame ? old : undefined) ??
+      withRows(
+        definitionHead,
+        joined(rows, ({ branches }) => branches),
+        joined(rows, ({ payloads }) => payloads),
+      );
     const branches = joined(progress, (part) => part.branches);
     const read = { bytes: definitionBytes, value: definition };
     this.#partsCache.set(gid, { definition: read, rows, progress, bytes: size });
@@ -155,10 +156,13 @@ export class TransactionParts {
     return { definition, state: head.stateWith(definition, branches) };
   }
 
-  /** Reads a transaction without its rows, which is enough to delete it. */
+  /**
+   * Reads a transaction without its rows, which is enough to delete it. No pattern may get the
+   * result: without its rows, a typed workflow has the kind of a dtm workflow.
+   */
   loadHeads(gid: string, definitionBytes: Uint8Array, stateBytes: Uint8Array): Transaction {
     const head = decodeStateHead(stateBytes);
-    const definition = decodeDefinitionHead(definitionBytes);
+    const definition = withRows(decodeDefinitionHead(definitionBytes), [], []);
     this.#extents.set(gid, head.extent);
     return { definition, state: head.stateWith(definition, []) };
   }

@@ -281,7 +281,7 @@ export class TransactionTable {
     }
     // Listeners get the payloads that came with the command, even those stored out of line.
     this.#report(before, saved, by.opId);
-    if (saved.state.type === 'workflow') {
+    if (saved.definition.kind === 'typedWorkflow') {
       updateWorkflowProblem(this.#state, before, saved, this.#timeMs);
       reportToParent(this, before, saved, this.#timeMs);
       if (saved.state.forced !== undefined && before?.state.forced === undefined)
@@ -439,8 +439,8 @@ export class TransactionTable {
     const { status, parked } = transaction.state;
     if (isFinal(status)) return undefined;
     if (parked !== undefined) return parked.untilMs;
-    const pattern = this.#deps.patterns[transaction.definition.type];
-    if (pattern === undefined) throw new Error(`${transaction.definition.type} has no pattern`);
+    const pattern = this.#deps.patterns[transaction.definition.kind];
+    if (pattern === undefined) throw new Error(`${transaction.definition.kind} has no pattern`);
     return pattern.dueMs(transaction, this.#timeMs);
   }
 

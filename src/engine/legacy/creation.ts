@@ -1,16 +1,18 @@
 // Builds a new transaction as Assent 0.2 did, with the same branch rows (docs/glossary.md),
 // timeouts and retention. Used only to migrate old data directories.
 
-import type {
-  BranchDefinition,
-  BranchProgress,
-  Transaction,
-  TransactionDefaults,
-  TransactionDefinition,
-  TransactionInput,
-  TransactionOptions,
+import {
+  type BranchDefinition,
+  type BranchProgress,
+  dtmKindOf,
+  REASON_BYTES_MAX,
+  type Transaction,
+  type TransactionDefaults,
+  type TransactionDefinition,
+  type TransactionInput,
+  type TransactionOptions,
+  truncateText,
 } from '../transaction/index.ts';
-import { REASON_BYTES_MAX, truncateText } from '../transaction/index.ts';
 import type { Tables } from './tables.ts';
 import { urlsOf } from './topics.ts';
 import { sagaOrderOf } from './validation.ts';
@@ -32,6 +34,7 @@ export function newTransaction(
   const definition: TransactionDefinition = {
     gid,
     type,
+    kind: dtmKindOf(type),
     protocol: input.protocol ?? 'http',
     steps,
     payloads: (input.payloads ?? []).slice(0, steps.length),

@@ -43,8 +43,8 @@ export class Tables {
    * computed by the current version's rules, which the current scheduler expects.
    */
   save(transaction: Transaction, dueMs?: number): void {
-    const { gid, type } = transaction.definition;
-    const due = dueMs ?? PATTERNS[type]?.dueMs(transaction, this.timeMs);
+    const { gid, kind } = transaction.definition;
+    const due = dueMs ?? PATTERNS[kind]?.dueMs(transaction, this.timeMs);
     this.transactions.set(gid, withState(transaction, { dueMs: due }));
   }
 

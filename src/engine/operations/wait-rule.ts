@@ -5,15 +5,10 @@
 // Any node can decide this, by asking the transaction's pattern (saga, TCC, …) what a leader that
 // knew only the log would do next. A call in flight is not in the log, so it looks due, and the
 // client keeps waiting. A client never waits for a delayed message, or for an operator. But the
-// client of a typed ("durable") workflow waits until the workflow ends.
+// client of a typed workflow waits until the workflow ends.
 
 import { blocksTransaction } from '../descriptions/index.ts';
-import {
-  createPatterns,
-  isDelayed,
-  isDurable,
-  type UncommittedProgress,
-} from '../patterns/index.ts';
+import { createPatterns, isDelayed, type UncommittedProgress } from '../patterns/index.ts';
 import { type Attempt, awaitsOperator, type Transaction } from '../transaction/index.ts';
 
 const PATTERNS = createPatterns();
@@ -33,8 +28,9 @@ const COMMITTED_ONLY: UncommittedProgress = {
 };
 
 export function isNotFinishedButIdle(transaction: Transaction, nowMs: number): boolean {
-  const { status, type, branches } = transaction.state;
-  if (status === 'succeed' || status === 'failed' || isDurable(transaction)) {
+  const { kind } = transaction.definition;
+  const { status, branches } = transaction.state;
+  if (status === 'succeed' || status === 'failed' || kind === 'typedWorkflow') {
     return false;
   }
   if (isDelayed(transaction, nowMs) || awaitsOperator(transaction.state)) {
@@ -43,7 +39,7 @@ export function isNotFinishedButIdle(transaction: Transaction, nowMs: number): b
   const endedWithoutResult = branches.some(
     (progress) => progress.status === 'prepared' && progress.attemptCount > 0,
   );
-  const pattern = PATTERNS[type];
+  const pattern = PATTERNS[kind];
   if (!endedWithoutResult || pattern === undefined) {
     return false;
   }

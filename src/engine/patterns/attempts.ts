@@ -167,7 +167,7 @@ export const CALLBACK_ROW = 0;
 const CALLBACK_BRANCH_ID = '00';
 
 /** `msg` is a message's check-back, and `callback` the call that resumes a dtm-style workflow. */
-export type CallbackOp = 'msg' | 'callback';
+export type CallbackOp = 'msg' | 'callback' | 'resume';
 
 export function callbackRow(op: CallbackOp, url: string): BranchDefinition {
   return { branchId: CALLBACK_BRANCH_ID, op, url, payload: undefined };

@@ -1,4 +1,4 @@
-// The durable (typed) workflow. Its worker runs the steps under a lease, and records their results
+// The typed workflow. Its worker runs the steps under a lease, and records their results
 // in checkpoint requests (execution/durable). The cluster keeps the timers, calls the worker back
 // when it is needed, and rolls back. Each step and compensation is a branch row, and `CALLBACK_ROW`
 // is the callback to the worker.
@@ -38,7 +38,6 @@ import {
   timeoutReason,
   truncateText,
   UNTIL_RETRIED_MS,
-  withRows,
 } from '../transaction/index.ts';
 import { CALLBACK_ROW, earliest, recordedResults, uncommittedResultsOf } from './attempts.ts';
 import { hasOpenJoins, joinsToNotify } from './children.ts';
@@ -57,8 +56,8 @@ import {
 } from './journal.ts';
 import { withActionsResolvedFirst } from './keyed-steps.ts';
 import { freshProgress } from './new-transaction.ts';
+import { newWorkflow } from './new-workflow.ts';
 import { awaitedPivotRow, isPivot } from './pivots.ts';
-import { isDurable } from './row-kinds.ts';
 import type {
   CallOverrides,
   NextActions,
@@ -66,7 +65,7 @@ import type {
   RequestOutcome,
   UncommittedProgress,
 } from './types.ts';
-import { callbackOf } from './workflow-input.ts';
+import { callbackOf, validateWorkflow } from './workflow-input.ts';
 import { leasedUntilMs } from './workflow-lease.ts';
 
 /** The due time of a wait without a timeout. */
@@ -83,18 +82,27 @@ const CLEANUP = { op: 'action', ...COMPENSATION } as const;
 const REPLAY_WAIT_MS = 5_000;
 const NOT_RESUMED = 'answered 200, but did not resume the workflow. Is this the callback URL?';
 
-/** The parts of the workflow pattern that differ for a durable (typed) workflow. */
-export const DURABLE = {
-  next,
-  checkDecision,
-  dueMs,
-  abort: cancel,
-  callOf({ definition, state }, row) {
-    if (row === CALLBACK_ROW) return { op: callbackOf(definition).op, payload: CALLBACK_BODY };
-    if (isPivot(state.branches[row])) return pivotCallOf({ definition, state }, row);
-    return state.branches[row]?.details?.isCleanup === true ? CLEANUP : COMPENSATION;
-  },
-} satisfies Partial<Pattern>;
+export function createTypedWorkflowPattern(): Pattern {
+  return {
+    validate: validateWorkflow,
+    create: (input, defaults, at) => newWorkflow('resume', input, defaults, at),
+    next,
+    // The cluster calls an action only to learn the outcome of a step with an idempotency key
+    // (keyed-steps.ts IK2). A failure is then that step's final result.
+    failureEndsRow: (op) => op === 'action',
+    checkDecision,
+    compensationOf: () => undefined,
+    dueMs,
+    callOf,
+    abort: cancel,
+  };
+}
+
+function callOf({ definition, state }: Transaction, row: number): CallOverrides {
+  if (row === CALLBACK_ROW) return { op: callbackOf(definition).op, payload: CALLBACK_BODY };
+  if (isPivot(state.branches[row])) return pivotCallOf({ definition, state }, row);
+  return state.branches[row]?.details?.isCleanup === true ? CLEANUP : COMPENSATION;
+}
 
 /** Repeats the worker's call of a pivot behind a barrier. */
 function pivotCallOf({ definition, state }: Transaction, row: number): CallOverrides {
@@ -106,14 +114,6 @@ function pivotCallOf({ definition, state }: Transaction, row: number): CallOverr
     payload: new TextEncoder().encode(body),
     outcomeRule: { ...COMPENSATION.outcomeRule, failure: refusals },
   };
-}
-
-/** Turns a new workflow into a durable one. */
-export function asDurable({ definition, state }: Transaction): Transaction {
-  const rows = definition.branches.map((row) => ({ ...row, op: 'resume' as const }));
-  const draft = draftOf(state);
-  draft.branches = [freshProgress(state.createTimeMs, definition.baseIntervalMs)];
-  return { definition: withRows(definition, rows, definition.payloads), state: draft };
 }
 
 function next(transaction: Transaction, nowMs: number, pending: UncommittedProgress): NextActions {
@@ -364,7 +364,7 @@ export function rollingBack(
 }
 
 /**
- * Schedules a replay if the change begins a durable workflow's rollback that may lack a
+ * Schedules a replay if the change begins a typed workflow's rollback that may lack a
  * compensation (DW6). It resets the callback's backoff, so that the worker is called first.
  */
 export function withReplayPlanned(
@@ -375,7 +375,8 @@ export function withReplayPlanned(
   const { definition, state } = after;
   const callbackProgress = state.branches[CALLBACK_ROW];
   const hasBegun = before.state.status === 'prepared' && state.status === 'aborting';
-  if (!hasBegun || !isDurable(after) || callbackProgress === undefined) return after;
+  if (!hasBegun || definition.kind !== 'typedWorkflow' || callbackProgress === undefined)
+    return after;
   if ((at.clusterVersion ?? 0) < ADDED_COMPENSATION_VERSION) return after;
   const compensated = new Set(compensatedRows(definition).map(([, step]) => step));
   const mayLackCompensation = definition.branches.some(

@@ -15,7 +15,6 @@ import {
 } from '../transaction/index.ts';
 import { hasOpenJoins } from './children.ts';
 import { committedSteps } from './journal.ts';
-import { isDurable } from './row-kinds.ts';
 import { mayHaveEffect, type Step, stepsOf } from './step-state.ts';
 
 /** The longest list of effects, in a response and in the reports of one parent's children. */
@@ -33,6 +32,7 @@ function remainingSteps(transaction: Transaction): readonly Step[] {
 /** A list that would exceed `countMax` ends with an entry for all steps of the transaction. */
 export function effectsOf(transaction: Transaction, countMax = EFFECTS_MAX): readonly Effect[] {
   const { gid, lineage } = transaction.state;
+  const hasNamedSteps = transaction.definition.kind === 'typedWorkflow';
   const effects: Effect[] = [];
   if (lineage?.generation !== undefined)
     effects.push({ gid: gidOfRun(gid, lineage.generation - 1), step: ALL_STEPS, state: 'done' });
@@ -44,19 +44,18 @@ export function effectsOf(transaction: Transaction, countMax = EFFECTS_MAX): rea
     const state = kind === 'done' ? kind : 'in_doubt';
     if (undo.kind === 'child')
       effects.push(...(undo.effects ?? [{ gid: undo.gid, step: ALL_STEPS, state }]));
-    else
-      effects.push({ gid, step: isDurable(transaction) ? stepNameOf(branchId) : branchId, state });
+    else effects.push({ gid, step: hasNamedSteps ? stepNameOf(branchId) : branchId, state });
   }
   if (effects.length <= countMax && !mayLackSteps(transaction)) return effects;
   return [...effects.slice(0, countMax - 1), { gid, step: ALL_STEPS, state: 'in_doubt' }];
 }
 
 /** The client of a dtm workflow may record a step only after it has run. */
-function mayLackSteps(transaction: Transaction): boolean {
-  const { type, forced, lineage, rollbackReason } = transaction.state;
+function mayLackSteps({ definition, state }: Transaction): boolean {
+  const { forced, lineage, rollbackReason } = state;
   const isEndedByCluster =
     forced !== undefined || rollbackReason.startsWith(FROZEN.expiredWithoutCallback);
-  const isStoppedClient = type === 'workflow' && isEndedByCluster && !isDurable(transaction);
+  const isStoppedClient = definition.kind === 'dtmWorkflow' && isEndedByCluster;
   return isStoppedClient || lineage?.mayLackSteps === true;
 }
 
@@ -67,9 +66,9 @@ export function outcomeOf(transaction: Transaction): 'none' | 'unknown' {
 
 /** Whether the rollback of a TCC or a dtm workflow leaves branches, all without a compensation. */
 export function leavesOnlyUncompensated(transaction: Transaction): boolean {
-  const { type, forced } = transaction.state;
-  const mayOmitUndo = type === 'tcc' || (type === 'workflow' && !isDurable(transaction));
-  if (!mayOmitUndo || forced !== undefined || mayLackSteps(transaction)) return false;
+  const { definition, state } = transaction;
+  const mayOmitUndo = definition.kind === 'tcc' || definition.kind === 'dtmWorkflow';
+  if (!mayOmitUndo || state.forced !== undefined || mayLackSteps(transaction)) return false;
   const steps = remainingSteps(transaction);
   return steps.length > 0 && steps.every(({ undo }) => undo.kind === 'none');
 }
@@ -77,7 +76,7 @@ export function leavesOnlyUncompensated(transaction: Transaction): boolean {
 /** Whether anything remains, apart from the children that have yet to roll back. */
 export function leavesSteps(transaction: Transaction): boolean {
   const isPartial =
-    isDurable(transaction) &&
+    transaction.definition.kind === 'typedWorkflow' &&
     !isQueued(transaction) &&
     (transaction.state.forced !== undefined || committedSteps(transaction).length > 0);
   return isPartial || effectsOf(transaction).length > 0;

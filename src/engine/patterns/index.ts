@@ -1,11 +1,12 @@
-import type { TransactionType } from '../transaction/index.ts';
+import type { TransactionKind } from '../transaction/index.ts';
+import { createTypedWorkflowPattern } from './durable.ts';
 import { createMsgPattern } from './msg.ts';
 import { withQueueing } from './queueing.ts';
 import { createSagaPattern } from './saga.ts';
 import { createTwoPhasePattern } from './two-phase.ts';
 import { TCC, XA } from './two-phase-rows.ts';
 import type { Pattern } from './types.ts';
-import { createWorkflowPattern } from './workflow.ts';
+import { createDtmWorkflowPattern } from './workflow.ts';
 
 export {
   backoffOf,
@@ -26,7 +27,6 @@ export {
 } from './barrier-proof.ts';
 export { hasOpenJoins } from './children.ts';
 export {
-  asDurable,
   deadlineOf,
   dueJoins,
   hasAllOrNothingTimeout,
@@ -108,7 +108,7 @@ export {
   REGISTERED_ROWS_MAX,
   SHORT_RESULT_BYTES_MAX,
 } from './registered-rows.ts';
-export { isCompensation, isDurable, isStep, isTimer } from './row-kinds.ts';
+export { isCompensation, isStep, isTimer } from './row-kinds.ts';
 export { rowOrderOf } from './row-order.ts';
 export { compensationsOfAnyLeader, NO_UNCOMMITTED_PROGRESS } from './saga-compensation.ts';
 export { sagaOrderOf } from './saga-input.ts';
@@ -136,9 +136,9 @@ export { acquireLease, leasedUntilMs, leaseMsOf } from './workflow-lease.ts';
 export { endWorkflow, startWorkflow } from './workflow-requests.ts';
 
 // ------------------------------------------------------------------------------------------------
-// The implementation of each transaction type. A type without one is rejected with an error.
+// The implementation of each kind of transaction. A kind without one is rejected with an error.
 
-export type Patterns = Readonly<Record<TransactionType, Pattern | undefined>>;
+export type Patterns = Readonly<Record<TransactionKind, Pattern | undefined>>;
 
 export function createPatterns(): Patterns {
   return {
@@ -146,7 +146,8 @@ export function createPatterns(): Patterns {
     tcc: createTwoPhasePattern(TCC),
     xa: createTwoPhasePattern(XA),
     msg: withQueueing(createMsgPattern()),
-    workflow: withQueueing(createWorkflowPattern()),
+    dtmWorkflow: withQueueing(createDtmWorkflowPattern()),
+    typedWorkflow: withQueueing(createTypedWorkflowPattern()),
   };
 }
 export {

@@ -1,4 +1,4 @@
-// Reads a durable workflow's journal. Its rows are only ever appended, until continue-as-new starts
+// Reads a typed workflow's journal. Its rows are only ever appended, until continue-as-new starts
 // the next generation. The rows, by op:
 //
 //   resume             row 0: the cluster's callback to a worker. Its attempts are the worker's
@@ -25,7 +25,7 @@ import {
 } from '../transaction/index.ts';
 import { CALLBACK_ROW } from './attempts.ts';
 import { awaitedPivotRow } from './pivots.ts';
-import { isCompensation, isDurable, isStep, isTimer } from './row-kinds.ts';
+import { isCompensation, isStep, isTimer } from './row-kinds.ts';
 
 /** Undefined: a wait without a timeout. */
 export function timerEndMs({ createTimeMs, intervalMs }: BranchProgress): number | undefined {
@@ -233,7 +233,7 @@ export function isSuperseded(
   if (generation !== transaction.state.lineage?.generation) return true;
   const replacedSeq = transaction.state.branches[row]?.key?.repairSeq;
   if (replacedSeq !== undefined) return repairSeq < replacedSeq && outcome !== 'success';
-  if (row !== CALLBACK_ROW || !isDurable(transaction)) return false;
+  if (row !== CALLBACK_ROW || transaction.definition.kind !== 'typedWorkflow') return false;
   const attemptCount = transaction.state.branches[row]?.attemptCount ?? 0;
   return attempt <= attemptCount || !needsWorker(transaction);
 }

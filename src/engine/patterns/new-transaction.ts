@@ -4,6 +4,7 @@
 import {
   type BranchDefinition,
   type BranchProgress,
+  kindOf,
   REASON_BYTES_MAX,
   type StepInput,
   type Transaction,
@@ -60,6 +61,7 @@ export function newTransaction(
     definition: {
       gid: input.gid,
       type: input.type,
+      kind: kindOf(input.type, shape.branches),
       protocol: input.protocol ?? 'http',
       steps: shape.steps,
       payloads: shape.payloads,

@@ -38,7 +38,6 @@ import {
   withKeyFilledIn,
 } from '../transaction/index.ts';
 import { isResolving } from './keyed-steps.ts';
-import { isDurable } from './row-kinds.ts';
 import { inputValuesOf, valuesAt, valuesIn, withFields } from './saga-results.ts';
 
 type Headers = Readonly<Record<string, string>>;
@@ -208,7 +207,7 @@ export function valuesNeededOf(
   response: string,
 ): StepValues | string | undefined {
   const { definition, state } = transaction;
-  if (!isDurable(transaction)) return valuesIn(definition, row, response);
+  if (definition.kind !== 'typedWorkflow') return valuesIn(definition, row, response);
   const { op, branchId } = definition.branches[row] ?? {};
   if (op !== 'action') return undefined;
   const undo = definition.branches.findIndex(
@@ -237,7 +236,7 @@ function payloadOf(transaction: Transaction, row: number): Uint8Array {
   const { definition } = transaction;
   const { op, payload: at = -1 } = definition.branches[row] ?? {};
   const stored = payloadBytes(definition.payloads[at] ?? NO_BODY);
-  if (isDurable(transaction))
+  if (definition.kind === 'typedWorkflow')
     return op === 'action' ? encoder.encode(splitStepPayload(decoder.decode(stored)).body) : stored;
   const own = op === 'compensate' ? stepOptionsOf(definition, row)?.compensatePayload : undefined;
   // A saga's compensation shares the payload of its action (the next row), even after an operator
@@ -252,7 +251,7 @@ function valuesOf(
   row: number,
   { inputs = {} }: ProviderCall,
 ): ReadonlyMap<string, string | undefined> {
-  if (!isDurable(transaction)) return inputValuesOf(transaction, row);
+  if (transaction.definition.kind !== 'typedWorkflow') return inputValuesOf(transaction, row);
   const named = Object.entries(inputs);
   if (named.length === 0) return new Map();
   const action = transaction.state.branches[actionRowOf(transaction, row)];

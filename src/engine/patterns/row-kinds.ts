@@ -1,12 +1,6 @@
 // Tells the kinds of branch rows apart.
 
-import type { BranchOp, Transaction } from '../transaction/index.ts';
-import { CALLBACK_ROW } from './attempts.ts';
-
-/** Whether it is a typed ("durable") workflow, as opposed to a dtm-style one or another type. */
-export function isDurable({ definition }: Pick<Transaction, 'definition'>): boolean {
-  return definition.branches[CALLBACK_ROW]?.op === 'resume';
-}
+import type { BranchOp } from '../transaction/index.ts';
 
 export function isCompensation(op: BranchOp | undefined): boolean {
   return op === 'compensate' || op === 'rollback';

@@ -5,7 +5,7 @@
 import type { TransactionDefinition } from '../transaction/index.ts';
 import { CALLBACK_ROW } from './attempts.ts';
 import { compensatedRows } from './journal.ts';
-import { isDurable, isStep, isTimer } from './row-kinds.ts';
+import { isStep, isTimer } from './row-kinds.ts';
 import { actionRow, compensateRow, graphOf, isActionRow, stepOfRow } from './saga-view.ts';
 import { rowsInOrder, TCC, type TwoPhase, XA } from './two-phase-rows.ts';
 
@@ -19,7 +19,7 @@ interface RowOrder {
 type OrderOfRow = (row: number) => RowOrder;
 
 export function rowOrderOf(definition: TransactionDefinition): OrderOfRow {
-  switch (definition.type) {
+  switch (definition.kind) {
     case 'saga':
       return sagaOrder(definition);
     case 'tcc':
@@ -30,8 +30,10 @@ export function rowOrderOf(definition: TransactionDefinition): OrderOfRow {
       return (row) => ({
         after: row === CALLBACK_ROW ? [] : [definition.concurrent ? CALLBACK_ROW : row - 1],
       });
-    case 'workflow':
-      return isDurable({ definition }) ? journalOrder(definition) : workflowOrder(definition);
+    case 'dtmWorkflow':
+      return workflowOrder(definition);
+    case 'typedWorkflow':
+      return journalOrder(definition);
   }
 }
 

@@ -16,7 +16,7 @@ import {
   stepOptionsOf,
   type Transaction,
 } from '../transaction/index.ts';
-import { isCompensation, isDurable, isStep } from './row-kinds.ts';
+import { isCompensation, isStep } from './row-kinds.ts';
 import { compensationsOfAnyLeader } from './saga-compensation.ts';
 import { graphOf, reachableFrom, stepOfRow } from './saga-view.ts';
 import { twoPhaseOf } from './two-phase-rows.ts';
@@ -195,7 +195,7 @@ function undoOf(transaction: Transaction, action: number, row: number): Undo {
 function isReadOnly(transaction: Transaction, row: number): boolean {
   const { definition, state } = transaction;
   const { url, payload = -1 } = definition.branches[row] ?? {};
-  if (!isDurable(transaction))
+  if (definition.kind !== 'typedWorkflow')
     return (
       definition.steps.length > 0 &&
       (url === '' || stepOptionsOf(definition, row)?.isReadOnly === true)

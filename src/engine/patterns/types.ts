@@ -65,11 +65,11 @@ export interface CallOverrides {
   readonly outcomeRule?: OutcomeRule;
 }
 
-/** All that docs/protocol.md §5 says about one transaction type. All functions are pure. */
+/** All that docs/protocol.md says about one kind of transaction. All functions are pure. */
 export interface Pattern {
   /** Rejects input that could never finish (docs/protocol.md §12.13). */
   validate(input: TransactionInput): OperationResult | undefined;
-  /** A new transaction from a prepare or a submit. */
+  /** A new transaction from a prepare, a submit or a workflow's start. */
   create(input: TransactionInput, defaults: TransactionDefaults, at: CreationContext): Transaction;
   next(transaction: Transaction, nowMs: number, pending: UncommittedProgress): NextActions;
   /**

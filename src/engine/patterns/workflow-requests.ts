@@ -38,7 +38,6 @@ import {
   hasPayload,
   SHORT_RESULT_BYTES_MAX,
 } from './registered-rows.ts';
-import { isDurable } from './row-kinds.ts';
 import type { RequestOutcome } from './types.ts';
 import { acquireLease, extendLease, fence, releaseLease } from './workflow-lease.ts';
 
@@ -155,7 +154,7 @@ export function endWorkflow(
   { timeMs, strict }: { readonly timeMs: number; readonly strict: boolean },
 ): RequestOutcome {
   if (stored?.definition.type !== 'workflow') return { result: error('storage: NotFound') };
-  if (input.type !== 'workflow' || isDurable(stored)) {
+  if (input.type !== 'workflow' || stored.definition.kind !== 'dtmWorkflow') {
     const text = FROZEN.cannotSubmit(stored.state.status);
     return { result: failure(text, strict ? undefined : 'trans_type') };
   }
@@ -198,7 +197,7 @@ function isSameEnd(state: TransactionState, end: WorkflowEnd): boolean {
 }
 
 function isRunning({ definition, state }: Transaction): boolean {
-  return definition.type === 'workflow' && state.status === 'prepared';
+  return definition.kind === 'dtmWorkflow' && state.status === 'prepared';
 }
 
 function stepStatus(status: string): Exclude<BranchStatus, 'prepared'> | undefined {

@@ -21,39 +21,27 @@ import {
   type TransactionDefaults,
   type TransactionInput,
 } from '../transaction/index.ts';
-import { CALLBACK_ROW, callbackRow, recordedResults, uncommittedResultsOf } from './attempts.ts';
-import { DURABLE } from './durable.ts';
-import { type CreationContext, NO_ORDERS, newTransaction } from './new-transaction.ts';
-import { isDurable } from './row-kinds.ts';
+import { CALLBACK_ROW, recordedResults, uncommittedResultsOf } from './attempts.ts';
+import { type CreationContext } from './new-transaction.ts';
+import { newWorkflow } from './new-workflow.ts';
 import type { NextActions, Pattern, UncommittedProgress } from './types.ts';
 import { callbackOf, validateWorkflow } from './workflow-input.ts';
-import { acquireLease, leasedUntilMs } from './workflow-lease.ts';
+import { leasedUntilMs } from './workflow-lease.ts';
 import { postponeCallback, registerStep } from './workflow-requests.ts';
 
-export function createWorkflowPattern(): Pattern {
+export function createDtmWorkflowPattern(): Pattern {
   return {
     validate: validateWorkflow,
     create: createWorkflow,
-    next: (transaction, nowMs, pending) =>
-      (isDurable(transaction) ? DURABLE.next : nextWorkflow)(transaction, nowMs, pending),
-    // The cluster calls an action only to learn the outcome of a step with an idempotency key
-    // (keyed-steps.ts IK2). A failure is then that step's final result.
-    failureEndsRow: (op) => op === 'action',
-    checkDecision(transaction, decision, timeMs) {
-      if (isDurable(transaction)) return DURABLE.checkDecision(transaction, decision, timeMs);
-      return decision.to === 'failed' && hasExpired(transaction, timeMs) ? decision : undefined;
-    },
+    next: nextWorkflow,
+    // Its only call is the callback, which no response ends (WF1).
+    failureEndsRow: () => false,
+    checkDecision: (transaction, decision, timeMs) =>
+      decision.to === 'failed' && hasExpired(transaction, timeMs) ? decision : undefined,
     compensationOf: () => undefined,
-    dueMs: (transaction, nowMs) =>
-      isDurable(transaction) ? DURABLE.dueMs(transaction, nowMs) : dueMs(transaction),
-    callOf: (transaction, row) =>
-      isDurable(transaction)
-        ? DURABLE.callOf(transaction, row)
-        : callbackOf(transaction.definition),
-    abort: (stored, request, timeMs) =>
-      isDurable(stored) ? DURABLE.abort(stored, request, timeMs) : undefined,
-    register: (stored, request, timeMs, clusterVersion) =>
-      isDurable(stored) ? undefined : registerStep(stored, request, timeMs, clusterVersion),
+    dueMs,
+    callOf: ({ definition }) => callbackOf(definition),
+    register: registerStep,
   };
 }
 
@@ -62,22 +50,7 @@ function createWorkflow(
   defaults: TransactionDefaults,
   at: CreationContext,
 ): Transaction {
-  // A new workflow is always prepared: there is nothing to submit before it has run.
-  const created = newTransaction(
-    input,
-    defaults,
-    { ...at, submitted: false },
-    {
-      steps: [],
-      payloads: [],
-      branches: [callbackRow('callback', input.queryPrepared ?? '')],
-      concurrent: input.options.concurrent === true,
-      orders: NO_ORDERS,
-      defaultTimeoutMs: undefined,
-    },
-  );
-  const started = postponeCallback(created, at.timeMs, 'progress');
-  return input.workflowRun === undefined ? started : acquireLease(started, input.workflowRun, at);
+  return postponeCallback(newWorkflow('callback', input, defaults, at), at.timeMs, 'progress');
 }
 
 function nextWorkflow(

@@ -25,7 +25,6 @@ import {
   effectsOf,
   hasAllOrNothingTimeout,
   ignoresLimits,
-  isDurable,
   isHeldBack,
   openTimers,
   pivotStateOf,
@@ -43,6 +42,7 @@ import {
   nameOfTransaction,
   stepOptionsOf,
   type Transaction,
+  type TransactionKind,
 } from '../transaction/index.ts';
 import { effectsText, errorTexts, rollbackText, rowName, spanText, TYPE_NAMES } from './phrases.ts';
 
@@ -324,12 +324,13 @@ function withAlternatives({ definition, state }: Transaction, wait: Wait): Wait 
     return { ...wait, unblock: `its client submits or aborts it, or when ${wait.unblock}` };
   }
   const { timeoutMs } = definition;
-  const isTimed = isDurable({ definition })
-    ? deadlineOf({ definition, state }) !== undefined &&
-      !(hasAllOrNothingTimeout({ definition, state }) && pivotStateOf(state) === 'passed')
-    : state.type === 'saga' &&
-      state.status === 'submitted' &&
-      !ignoresLimits(sagaPivotOf({ definition, state }));
+  const isTimed =
+    definition.kind === 'typedWorkflow'
+      ? deadlineOf({ definition, state }) !== undefined &&
+        !(hasAllOrNothingTimeout({ definition, state }) && pivotStateOf(state) === 'passed')
+      : state.type === 'saga' &&
+        state.status === 'submitted' &&
+        !ignoresLimits(sagaPivotOf({ definition, state }));
   if (!isTimed || timeoutMs === undefined) return wait;
   const untilMs = state.createTimeMs + timeoutMs;
   if (wait.untilMs !== undefined && wait.untilMs < untilMs) return wait;
@@ -353,14 +354,16 @@ function ordinaryWait(transaction: Transaction, { nowMs, isLimited }: QueryConte
   if (next === undefined || next.record !== undefined || next.call.length > 0) {
     return { cause: 'running', waitsFor: 'the leader to record its next step' };
   }
-  if (isDurable(transaction)) return withAlternatives(transaction, durableWait(transaction, nowMs));
+  const { kind, queryPrepared } = transaction.definition;
+  if (kind === 'typedWorkflow')
+    return withAlternatives(transaction, typedWorkflowWait(transaction, nowMs));
   const untilMs = next.waitUntilMs;
   return transaction.state.status === 'prepared'
-    ? { cause: 'client', waitsFor: 'its client', untilMs, ...clientWaitText(transaction) }
+    ? { cause: 'client', waitsFor: 'its client', untilMs, ...clientWaitText(kind, queryPrepared) }
     : { cause: 'delay', waitsFor: next.waitingFor(), untilMs, event: 'that is due' };
 }
 
-function durableWait(transaction: Transaction, nowMs: number): Wait {
+function typedWorkflowWait(transaction: Transaction, nowMs: number): Wait {
   const { definition, state } = transaction;
   const [timer] = state.status === 'prepared' ? openTimers(transaction) : [];
   const isLeased = nowMs < (state.lease?.untilMs ?? 0);
@@ -395,9 +398,12 @@ function durableWait(transaction: Transaction, nowMs: number): Wait {
   };
 }
 
-function clientWaitText({ definition }: Transaction): Pick<Wait, 'event' | 'unblock'> {
+function clientWaitText(
+  kind: Exclude<TransactionKind, 'typedWorkflow'>,
+  queryPrepared: string,
+): Pick<Wait, 'event' | 'unblock'> {
   const unblock = 'the client submits or aborts it';
-  switch (definition.type) {
+  switch (kind) {
     case 'saga':
       return { event: 'without a word it fails', unblock: 'the client submits it' };
     case 'tcc':
@@ -405,12 +411,12 @@ function clientWaitText({ definition }: Transaction): Pick<Wait, 'event' | 'unbl
       return { event: 'without a word it is rolled back', unblock };
     case 'msg':
       return {
-        event: `without a word ${definition.queryPrepared === '' ? 'it counts as submitted' : 'the client is asked'}`,
+        event: `without a word ${queryPrepared === '' ? 'it counts as submitted' : 'the client is asked'}`,
         unblock,
       };
-    case 'workflow':
+    case 'dtmWorkflow':
       return {
-        event: `without a word ${definition.queryPrepared === '' ? 'it expires' : 'the client is called back'}`,
+        event: `without a word ${queryPrepared === '' ? 'it expires' : 'the client is called back'}`,
         unblock: 'the client records a step or the end',
       };
   }

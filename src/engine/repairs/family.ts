@@ -14,7 +14,6 @@ import {
 import { affectedAncestors, withKeysUpdated } from '../execution/index.ts';
 import {
   cancellationOf,
-  isDurable,
   leavesSteps,
   pivotStateOf,
   rollingBack,
@@ -47,7 +46,7 @@ export function withFamily(
     request.outcome === 'refused' &&
     stored.state.status === 'prepared';
   const mayFail = isRefusal || request.action === 'abort' || request.action === 'force-stop';
-  if (!mayFail || !isDurable(stored)) return plan;
+  if (!mayFail || stored.definition.kind !== 'typedWorkflow') return plan;
   const family = new Family(context, stored.state.gid);
   const ancestors = affectedAncestors(family, stored);
   const [parent] = ancestors;
@@ -72,7 +71,8 @@ export function withFamily(
 
 /** Adds to the summary that the repair passes a pivot (patterns/pivots.ts PV2), if it does. */
 export function withPassedPivot(stored: Transaction, plan: PlannedRepair): PlannedRepair {
-  if (!isDurable(stored) || pivotStateOf(stored.state) !== 'open') return plan;
+  if (stored.definition.kind !== 'typedWorkflow' || pivotStateOf(stored.state) !== 'open')
+    return plan;
   const { state } = plan.after;
   const isChild = state.lineage?.parent !== undefined;
   const pivot = pivotStateOf(state);

@@ -30,7 +30,6 @@ import {
   hasOpenJoins,
   ignoresLimits,
   interruptedBy,
-  isDurable,
   isPastPivot,
   notUndone,
   returnedText,
@@ -58,7 +57,7 @@ export function planAbort(
   if (status === 'failed' && forced === undefined)
     return unchanged(stored, 'it was rolled back already');
   if (isFinal(status)) return refuseAsEnded(stored);
-  if (type === 'workflow' && !isDurable(stored))
+  if (stored.definition.kind === 'dtmWorkflow')
     return impossible('only the client of a workflow can undo its steps');
   if (status === 'prepared' && stored.state.lineage?.hasReturned === true)
     return impossible(returnedText(stored));
@@ -84,13 +83,14 @@ export function planAbort(
   if (risk !== undefined && context.jobId !== undefined) {
     return impossible(`${risk}; find that out, and abort it on its own`);
   }
-  const marked = isDurable(after) ? interruptedBy('abort', after, context) : after;
+  const marked =
+    after.definition.kind === 'typedWorkflow' ? interruptedBy('abort', after, context) : after;
   return abortPlan(withKeysUpdated(context.state, marked, context.timeMs), risk);
 }
 
 /** An all-or-nothing abort of a typed workflow. Undefined: no pivot is in the way of a plain abort. */
 function planIfHeldBack(stored: Transaction, context: RepairContext): Plan | undefined {
-  if (!isDurable(stored)) return undefined;
+  if (stored.definition.kind !== 'typedWorkflow') return undefined;
   const reason = attributionText('aborted', context);
   const mayHavePaid = mayLackPivot(context.state, stored);
   const { result, after = stored } =
@@ -122,9 +122,10 @@ function abortPlan(after: Transaction, risk: string | undefined): Plan {
   );
   for (const { branchId } of pivots) undone.add(branchId);
   const uncompensated = notUndone(after).filter((branchId) => !undone.has(branchId));
-  const undoneByWorker = isDurable(after)
-    ? undoRows.filter(({ op }) => op === 'rollback').map(({ branchId }) => branchId)
-    : [];
+  const undoneByWorker =
+    after.definition.kind === 'typedWorkflow'
+      ? undoRows.filter(({ op }) => op === 'rollback').map(({ branchId }) => branchId)
+      : [];
   const committed = committedSteps(after);
   const undo = `ran or may have run is undone in ${branchesText(compensated)}.`;
   const onSuccess = type === 'saga' ? 'the saga goes forward' : 'it and the steps before it stay';
@@ -162,7 +163,7 @@ function aborted(stored: Transaction, context: RepairContext): Transaction | und
   const { state, timeMs } = context;
   const reason = attributionText('aborted', context);
   if (type !== 'saga') {
-    return PATTERNS[type]?.abort?.(
+    return PATTERNS[stored.definition.kind]?.abort?.(
       stored,
       { kind: 'abort', gid, type, rollbackReason: reason },
       timeMs,

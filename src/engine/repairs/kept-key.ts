@@ -2,7 +2,6 @@
 
 import type { PlannedRepair, RepairContext } from '../commands/index.ts';
 import { ancestorsOf, isStoppedHalfway, keepsKey } from '../execution/index.ts';
-import { isDurable } from '../patterns/index.ts';
 import {
   IncompleteTransactionError,
   isFromOldCluster,
@@ -24,7 +23,8 @@ export function keptKeyWarnings(
   if (key === undefined || isFinal(root.state.status)) return [];
   const isKept = root === stored ? keepsKey(state, stored, stopped) : isStoppedHalfway(stopped);
   // A restored workflow may have steps that its journal lacks, which only the save records.
-  if (!isKept && !(isDurable(stored) && isFromOldCluster(state, stored))) return [];
+  if (!isKept && !(stored.definition.kind === 'typedWorkflow' && isFromOldCluster(state, stored)))
+    return [];
   const turn = isQueued(stored) ? ' when its turn comes' : '';
   const when = root === stored ? turn : ` when ${root.state.gid} ends`;
   return [

@@ -14,7 +14,6 @@ import {
 import { awaitedRows, isRunByWorker, pathOfRow, targetOfRow } from '../descriptions/index.ts';
 import { pauseOf, recordResult, TARGETS, targetAsOf, WorkflowDraft } from '../execution/index.ts';
 import {
-  isDurable,
   isPastPivot,
   isResolving,
   keyedStateOf,
@@ -107,7 +106,7 @@ export function planKeyedOutcome(
     return planned(after, 'counts as refused, and is not compensated.');
   }
   const values = valuesNeededOf(stored, row, response ?? '');
-  const isStepResult = isAction && isDurable(stored);
+  const isStepResult = isAction && stored.definition.kind === 'typedWorkflow';
   if ((isStepResult || typeof values === 'string') && !isReadableJson(response ?? ''))
     return impossible(`the ${name} needs the provider's response, as JSON in response`);
   if (typeof values === 'string')
@@ -240,7 +239,8 @@ function withRowEnded(
   } as const;
   const how = { timeMs, rowCount: draft.rows.length, ended: status };
   draft.change(row, recordResult(progress, result, how) ?? {});
-  if (!isDurable(stored) || draft.rows[row]?.op !== 'action') return draft.transaction;
+  if (stored.definition.kind !== 'typedWorkflow' || draft.rows[row]?.op !== 'action')
+    return draft.transaction;
   draft.end(row, status, data);
   // Revoke the expired lease. Its run could otherwise go on, and may have seen later results
   // without this one, which would break their order (execution/durable/checkpoint.ts CP3).
@@ -255,7 +255,8 @@ function withRowEnded(
  * not resume until the step's planned retry.
  */
 function withWorkerWoken(transaction: Transaction, timeMs: number): Transaction {
-  if (!isDurable(transaction) || transaction.state.status !== 'prepared') return transaction;
+  if (transaction.definition.kind !== 'typedWorkflow' || transaction.state.status !== 'prepared')
+    return transaction;
   const draft = new WorkflowDraft(transaction, { timeMs, term: 0 });
   draft.planCallback(timeMs);
   return draft.transaction;

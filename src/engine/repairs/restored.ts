@@ -29,7 +29,6 @@ import {
 import {
   createPatterns,
   isCallbackRow,
-  isDurable,
   isSkipped,
   twoPhaseOf,
   withoutRollback,
@@ -58,7 +57,9 @@ export function planRelease(stored: Transaction, context: RepairContext): Plan {
   // The repair is stamped with cluster time. If that lags, the release would seem too early, and
   // hide which idempotency keys the old cluster can have used by then (execution/keys.ts).
   const isClusterTimeBehind =
-    restorePoint !== undefined && isDurable(stored) && behindMs > LAG_MS_MAX;
+    restorePoint !== undefined &&
+    stored.definition.kind === 'typedWorkflow' &&
+    behindMs > LAG_MS_MAX;
   if (isClusterTimeBehind && clusterVersion < LONG_WORKFLOWS_VERSION)
     return impossible(
       'cluster time is behind the clocks, so the age of its idempotency keys would be wrong. Release it when that has caught up, usually within 15 minutes',
@@ -114,7 +115,7 @@ export function planAddBranch(stored: Transaction, lost: LostBranch, context: Re
     payload: bytesOfBase64(payloadBase64),
   } as const;
   const outcome = matchesType(registration, stored)
-    ? PATTERNS[type]?.register?.(undecided, request, context.timeMs)
+    ? PATTERNS[stored.definition.kind]?.register?.(undecided, request, context.timeMs)
     : undefined;
   if (outcome === undefined)
     return impossible(`a branch of type ${registration.kind} cannot be added to this ${type}`);

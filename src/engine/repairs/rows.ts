@@ -31,7 +31,6 @@ import { isHeld, recordResult, unparked, withPayloadAt } from '../execution/inde
 import {
   canTakeInputs,
   isCallbackRow,
-  isDurable,
   nextCompensation,
   replacementKey,
   retryNow,
@@ -97,7 +96,7 @@ export function editableRows(transaction: Transaction): readonly number[] {
     if (isFinal(status) || progress?.status !== 'prepared' || branch.url === '') return [];
     if (status === 'prepared') return isCallbackRow(branch) ? [row] : [];
     if (branch.op === 'resume') return [row];
-    if (status === 'aborting' || type === 'workflow')
+    if (status === 'aborting' || definition.kind === 'typedWorkflow')
       return progress.isUndoRequired && !isRunByWorker(transaction, row) ? [row] : [];
     return isCallbackRow(branch) || branch.op === twoPhaseOf(type)?.backward ? [] : [row];
   });
@@ -342,7 +341,7 @@ export function planResolve(
   if (isFinal(state.status)) return refuseAsEnded(stored);
   if (progress?.key !== undefined)
     return planKeyedOutcome(stored, { row, name, key: progress.key }, resolution, context);
-  if (isDurable(stored) && found.branch.op === 'action')
+  if (stored.definition.kind === 'typedWorkflow' && found.branch.op === 'action')
     return planStepOutcome(stored, found, resolution, context);
   if ((resolution.outcome ?? 'succeeded') !== 'succeeded')
     return impossible(`the ${name} has no idempotency key, so it can only be marked as succeeded`);

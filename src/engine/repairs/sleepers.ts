@@ -14,7 +14,6 @@ import {
   CALLBACK_ROW,
   createPatterns,
   isCompensation,
-  isDurable,
   isTimer,
   isWorkerFailing,
   leaseHolder,
@@ -30,7 +29,7 @@ export interface ReleaseOptions {
   readonly includeWaiting?: boolean | undefined;
 }
 
-const WORKFLOW = createPatterns().workflow;
+const TYPED_WORKFLOW = createPatterns().typedWorkflow;
 
 export function planBulkRelease(
   stored: Transaction,
@@ -57,11 +56,11 @@ export function planBulkRelease(
  * job's preview groups by them.
  */
 function riskOf(stored: Transaction, options: ReleaseOptions, nowMs: number): string | undefined {
-  if (!isDurable(stored)) return 'it is not a typed workflow';
+  if (stored.definition.kind !== 'typedWorkflow') return 'it is not a typed workflow';
   if (hasParentOrPendingChild(stored))
     return 'its parent or a child may have gone on in the old cluster';
   if (!isSuspended(stored)) return 'it was not asleep, or was woken since';
-  const wakesMs = WORKFLOW?.dueMs(stored, 0) ?? 0;
+  const wakesMs = TYPED_WORKFLOW?.dueMs(stored, 0) ?? 0;
   if (wakesMs <= (options.oldClusterStoppedMs ?? nowMs))
     return 'its timer or its timeout may have ended in the old cluster';
   return options.includeWaiting !== true && openTimers(stored).some(({ op }) => op === 'wait')

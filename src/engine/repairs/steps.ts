@@ -1,4 +1,4 @@
-// The repair with which an operator records the outcome of a step of a durable (typed) workflow.
+// The repair with which an operator records the outcome of a step of a typed workflow.
 // keyed.ts does that for a step with an idempotency key. Terms: docs/glossary.md.
 
 import {
@@ -9,7 +9,7 @@ import {
   type Resolution,
 } from '../commands/index.ts';
 import { resolveStep, WorkflowDraft } from '../execution/index.ts';
-import { isDurable, leaseHolder } from '../patterns/index.ts';
+import { leaseHolder } from '../patterns/index.ts';
 import {
   type BranchProgress,
   isFinal,
@@ -45,7 +45,7 @@ export function hasStepOutcomes({ clusterVersion = 0 }: RepairContext): boolean 
  */
 export function openStepRows(transaction: Transaction): readonly number[] {
   const { definition, state } = transaction;
-  if (!isDurable(transaction) || isFinal(state.status)) return [];
+  if (definition.kind !== 'typedWorkflow' || isFinal(state.status)) return [];
   const hasEnded = (op: string, row: number): boolean =>
     op === 'result' ||
     ((op === 'compensate' || op === 'rollback') && state.branches[row]?.status !== 'prepared');

@@ -215,7 +215,7 @@ export class Driver {
   /** Does what is due now. Returns when to evaluate again if nothing happens before. */
   #advance(run: Run, nowMs: number): number | undefined {
     run.actions = undefined;
-    const pattern = this.#deps.patterns[run.transaction.definition.type];
+    const pattern = this.#deps.patterns[run.transaction.definition.kind];
     if (pattern === undefined || run.fault !== undefined) {
       return undefined;
     }

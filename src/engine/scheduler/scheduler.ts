@@ -21,7 +21,7 @@ import { asError } from '../../base/errors.ts';
 import { SlotMap } from '../../base/slot-map.ts';
 import { GidQueue } from '../../base/unique-queue.ts';
 import type { AppliedEntry } from '../commands/index.ts';
-import { isDurable, isHeldBack } from '../patterns/index.ts';
+import { isHeldBack } from '../patterns/index.ts';
 import { IncompleteTransactionError } from '../state/index.ts';
 import { TargetBacklog, TargetThrottle } from '../targets/index.ts';
 import {
@@ -334,7 +334,7 @@ export class Scheduler {
       this.throttle.evaluated(gid);
     // Removes a typed workflow from its target's backlog: its worker may have recovered, and the
     // workflow may now sleep for days.
-    if (after !== undefined && isDurable(after)) this.backlog.forget(gid);
+    if (after?.definition.kind === 'typedWorkflow') this.backlog.forget(gid);
     const loading = this.#loading.get(gid);
     if (loading !== undefined) {
       const { latest } = loading;

@@ -84,8 +84,10 @@ export function encodeDefinitionHead(definition: TransactionDefinition): Uint8Ar
   return packVersioned(HEAD_VERSION, definitionFields(bare, packSteps(definition.steps), []));
 }
 
-/** The definition without its branches and payloads. */
-export function decodeDefinitionHead(bytes: Uint8Array): TransactionDefinition {
+/** The kind depends on the rows, so only `withRows` makes a definition of the head. */
+export function decodeDefinitionHead(
+  bytes: Uint8Array,
+): Omit<TransactionDefinition, 'kind' | 'branches' | 'payloads'> {
   return decodeDefinition(bytes, HEAD_VERSION);
 }
 

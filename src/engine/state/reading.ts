@@ -9,6 +9,7 @@ import {
   samePayload,
   type Transaction,
   type TransactionStatus,
+  withRows,
 } from '../transaction/index.ts';
 import { IncompleteTransactionError } from './format.ts';
 import { decodeHistoryRecord, getUnexpired, historyKey } from './history.ts';
@@ -172,7 +173,7 @@ function* joinParts(
   // Drop the rows added since the heads were read. Only continue-as-new ever removes rows.
   const branches = rows.flatMap((part) => part.branches).slice(0, head.extent.rows);
   const payloads = rows.flatMap((part) => part.payloads).slice(0, head.extent.payloads);
-  const definition = { ...definitionHead, branches, payloads };
+  const definition = withRows(definitionHead, branches, payloads);
   return { definition, state: head.stateWith(definition, progress) };
 }
 

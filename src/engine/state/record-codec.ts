@@ -10,6 +10,7 @@ import {
   type BranchDefinition,
   type BranchProgress,
   type IdempotencyKey,
+  kindOf,
   type Lineage,
   OUTCOMES,
   type ParkedState,
@@ -133,19 +134,22 @@ export function decodeDefinition(
   version = DEFINITION_VERSION,
 ): TransactionDefinition {
   const fields = unpackVersioned('definition', version, bytes) as DefinitionFields;
-  const [gid, type, protocol, urls, payloads, queryPrepared, customData, options] = fields;
+  const [gid, typeCode, protocol, urls, payloads, queryPrepared, customData, options] = fields;
   const [, , , , , , , , rows, concurrent, orders, timeoutMs, requestTimeoutMs] = fields;
   const [, , , , , , , , , , , , , baseIntervalMs, retentionMs, preparedExpiryMs] = fields;
+  const type = enumValueOf(TRANSACTION_TYPES, typeCode);
+  const branches = unpackRows(rows, [...urls, queryPrepared]);
   const definition: TransactionDefinition = {
     gid,
-    type: enumValueOf(TRANSACTION_TYPES, type),
+    type,
+    kind: kindOf(type, branches),
     protocol: enumValueOf(PROTOCOLS, protocol),
     steps: unpackSteps(urls),
     payloads,
     queryPrepared,
     customData,
     options: unpackOptions(options),
-    branches: unpackRows(rows, [...urls, queryPrepared]),
+    branches,
     concurrent,
     orders: unpackOrders(orders),
     timeoutMs: nilToUndefined(timeoutMs),

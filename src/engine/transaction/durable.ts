@@ -1,4 +1,4 @@
-// Requests on a durable workflow (docs/workflow-protocol.md). They travel to the leader as JSON.
+// Requests on a typed workflow (docs/workflow-protocol.md). They travel to the leader as JSON.
 //
 // A run is one execution of the workflow's function by a worker, under a lease. It reports its
 // progress in checkpoints. A generation is the part of a workflow between two continue-as-news.

@@ -1,6 +1,7 @@
 // Enumerations. The log and the state store their positions, so new values may only be appended.
 // Below them are the basic helpers for reading and updating a transaction's state.
 
+import { kindOf } from './kind.ts';
 import type {
   Attempt,
   BranchOp,
@@ -115,13 +116,14 @@ export function draftOf(state: TransactionState): StateDraft {
 
 /** Copies the definition with other branch rows and payloads. Names every field, like `draftOf`. */
 export function withRows(
-  definition: TransactionDefinition,
+  definition: Omit<TransactionDefinition, 'kind' | 'branches' | 'payloads'>,
   branches: TransactionDefinition['branches'],
   payloads: TransactionDefinition['payloads'],
 ): TransactionDefinition {
   const copy = {
     gid: definition.gid,
     type: definition.type,
+    kind: kindOf(definition.type, branches),
     protocol: definition.protocol,
     steps: definition.steps,
     payloads,

@@ -12,6 +12,7 @@ export * from './form-encoding.ts';
 export * from './frozen-texts.ts';
 export * from './header-options.ts';
 export * from './key-state.ts';
+export * from './kind.ts';
 export * from './limit-usage.ts';
 export * from './lineage.ts';
 export * from './outcome-rule.ts';

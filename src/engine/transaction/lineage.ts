@@ -1,4 +1,4 @@
-// What links a durable (typed) workflow to its parent, its children and its earlier runs, and the
+// What links a typed workflow to its parent, its children and its earlier runs, and the
 // extra details of its branch rows (docs/glossary.md, patterns/journal.ts). All of this is stored
 // as JSON, so property names never change. It requires cluster version 13.
 

@@ -8,7 +8,10 @@ import type { Continuation, Lineage, RowDetails } from './lineage.ts';
 import type { IdempotencyKey, OutcomeRule, StepOptions, StepValues } from './step-types.ts';
 import type { WorkflowProgress } from './workflow-progress.ts';
 
+/** dtm's `trans_type`, as it is sent and stored. Both kinds of workflow have the type `workflow`. */
 export type TransactionType = 'saga' | 'tcc' | 'xa' | 'msg' | 'workflow';
+/** Whose rules a transaction follows. Each kind has its own pattern (kind.ts). */
+export type TransactionKind = 'saga' | 'tcc' | 'xa' | 'msg' | 'dtmWorkflow' | 'typedWorkflow';
 export type TransactionStatus = 'prepared' | 'submitted' | 'aborting' | 'succeed' | 'failed';
 export type BranchStatus = 'prepared' | 'succeed' | 'failed';
 export type Protocol = 'http' | 'grpc' | 'json-rpc';
@@ -25,9 +28,7 @@ export type BranchOp =
   | 'business'
   /** The coordinator's call that resumes a workflow. On the wire, the op is the workflow's name. */
   | 'callback'
-  /**
-   * The rows of a durable (typed) workflow (patterns/journal.ts). They require cluster version 9.
-   */
+  /** The rows of a typed workflow (patterns/journal.ts). They require cluster version 9. */
   | 'resume'
   | 'sleep'
   | 'wait'
@@ -272,7 +273,7 @@ export interface BranchProgress {
   readonly lastAttempts: readonly Attempt[];
   /** Requires cluster version 12. */
   readonly key?: IdempotencyKey | undefined;
-  /** The durable workflow has passed a commit point, so this step will never be compensated. */
+  /** The typed workflow has passed a commit point, so this step will never be compensated. */
   readonly isCommitted?: true;
   readonly details?: RowDetails | undefined;
 }
@@ -284,6 +285,8 @@ export interface BranchProgress {
 export interface TransactionDefinition {
   readonly gid: string;
   readonly type: TransactionType;
+  /** Derived from `type` and `branches`, and never stored. */
+  readonly kind: TransactionKind;
   readonly protocol: Protocol;
   readonly steps: readonly StepInput[];
   readonly payloads: readonly Payload[];
@@ -337,7 +340,7 @@ export interface TransactionState {
   readonly repairs?: readonly Repair[] | undefined;
   /** Workflow: which run (one execution by a worker) may take steps. Requires cluster version 5. */
   readonly lease?: WorkflowLease | undefined;
-  /** Durable workflow: its links to its parent and its earlier runs. */
+  /** Typed workflow: its links to its parent and its earlier runs. */
   readonly lineage?: Lineage | undefined;
   readonly branches: readonly BranchProgress[];
 }
@@ -349,7 +352,7 @@ export interface WorkflowLease {
   /** The term in which the lease was granted, or last extended for a change of leader. */
   readonly term: number;
   /**
-   * The number of the run's last checkpoint (its request to record results), in durable workflows
+   * The number of the run's last checkpoint (its request to record results), in typed workflows
    * only. When such a lease is released, `untilMs` becomes 0 and `run` stays.
    */
   readonly seq?: number;

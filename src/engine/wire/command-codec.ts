@@ -28,7 +28,11 @@ import {
   valuesLength,
 } from '../transaction/index.ts';
 import { packComparison, unpackComparison } from './comparison-codec.ts';
-import { packDurable, sizeOfDurable, unpackDurable } from './request-codec.ts';
+import {
+  packTypedWorkflowRequest,
+  sizeOfTypedWorkflowRequest,
+  unpackTypedWorkflowRequest,
+} from './request-codec.ts';
 
 const COMMAND_VERSION = 1;
 
@@ -143,7 +147,7 @@ function sizeOfRequest(request: OperationRequest): number {
     }
     case 'startWorkflow':
     case 'changeWorkflow':
-      return sizeOfDurable(request);
+      return sizeOfTypedWorkflowRequest(request);
     case 'registerBranch':
       return request.payload.length + request.branchId.length;
     case 'resetNextCronTime':
@@ -249,7 +253,7 @@ function packRequest(request: OperationRequest): readonly unknown[] {
     }
     case 'startWorkflow':
     case 'changeWorkflow':
-      return [kind, ...packDurable(request)];
+      return [kind, ...packTypedWorkflowRequest(request)];
     case 'abort': {
       const fields = [kind, request.gid, request.type, request.rollbackReason, request.strict];
       return request.isAllOrNothing ? [...fields, true] : fields;
@@ -306,7 +310,7 @@ function unpackRequest(fields: readonly unknown[]): OperationRequest {
     }
     case 'startWorkflow':
     case 'changeWorkflow':
-      return unpackDurable(kind, fields.slice(1));
+      return unpackTypedWorkflowRequest(kind, fields.slice(1));
     case 'abort':
       return unpackAbort(fields);
     case 'forceStop': {

@@ -1,4 +1,4 @@
-// The wire format of the requests on durable (typed) workflows, as part of a command
+// The wire format of the requests on typed workflows, as part of a command
 // (command-codec.ts).
 
 import type { ChangeWorkflow, StartWorkflow } from '../commands/index.ts';
@@ -11,13 +11,13 @@ import {
 } from '../state/index.ts';
 import type { Signal, WorkflowEvent } from '../transaction/index.ts';
 
-type DurableRequest = StartWorkflow | ChangeWorkflow;
+type TypedWorkflowRequest = StartWorkflow | ChangeWorkflow;
 type StartFields = readonly [unknown[], unknown[], string, string, string?];
 
 const EVENT_BYTES = 100;
 
 /** The fields that follow the request's kind. */
-export function packDurable(request: DurableRequest): readonly unknown[] {
+export function packTypedWorkflowRequest(request: TypedWorkflowRequest): readonly unknown[] {
   if (request.kind === 'changeWorkflow')
     return [request.gid, JSON.stringify(request.change), request.rowsMax];
   const { transaction, defaults, run, events, signal } = request;
@@ -25,10 +25,10 @@ export function packDurable(request: DurableRequest): readonly unknown[] {
   return signal === undefined ? fields : [...fields, JSON.stringify(signal)];
 }
 
-export function unpackDurable(
-  kind: DurableRequest['kind'],
+export function unpackTypedWorkflowRequest(
+  kind: TypedWorkflowRequest['kind'],
   fields: readonly unknown[],
-): DurableRequest {
+): TypedWorkflowRequest {
   if (kind === 'changeWorkflow') {
     const [gid, json, rowsMax] = fields as readonly [string, string, number | null];
     return {
@@ -50,7 +50,7 @@ export function unpackDurable(
 }
 
 /** Estimates the encoded size of the request. */
-export function sizeOfDurable(request: DurableRequest): number {
+export function sizeOfTypedWorkflowRequest(request: TypedWorkflowRequest): number {
   if (request.kind === 'startWorkflow') {
     const { transaction, events, signal } = request;
     return (

@@ -26,6 +26,7 @@ import {
 } from '../../engine/patterns/index.ts';
 import { Catalog, isErasedGid, type ReadableState, type Topic } from '../../engine/state/index.ts';
 import {
+  dtmKindOf,
   IMPORT_VERSION,
   isFinal,
   MIGRATION_ID_VERSION,
@@ -78,7 +79,7 @@ function convert(
   patterns: Patterns,
   importContext: ImportContext,
 ): Transaction | string {
-  const pattern = patterns[record.type];
+  const pattern = patterns[dtmKindOf(record.type)];
   if (pattern === undefined) return `there is no trans type '${record.type}'`;
   if (isFinal(record.status)) return importedTransaction(record, pattern, importContext);
   const retentionMs = Math.max(importContext.defaults.retentionMs, RESUME_MS);

@@ -18,6 +18,7 @@ import type { Declaration } from './commands.ts';
 import {
   gidOfOccurrence,
   isSame,
+  kindOfRun,
   SCHEDULE_LABEL,
   type Spec,
   scheduleOf,
@@ -129,7 +130,7 @@ function problemOf(transaction: TransactionInput, { egress }: Deps): string | un
   const labels = Object.keys(options.extensions?.labels ?? {});
   if (labels.length > LABELS_MAX || labels.includes(SCHEDULE_LABEL))
     return `labels must be at most ${LABELS_MAX}, and none named ${SCHEDULE_LABEL}, which each run gets`;
-  const refusal = validateInput(transaction);
+  const refusal = validateInput(transaction, kindOfRun(transaction));
   return refusal?.kind === 'error' ? refusal.message : forbiddenUrlOf(egress, transaction);
 }
 

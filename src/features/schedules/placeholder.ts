@@ -5,10 +5,10 @@
 //   OQ13. From the command that queues a run, its gid can be read, awaited and cancelled.
 
 import type { FindPlanned } from '../../engine/machine/index.ts';
-import { asDurable, createPatterns } from '../../engine/patterns/index.ts';
+import { createPatterns } from '../../engine/patterns/index.ts';
 import { tombstoneIn } from '../../engine/state/index.ts';
 import { inputOfRun } from './runs.ts';
-import { gidOfQueued, restoreIndexOf, scheduleOfRun } from './schedule.ts';
+import { gidOfQueued, kindOfRun, restoreIndexOf, scheduleOfRun } from './schedule.ts';
 
 const PATTERNS = createPatterns();
 const RETENTION_MS_MIN = 86_400_000;
@@ -31,14 +31,13 @@ export const placeholderOf: FindPlanned = (state, gid) => {
   const input = inputOfRun(state, schedule, gid, { plannedBy: schedule.id });
   const extensions = { ...input.options.extensions };
   delete extensions.concurrencyKey;
-  const isWorkflow = input.type === 'workflow';
-  const created = PATTERNS[input.type]?.create(
+  const created = PATTERNS[kindOfRun(input)]?.create(
     { ...input, options: { ...input.options, extensions } },
     { ...DEFAULTS, retentionMs: queued.retentionMs ?? RETENTION_MS_MIN },
-    { timeMs: queued.scheduledMs, term: 0, submitted: !isWorkflow, subscribersOf: () => [''] },
+    { timeMs: queued.scheduledMs, term: 0, submitted: true, subscribersOf: () => [''] },
   );
   if (created === undefined) return undefined;
-  const { definition, state: progress } = isWorkflow ? asDurable(created) : created;
+  const { definition, state: progress } = created;
   return {
     definition: { ...definition, timeoutMs: undefined },
     state: { ...progress, lineage: { isQueued: true } },

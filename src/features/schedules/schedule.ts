@@ -16,7 +16,7 @@ import {
   scheduleTemplateKey,
   writeDocument,
 } from '../../engine/state/index.ts';
-import type { TransactionInput } from '../../engine/transaction/index.ts';
+import { type TransactionInput, type TransactionKind } from '../../engine/transaction/index.ts';
 import { assertThat } from '../../raft/index.ts';
 import { type Gap, withSpan } from './gaps.ts';
 
@@ -427,4 +427,9 @@ export function noticeRestore(context: ScheduleContext): void {
   if (key === undefined) return;
   const restore = { key, releasedMs: restoredMsOf(context) };
   SCHEDULE_TOTALS.put(state, 'totals', { ...totalsOf(state), restore });
+}
+
+/** A schedule's workflow is always a typed one. */
+export function kindOfRun({ type }: Pick<TransactionInput, 'type'>): TransactionKind {
+  return type === 'workflow' ? 'typedWorkflow' : type;
 }

@@ -22,7 +22,7 @@ import type { Configuration, LogIndex, Member, NodeId } from './types.ts';
  *   6  release 0.11: history files
  *   7  release 0.12: declared members, paused webhooks, and the encoding of scheduled backups
  *   8  release 0.13: transactions imported from dtm, and further URL forms of services
- *   9  release 0.14: durable workflows, labels, and options for each step
+ *   9  release 0.14: typed workflows, labels, and options for each step
  *  10  release 0.15: lost runs of workflows, the id of a migration, and the repair of history files
  *  11  release 0.16: pauses and limits of routes, and transactions of any size in history files
  *  12  release 0.17: steps with idempotency keys, and the tokens that wrote a transaction's calls

@@ -1,4 +1,4 @@
-// Sends an operator's signal to a durable (typed) workflow.
+// Sends an operator's signal to a typed workflow.
 
 import { signalWorkflow } from '../../engine/admin/index.ts';
 import { signalOf } from '../dtm/index.ts';

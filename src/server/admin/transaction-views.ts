@@ -24,7 +24,6 @@ import {
 import { isHeld as awaitsRelease } from '../../engine/execution/index.ts';
 import {
   effectsOf,
-  isDurable,
   isPivot,
   isTimer,
   outcomeOf,
@@ -74,10 +73,11 @@ const HIDDEN = '[redacted]';
 export function summaryView(transaction: Transaction, queryContext: QueryContext): Summary {
   const { definition, state } = transaction;
   const { gid, type, status } = state;
-  // For a durable (typed) workflow, only the rows that are steps are counted.
-  const branches = isDurable(transaction)
-    ? state.branches.filter((_, row) => isStep(transaction, row))
-    : state.branches;
+  // For a typed workflow, only the rows that are steps are counted.
+  const branches =
+    definition.kind === 'typedWorkflow'
+      ? state.branches.filter((_, row) => isStep(transaction, row))
+      : state.branches;
   const countOf = (wanted: Row['status']): number =>
     branches.filter((row) => row.status === wanted).length;
   return {
@@ -137,11 +137,11 @@ function blockerView(
   };
 }
 
-/** The steps of a durable workflow have their names as branch ids. */
+/** The steps of a typed workflow have their names as branch ids. */
 function nameOfStep(transaction: Transaction, row: number): string | undefined {
   const { definition } = transaction;
   const branch = definition.branches[row];
-  return isDurable(transaction) && row > 0
+  return definition.kind === 'typedWorkflow' && row > 0
     ? branch && stepNameOf(branch.branchId)
     : stepOptionsOf(definition, row)?.name;
 }
@@ -290,10 +290,10 @@ function rowsView(
   }
 }
 
-/** The steps, children and timers of a durable workflow that have begun, and have no result yet. */
+/** The steps, children and timers of a typed workflow that have begun, and have no result yet. */
 function openSteps(transaction: Transaction): readonly number[] {
   const { definition, state } = transaction;
-  if (!isDurable(transaction) || state.status !== 'prepared') return [];
+  if (definition.kind !== 'typedWorkflow' || state.status !== 'prepared') return [];
   return definition.branches.flatMap(({ op }, row) =>
     (op === 'action' || op === 'child' || isTimer(op)) && state.branches[row]?.status === 'prepared'
       ? [row]
@@ -313,9 +313,10 @@ function stepView(
   const { headers, inputs, compensateInputs } = stepOptionsOf(definition, row) ?? {};
   const extraInputs = definition.branches[row]?.op === 'compensate' ? compensateInputs : undefined;
   const progress = state.branches[row];
-  const isResult = isDurable({ definition }) && definition.branches[row]?.op === 'action';
+  const isResult = definition.kind === 'typedWorkflow' && definition.branches[row]?.op === 'action';
   const name = nameOfStep({ definition, state }, row) ?? null;
-  const isBranchId = isDurable({ definition }) && name === definition.branches[row]?.branchId;
+  const isBranchId =
+    definition.kind === 'typedWorkflow' && name === definition.branches[row]?.branchId;
   return {
     stepName: isBranchId ? null : name,
     idempotencyKey: idempotencyKeyView({ definition, state }, row),

@@ -355,7 +355,7 @@ function checkFormPayloads(steps: readonly StepOptions[], payloads: readonly Uin
 }
 
 // ------------------------------------------------------------------------------------------------
-// The steps of typed (durable) workflows.
+// The steps of typed workflows.
 
 /** @throws InvalidRequestError */
 export function workflowActionOf(event: JsonObject, path: string, url: string): ProviderCall {

@@ -1,4 +1,4 @@
-// Parses and validates the requests of typed (durable) workflows (docs/workflow-protocol.md).
+// Parses and validates the requests of typed workflows (docs/workflow-protocol.md).
 
 import { ATTEMPT_ERROR_KIND } from '../../contract/filter.ts';
 import { canonicalJson } from '../../engine/admin/index.ts';

@@ -4,9 +4,12 @@
 // control.
 
 import type { OperationRequest } from '../../engine/commands/index.ts';
-import { NOT_DURABLE, rememberedResult, validateInput } from '../../engine/execution/index.ts';
+import {
+  NOT_TYPED_WORKFLOW,
+  rememberedResult,
+  validateInput,
+} from '../../engine/execution/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
-import { isDurable } from '../../engine/patterns/index.ts';
 import {
   type Checkpoint,
   isFinal,
@@ -65,7 +68,7 @@ export class WorkflowRequests {
     const refusal =
       forbidden && (await refusalIfNew(coordinator, this.#egress, transaction, forbidden));
     if (refusal) return refusal;
-    const problem = validateInput(transaction);
+    const problem = validateInput(transaction, 'typedWorkflow');
     if (problem?.kind === 'error') return invalidReply(problem.message);
     const { run, events } = first;
     const { options } = transaction;
@@ -115,7 +118,7 @@ export class WorkflowRequests {
 
   async read(coordinator: Coordinator, gid: string, ticket: Ticket): Promise<Reply<Transaction>> {
     ticket.work('admission');
-    return await readDurable(coordinator, gid);
+    return await readTypedWorkflow(coordinator, gid);
   }
 
   /**
@@ -133,7 +136,7 @@ export class WorkflowRequests {
     ticket.wait();
     const { operationTimeoutMs } = this.#options;
     const found = await ticket.withSemaphore(operationTimeoutMs, () =>
-      readDurable(coordinator, gid),
+      readTypedWorkflow(coordinator, gid),
     );
     if (found.kind !== 'success' || isFinal(found.value.state.status)) return found;
     if ((publishedProgressOf(found.value)?.version ?? 0) > (progressAfter ?? Infinity))
@@ -178,7 +181,10 @@ export class WorkflowRequests {
   }
 }
 
-async function readDurable(coordinator: Coordinator, gid: string): Promise<Reply<Transaction>> {
+async function readTypedWorkflow(
+  coordinator: Coordinator,
+  gid: string,
+): Promise<Reply<Transaction>> {
   const outcome = await coordinator.query(gid);
   const found = readReply(outcome);
   if (found.kind !== 'success') return found;
@@ -188,7 +194,9 @@ async function readDurable(coordinator: Coordinator, gid: string): Promise<Reply
     const result = outcome.remembered ? rememberedResult(outcome.remembered) : unknownGid(gid);
     return operationReply({ kind: 'applied', result }, gid) as Reply<never>;
   }
-  return isDurable(value) ? successReply(value) : failureReply(NOT_DURABLE);
+  return value.definition.kind === 'typedWorkflow'
+    ? successReply(value)
+    : failureReply(NOT_TYPED_WORKFLOW);
 }
 
 /** The workflow after an operation on it has succeeded. */

@@ -71,7 +71,7 @@ export function subcodeOfTransaction(reply: FailureReply | ErrorReply): Subcode 
 }
 
 /**
- * Here the message can be matched: on the routes of typed (durable) workflows, it always begins
+ * Here the message can be matched: on the routes of typed workflows, it always begins
  * with text from the cluster, never from a user.
  */
 export function subcodeOfWorkflow(reply: FailureReply | ErrorReply): Subcode | undefined {

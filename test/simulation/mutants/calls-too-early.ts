@@ -3,7 +3,12 @@
 
 import type { Command } from '../../../src/engine/commands/index.ts';
 import type { Patterns } from '../../../src/engine/patterns/index.ts';
-import type { BranchResult, Decision, Transaction } from '../../../src/engine/transaction/index.ts';
+import {
+  type BranchResult,
+  type Decision,
+  dtmKindOf,
+  type Transaction,
+} from '../../../src/engine/transaction/index.ts';
 
 /** `callBeforeCommit`: the transaction as a submit would create it. */
 export function createdBeforeCommit(
@@ -15,7 +20,7 @@ export function createdBeforeCommit(
     return undefined;
   }
   const { transaction, defaults } = command.request;
-  const pattern = patterns[transaction.type];
+  const pattern = patterns[dtmKindOf(transaction.type)];
   if (pattern?.validate(transaction) !== undefined) {
     return undefined;
   }

@@ -3,13 +3,15 @@
 import type { Pattern, Patterns } from '../../../src/engine/patterns/index.ts';
 
 /** For a third of all transactions, as long as nothing has happened to them. */
-export function failingPatterns({ saga, tcc, xa, msg, workflow }: Patterns): Patterns {
+export function failingPatterns(patterns: Patterns): Patterns {
+  const { saga, tcc, xa, msg, dtmWorkflow, typedWorkflow } = patterns;
   return {
     saga: failing(saga),
     tcc: failing(tcc),
     xa: failing(xa),
     msg: failing(msg),
-    workflow: failing(workflow),
+    dtmWorkflow: failing(dtmWorkflow),
+    typedWorkflow: failing(typedWorkflow),
   };
 }
 

@@ -51,7 +51,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
         replace: '    return this.#propose(run, withKeyChanges(command, keys), nowMs);\n',
         by: `    const againMs = this.#propose(run, command, nowMs);
     if (run.outstanding?.command === command && record.decision?.to === 'aborting') {
-      const pattern = this.#deps.patterns[run.transaction.definition.type];
+      const pattern = this.#deps.patterns[run.transaction.definition.kind];
       run.transaction = abortedBeforeDecision(run.transaction, record.results, record.decision);
       this.#calls.start(run, pattern, pattern.next(run.transaction, nowMs, run).call, nowMs);
     }

@@ -418,6 +418,7 @@ export function transaction(changes: Partial<TransactionState> = {}): Transactio
     definition: {
       gid: 'pay-7',
       type: 'saga',
+      kind: 'saga',
       protocol: 'http',
       steps: [{ action: 'http://a/out', compensate: 'http://a/outUndo' }],
       payloads: [Buffer.from('{"amount":30}')],

@@ -1,4 +1,4 @@
-// One run of a durable workflow: from taking the lease until the workflow ends or only waits.
+// One run of a typed workflow: from taking the lease until the workflow ends or only waits.
 // It executes the steps, and reports to the cluster in checkpoints, which extend the workflow's
 // journal and renew the lease. A step is open from when it is recorded until it has a result.
 //

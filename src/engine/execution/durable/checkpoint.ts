@@ -1,4 +1,4 @@
-// Records a checkpoint of a typed (durable) workflow: all of its events, or none. A checkpoint is
+// Records a checkpoint of a typed workflow: all of its events, or none. A checkpoint is
 // the request in which a worker reports its last results and its next steps.
 //
 // A run is one execution of the workflow's function by a worker, under a lease. The journal is the

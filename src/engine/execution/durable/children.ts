@@ -1,4 +1,4 @@
-// Starts the children of a typed ("durable") workflow, and notifies them of its outcome
+// Starts the children of a typed workflow, and notifies them of its outcome
 // (patterns/children.ts). child-reports.ts has the other direction. A "join" is the parent's branch
 // row (docs/glossary.md) that stays open until the child has ended for good.
 //
@@ -9,7 +9,6 @@
 
 import { isAllowedGid } from '../../commands/index.ts';
 import {
-  asDurable,
   CALLBACK_ROW,
   dueJoins,
   rollingBack,
@@ -133,9 +132,9 @@ function newChild(
   // Skips the backlog limit of target services. It must not fail the worker's checkpoint request,
   // which also carries the results of other steps.
   const unrestricted = { ...context, fullTargets: undefined, actor: undefined };
-  const created = buildTransaction(unrestricted, input, defaults, false);
+  const created = buildTransaction(unrestricted, 'typedWorkflow', input, defaults, false);
   if ('kind' in created) return created;
-  const draft = new WorkflowDraft(asDurable(created), context);
+  const draft = new WorkflowDraft(created, context);
   draft.planCallback(timeMs);
   draft.state.lineage = {
     ...created.state.lineage,

@@ -1,10 +1,9 @@
-// A mutable draft of a durable (typed) workflow's next state, used while one request is executed. A
+// A mutable draft of a typed workflow's next state, used while one request is executed. A
 // branch row is one entry of the workflow's journal, such as a step, a timer or a signal
 // (patterns/journal.ts). A row is open until it has succeeded or failed. The worker is the client
 // process that runs the workflow's function.
 
 import {
-  asDurable,
   CALLBACK_ROW,
   compensatedRows,
   freshProgress,
@@ -336,7 +335,7 @@ export class WorkflowDraft {
 
 /** A new typed workflow without a run. A worker is called back as soon as it may begin. */
 export function awaitingCallback(created: Transaction, at: LogTime): Transaction {
-  const draft = new WorkflowDraft(asDurable(created), at);
+  const draft = new WorkflowDraft(created, at);
   draft.planCallback(at.timeMs);
   return draft.transaction;
 }

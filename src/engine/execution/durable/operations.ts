@@ -1,13 +1,11 @@
-// The operations on durable (typed) workflows. A cancellation is dtm's abort (patterns/durable.ts).
+// The operations on typed workflows. A cancellation is dtm's abort (patterns/durable.ts).
 //
 // A run is one execution of the workflow's function by a worker. It holds a lease on the workflow,
 // and reports its events in checkpoint requests. Steps are stored as branch rows.
 
 import type { ChangeWorkflow, StartWorkflow } from '../../commands/index.ts';
 import {
-  asDurable,
   hasKeys,
-  isDurable,
   isRunning,
   leaseHolder,
   leaseMsOf,
@@ -52,7 +50,8 @@ import { signalWithStart } from './signal-with-start.ts';
 import { withTargetRulesApplied } from './target-rules.ts';
 import { checkpointAsOf } from './versions.ts';
 
-export const NOT_DURABLE = 'this transaction is not a durable workflow';
+/** Clients match this text, which has the protocol's name for a typed workflow. */
+export const NOT_TYPED_WORKFLOW = 'this transaction is not a durable workflow';
 
 /** Nodes recognize the result by this text, also from a leader of another release. */
 export const RUN_NOT_STARTED =
@@ -70,21 +69,26 @@ const NOT_STARTED: OperationResult = {
  * ignored: the run produced them without seeing the recorded steps, and the cluster resumes the
  * workflow anyway.
  */
-export function startDurable(context: OperationContext, request: StartWorkflow): OperationResult {
+export function startTypedWorkflow(
+  context: OperationContext,
+  request: StartWorkflow,
+): OperationResult {
   const { transaction: input, defaults, run, events, signal } = request;
   if (signal !== undefined) return signalWithStart(context, request, signal);
   const stored = load(context, input.gid);
   if (stored !== undefined) {
-    const differsIn = isDurable(stored) ? differingWork(input, stored.definition) : 'trans_type';
+    const { definition } = stored;
+    const differsIn =
+      definition.kind === 'typedWorkflow' ? differingWork(input, definition) : 'trans_type';
     if (differsIn === undefined) return refusalIfOtherKey(input, stored) ?? success(stored);
     return failure(FROZEN.cannotPrepare(stored.state.status), differsIn);
   }
   const { timeMs, term } = context;
   const { rowsMax = REGISTERED_ROWS_MAX } = defaults;
-  const created = buildTransaction(context, input, defaults, false);
+  const created = buildTransaction(context, 'typedWorkflow', input, defaults, false);
   if ('kind' in created) return created;
   if (mustQueue(context.state, created)) return startQueued(context, created);
-  const { definition, state } = asDurable(created);
+  const { definition, state } = created;
   const draft = draftOf(state);
   draft.lease = { run, untilMs: timeMs + leaseMsOf(definition), term, seq: 0 };
   const first = checkpointAsOf({ run, seq: 1, known: 1, events }, context.clusterVersion);
@@ -102,11 +106,14 @@ function startQueued(context: OperationContext, created: Transaction): Operation
   return success(context.table.save(undefined, queued, { opId: context.opId }));
 }
 
-export function changeDurable(context: OperationContext, request: ChangeWorkflow): OperationResult {
+export function changeTypedWorkflow(
+  context: OperationContext,
+  request: ChangeWorkflow,
+): OperationResult {
   const { gid, change, rowsMax = REGISTERED_ROWS_MAX } = request;
   const stored = load(context, gid);
   if (stored === undefined) return resultIfAbsent(context, request);
-  if (!isDurable(stored)) return failure(NOT_DURABLE);
+  if (stored.definition.kind !== 'typedWorkflow') return failure(NOT_TYPED_WORKFLOW);
   if (isHeld(stored)) return HELD_ERROR;
   const at = logTimeOf(context, rowsMax);
   let outcome =
@@ -143,7 +150,7 @@ function resultIfAbsent(
 ): OperationResult {
   const planned = findPlanned?.(state, gid);
   if (planned === undefined) return refusalIfRemembered(state, gid) ?? unknownGid(gid);
-  if (!isDurable(planned)) return failure(NOT_DURABLE);
+  if (planned.definition.kind !== 'typedWorkflow') return failure(NOT_TYPED_WORKFLOW);
   // A worker asks for the lease before it cancels. It gets none, and must not retry until the start.
   return 'checkpoint' in change ? success(planned) : NOT_STARTED;
 }

@@ -3,7 +3,7 @@
 // too, because the old cluster may have taken another path, such as a fallback. Likewise, it may
 // have had the submit of any other transaction that was still prepared.
 
-import { isDurable, isRunning } from '../../patterns/index.ts';
+import { isRunning } from '../../patterns/index.ts';
 import { isFromOldCluster, type ReadableState } from '../../state/index.ts';
 import type { Transaction } from '../../transaction/index.ts';
 import { restoredStartOf } from '../keys.ts';
@@ -33,7 +33,7 @@ export function mayLackPivot(stored: ReadableState, { definition, state }: Trans
 
 function mayHaveGoneFurther(stored: ReadableState, failed: Transaction): boolean {
   const { type, status, branches } = failed.state;
-  if (isDurable(failed))
+  if (failed.definition.kind === 'typedWorkflow')
     return restoredStartOf(stored, failed, branches.length)?.reachedMs !== undefined;
   // The rollback of a restored saga compensates all its steps.
   if (type === 'saga' && status === 'aborting') return false;

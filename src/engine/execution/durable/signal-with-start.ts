@@ -1,4 +1,4 @@
-// Signals a typed (durable) workflow, and creates it first if it does not exist.
+// Signals a typed workflow, and creates it first if it does not exist.
 //
 // Invariants
 //   SW1. The workflow is created with its signal, or not at all.
@@ -6,7 +6,7 @@
 //        like any other (signal.ts), whatever input the request has.
 
 import type { StartWorkflow } from '../../commands/index.ts';
-import { isDurable, REGISTERED_ROWS_MAX } from '../../patterns/index.ts';
+import { REGISTERED_ROWS_MAX } from '../../patterns/index.ts';
 import {
   FROZEN,
   failure,
@@ -33,12 +33,13 @@ export function signalWithStart(
   const signal = { name, data, id, workflow };
   const stored = load(context, input.gid);
   if (stored === undefined) {
-    const created = buildTransaction(context, input, defaults, false);
+    const created = buildTransaction(context, 'typedWorkflow', input, defaults, false);
     if ('kind' in created) return created;
     return applyOutcome(context, stored, recordSignal(awaitingCallback(created, at), signal, at));
   }
-  if (!isDurable(stored) || (nameOfTransaction(stored.definition) ?? '') !== workflow) {
-    const differsIn = isDurable(stored) ? 'custom_data' : 'trans_type';
+  const isTyped = stored.definition.kind === 'typedWorkflow';
+  if (!isTyped || (nameOfTransaction(stored.definition) ?? '') !== workflow) {
+    const differsIn = isTyped ? 'custom_data' : 'trans_type';
     return failure(FROZEN.cannotPrepare(stored.state.status), differsIn);
   }
   if (isHeld(stored)) return HELD_ERROR;

@@ -1,4 +1,4 @@
-// Records a signal for a durable (typed) workflow.
+// Records a signal for a typed workflow.
 //
 // Invariants
 //   SG1. A workflow accepts one signal per name, or one per id if the signal is repeatable. A retry

@@ -1,4 +1,4 @@
-// Fires the due timers of a durable (typed) workflow, in time order with its signals. A timer is a
+// Fires the due timers of a typed workflow, in time order with its signals. A timer is a
 // sleep, the timeout of a wait for a signal, or the end of a child workflow.
 //
 // Invariants

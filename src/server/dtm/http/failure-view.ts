@@ -1,4 +1,4 @@
-// Why a typed (durable) workflow has failed, as structured fields. They are derived from the stored
+// Why a typed workflow has failed, as structured fields. They are derived from the stored
 // reason, so that no SDK has to parse it (docs/workflow-protocol.md). Pure.
 
 import { parseRollbackReason } from '../../../engine/descriptions/index.ts';

@@ -1,4 +1,4 @@
-// The routes of durable (typed) workflows, which dtm does not have (docs/workflow-protocol.md). A
+// The routes of typed workflows, which dtm does not have (docs/workflow-protocol.md). A
 // run is one execution of a workflow's function by a worker, which reports its events in
 // checkpoints.
 

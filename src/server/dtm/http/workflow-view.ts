@@ -1,4 +1,4 @@
-// A typed ("durable") workflow as its client reads it (docs/workflow-protocol.md). Times are
+// A typed workflow as its client reads it (docs/workflow-protocol.md). Times are
 // relative to its last change, so that the client needs no synchronised clock.
 //
 // The workflow's steps, results and compensations are stored as branch rows. The journal is the

@@ -5,6 +5,7 @@ import { assertValidChange } from '../../../../src/engine/execution/assertions.t
 import { Sessions, StepLimiter, shift } from '../../../../src/engine/execution/index.ts';
 import { createPatterns, type Pattern } from '../../../../src/engine/patterns/index.ts';
 import {
+  dtmKindOf,
   isFinal,
   type Repair,
   TRANSACTION_STATUSES,
@@ -22,7 +23,10 @@ function transactionWith(fields: Fields, type: TransactionType = 'saga'): Transa
   replica.submit(sagaInput('g', 1));
   const { definition, state } = replica.get('g');
   const dueMs = isFinal(fields.status ?? state.status) ? undefined : START_MS;
-  return { definition: { ...definition, type }, state: { ...state, type, dueMs, ...fields } };
+  return {
+    definition: { ...definition, type, kind: dtmKindOf(type) },
+    state: { ...state, type, dueMs, ...fields },
+  };
 }
 
 function repairs(seq: number, action: Repair['action']): Fields {

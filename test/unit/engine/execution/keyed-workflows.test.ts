@@ -111,7 +111,7 @@ class Workflow extends Replica {
   /** What the cluster does once the lease has ended. */
   get next(): string | undefined {
     const stored = this.get('g');
-    const actions = createPatterns().workflow!.next(
+    const actions = createPatterns().typedWorkflow!.next(
       stored,
       this.nowMs + 60_000,
       NO_UNCOMMITTED_PROGRESS,

@@ -7,10 +7,11 @@ import { parkedUntilMs } from '../../../../src/engine/execution/index.ts';
 import { Machine } from '../../../../src/engine/machine/index.ts';
 import { createPatterns, type Pattern } from '../../../../src/engine/patterns/index.ts';
 import { activeRange, dueOfKey } from '../../../../src/engine/state/index.ts';
-import type {
-  Registration,
-  TransactionInput,
-  TransactionType,
+import {
+  dtmKindOf,
+  type Registration,
+  type TransactionInput,
+  type TransactionType,
 } from '../../../../src/engine/transaction/index.ts';
 import {
   bareInput,
@@ -159,7 +160,8 @@ describe('a pattern that throws while a command is applied', () => {
 
   function withFault(type: TransactionType, names: readonly (keyof Pattern)[]): Replica {
     const patterns = createPatterns();
-    const pattern = patterns[type];
+    const kind = dtmKindOf(type);
+    const pattern = patterns[kind];
     if (pattern === undefined) throw new Error(`no pattern ${type}`);
     const broken = Object.fromEntries(
       names.map((name) => [
@@ -170,7 +172,7 @@ describe('a pattern that throws while a command is applied', () => {
       ]),
     );
     const replica = started(type);
-    const faulty = { ...patterns, [type]: { ...pattern, ...broken } };
+    const faulty = { ...patterns, [kind]: { ...pattern, ...broken } };
     return Object.assign(replica, { machine: new Machine({ patterns: faulty }) });
   }
 

@@ -69,7 +69,7 @@ it('ends with "not finished" when the rules of the transaction throw', async () 
   const { definition, state } = replica.get('g');
   // A message without a time at which its client is asked cannot exist.
   reads[0]?.({
-    definition: { ...definition, type: 'msg', timeoutMs: undefined },
+    definition: { ...definition, type: 'msg', kind: 'msg', timeoutMs: undefined },
     state: { ...state, type: 'msg', status: 'prepared' },
   });
   expect((await outcome).kind).toBe('notFinished');

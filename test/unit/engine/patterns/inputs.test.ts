@@ -90,7 +90,7 @@ describe('base64 in the data of a workflow', () => {
   it('some megabytes take milliseconds, and are decoded for a call alone', () => {
     const bytes = new Uint8Array(3_000_000).fill(7);
     const customData = JSON.stringify({ name: 'buy', data: Buffer.from(bytes).toString('base64') });
-    const { workflow } = patterns;
+    const workflow = patterns.dtmWorkflow;
     const at = { timeMs: 1, term: 1, submitted: false };
     const given = input('workflow', customData);
     expect(workflow?.validate(given)).toBeUndefined();

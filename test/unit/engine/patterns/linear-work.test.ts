@@ -3,10 +3,11 @@
 
 import { expect, test } from 'vitest';
 import { createPatterns, type UncommittedProgress } from '../../../../src/engine/patterns/index.ts';
-import type {
-  BranchProgress,
-  Transaction,
-  TransactionInput,
+import {
+  type BranchProgress,
+  dtmKindOf,
+  type Transaction,
+  type TransactionInput,
 } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, bytes, DEFAULTS, result, START_MS, sagaInput } from '../machine/fixtures.ts';
 
@@ -35,7 +36,7 @@ function readsOf(
   made: (row: number) => Partial<BranchProgress>,
   heldRows: readonly number[] = [3],
 ): number {
-  const pattern = createPatterns()[input.type];
+  const pattern = createPatterns()[dtmKindOf(input.type)];
   if (pattern === undefined) throw new Error('there is no such pattern');
   const at = { timeMs: START_MS, term: 1, submitted: true };
   const created = pattern.create(input, DEFAULTS, at);

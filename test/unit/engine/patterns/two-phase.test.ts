@@ -13,7 +13,7 @@ function next(
   pending: Partial<UncommittedProgress> & { readonly results?: readonly BranchResult[] } = {},
   nowMs = START_MS + 3,
 ) {
-  const pattern = patterns[transaction.definition.type];
+  const pattern = patterns[transaction.definition.kind];
   if (pattern === undefined) throw new Error('there is no such pattern');
   return pattern.next(transaction, nowMs, {
     drivenSinceAccepted: true,

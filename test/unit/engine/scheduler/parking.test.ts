@@ -101,13 +101,14 @@ function faulty(step: Step, fault: { isBroken: boolean }): Patterns {
           }
         : {}),
     };
-  const { saga: sagas, tcc, xa, msg, workflow } = createPatterns();
+  const { saga: sagas, tcc, xa, msg, dtmWorkflow, typedWorkflow } = createPatterns();
   return {
     saga: wrap(sagas),
     tcc: wrap(tcc),
     xa: wrap(xa),
     msg: wrap(msg),
-    workflow: wrap(workflow),
+    dtmWorkflow: wrap(dtmWorkflow),
+    typedWorkflow: wrap(typedWorkflow),
   };
 }
 

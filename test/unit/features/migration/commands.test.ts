@@ -76,7 +76,7 @@ function world() {
     give('importTransactions', { records: [one], defaults: DEFAULTS, hasLateResults })![0];
   const next = (nowMs = replica.nowMs) => {
     const transaction = replica.get('g');
-    return createPatterns()[transaction.state.type]!.next(
+    return createPatterns()[transaction.definition.kind]!.next(
       transaction,
       nowMs,
       NO_UNCOMMITTED_PROGRESS,

@@ -1,7 +1,7 @@
 // What `wait_result` returns, by type and by how the last call ended (docs/protocol.md §5.4).
 
 import { describe, expect, it } from 'vitest';
-import type { Transaction } from '../../../../src/engine/transaction/index.ts';
+import { dtmKindOf, type Transaction } from '../../../../src/engine/transaction/index.ts';
 import { waitReply } from '../../../../src/server/dtm/wait-reply.ts';
 import type { Reply } from '../../../../src/server/listener/reply.ts';
 import { transaction } from '../fakes.ts';
@@ -34,6 +34,7 @@ function stuck(
     definition: {
       ...definition,
       type,
+      kind: dtmKindOf(type),
       steps: [],
       branches: [{ branchId: '01', op, url: 'http://a/x', payload: undefined }],
     },

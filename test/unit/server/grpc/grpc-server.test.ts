@@ -155,6 +155,7 @@ describe('the methods (docs/protocol.md §3.1, §3.2)', () => {
         ...base.definition,
         gid: 'w1',
         type: 'workflow' as const,
+        kind: 'dtmWorkflow' as const,
         customData: '{"name":"buy","data":null}',
         branches: [{ branchId: '01', op: 'action' as const, url: '', payload: 0 }],
         payloads: [Buffer.from([0, 255])],

@@ -172,7 +172,8 @@ describe('long gRPC answers that nobody reads', () => {
     });
     const { definition, state } = transaction({ gid: 'w', type: 'workflow', status: 'prepared' });
     const payloads = [Buffer.alloc(2 * MIB, 'x')];
-    const found = { definition: { ...definition, type: 'workflow' as const, payloads }, state };
+    const workflow = { type: 'workflow', kind: 'dtmWorkflow' } as const;
+    const found = { definition: { ...definition, ...workflow, payloads }, state };
     coordinator.stored = { kind: 'value', value: found };
     const stream = open(session, 'PrepareWorkflow');
     // The gid `w` and the type `workflow`; nothing of the answer is read, so its window stays closed.

@@ -27,7 +27,7 @@ function message(payloads: readonly Uint8Array[], rowCount: number): Transaction
   }));
   const steps = payloads.map(() => ({ action: 'topic://t', compensate: '' }));
   return {
-    definition: { ...definition, type: 'msg', steps, payloads, branches },
+    definition: { ...definition, type: 'msg', kind: 'msg', steps, payloads, branches },
     state: { ...state, type: 'msg', branches: branches.map(() => progress) },
   };
 }

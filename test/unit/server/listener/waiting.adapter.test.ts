@@ -143,7 +143,7 @@ function runningWorkflow(): Transaction {
     .slice(0, 1)
     .map((row) => ({ ...row, op: 'resume' as const }));
   return {
-    definition: { ...definition, type: 'workflow', branches },
+    definition: { ...definition, type: 'workflow', kind: 'typedWorkflow', branches },
     state: { ...state, branches: state.branches.slice(0, 1) },
   };
 }

@@ -194,6 +194,7 @@ function workflow(): Transaction {
       ...definition,
       gid: 'w1',
       type: 'workflow',
+      kind: 'dtmWorkflow',
       steps: [],
       payloads: [Buffer.from('{"ok":1}')],
       customData: '{"name":"buy","data":"e30="}',
