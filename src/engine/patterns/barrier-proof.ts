@@ -17,7 +17,7 @@ import {
   type Transaction,
 } from '../transaction/index.ts';
 import { attemptsOf, hasReceipt } from './barrier-hints.ts';
-import { mayHaveEffect, stepsOf } from './step-state.ts';
+import { isPivot, mayHaveEffect, stepsOf } from './step-state.ts';
 
 export const UNPROVEN_REFUSAL =
   'was refused, but an earlier attempt may still arrive, and no barrier receipt shows that it will be refused too. Ask its service, and record what happened with "assent txn resolve"';
@@ -32,7 +32,7 @@ export function isUnprovenRefusal(
   isOnlySender: boolean,
 ): boolean {
   const { key, attemptCount, unknownCount } = progress;
-  if (key?.call.deduplication !== 'barrier' || key.call.isPivot !== true) return false;
+  if (key?.call.deduplication !== 'barrier' || !isPivot(progress)) return false;
   if ((receipt ?? EMPTY_RECEIPT) !== EMPTY_RECEIPT) return false;
   if (!isOnlySender || key.originMs !== undefined) return true;
   if (keyStateOf(key).kind !== 'sent') return false;

@@ -20,7 +20,7 @@ import {
   truncateText,
 } from '../transaction/index.ts';
 import { rollingBack, withReplayPlanned } from './durable.ts';
-import { cancellationOf, hasPivotInDoubt, pivotStateOf } from './pivots.ts';
+import { cancellationOf, hasPassedPivot, hasPivotInDoubt } from './pivots.ts';
 import type { RequestOutcome } from './types.ts';
 
 const RESTORED =
@@ -40,7 +40,7 @@ export function cancelAllOrNothing(
     return { result: error(problem) };
   }
   const isPending = lineage?.pendingCancellation !== undefined;
-  if (isPending || status !== 'prepared' || pivotStateOf(stored.state) === 'passed')
+  if (isPending || status !== 'prepared' || hasPassedPivot(stored.state))
     return { result: success(stored) };
   if (mayLackPivot) return { result: error(RESTORED) };
   const after = withCancellationRequested(stored, reason || 'cancelled', timeMs);
@@ -77,7 +77,7 @@ export function interruptedBy(
 export function dueCancellationOf(state: TransactionState, inherited?: string): string | undefined {
   const reason = state.lineage?.pendingCancellation ?? inherited;
   if (reason === undefined || state.status !== 'prepared') return undefined;
-  return pivotStateOf(state) === 'passed' || hasPivotInDoubt(state) ? undefined : reason;
+  return hasPassedPivot(state) || hasPivotInDoubt(state) ? undefined : reason;
 }
 
 /** PV7. Call it after any change. */
@@ -85,7 +85,7 @@ export function withCancellationDecided(workflow: Transaction, timeMs: number): 
   const { state } = workflow;
   if (state.lineage?.pendingCancellation === undefined) return workflow;
   const decided = withPending(workflow, undefined);
-  if (state.status !== 'prepared' || pivotStateOf(state) === 'passed') return decided;
+  if (state.status !== 'prepared' || hasPassedPivot(state)) return decided;
   const reason = dueCancellationOf(state);
   if (reason === undefined) return workflow;
   const at = { timeMs, clusterVersion: ALL_OR_NOTHING_VERSION };

@@ -57,7 +57,8 @@ import {
 import { withActionsResolvedFirst } from './keyed-steps.ts';
 import { freshProgress } from './new-transaction.ts';
 import { newWorkflow } from './new-workflow.ts';
-import { awaitedPivotRow, isPivot } from './pivots.ts';
+import { awaitedPivotRow, isRollbackPending, isUndoable } from './pivots.ts';
+import { isPivot } from './step-state.ts';
 import type {
   CallOverrides,
   NextActions,
@@ -181,9 +182,7 @@ export function dueJoins(transaction: Transaction, nowMs: number): readonly numb
   if (isFinal(state.status) || !hasOpenJoins(transaction)) return [];
   return joinsToNotify(
     transaction,
-    isCompensating(state) && awaitedPivotRow(state) === undefined
-      ? nextRow(transaction, nowMs)
-      : undefined,
+    isCompensating(state) && !isRollbackPending(state) ? nextRow(transaction, nowMs) : undefined,
   );
 }
 
@@ -380,11 +379,7 @@ export function withReplayPlanned(
   if ((at.clusterVersion ?? 0) < ADDED_COMPENSATION_VERSION) return after;
   const compensated = new Set(compensatedRows(definition).map(([, step]) => step));
   const mayLackCompensation = definition.branches.some(
-    ({ op }, row) =>
-      op === 'action' &&
-      !compensated.has(row) &&
-      !state.branches[row]?.isCommitted &&
-      !isPivot(state.branches[row]),
+    ({ op }, row) => op === 'action' && !compensated.has(row) && isUndoable(state.branches[row]),
   );
   if (!mayLackCompensation) return after;
   const draft = draftOf(state);

@@ -79,10 +79,11 @@ export {
 export { earlyByMs, isDelayed, MSG_ROWS_MAX, parseDelivery, topicOf } from './msg-input.ts';
 export { freshProgress } from './new-transaction.ts';
 export {
-  awaitedPivotRow,
   cancellationOf,
+  hasPassedPivot,
   hasPivotBeside,
-  isPivot,
+  isRollbackPending,
+  isUndoable,
   pivotStateOf,
   withPivotsCommitted,
 } from './pivots.ts';
@@ -112,7 +113,12 @@ export { isCompensation, isStep, isTimer } from './row-kinds.ts';
 export { rowOrderOf } from './row-order.ts';
 export { compensationsOfAnyLeader, NO_UNCOMMITTED_PROGRESS } from './saga-compensation.ts';
 export { sagaOrderOf } from './saga-input.ts';
-export { ignoresLimits, isPastPivot, sagaPivotOf, withRollbackDeferred } from './saga-pivot.ts';
+export {
+  ignoresLimits,
+  isPastPivot,
+  sagaCancellationOf,
+  withRollbackDeferred,
+} from './saga-pivot.ts';
 export {
   canTakeInputs,
   hasSameInputs,
@@ -123,6 +129,7 @@ export {
 } from './saga-results.ts';
 export {
   hasAttemptInDoubt,
+  isPivot,
   keyedStateOf,
   mayHaveEffect,
   type Step,

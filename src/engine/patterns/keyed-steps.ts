@@ -31,10 +31,10 @@ import {
   type Transaction,
   unkeyedCall,
 } from '../transaction/index.ts';
-import { isPivot, withPivotsCommitted } from './pivots.ts';
+import { withPivotsCommitted } from './pivots.ts';
 import { isCompensation } from './row-kinds.ts';
 import { withRefusalsRetried } from './saga-pivot.ts';
-import { keyedStateOf, mayHaveEffect } from './step-state.ts';
+import { isPivot, keyedStateOf, mayHaveEffect } from './step-state.ts';
 import type { NextActions, UncommittedProgress } from './types.ts';
 import { leasedUntilMs } from './workflow-lease.ts';
 

@@ -14,10 +14,11 @@ import type {
   Transaction,
   TransactionState,
 } from '../transaction/index.ts';
-import { keyedStateOf, type Step, stepsOf } from './step-state.ts';
+import { isPivot, keyedStateOf, type Step, stepsOf } from './step-state.ts';
 
-export function isPivot(progress: BranchProgress | undefined): boolean {
-  return progress?.key?.call.isPivot === true;
+/** Whether a rollback would undo the step, if it had a compensation (PV2). */
+export function isUndoable(step: BranchProgress | undefined): boolean {
+  return step?.isCommitted !== true && !isPivot(step);
 }
 
 /** The state of a pivot's row, or of a join whose child has pivots. */
@@ -42,9 +43,14 @@ function has(state: TransactionState, wanted: PivotState): boolean {
   return state.branches.some((progress) => pivotStateOfRow(state, progress) === wanted);
 }
 
+/** Whether a pivot of the workflow, a descendant or an earlier run has succeeded, or counts as such. */
+export function hasPassedPivot(state: TransactionState): boolean {
+  return state.lineage?.isPastPivot === true || has(state, 'passed');
+}
+
 /** The pivots of a workflow with its descendants and earlier runs, as its parent records them. */
 export function pivotStateOf(state: TransactionState): PivotState | undefined {
-  if (state.lineage?.isPastPivot === true || has(state, 'passed')) return 'passed';
+  if (hasPassedPivot(state)) return 'passed';
   return has(state, 'open') ? 'open' : undefined;
 }
 
@@ -55,6 +61,11 @@ export function awaitedPivotRow(state: TransactionState): number | undefined {
   const own = state.branches.findIndex((progress) => isPivot(progress) && isOpen(progress));
   const row = own < 0 ? state.branches.findIndex(isOpen) : own;
   return row < 0 ? undefined : row;
+}
+
+/** Whether a rollback has begun, and compensates nothing until a pivot has a result (PV1). */
+export function isRollbackPending(state: TransactionState): boolean {
+  return awaitedPivotRow(state) !== undefined;
 }
 
 /** A child's open pivot always counts, because the child may send it before a rollback reaches it. */
@@ -70,8 +81,8 @@ export function hasPivotBeside(state: TransactionState, childGid: string): boole
 
 /** How pivots limit a rollback that has begun. Undefined: they do not. */
 export function cancellationOf(state: TransactionState): 'pending' | 'too_late' | undefined {
-  if (awaitedPivotRow(state) !== undefined) return 'pending';
-  return pivotStateOf(state) === 'passed' ? 'too_late' : undefined;
+  if (isRollbackPending(state)) return 'pending';
+  return hasPassedPivot(state) ? 'too_late' : undefined;
 }
 
 /** Commits the steps that a pivot has made final, and withdraws their compensations (PV2). */

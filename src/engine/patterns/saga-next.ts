@@ -90,7 +90,7 @@ export function nextSubmitted(view: SagaView, nowMs: number): NextActions {
 function awaitsPivot(view: SagaView, pivot: SagaPivot): boolean {
   return (
     pivot.state.kind === 'in_doubt' &&
-    (ignoresLimits(pivot) || hasUncommittedResult(view, pivot.row))
+    (ignoresLimits(view.transaction) || hasUncommittedResult(view, pivot.row))
   );
 }
 

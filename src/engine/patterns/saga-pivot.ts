@@ -12,9 +12,8 @@ import {
   type TransactionInput,
   truncateText,
 } from '../transaction/index.ts';
-import { isPivot } from './pivots.ts';
 import { graphOf, reachableFrom, stepOfRow, successorsOf } from './saga-view.ts';
-import { keyedStateOf, mayHaveEffect, type StepState } from './step-state.ts';
+import { isPivot, keyedStateOf, mayHaveEffect, type StepState } from './step-state.ts';
 
 const REFUSED_RETRY_MS_MAX = 60 * 60_000;
 
@@ -37,12 +36,18 @@ export function sagaPivotOf({ definition, state }: Transaction): SagaPivot | und
   );
 }
 
+/** Whether the pivot has deferred a rollback, or forbids any (PV3). Undefined: neither. */
+export function sagaCancellationOf(transaction: Transaction): 'pending' | 'too_late' | undefined {
+  const pivot = sagaPivotOf(transaction);
+  if (pivot?.state.kind === 'done') return 'too_late';
+  return pivot?.state.kind === 'in_doubt' && pivot.pendingRollback !== undefined
+    ? 'pending'
+    : undefined;
+}
+
 /** Whether a timeout or a retry limit has nothing left to decide. */
-export function ignoresLimits(pivot: SagaPivot | undefined): boolean {
-  return (
-    pivot?.state.kind === 'done' ||
-    (pivot?.state.kind === 'in_doubt' && pivot.pendingRollback !== undefined)
-  );
+export function ignoresLimits(transaction: Transaction): boolean {
+  return sagaCancellationOf(transaction) !== undefined;
 }
 
 /** Whether a refusal of the row would be retried, now or once the pivot has succeeded (PV4). */
@@ -62,7 +67,7 @@ export function withRollbackDeferred(
   const { definition, state } = transaction;
   const pivot = sagaPivotOf(transaction);
   if (pivot === undefined || !mayHaveEffect(pivot.state)) return undefined;
-  if (ignoresLimits(pivot)) return transaction;
+  if (ignoresLimits(transaction)) return transaction;
   const details = { pendingRollback: truncateText(reason, REASON_BYTES_MAX) };
   const branches = state.branches.map((progress, row) =>
     row === pivot.row ? { ...progress, details } : progress,
@@ -74,7 +79,7 @@ export function withRollbackDeferred(
 export function withRefusalsRetried(transaction: Transaction, timeMs: number): Transaction {
   const { definition, state } = transaction;
   const isRefused = ({ status }: BranchProgress): boolean => status === 'failed';
-  if (sagaPivotOf(transaction)?.state.kind !== 'done' || !state.branches.some(isRefused))
+  if (sagaCancellationOf(transaction) !== 'too_late' || !state.branches.some(isRefused))
     return transaction;
   const capMs = Math.max(REFUSED_RETRY_MS_MAX, definition.baseIntervalMs);
   const branches = state.branches.map((progress): BranchProgress => {

@@ -8,14 +8,14 @@
 // Compensations are not counted, and keep their usual backoff.
 
 import { lastAttempt, type Transaction } from '../transaction/index.ts';
-import { ignoresLimits, sagaPivotOf } from './saga-pivot.ts';
+import { ignoresLimits } from './saga-pivot.ts';
 import { isActionRow, type SagaView } from './saga-view.ts';
 
 /** The delay of a transaction's second quick retry. It doubles for each further one. */
 const QUICK_RETRY_DELAY_MS = 50;
 
 export function hasRetryLimit(transaction: Transaction): boolean {
-  return transaction.definition.options.retryLimit > 0 && !ignoresLimits(sagaPivotOf(transaction));
+  return transaction.definition.options.retryLimit > 0 && !ignoresLimits(transaction);
 }
 
 /** The recorded action calls without a result, plus the `retry_count` that the client sent. */

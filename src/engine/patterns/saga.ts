@@ -12,7 +12,7 @@ import { type CreationContext, newTransaction } from './new-transaction.ts';
 import { recordedCompensations } from './saga-compensation.ts';
 import { sagaOrderOf, validateSaga } from './saga-input.ts';
 import { nextAborting, nextFinished, nextPrepared, nextSubmitted } from './saga-next.ts';
-import { ignoresLimits, sagaPivotOf } from './saga-pivot.ts';
+import { ignoresLimits } from './saga-pivot.ts';
 import { notBeforeOf } from './saga-retries.ts';
 import { actionRow, compensateRow, graphOf, isActionRow, stepOfRow, viewOf } from './saga-view.ts';
 import type { Pattern } from './types.ts';
@@ -120,8 +120,7 @@ function dueMs(transaction: Transaction, nowMs: number): number | undefined {
       return state.createTimeMs + definition.preparedExpiryMs;
     case 'submitted':
     case 'aborting': {
-      const timeoutMs =
-        forward && !ignoresLimits(sagaPivotOf(transaction)) ? definition.timeoutMs : undefined;
+      const timeoutMs = forward && !ignoresLimits(transaction) ? definition.timeoutMs : undefined;
       let due = state.createTimeMs + (timeoutMs ?? Number.POSITIVE_INFINITY);
       let open = 0;
       const notBeforeMs = notBeforeOf(transaction);

@@ -63,6 +63,10 @@ const COMPENSATED: StepState = { kind: 'compensated' };
 /** The fingerprint of the step that records `flow.patched` (docs/workflow-protocol.md). */
 const PATCH_MARKER = new TextEncoder().encode('patch::named');
 
+export function isPivot(progress: BranchProgress | undefined): boolean {
+  return progress?.key?.call.isPivot === true;
+}
+
 export function mayHaveEffect({ kind }: StepState): boolean {
   return kind === 'done' || kind === 'in_doubt';
 }
@@ -164,7 +168,7 @@ function startRuleOf(transaction: Transaction): (row: number) => boolean {
 
 /** No leader has started a step after a pivot that had no effect. */
 function stepsBlockedByPivot({ definition, state }: Transaction): ReadonlySet<number> | undefined {
-  const row = state.branches.findIndex(({ key }) => key?.call.isPivot === true);
+  const row = state.branches.findIndex(isPivot);
   const pivot = state.branches[row];
   if (pivot === undefined || mayHaveEffect(keyedStateOf(pivot))) return undefined;
   return reachableFrom(stepOfRow(row), graphOf(definition).successors);
@@ -172,7 +176,7 @@ function stepsBlockedByPivot({ definition, state }: Transaction): ReadonlySet<nu
 
 function undoOf(transaction: Transaction, action: number, row: number): Undo {
   const { definition, state } = transaction;
-  if (state.branches[action]?.key?.call.isPivot === true) return { kind: 'pivot' };
+  if (isPivot(state.branches[action])) return { kind: 'pivot' };
   const [branch, progress] = [definition.branches[row], state.branches[row]];
   if (
     branch === undefined ||

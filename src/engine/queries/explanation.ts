@@ -19,17 +19,17 @@ import {
 } from '../descriptions/index.ts';
 import { isUncertain } from '../execution/index.ts';
 import {
-  awaitedPivotRow,
   committedSteps,
   deadlineOf,
   effectsOf,
   hasAllOrNothingTimeout,
+  hasPassedPivot,
   ignoresLimits,
   isHeldBack,
+  isRollbackPending,
   openTimers,
-  pivotStateOf,
   plannerOf,
-  sagaPivotOf,
+  sagaCancellationOf,
 } from '../patterns/index.ts';
 import type { KeyLock, RestorePoint } from '../state/index.ts';
 import { limitText, type TransactionWait } from '../targets/index.ts';
@@ -124,9 +124,9 @@ function keptKeyText(transaction: Transaction, { lock }: QueryContext): string {
 }
 
 function directionText(transaction: Transaction): string {
-  const pivot = sagaPivotOf(transaction);
-  if (pivot?.state.kind === 'done') return 'is past its pivot, so it can only go forward, and ';
-  if (ignoresLimits(pivot) || awaitedPivotRow(transaction.state) !== undefined)
+  const cancellation = sagaCancellationOf(transaction);
+  if (cancellation === 'too_late') return 'is past its pivot, so it can only go forward, and ';
+  if (cancellation === 'pending' || isRollbackPending(transaction.state))
     return 'must learn the outcome of a pivot before it undoes anything, and ';
   return transaction.state.status === 'aborting' ? 'is rolling back and ' : '';
 }
@@ -327,10 +327,10 @@ function withAlternatives({ definition, state }: Transaction, wait: Wait): Wait 
   const isTimed =
     definition.kind === 'typedWorkflow'
       ? deadlineOf({ definition, state }) !== undefined &&
-        !(hasAllOrNothingTimeout({ definition, state }) && pivotStateOf(state) === 'passed')
+        !(hasAllOrNothingTimeout({ definition, state }) && hasPassedPivot(state))
       : state.type === 'saga' &&
         state.status === 'submitted' &&
-        !ignoresLimits(sagaPivotOf({ definition, state }));
+        !ignoresLimits({ definition, state });
   if (!isTimed || timeoutMs === undefined) return wait;
   const untilMs = state.createTimeMs + timeoutMs;
   if (wait.untilMs !== undefined && wait.untilMs < untilMs) return wait;

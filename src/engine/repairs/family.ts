@@ -13,7 +13,7 @@ import {
 } from '../commands/index.ts';
 import { affectedAncestors, withKeysUpdated } from '../execution/index.ts';
 import {
-  cancellationOf,
+  isRollbackPending,
   leavesSteps,
   pivotStateOf,
   rollingBack,
@@ -166,7 +166,7 @@ class Family {
     ofParent: FamilyMember['effect'],
   ): readonly string[] {
     // The pivot's success would commit the children that have returned by then.
-    const effect = cancellationOf(parent.state) === 'pending' ? 'may-roll-back' : ofParent;
+    const effect = isRollbackPending(parent.state) ? 'may-roll-back' : ofParent;
     const partial: string[] = [];
     for (const { gid, branchId, isDue } of this.#openChildren(parent)) {
       this.members.push({ gid, relation, effect: isDue ? effect : 'succeeds' });

@@ -21,19 +21,18 @@ import {
 } from '../commands/index.ts';
 import { decide, forceStopped, mayLackPivot, withKeysUpdated } from '../execution/index.ts';
 import {
-  awaitedPivotRow,
   cancelAllOrNothing,
   cancellationResultOf,
   committedSteps,
   compensationsOfAnyLeader,
   createPatterns,
   hasOpenJoins,
-  ignoresLimits,
   interruptedBy,
   isPastPivot,
+  isRollbackPending,
   notUndone,
   returnedText,
-  sagaPivotOf,
+  sagaCancellationOf,
   stepsOf,
 } from '../patterns/index.ts';
 import { isFromOldCluster, withAllStepsCompensated } from '../state/index.ts';
@@ -61,12 +60,12 @@ export function planAbort(
     return impossible('only the client of a workflow can undo its steps');
   if (status === 'prepared' && stored.state.lineage?.hasReturned === true)
     return impossible(returnedText(stored));
-  const pivot = sagaPivotOf(stored);
-  if (pivot?.state.kind === 'done')
+  const cancellation = sagaCancellationOf(stored);
+  if (cancellation === 'too_late')
     return impossible(
       'it is too late: the pivot of this saga has succeeded, so it can only go forward; retry it, or correct or resolve its branch',
     );
-  if (ignoresLimits(pivot))
+  if (cancellation === 'pending')
     return unchanged(
       stored,
       'its rollback is pending already, until the outcome of its pivot is known',
@@ -113,7 +112,7 @@ function planIfHeldBack(stored: Transaction, context: RepairContext): Plan | und
 
 function abortPlan(after: Transaction, risk: string | undefined): Plan {
   const { type, status } = after.state;
-  const isPending = status === 'submitted' || awaitedPivotRow(after.state) !== undefined;
+  const isPending = status === 'submitted' || isRollbackPending(after.state);
   const undoRows = requiredUndoRows(after);
   const compensated = undoRows.map(({ branchId }) => branchId);
   const undone = new Set(compensated);

@@ -24,7 +24,7 @@ import {
   unparked,
   withHold,
 } from '../execution/index.ts';
-import { ignoresLimits, plannerOf, retryNow, sagaPivotOf } from '../patterns/index.ts';
+import { ignoresLimits, plannerOf, retryNow } from '../patterns/index.ts';
 import { restorePointOf } from '../state/index.ts';
 import {
   hashPayload,
@@ -177,7 +177,7 @@ function planRetry(stored: Transaction, context: RepairContext): Plan {
     state.type === 'saga' &&
     state.status === 'submitted' &&
     definition.options.retryLimit > 0 &&
-    !ignoresLimits(sagaPivotOf(stored));
+    !ignoresLimits(stored);
   const warnings = isLimited
     ? ['The call counts towards retry_limit, at which the saga is rolled back.']
     : [];

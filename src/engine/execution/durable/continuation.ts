@@ -11,10 +11,10 @@
 import {
   CALLBACK_ROW,
   freshProgress,
+  hasPassedPivot,
   isCompensation,
   isStep,
   pendingSignals,
-  pivotStateOf,
   type UntakenSignal,
   untakenSignals,
 } from '../../patterns/index.ts';
@@ -98,7 +98,7 @@ function nextRun(context: OperationContext, ended: Transaction, input: string): 
         isOrphan: state.lineage?.isOrphan,
         hasStoppedChild: state.lineage?.hasStoppedChild,
         hasTimedOut: state.lineage?.hasTimedOut,
-        isPastPivot: pivotStateOf(state) === 'passed' || undefined,
+        isPastPivot: hasPassedPivot(state) || undefined,
         ...lostSignalsOf(ended),
         generation,
         startMs: timeMs - aheadOfWallMs,

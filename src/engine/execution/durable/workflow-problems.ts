@@ -5,7 +5,7 @@
 //        an operator acknowledges it or its retention ends. A workflow that runs on after its
 //        timeout is listed while it runs.
 
-import { isRunning, pivotStateOf } from '../../patterns/index.ts';
+import { hasPassedPivot, isRunning } from '../../patterns/index.ts';
 import {
   endedMs,
   type MutableState,
@@ -20,7 +20,7 @@ function causeOf(workflow: Transaction | undefined): WorkflowProblem['cause'] | 
   const { hasTimedOut, interruptedBy } = workflow.state.lineage;
   if (hasTimedOut === true && isRunning(state)) return 'overdue';
   if (interruptedBy === undefined || state.status !== 'failed') return undefined;
-  return pivotStateOf(state) === 'passed' ? interruptedBy : undefined;
+  return hasPassedPivot(state) ? interruptedBy : undefined;
 }
 
 /** Writes only when the cause changes, so a late result does not undo an acknowledgement. */

@@ -14,7 +14,7 @@ import {
   effectsOf,
   isCompensating,
   isCompensation,
-  isPivot,
+  isUndoable,
   lateSignals,
   leaseHolder,
   leaseMsOf,
@@ -31,7 +31,6 @@ import {
   workerRunsNext,
 } from '../../../engine/patterns/index.ts';
 import {
-  type BranchProgress,
   isFinal,
   isKeySent,
   KEY_HEADER,
@@ -157,10 +156,6 @@ function failedReports({ definition, state }: Transaction): ReadonlySet<number |
   );
 }
 
-function mayGetCompensation(step: BranchProgress | undefined): boolean {
-  return step?.isCommitted !== true && !isPivot(step);
-}
-
 function journalView(transaction: Transaction, known: number): readonly View[] {
   const { definition, state } = transaction;
   let reports: ReadonlySet<number | undefined> | undefined;
@@ -189,8 +184,7 @@ function journalView(transaction: Transaction, known: number): readonly View[] {
       data: dataOf(known + offset, at),
       // Omitted for a committed step (one that a commit point has made final), so that no client
       // adds a compensation to it.
-      has_compensation:
-        op === 'action' && mayGetCompensation(progress) ? compensated.has(name) : undefined,
+      has_compensation: op === 'action' && isUndoable(progress) ? compensated.has(name) : undefined,
       committed: progress?.isCommitted,
       now_ms: op === 'result' ? (progress?.details?.nowMs ?? progress?.createTimeMs) : undefined,
       accepted_ms: op === 'signal' ? progress?.createTimeMs : undefined,
