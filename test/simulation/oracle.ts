@@ -21,6 +21,7 @@ import type { LedgerEntry } from './bank.ts';
 import { branchesBefore, undoneBefore } from './call-order.ts';
 import { describeApplied, describeResult, operationKey } from './describe-applied.ts';
 import { checkFailed, checkSucceeded, type Ended } from './endings.ts';
+import { checkRecord } from './record-invariants.ts';
 import { TopicWatch } from './topic-watch.ts';
 import { isFinal, mayBecome, mayCall } from './transitions.ts';
 import { InvariantViolated } from './violation.ts';
@@ -127,6 +128,9 @@ export class Oracle {
     }
     const { status } = after.state;
     const { kind } = after.definition;
+    checkRecord(after);
+    require(kind === (known?.transaction.definition.kind ?? kind), 'RECORD', () =>
+      `KD1: entry ${index} changes the kind of ${gid} to ${kind}`);
     const forced = after.state.forced !== undefined;
     const isNextRun = known !== undefined && runOf(after) !== runOf(known.transaction);
     if (isNextRun) {

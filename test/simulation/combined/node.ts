@@ -5,6 +5,7 @@ import { Registry } from 'prom-client';
 import type { Branch } from '../../../src/client/index.ts';
 import { ENDPOINTS, type EndpointName } from '../../../src/contract/index.ts';
 import { type DataDeps, Recovery } from '../../../src/engine/backup/index.ts';
+import { type AppliedEntry } from '../../../src/engine/commands/index.ts';
 import { LocalReplica, type ReplicaDeps } from '../../../src/engine/replica/index.ts';
 import type { Handlers } from '../../../src/server/admin/call.ts';
 import { concurrencyKeyHandlers } from '../../../src/server/admin/concurrency-keys.ts';
@@ -28,6 +29,7 @@ import {
 } from '../../../src/testing/messages.ts';
 import { type Settings, SILENT } from '../../../src/testing/settings.ts';
 import { FEATURES } from '../features.ts';
+import { checkRecords } from '../record-invariants.ts';
 import { SimProcess } from '../sim-clock.ts';
 import { InvariantViolated } from '../violation.ts';
 import type { World } from './world.ts';
@@ -103,6 +105,13 @@ export class Node {
     const fatal = (error: Error): void => {
       if (!isStopped()) world.fail(error);
     };
+    const applied = (entry: AppliedEntry): void => {
+      try {
+        checkRecords(entry);
+      } catch (error) {
+        fatal(error as Error);
+      }
+    };
     this.replica = await LocalReplica.open(
       {
         files: this.#disk.files,
@@ -117,6 +126,7 @@ export class Node {
         },
         connect,
         features: this.#features,
+        observers: [{ applied }],
         caller: memoryCaller(settings.config, { clock, random, clusterId: 'sim', send, isStopped }),
       },
       settings.replica,

@@ -1,12 +1,14 @@
 // The real engine in memory, one service that answers as a test says, and deploys of a workflow.
 
-import { onTestFinished } from 'vitest';
+import { assert, expect, onTestFinished } from 'vitest';
 import { defineWorkflow, type Flow, typed, type Workflow } from '../../../../src/client/index.ts';
+import { MemoryCluster } from '../../../../src/testing/cluster.ts';
 import {
   type ClientLibrary,
   type ClusterOptions,
   startCluster,
 } from '../../../../src/testing/index.ts';
+import { checkRecord } from '../../../simulation/record-invariants.ts';
 
 export const S = 'http://service';
 
@@ -19,7 +21,19 @@ export async function world(settings: ClusterOptions['settings'] = {}, library?:
       [S]: (request) => answers.get(new URL(request.url).pathname)?.() ?? Response.json({}),
     },
   });
-  onTestFinished(() => cluster.close());
+  let violation: unknown;
+  assert(cluster instanceof MemoryCluster);
+  cluster.node.onStored = (transaction) => {
+    try {
+      checkRecord(transaction);
+    } catch (error) {
+      violation ??= error;
+    }
+  };
+  onTestFinished(async () => {
+    await cluster.close();
+    expect(violation).toBeUndefined();
+  });
   const errors: string[] = [];
   let stop = (): void => undefined;
   return {

@@ -17,6 +17,7 @@ import type {
   TransactionStatus,
 } from '../../../../src/engine/transaction/index.ts';
 import { decodeCommand, encodeCommand } from '../../../../src/engine/wire/index.ts';
+import { checkRecords } from '../../../simulation/record-invariants.ts';
 import { moveIndexKeys } from '../../../support/index-keys.ts';
 
 export const DAY_MS = 86_400_000;
@@ -127,10 +128,12 @@ export class Replica {
     this.index += 1;
     const decoded = commands.map((command) => decodeCommand(encodeCommand(command)));
     const entry = { index: this.index, term: this.term, timeMs: this.nowMs, commands: decoded };
-    return this.machine.execute(
+    const applied = this.machine.execute(
       { ...entry, ...this.clocks, clusterVersion: this.clusterVersion },
       this.state,
     );
+    checkRecords(applied);
+    return applied;
   }
 
   operate(request: OperationRequest): OperationResult {
