@@ -1,6 +1,6 @@
 // The routes of typed workflows, for the OpenAPI file (docs/workflow-protocol.md). A
-// node validates their requests in server/dtm/workflow-input.ts, and a test validates real traffic
-// against these schemas.
+// node validates their requests in server/dtm/typed-workflows/input.ts, and a test validates real
+// traffic against these schemas.
 //
 // A run is one execution of the workflow function by a worker (the application's process). It holds
 // the workflow's lease, and reports its progress as events in checkpoint requests. The journal is

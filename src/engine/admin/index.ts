@@ -42,7 +42,6 @@ export {
   type SettingValues,
   settingChanges,
 } from './settings.ts';
-export { signalWorkflow } from './signals.ts';
 export {
   changedTarget,
   changeTarget,
@@ -55,5 +54,9 @@ export {
   targetHistory,
 } from './targets.ts';
 export { sweepTombstones, tombstoneExpiry } from './tombstones.ts';
+export { signalWorkflow } from './typed-workflows/signals.ts';
+export {
+  acknowledgeWorkflow,
+  expireWorkflowProblems,
+} from './typed-workflows/workflow-problems.ts';
 export { wakeQueuedWorkflows } from './wake-queued.ts';
-export { acknowledgeWorkflow, expireWorkflowProblems } from './workflow-problems.ts';

@@ -93,7 +93,10 @@ export const repairTransaction = adminCommand({
   },
 });
 
-/** Passes force stops on to the next batch of child workflows (execution/durable/orphans.ts). */
+/**
+ * Passes force stops on to the next batch of child workflows
+ * (execution/typed-workflows/orphans.ts).
+ */
 export const propagateForceStops = adminCommand<'mark' | 'split', null>({
   name: 'propagateForceStops',
   needs: 'cluster:admin',

@@ -51,7 +51,7 @@ export function awaitedRows(transaction: Transaction, nowMs: number): readonly n
 
 /**
  * The workflow steps that a target's pause or limit delays. Nothing else sets a retry time on a
- * step without attempts (execution/durable/target-rules.ts).
+ * step without attempts (execution/typed-workflows/target-rules.ts).
  */
 function pausedSteps(transaction: Transaction): readonly number[] {
   const { status, branches } = transaction.state;

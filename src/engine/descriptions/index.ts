@@ -23,5 +23,5 @@ export {
 } from './describe.ts';
 export { errorKindOf, isConnectFailure, isLeftToOperator } from './error-kind.ts';
 export { matches, type TransactionFilter, unfinishedOf } from './filter.ts';
-export { activityOf } from './workflow-activity.ts';
-export { isCancelled, parseRollbackReason } from './workflow-failure.ts';
+export { activityOf } from './typed-workflows/activity.ts';
+export { isCancelled, parseRollbackReason } from './typed-workflows/failure.ts';

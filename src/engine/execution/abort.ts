@@ -21,10 +21,10 @@ import {
 } from '../transaction/index.ts';
 import { decide } from './advance.ts';
 import { applyOutcome, load, type OperationContext } from './creation.ts';
-import { affectedAncestors } from './durable/ancestors.ts';
-import { mayLackPivot } from './durable/restore-doubt.ts';
 import { forceStopped } from './force-stop.ts';
 import { refusalIfRemembered } from './gid-reuse.ts';
+import { affectedAncestors } from './typed-workflows/ancestors.ts';
+import { mayLackPivot } from './typed-workflows/restore-doubt.ts';
 import { HELD_ERROR, isHeld } from './uncertain.ts';
 
 /**

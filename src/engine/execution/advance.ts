@@ -35,8 +35,6 @@ import {
   truncateText,
 } from '../transaction/index.ts';
 import { recordResult } from './branch-progress.ts';
-import { notifyChildren } from './durable/children.ts';
-import { timedOut } from './durable/timeouts.ts';
 import { expiresMs } from './index-keys.ts';
 import { withKeysInDoubt, withSendIntents, withUnsent } from './keys.ts';
 import { withLateResults } from './late-results.ts';
@@ -44,6 +42,8 @@ import { isParked, PatternFault, unparked, withParked } from './parking.ts';
 import { withRetryLimit } from './retry-limit.ts';
 import { retentionTimeMs } from './time-jumps.ts';
 import type { TransactionTable } from './transaction-table.ts';
+import { notifyChildren } from './typed-workflows/children.ts';
+import { timedOut } from './typed-workflows/timeouts.ts';
 
 export interface AdvanceContext {
   readonly state: MutableState;

@@ -13,15 +13,6 @@ export {
   validateInput,
 } from './creation.ts';
 export { clearDeferredHistory, deferredExpiryMs, hasDeferredHistory } from './deferred-history.ts';
-export { affectedAncestors, ancestorsOf } from './durable/ancestors.ts';
-export { WorkflowDraft } from './durable/draft.ts';
-export { rowsOfWorker } from './durable/keyed.ts';
-export { NOT_TYPED_WORKFLOW, RUN_NOT_STARTED } from './durable/operations.ts';
-export { ORPHAN_QUEUE, orphanQueuedChildren, splitQueuedChildren } from './durable/orphans.ts';
-export { resolveStep } from './durable/resolutions.ts';
-export { mayLackPivot } from './durable/restore-doubt.ts';
-export { recordSignal } from './durable/signal.ts';
-export { repeatableNameOf } from './durable/signal-slots.ts';
 export { forceStopped } from './force-stop.ts';
 export { ENDING_TEXTS, rememberedResult, rememberedText } from './gid-reuse.ts';
 export { transactionWriter } from './import.ts';
@@ -29,15 +20,6 @@ export { withKeysUpdated, withReleaseTime } from './keys.ts';
 export { withPayloadAt } from './late-results.ts';
 export { gidsOf, runOperation } from './operations.ts';
 export { guardPatterns, isParked, PatternFault, parkedUntilMs, unparked } from './parking.ts';
-export { gidAt, lengthOf, type Queue, shift } from './permits/queue.ts';
-export { setThrottle, throttleOf } from './permits/rows.ts';
-export {
-  LIMITER_STATES,
-  limitedPrefixesOf,
-  PERMIT_QUEUES,
-  StepLimiter,
-  stepUsageOf,
-} from './permits/step-limiter.ts';
 export {
   decodeResult,
   encodeResult,
@@ -75,6 +57,28 @@ export {
 export { TransactionCache } from './transaction-cache.ts';
 export { type IsLarge, PartsCache } from './transaction-parts.ts';
 export { type TableDeps, TransactionTable } from './transaction-table.ts';
+export { affectedAncestors, ancestorsOf } from './typed-workflows/ancestors.ts';
+export { WorkflowDraft } from './typed-workflows/draft.ts';
+export { rowsOfWorker } from './typed-workflows/keyed.ts';
+export { NOT_TYPED_WORKFLOW, RUN_NOT_STARTED } from './typed-workflows/operations.ts';
+export {
+  ORPHAN_QUEUE,
+  orphanQueuedChildren,
+  splitQueuedChildren,
+} from './typed-workflows/orphans.ts';
+export { gidAt, lengthOf, type Queue, shift } from './typed-workflows/permits/queue.ts';
+export { setThrottle, throttleOf } from './typed-workflows/permits/rows.ts';
+export {
+  LIMITER_STATES,
+  limitedPrefixesOf,
+  PERMIT_QUEUES,
+  StepLimiter,
+  stepUsageOf,
+} from './typed-workflows/permits/step-limiter.ts';
+export { resolveStep } from './typed-workflows/resolutions.ts';
+export { mayLackPivot } from './typed-workflows/restore-doubt.ts';
+export { recordSignal } from './typed-workflows/signal.ts';
+export { repeatableNameOf } from './typed-workflows/signal-slots.ts';
 export {
   isFromClient,
   isHeld,

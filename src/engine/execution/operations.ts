@@ -22,10 +22,10 @@ import {
 } from '../transaction/index.ts';
 import { abort, forceStop } from './abort.ts';
 import { applyOutcome, load, type OperationContext, refusalIfOverloaded } from './creation.ts';
-import { changeTypedWorkflow, startTypedWorkflow } from './durable/operations.ts';
 import { subscribingPrincipal, withAuthorRecorded } from './principals.ts';
 import { prepare, prepareWorkflow, submit } from './submit.ts';
 import { runTopicOperation } from './topics.ts';
+import { changeTypedWorkflow, startTypedWorkflow } from './typed-workflows/operations.ts';
 import { HELD_ERROR, isHeld } from './uncertain.ts';
 
 export const BRANCH_ID_BYTES_MAX = 1024;

@@ -61,12 +61,6 @@ import { assertValidChange } from './assertions.ts';
 import type { CommandBudget } from './command-budget.ts';
 import { keepsKey, updateKey, withKeptKey, withQueueMark } from './concurrency-keys.ts';
 import { isDeferred, markDeferredHistory } from './deferred-history.ts';
-import { withOtherPivotsRespected } from './durable/ancestors.ts';
-import { reportToParent } from './durable/child-reports.ts';
-import { orphanChildren } from './durable/orphans.ts';
-import { withRestoreDoubt } from './durable/restore-doubt.ts';
-import { withUnprovenCompensationsHeld } from './durable/reused-gids.ts';
-import { deleteWorkflowProblem, updateWorkflowProblem } from './durable/workflow-problems.ts';
 import { writeErasure } from './erasure.ts';
 import { writeTombstone } from './gid-reuse.ts';
 import { expiresMs, historyIndexesOf, indexesOf } from './index-keys.ts';
@@ -74,6 +68,15 @@ import { withKeysUpdated } from './keys.ts';
 import { unparkedOnStatusChange } from './parking.ts';
 import type { RecordKeys, Records, TransactionCache } from './transaction-cache.ts';
 import { type IsLarge, type PartsCache, TransactionParts } from './transaction-parts.ts';
+import { withOtherPivotsRespected } from './typed-workflows/ancestors.ts';
+import { reportToParent } from './typed-workflows/child-reports.ts';
+import { orphanChildren } from './typed-workflows/orphans.ts';
+import { withRestoreDoubt } from './typed-workflows/restore-doubt.ts';
+import { withUnprovenCompensationsHeld } from './typed-workflows/reused-gids.ts';
+import {
+  deleteWorkflowProblem,
+  updateWorkflowProblem,
+} from './typed-workflows/workflow-problems.ts';
 import { isHeld } from './uncertain.ts';
 
 /** What the tables of all entries share. */
@@ -298,7 +301,7 @@ export class TransactionTable {
 
   /**
    * Like `save`, but first deletes the stored parts. For continue-as-new, where `after` has new
-   * branch rows and contains all its payloads (durable/continuation.ts).
+   * branch rows and contains all its payloads (typed-workflows/continuation.ts).
    */
   replace(before: Transaction | undefined, after: Transaction, by: SaveOptions): Transaction {
     this.#deps.budget.spend(this.#parts.remove(after.definition.gid));

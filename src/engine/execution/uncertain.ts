@@ -1,6 +1,7 @@
 // The unfinished transactions of a cluster that was restored from a backup or a copy. The old
 // cluster may have advanced them, or decided them differently, so an operator must release each
-// before it continues. A bulk job can release the workflows that were asleep (repairs/sleepers.ts).
+// before it continues. A bulk job can release the workflows that were asleep
+// (repairs/typed-workflows/sleepers.ts).
 //
 // Invariants
 //   U1. Before the post-restore quarantine (docs/glossary.md) ends, every unfinished transaction is

@@ -13,9 +13,9 @@ import {
   stepNameOf,
   type Transaction,
 } from '../transaction/index.ts';
-import { hasOpenJoins } from './children.ts';
-import { committedSteps } from './journal.ts';
 import { mayHaveEffect, type Step, stepsOf } from './step-state.ts';
+import { hasOpenJoins } from './typed-workflows/children.ts';
+import { committedSteps } from './typed-workflows/journal.ts';
 
 /** The longest list of effects, in a response and in the reports of one parent's children. */
 export const EFFECTS_MAX = 100;

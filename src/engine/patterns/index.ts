@@ -1,12 +1,12 @@
 import type { TransactionKind } from '../transaction/index.ts';
-import { createTypedWorkflowPattern } from './durable.ts';
+import { createDtmWorkflowPattern } from './dtm-workflow.ts';
 import { createMsgPattern } from './msg.ts';
 import { withQueueing } from './queueing.ts';
 import { createSagaPattern } from './saga.ts';
 import { createTwoPhasePattern } from './two-phase.ts';
 import { TCC, XA } from './two-phase-rows.ts';
+import { createTypedWorkflowPattern } from './typed-workflows/pattern.ts';
 import type { Pattern } from './types.ts';
-import { createDtmWorkflowPattern } from './workflow.ts';
 
 export {
   backoffOf,
@@ -25,15 +25,7 @@ export {
   UNPROVEN_REFUSAL,
   unprovenCompensations,
 } from './barrier-proof.ts';
-export { hasOpenJoins } from './children.ts';
-export {
-  deadlineOf,
-  dueJoins,
-  hasAllOrNothingTimeout,
-  returnedText,
-  rollingBack,
-  withReplayPlanned,
-} from './durable.ts';
+export { endWorkflow, startWorkflow } from './dtm-workflow-requests.ts';
 export {
   EFFECTS_MAX,
   effectsOf,
@@ -43,24 +35,6 @@ export {
   outcomeOf,
 } from './effects.ts';
 export { type ImportContext, type ImportedRecord, importedTransaction } from './imported.ts';
-export {
-  awaitsReplay,
-  committedSteps,
-  compensatedRows,
-  isCompensating,
-  isRunning,
-  isSuperseded,
-  isWorkerFailing,
-  lateSignals,
-  leaseHolder,
-  needsWorker,
-  nextCompensation,
-  openTimers,
-  pendingSignals,
-  standaloneCompensations,
-  timerEndMs,
-  workerRunsNext,
-} from './journal.ts';
 export { ageUncertaintyMs, type ClockReadings, keyMayHaveExpired } from './key-age.ts';
 export {
   asPossiblySent,
@@ -136,11 +110,37 @@ export {
   stepsOf,
 } from './step-state.ts';
 export { twoPhaseOf } from './two-phase-rows.ts';
+export { hasOpenJoins } from './typed-workflows/children.ts';
+export {
+  awaitsReplay,
+  committedSteps,
+  compensatedRows,
+  isCompensating,
+  isRunning,
+  isSuperseded,
+  isWorkerFailing,
+  lateSignals,
+  leaseHolder,
+  needsWorker,
+  nextCompensation,
+  openTimers,
+  pendingSignals,
+  standaloneCompensations,
+  timerEndMs,
+  workerRunsNext,
+} from './typed-workflows/journal.ts';
+export {
+  deadlineOf,
+  dueJoins,
+  hasAllOrNothingTimeout,
+  returnedText,
+  rollingBack,
+  withReplayPlanned,
+} from './typed-workflows/pattern.ts';
+export { type UntakenSignal, untakenSignals } from './typed-workflows/untaken-signals.ts';
 export type * from './types.ts';
-export { type UntakenSignal, untakenSignals } from './untaken-signals.ts';
 export { callbackOf, isBase64, startsSameWorkflow, workflowDataOf } from './workflow-input.ts';
 export { acquireLease, leasedUntilMs, leaseMsOf } from './workflow-lease.ts';
-export { endWorkflow, startWorkflow } from './workflow-requests.ts';
 
 // ------------------------------------------------------------------------------------------------
 // The implementation of each kind of transaction. A kind without one is rejected with an error.
@@ -157,6 +157,7 @@ export function createPatterns(): Patterns {
     typedWorkflow: withQueueing(createTypedWorkflowPattern()),
   };
 }
+export { requiresReceipt } from './receipt-rule.ts';
 export {
   cancelAllOrNothing,
   cancellationResultOf,
@@ -164,5 +165,4 @@ export {
   interruptedBy,
   withCancellationDecided,
   withCancellationRequested,
-} from './cancellation.ts';
-export { requiresReceipt } from './receipt-rule.ts';
+} from './typed-workflows/cancellation.ts';

@@ -4,10 +4,10 @@
 
 import type { TransactionDefinition } from '../transaction/index.ts';
 import { CALLBACK_ROW } from './attempts.ts';
-import { compensatedRows } from './journal.ts';
 import { isStep, isTimer } from './row-kinds.ts';
 import { actionRow, compensateRow, graphOf, isActionRow, stepOfRow } from './saga-view.ts';
 import { rowsInOrder, TCC, type TwoPhase, XA } from './two-phase-rows.ts';
+import { compensatedRows } from './typed-workflows/journal.ts';
 
 interface RowOrder {
   /** The rows that come just before this row, if they are called at all. */

@@ -39,7 +39,8 @@ export const UNFINISHED_KINDS: readonly StatusAndType[] = TRANSACTION_STATUSES.f
 
 /**
  * Transactions due within this time count as awake. That covers a workflow step whose target
- * service is paused: it has no failed attempt, but is rechecked this often (durable/pauses.ts).
+ * service is paused: it has no failed attempt, but is rechecked this often
+ * (typed-workflows/pauses.ts).
  */
 const SOON_MS = 5 * 60_000 + 10_000;
 const KEYS_PER_PAGE = 1_000;

@@ -223,7 +223,7 @@ function queuedWait(transaction: Transaction, { nowMs, waits }: QueryContext): W
 
 /**
  * A step that a workflow worker (the application's process) runs itself waits for a permit under
- * the target's limits. That queue is in the replicated state (execution/permits).
+ * the target's limits. That queue is in the replicated state (execution/typed-workflows/permits).
  */
 function permitWait(transaction: Transaction, nowMs: number): Wait | undefined {
   const { branches } = transaction.state;

@@ -8,4 +8,4 @@ export {
   type RepairReport,
   repairReport,
 } from './repair.ts';
-export { planBulkRelease, type ReleaseOptions } from './sleepers.ts';
+export { planBulkRelease, type ReleaseOptions } from './typed-workflows/sleepers.ts';

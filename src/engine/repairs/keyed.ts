@@ -35,7 +35,7 @@ import {
   keyTextOf,
   type Transaction,
 } from '../transaction/index.ts';
-import { hasStepOutcomes, openStepRows } from './steps.ts';
+import { hasStepOutcomes, openStepRows } from './typed-workflows/steps.ts';
 
 /** Revokes a workflow's lease when set as its holder, because no run can have this id. */
 const REVOKED_RUN_ID = '(revoked)';
@@ -243,7 +243,7 @@ function withRowEnded(
     return draft.transaction;
   draft.end(row, status, data);
   // Revoke the expired lease. Its run could otherwise go on, and may have seen later results
-  // without this one, which would break their order (execution/durable/checkpoint.ts CP3).
+  // without this one, which would break their order (execution/typed-workflows/checkpoint.ts CP3).
   const { lease } = stored.state;
   if (lease !== undefined && leaseHolder(stored) !== undefined)
     draft.state.lease = { ...lease, run: REVOKED_RUN_ID };

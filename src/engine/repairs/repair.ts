@@ -34,14 +34,14 @@ import {
   type Transaction,
   truncateText,
 } from '../transaction/index.ts';
-import { withFamily, withPassedPivot } from './family.ts';
 import { planAbort, planForceStop } from './giving-up.ts';
 import { planHeaders } from './headers.ts';
 import { hashedWarnings } from './kept-key.ts';
 import { planBeforeStart } from './planned.ts';
 import { planAddBranch, planRelease, planReverse } from './restored.ts';
 import { editableRows, planEdit, planResolve, resolvableRows } from './rows.ts';
-import { hasStepOutcomes, openStepRows } from './steps.ts';
+import { withFamily, withPassedPivot } from './typed-workflows/family.ts';
+import { hasStepOutcomes, openStepRows } from './typed-workflows/steps.ts';
 
 /**
  * The list of repairs is rewritten with every change of the transaction, so it is kept small. The

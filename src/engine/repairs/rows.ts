@@ -52,8 +52,8 @@ import {
 } from '../transaction/index.ts';
 import { mayHaveTakenEffect } from './effects.ts';
 import { planKeyedOutcome, queuedRows, refusalWhileInFlight, rowsInDoubt } from './keyed.ts';
-import { planSignalDiscard } from './signals.ts';
-import { planStepOutcome } from './steps.ts';
+import { planSignalDiscard } from './typed-workflows/signals.ts';
+import { planStepOutcome } from './typed-workflows/steps.ts';
 
 /** Bounded, because every correction is stored with its payload (architecture.md P8). */
 const CORRECTIONS_MAX = 32;

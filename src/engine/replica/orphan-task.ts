@@ -1,6 +1,6 @@
 // The leader's task that passes force stops on to the child workflows that did not fit into the
-// stop's own command (execution/durable/orphans.ts). Its queue is replicated, so the next leader
-// continues it.
+// stop's own command (execution/typed-workflows/orphans.ts). Its queue is replicated, so the next
+// leader continues it.
 
 import type { Cancel } from '../../base/ports.ts';
 import { propagateForceStops } from '../admin/index.ts';

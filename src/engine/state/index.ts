@@ -225,5 +225,5 @@ export {
   tombstoneKey,
 } from './tombstones.ts';
 export { decodeTopic, encodeTopic, type Topic } from './topic-codec.ts';
+export * from './typed-workflows/workflow-problems.ts';
 export type * from './types.ts';
-export * from './workflow-problems.ts';

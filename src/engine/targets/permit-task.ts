@@ -1,6 +1,6 @@
 // The leader's task that wakes typed workflows which are queued for a target service's rate or
-// concurrency limit (execution/permits). All its state is replicated, so the next leader continues
-// where it stopped. Without a queue it does nothing.
+// concurrency limit (execution/typed-workflows/permits). All its state is replicated, so the next
+// leader continues where it stopped. Without a queue it does nothing.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { wakeQueuedWorkflows } from '../admin/index.ts';

@@ -1,7 +1,7 @@
 // Makes an operator's limits on one target service one budget for the cluster's own calls and for
 // the workflow steps that workers run. The leader counts the former in memory, and the latter hold
-// replicated permits (execution/permits). Each side decides with the other's usage as an input.
-// Pure: the time is passed in.
+// replicated permits (execution/typed-workflows/permits). Each side decides with the other's usage
+// as an input. Pure: the time is passed in.
 //
 // Invariants
 //   SB1. Calls in flight and permits together stay within a concurrency limit, and both advance one

@@ -21,7 +21,7 @@ export const MANAGEMENT_VERSION = 7;
 export const IMPORT_VERSION = 8;
 /** Enables the additions of 0.14, such as typed workflows, names and labels. */
 export const AUTHORING_VERSION = 9;
-/** A started step can record its end beyond the limits (workflow-requests.ts WR3). */
+/** A started step can record its end beyond the limits (dtm-workflow-requests.ts WR3). */
 export const STEP_END_VERSION = 10;
 /** From this cluster version on, every node notices a quarantine that begins while it runs. */
 export const COPY_QUARANTINE_VERSION = 10;

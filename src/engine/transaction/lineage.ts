@@ -1,6 +1,6 @@
 // What links a typed workflow to its parent, its children and its earlier runs, and the
-// extra details of its branch rows (docs/glossary.md, patterns/journal.ts). All of this is stored
-// as JSON, so property names never change. It requires cluster version 13.
+// extra details of its branch rows (docs/glossary.md, patterns/typed-workflows/journal.ts). All of
+// this is stored as JSON, so property names never change. It requires cluster version 13.
 
 /** A typed workflow's links to its parent and to its runs before a continue-as-new. */
 export interface Lineage {
@@ -51,7 +51,9 @@ export interface Lineage {
   readonly rejectedSignals?: SignalCounts | undefined;
   /** How many they have taken, but not read. Nodes before 0.23 keep this and the following. */
   readonly unreadSignals?: SignalCounts | undefined;
-  /** The items that this stalled slice of a fan-out still runs (durable/stalled-slices.ts). */
+  /**
+   * The items that this stalled slice of a fan-out still runs (typed-workflows/stalled-slices.ts).
+   */
   readonly stragglers?: number | undefined;
   /** One of its slices has stalled, and no run has been told. */
   readonly hasNewStall?: true | undefined;

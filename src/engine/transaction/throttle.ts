@@ -1,6 +1,6 @@
 // Whether a typed workflow's branch row (a step or compensation that its worker runs) may start. If
 // the target service has a rate or concurrency limit, each attempt needs a permit from the cluster
-// (execution/permits).
+// (execution/typed-workflows/permits).
 
 import type { BranchProgress } from './types.ts';
 

@@ -6,7 +6,7 @@
 
 import type { Continuation, Lineage, RowDetails } from './lineage.ts';
 import type { IdempotencyKey, OutcomeRule, StepOptions, StepValues } from './step-types.ts';
-import type { WorkflowProgress } from './workflow-progress.ts';
+import type { WorkflowProgress } from './typed-workflows/progress.ts';
 
 /** dtm's `trans_type`, as it is sent and stored. Both kinds of workflow have the type `workflow`. */
 export type TransactionType = 'saga' | 'tcc' | 'xa' | 'msg' | 'workflow';
@@ -28,7 +28,10 @@ export type BranchOp =
   | 'business'
   /** The coordinator's call that resumes a workflow. On the wire, the op is the workflow's name. */
   | 'callback'
-  /** The rows of a typed workflow (patterns/journal.ts). They require cluster version 9. */
+  /**
+   * The rows of a typed workflow (patterns/typed-workflows/journal.ts). They require cluster
+   * version 9.
+   */
   | 'resume'
   | 'sleep'
   | 'wait'
@@ -407,7 +410,7 @@ export interface AbortRequest {
    * If true, a repeated request gets dtm's response, not the idempotent one (architecture.md P6).
    */
   readonly strict?: boolean;
-  /** A typed workflow runs on if a pivot stands (patterns/cancellation.ts). */
+  /** A typed workflow runs on if a pivot stands (patterns/typed-workflows/cancellation.ts). */
   readonly isAllOrNothing?: true;
 }
 

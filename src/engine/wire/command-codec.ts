@@ -32,7 +32,7 @@ import {
   packTypedWorkflowRequest,
   sizeOfTypedWorkflowRequest,
   unpackTypedWorkflowRequest,
-} from './request-codec.ts';
+} from './typed-workflows/request-codec.ts';
 
 const COMMAND_VERSION = 1;
 

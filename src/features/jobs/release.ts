@@ -1,6 +1,7 @@
 // Validates a request for a bulk release, and builds the warning for its operator. After a restore
 // from a backup, a transaction that the old cluster may have taken further waits until an operator
-// releases it. A bulk job releases the workflows that were asleep (engine/repairs/sleepers.ts).
+// releases it. A bulk job releases the workflows that were asleep
+// (engine/repairs/typed-workflows/sleepers.ts).
 
 import { type JobAction, permissionDenial } from '../../engine/commands/index.ts';
 import type { TransactionFilter } from '../../engine/descriptions/index.ts';

@@ -23,6 +23,6 @@ export {
   type RequestsOptions,
   TransactionRequests,
 } from './transaction-requests.ts';
+export { signalOf } from './typed-workflows/input.ts';
 export { sanitizeGid, shownValue, validateGid } from './validation.ts';
 export { RESULT_HINT } from './wait-reply.ts';
-export { signalOf } from './workflow-input.ts';

@@ -29,8 +29,8 @@ import { forbiddenUrlOf, refusalIfNew, refusalOfBranch } from './allowed-urls.ts
 import { factsOf, replyTo } from './outcome-reply.ts';
 import type { RegistrationInput } from './registration-input.ts';
 import type { TransactionRef } from './transaction-input.ts';
+import { readBack, WorkflowRequests } from './typed-workflows/requests.ts';
 import { waitReply } from './wait-reply.ts';
-import { readBack, WorkflowRequests } from './workflow-requests.ts';
 
 export interface RequestsOptions {
   readonly newKeySeed?: () => string;

@@ -16,27 +16,27 @@ export const COMBINED_MUTANTS: readonly Mutant[] = [
     by: "if ((!isFinal(status) && status !== 'aborting') || isFinal(before.state.status)) return;",
   }),
   mutant('queuedWorkflowRuns', 'a workflow takes its first step without its key (CK1)', 47, {
-    file: 'engine/execution/durable/operations.ts',
+    file: 'engine/execution/typed-workflows/operations.ts',
     replace: 'if (mustQueue(context.state, created))',
     by: 'if (false)',
   }),
   mutant('replayRaisesVersion', 'a replay gives the same progress a new version', 31, {
-    file: 'engine/execution/durable/draft.ts',
+    file: 'engine/execution/typed-workflows/draft.ts',
     replace: 'data === stored?.data',
     by: 'false',
   }),
   mutant('continuationDropsProgress', 'continue-as-new forgets the progress', 130, {
-    file: 'engine/execution/durable/continuation.ts',
+    file: 'engine/execution/typed-workflows/continuation.ts',
     replace: '...definition.options.extensions, continuation }',
     by: '...definition.options.extensions, continuation, progress: undefined }',
   }),
   mutant('startDropsSignal', 'a signal-with-start only starts the workflow (SW1)', 5, {
-    file: 'engine/execution/durable/signal-with-start.ts',
+    file: 'engine/execution/typed-workflows/signal-with-start.ts',
     replace: 'recordSignal(awaitingCallback(created, at), signal, at)',
     by: '{ ...recordSignal(awaitingCallback(created, at), signal, at), after: awaitingCallback(created, at) }',
   }),
   mutant('endSwallowsSignal', 'a signal-with-start succeeds for an ended workflow (SW2)', 5, {
-    file: 'engine/execution/durable/signal-with-start.ts',
+    file: 'engine/execution/typed-workflows/signal-with-start.ts',
     replace: 'if (isHeld(stored)) return HELD_ERROR;',
     by: "if (stored.state.status !== 'prepared') return { kind: 'success', gid: input.gid, status: stored.state.status, count: 0, waitResult: false };",
   }),
@@ -46,7 +46,7 @@ export const COMBINED_MUTANTS: readonly Mutant[] = [
     by: "state.kind !== 'done' ||",
   }),
   mutant('previewOmitsAncestors', "a child's repair rolls back its parent unannounced (GU4)", 68, {
-    file: 'engine/repairs/family.ts',
+    file: 'engine/repairs/typed-workflows/family.ts',
     replace: 'affectedAncestors(family, stored)',
     by: 'affectedAncestors(family, stored).slice(0, 0)',
   }),
@@ -61,17 +61,17 @@ export const COMBINED_MUTANTS: readonly Mutant[] = [
     },
   ),
   mutant('hidesUntakenSignals', 'an accepted signal is dropped silently', 16, {
-    file: 'engine/patterns/untaken-signals.ts',
+    file: 'engine/patterns/typed-workflows/untaken-signals.ts',
     replace: ' || pending.has(row)',
     by: '',
   }),
   mutant('rollbackOvertakesPivot', 'a rollback does not wait for a pivot in doubt (PV1)', 103, {
-    file: 'engine/patterns/journal.ts',
+    file: 'engine/patterns/typed-workflows/journal.ts',
     replace: 'const pivot = awaitedPivotRow(state);',
     by: 'const pivot = undefined;',
   }),
   mutant('parentIgnoresPivot', "a parent's debit is undone although its child has paid (PV2)", 68, {
-    file: 'engine/execution/durable/child-reports.ts',
+    file: 'engine/execution/typed-workflows/child-reports.ts',
     replace: 'if (hasPivotChanged) draft.addDetails(join, { pivot });',
     by: '',
   }),

@@ -3,11 +3,11 @@
 import type { GuardMutant } from './guards.ts';
 import type { Mutant } from './types.ts';
 
-const CHECKPOINT = 'engine/execution/durable/checkpoint.ts';
-const TIMERS = 'engine/execution/durable/timers.ts';
-const SIGNAL = 'engine/execution/durable/signal.ts';
-const PATTERN = 'engine/patterns/durable.ts';
-const JOURNAL = 'engine/patterns/journal.ts';
+const CHECKPOINT = 'engine/execution/typed-workflows/checkpoint.ts';
+const TIMERS = 'engine/execution/typed-workflows/timers.ts';
+const SIGNAL = 'engine/execution/typed-workflows/signal.ts';
+const PATTERN = 'engine/patterns/typed-workflows/pattern.ts';
+const JOURNAL = 'engine/patterns/typed-workflows/journal.ts';
 const INSERTIONS = 'client/legacy/lenient/insertions.ts';
 const REPLAYER = 'client/typed-workflows/replay/replayer.ts';
 const IF_RUNNING = 'return isRunning(draft.state) ? recordProgress';
@@ -119,7 +119,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
 
 const COMMITS_TEST = 'unit/client/typed-workflows/commit-points.slow.test.ts';
 const DEPLOYS_TEST = 'unit/client/typed-workflows/deploys.long.test.ts';
-const MACHINE_TEST = 'unit/engine/execution/durable.test.ts';
+const MACHINE_TEST = 'unit/engine/execution/typed-workflows.test.ts';
 const OUTAGES_TEST = 'unit/client/typed-workflows/outages.slow.test.ts';
 
 /** Those that unit tests find (guards.test.ts). */

@@ -3,14 +3,14 @@
 import type { GuardMutant } from './guards.ts';
 import type { Edit, Mutant } from './types.ts';
 
-const CHECKPOINT = 'engine/execution/durable/checkpoint.ts';
-const CHILDREN = 'engine/execution/durable/children.ts';
-const REPORTS = 'engine/execution/durable/child-reports.ts';
-const CONTINUATION = 'engine/execution/durable/continuation.ts';
-const SLOTS = 'engine/execution/durable/signal-slots.ts';
-const JOINS = 'engine/patterns/children.ts';
-const PATTERN = 'engine/patterns/durable.ts';
-const JOURNAL = 'engine/patterns/journal.ts';
+const CHECKPOINT = 'engine/execution/typed-workflows/checkpoint.ts';
+const CHILDREN = 'engine/execution/typed-workflows/children.ts';
+const REPORTS = 'engine/execution/typed-workflows/child-reports.ts';
+const CONTINUATION = 'engine/execution/typed-workflows/continuation.ts';
+const SLOTS = 'engine/execution/typed-workflows/signal-slots.ts';
+const JOINS = 'engine/patterns/typed-workflows/children.ts';
+const PATTERN = 'engine/patterns/typed-workflows/pattern.ts';
+const JOURNAL = 'engine/patterns/typed-workflows/journal.ts';
 const RUN = 'client/typed-workflows/worker/run.ts';
 const FLOW = 'client/typed-workflows/replay/flow.ts';
 
@@ -52,7 +52,7 @@ export const FAMILY_MUTANTS: readonly Mutant[] = [
     "draft.addDetails(row, { isTold: true });\n    if (isUndoRequired) draft.close(row, 'succeed');",
   ]),
   mutant('parentSucceedsBeforeChild', 2, 'a parent succeeds without making its children final', [
-    'engine/execution/durable/draft.ts',
+    'engine/execution/typed-workflows/draft.ts',
     ' && !hasOpenJoins(transaction);',
     ';',
   ]),
@@ -107,12 +107,12 @@ export const FAMILY_MUTANTS: readonly Mutant[] = [
     'true ? task.name :',
   ]),
   mutant('givenUpStepStands', 2, 'an optional step that was given up is never compensated', [
-    'engine/execution/durable/draft.ts',
+    'engine/execution/typed-workflows/draft.ts',
     "step?.status === 'failed' &&",
     "step?.status === 'failed' && !step.details?.isExhausted &&",
   ]),
   mutant('signalFillsTwoSlots', 2, 'a repeatable signal is delivered again when its request is', [
-    'engine/execution/durable/signal.ts',
+    'engine/execution/typed-workflows/signal.ts',
     'first?.branchId ?? freeSlot(draft, name, acceptsLateSignal)',
     'freeSlot(draft, name, acceptsLateSignal)',
   ]),

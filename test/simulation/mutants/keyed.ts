@@ -22,7 +22,7 @@ export const KEYED_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'doubts the call of a lost run',
     edits: [
       {
-        file: 'engine/execution/durable/step-results.ts',
+        file: 'engine/execution/typed-workflows/step-results.ts',
         replace: "keyStateOf(key).kind === 'issued'",
         by: 'event.isUnsent && key !== undefined',
       },
@@ -82,7 +82,7 @@ export const KEYED_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'a run gets no key',
     edits: [
       {
-        file: 'engine/execution/durable/keyed.ts',
+        file: 'engine/execution/typed-workflows/keyed.ts',
         replace: 'keyMayHaveExpired(key, moment, isFirstCall) ||',
         by: '',
       },
@@ -124,7 +124,7 @@ export const KEYED_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: "after a run's 422, 60000 ms",
     edits: [
       {
-        file: 'engine/execution/durable/step-results.ts',
+        file: 'engine/execution/typed-workflows/step-results.ts',
         replace: "status === 'failed' && mayFollowRollbackRetry(draft, row)",
         by: 'false',
       },

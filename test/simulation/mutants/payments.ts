@@ -61,7 +61,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     'the cluster refunds a call of a run before it knows its outcome',
     1,
     {
-      file: 'engine/patterns/durable.ts',
+      file: 'engine/patterns/typed-workflows/pattern.ts',
       replace: 'return withActionsResolvedFirst(transaction, pending, actions);',
       by: 'return actions;',
     },
@@ -71,7 +71,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     'the cluster leaves the repeat of a call to a program that is down',
     1,
     {
-      file: 'engine/patterns/durable.ts',
+      file: 'engine/patterns/typed-workflows/pattern.ts',
       replace: 'return withActionsResolvedFirst(transaction, pending, actions);',
       by: `const resolving = withActionsResolvedFirst(transaction, pending, actions);
   return resolving === actions ? actions : waiting(undefined, response);`,
@@ -82,18 +82,18 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     'a run compensates code before it knows its outcome',
     2,
     {
-      file: 'server/dtm/http/workflow-view.ts',
+      file: 'server/dtm/http/typed-workflows/workflow-view.ts',
       replace: 'const called = rowToCall(transaction, row);',
       by: 'const called = row;',
     },
     {
-      file: 'engine/execution/durable/keyed.ts',
+      file: 'engine/execution/typed-workflows/keyed.ts',
       replace: '[rowToCall(transaction, row)]',
       by: '[row]',
     },
   ),
   mutant('trustsRunsLastAttempt', 'a refused connection counts for the earlier attempts too', 25, {
-    file: 'engine/execution/durable/step-results.ts',
+    file: 'engine/execution/typed-workflows/step-results.ts',
     replace: "keyStateOf(key).kind === 'issued'",
     by: 'event.isUnsent && key !== undefined',
   }),
@@ -107,7 +107,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     'a run repeats a call after the lifetime of its key',
     2,
     {
-      file: 'engine/execution/durable/keyed.ts',
+      file: 'engine/execution/typed-workflows/keyed.ts',
       replace: 'keyMayHaveExpired(key, moment, isFirstCall) ||',
       by: '',
     },
@@ -118,7 +118,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     },
   ),
   mutant('runRenewsKey', 'the lifetime of a key starts again with each run', 10, {
-    file: 'engine/execution/durable/checkpoint.ts',
+    file: 'engine/execution/typed-workflows/checkpoint.ts',
     replace: 'draft.change(row, asPossiblySent(progress));',
     by: 'draft.change(row, asPossiblySent({ ...progress, key: { ...progress.key, sinceMs: at.timeMs } }));',
   }),
@@ -127,7 +127,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     'a workflow that succeeds refunds the card that was declined',
     1,
     {
-      file: 'engine/execution/durable/draft.ts',
+      file: 'engine/execution/typed-workflows/draft.ts',
       replace: "step?.status === 'failed' && step.key === undefined",
       by: "step?.status === 'failed'",
     },

@@ -3,7 +3,7 @@
 import type { GuardMutant } from './guards.ts';
 
 const RELEASE = 'unit/features/jobs/release.test.ts';
-const SLEEPERS = 'engine/repairs/sleepers.ts';
+const SLEEPERS = 'engine/repairs/typed-workflows/sleepers.ts';
 
 export const SLEEPER_GUARD_MUTANTS: readonly GuardMutant[] = [
   {

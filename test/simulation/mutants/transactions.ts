@@ -333,7 +333,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     knownSeed: 2,
     edits: [
       {
-        file: 'engine/patterns/workflow.ts',
+        file: 'engine/patterns/dtm-workflow.ts',
         replace: 'if (pending.inflight.has(CALLBACK_ROW)) {',
         by: 'if (pending.inflight.size > 1) {',
       },
@@ -346,7 +346,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     knownSeed: 2,
     edits: [
       {
-        file: 'engine/patterns/workflow-requests.ts',
+        file: 'engine/patterns/dtm-workflow-requests.ts',
         replace: "const postponed = postponeCallback(stored, timeMs, 'progress');",
         by: 'const postponed = stored;',
       },
@@ -359,7 +359,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     knownSeed: 13,
     edits: [
       {
-        file: 'engine/patterns/workflow-requests.ts',
+        file: 'engine/patterns/dtm-workflow-requests.ts',
         replace:
           'if (isSame && hasPayload(stored, known, payload)) return { result: success(stored) };',
         by: `if (isSame && hasPayload(stored, known, payload)) return { result: success(stored) };

@@ -2,8 +2,8 @@
 
 import type { GuardMutant } from './guards.ts';
 
-const ADMISSION = 'engine/execution/permits/admission.ts';
-const LEDGER = 'engine/execution/permits/step-limiter.ts';
+const ADMISSION = 'engine/execution/typed-workflows/permits/admission.ts';
+const LEDGER = 'engine/execution/typed-workflows/permits/step-limiter.ts';
 const MACHINE_TEST = 'unit/engine/execution/workflow-operating.test.ts';
 const RESOLUTIONS_TEST = 'unit/client/typed-workflows/resolutions.test.ts';
 
@@ -21,7 +21,7 @@ export const WORKFLOW_OPERATING_MUTANTS: readonly GuardMutant[] = [
     'dueWithoutPermit',
     "an operator's retry starts a step that has no permit",
     [MACHINE_TEST, 'a retry between a checkpoint and its response'],
-    ['server/dtm/http/start-delay-view.ts', 'Math.max(1, retryInMs)', 'retryInMs'],
+    ['server/dtm/http/typed-workflows/start-delay-view.ts', 'Math.max(1, retryInMs)', 'retryInMs'],
   ),
   mutant(
     'failoverEndsPermits',
@@ -40,7 +40,7 @@ export const WORKFLOW_OPERATING_MUTANTS: readonly GuardMutant[] = [
     'a lost run counts as an attempt of a step that was only queued',
     [MACHINE_TEST, 'no attempt of its queued step'],
     [
-      'engine/execution/durable/lost-runs.ts',
+      'engine/execution/typed-workflows/lost-runs.ts',
       'progress !== undefined && lacksPermit(progress)',
       'false',
     ],
@@ -49,13 +49,13 @@ export const WORKFLOW_OPERATING_MUTANTS: readonly GuardMutant[] = [
     'outcomeUnderLease',
     "an operator's result is appended ahead of those that a live run has seen",
     [RESOLUTIONS_TEST, 'agree on the winner of a race'],
-    ['engine/repairs/steps.ts', 'leaseHolder(stored) === undefined', 'true'],
+    ['engine/repairs/typed-workflows/steps.ts', 'leaseHolder(stored) === undefined', 'true'],
   ),
   mutant(
     'outcomeOvertakesAttempt',
     "an operator's result ends a step whose attempt is in flight",
     [RESOLUTIONS_TEST, 'an attempt in flight that brings a result'],
-    ['engine/execution/durable/resolutions.ts', 'isOpen && mayBeRunning === true', 'false'],
+    ['engine/execution/typed-workflows/resolutions.ts', 'isOpen && mayBeRunning === true', 'false'],
   ),
   mutant(
     'expiredRunFollowsOutcome',

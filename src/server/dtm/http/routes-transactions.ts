@@ -20,11 +20,11 @@ import {
   standaloneRoute,
 } from '../../http/route.ts';
 import type { TransactionRequests } from '../index.ts';
-import { readBack } from '../workflow-requests.ts';
-import { workflowRoutes } from './routes-workflows.ts';
+import { readBack } from '../typed-workflows/requests.ts';
 import { type TransactionBodyReader, UnreadableBodyError } from './transaction-body.ts';
 import { estimatedMemoryBytes, workflowText } from './transaction-text.ts';
 import type { ViewOptions } from './transaction-view.ts';
+import { workflowRoutes } from './typed-workflows/routes.ts';
 
 export interface TransactionRoutesOptions {
   readonly reader: TransactionBodyReader;

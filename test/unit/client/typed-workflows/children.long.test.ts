@@ -1,4 +1,5 @@
-// Child workflows and fan-outs (patterns/children.ts CH1 to patterns/children.ts CH3).
+// Child workflows and fan-outs (patterns/typed-workflows/children.ts CH1 to
+// patterns/typed-workflows/children.ts CH3).
 
 import { assert, describe, expect, it } from 'vitest';
 import { z } from 'zod';

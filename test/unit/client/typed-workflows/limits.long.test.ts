@@ -1,4 +1,5 @@
-// An operator's limits and pauses, for the steps that programs run (engine/execution/permits).
+// An operator's limits and pauses, for the steps that programs run
+// (engine/execution/typed-workflows/permits).
 // test/cluster/integration/client/workflow-limits.test.ts has real processes and failovers.
 
 import { describe, expect, it } from 'vitest';

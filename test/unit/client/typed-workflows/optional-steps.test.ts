@@ -1,4 +1,4 @@
-// Optional steps (patterns/durable.ts DW7), and cleanups after a rollback.
+// Optional steps (patterns/typed-workflows/pattern.ts DW7), and cleanups after a rollback.
 
 import { describe, expect, it } from 'vitest';
 import {

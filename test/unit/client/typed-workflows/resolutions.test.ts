@@ -1,4 +1,4 @@
-// An operator records the outcome of a step (engine/execution/durable/resolutions.ts).
+// An operator records the outcome of a step (engine/execution/typed-workflows/resolutions.ts).
 
 import { describe, expect, it } from 'vitest';
 import {

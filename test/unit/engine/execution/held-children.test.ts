@@ -1,8 +1,8 @@
 // The children of a restored workflow whose parent an operator has rolled back (uncertain.ts U2).
 
 import { expect, it } from 'vitest';
-import { notifyChildren } from '../../../../src/engine/execution/durable/children.ts';
 import { unparkedOnStatusChange } from '../../../../src/engine/execution/parking.ts';
+import { notifyChildren } from '../../../../src/engine/execution/typed-workflows/children.ts';
 import { isHeld, withHold } from '../../../../src/engine/execution/uncertain.ts';
 import type { Transaction, WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, DEFAULTS, Replica } from '../machine/fixtures.ts';

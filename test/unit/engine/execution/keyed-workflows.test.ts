@@ -8,7 +8,7 @@ import { createPatterns, providerRequestOf } from '../../../../src/engine/patter
 import { NO_UNCOMMITTED_PROGRESS } from '../../../../src/engine/patterns/saga-compensation.ts';
 import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { PROVIDERS_VERSION } from '../../../../src/engine/transaction/index.ts';
-import { runView } from '../../../../src/server/dtm/http/workflow-view.ts';
+import { runView } from '../../../../src/server/dtm/http/typed-workflows/workflow-view.ts';
 import { bareInput, DAY_MS, DEFAULTS, Replica } from '../machine/fixtures.ts';
 import { HOUR_MS, keyedStep, restore } from '../machine/keyed-fixtures.ts';
 import { propose } from '../repairs/operated-replica.ts';

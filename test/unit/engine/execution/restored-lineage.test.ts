@@ -15,7 +15,7 @@ import {
   revokeCopyQuarantine,
 } from '../../../../src/engine/state/index.ts';
 import { EVIDENCE_VERSION, type WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
-import { runView } from '../../../../src/server/dtm/http/workflow-view.ts';
+import { runView } from '../../../../src/server/dtm/http/typed-workflows/workflow-view.ts';
 import { DAY_MS, Replica } from '../machine/fixtures.ts';
 import { HOUR_MS, KEYED, keyedInput, keyedStep, restore } from '../machine/keyed-fixtures.ts';
 import { propose } from '../repairs/operated-replica.ts';

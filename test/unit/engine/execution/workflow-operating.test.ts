@@ -7,8 +7,8 @@ import { blockerOf } from '../../../../src/engine/descriptions/index.ts';
 import { type Summary, summaryOf, tallyOf } from '../../../../src/engine/queries/tally.ts';
 import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { detailView, exampleView } from '../../../../src/server/admin/transaction-views.ts';
-import { runView } from '../../../../src/server/dtm/http/workflow-view.ts';
-import { traceOf } from '../../../../src/server/dtm/stack-input.ts';
+import { runView } from '../../../../src/server/dtm/http/typed-workflows/workflow-view.ts';
+import { traceOf } from '../../../../src/server/dtm/typed-workflows/stack-input.ts';
 import { bareInput, DEFAULTS, Replica } from '../machine/fixtures.ts';
 
 type Step = Extract<WorkflowEvent, { type: 'step' }>;

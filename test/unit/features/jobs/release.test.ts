@@ -1,4 +1,5 @@
-// The bulk release after a restore: repairs/sleepers.ts BR1 and repairs/sleepers.ts BR2.
+// The bulk release after a restore: repairs/typed-workflows/sleepers.ts BR1 and
+// repairs/typed-workflows/sleepers.ts BR2.
 
 import { describe, expect, it } from 'vitest';
 import { REQUEST_PACE, TimeSlice } from '../../../../src/base/time-slice.ts';

@@ -4,8 +4,8 @@ import { describe, expect, it } from 'vitest';
 import { defineWorkflow } from '../../../../../src/client/index.ts';
 import { WorkflowFailedError } from '../../../../../src/client/typed-workflows/errors.ts';
 import { childStep } from '../../../../../src/client/typed-workflows/steps/children.ts';
-import { childGidOf } from '../../../../../src/server/dtm/child-gid.ts';
-import { failureView } from '../../../../../src/server/dtm/http/failure-view.ts';
+import { failureView } from '../../../../../src/server/dtm/http/typed-workflows/failure-view.ts';
+import { childGidOf } from '../../../../../src/server/dtm/typed-workflows/child-gid.ts';
 import { serve, startDevNode } from '../../node/dev-node.ts';
 
 describe('the node and the client agree', () => {

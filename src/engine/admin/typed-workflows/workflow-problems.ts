@@ -1,0 +1,38 @@
+// Takes workflows off the list of problems (execution/typed-workflows/workflow-problems.ts PV9).
+
+import { type AdminOutcome, refuse } from '../../commands/index.ts';
+import { hasProblemExpired, workflowProblemOf, writeWorkflowProblem } from '../../state/index.ts';
+import { ALL_OR_NOTHING_TIMEOUT_VERSION } from '../../transaction/index.ts';
+import { adminCommand } from '../command.ts';
+
+export const acknowledgeWorkflow = adminCommand({
+  name: 'acknowledgeWorkflow',
+  needs: 'txn:operate',
+  since: ALL_OR_NOTHING_TIMEOUT_VERSION,
+  run({ state }, { gid }: { readonly gid: string }): AdminOutcome<null> {
+    const problem = workflowProblemOf(state, gid);
+    if (problem === undefined)
+      return refuse(
+        'NO_SUCH_THING',
+        `the list of problems has no workflow ${JSON.stringify(gid)} to acknowledge`,
+      );
+    writeWorkflowProblem(state, gid, undefined);
+    const auditEvent = { action: 'txn.acknowledge', subject: gid, before: problem };
+    return { kind: 'done', result: null, auditEvent };
+  },
+});
+
+export const expireWorkflowProblems = adminCommand({
+  name: 'expireWorkflowProblems',
+  needs: 'cluster:admin',
+  since: ALL_OR_NOTHING_TIMEOUT_VERSION,
+  run({ state, timeMs }, { gids }: { readonly gids: readonly string[] }): AdminOutcome<null> {
+    for (const gid of gids) {
+      // The gid may have been reused since the leader read the entry.
+      const problem = workflowProblemOf(state, gid);
+      if (problem !== undefined && hasProblemExpired(problem, timeMs))
+        writeWorkflowProblem(state, gid, undefined);
+    }
+    return { kind: 'done', result: null };
+  },
+});

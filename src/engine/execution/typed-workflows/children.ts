@@ -1,0 +1,226 @@
+// Starts the children of a typed workflow, and notifies them of its outcome
+// (patterns/typed-workflows/children.ts). child-reports.ts has the other direction. A "join" is the
+// parent's branch row (docs/glossary.md) that stays open until the child has ended for good.
+//
+// Invariants
+//   CS1. A child is created by the command that records its step. So it starts exactly once.
+//   CS2. A gid that is taken is an error, because the parent would adopt another's transaction.
+//   CS3. A child's idempotency keys derive from its parent's, so they are the same after a restore.
+
+import { isAllowedGid } from '../../commands/index.ts';
+import {
+  CALLBACK_ROW,
+  dueJoins,
+  rollingBack,
+  scheduleExtensionsOf,
+  withReplayPlanned,
+} from '../../patterns/index.ts';
+import {
+  ALL_STEPS,
+  error,
+  isFinal,
+  keyTextOf,
+  type OperationResult,
+  type Transaction,
+  type WorkflowEvent,
+} from '../../transaction/index.ts';
+import { buildTransaction, load, type OperationContext } from '../creation.ts';
+import { forceStopped } from '../force-stop.ts';
+import { inheritedFlagsOf } from '../gid-reuse.ts';
+import { restoredStartOf } from '../keys.ts';
+import { isParked } from '../parking.ts';
+import { isHeld, mayBeUncommitted, withHold } from '../uncertain.ts';
+import { parentRollbackReason } from './ancestors.ts';
+import { WorkflowDraft } from './draft.ts';
+
+/** Bounds the nesting of child workflows, which may be recursive. */
+const DEPTH_MAX = 10;
+/** Bounds the children that one command notifies: each reads and writes its parent again. */
+const NOTIFY_BATCH_SIZE = 32;
+
+type ChildEvent = WorkflowEvent & { readonly type: 'child' };
+type Context = Pick<OperationContext, 'state' | 'table' | 'timeMs' | 'term' | 'clusterVersion'>;
+
+/**
+ * Builds the child workflows whose steps are in the parent's branch rows from `firstRow` on,
+ * without saving them. Returns an error if one is refused.
+ */
+export function newChildren(
+  context: OperationContext,
+  parent: Transaction,
+  firstRow: number,
+  events: readonly WorkflowEvent[],
+): readonly Transaction[] | OperationResult {
+  const children = new Map<string, Transaction>();
+  let draft: WorkflowDraft | undefined;
+  for (const event of events) {
+    // Nothing is recorded once a rollback has begun (checkpoint.ts CP2).
+    if (event.type === 'fail') break;
+    if (event.type !== 'child') continue;
+    draft ??= new WorkflowDraft(parent, context);
+    const row = draft.find(event.name, 'child');
+    if (row < firstRow) continue;
+    const { gid } = event.start;
+    const problem = children.has(gid) ? takenText(gid) : problemOf(context, parent, gid);
+    const child = problem === undefined ? newChild(context, parent, row, event) : error(problem);
+    if ('kind' in child)
+      return error(`step ${event.name}: ${child.kind === 'success' ? '' : child.message}`);
+    children.set(gid, child);
+  }
+  return [...children.values()];
+}
+
+function problemOf(
+  context: OperationContext,
+  parent: Transaction,
+  gid: string,
+): string | undefined {
+  const { actor } = context;
+  if (actor !== undefined && !isAllowedGid(actor, gid))
+    return `${actor.name} may only use gids that begin with ${JSON.stringify(actor.gidPrefix)}`;
+  if (depthOf(parent) >= DEPTH_MAX) return `child workflows nest at most ${DEPTH_MAX} deep`;
+  const isTaken = gid === parent.definition.gid || load(context, gid) !== undefined;
+  return isTaken ? takenText(gid) : undefined;
+}
+
+/** A taken gid is an error, or the parent would adopt an unrelated transaction (CS2). */
+function takenText(gid: string): string {
+  return `the gid ${gid} of the child belongs to another transaction`;
+}
+
+function depthOf({ state }: Transaction): number {
+  return state.lineage?.parent?.depth ?? 0;
+}
+
+function newChild(
+  context: OperationContext,
+  parent: Transaction,
+  row: number,
+  { start }: ChildEvent,
+): Transaction | OperationResult {
+  // See concurrency-keys.ts CK4.
+  if (start.options.extensions?.concurrencyKey !== undefined)
+    return error(
+      'a child cannot have a concurrency key, because it ends only with its parent, which could deadlock. It runs under the key of its root',
+    );
+  const { timeMs, aheadOfWallMs = 0 } = context;
+  const { gid, branches, options, baseIntervalMs, trace, ...limits } = parent.definition;
+  const { gidRetentionMs, scheduledMs } = scheduleExtensionsOf(parent);
+  const inherited = {
+    ...(gidRetentionMs !== undefined && { gidRetentionMs }),
+    ...(scheduledMs !== undefined && { scheduledMs }),
+  };
+  const extensions = { ...inherited, ...start.options.extensions, keySeed: keyTextOf(parent, row) };
+  const input = {
+    ...start,
+    type: 'workflow',
+    protocol: 'http',
+    steps: undefined,
+    payloads: undefined,
+    rollbackReason: undefined,
+    queryPrepared: start.queryPrepared ?? branches[CALLBACK_ROW]?.url,
+    options: { ...start.options, extensions },
+    // Its calls join the parent's trace. It has no spans of its own, as a fan-out would flood that.
+    ...(trace && { trace: { context: trace.context, anchor: undefined } }),
+  } as const;
+  const defaults = {
+    ...limits,
+    retryIntervalMs: baseIntervalMs,
+    timeoutToFailMs: 0,
+    strictResubmit: false,
+  };
+  // Skips the backlog limit of target services. It must not fail the worker's checkpoint request,
+  // which also carries the results of other steps.
+  const unrestricted = { ...context, fullTargets: undefined, actor: undefined };
+  const created = buildTransaction(unrestricted, 'typedWorkflow', input, defaults, false);
+  if ('kind' in created) return created;
+  const draft = new WorkflowDraft(created, context);
+  draft.planCallback(timeMs);
+  draft.state.lineage = {
+    ...created.state.lineage,
+    ...inheritedFlagsOf(parent, start.gid),
+    parent: { gid, branchId: branches[row]?.branchId ?? '', depth: depthOf(parent) + 1 },
+    startMs: timeMs - aheadOfWallMs,
+    restored: restoredStartOf(context.state, parent, row),
+  };
+  const { definition, state } = draft.transaction;
+  // The child inherits the identities that defined the parent's calls (`principals`), because they
+  // may have chosen its input.
+  const { principals } = options;
+  if (principals === undefined) return { definition, state };
+  return { definition: { ...definition, options: { ...definition.options, principals } }, state };
+}
+
+// ------------------------------------------------------------------------------------------------
+
+/**
+ * Notifies a bounded number of children, or ends the workflow if it is an orphaned child. Runs for
+ * an `advance` command that has changed nothing else.
+ */
+export function notifyChildren(context: Context, stored: Transaction): void {
+  const { table, timeMs } = context;
+  if (isParked(stored, timeMs)) return;
+  if (stored.state.lineage?.isOrphan === true && stored.state.status === 'prepared') {
+    table.save(stored, endedAsOrphan(context, stored));
+    return;
+  }
+  const rows = dueJoins(stored, timeMs).slice(0, NOTIFY_BATCH_SIZE);
+  if (rows.length === 0) return;
+  const draft = new WorkflowDraft(stored, context);
+  const changes: (readonly [Transaction, Transaction])[] = [];
+  for (const row of rows) {
+    const { isUndoRequired, details } = draft.progressOf(row) ?? {};
+    const child = table.load(details?.child ?? '');
+    // `isTold` records that the child has been notified.
+    draft.addDetails(row, { isTold: true });
+    // The child has ended, or an operator has discarded it.
+    if (child?.state.lineage?.parent?.gid !== stored.state.gid || isFinal(child.state.status))
+      closeUnreported(draft, row);
+    else if (child.state.status === 'prepared') {
+      const after = isUndoRequired ? cancelled(context, child) : succeeded(context, child);
+      // Close the join now. Otherwise the child's report would close it, and write the parent
+      // again.
+      if (after.state.status === 'succeed') draft.close(row, 'succeed');
+      changes.push([child, after]);
+    }
+    if (table.isBudgetSpent) break;
+  }
+  // The parent is saved first, because a child that ends changes its parent again.
+  table.save(stored, draft.transaction);
+  for (const [child, after] of changes) table.save(child, withHoldKept(child, after, timeMs));
+}
+
+/** Closes the join of a child that will send no report, so nothing is known to be undone. */
+function closeUnreported(draft: WorkflowDraft, row: number): void {
+  const gid = draft.progressOf(row)?.details?.child ?? '';
+  draft.addDetails(row, { effects: [{ gid, step: ALL_STEPS, state: 'in_doubt' }] });
+  draft.close(row, 'succeed');
+}
+
+function cancelled(context: Context, child: Transaction): Transaction {
+  const reason = parentRollbackReason(child);
+  return withReplayPlanned(child, rollingBack(child, reason, context.timeMs), context);
+}
+
+function succeeded(context: Context, child: Transaction): Transaction {
+  const draft = new WorkflowDraft(child, context);
+  draft.succeed();
+  return draft.transaction;
+}
+
+/** A child whose parent was force-stopped succeeds if it has returned, or else is stopped too. */
+function endedAsOrphan(context: Context, child: Transaction): Transaction {
+  const { hasReturned, parent } = child.state.lineage ?? {};
+  if (hasReturned === true) return succeeded(context, child);
+  return forceStopped(child, { by: `its parent ${parent?.gid}`, reason: '' }, context);
+}
+
+/**
+ * A child that is on hold after a restore stays on hold (uncertain.ts U2), unless its function had
+ * returned: then it can only follow its parent, for which an operator has decided.
+ */
+function withHoldKept(before: Transaction, after: Transaction, timeMs: number): Transaction {
+  if (!isHeld(before) || before.state.lineage?.hasReturned === true) return after;
+  if (isFinal(after.state.status)) return after;
+  return withHold(after, mayBeUncommitted(undefined, before), timeMs);
+}

@@ -1,0 +1,247 @@
+// The operations on typed workflows. A cancellation is dtm's abort
+// (patterns/typed-workflows/pattern.ts).
+//
+// A run is one execution of the workflow's function by a worker. It holds a lease on the workflow,
+// and reports its events in checkpoint requests. Steps are stored as branch rows.
+
+import type { ChangeWorkflow, StartWorkflow } from '../../commands/index.ts';
+import {
+  hasKeys,
+  isRunning,
+  leaseHolder,
+  leaseMsOf,
+  REGISTERED_ROWS_MAX,
+  type RequestOutcome,
+  standaloneCompensations,
+  withReplayPlanned,
+} from '../../patterns/index.ts';
+import {
+  type Checkpoint,
+  draftOf,
+  EVIDENCE_VERSION,
+  error,
+  FROZEN,
+  failure,
+  isFinal,
+  LONG_WORKFLOWS_VERSION,
+  type OperationResult,
+  success,
+  type Transaction,
+  unknownGid,
+  type WorkflowEvent,
+} from '../../transaction/index.ts';
+import { mustQueue } from '../concurrency-keys.ts';
+import { applyOutcome, buildTransaction, load, type OperationContext } from '../creation.ts';
+import { refusalIfRemembered, refusalIfReusedWithKey } from '../gid-reuse.ts';
+import { withAuthorRecorded } from '../principals.ts';
+import { differingWork, refusalIfOtherKey } from '../resubmit.ts';
+import { HELD_ERROR, isHeld } from '../uncertain.ts';
+import {
+  inheritedCancellationOf,
+  withOtherPivotsRespected,
+  withPivotChecked,
+} from './ancestors.ts';
+import { recordCheckpoint } from './checkpoint.ts';
+import { newChildren } from './children.ts';
+import { continueAsNew } from './continuation.ts';
+import { awaitingCallback, type LogTime } from './draft.ts';
+import { withKeysIssued } from './keyed.ts';
+import { recordSignal } from './signal.ts';
+import { signalWithStart } from './signal-with-start.ts';
+import { withTargetRulesApplied } from './target-rules.ts';
+import { checkpointAsOf } from './versions.ts';
+
+/** Clients match this text, which has the protocol's name for a typed workflow. */
+export const NOT_TYPED_WORKFLOW = 'this transaction is not a durable workflow';
+
+/** Nodes recognize the result by this text, also from a leader of another release. */
+export const RUN_NOT_STARTED =
+  'this run is queued in its schedule, and takes no signal until it starts; nothing was changed';
+
+/** Clients retry this, so a signal reaches a run that starts within their timeout. */
+const NOT_STARTED: OperationResult = {
+  kind: 'error',
+  code: 'OVERLOADED',
+  message: RUN_NOT_STARTED,
+};
+
+/**
+ * Creates the workflow, with the run's first checkpoint. If the workflow exists, the events are
+ * ignored: the run produced them without seeing the recorded steps, and the cluster resumes the
+ * workflow anyway.
+ */
+export function startTypedWorkflow(
+  context: OperationContext,
+  request: StartWorkflow,
+): OperationResult {
+  const { transaction: input, defaults, run, events, signal } = request;
+  if (signal !== undefined) return signalWithStart(context, request, signal);
+  const stored = load(context, input.gid);
+  if (stored !== undefined) {
+    const { definition } = stored;
+    const differsIn =
+      definition.kind === 'typedWorkflow' ? differingWork(input, definition) : 'trans_type';
+    if (differsIn === undefined) return refusalIfOtherKey(input, stored) ?? success(stored);
+    return failure(FROZEN.cannotPrepare(stored.state.status), differsIn);
+  }
+  const { timeMs, term } = context;
+  const { rowsMax = REGISTERED_ROWS_MAX } = defaults;
+  const created = buildTransaction(context, 'typedWorkflow', input, defaults, false);
+  if ('kind' in created) return created;
+  if (mustQueue(context.state, created)) return startQueued(context, created);
+  const { definition, state } = created;
+  const draft = draftOf(state);
+  draft.lease = { run, untilMs: timeMs + leaseMsOf(definition), term, seq: 0 };
+  const first = checkpointAsOf({ run, seq: 1, known: 1, events }, context.clusterVersion);
+  const outcome = recordCheckpoint(
+    { definition, state: draft },
+    first,
+    logTimeOf(context, rowsMax),
+  );
+  return applyWithChildrenAndContinuation(context, undefined, outcome, { run, events });
+}
+
+/** The run gets no lease, and its events are dropped. A worker is called back once the key is free. */
+function startQueued(context: OperationContext, created: Transaction): OperationResult {
+  const queued = awaitingCallback(created, context);
+  return success(context.table.save(undefined, queued, { opId: context.opId }));
+}
+
+export function changeTypedWorkflow(
+  context: OperationContext,
+  request: ChangeWorkflow,
+): OperationResult {
+  const { gid, change, rowsMax = REGISTERED_ROWS_MAX } = request;
+  const stored = load(context, gid);
+  if (stored === undefined) return resultIfAbsent(context, request);
+  if (stored.definition.kind !== 'typedWorkflow') return failure(NOT_TYPED_WORKFLOW);
+  if (isHeld(stored)) return HELD_ERROR;
+  const at = logTimeOf(context, rowsMax);
+  let outcome =
+    'checkpoint' in change
+      ? checkpointOutcome(context, stored, change.checkpoint, at)
+      : recordSignal(stored, change.signal, {
+          ...at,
+          keepsValidated: (context.clusterVersion ?? 0) >= EVIDENCE_VERSION,
+        });
+  const events = recordedEvents(change, outcome);
+  // A rollback needs a replay to find compensations that a deploy has added. The run that starts
+  // the rollback counts as that replay, unless it reports `unchecked`
+  // (patterns/typed-workflows/pattern.ts DW6).
+  const last = 'checkpoint' in change ? change.checkpoint.events.at(-1) : undefined;
+  if (last?.type === 'suspend' && last.unchecked === true && outcome.after !== undefined)
+    outcome = { ...outcome, after: withReplayPlanned(stored, outcome.after, context) };
+  // A retried request records nothing, but its response also issues idempotency keys, so their
+  // expiry must be checked again (patterns/keyed-steps.ts IK4).
+  const { run } = 'checkpoint' in change ? change.checkpoint : change.signal;
+  const isHolder =
+    run !== undefined && run === leaseHolder(stored) && !isFinal(stored.state.status);
+  if (
+    outcome.after === undefined &&
+    outcome.result.kind === 'success' &&
+    isHolder &&
+    hasKeys(stored)
+  )
+    outcome = { ...outcome, after: stored };
+  return applyWithChildrenAndContinuation(context, stored, outcome, { run, events });
+}
+
+function resultIfAbsent(
+  { state, findPlanned }: OperationContext,
+  { gid, change }: ChangeWorkflow,
+): OperationResult {
+  const planned = findPlanned?.(state, gid);
+  if (planned === undefined) return refusalIfRemembered(state, gid) ?? unknownGid(gid);
+  if (planned.definition.kind !== 'typedWorkflow') return failure(NOT_TYPED_WORKFLOW);
+  // A worker asks for the lease before it cancels. It gets none, and must not retry until the start.
+  return 'checkpoint' in change ? success(planned) : NOT_STARTED;
+}
+
+function checkpointOutcome(
+  context: OperationContext,
+  stored: Transaction,
+  sent: Checkpoint,
+  at: ReturnType<typeof logTimeOf>,
+): RequestOutcome {
+  const checkpoint = withPivotChecked(
+    context.table,
+    stored,
+    checkpointAsOf(sent, context.clusterVersion),
+  );
+  if (typeof checkpoint === 'string') return { result: error(checkpoint) };
+  const inherited = inheritedCancellationOf(context.table, stored);
+  const current = withOtherPivotsRespected(context.table, stored);
+  return withAuthorRecorded(context, stored, recordCheckpoint(current, checkpoint, at, inherited));
+}
+
+/** The events that were recorded: none for a retry, or for a request for the lease. */
+function recordedEvents(
+  change: ChangeWorkflow['change'],
+  { after }: RequestOutcome,
+): readonly WorkflowEvent[] {
+  return after !== undefined && 'checkpoint' in change && change.checkpoint.seq > 0
+    ? change.checkpoint.events
+    : [];
+}
+
+function logTimeOf(
+  context: OperationContext,
+  rowsMax: number,
+): LogTime & { readonly rowsMax: number } {
+  const { timeMs, term, aheadOfWallMs = 0, clusterVersion = 0 } = context;
+  return {
+    timeMs,
+    term,
+    rowsMax,
+    aheadOfWallMs: clusterVersion >= LONG_WORKFLOWS_VERSION ? aheadOfWallMs : 0,
+  };
+}
+
+/** Also starts the child workflows and the continue-as-new that the recorded `events` ask for. */
+function applyWithChildrenAndContinuation(
+  context: OperationContext,
+  stored: Transaction | undefined,
+  recorded: RequestOutcome,
+  { run, events }: { readonly run: string | undefined; readonly events: readonly WorkflowEvent[] },
+): OperationResult {
+  if (recorded.after === undefined) return recorded.result;
+  // A child can be refused, so this must precede `withRunnableRows`, which already writes permits
+  // under the rate and concurrency limits.
+  const firstRow = stored?.state.branches.length ?? 0;
+  const children = newChildren(context, recorded.after, firstRow, events);
+  if ('kind' in children) return children;
+  const refusal = refusalIfReusedWithKey(recorded.after, firstRow, children);
+  if (refusal !== undefined) return refusal;
+  const outcome = withRunnableRows(context, recorded, run);
+  const { after = recorded.after } = outcome;
+  const last = events.at(-1);
+  // Continue-as-new waits for due compensations that are functions, because only this run's code
+  // can execute them. The run then repeats its request.
+  const mayContinue = (): boolean =>
+    isRunning(after.state) && standaloneCompensations(after, 'rollback').length === 0;
+  if (last?.type === 'continue' && mayContinue()) {
+    // Records the requester as an author of calls although no row is added, because the calls after
+    // the continue-as-new derive from this input.
+    const { after: ended = after } = withAuthorRecorded(context, undefined, { ...outcome, after });
+    return success(continueAsNew(context, stored, ended, last.input));
+  }
+  const result = applyOutcome(context, stored, outcome);
+  for (const child of children) context.table.save(undefined, child);
+  return result;
+}
+
+/**
+ * Decides which rows the lease holder may run now. That depends on paused services, rate and
+ * concurrency limits, and idempotency keys.
+ */
+function withRunnableRows(
+  context: OperationContext,
+  outcome: RequestOutcome,
+  run: string | undefined,
+): RequestOutcome {
+  const { state, timeMs, term, behindMs = 0 } = context;
+  if (outcome.after === undefined) return outcome;
+  const paused = withTargetRulesApplied(context, outcome.after, run);
+  const after = withKeysIssued(state, paused, { timeMs, term }, behindMs);
+  return after === outcome.after ? outcome : { result: success(after), after };
+}

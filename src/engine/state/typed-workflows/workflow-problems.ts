@@ -1,0 +1,46 @@
+// The typed workflows whose timeout or abort has met a pivot, for the list of problems. They have
+// their own keys, because no index can find them among the other transactions.
+//
+//   0x18 gid    what has happened, as a JSON document
+
+import { type ReadableState, readDocument, writeDocument } from '../collections.ts';
+import { gidBytes, gidOfBytes, type KeyRange } from '../keyspace.ts';
+import type { Key, MutableState } from '../types.ts';
+
+export interface WorkflowProblem {
+  /** `overdue`: it runs on after its timeout. Otherwise, what has ended it after a pivot. */
+  readonly cause: 'overdue' | 'timeout' | 'abort';
+  readonly sinceMs: number;
+  /** The end of the workflow's retention. Undefined: the workflow is running. */
+  readonly expiresMs?: number | undefined;
+}
+
+export const WORKFLOW_PROBLEM_RANGE: KeyRange = { gte: '\x18', lt: '\x19' };
+
+const keyOf = (gid: string): Key => WORKFLOW_PROBLEM_RANGE.gte + gidBytes(gid);
+
+export function workflowProblemOf(state: ReadableState, gid: string): WorkflowProblem | undefined {
+  return readDocument(state, keyOf(gid)) as WorkflowProblem | undefined;
+}
+
+/** Undefined deletes the entry. */
+export function writeWorkflowProblem(
+  state: MutableState,
+  gid: string,
+  problem: WorkflowProblem | undefined,
+): void {
+  if (problem === undefined) state.delete(keyOf(gid));
+  else writeDocument(state, keyOf(gid), problem);
+}
+
+export function hasProblemExpired({ expiresMs }: WorkflowProblem, nowMs: number): boolean {
+  return expiresMs !== undefined && expiresMs <= nowMs;
+}
+
+/** Decodes an entry of `WORKFLOW_PROBLEM_RANGE`. */
+export function workflowProblemIn([key, bytes]: readonly [Key, Uint8Array]): WorkflowProblem & {
+  readonly gid: string;
+} {
+  const problem = readDocument({ get: () => bytes }, key) as WorkflowProblem;
+  return { gid: gidOfBytes(key.slice(WORKFLOW_PROBLEM_RANGE.gte.length)), ...problem };
+}

@@ -1,0 +1,160 @@
+// The routes of typed workflows, which dtm does not have (docs/workflow-protocol.md). A
+// run is one execution of a workflow's function by a worker, which reports its events in
+// checkpoints.
+
+import { randomUUID } from 'node:crypto';
+import { priorityOfGid } from '../../../../engine/operations/index.ts';
+import { cancellationResultOf } from '../../../../engine/patterns/index.ts';
+import type { Checkpoint, Signal, Transaction } from '../../../../engine/transaction/index.ts';
+import { type ApiResponse, replyResponse, valueResponse } from '../../../http/response.ts';
+import { type ApiRequest, overflowRoute, type Route, route } from '../../../http/route.ts';
+import { InvalidRequestError } from '../../../listener/errors.ts';
+import type { Reply } from '../../../listener/reply.ts';
+import { subcodeOfWorkflow } from '../../../listener/subcodes.ts';
+import type { InputLimits } from '../../input-limits.ts';
+import { parseJson, wrongType } from '../../json-body.ts';
+import { checkpointOf, JsonFields, signalOf } from '../../typed-workflows/input.ts';
+import type { WorkflowRequests } from '../../typed-workflows/requests.ts';
+import { checkGid, checkRunId } from '../../validation.ts';
+import type { TransactionBodyReader } from '../transaction-body.ts';
+import { estimatedMemoryBytes } from '../transaction-text.ts';
+import { historyView, progressView, runView } from './workflow-view.ts';
+
+const SIGNAL_HAS_OWN_ROUTE =
+  'send a start with a signal to signalWithStartWorkflow, because an older node would drop the signal here';
+
+export function workflowRoutes(
+  reader: TransactionBodyReader,
+  requests: WorkflowRequests,
+  hasSkippedTime = (): boolean => false,
+): readonly Route[] {
+  const { limits } = reader;
+  const bodyOf = ({ text }: ApiRequest): JsonFields => new JsonFields(parseJson(text(), limits));
+  const viewFor = (run: string | undefined, known: number) => (workflow: Transaction) =>
+    runView(workflow, run, known, hasSkippedTime());
+
+  async function start(request: ApiRequest): Promise<ApiResponse> {
+    const transaction = reader.readTransaction(request.text());
+    const body = bodyOf(request);
+    if (body.has('signal')) throw new InvalidRequestError(SIGNAL_HAS_OWN_ROUTE);
+    const raw =
+      body.has('run') || body.has('events')
+        ? checkpointOf(body, reader, transaction.gid)
+        : undefined;
+    // Once a test has skipped time on this node, a function that has read its worker's clock would
+    // compute dates in the past. None of its steps has run yet, so its checkpoint is dropped, and
+    // it starts again with the node's time.
+    const isOutdated = hasSkippedTime() && raw?.events.some(({ type }) => type === 'started');
+    const first = raw === undefined || isOutdated === true ? leaseReleasingCheckpoint() : raw;
+    const reply = await requests.start(request.coordinator, transaction, first);
+    // The response omits the input and the first branch row (the callback), which the worker has.
+    return responseOf(request, reply, viewFor(raw?.run, 1));
+  }
+
+  /** A run's events are dropped, because it has made them without seeing the signal. */
+  async function signalWithStart(request: ApiRequest): Promise<ApiResponse> {
+    const transaction = reader.readTransaction(request.text());
+    request.ticket.work(priorityOfGid(transaction.gid, request.coordinator));
+    const raw = signalIn(bodyOf(request).nested('signal'), limits);
+    const first = leaseReleasingCheckpoint();
+    const reply = await requests.start(request.coordinator, transaction, first, raw);
+    return responseOf(request, reply, viewFor(undefined, 0));
+  }
+
+  async function checkpoint(request: ApiRequest): Promise<ApiResponse> {
+    const body = bodyOf(request);
+    const gid = checkGid(body.text('gid'));
+    const raw = checkpointOf(body, reader, gid);
+    const reply = await requests.checkpoint(request.coordinator, gid, raw);
+    return responseOf(request, reply, viewFor(raw.run, raw.known));
+  }
+
+  async function signal(request: ApiRequest): Promise<ApiResponse> {
+    const body = bodyOf(request);
+    const { name, data, id } = signalIn(body, limits);
+    const run = body.has('run') ? checkRunId(body.text('run'), 'run') : undefined;
+    const workflow = body.has('workflow') ? body.text('workflow', 1_024) : undefined;
+    const gid = checkGid(body.text('gid'));
+    const knowsGenerations = body.isTrue('knows_generations') || undefined;
+    const raw = { name, data, workflow, run, id, knowsGenerations };
+    const reply = await requests.signal(request.coordinator, gid, raw);
+    return responseOf(request, reply, viewFor(run, 0));
+  }
+
+  return [
+    route('POST', 'startWorkflow', 'admission', start),
+    route('POST', 'checkpointWorkflow', 'progress', checkpoint),
+    route('POST', 'signalWorkflow', 'progress', signal),
+    overflowRoute('POST', 'signalWithStartWorkflow', signalWithStart),
+    route('POST', 'tryCancelWorkflow', 'progress', (request) =>
+      tryCancel(reader, requests, request),
+    ),
+    overflowRoute('GET', 'queryWorkflow', (request) => query(requests, request)),
+  ];
+}
+
+/** It has its own route, because an older node would ignore an option of `abort`. */
+async function tryCancel(
+  reader: TransactionBodyReader,
+  requests: WorkflowRequests,
+  request: ApiRequest,
+): Promise<ApiResponse> {
+  const { gid, rollbackReason } = reader.readTransactionRef(request.text());
+  const reply = await requests.tryCancel(request.coordinator, gid, rollbackReason);
+  return responseOf(request, reply, ({ state }) => ({
+    status: state.status,
+    cancellation: cancellationResultOf(state),
+  }));
+}
+
+async function query(requests: WorkflowRequests, request: ApiRequest): Promise<ApiResponse> {
+  const { coordinator, parameters, ticket, reserveBytes } = request;
+  const gid = checkGid(parameters.text('gid'));
+  const progressAfter = progressAfterOf(parameters.text('progress_after'));
+  if (parameters.text('history') === 'true')
+    return responseOf(request, await requests.read(coordinator, gid, ticket), historyView);
+  if (parameters.text('wait') !== 'true')
+    return responseOf(request, await requests.read(coordinator, gid, ticket), progressView);
+  let reservedBytes = 0;
+  const reserve = (workflow: Transaction): void => {
+    reservedBytes = estimatedMemoryBytes(workflow);
+    reserveBytes(reservedBytes);
+  };
+  const reply = await requests.poll(coordinator, gid, ticket, reserve, progressAfter);
+  return responseOf(
+    { reserveBytes: (bytes) => reserveBytes(Math.max(0, bytes - reservedBytes)) },
+    reply,
+    progressView,
+  );
+}
+
+function progressAfterOf(text: string): number | undefined {
+  if (/^\d{0,15}$/.test(text)) return text === '' ? undefined : Number(text);
+  throw wrongType('progress_after', 'an integer from 0', text);
+}
+
+function signalIn(fields: JsonFields, limits: InputLimits): Signal {
+  const { name, data } = signalOf(fields.text('name'), fields.text('data'), limits);
+  return { name, data, id: fields.has('id') ? fields.text('id', 1_024) : undefined };
+}
+
+/**
+ * A first checkpoint that only gives up the run's lease. The workflow then has nothing to wait for,
+ * so the cluster calls a worker back at once.
+ */
+function leaseReleasingCheckpoint(): Checkpoint {
+  const events = [{ type: 'suspend', force: false, retries: [] }] as const;
+  return { run: randomUUID(), seq: 1, known: 0, events };
+}
+
+function responseOf(
+  { reserveBytes }: Pick<ApiRequest, 'reserveBytes'>,
+  reply: Reply<Transaction>,
+  view: (workflow: Transaction) => unknown,
+): ApiResponse {
+  const success = (workflow: Transaction): ApiResponse => {
+    reserveBytes(estimatedMemoryBytes(workflow));
+    return valueResponse(view(workflow));
+  };
+  return replyResponse(reply, success, subcodeOfWorkflow);
+}

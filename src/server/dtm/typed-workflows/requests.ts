@@ -1,0 +1,210 @@
+// Handles client requests for typed workflows, which the protocol calls durable. Each responds with
+// the workflow's resulting state (docs/workflow-protocol.md). A checkpoint is a worker's request
+// that records its last results and next steps. A `Ticket` is a request's place in admission
+// control.
+
+import type { OperationRequest } from '../../../engine/commands/index.ts';
+import {
+  NOT_TYPED_WORKFLOW,
+  rememberedResult,
+  validateInput,
+} from '../../../engine/execution/index.ts';
+import type { Coordinator } from '../../../engine/operations/index.ts';
+import {
+  type Checkpoint,
+  isFinal,
+  publishedProgressOf,
+  type Signal,
+  type Transaction,
+  type TransactionDefaults,
+  type TransactionInput,
+  unknownGid,
+} from '../../../engine/transaction/index.ts';
+import type { Egress } from '../../egress/index.ts';
+import {
+  failureReply,
+  invalidReply,
+  operationReply,
+  type Reply,
+  readReply,
+  successReply,
+  unknownReply,
+} from '../../listener/reply.ts';
+import type { Ticket } from '../../listener/ticket.ts';
+import { forbiddenUrlOf, refusalIfNew } from '../allowed-urls.ts';
+import { newKeySeed } from '../provider-input.ts';
+
+interface Options {
+  readonly defaults: TransactionDefaults;
+  readonly operationTimeoutMs: number;
+  /**
+   * Generates the seed of a workflow's idempotency keys. The simulator injects a deterministic one.
+   */
+  readonly newKeySeed?: () => string;
+}
+
+export class WorkflowRequests {
+  readonly #options: Options;
+  readonly #egress: Egress;
+
+  constructor(options: Options, egress: Egress) {
+    this.#options = options;
+    this.#egress = egress;
+  }
+
+  async start(
+    coordinator: Coordinator,
+    transaction: TransactionInput,
+    first: Checkpoint,
+    signal?: Signal,
+  ): Promise<Reply<Transaction>> {
+    const { gid, type, protocol = 'http', queryPrepared } = transaction;
+    if (type !== 'workflow' || protocol !== 'http' || queryPrepared === undefined) {
+      return invalidReply(
+        'a durable workflow needs the trans_type workflow, the protocol http, and its callback URL as query_prepared',
+      );
+    }
+    const forbidden = forbiddenUrlOf(this.#egress, transaction) ?? this.#forbiddenUrlOf(first);
+    const refusal =
+      forbidden && (await refusalIfNew(coordinator, this.#egress, transaction, forbidden));
+    if (refusal) return refusal;
+    const problem = validateInput(transaction, 'typedWorkflow');
+    if (problem?.kind === 'error') return invalidReply(problem.message);
+    const { run, events } = first;
+    const { options } = transaction;
+    // The seed is stored at the start: any later step may need an idempotency key, which must be
+    // the same after a restore from a backup.
+    const extensions = {
+      ...options.extensions,
+      keySeed: (this.#options.newKeySeed ?? newKeySeed)(),
+    };
+    const { defaults } = this.#options;
+    return this.#execute(coordinator, gid, {
+      kind: 'startWorkflow',
+      transaction: { ...transaction, options: { ...options, extensions } },
+      defaults,
+      run,
+      events,
+      ...(signal && { signal }),
+    });
+  }
+
+  async checkpoint(
+    coordinator: Coordinator,
+    gid: string,
+    checkpoint: Checkpoint,
+  ): Promise<Reply<Transaction>> {
+    const forbidden = this.#forbiddenUrlOf(checkpoint);
+    if (forbidden !== undefined) return invalidReply(forbidden);
+    const { rowsMax } = this.#options.defaults;
+    const request = { kind: 'changeWorkflow', gid, change: { checkpoint }, rowsMax } as const;
+    return await this.#execute(coordinator, gid, request);
+  }
+
+  signal(coordinator: Coordinator, gid: string, signal: Signal): Promise<Reply<Transaction>> {
+    const { rowsMax } = this.#options.defaults;
+    const request = { kind: 'changeWorkflow', gid, change: { signal }, rowsMax } as const;
+    return this.#execute(coordinator, gid, request);
+  }
+
+  tryCancel(
+    coordinator: Coordinator,
+    gid: string,
+    rollbackReason: string,
+  ): Promise<Reply<Transaction>> {
+    const request = { kind: 'abort', gid, type: 'workflow', rollbackReason } as const;
+    return this.#execute(coordinator, gid, { ...request, isAllOrNothing: true });
+  }
+
+  async read(coordinator: Coordinator, gid: string, ticket: Ticket): Promise<Reply<Transaction>> {
+    ticket.work('admission');
+    return await readTypedWorkflow(coordinator, gid);
+  }
+
+  /**
+   * A long poll, which responds at the workflow's end, when its progress has a version above
+   * `progressAfter`, or after some seconds. `reserveMemory` is called with the workflow, to account
+   * for the memory that it occupies during the wait.
+   */
+  async poll(
+    coordinator: Coordinator,
+    gid: string,
+    ticket: Ticket,
+    reserveMemory: (workflow: Transaction) => void,
+    progressAfter?: number,
+  ): Promise<Reply<Transaction>> {
+    ticket.wait();
+    const { operationTimeoutMs } = this.#options;
+    const found = await ticket.withSemaphore(operationTimeoutMs, () =>
+      readTypedWorkflow(coordinator, gid),
+    );
+    if (found.kind !== 'success' || isFinal(found.value.state.status)) return found;
+    if ((publishedProgressOf(found.value)?.version ?? 0) > (progressAfter ?? Infinity))
+      return found;
+    reserveMemory(found.value);
+    const outcome = await coordinator.waitResult(gid, progressAfter);
+    return outcome.kind === 'unknown' ? found : successReply(outcome.transaction);
+  }
+
+  /**
+   * Checks URLs against the egress policy. The worker calls the steps itself, so only the URLs that
+   * the cluster calls are checked: children's callbacks, compensations, and pivots and steps with
+   * both an idempotency key and a compensation, which a rollback may repeat.
+   */
+  #forbiddenUrlOf({ events }: Checkpoint): string | undefined {
+    for (const event of events) {
+      if (event.type === 'child') {
+        const refusal = forbiddenUrlOf(this.#egress, { ...event.start, type: 'workflow' });
+        if (refusal !== undefined) return `the child of step ${event.name}: ${refusal}`;
+      }
+      if (!('compensation' in event)) continue;
+      const refusal = event.compensation && this.#egress.refusalOfUrl(event.compensation.url);
+      if (refusal !== undefined) return `the compensation of step ${event.name} ${refusal}`;
+      const isRepeated =
+        event.type === 'step' &&
+        event.provider !== undefined &&
+        (event.compensation ?? event.provider.isPivot) !== undefined;
+      const actionRefusal = isRepeated ? this.#egress.refusalOfUrl(event.url) : undefined;
+      if (actionRefusal !== undefined) return `step ${event.name} ${actionRefusal}`;
+    }
+    return undefined;
+  }
+
+  async #execute(
+    coordinator: Coordinator,
+    gid: string,
+    request: OperationRequest,
+  ): Promise<Reply<Transaction>> {
+    const outcome = await coordinator.execute(request, this.#options.operationTimeoutMs);
+    const reply = operationReply(outcome, gid);
+    return reply.kind === 'success' ? readBack(coordinator, gid) : reply;
+  }
+}
+
+async function readTypedWorkflow(
+  coordinator: Coordinator,
+  gid: string,
+): Promise<Reply<Transaction>> {
+  const outcome = await coordinator.query(gid);
+  const found = readReply(outcome);
+  if (found.kind !== 'success') return found;
+  const { value } = found;
+  if (value === undefined) {
+    // No view, because an older SDK would take a success without its result for `undefined`.
+    const result = outcome.remembered ? rememberedResult(outcome.remembered) : unknownGid(gid);
+    return operationReply({ kind: 'applied', result }, gid) as Reply<never>;
+  }
+  return value.definition.kind === 'typedWorkflow'
+    ? successReply(value)
+    : failureReply(NOT_TYPED_WORKFLOW);
+}
+
+/** The workflow after an operation on it has succeeded. */
+export async function readBack(coordinator: Coordinator, gid: string): Promise<Reply<Transaction>> {
+  const found = readReply(await coordinator.readBack(gid));
+  // The operation is recorded by now, so a failed read must not say that nothing was done.
+  if (found.kind !== 'success') return unknownReply(gid, found.message);
+  // A finished workflow may have been deleted between the operation and this read.
+  if (found.value === undefined) return unknownReply(gid, 'the workflow was forgotten meanwhile');
+  return successReply(found.value);
+}
