@@ -16,9 +16,10 @@ const RUNTIME_FRAME = /(?:^|[ (])node:/;
 const DEPENDENCY_FRAME = /[\\/]node_modules[\\/]/;
 
 /** The path of this library: its source folder, or else its bundle. */
-const CLIENT_LOCATION = /^(?:.*? \()?(.*?)(?:durable[\\/]stack-trace\.[jt]s)?:\d+:\d+\)?$/.exec(
-  framesOf(new Error('here'))[0] ?? '',
-)?.[1];
+const CLIENT_LOCATION =
+  /^(?:.*? \()?(.*?)(?:typed-workflows[\\/]worker[\\/]stack-trace\.[jt]s)?:\d+:\d+\)?$/.exec(
+    framesOf(new Error('here'))[0] ?? '',
+  )?.[1];
 
 /** Empty if what was thrown has no frames. It never throws. */
 export function traceOf(error: unknown): TraceFields {

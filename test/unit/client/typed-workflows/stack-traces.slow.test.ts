@@ -1,3 +1,4 @@
+import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { traceOf } from '../../../../src/client/typed-workflows/worker/stack-trace.ts';
 import { operatorOf } from './operator.ts';
@@ -16,6 +17,12 @@ describe('the trace of an exception', () => {
       stack: frames.map((frame) => `at ${frame}`).join('\n'),
       thrown_at: OWN,
     });
+  });
+
+  it("is not thrown at a frame in the client's source folder", () => {
+    const file = new URL('../../../../src/client/core/errors.ts', import.meta.url);
+    const error = withFrames(new Error('no'), `check (${fileURLToPath(file)}:1:2)`, OWN);
+    expect(traceOf(error).thrown_at).toBe(OWN);
   });
 
   it('has the frames of its causes, and falls back on a dependency', () => {
@@ -48,7 +55,7 @@ describe('the trace of an exception', () => {
 function decline(): never {
   throw new Error('declined');
 }
-const AT_DECLINE = /^(?:\S+\.)?decline \(.*stack-traces\.test\.ts:\d+:\d+\)$/;
+const AT_DECLINE = /^(?:\S+\.)?decline \(.*stack-traces\.slow\.test\.ts:\d+:\d+\)$/;
 
 it('is recorded for the function, for a step and for a compensation', async () => {
   const at = await world();
