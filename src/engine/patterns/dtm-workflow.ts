@@ -23,7 +23,7 @@ import {
 } from '../transaction/index.ts';
 import { CALLBACK_ROW, recordedResults, uncommittedResultsOf } from './attempts.ts';
 import { postponeCallback, registerStep } from './dtm-workflow-requests.ts';
-import { type CreationContext } from './new-transaction.ts';
+import type { CreationContext } from './new-transaction.ts';
 import { newWorkflow } from './new-workflow.ts';
 import type { NextActions, Pattern, UncommittedProgress } from './types.ts';
 import { callbackOf, validateWorkflow } from './workflow-input.ts';

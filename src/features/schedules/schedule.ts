@@ -16,7 +16,7 @@ import {
   scheduleTemplateKey,
   writeDocument,
 } from '../../engine/state/index.ts';
-import { type TransactionInput, type TransactionKind } from '../../engine/transaction/index.ts';
+import type { TransactionInput, TransactionKind } from '../../engine/transaction/index.ts';
 import { assertThat } from '../../raft/index.ts';
 import { type Gap, withSpan } from './gaps.ts';
 

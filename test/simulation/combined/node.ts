@@ -5,7 +5,7 @@ import { Registry } from 'prom-client';
 import type { Branch } from '../../../src/client/index.ts';
 import { ENDPOINTS, type EndpointName } from '../../../src/contract/index.ts';
 import { type DataDeps, Recovery } from '../../../src/engine/backup/index.ts';
-import { type AppliedEntry } from '../../../src/engine/commands/index.ts';
+import type { AppliedEntry } from '../../../src/engine/commands/index.ts';
 import { LocalReplica, type ReplicaDeps } from '../../../src/engine/replica/index.ts';
 import type { Handlers } from '../../../src/server/admin/call.ts';
 import { concurrencyKeyHandlers } from '../../../src/server/admin/concurrency-keys.ts';
