@@ -1,4 +1,4 @@
-// The import rules. They hold for types too. docs/architecture.md explains the order.
+// The import rules. They hold for types too. docs/internals/architecture.md explains the order.
 
 /** The parts of the state machine, in import order. */
 const STATE_MACHINE = [

@@ -44,7 +44,11 @@ export const BENCHMARKS: readonly Benchmark[] = [
   benchmark('new-gid', NOTHING, 'The time to find that a gid is in no history file'),
   inFolder('open-loop', PROGRAMS, 'Goodput, latency and CPU from light load to overload'),
   benchmark('overload', PROGRAMS, 'Goodput and latency at two and three times the capacity'),
-  benchmark('page', NOTHING, 'Writes the results of other benchmarks into docs/benchmarks.md'),
+  benchmark(
+    'page',
+    NOTHING,
+    'Writes the results of other benchmarks into docs/internals/benchmarks.md',
+  ),
   {
     ...benchmark('patterns', EVERYTHING, 'Every pattern over HTTP and gRPC, beside dtm on Redis'),
     file: 'compare.ts',

@@ -1,5 +1,5 @@
 // What concurrency keys cost: the rate of sagas with distinct keys against that of sagas without, and
-// their p99 beside 100,000 waiters on another key. docs/benchmarks.md has the method.
+// their p99 beside 100,000 waiters on another key. docs/internals/benchmarks.md has the method.
 
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';

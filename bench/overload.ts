@@ -1,4 +1,4 @@
-// Goodput and latency at two and three times the capacity. docs/benchmarks.md has the method.
+// Goodput and latency at two and three times the capacity. docs/internals/benchmarks.md has the method.
 //
 //   npm run bench -- overload --from 1600
 

@@ -1,4 +1,4 @@
-// Puts results into docs/benchmarks.md, each between the marks of its section, and draws the pictures
+// Puts results into docs/internals/benchmarks.md, each between the marks of its section, and draws the pictures
 // beside the page. What is not given stays as it is.
 //
 //   npm run bench -- compare --json comparison.json
@@ -21,7 +21,7 @@ const { values } = parseArgs({
     workflows: { type: 'string' },
   },
 });
-const DOCS = join(import.meta.dirname, '../docs');
+const DOCS = join(import.meta.dirname, '../docs/internals');
 const PAGE = join(DOCS, 'benchmarks.md');
 const PICTURES = 'benchmarks';
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Starts a new node and adds it to the cluster, as a voter once it has caught up. With --learner it
 # does not vote. With --waiting it is only started, so that you can add it yourself
-# (docs/operations/members.md).
+# (docs/reference/members.md).
 set -euo pipefail
 # shellcheck source=cluster/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Saves a backup of the running cluster to FILE, and verifies it. It is taken from node N, or else
-# from a ready follower. FILE appears only when it is complete (docs/operations/backup.md).
+# from a ready follower. FILE appears only when it is complete (docs/reference/backup.md).
 set -euo pipefail
 # shellcheck source=cluster/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"

@@ -1,4 +1,4 @@
-// What docs/benchmarks.md shows of a comparison: pictures, the table, and under which conditions.
+// What docs/internals/benchmarks.md shows of a comparison: pictures, the table, and under which conditions.
 
 import type { Comparison, Summary } from './comparison.ts';
 import { conditionsText, floorWarnings, renderTable, summarise, USUAL_KIND } from './comparison.ts';

@@ -1,5 +1,5 @@
 // Goodput, latency and CPU against the offered rate, from light load to overload, beside dtm.
-// docs/benchmarks.md has the method.
+// docs/internals/benchmarks.md has the method.
 //
 //   npm run bench -- open-loop
 //   npm run bench -- open-loop --systems assent --rates 6000,9000 --seconds 60 --protocol grpc

@@ -1,5 +1,5 @@
 // The production profile: slow services, TLS and tokens, distant nodes, a slow disk and a full store.
-// docs/benchmarks.md has the method, and production/options.ts the options.
+// docs/internals/benchmarks.md has the method, and production/options.ts the options.
 //
 //   npm run bench -- production
 //   npm run bench -- production --systems assent --stored 10000 --rounds 1

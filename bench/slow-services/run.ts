@@ -1,5 +1,5 @@
 // Services that are slow, fail, hang or collapse, with default settings, beside dtm on Redis.
-// docs/benchmarks.md has the method.
+// docs/internals/benchmarks.md has the method.
 //
 //   npm run bench -- slow-services
 //   npm run bench -- slow-services --scenarios crowd --protocols grpc

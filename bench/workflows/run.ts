@@ -1,4 +1,4 @@
-// The same order workflow in Assent, Restate and Temporal. docs/benchmarks.md describes the method.
+// The same order workflow in Assent, Restate and Temporal. docs/internals/benchmarks.md describes the method.
 //
 //   npm run bench -- workflows --install         only install the SDKs and build Temporal
 //   npm run bench -- workflows                   about twelve minutes after that

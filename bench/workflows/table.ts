@@ -1,4 +1,4 @@
-// The tables of docs/benchmarks.md that compare workflows. Pure.
+// The tables of docs/internals/benchmarks.md that compare workflows. Pure.
 
 import { cell, short, spreadOf } from '../lib/comparison.ts';
 import type { Driven, Load } from './driver.ts';

@@ -14,14 +14,14 @@ import (
 const resultHint = "your http/grpc result should be specified as in:"
 
 var (
-	// The codes whose outcome is none (docs/errors.md). A response without one may be a proxy's.
+	// The codes whose outcome is none (docs/reference/errors.md). A response without one may be a proxy's.
 	notDoneCodes = []string{"RECEIVE_TIMEOUT", "NO_LEADER", "OVERLOADED", "NO_SPACE", "DRAINING", "STARTING", "RECOVERING", "QUARANTINED", "READ_TIMEOUT"}
 	endedCodes   = []string{"ALREADY_SUCCEEDED", "ALREADY_ROLLED_BACK", "ALREADY_FAILED"}
 	unknownGID   = regexp.MustCompile(`(?s)^no TransGlobal with gid: .* found$`)
 	failureWord  = regexp.MustCompile(`(?:^|:?\s+)FAILURE($| \()`)
 )
 
-// errorOf interprets a response of the cluster that is not 200 (docs/protocol.md §1.2).
+// errorOf interprets a response of the cluster that is not 200 (docs/internals/protocol.md §1.2).
 func errorOf(status int, code string, body []byte) *Error {
 	var fields struct{ Message, Detail, Code, Outcome string }
 	_ = json.Unmarshal(body, &fields) // A proxy's page has none of them.

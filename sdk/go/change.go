@@ -19,7 +19,7 @@ const (
 	submit  = "submit"
 	abort   = "abort"
 
-	// dtm cannot store more in an SQL database (docs/protocol.md §12.23).
+	// dtm cannot store more in an SQL database (docs/internals/protocol.md §12.23).
 	reasonBytesMax = 1023
 )
 
@@ -50,7 +50,7 @@ func (c *Client) doForOutcome(ctx context.Context, method, route string, body an
 }
 
 // change prepares or submits. The cluster refuses the retry of a decided transaction
-// (docs/protocol.md §12.41), and a waiting submit that did not succeed at once (§5.4), so only the record
+// (docs/internals/protocol.md §12.41), and a waiting submit that did not succeed at once (§5.4), so only the record
 // tells what a refusal means.
 func (c *Client) change(ctx context.Context, change string, body txBody) error {
 	return conn{c}.WithOwnGID(ctx, func(isRemembered bool) error {

@@ -127,7 +127,7 @@ func init() {
 type Error struct {
 	// Status is the HTTP status of the last response, or 0.
 	Status int
-	// Code is from the table in docs/errors.md, such as NO_LEADER, or empty.
+	// Code is from the table in docs/reference/errors.md, such as NO_LEADER, or empty.
 	Code    string
 	Message string
 	// Transaction is the one that has the gid, if it was looked up.

@@ -140,7 +140,7 @@ func (t *Transaction) rollsBack() bool {
 	return t != nil && (t.Status == StatusAborting || t.Status == StatusFailed)
 }
 
-// docs/protocol.md §5.12.
+// docs/internals/protocol.md §5.12.
 var refusingURL = regexp.MustCompile(`^url:(\S*) return failed:`)
 
 // Refusal returns the action whose service made a saga roll back. It is nil if none has refused, as after

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// A branch's id is its parent's, followed by two digits (docs/protocol.md §5.2).
+	// A branch's id is its parent's, followed by two digits (docs/internals/protocol.md §5.2).
 	childrenMax    = 99
 	parentBytesMax = 19
 )

@@ -58,7 +58,7 @@ type TxOptions struct {
 	BranchProtocol string
 }
 
-// txBody is the body of a prepare, submit or abort (docs/protocol.md §1.3).
+// txBody is the body of a prepare, submit or abort (docs/internals/protocol.md §1.3).
 type txBody struct {
 	GID            string            `json:"gid"`
 	Type           string            `json:"trans_type"`
@@ -97,7 +97,7 @@ func newTxBody(transType, gid string, o TxOptions) (txBody, error) {
 	if o.RefuseIfHeld && o.ConcurrencyKey == "" || !utf8.ValidString(o.ConcurrencyKey) {
 		return txBody{}, usagef("the ConcurrencyKey is empty or not UTF-8")
 	}
-	// The protocol has no fields for these two (docs/protocol.md §13.1).
+	// The protocol has no fields for these two (docs/reference/extensions.md §13.1).
 	headers := map[string]string{}
 	maps.Copy(headers, o.Headers)
 	if o.ParkAfterAttempts > 0 {

@@ -1,6 +1,6 @@
 // A new gid as dtm makes one: a random UUID (version 4) in base 57, always 22 characters.
 //
-// Source: docs/protocol.md §1.4.
+// Source: docs/internals/protocol.md §1.4.
 
 import { randomUUID } from 'node:crypto';
 

@@ -1,4 +1,4 @@
-// Defines CLI commands. The parser, help, completion and docs/cli.md are generated from these.
+// Defines CLI commands. The parser, help, completion and docs/reference/cli.md are generated from these.
 
 import type { OutputName, OutputOf } from '../contract/command.ts';
 import type { Parameter, Parameters, Values } from './parameters.ts';

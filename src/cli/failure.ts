@@ -22,7 +22,7 @@ export type Exit = keyof typeof EXIT;
 export class Failure extends Error {
   override readonly name = 'Failure';
   readonly exit: Exit;
-  /** The error code: from docs/errors.md if a node responded, and otherwise from docs/cli.md. */
+  /** The error code: from docs/reference/errors.md if a node responded, and otherwise from docs/reference/cli.md. */
   readonly code: string;
   readonly hint: string | null;
 

@@ -1,4 +1,4 @@
-// The `assent` CLI (docs/cli.md): from command line to exit code.
+// The `assent` CLI (docs/reference/cli.md): from command line to exit code.
 
 import { Command, CommanderError, Option } from 'commander';
 import type { OutputOf } from '../contract/command.ts';

@@ -28,7 +28,7 @@ import {
   type TransactionType,
 } from './transactions/transaction-record.ts';
 
-/** dtm cannot store more than 1024 characters in an SQL database (docs/protocol.md §12.23). */
+/** dtm cannot store more than 1024 characters in an SQL database (docs/internals/protocol.md §12.23). */
 const REASON_CHARS_MAX = 1_023;
 const IS_SUBMITTED = /current status '(succeed|submitted)', cannot abort/;
 

@@ -1,4 +1,4 @@
-// Erases finished transactions through /v1/erasures (docs/operations/erasure.md).
+// Erases finished transactions through /v1/erasures (docs/reference/erasure.md).
 
 import type { CallOptions, Coordinator } from './coordinator/coordinator.ts';
 import { HttpCoordinator } from './coordinator/http-coordinator.ts';

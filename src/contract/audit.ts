@@ -1,4 +1,4 @@
-// The endpoint for the audit log (docs/operations/audit.md).
+// The endpoint for the audit log (docs/reference/audit.md).
 
 import { z } from 'zod';
 import { type Endpoints, limit, text } from './endpoint.ts';

@@ -1,4 +1,4 @@
-// The endpoints for one node, the members, the leader and the cluster version (docs/api.md).
+// The endpoints for one node, the members, the leader and the cluster version (docs/reference/api.md).
 //
 // Unlike the rest of /v1, their responses omit missing values instead of using null.
 

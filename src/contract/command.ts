@@ -1,4 +1,4 @@
-// The CLI's --json output, where it is not an endpoint's response (docs/cli.md).
+// The CLI's --json output, where it is not an endpoint's response (docs/reference/cli.md).
 
 import { z } from 'zod';
 import { type DeepReadonly, ENDPOINTS, type EndpointName, type ResponseOf } from './index.ts';

@@ -1,4 +1,4 @@
-// The endpoints for log levels, recent log lines and the reports of a debug bundle (docs/operations/debugging.md).
+// The endpoints for log levels, recent log lines and the reports of a debug bundle (docs/reference/debugging.md).
 
 import { z } from 'zod';
 import { type Endpoints, limit, reason } from './endpoint.ts';

@@ -1,4 +1,4 @@
-// The endpoint that checks a URL against the egress policy (docs/operations/egress.md).
+// The endpoint that checks a URL against the egress policy (docs/reference/egress.md).
 
 import { z } from 'zod';
 import { type Endpoints, text } from './endpoint.ts';

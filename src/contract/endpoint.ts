@@ -2,7 +2,7 @@
 //
 // An endpoint is named by its method and path, such as `POST /v1/jobs/{id}/stop`. Its input is one
 // flat object: path parameters, plus the body of a POST or else the query. Unless a schema says
-// otherwise, times are Unix milliseconds in cluster time (docs/glossary.md), and missing values in
+// otherwise, times are Unix milliseconds in cluster time (docs/reference/glossary.md), and missing values in
 // a response are null.
 
 import { z } from 'zod';

@@ -1,4 +1,4 @@
-// The endpoint that erases transactions (docs/operations/erasure.md).
+// The endpoint that erases transactions (docs/reference/erasure.md).
 
 import { z } from 'zod';
 import { dryRun, type Endpoints, raftIndex, reason } from './endpoint.ts';

@@ -1,5 +1,5 @@
 // The API endpoints for jobs. A job applies one operator action to all transactions that match a
-// filter (docs/operations/repair.md). The action `release` lets transactions that were restored
+// filter (docs/reference/repair.md). The action `release` lets transactions that were restored
 // from a backup continue.
 
 import { z } from 'zod';

@@ -1,5 +1,5 @@
 // The endpoints for declarative membership: an operator lists the nodes' addresses, and the leader
-// reconciles the Raft members with that list (docs/operations/members.md).
+// reconciles the Raft members with that list (docs/reference/members.md).
 
 import { z } from 'zod';
 import { leaderLoad } from './cluster.ts';

@@ -1,4 +1,4 @@
-// The endpoints for the cluster overview and the event stream (docs/api.md).
+// The endpoints for the cluster overview and the event stream (docs/reference/api.md).
 
 import { z } from 'zod';
 import { memberState } from './cluster.ts';

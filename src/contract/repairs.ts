@@ -1,6 +1,6 @@
-// The endpoints that repair one transaction (docs/operations/repair.md).
+// The endpoints that repair one transaction (docs/reference/repair.md).
 //
-// Terms: docs/glossary.md. After a restore from a backup or a recovery from a surviving node, each
+// Terms: docs/reference/glossary.md. After a restore from a backup or a recovery from a surviving node, each
 // unfinished transaction waits until an operator releases it, because the old cluster may have
 // advanced it.
 

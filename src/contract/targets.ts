@@ -1,5 +1,5 @@
-// The API endpoints for targets and their alerts (docs/operations/targets.md). Terms:
-// docs/glossary.md.
+// The API endpoints for targets and their alerts (docs/reference/targets.md). Terms:
+// docs/reference/glossary.md.
 
 import { z } from 'zod';
 import { dryRun, type Endpoints, limit, raftIndex, reason, text } from './endpoint.ts';

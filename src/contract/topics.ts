@@ -1,4 +1,4 @@
-// The endpoints for the topics of messages (docs/api.md).
+// The endpoints for the topics of messages (docs/reference/api.md).
 
 import { z } from 'zod';
 import { cursor, dryRun, type Endpoints, limit, nextCursor, reason, text } from './endpoint.ts';

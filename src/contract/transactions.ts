@@ -1,6 +1,6 @@
-// The endpoints that show transactions (docs/api.md).
+// The endpoints that show transactions (docs/reference/api.md).
 //
-// Terms: docs/glossary.md. `quarantine` is the state of a cluster restored from a backup, which
+// Terms: docs/reference/glossary.md. `quarantine` is the state of a cluster restored from a backup, which
 // calls no service until an operator releases it. `parked` means suspended, after a retry limit or
 // an internal error.
 

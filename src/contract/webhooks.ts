@@ -1,4 +1,4 @@
-// The endpoints for webhooks and their dead letters (docs/operations/webhooks.md).
+// The endpoints for webhooks and their dead letters (docs/reference/webhooks.md).
 
 import { z } from 'zod';
 import { dryRun, type Endpoints, limit, NO_INPUT, raftIndex, reason } from './endpoint.ts';

@@ -4,7 +4,7 @@
 // the ledger of every effect. Whether a bank refuses a branch is a function of the seed and the branch,
 // so that whoever asks again is told the same.
 //
-// Source: docs/protocol.md §10.1 (barrier).
+// Source: docs/internals/protocol.md §10.1 (barrier).
 
 import type { BranchCall } from '../../src/engine/targets/index.ts';
 import type { Prng } from './prng.ts';
@@ -44,7 +44,7 @@ export type BranchWork = Pick<BranchCall, 'gid' | 'branchId' | 'op' | 'payload'>
 
 export const OPENING_BALANCE = 1_000_000;
 
-/** The op whose work an op undoes (docs/protocol.md §10.1). */
+/** The op whose work an op undoes (docs/internals/protocol.md §10.1). */
 const ORIGINS: Readonly<Record<string, string>> = {
   compensate: 'action',
   rollback: 'action',

@@ -2,7 +2,7 @@
 //
 // Written from the protocol, not with the code that it judges.
 //
-// Source: docs/protocol.md §5.7 (sagas: sequential, or ordered by `orders`), §5.8, §5.9.
+// Source: docs/internals/protocol.md §5.7 (sagas: sequential, or ordered by `orders`), §5.8, §5.9.
 
 import type { Transaction } from '../../src/engine/transaction/index.ts';
 

@@ -3,7 +3,7 @@
 // Owns: requests, their repetition (P6), waits, and the count of clients that are still at work.
 // What they ask for is in the clients of each pattern.
 //
-// Source: docs/architecture.md §Promises; docs/protocol.md §3, §5.4.
+// Source: docs/internals/architecture.md §Promises; docs/internals/protocol.md §3, §5.4.
 
 import type { OperationRequest } from '../../src/engine/commands/index.ts';
 import type {

@@ -3,7 +3,7 @@
 // Owns: the checks of one transaction's record against the ledger of its effects. Every plan's movements
 // sum to zero, so a transaction that succeeded half shows in its sum, whatever its record says.
 //
-// Source: docs/architecture.md §Promises; docs/protocol.md §5.7–§5.10.
+// Source: docs/internals/architecture.md §Promises; docs/internals/protocol.md §5.7–§5.10.
 
 import type { BranchOp, Transaction } from '../../src/engine/transaction/index.ts';
 import type { LedgerEntry } from './bank.ts';

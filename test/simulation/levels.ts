@@ -1,4 +1,4 @@
-// The levels of the simulator (docs/testing.md): its own, and those of the features.
+// The levels of the simulator (docs/internals/testing.md): its own, and those of the features.
 
 import { drawDurableOptions } from './durable/scenario.ts';
 import { drawFamilyOptions } from './family/scenario.ts';

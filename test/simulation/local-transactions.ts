@@ -5,7 +5,7 @@
 // (insert-ignore of the row with the reason `rollback`); while the transaction runs its row is locked,
 // and whoever asks is told to come again.
 //
-// Source: docs/protocol.md §10.1 (check-back), §10.4.
+// Source: docs/internals/protocol.md §10.1 (check-back), §10.4.
 
 import { type Answer, type Bank, type BranchWork, FAILURE, SUCCESS } from './bank.ts';
 

@@ -3,7 +3,7 @@
 // Owns: what a message's client does and may be told. Invariant: the local transaction takes out what
 // the message delivers, so money is conserved if and only if it is delivered when that committed.
 //
-// Source: docs/protocol.md §5.8, §6, §10.4.
+// Source: docs/internals/protocol.md §5.8, §6, §10.4.
 
 import type { OperationResult, TransactionInput } from '../../src/engine/transaction/index.ts';
 import { encodeMovement } from './bank.ts';

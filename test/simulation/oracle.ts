@@ -5,7 +5,7 @@
 // It knows more than any node: it sees every node's apply, every participant's ledger, and what the
 // clients mean. What a transaction must have done when it ends is in endings.ts.
 //
-// Sources: docs/architecture.md §Promises; docs/protocol.md §5, §10.1.
+// Sources: docs/internals/architecture.md §Promises; docs/internals/protocol.md §5, §10.1.
 
 import type { AppliedEntry, TransactionChange } from '../../src/engine/commands/index.ts';
 import type { BranchCall } from '../../src/engine/targets/index.ts';

@@ -1,4 +1,4 @@
-// What must hold in every step of every run of consensus: I1 to I16 of docs/testing.md, checked from outside
+// What must hold in every step of every run of consensus: I1 to I16 of docs/internals/testing.md, checked from outside
 // the core.
 //
 // Owns: the history of the whole cluster since the run began (leaders, entries, commits,

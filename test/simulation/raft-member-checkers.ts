@@ -1,4 +1,4 @@
-// What must hold of configurations: I10 and MEMBERS of docs/testing.md, and whose majority I1 and I5 need.
+// What must hold of configurations: I10 and MEMBERS of docs/internals/testing.md, and whose majority I1 and I5 need.
 //
 // Owns: which configuration counts at each entry, and which ones are committed. It reads them from the logs
 // and counts for itself, so that a mistake in the core is not repeated here.

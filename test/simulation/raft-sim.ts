@@ -3,7 +3,7 @@
 // Owns: the life of one run: building the world, injecting faults, offering work, then the
 // liveness phase in which everything must come together again. Contains no randomness of its own.
 //
-// Sources: docs/testing.md §The simulator; TigerBeetle's safety-then-liveness phases.
+// Sources: docs/internals/testing.md §The simulator; TigerBeetle's safety-then-liveness phases.
 
 import type { Configuration } from '../../src/raft/core/index.ts';
 import { describeOptions } from './options.ts';

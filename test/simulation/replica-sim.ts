@@ -4,7 +4,7 @@
 // Owns: the life of one run, as raft-sim.ts does for the cores: faults for a while, then none, and
 // then everything accepted must end (P4) and add up.
 //
-// Source: docs/testing.md §The simulator.
+// Source: docs/internals/testing.md §The simulator.
 
 import type { AppliedEntry } from '../../src/engine/commands/index.ts';
 import { initialConfiguration } from '../../src/engine/log/identity.ts';

@@ -1,6 +1,6 @@
 // Clients of sagas: sequential, concurrent and ordered ones, prepared or not.
 //
-// Source: docs/protocol.md §5.7.
+// Source: docs/internals/protocol.md §5.7.
 
 import type { TransactionInput } from '../../src/engine/transaction/index.ts';
 import { encodeMovement } from './bank.ts';

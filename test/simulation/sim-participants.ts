@@ -8,7 +8,7 @@
 // it is in the world's hands and neither the death of the caller nor a pause stops it. Clients call
 // services too (a try, a first phase, a step): they have no lease and give up after a while.
 //
-// Source: docs/protocol.md §4 (answers), §10.4 (who calls whom).
+// Source: docs/internals/protocol.md §4 (answers), §10.4 (who calls whom).
 
 import type {
   BranchCall,
@@ -59,7 +59,7 @@ const OVERLOADS = new Map<Answer, string>([
   [TIMED_OUT, 'did not answer within its timeout'],
   [DOWN, 'answered 503; only 200 means done'],
 ]);
-/** Ops that nothing but success ends, as a message's actions (docs/protocol.md §5.7–§5.9). */
+/** Ops that nothing but success ends, as a message's actions (docs/internals/protocol.md §5.7–§5.9). */
 const MUST_SUCCEED: ReadonlySet<string> = new Set([
   'compensate',
   'confirm',

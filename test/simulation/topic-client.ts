@@ -3,7 +3,7 @@
 // Every subscription has a URL of its own, so that a change whose outcome is unknown, which may still
 // take effect much later, is no other change's business.
 //
-// Source: docs/protocol.md §6.
+// Source: docs/internals/protocol.md §6.
 
 import type { Client } from './client.ts';
 import { topicName } from './msg-client.ts';

@@ -4,7 +4,7 @@
 // Owns: when each URL was certainly subscribed and certainly gone. A change whose outcome is unknown
 // may take effect at any time: its URL is not judged any more.
 //
-// Source: docs/protocol.md §6, §12.10 (a change takes effect at once).
+// Source: docs/internals/protocol.md §6, §12.10 (a change takes effect at once).
 
 import type { Transaction } from '../../src/engine/transaction/index.ts';
 import { InvariantViolated } from './violation.ts';

@@ -1,7 +1,7 @@
 // Which status may follow which, by kind, and what a coordinator may call while it stands where it stands:
 // the tables of the protocol, written down a second time for the checkers.
 //
-// Source: docs/protocol.md §5.1, §5.9, §5.10.
+// Source: docs/internals/protocol.md §5.1, §5.9, §5.10.
 
 import type { BranchCall } from '../../src/engine/targets/index.ts';
 import type { TransactionKind, TransactionStatus } from '../../src/engine/transaction/index.ts';

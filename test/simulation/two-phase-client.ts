@@ -1,10 +1,10 @@
 // Clients of TCC and XA: they prepare, have branches tried and registered, and decide, or fall silent,
 // or change their mind too late.
 //
-// Owns: the order of a client's requests (docs/protocol.md §10.4), nested branches, and what a client may be
+// Owns: the order of a client's requests (docs/internals/protocol.md §10.4), nested branches, and what a client may be
 // told. Invariant: it submits only after every branch is ready.
 //
-// Source: docs/protocol.md §5.9, §10.1, §10.4.
+// Source: docs/internals/protocol.md §5.9, §10.1, §10.4.
 
 import type {
   OperationResult,
@@ -208,7 +208,7 @@ export class TwoPhaseClient {
     return 'refused';
   }
 
-  /** Other content under the same id is refused, and changes nothing (docs/protocol.md §12.11). */
+  /** Other content under the same id is refused, and changes nothing (docs/internals/protocol.md §12.11). */
   async #registerOther(gid: string, { branchId }: PlannedBranch, random: Prng): Promise<void> {
     const registration = { kind: 'tcc', confirm: `${URL}/other`, cancel: `${URL}/other` } as const;
     const payload = encodeMovement({ account: 0, amount: 1_000 });
@@ -267,7 +267,7 @@ export class TwoPhaseClient {
 
   // ------------------------------------------------------------------------------------- plan
 
-  /** Some branches lie within the one before: their ids continue its own (docs/protocol.md §5.2). */
+  /** Some branches lie within the one before: their ids continue its own (docs/internals/protocol.md §5.2). */
   #plan(random: Prng): readonly PlannedBranch[] {
     const moves = drawMovements(random, this.#options.accounts, this.#options.stepsMax);
     const branches: { branchId: string; payload: Uint8Array; children: PlannedBranch[] }[] = [];

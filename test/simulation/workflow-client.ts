@@ -1,10 +1,10 @@
 // Clients of workflows: they run the steps, keep each result with the coordinator, and end the workflow;
 // whoever is called back does the same from the recorded progress on.
 //
-// Owns: one run of the algorithm of docs/protocol.md §10.5. Runs of one workflow may overlap: the barrier of
+// Owns: one run of the algorithm of docs/internals/protocol.md §10.5. Runs of one workflow may overlap: the barrier of
 // the services makes a step happen once, the coordinator's first record of it stands.
 //
-// Source: docs/protocol.md §5.10, §10.5.
+// Source: docs/internals/protocol.md §5.10, §10.5.
 
 import type { BranchCall } from '../../src/engine/targets/index.ts';
 import type { OperationResult, Transaction } from '../../src/engine/transaction/index.ts';
@@ -207,7 +207,7 @@ export class WorkflowClient {
     return SUCCESS;
   }
 
-  /** Another run was first, or it has ended: an error, never a business failure (docs/protocol.md §5.10). */
+  /** Another run was first, or it has ended: an error, never a business failure (docs/internals/protocol.md §5.10). */
   #demandOther({ gid, ownWords }: Workflow, told: OperationResult, request: string): void {
     const status = this.#client.world.oracle.status(gid);
     const isTrue = told.kind === 'error' && (ownWords || status !== 'prepared');

@@ -3,7 +3,7 @@
 //
 // Owns: signs of life and leases, worked out from the committed changes alone, and callbacks under way.
 //
-// Source: docs/protocol.md §5.10, §12.8.
+// Source: docs/internals/protocol.md §5.10, §12.8.
 
 import type { Transaction } from '../../src/engine/transaction/index.ts';
 import { InvariantViolated } from './violation.ts';

@@ -5,7 +5,7 @@
 // older than what was true before. What a client of a pattern does is in its own file.
 // Every plan's movements sum to zero, so the banks' total never changes once all have ended.
 //
-// Source: docs/architecture.md §Promises; docs/protocol.md §5, §10.4.
+// Source: docs/internals/architecture.md §Promises; docs/internals/protocol.md §5, §10.4.
 
 import type { TransactionType } from '../../src/engine/transaction/index.ts';
 import { Client, type ClientWorld } from './client.ts';

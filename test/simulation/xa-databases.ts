@@ -5,7 +5,7 @@
 // to come again; an xid that the database does not know is a success, and a rollback leaves a barrier
 // row behind, so that a first phase that arrives later finds itself too late.
 //
-// Source: docs/protocol.md §10.1 (XA).
+// Source: docs/internals/protocol.md §10.1 (XA).
 
 import { type Answer, type Bank, type BranchWork, FAILURE, SUCCESS } from './bank.ts';
 import { InvariantViolated } from './violation.ts';

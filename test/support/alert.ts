@@ -1,4 +1,4 @@
-// An alert that has just opened, as docs/protocol.md §9 shows it.
+// An alert that has just opened, as docs/internals/protocol.md §9 shows it.
 
 import type { Alert } from '../../src/engine/admin/index.ts';
 

@@ -33,7 +33,7 @@ const ROUTE_METHODS: Readonly<Record<string, string>> = {
   prepareWorkflow: 'PrepareWorkflow',
 };
 
-/** What a body of the HTTP API is called and carries over gRPC (docs/protocol.md §3.2). */
+/** What a body of the HTTP API is called and carries over gRPC (docs/internals/protocol.md §3.2). */
 export function grpcCallOf(route: string, body: Body): { method: string; message: object } {
   const method = ROUTE_METHODS[route];
   if (method === undefined) throw new Error(`${route} has no method`);

@@ -7,15 +7,15 @@ import { type Block, blocksIn, ROOT } from './manual.ts';
 
 export { ROOT };
 
-/** It shows what each example prints. Relative to docs/patterns, like the other pages. */
+/** It shows what each example prints. Relative to docs/reference, like the other pages. */
 export const EXAMPLES_PAGE = '../../examples/README.md';
 
 export function pages(): readonly string[] {
-  return ['../patterns.md', '../reference/patterns.md', 'workflow.md'];
+  return ['../patterns.md', 'patterns.md', 'dtm-workflows.md'];
 }
 
 export function blocksOf(page: string): readonly Block[] {
-  return blocksIn(posix.join('docs/patterns', page));
+  return blocksIn(posix.join('docs/reference', page));
 }
 
 /** What stands between `// excerpt: NAME` and `// excerpt end`, moved to the left margin. */

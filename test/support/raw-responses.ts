@@ -1,6 +1,6 @@
 // Answers of services, byte by byte, with what Assent makes of each and what dtm does.
 //
-// dtm's column was taken with the net/http client of Go 1.26 and the table of docs/protocol.md §4.4.
+// dtm's column was taken with the net/http client of Go 1.26 and the table of docs/internals/protocol.md §4.4.
 
 import { createHash } from 'node:crypto';
 import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync } from 'node:zlib';

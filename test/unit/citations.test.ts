@@ -1,5 +1,5 @@
 // Whatever a comment, the name of a test or a page refers to can be found: files, headings and numbered
-// statements in them, and the rules that a file lists. "Citations" in docs/testing.md says how to refer.
+// statements in them, and the rules that a file lists. "Citations" in docs/internals/testing.md says how to refer.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -37,7 +37,7 @@ const UNKNOWN_TO_READERS: readonly RegExp[] = [
   /\b[Ff]indings? [A-Z]?\d/,
   /\b(?:raft|dtm) literature\b/i,
   /\bDESIGN\b/,
-  // A title that starts with a number of its own. Those of docs/protocol.md have a dot.
+  // A title that starts with a number of its own. Those of docs/internals/protocol.md have a dot.
   /^['"`](?:case \d+|S\d{2,}[a-z]?|[1-9]\d*)(?:, [\w.]+)*: /,
 ];
 
@@ -196,7 +196,12 @@ function* unknownRules(repository: Repository, path: string, text: string): Gene
     const { file, rule = '' } = groups ?? {};
     const places =
       file === undefined
-        ? ['docs/architecture.md', 'docs/testing.md', path, ...repository.sources]
+        ? [
+            'docs/internals/architecture.md',
+            'docs/internals/testing.md',
+            path,
+            ...repository.sources,
+          ]
         : [...repository.texts.keys()].filter((other) => other.endsWith(`/${file}`));
     if (!places.some((place) => repository.rulesIn(place).has(rule))) {
       yield [index, `${rule} is not listed`];
@@ -224,8 +229,8 @@ describe('references', () => {
     expect(problems).toEqual([]);
   });
 
-  it('from names of tests to numbered statements are to those of docs/protocol.md', () => {
-    const { numbers } = thisRepository().placesIn('docs/protocol.md');
+  it('from names of tests to numbered statements are to those of docs/internals/protocol.md', () => {
+    const { numbers } = thisRepository().placesIn('docs/internals/protocol.md');
     const statements = [...numbers].filter((number) => /^(?:5\.\d+|11|12)\.\d+$/.test(number));
     expect(statements).toEqual([...STATEMENTS.keys()]);
   });
@@ -233,17 +238,17 @@ describe('references', () => {
 
 describe('a reference', () => {
   const pages: readonly (readonly [string, string])[] = [
-    ['docs/protocol.md', '# Protocol\n\n## 1. HTTP\n\n- **1.2.3** A statement.\n'],
-    ['docs/architecture.md', '## 5. Storage\n\n| P1 | Nothing gets lost. |\n'],
+    ['docs/internals/protocol.md', '# Protocol\n\n## 1. HTTP\n\n- **1.2.3** A statement.\n'],
+    ['docs/internals/architecture.md', '## 5. Storage\n\n| P1 | Nothing gets lost. |\n'],
     ['src/log.ts', '// The log.\n//\n//   W2. Nothing is written twice.\n'],
   ];
   const problemsOf = (text: string, path = 'src/here.ts') =>
     problemsIn(new Repository(new Map([...pages, [path, text]])), path);
 
   it.each([
-    '// As in docs/protocol.md §1 and §1.2.3, and in docs/architecture.md §Storage.',
-    '// As in docs/protocol.md\n// §1.2.3.',
-    '// As in docs/architecture.md §Storage, docs/protocol.md §1.',
+    '// As in docs/internals/protocol.md §1 and §1.2.3, and in docs/internals/architecture.md §Storage.',
+    '// As in docs/internals/protocol.md\n// §1.2.3.',
+    '// As in docs/internals/architecture.md §Storage, docs/internals/protocol.md §1.',
     '// Raft paper §5.4.2; thesis §6.4; RFC 9113 §6.5.2.',
     "  it('5.4.1, 12.3: holds', () => {",
     '// P1 holds, and W2, which is log.ts W2.',
@@ -254,9 +259,12 @@ describe('a reference', () => {
   });
 
   it.each([
-    ['// See docs/protocol.md §9.', '1 docs/protocol.md has no §9'],
-    ['// See docs/protocol.md §1.2.4.', '1 docs/protocol.md has no §1.2.4'],
-    ['\n// First,\n// docs/architecture.md §Testing.', '3 docs/architecture.md has no §Testing.'],
+    ['// See docs/internals/protocol.md §9.', '1 docs/internals/protocol.md has no §9'],
+    ['// See docs/internals/protocol.md §1.2.4.', '1 docs/internals/protocol.md has no §1.2.4'],
+    [
+      '\n// First,\n// docs/internals/architecture.md §Testing.',
+      '3 docs/internals/architecture.md has no §Testing.',
+    ],
     ['f(); // See §5.', '1 §5: of which document?'],
     ['/** See other.ts. */', '1 there is no file other.ts'],
     ['// By W4.', '1 W4 is not listed'],

@@ -6,7 +6,8 @@ import { expect, it } from 'vitest';
 import { ROOT } from '../support/pattern-pages.ts';
 
 /** These are for contributors, or say how a result was measured. */
-const OF_THE_SOURCE = /^docs\/(?:architecture|testing|benchmarks|roadmap|interop)\.md$/;
+const OF_THE_SOURCE =
+  /^docs\/(?:internals\/(?:architecture|testing|benchmarks|roadmap)|reference\/dtm)\.md$/;
 const PAGES = readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' })
   .map((path) => `docs/${path}`)
   .filter((path) => path.endsWith('.md') && !OF_THE_SOURCE.test(path));

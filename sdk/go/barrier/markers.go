@@ -1,6 +1,6 @@
 package barrier
 
-// The rows that record a pending refusal: its marker, its message and its release (docs/protocol.md §10.1).
+// The rows that record a pending refusal: its marker, its message and its release (docs/internals/protocol.md §10.1).
 
 import (
 	"context"

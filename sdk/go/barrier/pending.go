@@ -2,7 +2,7 @@ package barrier
 
 // A refusal is pending from before a function sees it until the end of a request releases it. Meanwhile the
 // function may be paying in another way, which leaves no row, or may have crashed there. So a repeat is
-// refused too (docs/protocol.md §10.1).
+// refused too (docs/internals/protocol.md §10.1).
 //
 // The marker is a row with an id of its own, so no other barrier takes it for a duplicate of the call. A call
 // whose refusal is not stored at once inserts that row too, so the unique index decides between the two.

@@ -9,7 +9,7 @@ import (
 	"assent.example/assent/internal/core"
 )
 
-// The reasons in the rows of a stored refusal (docs/protocol.md §10.1).
+// The reasons in the rows of a stored refusal (docs/internals/protocol.md §10.1).
 const (
 	reasonRefused       = "refused"
 	reasonActionRefused = "action-refused"

@@ -37,7 +37,7 @@ var (
 	errEnded   = errors.New("the transaction ended before the function returned")
 )
 
-// A row is unique but for its type and its reason, which is the op that inserted it (docs/protocol.md §10.1).
+// A row is unique but for its type and its reason, which is the op that inserted it (docs/internals/protocol.md §10.1).
 type row struct{ transType, gid, branchID, op, barrierID, reason string }
 
 func (r row) origin() (row, bool) {

@@ -1,5 +1,5 @@
 // assent raft and assent upgrade: the replicated log, its leader, and the cluster version
-// (docs/glossary.md).
+// (docs/reference/glossary.md).
 
 import { reportsOf } from '../cluster.ts';
 import { command } from '../definition.ts';

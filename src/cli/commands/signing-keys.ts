@@ -1,4 +1,4 @@
-// assent signing-key: the keys that sign calls (docs/operations/credentials.md). No node is contacted.
+// assent signing-key: the keys that sign calls (docs/reference/credentials.md). No node is contacted.
 
 import { join } from 'node:path';
 import type { OutputOf } from '../../contract/command.ts';

@@ -1,4 +1,4 @@
-// assent target and assent alert. Terms: docs/glossary.md. A call is "held" while its target is
+// assent target and assent alert. Terms: docs/reference/glossary.md. A call is "held" while its target is
 // paused, down, or at a rate or concurrency limit.
 
 import type { ResponseOf } from '../../contract/index.ts';

@@ -1,5 +1,5 @@
 // dtm's store on Redis, for a migration. PREFIX_g_GID is a transaction, _b_GID its branch rows
-// (docs/glossary.md), _s_GID a copy of its status, and _u dtm's retry schedule.
+// (docs/reference/glossary.md), _s_GID a copy of its status, and _u dtm's retry schedule.
 //
 // Fencing gives a transaction a status that makes dtm leave it alone (store.ts), and moves its gid
 // from the schedule into the set _moving. The key _assent holds the marker that pairs this store

@@ -107,7 +107,7 @@ export function fieldsOf(json: string): Fields {
 }
 
 /**
- * Adds the branch rows (docs/glossary.md) to a transaction's header. Both rows of a branch have the
+ * Adds the branch rows (docs/reference/glossary.md) to a transaction's header. Both rows of a branch have the
  * same payload, so it is included once.
  */
 export function withRows(

@@ -1,5 +1,5 @@
 // What a barrier and the cluster tell each other, so that a lost record is not taken for a call that
-// never came (docs/protocol.md §10.7). Pure.
+// never came (docs/internals/protocol.md §10.7). Pure.
 
 /** The response header that lists the barrier calls which are on record. */
 export const RECEIPT_HEADER = 'assent-barrier';

@@ -1,6 +1,6 @@
 // The rows that record a pending refusal (pending.ts): its marker, its message and its release.
 //
-// Source: docs/protocol.md §10.1.
+// Source: docs/internals/protocol.md §10.1.
 
 import { randomBytes } from 'node:crypto';
 import { type BarrierRow, noteOf, type RefusalOutcome } from './rules.ts';

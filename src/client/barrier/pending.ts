@@ -11,7 +11,7 @@
 //   BM3. Once a request has declared a fallback, a repeat that misses it cannot refuse.
 //   BM4. Nor can one that has declared it too, while another request may still be in it.
 //
-// Source: docs/protocol.md §10.1.
+// Source: docs/internals/protocol.md §10.1.
 
 import { FailureError, messageOf, OngoingError } from '../core/errors.ts';
 import {

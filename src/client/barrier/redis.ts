@@ -11,7 +11,7 @@
 // before it checks the amount, so the retry of a withdrawal that emptied the account is not a
 // failure.
 //
-// Source: docs/protocol.md §10.2.
+// Source: docs/internals/protocol.md §10.2.
 
 import type { Branch } from '../branches/branch.ts';
 import { FailureError, messageOf, UsageError } from '../core/errors.ts';

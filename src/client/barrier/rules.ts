@@ -5,7 +5,7 @@
 // undoes (its `origin`). The first insert wins: a compensation that finds no action has nothing to
 // undo and blocks the late action, and a duplicate finds its own row.
 //
-// Source: docs/protocol.md §10.1.
+// Source: docs/internals/protocol.md §10.1.
 
 import type { Branch } from '../branches/branch.ts';
 import { CommitUnknownError, DuplicateError, FailureError, UsageError } from '../core/errors.ts';

@@ -3,7 +3,7 @@
 // Invariant: ids are compared bytewise. A case-insensitive collation would take one transaction for
 // a duplicate of another.
 //
-// Source: docs/protocol.md §10.1.
+// Source: docs/internals/protocol.md §10.1.
 
 import { UsageError } from '../core/errors.ts';
 import type { BarrierRow } from './rules.ts';

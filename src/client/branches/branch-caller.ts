@@ -1,7 +1,7 @@
 // Branch calls that the initiating application makes itself: TCC tries, XA actions, workflow steps,
 // and the check-back, which asks whether a message's local transaction has committed.
 //
-// Source: docs/protocol.md §10.4 (parameters), §3.4 (metadata), §4.1 (which protocol).
+// Source: docs/internals/protocol.md §10.4 (parameters), §3.4 (metadata), §4.1 (which protocol).
 
 import { NO_RECEIPT } from '../../shared/responses/step-response.ts';
 import { isSameRoute } from '../../shared/signature/token.ts';
@@ -122,7 +122,7 @@ export class BranchCaller {
    * fires, and a BranchError for any other unknown outcome.
    */
   async call(call: BranchCall): Promise<BranchReply> {
-    // An empty URL is a success without a call (docs/protocol.md §4.1).
+    // An empty URL is a success without a call (docs/internals/protocol.md §4.1).
     if (call.url === '') return new BranchReply(new Uint8Array());
     const controller = new AbortController();
     const stop = () => controller.abort(call.signal?.reason);

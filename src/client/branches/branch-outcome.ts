@@ -1,6 +1,6 @@
 // Classifies a branch's response. Pure.
 //
-// Source: docs/protocol.md §4.4, and §10.5 for workflow steps.
+// Source: docs/internals/protocol.md §4.4, and §10.5 for workflow steps.
 
 import { dtmResultInError } from '../../shared/responses/gateway-pages.ts';
 import type { GrpcResponse } from '../coordinator/grpc-channels.ts';

@@ -2,7 +2,7 @@
 //
 // Invariant: only the HTTP body of a failure or of an ongoing response contains FAILURE or ONGOING.
 // As in dtm, the coordinator treats these keywords in a body as the call's outcome
-// (docs/protocol.md §4.4).
+// (docs/internals/protocol.md §4.4).
 
 import { RECEIPT_HEADER, receiptOf } from '../barrier/evidence.ts';
 import { GrpcStatus } from '../coordinator/grpc-status.ts';

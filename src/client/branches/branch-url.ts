@@ -1,4 +1,4 @@
-// The two forms of a branch's URL (docs/protocol.md §4.1).
+// The two forms of a branch's URL (docs/internals/protocol.md §4.1).
 
 import { UsageError } from '../core/errors.ts';
 

@@ -1,6 +1,6 @@
 // Parses which transaction branch an incoming call is for. Pure.
 //
-// Source: docs/protocol.md §4.2 and §10.4 (query parameters), §3.4 (metadata).
+// Source: docs/internals/protocol.md §4.2 and §10.4 (query parameters), §3.4 (metadata).
 
 import { type BarrierHints, hintsFrom, NO_HINTS } from '../barrier/evidence.ts';
 import { checkString } from '../core/arguments.ts';
@@ -108,7 +108,7 @@ export class Branch {
 
   /**
    * The work of `doAndSubmit` leaves no row of this branch. With a receipt, a barrier in the
-   * compensation fails instead of skipping it (docs/protocol.md §10.7).
+   * compensation fails instead of skipping it (docs/internals/protocol.md §10.7).
    */
   #reportMessage(): void {
     this.calls.checkAtEnd((failure) => {

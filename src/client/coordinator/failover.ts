@@ -1,8 +1,8 @@
 // Failover: if an endpoint does not respond, the same request goes to the next one. A response
-// about the transaction is never retried (docs/protocol.md §1.2).
+// about the transaction is never retried (docs/internals/protocol.md §1.2).
 //
 // Invariant: once an attempt may have taken effect, no later attempt can prove that the request did
-// not, so its outcome stays unknown (docs/architecture.md §Consensus, "Outcomes").
+// not, so its outcome stays unknown (docs/internals/architecture.md §Consensus, "Outcomes").
 
 import { type Clock, pause } from '../core/clock.ts';
 import { CancelledError, type Outcome, UnavailableError, UsageError } from '../core/errors.ts';

@@ -1,6 +1,6 @@
 // The client of the coordinator's gRPC service dtmgimp.Dtm, with failover between endpoints.
 //
-// Source: docs/protocol.md §3. Status codes: §3.3 and docs/errors.md.
+// Source: docs/internals/protocol.md §3. Status codes: §3.3 and docs/reference/errors.md.
 
 import {
   CoordinatorError,
@@ -64,7 +64,7 @@ const NO_EFFECT_STATUSES: ReadonlySet<number> = new Set([
   GrpcStatus.unauthenticated,
 ]);
 
-/** Error codes with an unknown outcome (docs/errors.md). */
+/** Error codes with an unknown outcome (docs/reference/errors.md). */
 const OUTCOME_UNKNOWN: ReadonlySet<string> = new Set(['OUTCOME_UNKNOWN', 'INTERNAL']);
 /** grpc-js's messages for a call that was never sent. */
 const NOT_SENT =
@@ -81,7 +81,7 @@ type Refusal = Exclude<GrpcResponse, { readonly kind: 'ok' }>;
 /**
  * Whether a failed request may have taken effect. UNAVAILABLE without an Assent error code may
  * follow a request that was sent. With `wait_result`, a rejection proves nothing either:
- * dtm forwards a branch's status while the transaction continues (docs/protocol.md §3.3).
+ * dtm forwards a branch's status while the transaction continues (docs/internals/protocol.md §3.3).
  */
 function outcomeOf({ code, details, assentCode }: Refusal, waitsForResult: boolean): Outcome {
   if (assentCode !== undefined) return OUTCOME_UNKNOWN.has(assentCode) ? 'unknown' : 'none';

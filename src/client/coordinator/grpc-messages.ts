@@ -1,7 +1,7 @@
 // Encodes and decodes the protobuf messages of dtm's gRPC services, dtmgimp.Dtm and
 // workflow.Workflow. Pure.
 //
-// Source: docs/protocol.md §3.2 (field numbers), §3.5.
+// Source: docs/internals/protocol.md §3.2 (field numbers), §3.5.
 
 import {
   type BranchRegistration,

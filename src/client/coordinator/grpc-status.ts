@@ -1,6 +1,6 @@
 // The gRPC status codes that the protocol uses.
 //
-// Source: the gRPC specification of status codes; docs/protocol.md §3.3, §4.4.
+// Source: the gRPC specification of status codes; docs/internals/protocol.md §3.3, §4.4.
 
 export const GrpcStatus = {
   ok: 0,

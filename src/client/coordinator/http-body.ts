@@ -1,6 +1,6 @@
 // The JSON bodies of dtm's HTTP routes. Pure.
 //
-// Source: docs/protocol.md §1.3, §1.4.
+// Source: docs/internals/protocol.md §1.3, §1.4.
 
 import { payloadText } from '../core/payload.ts';
 import {

@@ -1,6 +1,6 @@
 // The client of the coordinator's HTTP API (dtm's routes), with failover between endpoints.
 //
-// Source: docs/protocol.md §1.
+// Source: docs/internals/protocol.md §1.
 
 import { Agent } from 'node:https';
 import type { SecureContext } from 'node:tls';

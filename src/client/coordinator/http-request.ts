@@ -47,7 +47,7 @@ const RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
 
 /**
  * Parses a service's response as leniently as the cluster does: folded headers, bare LF and large
- * header sections (docs/protocol.md §4.4).
+ * header sections (docs/internals/protocol.md §4.4).
  */
 const LENIENT_PARSING = { insecureHTTPParser: true, maxHeaderSize: 10 * 1024 * 1024 };
 

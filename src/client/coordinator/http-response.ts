@@ -1,6 +1,6 @@
 // Interprets the coordinator's HTTP responses. Pure.
 //
-// Source: docs/protocol.md §1.2, and docs/errors.md for what is retryable.
+// Source: docs/internals/protocol.md §1.2, and docs/reference/errors.md for what is retryable.
 
 import type { Echo } from '../../shared/credentials/redaction.ts';
 import {
@@ -67,7 +67,7 @@ export function rawPartsOf(
 /** dtm's prefix for a branch's response or error. */
 const RESULT_HINT = 'your http/grpc result should be specified as in:';
 
-/** By the `code` of the response (docs/errors.md). */
+/** By the `code` of the response (docs/reference/errors.md). */
 const ENDINGS: ReadonlyMap<unknown, AlreadyEndedError['ending']> = new Map([
   ['ALREADY_SUCCEEDED', 'succeeded'],
   ['ALREADY_ROLLED_BACK', 'rolled-back'],
@@ -78,7 +78,7 @@ const ENDINGS: ReadonlyMap<unknown, AlreadyEndedError['ending']> = new Map([
 const INVALID_STATUSES: ReadonlySet<number> = new Set([400, 413, 431]);
 
 /**
- * Error codes with the outcome `none` (docs/errors.md). Older nodes send them only in the body,
+ * Error codes with the outcome `none` (docs/reference/errors.md). Older nodes send them only in the body,
  * where a proxy's response may have its own `code`.
  */
 const NO_EFFECT_CODES: ReadonlySet<unknown> = new Set([
@@ -146,7 +146,7 @@ function retryableOutcome(status: number, code: unknown): Outcome | undefined {
  */
 export function successText(response: HttpResponse, request: string, earlier: Outcome): string {
   const { status, text } = response;
-  // dtm's clients treat a 200 that contains FAILURE as an error (docs/protocol.md §1.2).
+  // dtm's clients treat a 200 that contains FAILURE as an error (docs/internals/protocol.md §1.2).
   if (status === 200 && !text.includes('FAILURE')) return text;
   const json = jsonOf(text);
   const message = messageOf(json, response, request);

@@ -1,6 +1,6 @@
 // Interprets the coordinator's rejection of a prepare, submit or abort. Pure.
 //
-// dtm rejects the retry of a decided transaction (docs/protocol.md §12.41), and a submit with
+// dtm rejects the retry of a decided transaction (docs/internals/protocol.md §12.41), and a submit with
 // `wait_result` that did not succeed in its first attempt (§5.4). In both cases the transaction may
 // still succeed, or already have.
 //

@@ -1,7 +1,7 @@
 // Checks whether a request describes the transaction that the coordinator has stored under its gid.
 // Both use the same field names. Pure.
 //
-// Source: docs/protocol.md §1.3, §1.5. An absent, empty, zero or false field is unspecified, as in
+// Source: docs/internals/protocol.md §1.3, §1.5. An absent, empty, zero or false field is unspecified, as in
 // src/engine/execution/resubmit.ts.
 
 import { isJsonObject, type JsonObject } from '../core/realms.ts';

@@ -1,6 +1,6 @@
 // Parses the HTTP response of prepareWorkflow. Pure.
 //
-// Source: docs/protocol.md §1.4 (the Go client reads these fields alone, and ignores all others).
+// Source: docs/internals/protocol.md §1.4 (the Go client reads these fields alone, and ignores all others).
 
 import { statedOutcome } from '../core/errors.ts';
 import type { WorkflowProgress, WorkflowRecord } from './coordinator.ts';

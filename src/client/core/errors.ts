@@ -197,7 +197,7 @@ export class OngoingError extends DtmError {
 
 /**
  * The transaction's state forbids the request, or a submit with `wait_result` did not succeed. With
- * the outcome `unknown`, the transaction may still succeed (docs/protocol.md §5.4).
+ * the outcome `unknown`, the transaction may still succeed (docs/internals/protocol.md §5.4).
  */
 export class RefusedError extends DtmError {
   override readonly name = 'RefusedError';
@@ -375,7 +375,7 @@ export class UsageError extends DtmError {
   }
 }
 
-/** Strips dtm's trailing FAILURE or ONGOING (docs/protocol.md §5.12) for an error message. */
+/** Strips dtm's trailing FAILURE or ONGOING (docs/internals/protocol.md §5.12) for an error message. */
 function withoutSuffix(text: string, suffix: string): string {
   const bare = suffix.trim();
   if (text === bare) return '';

@@ -1,6 +1,6 @@
 // Global ids and branch ids.
 //
-// Source: docs/protocol.md §1.4 (newGid) and §5.2 (branch ids).
+// Source: docs/internals/protocol.md §1.4 (newGid) and §5.2 (branch ids).
 
 import { createHash, randomUUID } from 'node:crypto';
 import { UsageError } from './errors.ts';

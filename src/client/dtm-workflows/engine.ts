@@ -2,7 +2,7 @@
 // by the application, and resumed by the coordinator's callback. A run is one execution of a
 // workflow's function.
 //
-// Source: docs/protocol.md §10.5, §5.10, §3.5 (the callback over gRPC).
+// Source: docs/internals/protocol.md §10.5, §5.10, §3.5 (the callback over gRPC).
 
 import { randomUUID } from 'node:crypto';
 import {

@@ -1,5 +1,5 @@
 // The lease that lets one run (one execution of the workflow function) work on a workflow, and the
-// heartbeats that renew it (docs/protocol.md §5.10).
+// heartbeats that renew it (docs/internals/protocol.md §5.10).
 //
 // If the coordinator grants no leases, the heartbeat is a prepareWorkflow request, which makes
 // Assent postpone the callback that would resume the workflow. There is no fencing then.

@@ -1,6 +1,6 @@
 // The recorded steps of a dtm-style workflow: their encoding, and their index for replay. Pure.
 //
-// Source: docs/protocol.md §10.5. Steps are indexed by `<branch_id>-<op>`. A failed step's bytes
+// Source: docs/internals/protocol.md §10.5. Steps are indexed by `<branch_id>-<op>`. A failed step's bytes
 // are its reason: the HTTP body, the gRPC error as Go prints it, or a local step's message.
 
 import type { WorkflowProgress } from '../coordinator/coordinator.ts';

@@ -5,7 +5,7 @@
 // workflow, a run takes no further step and does not finish the workflow, even if its function
 // catches the error.
 //
-// Source: docs/protocol.md §10.5.
+// Source: docs/internals/protocol.md §10.5.
 
 import { setMaxListeners } from 'node:events';
 import { setImmediate } from 'node:timers/promises';

@@ -1,6 +1,6 @@
 // Two-phase message: a local transaction and the calls that must follow if, and only if, it committed.
 //
-// Source: docs/protocol.md §10.4, §5.8.
+// Source: docs/internals/protocol.md §10.4, §5.8.
 
 import { Branch } from '../branches/branch.ts';
 import {

@@ -1,6 +1,6 @@
 // Saga: steps with compensations, sent in one request.
 //
-// Source: docs/protocol.md §10.4, §5.7; `orders` and `concurrent` travel in custom_data (§1.3).
+// Source: docs/internals/protocol.md §10.4, §5.7; `orders` and `concurrent` travel in custom_data (§1.3).
 
 import {
   type Context,

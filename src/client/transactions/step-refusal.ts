@@ -16,7 +16,7 @@ export interface StepRefusal {
   readonly body: string;
 }
 
-/** The form of a rollback reason (docs/protocol.md §5.12). */
+/** The form of a rollback reason (docs/internals/protocol.md §5.12). */
 const REASON =
   /^(?:current status '\w+', cannot \w+\. (?:effects remain\. )?)?url:(\S*) return failed: ?(.*?)(?: FAILURE)?$/s;
 

@@ -1,7 +1,7 @@
 // The handles with which the initiator of a TCC or an XA transaction calls its branches. The
 // coordinator then confirms or cancels all of them. An XA branch is registered by its service.
 //
-// Source: docs/protocol.md §10.4, §10.1, §5.2 (nested branches register under their parent's id).
+// Source: docs/internals/protocol.md §10.4, §10.1, §5.2 (nested branches register under their parent's id).
 
 import type { BranchReply } from '../branches/branch-caller.ts';
 import type { BranchContext, Context, TransactionSpec } from '../context.ts';

@@ -1,6 +1,6 @@
 // The transaction record that `query` returns. Pure.
 //
-// Source: docs/protocol.md §1.5.
+// Source: docs/internals/protocol.md §1.5.
 
 import { isJsonObject, type JsonObject } from '../core/realms.ts';
 

@@ -1,6 +1,6 @@
 // A transaction as the application describes it, independent of the transport. Pure.
 //
-// Source: docs/protocol.md §1.3 (fields), §5.3 (options).
+// Source: docs/internals/protocol.md §1.3 (fields), §5.3 (options).
 
 import { jsonOf } from '../coordinator/http-response.ts';
 import { checkString } from '../core/arguments.ts';
@@ -126,7 +126,7 @@ export function concurrencyOptionsOf(options: ConcurrencyOptions): ConcurrencyOp
 }
 
 /**
- * The branch headers of a request, with `fields` in Assent-Options (docs/protocol.md §13.5). The gid
+ * The branch headers of a request, with `fields` in Assent-Options (docs/reference/extensions.md §13.5). The gid
  * retention, the concurrency key and `requireReceipt` always travel there, because an older node
  * then rejects them instead of ignoring them.
  */
@@ -190,7 +190,7 @@ export function remembered(request: TransactionRequest, isRemembered: boolean): 
 export function checkGid(gid: string): string {
   checkString(gid, 'gid', 'a non-empty string');
   if (gid === '') throw new UsageError('the gid is empty');
-  // The coordinator strips these characters over HTTP (docs/protocol.md §1.1), so the client would
+  // The coordinator strips these characters over HTTP (docs/internals/protocol.md §1.1), so the client would
   // not find its transaction.
   if (/[\n\r;]/.test(gid)) throw new UsageError('a gid must not contain line breaks or semicolons');
   return gid;

@@ -1,6 +1,6 @@
 // The participant's side of an XA transaction.
 //
-// Source: docs/protocol.md §10.1, §10.4.
+// Source: docs/internals/protocol.md §10.1, §10.4.
 
 import type { Branch } from '../branches/branch.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';

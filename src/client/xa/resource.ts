@@ -1,7 +1,7 @@
 // A database's role in XA: prepare now, and commit or roll back on the coordinator's call, possibly
 // in another process.
 //
-// Source: docs/protocol.md §10.1.
+// Source: docs/internals/protocol.md §10.1.
 
 import { XaOutcomeError } from '../core/errors.ts';
 

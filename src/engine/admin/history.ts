@@ -1,4 +1,4 @@
-// The admin commands of the history (docs/glossary.md). They raise its watermark, the time up to
+// The admin commands of the history (docs/reference/glossary.md). They raise its watermark, the time up to
 // which its records have expired. They also migrate into it the finished transactions that are
 // still in the live state (LevelDB): those that ended before the history began, and large ones
 // (execution/deferred-history.ts).

@@ -1,4 +1,4 @@
-// Ends the post-restore quarantine (docs/glossary.md) when an operator confirms that the data
+// Ends the post-restore quarantine (docs/reference/glossary.md) when an operator confirms that the data
 // directories were only moved, and so nothing was lost.
 
 import { type AdminOutcome, refuse } from '../commands/index.ts';

@@ -171,7 +171,7 @@ function auditedRequest(request: RepairRequest): object {
 }
 
 /**
- * What the audit log records of a transaction, or of its branch row (docs/glossary.md) `row`. It
+ * What the audit log records of a transaction, or of its branch row (docs/reference/glossary.md) `row`. It
  * has only the URL's scheme, host and port, because the rest can be secret, and only the payload's
  * size, because a hash can reveal a short payload.
  */

@@ -1,7 +1,7 @@
 // Counts stuck transactions on the leader, grouped by target service and error kind. Pure.
 //
 // Failed branch calls, check-backs (which ask a message's sender whether it committed) and workflow
-// callbacks all count; dtm alerts on branches only (docs/protocol.md §12.36). The tally receives
+// callbacks all count; dtm alerts on branches only (docs/internals/protocol.md §12.36). The tally receives
 // only the transactions that change or that the scheduler loads anyway, so it causes no reads.
 
 import type { AlertExample } from '../admin/index.ts';
@@ -27,7 +27,7 @@ export const OVERFLOW_KIND = 'many';
  */
 const TRANSACTIONS_MAX = 200_000;
 const MEMBERS_MIN = 100;
-/** Limits on the branch rows (docs/glossary.md) and groups counted for one transaction. */
+/** Limits on the branch rows (docs/reference/glossary.md) and groups counted for one transaction. */
 const ROWS_MAX = 32;
 const GROUPS_PER_TRANSACTION_MAX = 4;
 const URL_BYTES_MAX = 2_048;
@@ -173,7 +173,7 @@ function causesOf(transaction: Transaction, rule: Rule): readonly Cause[] {
 /**
  * Estimates the failed callbacks since the workflow's last step. Not all attempts are stored, so it
  * also uses the backoff interval: each error doubled it, unless the retry was early or the interval
- * capped (docs/protocol.md §12.16).
+ * capped (docs/internals/protocol.md §12.16).
  */
 function callbackErrorsOf(
   { definition, state }: Transaction,

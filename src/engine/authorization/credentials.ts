@@ -1,6 +1,6 @@
 // Replicated API tokens and browser sessions, stored as hashes only. The node that receives the
 // request generates the secret and sets its expiry by its own clock, because cluster time
-// (docs/glossary.md) can lag far behind after a restore from a backup.
+// (docs/reference/glossary.md) can lag far behind after a restore from a backup.
 
 import { adminCommand } from '../admin/index.ts';
 import { type Actor, type AdminOutcome, type Role, refuse } from '../commands/index.ts';

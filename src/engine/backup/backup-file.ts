@@ -41,7 +41,7 @@ const HEADER_NUMBER_MAX = 2 ** 47;
 export interface Header extends Pick<Source, 'clusterId' | 'nodeId' | 'meta'> {
   /**
    * Present in an incremental backup (incremental.ts). Its `parts` are separate files, each with
-   * one history file (docs/glossary.md). The history has expired up to `watermarkMs`.
+   * one history file (docs/reference/glossary.md). The history has expired up to `watermarkMs`.
    */
   readonly increment?: { readonly watermarkMs: number; readonly parts: readonly string[] };
   /** The file's own name, if it is a part of incremental backups. */

@@ -40,7 +40,7 @@ const MARKED_DAMAGED_PROBLEM =
  * Opens the newer of the node's current data and the data that it has renamed to `*.damaged`,
  * because a node that waits for a snapshot may have more in the renamed files.
  *
- * If `readsHistory` is false, the history (docs/glossary.md) is not checked. That suffices to learn
+ * If `readsHistory` is false, the history (docs/reference/glossary.md) is not checked. That suffices to learn
  * the log position, but `pairs` may then hit a damaged file.
  *
  * @throws {DATA_REFUSED} if there is no state; what `inspectLog` and `openImage` throw.

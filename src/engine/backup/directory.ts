@@ -3,7 +3,7 @@
 // Invariants
 //   BD1. The new cluster has another id, so that no node of the old one can take part in it.
 //   BD2. Its log begins after the restored state's index. So every node that joins gets a snapshot,
-//        and with it the post-restore quarantine (docs/glossary.md).
+//        and with it the post-restore quarantine (docs/reference/glossary.md).
 //   BD3. Index, term and log timestamps continue from those of the restored state, because
 //        transactions store terms and times.
 //   BD4. The old nodes' sessions, which deduplicate their operations, are left out. A new node with

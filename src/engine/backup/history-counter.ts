@@ -1,4 +1,4 @@
-// Counts the transactions in the history (docs/glossary.md), given the key-value pairs of a backup
+// Counts the transactions in the history (docs/reference/glossary.md), given the key-value pairs of a backup
 // or data directory. It skips those that have expired, and those that are also in the live state
 // (LevelDB), which are counted there.
 

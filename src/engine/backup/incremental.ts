@@ -1,4 +1,4 @@
-// An incremental backup leaves out the history files (docs/glossary.md) that are unlikely to be
+// An incremental backup leaves out the history files (docs/reference/glossary.md) that are unlikely to be
 // merged again. Each of those is stored as a separate file (a part), in the format of a backup,
 // beside the backups that refer to it.
 //

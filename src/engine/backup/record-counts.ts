@@ -1,5 +1,5 @@
 // Counts the records in a copy of the replicated state, because checksums do not detect missing
-// keys. Outside the history (docs/glossary.md), each transaction has one definition, one state, one
+// keys. Outside the history (docs/reference/glossary.md), each transaction has one definition, one state, one
 // key in the listing index, and one in the due-time or expiry index (state/keyspace.ts). So these
 // counts must agree. All parts (the chunks in which a large transaction is stored) must exist too.
 

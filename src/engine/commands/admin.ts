@@ -27,7 +27,7 @@ export interface Requester {
   readonly reason: string;
   /**
    * An operator submits or aborts on behalf of a service, during the post-restore quarantine
-   * (docs/glossary.md). The name is fixed: nodes send it to each other in JSON.
+   * (docs/reference/glossary.md). The name is fixed: nodes send it to each other in JSON.
    */
   readonly isRescue?: true;
 }

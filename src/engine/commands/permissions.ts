@@ -1,4 +1,4 @@
-// RBAC: the permissions of each role (docs/access.md). Both the receiving node and the leader check
+// RBAC: the permissions of each role (docs/reference/access.md). Both the receiving node and the leader check
 // them.
 
 import type { Permission } from '../../contract/index.ts';

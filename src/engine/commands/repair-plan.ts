@@ -6,7 +6,7 @@ import type { ReadableState } from '../state/index.ts';
 import { type Registration, type Transaction, truncateText } from '../transaction/index.ts';
 import type { AdminRefusal } from './admin.ts';
 
-/** Identifies a branch row (docs/glossary.md). */
+/** Identifies a branch row (docs/reference/glossary.md). */
 export interface BranchRowRef {
   readonly branchId: string;
   readonly op: string;

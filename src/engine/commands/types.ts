@@ -134,7 +134,7 @@ export type Command =
   /**
    * The leader's own command, which records results of calls, with or without a decision. The
    * decision counts only while the transaction has the status `expectStatus`, and each result only
-   * while its branch row (docs/glossary.md) is unfinished. After a forced stop, results are still
+   * while its branch row (docs/reference/glossary.md) is unfinished. After a forced stop, results are still
    * recorded, but no decision (architecture.md P3).
    */
   | {

@@ -1,5 +1,5 @@
 // Which calls a transaction waits for, and whether it is stuck. Derived from committed state alone,
-// so all nodes agree and commands can use it. Terms: docs/glossary.md.
+// so all nodes agree and commands can use it. Terms: docs/reference/glossary.md.
 
 import { needsWorker } from '../patterns/index.ts';
 import {

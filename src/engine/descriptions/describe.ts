@@ -1,7 +1,7 @@
 // Describes what a transaction waits for and its last error, for the dtm-compatible API. A stuck
 // transaction must say why (architecture.md P4).
 //
-// Terms: docs/glossary.md.
+// Terms: docs/reference/glossary.md.
 
 import { createPatterns, isCallbackRow, type NextActions, notUndone } from '../patterns/index.ts';
 import {

@@ -31,7 +31,7 @@ export interface TransactionFilter {
   readonly stuck?: boolean | undefined;
   /** The transaction has failed with this outcome. */
   readonly outcome?: 'none' | 'unknown' | undefined;
-  /** One of the transaction's branch rows (docs/glossary.md) has at least this many attempts. */
+  /** One of the transaction's branch rows (docs/reference/glossary.md) has at least this many attempts. */
   readonly attemptsMin?: number | undefined;
   /** Both bounds of the creation time are inclusive. */
   readonly createdFromMs?: number | undefined;

@@ -1,5 +1,5 @@
 // Read-only views of a transaction: its errors, what blocks it, and whether a filter matches it.
-// Terms: docs/glossary.md.
+// Terms: docs/reference/glossary.md.
 
 export {
   awaitedRows,

@@ -28,7 +28,7 @@ import { mayLackPivot } from './typed-workflows/restore-doubt.ts';
 import { HELD_ERROR, isHeld } from './uncertain.ts';
 
 /**
- * dtm's checks, in its order (docs/protocol.md §1.4). dtm's workflows cannot be aborted, nor can a
+ * dtm's checks, in its order (docs/internals/protocol.md §1.4). dtm's workflows cannot be aborted, nor can a
  * saga, unless it is queued.
  */
 export function abort(context: OperationContext, request: RequestOf<'abort'>): OperationResult {

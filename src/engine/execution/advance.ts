@@ -1,13 +1,13 @@
 // The leader's own commands: record call results with the resulting decision, park (suspend) or
-// postpone a transaction, and delete expired ones. Terms: docs/glossary.md.
+// postpone a transaction, and delete expired ones. Terms: docs/reference/glossary.md.
 //
 // Invariants
 //   A1. A result is recorded as long as its row is open, whatever has become of the transaction:
-//       also after a forced stop (docs/protocol.md §12.25), and when the result comes late from an
+//       also after a forced stop (docs/internals/protocol.md §12.25), and when the result comes late from an
 //       earlier leader.
 //   A2. A decision takes effect only if the transaction still has the status that the leader
 //       expected, and if the recorded rows justify it. A row that was once marked for compensation
-//       stays marked (docs/protocol.md §12.20).
+//       stays marked (docs/internals/protocol.md §12.20).
 //   A3. If the result of an action arrives while the transaction is rolled back, the row that
 //       compensates it is marked as well.
 //   A4. A transaction is deleted only when it has ended and its retention time is over.

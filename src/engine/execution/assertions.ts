@@ -8,7 +8,7 @@
 //        exceptions are a force stop, and an operator's reversal of a possibly uncommitted decision
 //        after a recovery (repairs/restored.ts RO1).
 //   TA2. A transaction keeps its gid, its type and its creation time.
-//   TA3. Each branch row (docs/glossary.md) has exactly one progress record.
+//   TA3. Each branch row (docs/reference/glossary.md) has exactly one progress record.
 //   TA4. A transaction has a due time (for the scheduler) exactly while it is unfinished.
 //   TA5. A workflow's generation, which continue-as-new increments, never decreases. Within a
 //        generation, neither do the number of rows, the sequence number of the last repair, nor

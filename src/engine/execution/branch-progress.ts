@@ -1,4 +1,4 @@
-// Records the result of one call on its branch row (docs/glossary.md, docs/protocol.md §4.5).
+// Records the result of one call on its branch row (docs/reference/glossary.md, docs/internals/protocol.md §4.5).
 //
 // Invariants
 //   BP1. A row that has ended never changes again.
@@ -62,7 +62,7 @@ export function recordResult(
   if (progress.status !== 'prepared' || isRepeated(progress, result)) return undefined;
   const { outcome } = result;
   const { ended } = recording;
-  // A failure that cannot end its row counts as an unknown outcome (docs/protocol.md §4.5).
+  // A failure that cannot end its row counts as an unknown outcome (docs/internals/protocol.md §4.5).
   const isUnknown = ended === undefined && (outcome === 'unknown' || outcome === 'failure');
   const retention = recording.rowCount > FULL_RETENTION_ROWS_MAX ? SHORT_RETENTION : FULL_RETENTION;
   const bare: Attempt = {

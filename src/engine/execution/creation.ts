@@ -79,7 +79,7 @@ export function load(context: OperationContext, gid: string): Transaction | unde
 }
 
 // ------------------------------------------------------------------------------------------------
-// Admission checks (docs/protocol.md §12.13). They run on arrival, for an early error, and again on
+// Admission checks (docs/internals/protocol.md §12.13). They run on arrival, for an early error, and again on
 // execution: a transaction that can never finish must not enter the state.
 
 const PATTERNS = createPatterns();
@@ -122,7 +122,7 @@ export function keyNotSupported(what: string): OperationResult {
 }
 
 /**
- * Rejects branch rows (docs/glossary.md) whose calls could never succeed. The node that receives
+ * Rejects branch rows (docs/reference/glossary.md) whose calls could never succeed. The node that receives
  * the request cannot check that: it knows neither a topic's subscribers nor the protocol of an
  * earlier prepare.
  */

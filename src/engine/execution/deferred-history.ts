@@ -1,4 +1,4 @@
-// Defers moving a very large finished transaction into the history (docs/glossary.md). It stays in
+// Defers moving a very large finished transaction into the history (docs/reference/glossary.md). It stays in
 // the live state (LevelDB) until the leader's background migration moves it
 // (replica/history-task.ts).
 //

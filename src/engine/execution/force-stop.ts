@@ -23,7 +23,7 @@ export function forceStopped(
     by: truncateText(by, REASON_BYTES_MAX),
     reason: truncateText(reason, REASON_BYTES_MAX),
   };
-  // An earlier rollback reason says more than the forced stop (docs/protocol.md §12.15).
+  // An earlier rollback reason says more than the forced stop (docs/internals/protocol.md §12.15).
   const why = forced.reason === '' ? '' : `: ${forced.reason}`;
   const stopped = truncateText(FROZEN.forceStopped(forced.by) + why, REASON_BYTES_MAX);
   return {

@@ -1,6 +1,6 @@
 // Keeps the state of a transaction's idempotency keys up to date (patterns/keyed-steps.ts): whether
 // each may have been sent, by whom, and since when. A key here is always an idempotency key. Terms:
-// docs/glossary.md.
+// docs/reference/glossary.md.
 
 import {
   hasKeys,

@@ -1,5 +1,5 @@
 // Handles the result of a call that started before an operator edited its branch row
-// (docs/glossary.md). The result is recorded as usual. If it is a success, the call used the old
+// (docs/reference/glossary.md). The result is recorded as usual. If it is a success, the call used the old
 // payload, so the row and its compensation revert to that. If the row is still unfinished, the
 // edited call is made at once.
 

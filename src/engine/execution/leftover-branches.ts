@@ -2,7 +2,7 @@
 // current one may not want. A commit would confirm it, even if its try has not run.
 //
 // Only clients that send `branch_count` are checked, and only ids in the SDKs' form: two digits for
-// each level (docs/protocol.md §5.2.7).
+// each level (docs/internals/protocol.md §5.2.7).
 
 import type { Transaction, TransactionInput } from '../transaction/index.ts';
 

@@ -1,9 +1,9 @@
-// Client operations on transactions, with dtm's exact response texts (docs/protocol.md §1.4).
+// Client operations on transactions, with dtm's exact response texts (docs/internals/protocol.md §1.4).
 //
 // All are idempotent (architecture.md P6). A conflicting request gets dtm's 409 with the stored
 // reason. With `strict`, a repeated submit or abort gets the same response as from dtm.
 //
-// Terms: docs/glossary.md. A held transaction was restored from a backup, and clients cannot change
+// Terms: docs/reference/glossary.md. A held transaction was restored from a backup, and clients cannot change
 // it until an operator releases it (uncertain.ts). `isRescue` marks an operator's submit or abort
 // on behalf of a client, which is allowed even then.
 
@@ -111,7 +111,7 @@ function registerBranch(context: OperationContext, request: RegisterRequest): Op
   return refusal ?? applyOutcome(context, stored, withAuthorRecorded(context, stored, outcome));
 }
 
-/** Finished transactions are counted but not changed (docs/protocol.md §12.6). */
+/** Finished transactions are counted but not changed (docs/internals/protocol.md §12.6). */
 function resetNextCronTime(
   context: OperationContext,
   request: RequestOf<'resetNextCronTime'>,

@@ -1,5 +1,5 @@
 // How far the old clusters can have advanced a transaction after their restore points. Each
-// restore, recovery or copy adds one (state/restore-point.ts). Terms: docs/glossary.md. Pure.
+// restore, recovery or copy adds one (state/restore-point.ts). Terms: docs/reference/glossary.md. Pure.
 //
 // Invariants
 //   OC1. Every restore point that a transaction, its ancestors or its earlier runs have lived

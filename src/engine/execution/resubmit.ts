@@ -8,7 +8,7 @@
 //   the rest  names, labels, headers, outcome rules, timeouts and retries. Clients may change these
 //             between repeats, so they are not compared.
 //
-// A field that is absent, empty, zero or false is not compared (docs/protocol.md §5.3): after a
+// A field that is absent, empty, zero or false is not compared (docs/internals/protocol.md §5.3): after a
 // prepare, the clients for PHP, Python and Node submit only the gid and the type.
 
 import {
@@ -38,7 +38,7 @@ const NO_BYTES = new Uint8Array();
 
 /**
  * The first field in which the request's work differs, or undefined if it is the same work
- * (architecture.md P6, docs/protocol.md §12.41).
+ * (architecture.md P6, docs/internals/protocol.md §12.41).
  */
 export function differingWork(
   input: TransactionInput,

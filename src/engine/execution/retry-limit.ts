@@ -1,5 +1,5 @@
 // Parks (suspends) a transaction at its retry limit until an operator retries it, which resets the
-// retry budget (transaction/header-options.ts). Each branch row (docs/glossary.md) counts its
+// retry budget (transaction/header-options.ts). Each branch row (docs/reference/glossary.md) counts its
 // recorded calls, so the count survives a leader change. Unlike parking after an internal error
 // (parking.ts PK1), this loses no call's result, so a rollback need not compensate more.
 

@@ -108,7 +108,7 @@ export function submit(
       return submitPrepared(context, stored, input, defaults, isRescue);
     }
     case 'submitted': {
-      // A repeated submit keeps the stored rows, and never regenerates them (docs/protocol.md
+      // A repeated submit keeps the stored rows, and never regenerates them (docs/internals/protocol.md
       // §12.1).
       const refused = strict ? refusalIfOtherKey(input, stored) : refusalOfRepeat(input, stored);
       return refused ?? tryAgain(context, stored);
@@ -173,7 +173,7 @@ function refusalOfRepeat(
     : cannotSubmit(stored, false, differsIn);
 }
 
-/** The submit's fields override those of the prepare (docs/protocol.md §5.3). */
+/** The submit's fields override those of the prepare (docs/internals/protocol.md §5.3). */
 function submitPrepared(
   context: OperationContext,
   stored: Transaction,
@@ -183,7 +183,7 @@ function submitPrepared(
 ): OperationResult {
   const { definition, state } = stored;
   const strict = defaults.strictResubmit;
-  // The submit must state the prepared type, also with `strict` (docs/protocol.md §12.12).
+  // The submit must state the prepared type, also with `strict` (docs/internals/protocol.md §12.12).
   // Otherwise a 200 could be followed by other steps than the request's, or none (architecture.md
   // P1).
   const differsIn = differingWork(input, definition);
@@ -208,7 +208,7 @@ function submitPrepared(
   const { retentionMs } = definition.options.isImported ? definition : defaults;
   const limits = retentionMs === defaults.retentionMs ? defaults : { ...defaults, retentionMs };
   const created = pattern.create(merged, limits, at);
-  // The prepared and registered rows are kept, never regenerated (docs/protocol.md §1.4).
+  // The prepared and registered rows are kept, never regenerated (docs/internals/protocol.md §1.4).
   const { branches, payloads, trace } = definition;
   const submitted = withRows(created.definition, branches, payloads);
   const draft = draftOf(created.state);

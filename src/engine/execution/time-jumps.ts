@@ -1,4 +1,4 @@
-// Tracks jumps of cluster time (docs/glossary.md), so that the retention of finished transactions
+// Tracks jumps of cluster time (docs/reference/glossary.md), so that the retention of finished transactions
 // counts only time that has really elapsed.
 //
 // A gid can be reused after its retention, so a transaction that is deleted too early can run

@@ -1,8 +1,8 @@
-// Topics: named lists of subscribers, to which messages are sent (docs/protocol.md §6).
+// Topics: named lists of subscribers, to which messages are sent (docs/internals/protocol.md §6).
 //
 // Invariants
 //   TO1. A change applies from the next command on, because no node caches topics. A topic that is
-//        deleted and created again is a new one (docs/protocol.md §12.10).
+//        deleted and created again is a new one (docs/internals/protocol.md §12.10).
 //   TO2. The version starts at 1 and grows with every subscribe and unsubscribe. The URLs of a
 //        topic differ from each other, and are kept in the order of their subscription.
 //   TO3. Names, URLs, remarks and the number of subscribers are limited, and so are all subscribers
@@ -129,7 +129,7 @@ function unsubscribe(
   if (topic === undefined) return error('no such a topic');
   if (topic.subscribers.length === 0) return error('this topic is empty');
   const left = topic.subscribers.filter((subscriber) => subscriber.url !== url);
-  // With dtm's trailing space (docs/protocol.md §11.39).
+  // With dtm's trailing space (docs/internals/protocol.md §11.39).
   if (left.length === topic.subscribers.length) return error('no such an url ');
   topics.save(name, topic, left);
   return DONE;
@@ -187,12 +187,12 @@ export function publishProblem(
     if (urls.length === 0) return error('topic not found');
     const isTopic = topicOf(step) !== undefined;
     // Rejects a URL that HTTP cannot call, such as one meant for gRPC. dtm would retry it forever
-    // (docs/protocol.md §12.13).
+    // (docs/internals/protocol.md §12.13).
     const invalid = byHttpOnly && isTopic ? urls.find((url) => !isCallableByHttp(url)) : undefined;
     if (invalid !== undefined)
       return error(`steps: the subscriber ${invalid} is not called by HTTP`);
     // The gid must be valid gRPC metadata if a subscriber may use gRPC. Earlier validation saw only
-    // the request's own URLs (docs/protocol.md §12.33).
+    // the request's own URLs (docs/internals/protocol.md §12.33).
     if (isTopic && !byHttpOnly && !isMetadataText(input.gid) && !urls.every(isOnlyHttp)) {
       return error('gid: a subscriber is called by gRPC, which cannot send it');
     }

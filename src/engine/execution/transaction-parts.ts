@@ -1,6 +1,6 @@
 // Reads large transactions from their parts, and writes back only the parts that changed.
 //
-// A part is a record with a chunk of branch rows (docs/glossary.md), their progress, or one large
+// A part is a record with a chunk of branch rows (docs/reference/glossary.md), their progress, or one large
 // payload. The two heads are the definition and the state without their rows
 // (state/parts-codec.ts).
 //

@@ -1,7 +1,7 @@
 // Loads and saves transactions while one log entry is executed, maintains their index keys, and
 // reports the changes.
 //
-// For the live state, the history and rows, see docs/glossary.md. A term here is a search term
+// For the live state, the history and rows, see docs/reference/glossary.md. A term here is a search term
 // (state/terms.ts).
 //
 // Invariants

@@ -4,7 +4,7 @@
 // (repairs/typed-workflows/sleepers.ts).
 //
 // Invariants
-//   U1. Before the post-restore quarantine (docs/glossary.md) ends, every unfinished transaction is
+//   U1. Before the post-restore quarantine (docs/reference/glossary.md) ends, every unfinished transaction is
 //       either released or put on hold (backup/recovery.ts).
 //   U2. A held transaction is parked indefinitely: it makes no call and does not time out. Clients
 //       cannot change it, and no retry wakes it. Only an operator does, by releasing it or deciding

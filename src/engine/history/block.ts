@@ -1,4 +1,4 @@
-// A history file (docs/glossary.md) is a sequence of checksummed blocks: blocks of sorted key-value
+// A history file (docs/reference/glossary.md) is a sequence of checksummed blocks: blocks of sorted key-value
 // pairs, and then the file's index.
 //
 //   block = length of the payload u32 · kind u8 · payload · CRC-32 of all that u32

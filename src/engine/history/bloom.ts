@@ -1,5 +1,5 @@
 // A Bloom filter over gids. All bits of a key lie in one cache line, because a gid may be checked
-// against many filters. Each history file (docs/glossary.md) stores one, so neither hash nor layout
+// against many filters. Each history file (docs/reference/glossary.md) stores one, so neither hash nor layout
 // may change.
 
 import type { KeyHash } from '../../base/key-hash.ts';

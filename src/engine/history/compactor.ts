@@ -1,4 +1,4 @@
-// The background work on the history (docs/glossary.md). It first repairs damaged files, then
+// The background work on the history (docs/reference/glossary.md). It first repairs damaged files, then
 // alternates between merging files and filling the Bloom filter of their gids. One job runs at a
 // time, so that no record is copied twice.
 

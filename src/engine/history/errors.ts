@@ -1,4 +1,4 @@
-// Errors of reading the history (docs/glossary.md). Only wrong or missing bytes are damage. Any
+// Errors of reading the history (docs/reference/glossary.md). Only wrong or missing bytes are damage. Any
 // other error, such as EACCES or EIO, says nothing about the file's content, and must not lead to a
 // repair.
 

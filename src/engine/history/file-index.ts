@@ -1,4 +1,4 @@
-// The index of a history file (docs/glossary.md). It is the file's last block, and stays in memory
+// The index of a history file (docs/reference/glossary.md). It is the file's last block, and stays in memory
 // in its stored form: about four bytes for each transaction.
 //
 //   index = format u8 · transactions u32 · first expiry u48 · last expiry u48 · blocks u32 ·

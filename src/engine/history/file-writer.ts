@@ -1,4 +1,4 @@
-// Writes one file of the history (docs/glossary.md) from key-value pairs in key order. The file is
+// Writes one file of the history (docs/reference/glossary.md) from key-value pairs in key order. The file is
 // in use only once the manifest lists it, so a crash before that leaves a file that is deleted
 // unread.
 //

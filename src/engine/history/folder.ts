@@ -1,4 +1,4 @@
-// Creates and deletes the history files (docs/glossary.md) in one state directory. The manifest is
+// Creates and deletes the history files (docs/reference/glossary.md) in one state directory. The manifest is
 // the stored list of the files that are in use.
 
 import type { FileHandle } from '../log/index.ts';

@@ -1,4 +1,4 @@
-// Tells which history files (docs/glossary.md) may have a gid. Each file has a Bloom filter. A
+// Tells which history files (docs/reference/glossary.md) may have a gid. Each file has a Bloom filter. A
 // combined filter, only in memory, spans them all, so that a new gid costs one probe however many
 // files there are.
 //

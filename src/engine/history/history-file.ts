@@ -1,4 +1,4 @@
-// One open file of the history (docs/glossary.md). Every block that is read is verified against its
+// One open file of the history (docs/reference/glossary.md). Every block that is read is verified against its
 // own checksum and against the one in the index, which also catches a block in the wrong place.
 
 import type { Buffer } from 'node:buffer';

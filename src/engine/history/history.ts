@@ -1,6 +1,6 @@
 // The history: immutable files of finished transactions, kept beside the live state in LevelDB. A
 // manifest lists the files. Each flush of the store adds its finished transactions, merges keep the
-// files few, and files are dropped whole once the watermark (docs/glossary.md) passes them. The
+// files few, and files are dropped whole once the watermark (docs/reference/glossary.md) passes them. The
 // files differ from node to node: only the records are the same on all.
 //
 // Invariants

@@ -1,4 +1,4 @@
-// A merge of history files (docs/glossary.md) as plain data, so that another thread can run it.
+// A merge of history files (docs/reference/glossary.md) as plain data, so that another thread can run it.
 
 import type { HistoryConfig } from './config.ts';
 import type { FileEntry } from './file-index.ts';

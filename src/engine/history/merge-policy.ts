@@ -1,4 +1,4 @@
-// Chooses which history files (docs/glossary.md) to merge. Pure.
+// Chooses which history files (docs/reference/glossary.md) to merge. Pure.
 //
 // Files are grouped into buckets by expiry, so that retention deletes whole files. In a bucket, the
 // sizes should form a geometric series: each file over `GROWTH` times all smaller ones together.

@@ -1,4 +1,4 @@
-// Merges small history files (docs/glossary.md) into large ones, so that a lookup checks few Bloom
+// Merges small history files (docs/reference/glossary.md) into large ones, so that a lookup checks few Bloom
 // filters. Files follow each other in time, so most blocks are copied as they are. Only the indexes
 // by gid and by search term interleave, and are merged key by key.
 

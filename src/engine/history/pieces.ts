@@ -1,4 +1,4 @@
-// Transfers history files (docs/glossary.md) in a snapshot or a backup. Each file is split into
+// Transfers history files (docs/reference/glossary.md) in a snapshot or a backup. Each file is split into
 // pieces, which follow LevelDB's contents in the stream as key-value pairs of their own. So the
 // files are copied without being decoded.
 //

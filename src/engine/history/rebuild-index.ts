@@ -1,4 +1,4 @@
-// Recomputes the corrupt index of a history file (docs/glossary.md) from its blocks. The result is
+// Recomputes the corrupt index of a history file (docs/reference/glossary.md) from its blocks. The result is
 // used only if it has the checksum that the manifest records, so blocks of another file are never
 // trusted.
 

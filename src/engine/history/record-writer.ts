@@ -1,4 +1,4 @@
-// Writes any number of records into new history files (docs/glossary.md), with a bounded number in
+// Writes any number of records into new history files (docs/reference/glossary.md), with a bounded number in
 // memory.
 
 import type { HistoryFolder } from './folder.ts';

@@ -1,4 +1,4 @@
-// Replaces a damaged history file (docs/glossary.md): its readable records, and those that peers
+// Replaces a damaged history file (docs/reference/glossary.md): its readable records, and those that peers
 // supply for its gaps, go into new files.
 //
 // Invariants

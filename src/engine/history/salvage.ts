@@ -1,5 +1,5 @@
 // For offline recovery, when no peer has a good copy: finds the damaged files of the history
-// (docs/glossary.md), and reads the records that are still intact.
+// (docs/reference/glossary.md), and reads the records that are still intact.
 
 import { expiryOfKey, type KeyRange } from '../state/index.ts';
 import { type DamagedFile, salvage, UNKNOWN_STATS } from './damage.ts';

@@ -1,4 +1,4 @@
-// Scans several history files (docs/glossary.md) at once, in key order, skipping expired records. A
+// Scans several history files (docs/reference/glossary.md) at once, in key order, skipping expired records. A
 // block is read only when its keys may be next, so a page of a list touches few files.
 
 import type { Buffer } from 'node:buffer';

@@ -1,4 +1,4 @@
-// Rereads every block of the history (docs/glossary.md) in the background, to find damage while
+// Rereads every block of the history (docs/reference/glossary.md) in the background, to find damage while
 // peers still have the records. It reopens files by path, because an open descriptor still reads a
 // file that was deleted or replaced.
 

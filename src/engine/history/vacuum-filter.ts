@@ -1,4 +1,4 @@
-// Decides what a vacuum leaves out when it rewrites a history file (docs/glossary.md). Pure.
+// Decides what a vacuum leaves out when it rewrites a history file (docs/reference/glossary.md). Pure.
 
 import {
   expiryOfKey,

@@ -1,4 +1,4 @@
-// Removes the bytes of erased and expired records from the history (docs/glossary.md), by rewriting
+// Removes the bytes of erased and expired records from the history (docs/reference/glossary.md), by rewriting
 // the files that have any.
 
 import { expiryOfValue, historyKeyOfRecordKey, type Key } from '../state/index.ts';

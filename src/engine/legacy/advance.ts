@@ -1,6 +1,6 @@
 // Replays an `advance` command from a log that version 0.2 wrote: the results of calls to services,
 // and perhaps a decision (a change of the transaction's status). As in 0.2, a decision takes effect
-// only if the branch rows justify it. Terms: docs/glossary.md.
+// only if the branch rows justify it. Terms: docs/reference/glossary.md.
 
 import { CALLBACK_ROW, twoPhaseOf } from '../patterns/index.ts';
 import {

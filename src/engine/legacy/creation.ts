@@ -1,4 +1,4 @@
-// Builds a new transaction as Assent 0.2 did, with the same branch rows (docs/glossary.md),
+// Builds a new transaction as Assent 0.2 did, with the same branch rows (docs/reference/glossary.md),
 // timeouts and retention. Used only to migrate old data directories.
 
 import {

@@ -6,7 +6,7 @@
 //        clock and no randomness are used.
 //   SM2. A command that throws an error changes nothing. A client's operation then returns an
 //        error, and a transaction whose call results were to be recorded is parked
-//        (docs/glossary.md). So an internal error affects one transaction only. So does a command
+//        (docs/reference/glossary.md). So an internal error affects one transaction only. So does a command
 //        whose effects are too large for a log entry (execution/command-budget.ts).
 
 import { asError } from '../../base/errors.ts';

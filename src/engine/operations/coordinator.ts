@@ -48,7 +48,7 @@ export interface TransactionReads {
 }
 
 export interface CoordinatorConfig extends OperationsConfig {
-  /** A client waits at most `requestTimeoutMs` plus this (docs/protocol.md §5.4). */
+  /** A client waits at most `requestTimeoutMs` plus this (docs/internals/protocol.md §5.4). */
   readonly waitGraceMs: number;
   readonly requestTimeoutMs: number;
   readonly readTimeoutMs: number;

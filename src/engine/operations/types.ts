@@ -41,7 +41,7 @@ export type OperationOutcome =
   /** May or may not have been done, or may still be. Repeat with the same gid, or query. */
   | { readonly kind: 'unknown'; readonly message: string };
 
-/** The state of a transaction when the wait for its result ended (docs/protocol.md §5.4). */
+/** The state of a transaction when the wait for its result ended (docs/internals/protocol.md §5.4). */
 export type WaitOutcome =
   | { readonly kind: 'final'; readonly transaction: Transaction }
   /** Unfinished, and idle until a later retry, a message's delay or an operator (wait-rule.ts). */

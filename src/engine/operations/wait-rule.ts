@@ -1,4 +1,4 @@
-// Decides when a client that waits with `wait_result` gets "not finished" (docs/protocol.md §5.4):
+// Decides when a client that waits with `wait_result` gets "not finished" (docs/internals/protocol.md §5.4):
 // a recorded call has ended without a final result, and nothing is due within 500 ms, which covers
 // the quick retries of `retry_limit`.
 //
@@ -51,7 +51,7 @@ export function isNotFinishedButIdle(transaction: Transaction, nowMs: number): b
 
 /** Why a transaction is unfinished, as far as its state shows. This determines the response. */
 export type UnfinishedReason =
-  /** A message with a delay is accepted, and is sent later (docs/protocol.md §12.21). */
+  /** A message with a delay is accepted, and is sent later (docs/internals/protocol.md §12.21). */
   | { readonly kind: 'delayed' }
   /** The outcome of the last call to a branch that blocks the transaction. */
   | {

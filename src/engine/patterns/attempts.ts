@@ -1,5 +1,5 @@
-// The consequences of an attempt to call a branch row (docs/glossary.md): whether the response ends
-// the row (docs/protocol.md §4.5), the backoff before the next attempt, and when the result is
+// The consequences of an attempt to call a branch row (docs/reference/glossary.md): whether the response ends
+// the row (docs/internals/protocol.md §4.5), the backoff before the next attempt, and when the result is
 // recorded.
 
 import {
@@ -28,7 +28,7 @@ export function finalRowStatus(
 }
 
 // ------------------------------------------------------------------------------------------------
-// Retry delays, by dtm's rules (docs/protocol.md §5.6): an unknown error doubles the row's
+// Retry delays, by dtm's rules (docs/internals/protocol.md §5.6): an unknown error doubles the row's
 // interval, and an ongoing response keeps it. Unlike in dtm, the interval is capped (§12.16), and a
 // retry that was requested early does not double it. The scheduler adds jitter, and the command
 // carries the resulting time, so that executing the command is deterministic (machine.ts SM1).
@@ -90,7 +90,7 @@ export function retryNow({ definition, state }: Transaction, nowMs: number): Tra
 // ------------------------------------------------------------------------------------------------
 // Uncommitted results: call results that the leader has in memory and the log does not have yet. A
 // success may wait up to BATCH_DELAY_MS to be batched with the transaction's next command. Any
-// other result is proposed at once, so that a new leader knows when to retry (docs/architecture.md
+// other result is proposed at once, so that a new leader knows when to retry (docs/internals/architecture.md
 // §Transactions, "Held successes").
 
 const BATCH_DELAY_MS = 20;
@@ -183,7 +183,7 @@ function isWorkflowCallback(op: BranchOp | undefined): boolean {
 
 /**
  * The outcome that sets the retry delay. A callback's success does not end its workflow, so it
- * backs off like an error (docs/protocol.md §12.8). An ongoing check-back uses the base interval
+ * backs off like an error (docs/internals/protocol.md §12.8). An ongoing check-back uses the base interval
  * (§4.5).
  */
 export function backoffOf(

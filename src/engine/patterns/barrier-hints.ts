@@ -1,5 +1,5 @@
 // What a call tells a service's barrier, which cannot tell a lost record from a call that never came
-// (docs/protocol.md §10.7). A receipt is a service's list of the barrier calls that it has recorded.
+// (docs/internals/protocol.md §10.7). A receipt is a service's list of the barrier calls that it has recorded.
 //
 // Invariants
 //   BH1. A barrier is told to expect only records that a receipt has listed. So a compensation stays

@@ -1,5 +1,5 @@
 // Client operations on a dtm-style workflow: record the result of a step, start another run (one
-// execution of the client's function), or finish it (docs/protocol.md §1.4, §5.10). Each op of a
+// execution of the client's function), or finish it (docs/internals/protocol.md §1.4, §5.10). Each op of a
 // step is stored as a branch row, and the op `business` records that the step has started.
 //
 // Invariants
@@ -189,7 +189,7 @@ function ended(state: TransactionState, end: WorkflowEnd, timeMs: number): Trans
 /**
  * Whether a repeated end is the same, and so succeeds (architecture.md P6). An empty result is not
  * compared. The reason of a failure is not compared either, and the first one wins: dtm's Go
- * client words it differently when a run was resumed over gRPC (docs/protocol.md §10.5).
+ * client words it differently when a run was resumed over gRPC (docs/internals/protocol.md §10.5).
  */
 function isSameEnd(state: TransactionState, end: WorkflowEnd): boolean {
   if (state.forced !== undefined || state.status !== end.status) return false;

@@ -1,5 +1,5 @@
 // dtm's workflow pattern. The client runs the workflow. Assent records the finished steps, and
-// calls the client back if it falls silent (docs/protocol.md §5.10). typed-workflows/pattern.ts has
+// calls the client back if it falls silent (docs/internals/protocol.md §5.10). typed-workflows/pattern.ts has
 // the typed workflow.
 //
 // Invariants
@@ -8,7 +8,7 @@
 //        resume it, so it is stopped when its client has been silent for `preparedExpiryMs`.
 //   WF2. A callback comes one interval after the last sign of life: the creation, the start of a
 //        run (one execution by the client), or a recorded step. So a run that makes progress is
-//        left alone, whereas dtm calls while it runs (docs/protocol.md §12.8). Nor does a callback
+//        left alone, whereas dtm calls while it runs (docs/internals/protocol.md §12.8). Nor does a callback
 //        come while a run holds the workflow's lease (workflow-lease.ts).
 //   WF3. If no progress follows a callback, the backoff doubles, up to a cap and with jitter.
 //        (After an "ongoing" response it stays the same.) Progress sets it back to the base

@@ -1,8 +1,8 @@
-// Steps with idempotency keys, in sagas, messages and typed workflows (docs/protocol.md §15). They
+// Steps with idempotency keys, in sagas, messages and typed workflows (docs/reference/extensions.md §15). They
 // call a provider, such as a payment API, that has no branch barrier. So the order of calls must
 // prevent what a barrier would: compensating an action that never ran, or that arrives later.
 //
-// A key here is an idempotency key. Terms: docs/glossary.md.
+// A key here is an idempotency key. Terms: docs/reference/glossary.md.
 //
 // Invariants
 //   IK1. Before a call with a key is sent, the log records that it may be sent (`sinceMs`). So a

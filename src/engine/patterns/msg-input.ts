@@ -1,9 +1,9 @@
 // Validates the input of a message: steps, payloads and the JSON of `custom_data`.
 //
 // `custom_data` is `{"delay":N}`: deliver no earlier than N whole seconds after the creation
-// (docs/protocol.md §5.8). As an extension, it can be `{"deliver_at":T}`: deliver no earlier than
+// (docs/internals/protocol.md §5.8). As an extension, it can be `{"deliver_at":T}`: deliver no earlier than
 // the Unix time T in milliseconds. It cannot be both. A message that can never finish is not
-// accepted (docs/protocol.md §12.13).
+// accepted (docs/internals/protocol.md §12.13).
 
 import type {
   OperationResult,
@@ -64,7 +64,7 @@ export function parseDelivery(customData: string): DeliveryTime | string {
   // PHP writes an empty map as an array.
   if (parsed === null || (Array.isArray(parsed) && parsed.length === 0)) return AT_ONCE;
   if (typeof parsed !== 'object' || Array.isArray(parsed)) return 'is not a JSON object';
-  // dtm's decoder matches keys in any case (docs/protocol.md §11.30).
+  // dtm's decoder matches keys in any case (docs/internals/protocol.md §11.30).
   const fields = new Map(Object.entries(parsed).map(([key, value]) => [key.toLowerCase(), value]));
   const delay: unknown = fields.get('delay') ?? undefined;
   const deliverAt: unknown = fields.get('deliver_at') ?? undefined;

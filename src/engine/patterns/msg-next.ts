@@ -1,4 +1,4 @@
-// What a two-phase message does next (docs/protocol.md §5.8; invariants in msg.ts).
+// What a two-phase message does next (docs/internals/protocol.md §5.8; invariants in msg.ts).
 //
 // Its first branch row (`CALLBACK_ROW`) is the check-back, which asks the sender whether it has
 // committed. Each later row is one action. Actions are called in order, with at most one
@@ -51,7 +51,7 @@ export function nextMsg(
     case 'aborting':
     case 'succeed':
     case 'failed':
-      // Late results are recorded, as after a forced stop (docs/protocol.md §12.25).
+      // Late results are recorded, as after a forced stop (docs/internals/protocol.md §12.25).
       return {
         call: [],
         record: view.uncommittedResults.length === 0 ? undefined : recordOf(view, undefined),
@@ -74,7 +74,7 @@ export function checkBackAtMs({ definition, state }: Transaction): number {
 
 /**
  * The check-back's result decides. Without a check-back URL, the sender's local transaction counts
- * as committed (docs/protocol.md §5.8).
+ * as committed (docs/internals/protocol.md §5.8).
  */
 function nextPrepared(view: MsgView, nowMs: number): NextActions {
   const { transaction, pending } = view;

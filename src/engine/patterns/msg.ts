@@ -1,6 +1,6 @@
 // The two-phase message: a client prepares it, commits its local transaction, and submits it. If
 // the client falls silent in between, a check-back queries whether its transaction was committed
-// (docs/protocol.md §5.8).
+// (docs/internals/protocol.md §5.8).
 //
 // Invariants
 //   MS1. A message is delivered if and only if its client has submitted it or its check-back has
@@ -8,7 +8,7 @@
 //   MS2. The branch rows (one per call to make) are fixed when the message is created: each topic
 //       is replaced by its subscribers. A later submit uses these rows, whoever subscribes by then.
 //   MS3. Nothing is delivered before its delivery time, even if a retry is requested earlier
-//        (docs/protocol.md §12.21).
+//        (docs/internals/protocol.md §12.21).
 
 import {
   type AbortRequest,
@@ -70,7 +70,7 @@ function createMsg(
 
 /**
  * A step's branch rows, one per receiver. Branch ids get a suffix only if a topic has several
- * subscribers (docs/protocol.md §5.2).
+ * subscribers (docs/internals/protocol.md §5.2).
  */
 function rowsOf(step: StepInput, number: number, at: CreationContext): readonly BranchDefinition[] {
   const branchId = String(number + 1).padStart(2, '0');
@@ -104,7 +104,7 @@ function checkDecision({ state }: Transaction, decision: Decision): Decision | u
 
 /**
  * Aborting a prepared message fails it at once, even if the request names no transaction type
- * (docs/protocol.md §1.4, §12.15).
+ * (docs/internals/protocol.md §1.4, §12.15).
  */
 function abort(
   stored: Transaction,

@@ -101,7 +101,7 @@ export function newTransaction(
   };
 }
 
-/** The initial progress of a branch row (docs/glossary.md). */
+/** The initial progress of a branch row (docs/reference/glossary.md). */
 export function freshProgress(timeMs: number, intervalMs: number): BranchProgress {
   return {
     status: 'prepared',
@@ -157,7 +157,7 @@ interface Limits {
   readonly preparedExpiryMs: number;
 }
 
-/** Values that are zero or negative count as not given. Base interval: docs/protocol.md §5.6. */
+/** Values that are zero or negative count as not given. Base interval: docs/internals/protocol.md §5.6. */
 function resolveLimits(options: TransactionOptions, defaults: TransactionDefaults): Limits {
   const timeoutMs = secondsToMs(options.timeoutToFailS);
   const defaultIntervalMs = clampMs(defaults.retryIntervalMs);
@@ -174,7 +174,7 @@ function resolveLimits(options: TransactionOptions, defaults: TransactionDefault
 
 /**
  * The default age at which a prepared transaction is rolled back, or a message's sender is asked
- * whether it committed (docs/protocol.md §5.5).
+ * whether it committed (docs/internals/protocol.md §5.5).
  */
 export function defaultTimeoutMs(defaults: TransactionDefaults): number {
   return clampMs(defaults.timeoutToFailMs);

@@ -1,4 +1,4 @@
-// Builds the HTTP request of a branch row (docs/glossary.md) that calls a provider, such as a
+// Builds the HTTP request of a branch row (docs/reference/glossary.md) that calls a provider, such as a
 // payment API, with an idempotency key. It uses only committed state, so every call with one key
 // has the same bytes (keyed-steps.ts IK5). The cluster sends it, or hands it to the workflow's
 // worker to send.

@@ -1,4 +1,4 @@
-// Which calls require a receipt, as proof that a handler has responded (docs/protocol.md §10.7).
+// Which calls require a receipt, as proof that a handler has responded (docs/internals/protocol.md §10.7).
 // An error envelope or a login page can have any status and body, but has no receipt.
 
 import { stepOptionsOf, type Transaction } from '../transaction/index.ts';

@@ -1,4 +1,4 @@
-// Adds the branch rows (docs/glossary.md) that clients register with a running transaction. Their
+// Adds the branch rows (docs/reference/glossary.md) that clients register with a running transaction. Their
 // total size is limited, and so is their number, by the request's `rowsMax` (architecture.md P8).
 
 import {

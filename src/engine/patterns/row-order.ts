@@ -1,4 +1,4 @@
-// The dependency graph of a transaction's branch rows, for display only. A row (docs/glossary.md)
+// The dependency graph of a transaction's branch rows, for display only. A row (docs/reference/glossary.md)
 // is identified by its position. `CALLBACK_ROW` is the row of a message's check-back to its sender,
 // or of the callback that resumes a workflow.
 

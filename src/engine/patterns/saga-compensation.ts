@@ -1,11 +1,11 @@
-// What a saga compensates: every step whose action may have run (docs/architecture.md
-// §Transactions, "What may have run"; docs/protocol.md §5.7.5, §5.7.6). Each step has two branch
-// rows (docs/glossary.md): its compensation, then its action.
+// What a saga compensates: every step whose action may have run (docs/internals/architecture.md
+// §Transactions, "What may have run"; docs/internals/protocol.md §5.7.5, §5.7.6). Each step has two branch
+// rows (docs/reference/glossary.md): its compensation, then its action.
 //
 // Invariants
 //   SA1. Every action with a recorded attempt is compensated, the failed one included.
 //   SA2. Every action that this leader started is compensated, whatever its response
-//        (docs/protocol.md §12.20).
+//        (docs/internals/protocol.md §12.20).
 //   SA3. If another leader may have worked on the saga, we do not know which actions it has
 //        started. It can have started every step whose predecessors have succeeded in the committed
 //        state, and the steps that could start directly after these. It cannot have started more.

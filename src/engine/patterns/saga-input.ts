@@ -1,4 +1,4 @@
-// Validates a saga's input, rejecting one that can never finish (docs/protocol.md §12.13). Errors
+// Validates a saga's input, rejecting one that can never finish (docs/internals/protocol.md §12.13). Errors
 // omit the JSON parser's message: it differs between Node versions, and errors are stored in the
 // state, which must be identical on all nodes (architecture.md P3).
 
@@ -68,7 +68,7 @@ function parseSagaOrder(customData: string): SagaOrder | string {
   let orders: ReadonlyMap<number, readonly number[]> = UNORDERED.orders;
   for (const [key, value] of Object.entries(parsed)) {
     if (value === null) continue;
-    // dtm's decoder matches keys in any case (docs/protocol.md §11.30).
+    // dtm's decoder matches keys in any case (docs/internals/protocol.md §11.30).
     if (key.toLowerCase() === 'concurrent') {
       if (typeof value !== 'boolean') return 'concurrent is not a boolean';
       concurrent = value;
@@ -81,7 +81,7 @@ function parseSagaOrder(customData: string): SagaOrder | string {
   return { concurrent, orders };
 }
 
-/** PHP sends an array for a map whose keys are 0, 1, 2, … (docs/protocol.md §12.35). */
+/** PHP sends an array for a map whose keys are 0, 1, 2, … (docs/internals/protocol.md §12.35). */
 function parseOrders(value: unknown): ReadonlyMap<number, readonly number[]> | string {
   if (typeof value !== 'object' || value === null) return 'orders is not an object';
   const orders = new Map<number, readonly number[]>();

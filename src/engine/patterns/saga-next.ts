@@ -1,5 +1,5 @@
 // What a saga does next: forward while `submitted`, backward while `aborting`
-// (docs/protocol.md §5.7).
+// (docs/internals/protocol.md §5.7).
 //
 // Each step has two branch rows: its action and its compensation. An uncommitted result is in the
 // leader's memory, and not yet in the Raft log.
@@ -48,7 +48,7 @@ import {
 } from './saga-view.ts';
 import type { NextActions } from './types.ts';
 
-/** A prepared saga waits for its submit, but not forever (docs/protocol.md §12.34). */
+/** A prepared saga waits for its submit, but not forever (docs/internals/protocol.md §12.34). */
 export function nextPrepared(view: SagaView, nowMs: number): NextActions {
   const { definition, state } = view.transaction;
   const expiresMs = state.createTimeMs + definition.preparedExpiryMs;
@@ -140,7 +140,7 @@ export function nextAborting(view: SagaView, nowMs: number): NextActions {
   });
 }
 
-/** A finished saga only records late results, as after a forced stop (docs/protocol.md §12.25). */
+/** A finished saga only records late results, as after a forced stop (docs/internals/protocol.md §12.25). */
 export function nextFinished(view: SagaView): NextActions {
   const record = view.uncommittedResults.length === 0 ? undefined : recordOf(view, undefined);
   return { call: [], record, waitUntilMs: undefined, waitingFor: () => 'nothing: it is finished' };

@@ -2,9 +2,9 @@
 // back.
 //
 // Unknown errors and ongoing (425) responses both count, over all actions, and a limit of L allows
-// L + 1 calls (docs/protocol.md §5.7). The count comes from the recorded branch rows
-// (docs/glossary.md), so it survives a crash or a change of leader. The first retry is immediate.
-// Later ones have a short exponential backoff, where dtm has none (docs/protocol.md §12.17).
+// L + 1 calls (docs/internals/protocol.md §5.7). The count comes from the recorded branch rows
+// (docs/reference/glossary.md), so it survives a crash or a change of leader. The first retry is immediate.
+// Later ones have a short exponential backoff, where dtm has none (docs/internals/protocol.md §12.17).
 // Compensations are not counted, and keep their usual backoff.
 
 import { lastAttempt, type Transaction } from '../transaction/index.ts';

@@ -1,4 +1,4 @@
-// A saga as its leader sees it: the committed branch rows (docs/glossary.md), plus the results that
+// A saga as its leader sees it: the committed branch rows (docs/reference/glossary.md), plus the results that
 // the leader has received but not yet committed. These count for starting the next step, and for
 // the decision to commit or roll back. One command then records them with that decision
 // (architecture.md P2).
@@ -74,7 +74,7 @@ export function everyAction(view: SagaView, predicate: (row: number) => boolean)
 }
 
 // ------------------------------------------------------------------------------------------------
-// Step order. Steps count from 0, and each has two rows: compensate, then action (docs/protocol.md
+// Step order. Steps count from 0, and each has two rows: compensate, then action (docs/internals/protocol.md
 // §5.2). In sequential mode each step also waits for the previous one (§5.7).
 
 export function compensateRow(step: number): number {

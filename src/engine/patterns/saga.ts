@@ -1,4 +1,4 @@
-// The saga pattern: actions forward, compensations backward (docs/protocol.md §5.7).
+// The saga pattern: actions forward, compensations backward (docs/internals/protocol.md §5.7).
 
 import type {
   BranchDefinition,

@@ -1,6 +1,6 @@
-// What a TCC or an XA transaction does next (docs/protocol.md §5.9).
+// What a TCC or an XA transaction does next (docs/internals/protocol.md §5.9).
 //
-// Terms: docs/glossary.md. "Committed" means committed to the Raft log.
+// Terms: docs/reference/glossary.md. "Committed" means committed to the Raft log.
 //
 // Invariants
 //   TN3. A row is called only when all rows before it have succeeded, and at most one of these
@@ -41,7 +41,7 @@ export function nextTwoPhase(view: TwoPhaseView, nowMs: number): NextActions {
       return drive(view, uncommittedResults, nowMs);
     case 'succeed':
     case 'failed':
-      // Late results are recorded, as after a forced stop (docs/protocol.md §12.25).
+      // Late results are recorded, as after a forced stop (docs/internals/protocol.md §12.25).
       return {
         call: [],
         record:

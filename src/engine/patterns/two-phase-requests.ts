@@ -1,18 +1,18 @@
 // Client operations on a stored TCC or XA transaction: register a branch, and roll back
-// (docs/protocol.md §1.4).
+// (docs/internals/protocol.md §1.4).
 //
 // Invariants
 //   TQ1. Branches are added only while the transaction is prepared. After the decision there are no
 //       new ones.
 //   TQ2. If the same branch is registered again, this is a success, so that a client may repeat a
-//        request whose response was lost (docs/protocol.md §12.11). Other content under the same id
+//        request whose response was lost (docs/internals/protocol.md §12.11). Other content under the same id
 //        is refused and changes nothing.
 //   TQ3. The transaction type in an abort must match the stored one. dtm looks only at the request,
-//        and so puts running workflows into a state that they cannot leave (docs/protocol.md
+//        and so puts running workflows into a state that they cannot leave (docs/internals/protocol.md
 //        §12.12). A repeated abort succeeds during the rollback and afterwards (architecture.md P6,
-//        docs/protocol.md §12.24).
+//        docs/internals/protocol.md §12.24).
 //   TQ4. A branch that the transaction's protocol cannot call is refused, because its try could be
-//        neither confirmed nor cancelled (docs/protocol.md §12.13).
+//        neither confirmed nor cancelled (docs/internals/protocol.md §12.13).
 
 import {
   type AbortRequest,
@@ -84,7 +84,7 @@ function problemOf(
 
 /**
  * The branch rows, one for each op. The cancel or rollback row comes first, because dtm's `query`
- * shows them in this order (docs/protocol.md §11.12).
+ * shows them in this order (docs/internals/protocol.md §11.12).
  */
 function rowsOf(phases: TwoPhase, { registration }: RegisterRequest): readonly NewRow[] {
   const urls = ((): readonly [string, string] => {

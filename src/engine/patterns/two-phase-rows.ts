@@ -1,4 +1,4 @@
-// The differences between TCC and XA, the call order of their branch rows (docs/glossary.md), and
+// The differences between TCC and XA, the call order of their branch rows (docs/reference/glossary.md), and
 // the timeout of a prepared transaction.
 
 import {
@@ -9,14 +9,14 @@ import {
   timeoutReason,
 } from '../transaction/index.ts';
 
-/** A branch's two rows are registered together, `backward` first (docs/protocol.md §5.2). */
+/** A branch's two rows are registered together, `backward` first (docs/internals/protocol.md §5.2). */
 export interface TwoPhase {
   readonly type: TransactionType;
   readonly forward: BranchOp;
   readonly backward: BranchOp;
   /** Whether the branch registered last is called first. */
   readonly newestFirst: boolean;
-  /** Whether a call sends the registered payload. XA calls have no body (docs/protocol.md §4.6). */
+  /** Whether a call sends the registered payload. XA calls have no body (docs/internals/protocol.md §4.6). */
   readonly sendsPayload: boolean;
 }
 

@@ -1,5 +1,5 @@
 // What TCC and XA have in common. Clients register branches while the transaction is prepared. Then
-// one decision commits all of them or rolls all back, one at a time (docs/protocol.md §5.9). Each
+// one decision commits all of them or rolls all back, one at a time (docs/internals/protocol.md §5.9). Each
 // branch has two rows, one for each direction: forward (confirm, commit) and backward (cancel,
 // rollback).
 //
@@ -21,7 +21,7 @@ const NO_PAYLOAD = new Uint8Array();
 
 export function createTwoPhasePattern(phases: TwoPhase): Pattern {
   return {
-    // Only the options of a prepare or submit matter (docs/protocol.md §1.3).
+    // Only the options of a prepare or submit matter (docs/internals/protocol.md §1.3).
     validate: () => undefined,
     create: (input, defaults, at) =>
       newTransaction(input, defaults, at, {

@@ -1,7 +1,7 @@
 // A pattern is a pure function from a transaction, the time and the leader's uncommitted results to
 // the next step. The scheduler performs the step, and the state machine checks and records it.
 //
-// A row (docs/glossary.md) is identified by its index in the transaction.
+// A row (docs/reference/glossary.md) is identified by its index in the transaction.
 
 import type {
   AbortRequest,
@@ -21,7 +21,7 @@ import type { CreationContext } from './new-transaction.ts';
 export interface UncommittedProgress {
   /** This leader has driven the transaction in its own term since it was accepted. */
   readonly drivenSinceAccepted: boolean;
-  /** Rows this leader has called since loading it. Never shrinks (docs/protocol.md §12.20). */
+  /** Rows this leader has called since loading it. Never shrinks (docs/internals/protocol.md §12.20). */
   readonly started: ReadonlySet<number>;
   /** Rows with a call in flight. */
   readonly inflight: ReadonlySet<number>;
@@ -65,9 +65,9 @@ export interface CallOverrides {
   readonly outcomeRule?: OutcomeRule;
 }
 
-/** All that docs/protocol.md says about one kind of transaction. All functions are pure. */
+/** All that docs/internals/protocol.md says about one kind of transaction. All functions are pure. */
 export interface Pattern {
-  /** Rejects input that could never finish (docs/protocol.md §12.13). */
+  /** Rejects input that could never finish (docs/internals/protocol.md §12.13). */
   validate(input: TransactionInput): OperationResult | undefined;
   /** A new transaction from a prepare, a submit or a workflow's start. */
   create(input: TransactionInput, defaults: TransactionDefaults, at: CreationContext): Transaction;

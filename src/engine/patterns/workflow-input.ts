@@ -1,5 +1,5 @@
 // Validates a workflow's input. `custom_data` is `{"name":…,"data":<base64 or null>}`: the
-// callback's op and body (docs/protocol.md §5.10).
+// callback's op and body (docs/internals/protocol.md §5.10).
 
 import {
   error,
@@ -32,7 +32,7 @@ export function validateWorkflow(input: TransactionInput): OperationResult | und
   if (typeof start === 'string') return error(`custom_data: ${start}`);
   const { protocol = 'http', queryPrepared = '' } = input;
   const byGrpc = queryPrepared !== '' && transportOf(protocol, queryPrepared) === 'grpc';
-  // Clients read the name only from the callback's metadata (docs/protocol.md §12.33).
+  // Clients read the name only from the callback's metadata (docs/internals/protocol.md §12.33).
   return byGrpc && !isMetadataText(start.name)
     ? error('custom_data: name must be printable ASCII without blanks at its ends, for gRPC')
     : undefined;

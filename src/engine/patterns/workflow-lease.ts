@@ -25,7 +25,7 @@ const LEASE_MS_MAX = 15_000;
 /** Within those bounds, a lease lasts this many of the workflow's retry intervals. */
 const INTERVALS_PER_LEASE = 1.5;
 
-/** The error message for a run without the lease. Clients match it (docs/protocol.md §5.10). */
+/** The error message for a run without the lease. Clients match it (docs/internals/protocol.md §5.10). */
 const NOT_HELD = FROZEN.leaseNotHeld;
 
 export function leaseMsOf({ baseIntervalMs }: TransactionDefinition): number {

@@ -124,7 +124,7 @@ function listingRangesOf(query: Query): readonly (KeyRange | undefined)[] {
 
 /**
  * Returns the first `limit` sort keys of all ranges. A transaction that is both in the live state
- * and in the history (docs/glossary.md) has one sort key, so it appears once.
+ * and in the history (docs/reference/glossary.md) has one sort key, so it appears once.
  */
 async function sortKeysIn(
   reader: () => StateReader,

@@ -42,7 +42,7 @@ export class DayStatistics {
   /** The buckets by their start time. */
   readonly #buckets = new Map<number, Bucket>();
   /**
-   * Kept as a duration, because a starting node does not know the cluster time (docs/glossary.md)
+   * Kept as a duration, because a starting node does not know the cluster time (docs/reference/glossary.md)
    * yet.
    */
   #uptimeMs = (): number => 0;

@@ -16,7 +16,7 @@ export const TYPE_NAMES: Readonly<Record<TransactionType, string>> = {
   workflow: 'workflow',
 };
 
-/** Names a branch row (docs/glossary.md), such as "compensation 02". */
+/** Names a branch row (docs/reference/glossary.md), such as "compensation 02". */
 export function rowName(branch: BranchDefinition | undefined): string {
   if (branch === undefined) return 'a call';
   if (branch.op === 'msg') return 'the check-back';

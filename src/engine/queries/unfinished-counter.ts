@@ -61,7 +61,7 @@ const ASLEEP_FACTOR = 5;
 const ASLEEP_MS_MIN = 60_000;
 /**
  * How far ahead the scans look (SU4). It exceeds the longest time for which a transaction is parked
- * (docs/glossary.md), because the stuck index does not list parked ones.
+ * (docs/reference/glossary.md), because the stuck index does not list parked ones.
  */
 const HORIZON_MS = 25 * 3_600_000;
 const COUNT_MS_MAX = 4_000;

@@ -1,6 +1,6 @@
 // Whether a call may already have taken effect, so that an operator cannot safely correct its
 // payload: a barrier would skip the corrected call, and the compensation would not match what was
-// done. `row` is the index of a branch row (docs/glossary.md).
+// done. `row` is the index of a branch row (docs/reference/glossary.md).
 
 import type { RepairContext } from '../commands/index.ts';
 import { hasAttemptInDoubt, isDelayed, mayHaveEffect, stepsOf } from '../patterns/index.ts';

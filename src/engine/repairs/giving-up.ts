@@ -191,7 +191,7 @@ function riskOf(stored: Transaction, { state }: RepairContext): string | undefin
     : undefined;
 }
 
-/** The branch rows (docs/glossary.md) that the rollback must call. */
+/** The branch rows (docs/reference/glossary.md) that the rollback must call. */
 function requiredUndoRows(after: Transaction): readonly BranchDefinition[] {
   const { definition, state } = after;
   const pending = new Set(state.status === 'submitted' ? compensationsOfAnyLeader(after) : []);

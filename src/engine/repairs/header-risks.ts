@@ -1,7 +1,7 @@
 // Checks whether an operator's edit of a transaction's stored HTTP headers could execute a call
 // twice or leak a secret (headers.ts RH3 and RH4). No message includes a header's value.
 //
-// Terms: docs/glossary.md.
+// Terms: docs/reference/glossary.md.
 
 import { branchesText, type HeaderCorrection, type RepairContext } from '../commands/index.ts';
 import {

@@ -1,5 +1,5 @@
 // The repair in which an operator records the outcome of a call with an idempotency key, after
-// checking with the provider (such as a payment API). Terms: docs/glossary.md. A key is an
+// checking with the provider (such as a payment API). Terms: docs/reference/glossary.md. A key is an
 // idempotency key (patterns/keyed-steps.ts).
 
 import {

@@ -1,5 +1,5 @@
 // A repair is an operator's change to one transaction, such as a retry or an abort. This file plans
-// one, records it in the transaction, and lists those that are possible. Terms: docs/glossary.md.
+// one, records it in the transaction, and lists those that are possible. Terms: docs/reference/glossary.md.
 
 import {
   branchesText,

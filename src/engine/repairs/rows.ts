@@ -1,4 +1,4 @@
-// An operator's repairs of one branch row (docs/glossary.md): its URL or payload is corrected, or
+// An operator's repairs of one branch row (docs/reference/glossary.md): its URL or payload is corrected, or
 // it is marked as done.
 //
 // Invariants

@@ -1,5 +1,5 @@
 // The expiry time up to which retention and the archive may delete finished transactions. It is
-// earlier than now if cluster time (docs/glossary.md) has jumped forward, because retention counts
+// earlier than now if cluster time (docs/reference/glossary.md) has jumped forward, because retention counts
 // only time that has really elapsed (execution/time-jumps.ts). The horizon is computed for the
 // first transaction to expire, and the deleting command checks each one again.
 

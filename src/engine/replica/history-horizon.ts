@@ -1,5 +1,5 @@
 // Computes the horizon: how far the watermark may be raised. The watermark is the time up to which
-// the history (docs/glossary.md) has expired.
+// the history (docs/reference/glossary.md) has expired.
 //
 // No command can check millions of records, so the horizon is computed here, from the applied state
 // alone. That is safe because the state records every forward jump of cluster time up to its own

@@ -1,4 +1,4 @@
-// Repairs damaged history files (docs/glossary.md) from peers: fetches pages of records for this
+// Repairs damaged history files (docs/reference/glossary.md) from peers: fetches pages of records for this
 // node, and serves them to others.
 //
 // Invariants

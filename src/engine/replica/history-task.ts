@@ -1,4 +1,4 @@
-// The leader's background task for the history (docs/glossary.md). It enables the history and the
+// The leader's background task for the history (docs/reference/glossary.md). It enables the history and the
 // search index once the cluster version allows them, and raises the watermark, the time up to which
 // the history has expired.
 //

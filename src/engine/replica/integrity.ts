@@ -1,6 +1,6 @@
 // Wires up the checks by which a replica detects that its own data is corrupt or stale.
 //
-// A damaged history file (docs/glossary.md) is repaired in place. For other damage, a marker file
+// A damaged history file (docs/reference/glossary.md) is repaired in place. For other damage, a marker file
 // is written to the data directory (markers.ts), and the node restarts. With a diverged log it
 // stays stopped (diverged.ts).
 //

@@ -3,7 +3,7 @@
 // Invariants
 //   LT1. A task runs from the moment the no-op entry of this node's term is applied until the node
 //        stops leading. So it sees everything that earlier leaders committed.
-//   LT2. During a post-restore quarantine (docs/glossary.md), only tasks with `runsInQuarantine`
+//   LT2. During a post-restore quarantine (docs/reference/glossary.md), only tasks with `runsInQuarantine`
 //        run. The others start when it is released.
 //   LT3. Tasks start in the order of their list, and stop in the order in which they started.
 

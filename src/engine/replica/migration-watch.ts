@@ -1,5 +1,5 @@
 // Watches, on every node, the migration of finished transactions from LevelDB to the history
-// (docs/glossary.md), and compacts LevelDB at its end. LevelDB gets too few writes by then to
+// (docs/reference/glossary.md), and compacts LevelDB at its end. LevelDB gets too few writes by then to
 // compact itself, and would keep and scan all the migrated keys.
 
 import { messageOf } from '../../base/errors.ts';

@@ -311,7 +311,7 @@ export class LocalReplica {
       onApplied: (entry) => {
         this.#observe(() => this.#observer.beforeApplied(entry));
         for (const { gid, fault } of entry.faults) {
-          // Not logged: the store has reported the damaged history file (docs/glossary.md), and a
+          // Not logged: the store has reported the damaged history file (docs/reference/glossary.md), and a
           // lost file would log an error for every new gid.
           if (isHistoryDamaged(fault)) continue;
           this.#loggerOf('txn').error(

@@ -322,7 +322,7 @@ export class StartCheck {
   }
 
   /**
-   * A leader that must first begin the post-restore quarantine (docs/glossary.md) gives no
+   * A leader that must first begin the post-restore quarantine (docs/reference/glossary.md) gives no
    * ReadIndex, not even to itself (copies.ts CQ3).
    */
   #mustWaitForQuarantine(): boolean {

@@ -95,7 +95,7 @@ export class StateComparison {
   readonly #config: StoreConfig;
   readonly #stats = { completeCount: 0, differentCount: 0, undecidedCount: 0 };
   /**
-   * Where the next range begins, in the live state (LevelDB) and in the history (docs/glossary.md).
+   * Where the next range begins, in the live state (LevelDB) and in the history (docs/reference/glossary.md).
    * Every node tracks this, so that the next leader continues there.
    */
   readonly #next: Record<'live' | 'history', Key> = { live: '', history: '' };

@@ -1,4 +1,4 @@
-// Builds the call for a branch row (docs/glossary.md), identified by its index `row`, from the
+// Builds the call for a branch row (docs/reference/glossary.md), identified by its index `row`, from the
 // transaction's definition and its pattern.
 
 import { retryAfterMsOf } from '../../shared/responses/retry-after.ts';
@@ -164,7 +164,7 @@ export interface StartedCall {
   readonly repairSeq: number | undefined;
   /** The number of the workflow's run, which continue-as-new raises. */
   readonly generation?: number | undefined;
-  /** When the request was written or, until then, queued, in cluster time (docs/glossary.md). */
+  /** When the request was written or, until then, queued, in cluster time (docs/reference/glossary.md). */
   atMs: number;
   /** Set once the transport was allowed to write the request. */
   mayBeSent?: true;
@@ -206,7 +206,7 @@ export function isWithdrawn({ state }: Transaction, call: StartedCall): boolean 
   );
 }
 
-/** An empty URL succeeds without a call (docs/protocol.md §4.1). */
+/** An empty URL succeeds without a call (docs/internals/protocol.md §4.1). */
 export function emptyUrlResult(
   transaction: Transaction,
   row: number,

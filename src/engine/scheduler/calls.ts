@@ -1,6 +1,6 @@
 // The leader's calls to services: when one starts, when its request may be written to the
 // connection, and how it ends. A `Run` is a transaction that the leader is working on. Terms:
-// docs/glossary.md.
+// docs/reference/glossary.md.
 //
 // Invariants
 //   CL1. Just before a request is written, these are checked: this node has led without a

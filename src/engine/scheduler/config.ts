@@ -1,5 +1,5 @@
 // The limits of the scheduler, which drives transactions on the leader. Every queue and cache in
-// this folder is bounded. Terms: docs/glossary.md.
+// this folder is bounded. Terms: docs/reference/glossary.md.
 
 import type { BacklogConfig, ThrottleConfig } from '../targets/index.ts';
 

@@ -1,6 +1,6 @@
 // Drives transactions: asks the pattern for the next step, starts calls, proposes results and
 // decisions, and continues when they are applied. A run is a transaction that the leader has in
-// memory (run.ts). Terms: docs/glossary.md.
+// memory (run.ts). Terms: docs/reference/glossary.md.
 //
 // Invariants
 //   DR1. Nothing follows from a decision before it is applied (architecture.md P2). Until then, no

@@ -7,7 +7,7 @@ export interface SchedulerStats {
   readonly term: number;
   readonly runningCount: number;
   readonly inflightCallCount: number;
-  /** Transactions whose calls wait for the dispatch lease (docs/glossary.md). */
+  /** Transactions whose calls wait for the dispatch lease (docs/reference/glossary.md). */
   readonly leaseWaitingCount: number;
   readonly loadingCount: number;
   readonly readyCount: number;

@@ -1,5 +1,5 @@
 // Decides which calls with an idempotency key may start, and what must be in the log first
-// (patterns/keyed-steps.ts). Terms: docs/glossary.md. The provider is the service that is called,
+// (patterns/keyed-steps.ts). Terms: docs/reference/glossary.md. The provider is the service that is called,
 // such as a payment API. "Keyed" means with an idempotency key.
 
 import {

@@ -72,7 +72,7 @@ export interface SchedulerDeps {
   readonly targets: Targets;
   readonly alerts: AlertManager | undefined;
   /**
-   * Processing a transaction threw an error, so it is parked (docs/glossary.md). Must not throw.
+   * Processing a transaction threw an error, so it is parked (docs/reference/glossary.md). Must not throw.
    */
   readonly drivingFailed?: (transaction: Transaction, error: Error) => void;
   /** Called each time that a transaction with missing records is due. Must not throw. */

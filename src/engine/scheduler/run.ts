@@ -1,11 +1,11 @@
 // A run is a transaction that the leader is working on: its committed state, and what this leader
 // knows beyond it. The leader evaluates a run after each event, to find what to call or propose
-// next. `row` is the index of a branch row (docs/glossary.md).
+// next. `row` is the index of a branch row (docs/reference/glossary.md).
 //
 // Nothing is ever removed from `started`, the rows that this run has called. A run leaves memory
 // only when all its calls have ended and their results are committed. So a new run for the same
 // transaction can begin with an empty `started`: the state says what was called
-// (docs/architecture.md §Transactions, "What may have run").
+// (docs/internals/architecture.md §Transactions, "What may have run").
 
 import type { Command } from '../commands/index.ts';
 import { isSuperseded, type NextActions, type UncommittedProgress } from '../patterns/index.ts';

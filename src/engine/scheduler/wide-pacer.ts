@@ -1,4 +1,4 @@
-// Paces *wide* transactions, those with 64 or more branch rows (docs/glossary.md). The scheduler
+// Paces *wide* transactions, those with 64 or more branch rows (docs/reference/glossary.md). The scheduler
 // evaluates them, which decides their next calls, one at a time and with pauses.
 //
 // An evaluation takes time in proportion to the rows, and every event requests one. So the events

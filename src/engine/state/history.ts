@@ -8,7 +8,7 @@
 //        has expired, or is erased (erasures.ts).
 //   HR2. A record whose expiry is at or below the watermark counts as deleted, even if it is still
 //        on disk. The watermark never decreases, and is never ahead of cluster time
-//        (docs/glossary.md).
+//        (docs/reference/glossary.md).
 //   HR3. A record's expiry is later than the time of the log entry that adds it. So the set of
 //        records that have expired by an applied time is final, and can be examined outside of a
 //        command.

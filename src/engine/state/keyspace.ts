@@ -3,7 +3,7 @@
 // Invariants
 //   KS1. A gid is stored as its UTF-8 bytes. It is always the last field of a key, and those
 //       before it have a fixed width or a terminator. So no gid can be mistaken for another or hide
-//       it, whatever bytes it has (docs/protocol.md §12.5).
+//       it, whatever bytes it has (docs/internals/protocol.md §12.5).
 //   KS2. Keys are sorted by their bytes. So a time is written as 48 bits, highest byte first. Where
 //       the newest comes first, the complement of the time is written.
 //   KS3. Every unfinished transaction has exactly one due key. So the due index is also the list of
@@ -34,7 +34,7 @@
 //   0x17 gid                              the marker of an erased transaction (erasures.ts)
 //   0x18 gid                              a workflow on the list of problems (workflow-problems.ts)
 //
-// When a transaction ends, it moves from these keys to the history (docs/glossary.md), unless it
+// When a transaction ends, it moves from these keys to the history (docs/reference/glossary.md), unless it
 // changes afterwards.
 
 import {

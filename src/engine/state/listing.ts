@@ -1,5 +1,5 @@
 // Pages through transactions, newest first. It merges the (status, type) ranges of two listing
-// indexes: that of the live state (LevelDB), and that of the history (docs/glossary.md). The cursor
+// indexes: that of the live state (LevelDB), and that of the history (docs/reference/glossary.md). The cursor
 // (creation time, gid) is immutable, so a transaction is seen exactly once, unless its status
 // enters or leaves the filter.
 

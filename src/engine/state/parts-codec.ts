@@ -1,7 +1,7 @@
 // A large transaction is stored in several records, so that a command rewrites only what it
 // changes.
 //
-// The "parts" are one record per 64 branch rows (docs/glossary.md), one for the progress of those
+// The "parts" are one record per 64 branch rows (docs/reference/glossary.md), one for the progress of those
 // rows, and one per large payload. The two "heads" are the transaction's definition and state
 // without their rows, marked by their own format version. The counts of the parts are in the
 // state's head, because every change rewrites that anyway.

@@ -1,5 +1,5 @@
 // Assembles a transaction for readers from its two records, the definition and the state. For a
-// large transaction these are only headers ("heads"), and its branch rows (docs/glossary.md), their
+// large transaction these are only headers ("heads"), and its branch rows (docs/reference/glossary.md), their
 // progress and its payloads are in separate chunks ("parts", parts-codec.ts). Finished transactions
 // are in the history: immutable files with one record for each (history.ts).
 

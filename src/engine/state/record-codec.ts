@@ -1,6 +1,6 @@
 // Encodes a transaction's two records: the definition with the payloads, which rarely changes, and
 // the state, which every step rewrites. Times are relative to creation, and an untouched branch row
-// (docs/glossary.md) is one number, so a new two-step saga's state takes about 60 bytes.
+// (docs/reference/glossary.md) is one number, so a new two-step saga's state takes about 60 bytes.
 
 import { isCallbackRow } from '../patterns/index.ts';
 import {

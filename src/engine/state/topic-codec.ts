@@ -3,7 +3,7 @@
 
 import { packVersioned, unpackVersioned } from './format.ts';
 
-/** A topic as stored (docs/protocol.md §6). */
+/** A topic as stored (docs/internals/protocol.md §6). */
 export interface Topic {
   readonly name: string;
   /** Starts at 1; one more with every subscribe and unsubscribe. */

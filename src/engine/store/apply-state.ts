@@ -1,6 +1,6 @@
 // Synchronous reads and writes of the state, for executing commands and applying Raft log entries.
 // Writes go to the overlay, a memtable of changes that are not flushed yet. Below it are LevelDB
-// and the history (docs/glossary.md).
+// and the history (docs/reference/glossary.md).
 //
 // Invariants
 //   AS1. An entry is applied within one event loop iteration, from its first change to its end. So

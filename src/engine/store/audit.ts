@@ -54,7 +54,7 @@ export interface IntactState {
   readonly meta: StateMeta | undefined;
   /** The stored Raft configuration as JSON. Undefined whenever `meta` is. */
   readonly configuration: Uint8Array | undefined;
-  /** Where the scrub (docs/glossary.md) resumes; undefined: at the start. */
+  /** Where the scrub (docs/reference/glossary.md) resumes; undefined: at the start. */
   readonly scrubPosition: Uint8Array | undefined;
 }
 

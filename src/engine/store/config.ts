@@ -23,7 +23,7 @@ export interface StoreConfig {
   readonly pageKeysMax: number;
   readonly pageBytesMax: number;
   /**
-   * Every interval, the scrub (docs/glossary.md) reads up to the key and byte limits. It pauses for
+   * Every interval, the scrub (docs/reference/glossary.md) reads up to the key and byte limits. It pauses for
    * `scrubPauseMs` after each pass. A byte limit of 0 disables it.
    */
   readonly scrubIntervalMs: number;

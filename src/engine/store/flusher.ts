@@ -1,4 +1,4 @@
-// Flushes the overlay (docs/glossary.md) in the background, and never ahead of the durable Raft
+// Flushes the overlay (docs/reference/glossary.md) in the background, and never ahead of the durable Raft
 // log: finished transactions to a new immutable history file, and then the rest to LevelDB as one
 // synced batch.
 //
@@ -12,7 +12,7 @@
 //   FL4. After the first write that fails, nothing more is written. LevelDB may have written half a
 //        record to its log. It would acknowledge later writes, and lose them at the next start.
 //
-// Sources: docs/architecture.md §Storage.
+// Sources: docs/internals/architecture.md §Storage.
 
 import { asError } from '../../base/errors.ts';
 import type { Clock, Fatal } from '../../base/ports.ts';

@@ -1,5 +1,5 @@
 // An open generation: one on-disk copy of the state, which a received snapshot replaces with the
-// next. It ties together the LevelDB directory, the history (docs/glossary.md), the overlay, the
+// next. It ties together the LevelDB directory, the history (docs/reference/glossary.md), the overlay, the
 // flusher, the scrub and the readers.
 
 import type { Clock, Logger } from '../../base/ports.ts';

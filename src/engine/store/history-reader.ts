@@ -1,4 +1,4 @@
-// Reads the history (docs/glossary.md) as of the applied index. It merges the records that are
+// Reads the history (docs/reference/glossary.md) as of the applied index. It merges the records that are
 // still in memory with the immutable files, and omits those at or before the watermark, the time up
 // to which the history has expired, and erased ones. For a consistent view, memory, files and
 // watermark are captured in one event loop iteration.

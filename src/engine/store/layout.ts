@@ -1,6 +1,6 @@
 // The keys and encodings of the store's own records in LevelDB, under the prefix 0x00: the format
 // version, `meta` (the last flush), the flush log (a numbered list of recent flushes,
-// flush-log.ts), the Raft configuration, the position of the scrub (docs/glossary.md), and
+// flush-log.ts), the Raft configuration, the position of the scrub (docs/reference/glossary.md), and
 // statistics of the history.
 //
 // The state machine's keys start with 0x01 to 0xfe. All values end in a checksum.
@@ -255,7 +255,7 @@ export function batchBytes(operations: readonly KvOperation[]): number {
 
 // ------------------------------------------------------------------------------------------------
 // A stored value ends in a CRC-32 of its key and bytes. LevelDB's compactions do not verify
-// checksums, and can copy a bit flip into a valid file (docs/architecture.md §Storage).
+// checksums, and can copy a bit flip into a valid file (docs/internals/architecture.md §Storage).
 
 export const CHECKSUM_BYTES = 4;
 

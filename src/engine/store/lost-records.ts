@@ -104,7 +104,7 @@ export class LostRecords {
     return known === undefined ? this.#isOnDisk(key) : known.value !== undefined;
   }
 
-  /** False if the overlay (docs/glossary.md) has the key, even as a deletion. */
+  /** False if the overlay (docs/reference/glossary.md) has the key, even as a deletion. */
   #isMissing(key: Key): boolean {
     return this.#layers.lookup(key) === undefined && !this.#isOnDisk(key);
   }

@@ -43,7 +43,7 @@ const OLD_INDEX_KEY: OverlayEntry = { value: NO_VALUE, absentBelow: false };
 /** A memtable: the applied changes that are not yet flushed. */
 export class Overlay {
   /**
-   * New records for the history (docs/glossary.md). They go to those files instead of LevelDB, and
+   * New records for the history (docs/reference/glossary.md). They go to those files instead of LevelDB, and
    * are never sorted here.
    */
   readonly records = new Map<Key, Uint8Array>();

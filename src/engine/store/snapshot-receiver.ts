@@ -3,7 +3,7 @@
 //
 // Chunks and values are verified, and written to LevelDB in synced batches. Each batch has an entry
 // in the flush log, whose numbering reveals lost batches (flush-log.ts). The last batch has the
-// meta record, and follows the history files (docs/glossary.md). The store is reopened, so that
+// meta record, and follows the history files (docs/reference/glossary.md). The store is reopened, so that
 // LevelDB syncs its log again, and checked against the flush log and the stream's totals. Last, the
 // directories are synced, against power failure.
 

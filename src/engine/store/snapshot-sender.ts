@@ -1,4 +1,4 @@
-// Sends a point-in-time view of LevelDB and of the history (docs/glossary.md) in checksummed
+// Sends a point-in-time view of LevelDB and of the history (docs/reference/glossary.md) in checksummed
 // chunks, while applying and flushing continue. Everything is verified on reading, so that
 // corruption does not spread to other nodes.
 //

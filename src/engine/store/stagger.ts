@@ -17,7 +17,7 @@ export function slotOf(nodeId: NodeId | undefined, { voters }: Configuration): S
 
 /**
  * The time until the node's next flush, from half of `intervalMs` to all of it. Each voter has its
- * own phase in cluster time (docs/glossary.md), so their clocks need not agree.
+ * own phase in cluster time (docs/reference/glossary.md), so their clocks need not agree.
  */
 export function flushDelayMs({ rank, count }: Slot, clusterMs: number, intervalMs: number): number {
   if (count === 1) return intervalMs;

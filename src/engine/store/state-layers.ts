@@ -1,6 +1,6 @@
 // The layers of the state, as in an LSM tree. An overlay is a memtable of applied changes that are
 // not flushed yet. The active overlay takes writes, and the frozen one is being flushed. Below them
-// are LevelDB and the history (docs/glossary.md).
+// are LevelDB and the history (docs/reference/glossary.md).
 //
 // Invariants
 //   LY1. What `#cache` contains is what LevelDB has, and what `#absent` contains is what it lacks,

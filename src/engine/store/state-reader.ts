@@ -87,7 +87,7 @@ export class LayeredReader implements StateReader {
   }
 
   /**
-   * Whether the record has moved from LevelDB (the live state) to the history (docs/glossary.md).
+   * Whether the record has moved from LevelDB (the live state) to the history (docs/reference/glossary.md).
    * This saves two LevelDB reads for each finished transaction that is read.
    */
   #hasLeftLiveState(key: Key): boolean {

@@ -1,5 +1,5 @@
 // A node's state store: opens, receives, installs and deletes the `state-<generation>` directories.
-// A generation is one copy of the state: a LevelDB, and the history (docs/glossary.md). Installing
+// A generation is one copy of the state: a LevelDB, and the history (docs/reference/glossary.md). Installing
 // a snapshot starts a new one. The write-ahead log's last `Installed` record names the current one.
 //
 // Invariants
@@ -9,7 +9,7 @@
 //        names always exists.
 //   ST3. Only one snapshot is received at a time. Otherwise two could replace each other's state.
 //
-// Sources: docs/architecture.md §Storage.
+// Sources: docs/internals/architecture.md §Storage.
 
 import { asError } from '../../base/errors.ts';
 import type { Clock, Fatal, Logger } from '../../base/ports.ts';

@@ -72,7 +72,7 @@ export class VerifyingReader {
   /** Classifies a failed read. LevelDB's own checksums may have found the corruption first. */
   failure(error: unknown, key: Key): StoreError {
     if (error instanceof StoreError) return error;
-    // The history (docs/glossary.md) has noted the damage, and repairs it.
+    // The history (docs/reference/glossary.md) has noted the damage, and repairs it.
     if (error instanceof HistoryDamage)
       return new StoreError('HISTORY_DAMAGED', `a history file is damaged: ${error.message}`);
     if (kvErrorCode(error) === 'KV_CORRUPT') return this.#damaged(key, error);

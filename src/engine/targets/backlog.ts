@@ -55,7 +55,7 @@ export class TargetBacklog {
   }
 
   /**
-   * Counts a transaction that starts to wait. `dueRows` lists its branch rows (docs/glossary.md)
+   * Counts a transaction that starts to wait. `dueRows` lists its branch rows (docs/reference/glossary.md)
    * that are due, but could not be called.
    */
   track({ definition, state }: Transaction, dueRows: readonly number[]): void {

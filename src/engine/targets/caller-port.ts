@@ -1,5 +1,5 @@
 // The interface through which the scheduler calls participant services. The real callers speak
-// HTTP, gRPC and JSON-RPC; the simulator has its own. Terms: docs/glossary.md.
+// HTTP, gRPC and JSON-RPC; the simulator has its own. Terms: docs/reference/glossary.md.
 
 import type {
   AttemptError,
@@ -16,7 +16,7 @@ export interface BranchCall {
   readonly branchId: string;
   /**
    * The branch's op, `msg` for a message's check-back (the query whether its sender has committed),
-   * or a workflow's name (docs/protocol.md §4.6).
+   * or a workflow's name (docs/internals/protocol.md §4.6).
    */
   readonly op: string;
   /** Never empty: empty URLs succeed without a call. */
@@ -72,7 +72,7 @@ export type CallOutcome =
 export interface ParticipantCaller {
   /**
    * Queues a call for its target. `mayWrite` is called just before the request is written. It says
-   * whether the call is still wanted, and this node may still call services (docs/architecture.md
+   * whether the call is still wanted, and this node may still call services (docs/internals/architecture.md
    * §Consensus, "Who may call services"). `done` runs once, and never inside this call.
    */
   call(call: BranchCall, mayWrite: () => boolean, done: (outcome: CallOutcome) => void): void;

@@ -26,7 +26,7 @@ const POLL_GAP_MS = 2;
 const POLL_GAP_MS_PER_TARGET = 0.5;
 /**
  * The longest delay between polls, also used after a failed proposal. It is capped because cluster
- * time (docs/glossary.md) can run faster than this node's clock.
+ * time (docs/reference/glossary.md) can run faster than this node's clock.
  */
 const POLL_MS_MAX = 1_000;
 

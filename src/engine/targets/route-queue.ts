@@ -15,7 +15,7 @@ import { GidQueue } from '../../base/unique-queue.ts';
 import { AdaptiveLimit, type CallResult, LIMIT_MIN, type Permit } from './adaptive-limit.ts';
 import type { Gate } from './gate.ts';
 
-/** The reasons for which a call can wait (docs/operations/targets.md). */
+/** The reasons for which a call can wait (docs/reference/targets.md). */
 export type WaitLimit =
   | 'pause'
   | 'circuit'

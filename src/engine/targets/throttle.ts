@@ -1,5 +1,5 @@
 // The throttle through which the scheduler starts every call, whatever its protocol. It holds calls
-// back while their target (docs/glossary.md) is paused, down, or at a rate or concurrency limit. A
+// back while their target (docs/reference/glossary.md) is paused, down, or at a rate or concurrency limit. A
 // target's record is its replicated pause and limits. A route is one of its paths.
 //
 // Invariants

@@ -1,4 +1,4 @@
-// Which protocol calls a URL (docs/protocol.md §4.1), and which URLs can never be called.
+// Which protocol calls a URL (docs/internals/protocol.md §4.1), and which URLs can never be called.
 
 import { parseGrpcServiceUrl, parseServiceUrl } from './service-url.ts';
 import type { Protocol } from './types.ts';
@@ -37,7 +37,7 @@ export function transportOf(protocol: Protocol, url: string): Protocol {
   return 'grpc';
 }
 
-/** Why calls to the URL would fail forever (docs/protocol.md §12.13), or undefined. */
+/** Why calls to the URL would fail forever (docs/internals/protocol.md §12.13), or undefined. */
 export function urlProblem(protocol: Protocol, url: string): string | undefined {
   return url === '' || protocol !== 'http' || isCallableByHttp(url)
     ? undefined
@@ -72,7 +72,7 @@ export function isJsonPayload(payload: Uint8Array): boolean {
 /** gRPC may strip spaces at the ends of an ASCII-Value, which would change an id. */
 const METADATA_TEXT = /^(?:[!-~](?:[ -~]*[!-~])?)?$/;
 
-/** Whether the text arrives unchanged as gRPC metadata (docs/protocol.md §12.33). */
+/** Whether the text arrives unchanged as gRPC metadata (docs/internals/protocol.md §12.33). */
 export function isMetadataText(text: string): boolean {
   return METADATA_TEXT.test(text);
 }

@@ -1,7 +1,7 @@
 // The cluster version that each feature needs.
 //
 // The cluster version is a replicated number that selects which formats may be stored and
-// replicated. Finalizing an upgrade raises it. docs/formats.md lists what each version enables.
+// replicated. Finalizing an upgrade raises it. docs/internals/formats.md lists what each version enables.
 
 /** From this cluster version on, the members can change, and nodes report their status. */
 export const MEMBERS_VERSION = 2;

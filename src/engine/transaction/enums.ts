@@ -81,7 +81,7 @@ export function isFinal(status: TransactionStatus): boolean {
   return status === 'succeed' || status === 'failed';
 }
 
-/** A branch row (docs/glossary.md) stores only its first few attempts and its last few. */
+/** A branch row (docs/reference/glossary.md) stores only its first few attempts and its last few. */
 export function lastAttempt(progress: BranchProgress): Attempt | undefined {
   return progress.lastAttempts.at(-1) ?? progress.firstAttempts.at(-1);
 }

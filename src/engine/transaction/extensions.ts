@@ -1,5 +1,5 @@
 // A transaction's extensions to dtm's protocol: its name and labels, and the options of its steps
-// (docs/protocol.md §13). Most transactions have none, and pay one property read for that.
+// (docs/reference/extensions.md §13). Most transactions have none, and pay one property read for that.
 
 import { headerOptionsOf } from './header-options.ts';
 import type { OutcomeRule, StepOptions, StepValues } from './step-types.ts';
@@ -69,7 +69,7 @@ export function labelsOf({ options }: TransactionDefinition): Headers {
 }
 
 /**
- * The step of a branch row (docs/glossary.md), counted from 0. A branch id counts the steps from
+ * The step of a branch row (docs/reference/glossary.md), counted from 0. A branch id counts the steps from
  * 01, and that of a topic's subscriber is like `01-02`.
  */
 function stepNumberOf({ branches }: TransactionDefinition, row: number): number {

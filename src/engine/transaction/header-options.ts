@@ -1,5 +1,5 @@
 // The options that dtm does not have. They are written as branch headers, because every client of
-// dtm can send those, in every pattern and protocol (docs/protocol.md §13).
+// dtm can send those, in every pattern and protocol (docs/reference/extensions.md §13).
 
 import type { TransactionDefinition, TransactionInput, TransactionState } from './types.ts';
 
@@ -11,7 +11,7 @@ const STEP_TIMEOUT =
   /^([^\s=.]+(?:\.(?:action|compensate|confirm|cancel|commit|rollback))?)=([1-9]\d{0,5})$/;
 
 /**
- * The `untilMs` of a transaction that is parked (docs/glossary.md) until an operator retries it:
+ * The `untilMs` of a transaction that is parked (docs/reference/glossary.md) until an operator retries it:
  * the start of the year 9999. Clients of dtm cannot read a later year as `next_cron_time`.
  */
 export const UNTIL_RETRIED_MS = 253_370_764_800_000;

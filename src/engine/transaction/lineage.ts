@@ -1,5 +1,5 @@
 // What links a typed workflow to its parent, its children and its earlier runs, and the
-// extra details of its branch rows (docs/glossary.md, patterns/typed-workflows/journal.ts). All of
+// extra details of its branch rows (docs/reference/glossary.md, patterns/typed-workflows/journal.ts). All of
 // this is stored as JSON, so property names never change. It requires cluster version 13.
 
 /** A typed workflow's links to its parent and to its runs before a continue-as-new. */
@@ -34,7 +34,7 @@ export interface Lineage {
   /**
    * Set if the workflow began after a restore, as a child or a later run of a workflow from the old
    * cluster. Also set if an operator released it from the post-restore quarantine while cluster
-   * time (docs/glossary.md) lagged wall-clock time.
+   * time (docs/reference/glossary.md) lagged wall-clock time.
    */
   readonly restored?: RestoredStart | undefined;
   /** It failed after a restore, and the old cluster may have taken steps that its journal lacks. */

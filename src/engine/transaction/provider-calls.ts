@@ -1,6 +1,6 @@
 // Calls to a provider, such as a payment API: a service that deduplicates by idempotency key, and
-// has no branch barrier (docs/protocol.md §15). "Key" means that idempotency key. `row` is the
-// index of a branch row (docs/glossary.md).
+// has no branch barrier (docs/reference/extensions.md §15). "Key" means that idempotency key. `row` is the
+// index of a branch row (docs/reference/glossary.md).
 
 import { hashPayload } from './payloads.ts';
 import type { IdempotencyKey, ProviderCall } from './step-types.ts';

@@ -1,5 +1,5 @@
 // URLs that name a service instead of one address, as dtm's drivers spell them
-// (docs/operations/registries.md). Pure. The meaning depends on the URL alone, never on a setting,
+// (docs/reference/registries.md). Pure. The meaning depends on the URL alone, never on a setting,
 // because all nodes must derive the same target name: the canonical name under which calls to the
 // service are limited and paused.
 //

@@ -1,5 +1,5 @@
 // dtm's exact response texts and rollback reasons, which clients match on
-// (docs/protocol.md §1.4, §5.12). Lengths are limited in UTF-8 bytes, and truncation never splits a
+// (docs/internals/protocol.md §1.4, §5.12). Lengths are limited in UTF-8 bytes, and truncation never splits a
 // character.
 
 import { FROZEN } from './frozen-texts.ts';
@@ -7,7 +7,7 @@ import type { OperationResult, Transaction } from './types.ts';
 
 /** The most bytes of a service's response that are stored with a call attempt. */
 export const DETAIL_BYTES_MAX = 1024;
-/** In dtm, a longer reason can prevent the rollback (docs/protocol.md §12.23). */
+/** In dtm, a longer reason can prevent the rollback (docs/internals/protocol.md §12.23). */
 export const REASON_BYTES_MAX = 4096;
 
 const encoder = new TextEncoder();
@@ -48,7 +48,7 @@ export function actionFailedReason(url: string, detail: string): string {
 /** The rollback reason for a failed branch whose response was not recorded. */
 export const FAIL_MESSAGE_LOST = 'fail message lost';
 
-/** Reports the effective timeout, where dtm reports 0 for the default (docs/protocol.md §12.14). */
+/** Reports the effective timeout, where dtm reports 0 for the default (docs/internals/protocol.md §12.14). */
 export function timeoutReason(timeoutMs: number): string {
   return `Timeout after ${Math.round(timeoutMs / 1000)} seconds`;
 }
@@ -59,7 +59,7 @@ export function retryLimitReason(retryLimit: number): string {
 
 /**
  * The reason for a prepared transaction that nobody submitted. It expires, because every
- * transaction must end (docs/protocol.md §12.34, architecture.md P4).
+ * transaction must end (docs/internals/protocol.md §12.34, architecture.md P4).
  */
 export function neverSubmittedReason(preparedExpiryMs: number): string {
   return `Not submitted within ${Math.round(preparedExpiryMs / 1000)} seconds`;

@@ -1,8 +1,8 @@
 // The transaction types that the whole engine shares. Statuses and ops are dtm's
-// (docs/glossary.md). All times are cluster time in milliseconds. "Cluster version" is the
+// (docs/reference/glossary.md). All times are cluster time in milliseconds. "Cluster version" is the
 // replicated number that says which formats every node understands.
 //
-// Sources: docs/architecture.md §Transactions; docs/protocol.md §1.3, §1.5, §5.
+// Sources: docs/internals/architecture.md §Transactions; docs/internals/protocol.md §1.3, §1.5, §5.
 
 import type { Continuation, Lineage, RowDetails } from './lineage.ts';
 import type { IdempotencyKey, OutcomeRule, StepOptions, StepValues } from './step-types.ts';
@@ -72,7 +72,7 @@ export interface TransactionOptions {
 }
 
 /**
- * Options that dtm's protocol lacks (docs/protocol.md §13). Stored as JSON: never rename a field.
+ * Options that dtm's protocol lacks (docs/reference/extensions.md §13). Stored as JSON: never rename a field.
  */
 export interface Extensions {
   readonly name?: string;
@@ -153,7 +153,7 @@ export interface TransactionInput {
   readonly gid: string;
   readonly type: TransactionType;
   readonly steps: readonly StepInput[] | undefined;
-  /** One per step, including older clients' `steps[].data` (docs/protocol.md §1.3). */
+  /** One per step, including older clients' `steps[].data` (docs/internals/protocol.md §1.3). */
   readonly payloads: readonly Uint8Array[] | undefined;
   readonly queryPrepared: string | undefined;
   readonly protocol: Protocol | undefined;
@@ -177,7 +177,7 @@ export interface WorkflowEnd {
   /** The result as the client sent it: base64 by convention, opaque here. */
   readonly result: string;
 }
-/** What a registerBranch adds, by the type it states (docs/protocol.md §1.4). */
+/** What a registerBranch adds, by the type it states (docs/internals/protocol.md §1.4). */
 export type Registration =
   | { readonly kind: 'tcc'; readonly confirm: string; readonly cancel: string }
   | { readonly kind: 'xa'; readonly url: string }
@@ -327,7 +327,7 @@ export interface TransactionState {
    * submitted, or parked since.
    */
   readonly acceptedTerm: number;
-  /** Calls repeated because of `retry_limit`, over all leaders (docs/protocol.md §12.17). */
+  /** Calls repeated because of `retry_limit`, over all leaders (docs/internals/protocol.md §12.17). */
   readonly retryCount: number;
   /** When the scheduler must evaluate it again (`next_cron_time`), and the interval shown. */
   readonly dueMs: number | undefined;
@@ -403,7 +403,7 @@ export interface Transaction {
 export interface AbortRequest {
   readonly kind: 'abort';
   readonly gid: string;
-  /** The request's type, compared with the stored one (docs/protocol.md §12.12). */
+  /** The request's type, compared with the stored one (docs/internals/protocol.md §12.12). */
   readonly type: string;
   readonly rollbackReason: string;
   /**
@@ -432,7 +432,7 @@ export type OperationResult =
       readonly gid: string;
       readonly status: TransactionStatus;
       readonly count: number;
-      /** The prepare's `wait_result`. Decides whether an abort waits (docs/protocol.md §11.7). */
+      /** The prepare's `wait_result`. Decides whether an abort waits (docs/internals/protocol.md §11.7). */
       readonly waitResult: boolean;
       /** The result of an admin command, as JSON (admin/result-codec.ts). */
       readonly json?: string;

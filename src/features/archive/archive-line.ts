@@ -1,4 +1,4 @@
-// Encodes a finished transaction as one JSON line of the archive (docs/operations/archive.md).
+// Encodes a finished transaction as one JSON line of the archive (docs/reference/archive.md).
 // Files are kept for years, so fields are only ever added. `rows` are the branch rows, one for each
 // op of each branch.
 //

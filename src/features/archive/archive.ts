@@ -1,5 +1,5 @@
 // Writes expired transactions into a file, and then proposes their deletion. They come from the
-// history (docs/glossary.md) and from the live state (LevelDB).
+// history (docs/reference/glossary.md) and from the live state (LevelDB).
 //
 // Invariant: a deletion is proposed only after the transaction's file is complete and durable. No
 // cursor is kept: what is still stored goes into the next file, so a failure can cause duplicates

@@ -69,7 +69,7 @@ export async function* readExpired(
 }
 
 /**
- * Yields the transactions in the history (docs/glossary.md) that expire by `untilMs`, in order of
+ * Yields the transactions in the history (docs/reference/glossary.md) that expire by `untilMs`, in order of
  * expiry. Their payloads are inline.
  */
 export async function* readExpiredHistory(

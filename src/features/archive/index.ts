@@ -1,5 +1,5 @@
 // Archives transactions whose retention has expired, and takes scheduled backups, to a folder or to
-// S3 (docs/operations/archive.md). In the code, both are called exports.
+// S3 (docs/reference/archive.md). In the code, both are called exports.
 
 import { systemClock } from '../../base/system.ts';
 import { requireStarted } from '../../server/admin/call.ts';

@@ -38,7 +38,7 @@ export async function archiveDueMs(
   if (historyExpiryMs !== null)
     return Math.min(historyExpiryMs, liveExpiryMs ?? historyExpiryMs) + archive.intervalMs;
   if (liveExpiryMs === null) return null;
-  // A finished transaction can have a record in the history (docs/glossary.md) and a newer copy in
+  // A finished transaction can have a record in the history (docs/reference/glossary.md) and a newer copy in
   // LevelDB, which is not deleted before the record (state/history.ts HR1). A clock jump may delay
   // the record's expiry. Nothing is due then, or the copy would be archived again and again.
   const expiredRecords = await store.reader.range({

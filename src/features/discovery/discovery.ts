@@ -1,5 +1,5 @@
 // A node's use of service registries such as Consul: it registers itself so that clients find it,
-// and looks up the services that branch URLs name (docs/operations/registries.md).
+// and looks up the services that branch URLs name (docs/reference/registries.md).
 //
 // The rest of this folder is loaded lazily.
 

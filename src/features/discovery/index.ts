@@ -1,4 +1,4 @@
-// Service discovery and registration (docs/operations/registries.md).
+// Service discovery and registration (docs/reference/registries.md).
 
 import { systemClock } from '../../base/system.ts';
 import type { Feature, FeatureDeps } from '../../server/admin/feature.ts';

@@ -1,4 +1,4 @@
-// The admin command that erases finished transactions (docs/operations/erasure.md).
+// The admin command that erases finished transactions (docs/reference/erasure.md).
 //
 // Invariants
 //   EA1. Only a finished transaction is erased, and one that leaves steps only by force. The leader

@@ -1,5 +1,5 @@
 // Erasure: an operator deletes finished transactions before their retention ends, and only their
-// gids and outcomes stay (docs/operations/erasure.md). The engine hides and vacuums their records.
+// gids and outcomes stay (docs/reference/erasure.md). The engine hides and vacuums their records.
 
 import { erasureTotalsOf } from '../../engine/state/index.ts';
 import type { Feature, FeatureDeps, StateGauge } from '../../server/admin/feature.ts';

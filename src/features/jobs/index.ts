@@ -1,5 +1,5 @@
 // Jobs: an operator's repair, such as a retry, applied in bulk to all unfinished transactions that
-// match a filter (docs/operations/repair.md).
+// match a filter (docs/reference/repair.md).
 
 import type { Feature } from '../../server/admin/feature.ts';
 import { JOBS_ENGINE } from './engine.ts';

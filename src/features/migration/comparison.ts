@@ -21,7 +21,7 @@ const NO_BYTES = new Uint8Array();
  * Names what differs, or returns undefined. `stored` may have progressed since its import.
  * `candidate` is what dtm's record would become if imported now, and `createMs` is when dtm created
  * it. `skewMs` is the most that any import has shifted a time, to fit it into cluster time
- * (docs/glossary.md).
+ * (docs/reference/glossary.md).
  */
 export function differenceOf(
   stored: Transaction,

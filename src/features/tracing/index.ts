@@ -1,4 +1,4 @@
-// OpenTelemetry tracing of requests and transactions (docs/operations/tracing.md).
+// OpenTelemetry tracing of requests and transactions (docs/reference/tracing.md).
 
 import { Counter } from 'prom-client';
 import type { Feature, FeatureDeps } from '../../server/admin/feature.ts';

@@ -1,4 +1,4 @@
-// The payloads of webhook events (docs/operations/webhooks.md).
+// The payloads of webhook events (docs/reference/webhooks.md).
 
 import { hash, randomUUID } from 'node:crypto';
 import { isRollback } from '../../engine/transaction/index.ts';

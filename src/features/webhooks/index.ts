@@ -1,4 +1,4 @@
-// Status changes, sent at least once through a transactional outbox (docs/operations/webhooks.md).
+// Status changes, sent at least once through a transactional outbox (docs/reference/webhooks.md).
 
 import type { Feature, FeatureDeps } from '../../server/admin/feature.ts';
 import { webhooksEngine } from './engine.ts';

@@ -49,7 +49,7 @@ export class QueueReader {
     return Math.min(this.#next, ...this.#inFlight);
   }
 
-  /** When `take` may next return an event, in cluster time (docs/glossary.md). */
+  /** When `take` may next return an event, in cluster time (docs/reference/glossary.md). */
   dueMs(outbox: Outbox): number {
     const { first, last } = outbox.bounds(this.queue);
     return Math.max(this.#next, first) > last ? Number.POSITIVE_INFINITY : this.#dueMs;

@@ -1,5 +1,5 @@
 // Numbered heartbeat rounds. A round that a quorum acknowledges confirms leadership, for
-// linearizable reads and for the dispatch lease (docs/glossary.md).
+// linearizable reads and for the dispatch lease (docs/reference/glossary.md).
 //
 // Invariants
 //   H1. Round numbers increase for the life of the process. A response confirms only its own round.

@@ -2,7 +2,7 @@
 //
 // Invariants
 //   T1. There is one transfer at a time. A second one to another node replaces the first.
-//   T2. The dispatch lease (docs/glossary.md) ends before TimeoutNow is sent, because from then on
+//   T2. The dispatch lease (docs/reference/glossary.md) ends before TimeoutNow is sent, because from then on
 //       another leader can be elected at any time. TimeoutNow may also arrive very late. So if a
 //       transfer has failed, every later heartbeat announces its end, and a node that has
 //       acknowledged such a heartbeat does not vote in that transfer's election. When a majority

@@ -1,7 +1,7 @@
 // The inputs and outputs of the pure core. Every number in a message or an entry is a safe integer.
 // Index 0 and term 0 mean only the position before the first entry.
 //
-// Sources: Ongaro & Ousterhout 2014 Fig. 2; Ongaro's thesis §3–§6, §10.2; docs/architecture.md.
+// Sources: Ongaro & Ousterhout 2014 Fig. 2; Ongaro's thesis §3–§6, §10.2; docs/internals/architecture.md.
 
 /** Identity of a node, a positive integer, never reused within a cluster. */
 export type NodeId = number;

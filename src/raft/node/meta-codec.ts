@@ -2,7 +2,7 @@
 // birth id is the random id that its data directory got when it was formatted.
 //
 // Invariants: version byte first; a reader refuses what it does not know, it never guesses. The
-// version of a configuration is its cluster version (docs/glossary.md), so a program that is too
+// version of a configuration is its cluster version (docs/reference/glossary.md), so a program that is too
 // old for a cluster can read neither its log nor its snapshots.
 
 import { Buffer } from 'node:buffer';

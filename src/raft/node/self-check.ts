@@ -1,4 +1,4 @@
-// Checks on every heartbeat that the log has disk space, and that cluster time (docs/glossary.md)
+// Checks on every heartbeat that the log has disk space, and that cluster time (docs/reference/glossary.md)
 // tracks wall-clock time.
 
 import type { Logger } from '../../base/ports.ts';

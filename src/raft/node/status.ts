@@ -55,7 +55,7 @@ export interface RaftObserver {
   /** How late the deadline timer fired: what stalls of the event loop cost. */
   timerLate(latenessMs: number): void;
   /**
-   * The dispatch lease (docs/glossary.md) now ends at this time. This is called before any message
+   * The dispatch lease (docs/reference/glossary.md) now ends at this time. This is called before any message
    * that depends on it.
    */
   leaseChanged?(untilMs: number): void;

@@ -1,4 +1,4 @@
-// Shows the node and the members, and changes members, leader and cluster version (docs/api.md).
+// Shows the node and the members, and changes members, leader and cluster version (docs/reference/api.md).
 
 import { addressText, type HostPort, parseAddress } from '../../base/addresses.ts';
 import type { ResponseOf } from '../../contract/index.ts';

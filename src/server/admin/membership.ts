@@ -1,5 +1,5 @@
 // The API that shows and sets the declared members: the list of addresses at each of which the
-// leader keeps one voter (docs/operations/members.md). `generation` is the version of that list.
+// leader keeps one voter (docs/reference/members.md). `generation` is the version of that list.
 
 import { addressText } from '../../base/addresses.ts';
 import type { ResponseOf } from '../../contract/index.ts';

@@ -1,4 +1,4 @@
-// A transaction as the admin API (/v1) shows it. Terms: docs/glossary.md.
+// A transaction as the admin API (/v1) shows it. Terms: docs/reference/glossary.md.
 //
 // Invariants
 //   TV1. What clients and participants wrote appears only in the detail view, as `Visibility`

@@ -1,7 +1,7 @@
 // Maps dtm's configuration keys to Assent's settings. Keys without a meaning here are accepted with
 // a warning that names the replacement, so that a dtm configuration starts.
 //
-// Source: docs/protocol.md §7.
+// Source: docs/internals/protocol.md §7.
 
 /**
  * How a value is parsed (dtm-values.ts). `secondsFromTen` must be at least 10, and `switch` is an

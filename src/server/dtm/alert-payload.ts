@@ -1,4 +1,4 @@
-// The JSON payload of the alert webhook: dtm's fields and more (docs/protocol.md §9).
+// The JSON payload of the alert webhook: dtm's fields and more (docs/internals/protocol.md §9).
 
 import type { Alert } from '../../engine/admin/index.ts';
 import type { AlertOutcome, AlertSender } from '../../engine/alerts/index.ts';

@@ -1,5 +1,5 @@
 // Validates Assent's extensions to dtm's protocol, such as names, labels and step options
-// (docs/protocol.md §13). They come in fields of the request, or in one entry of `branch_headers`
+// (docs/reference/extensions.md §13). They come in fields of the request, or in one entry of `branch_headers`
 // for clients that cannot add fields.
 
 import type { JsonLimits } from '../../engine/transaction/index.ts';

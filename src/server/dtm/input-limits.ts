@@ -15,7 +15,7 @@ import { printable } from './validation.ts';
 
 /** The JSON limits apply to a body, and to any text in it that is parsed later. */
 export interface InputLimits extends JsonLimits {
-  /** The most branch rows (docs/glossary.md). A saga's step has two. */
+  /** The most branch rows (docs/reference/glossary.md). A saga's step has two. */
   readonly rowsMax: number;
   /** All payloads and texts of a transaction together. */
   readonly transactionBytesMax: number;
@@ -56,7 +56,7 @@ export function checkEmbeddedJson(input: TransactionInput, limits: JsonLimits): 
   }
 }
 
-/** Whether a JSON-RPC transaction calls this URL by JSON-RPC (docs/protocol.md §4.1). */
+/** Whether a JSON-RPC transaction calls this URL by JSON-RPC (docs/internals/protocol.md §4.1). */
 export function mayBeJsonRpc(url: string): boolean {
   return url !== '' && transportOf('json-rpc', url) === 'json-rpc';
 }
@@ -66,7 +66,7 @@ export function textOf(payload: Uint8Array): string {
 }
 
 /**
- * Rejects a payload that is not JSON, because JSON-RPC could never send it (docs/protocol.md
+ * Rejects a payload that is not JSON, because JSON-RPC could never send it (docs/internals/protocol.md
  * §12.13). For a topic only the limits are checked: its subscribers may use another protocol, so
  * the leader checks the syntax.
  */

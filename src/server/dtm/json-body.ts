@@ -4,7 +4,7 @@
 // leaves a field at its zero value. A wrong type is an error that names field, value and type.
 // Unlike in dtm, the text must be valid UTF-8, and the depth and count of values are bounded.
 //
-// Source: docs/protocol.md §1.1.
+// Source: docs/internals/protocol.md §1.1.
 
 import { messageOf } from '../../base/errors.ts';
 import { type JsonLimits, scanJson, topLevelMembers } from '../../engine/transaction/index.ts';
@@ -103,7 +103,7 @@ export function readBoolean<Name extends string>(
   return value;
 }
 
-/** An object of strings. PHP sends an empty array for an empty object (docs/protocol.md §12.35). */
+/** An object of strings. PHP sends an empty array for an empty object (docs/internals/protocol.md §12.35). */
 export function readStringMap<Name extends string>(
   fields: Fields<Name>,
   name: Name,
@@ -166,7 +166,7 @@ export interface RawStep {
 
 /**
  * The step options for calling a provider, such as a payment API. They require `idempotency`
- * (docs/protocol.md §15).
+ * (docs/reference/extensions.md §15).
  */
 export const PROVIDER_FIELDS: readonly string[] = [
   'refused_by',
@@ -203,7 +203,7 @@ export const TRANSACTION_FIELDS = [
   'outcome',
 ] as const;
 
-/** The options of a step, which dtm lacks (docs/protocol.md §13). */
+/** The options of a step, which dtm lacks (docs/reference/extensions.md §13). */
 export const STEP_FIELDS: readonly string[] = [
   'name',
   'headers',
@@ -247,7 +247,7 @@ function plainStep(item: unknown, position: number): RawStep {
   };
 }
 
-/** '' and `null` mean no steps (docs/protocol.md §3.2). @throws InvalidRequestError */
+/** '' and `null` mean no steps (docs/internals/protocol.md §3.2). @throws InvalidRequestError */
 export function rawStepsOfText(text: string, limits: JsonLimits): readonly RawStep[] {
   const parsed = text === '' ? null : parseJson(text, limits, 'Steps');
   if (parsed === null) return [];

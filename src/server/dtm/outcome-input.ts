@@ -1,5 +1,5 @@
 // Validates an outcome rule: which responses of a service mean success, failure or "ongoing"
-// (docs/protocol.md §13.3). Unknown keys are rejected, because a misspelt one would turn a business
+// (docs/reference/extensions.md §13.3). Unknown keys are rejected, because a misspelt one would turn a business
 // failure into a retry, or into a success.
 
 import type { FieldValue, OutcomeRule } from '../../engine/transaction/index.ts';

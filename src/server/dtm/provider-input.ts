@@ -1,4 +1,4 @@
-// Validates the options of a step with an idempotency key (docs/protocol.md §15). Such a step calls
+// Validates the options of a step with an idempotency key (docs/reference/extensions.md §15). Such a step calls
 // a provider: an external API, such as a payment service, that has no branch barrier.
 
 import { randomUUID } from 'node:crypto';

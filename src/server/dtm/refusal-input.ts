@@ -1,4 +1,4 @@
-// Validates `refused_by` of a step with an idempotency key (docs/protocol.md §15): the responses
+// Validates `refused_by` of a step with an idempotency key (docs/reference/extensions.md §15): the responses
 // that mean that the provider, such as a payment API, has refused the step for good. A refusal ends
 // the step without a compensation, so it must prove that no earlier attempt has succeeded either.
 

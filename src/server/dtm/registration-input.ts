@@ -1,6 +1,6 @@
 // Validates a client's registerBranch request, which is a flat map of strings in every protocol.
 //
-// Source: docs/protocol.md §1.4, §3.2, §5.10.
+// Source: docs/internals/protocol.md §1.4, §3.2, §5.10.
 
 import { isOnlyHttp, type Registration } from '../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
@@ -22,7 +22,7 @@ import {
 
 export interface RawRegistration {
   readonly gid: string;
-  /** Selects the fields to read, and must match the stored type (docs/protocol.md §12.12). */
+  /** Selects the fields to read, and must match the stored type (docs/internals/protocol.md §12.12). */
   readonly type: string;
   readonly branchId: string;
   /**

@@ -1,4 +1,4 @@
-// Selects the branch rows (docs/glossary.md) that clients see. It hides the callback rows, which
+// Selects the branch rows (docs/reference/glossary.md) that clients see. It hides the callback rows, which
 // dtm does not have: the check-back that asks a message's sender whether it committed, and the
 // callback that resumes a workflow.
 
@@ -14,7 +14,7 @@ export function isVisibleRow(row: Row): boolean {
 
 // ------------------------------------------------------------------------------------------------
 // What a workflow's client recorded: the steps that it need not run again
-// (docs/protocol.md §1.4, §5.10).
+// (docs/internals/protocol.md §1.4, §5.10).
 
 export interface WorkflowProgress {
   readonly branchId: string;

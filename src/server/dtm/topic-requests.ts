@@ -1,6 +1,6 @@
 // Client requests on message topics: subscribe, unsubscribe, delete and list.
 //
-// Source: docs/protocol.md §1.4, §6. dtm lists topics as key-value entries of the category
+// Source: docs/internals/protocol.md §1.4, §6. dtm lists topics as key-value entries of the category
 // `topics`.
 
 import type { OperationRequest } from '../../engine/commands/index.ts';

@@ -1,4 +1,4 @@
-// Validates a client's transaction from any protocol (docs/protocol.md §1.3), and converts it to
+// Validates a client's transaction from any protocol (docs/internals/protocol.md §1.3), and converts it to
 // the engine's types. The engine's patterns (saga, TCC and so on) do not repeat these checks of
 // types, ranges, sizes, URLs and headers.
 
@@ -177,7 +177,7 @@ export class TransactionInputs {
 
   /**
    * Older clients send a payload inside each step. Those are appended to `payloads`
-   * (docs/protocol.md §1.3, §11.33).
+   * (docs/internals/protocol.md §1.3, §11.33).
    */
   #payloads({ steps, payloads }: RawTransaction, type: TransactionType): readonly Uint8Array[] {
     this.#checkCount('payloads', payloads.length, type);

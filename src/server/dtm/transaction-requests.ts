@@ -1,7 +1,7 @@
 // Protocol-neutral client requests on transactions: each function takes validated input and the
 // coordinator, and returns a `Reply`.
 //
-// Source: docs/protocol.md §1.4, §5.4.
+// Source: docs/internals/protocol.md §1.4, §5.4.
 
 import type { OperationRequest } from '../../engine/commands/index.ts';
 import { validateInput } from '../../engine/execution/index.ts';
@@ -55,7 +55,7 @@ function succeeded(outcome: OperationOutcome): boolean {
   return outcome.kind === 'applied' && outcome.result.kind === 'success';
 }
 
-/** Rejects a transaction that could never end, before replication (docs/protocol.md §12.13). */
+/** Rejects a transaction that could never end, before replication (docs/internals/protocol.md §12.13). */
 function problemOf(transaction: TransactionInput): ErrorReply | undefined {
   const problem = validateInput(transaction);
   return problem?.kind === 'error' ? invalidReply(problem.message) : undefined;
@@ -63,7 +63,7 @@ function problemOf(transaction: TransactionInput): ErrorReply | undefined {
 
 /**
  * The `wait_result` of the request counts, and not the stored one. The submit of a workflow never
- * waits (docs/protocol.md §5.4, §11.7).
+ * waits (docs/internals/protocol.md §5.4, §11.7).
  */
 function isWaitingSubmit({ type, options }: TransactionInput): boolean {
   return options.waitResult === true && type !== 'workflow';
@@ -144,7 +144,7 @@ export class TransactionRequests {
     const { gid, type, rollbackReason } = transactionRef;
     const request = { kind: 'abort', gid, type, rollbackReason, ...this.#strictness() } as const;
     const outcome = await this.#execute(coordinator, request);
-    // Whether an abort waits depends on the stored `wait_result` (docs/protocol.md §11.7).
+    // Whether an abort waits depends on the stored `wait_result` (docs/internals/protocol.md §11.7).
     const waits =
       outcome.kind === 'applied' && outcome.result.kind === 'success' && outcome.result.waitResult;
     if (!waits) return replyTo(coordinator, gid, outcome, true);

@@ -1,5 +1,5 @@
 // Validates the gid, URLs and headers of a transaction. A request that could never be carried out
-// is refused here, before anything is recorded (docs/protocol.md §12.13, §12.33).
+// is refused here, before anything is recorded (docs/internals/protocol.md §12.13, §12.33).
 
 import {
   isCallableByHttp,
@@ -13,7 +13,7 @@ import { parseGrpcUrl } from '../participants/grpc/request.ts';
 import { isConnectionHeader } from '../participants/http/call-headers.ts';
 
 /**
- * No branch barrier table stores a longer id (docs/protocol.md §10.1), so the service would refuse
+ * No branch barrier table stores a longer id (docs/internals/protocol.md §10.1), so the service would refuse
  * every call.
  */
 const ID_CHARS_MAX = 128;
@@ -30,7 +30,7 @@ const DROPPED_FROM_A_GID = /[\n\r;]/g;
 
 /**
  * Strips line breaks and semicolons. dtm does so for a gid in the body of a POST, and nowhere else
- * (docs/protocol.md §1.1).
+ * (docs/internals/protocol.md §1.1).
  */
 export function sanitizeGid(gid: string): string {
   // A longer gid is refused, whatever is deleted from it.
@@ -61,7 +61,7 @@ export function checkGid(gid: string): string {
   return gid;
 }
 
-/** Branch ids are chosen by clients, and are opaque (docs/protocol.md §11.32). */
+/** Branch ids are chosen by clients, and are opaque (docs/internals/protocol.md §11.32). */
 export function checkBranchId(branchId: string): string {
   const problem = validateId(branchId, 'branch_id');
   if (problem !== undefined) throw new InvalidRequestError(problem);
@@ -83,7 +83,7 @@ export function checkRunId(run: string, field: string): string {
   );
 }
 
-/** gRPC metadata must arrive unchanged, or no call could be made (docs/protocol.md §12.33). */
+/** gRPC metadata must arrive unchanged, or no call could be made (docs/internals/protocol.md §12.33). */
 export function checkPrintable(text: string, field: string): void {
   if (isMetadataText(text)) return;
   const allowed = 'printable ASCII without blanks at its ends';
@@ -116,10 +116,10 @@ const KNOWN_URLS_MAX = 1_024;
 /**
  * `protocol` is the transaction's, or undefined if it is not known, which allows both HTTP and gRPC
  * URLs. With `http` every URL is called by HTTP; with the others a URL without a scheme is gRPC
- * (docs/protocol.md §4.1).
+ * (docs/internals/protocol.md §4.1).
  */
 export function checkBranchUrl(url: string, protocol: Protocol | undefined, field: string): void {
-  // An empty URL succeeds without a call (docs/protocol.md §11.3).
+  // An empty URL succeeds without a call (docs/internals/protocol.md §11.3).
   if (url === '' || knownHttpUrls.has(url)) return;
   if (protocol !== 'http' && knownGrpcUrls.has(url)) return;
   const refuse = (what: string): never => {

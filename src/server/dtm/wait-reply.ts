@@ -1,4 +1,4 @@
-// The response to `wait_result` (docs/protocol.md §5.4). Unlike in dtm, a message with a delay is
+// The response to `wait_result` (docs/internals/protocol.md §5.4). Unlike in dtm, a message with a delay is
 // reported as a success (§12.21), a timeout as an unknown outcome (§12.42), and `detail` has the
 // last error.
 

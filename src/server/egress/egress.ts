@@ -1,4 +1,4 @@
-// The egress policy of a running node, which guards against SSRF (docs/operations/egress.md).
+// The egress policy of a running node, which guards against SSRF (docs/reference/egress.md).
 // Invariant: no cached decision survives a change of the policy.
 
 import { isIP, type LookupFunction } from 'node:net';

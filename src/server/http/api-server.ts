@@ -1,6 +1,6 @@
 // A node's HTTP server. Node parses requests, and Fastify routes and replies. Fastify's body
 // parser, schemas and log are unused: they cost CPU, and ignore our limits. Unless `api.stack` is
-// `libraries`, a POST to an exact path, such as a submit, bypasses Fastify (docs/benchmarks.md,
+// `libraries`, a POST to an exact path, such as a submit, bypasses Fastify (docs/internals/benchmarks.md,
 // "Own code against libraries"), and on dtm's routes mostly Node's parser too (fast-path.ts).
 
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';

@@ -1,4 +1,4 @@
-// JSON text as Go writes it, because dtm's clients search the raw text (docs/protocol.md §1.1).
+// JSON text as Go writes it, because dtm's clients search the raw text (docs/internals/protocol.md §1.1).
 
 const ESCAPES: Readonly<Record<string, string>> = {
   '<': '\\u003c',

@@ -43,7 +43,7 @@ export function respondToClientError(error: { readonly code?: string }, socket: 
 
 // ------------------------------------------------------------------------------------------------
 // As in dtm, unknown routes get Go's plain-text 404, and so does a wrong method outside /v1. A path
-// with a trailing slash is redirected (docs/protocol.md §1.1, §11.31).
+// with a trailing slash is redirected (docs/internals/protocol.md §1.1, §11.31).
 
 export function registerUnknownRoutes(app: FastifyInstance, metrics: Metrics): void {
   app.setNotFoundHandler((request, reply) => {

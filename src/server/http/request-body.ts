@@ -1,4 +1,4 @@
-// Reads a request's query and body, whatever its content type (docs/protocol.md §1.1). Fastify's
+// Reads a request's query and body, whatever its content type (docs/internals/protocol.md §1.1). Fastify's
 // parser refuses bodies by content type, and does not bound the bytes of all requests together.
 
 import type { IncomingMessage } from 'node:http';
@@ -171,7 +171,7 @@ export class Parameters {
     return typeof first === 'string' ? first : '';
   }
 
-  /** @throws InvalidRequestError in dtm's words (docs/protocol.md §1.4). */
+  /** @throws InvalidRequestError in dtm's words (docs/internals/protocol.md §1.4). */
   integer(name: string): number | undefined {
     const text = this.text(name);
     if (text === '') return undefined;

@@ -1,6 +1,6 @@
 // A route's HTTP response: the mapping of replies to statuses and JSON text.
 //
-// Source: docs/protocol.md §1.2.
+// Source: docs/internals/protocol.md §1.2.
 
 import { ERROR_CODES, type ErrorCode } from '../listener/errors.ts';
 import {
@@ -40,7 +40,7 @@ const SUCCESS: ApiResponse = {
 
 /**
  * Escapes FAILURE and ONGOING, because dtm's clients treat a 200 that contains either as an error
- * (docs/protocol.md §1.2, §10.6).
+ * (docs/internals/protocol.md §1.2, §10.6).
  */
 export function valueResponse(value: unknown): ApiResponse {
   const body = jsonTextWithEscapedKeywords(value);
@@ -90,7 +90,7 @@ export function invalidResponse(message: string): ApiResponse {
 
 /**
  * For a registerBranch body that is not a flat object of strings. Like dtm, it returns JSON as
- * text/plain (docs/protocol.md §1.2).
+ * text/plain (docs/internals/protocol.md §1.2).
  */
 export function unreadableBodyResponse(message: string): ApiResponse {
   const response = invalidResponse(message);

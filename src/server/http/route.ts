@@ -43,7 +43,7 @@ type Handle = (request: ApiRequest) => Promise<ApiResponse> | ApiResponse;
 export interface Route extends AdmissionRule {
   readonly method: Method;
   readonly path: string;
-  /** The metrics label: from a fixed set, whatever the client sent (docs/protocol.md §12.27). */
+  /** The metrics label: from a fixed set, whatever the client sent (docs/internals/protocol.md §12.27). */
   readonly api: string;
   /** The route is served without the engine, and so also during startup. */
   readonly standalone: boolean;

@@ -1,4 +1,4 @@
-// Every error code of the API, in one place. docs/errors.md is tested against it.
+// Every error code of the API, in one place. docs/reference/errors.md is tested against it.
 //
 // Invariant (architecture.md P7): FAILURE and ONGOING, HTTP 409 and 425, gRPC ABORTED (10) and
 // FAILED_PRECONDITION (9) are outcomes of transactions. No error code here uses them: a client
@@ -266,7 +266,7 @@ export class InvalidRequestError extends Error {
   readonly outcome = 'none';
 }
 
-/** The tables of docs/errors.md. */
+/** The tables of docs/reference/errors.md. */
 export function errorsTable(): string {
   const lines = ['| code | HTTP | gRPC | retry | outcome | meaning |', '|---|---|---|---|---|---|'];
   for (const [code, spec] of Object.entries(ERROR_CODES)) {

@@ -1,7 +1,7 @@
 // The protocol-neutral reply. `failure` and `ongoing` come only from a transaction's replicated
 // state. A problem of the cluster is an error with a code, and never contains the words FAILURE or
 // ONGOING, which dtm's clients read as the transaction's result (architecture.md P7;
-// docs/protocol.md §1.2).
+// docs/internals/protocol.md §1.2).
 
 import { RUN_NOT_STARTED } from '../../engine/execution/index.ts';
 import type { OperationOutcome, ReadOutcome, RefusalCode } from '../../engine/operations/index.ts';
@@ -16,7 +16,7 @@ import type { ErrorCode } from './errors.ts';
 
 export type Reply<T = undefined> = SuccessReply<T> | FailureReply | OngoingReply | ErrorReply;
 
-/** What a reply says of the transaction that the request names (docs/errors.md). */
+/** What a reply says of the transaction that the request names (docs/reference/errors.md). */
 export interface TransactionFacts {
   readonly status?: TransactionStatus;
   /** `none`: it will never succeed, and its rollback leaves nothing. */
@@ -69,7 +69,7 @@ export function successReply<T>(value: T): SuccessReply<T> {
   return { kind: 'success', value };
 }
 
-/** The text ends with the word FAILURE exactly once (docs/protocol.md §5.12, §11.6). */
+/** The text ends with the word FAILURE exactly once (docs/internals/protocol.md §5.12, §11.6). */
 export function failureReply(text: string): FailureReply {
   return { kind: 'failure', message: text.endsWith(' FAILURE') ? text : `${text} FAILURE` };
 }

@@ -1,5 +1,5 @@
 // Subcodes distinguish responses with the same status, such as the reasons for a 409
-// (docs/errors.md). They are never sent as `assent-code`, which tells released SDKs that the
+// (docs/reference/errors.md). They are never sent as `assent-code`, which tells released SDKs that the
 // request had no effect.
 //
 // Some are derived from the message, because results are part of the Raft log's format, and may
@@ -9,7 +9,7 @@ import { ENDING_TEXTS } from '../../engine/execution/index.ts';
 import type { TransactionStatus } from '../../engine/transaction/index.ts';
 import { type ErrorReply, type FailureReply, GID_TAKEN } from './reply.ts';
 
-/** Codes in a response body that distinguish errors with the same status (docs/errors.md). */
+/** Codes in a response body that distinguish errors with the same status (docs/reference/errors.md). */
 export const SUBCODES = [
   'NOT_FOUND',
   'GID_TAKEN',

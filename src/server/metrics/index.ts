@@ -3,7 +3,7 @@
 // Invariants: labels come from closed or bounded sets, never a gid or a whole URL; a scrape waits
 // for nothing but memory.
 //
-// Sources: docs/protocol.md §8; docs/metrics.md is tested against this registry.
+// Sources: docs/internals/protocol.md §8; docs/reference/metrics.md is tested against this registry.
 
 import { collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import { TRANSACTION_TYPES } from '../../engine/transaction/index.ts';

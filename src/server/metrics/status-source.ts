@@ -79,7 +79,7 @@ export interface SchedulerStatus {
   /** The number of due times held in memory. */
   readonly due: number;
   readonly callsInflight: number;
-  /** Transactions whose calls wait for the dispatch lease (docs/glossary.md). */
+  /** Transactions whose calls wait for the dispatch lease (docs/reference/glossary.md). */
   readonly leaseWaiting: number;
   /** Transactions that a new leader has yet to resume. */
   readonly resuming: number;

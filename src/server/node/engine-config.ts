@@ -11,7 +11,7 @@ import type { Config, LiveSettings } from '../config/index.ts';
 import { DEFAULT_PARTICIPANTS_CONFIG, type ParticipantsConfig } from '../participants/index.ts';
 import type { Certificates } from '../tls/index.ts';
 
-/** dtm responds to a `wait_result` submit within RequestTimeout + 4 s (docs/protocol.md §5.4). */
+/** dtm responds to a `wait_result` submit within RequestTimeout + 4 s (docs/internals/protocol.md §5.4). */
 const WAIT_GRACE_MS = 4_000;
 const RETRY_MS = 20;
 /**
@@ -154,7 +154,7 @@ export function participantsConfig(config: Config, certificates: Certificates): 
     grpcIdleMs: participants.grpcIdleMs,
     grpcTls: certificates.participants?.material.pem,
     // dtm's IS_DOCKER variable is set inside a container whose host runs the services
-    // (docs/protocol.md §4.2).
+    // (docs/internals/protocol.md §4.2).
     dockerHost: isDocker(),
   };
 }

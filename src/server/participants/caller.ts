@@ -1,4 +1,4 @@
-// Routes each call of a service to its transport: HTTP, gRPC or JSON-RPC (docs/protocol.md §4.1).
+// Routes each call of a service to its transport: HTTP, gRPC or JSON-RPC (docs/internals/protocol.md §4.1).
 
 import type {
   BranchCall,

@@ -1,5 +1,5 @@
 // The settings for calls to participant services. Every queue, body and cache has a limit. Terms:
-// docs/glossary.md.
+// docs/reference/glossary.md.
 
 export interface ParticipantsConfig {
   /** Requests in flight to one target, and so HTTP connections. */

@@ -4,7 +4,7 @@
 // The egress policy cannot see that a load balancer leads back to the cluster. The call's headers
 // alone do not show it either: a service may forward all headers that it received to the
 // coordinator, when it registers a branch of its own. But it does not forward the query string,
-// which every branch call has (docs/protocol.md §4.2, §4.3). A redirect can drop the query string,
+// which every branch call has (docs/internals/protocol.md §4.2, §4.3). A redirect can drop the query string,
 // so a redirect that seems to lead to a coordinator gets a marker header.
 
 import { unescape as percentDecoded } from 'node:querystring';

@@ -1,4 +1,4 @@
-// The keys with which this node signs its calls to services (docs/operations/credentials.md).
+// The keys with which this node signs its calls to services (docs/reference/credentials.md).
 //
 // Invariants: the first key of the file signs, and all public keys are published. If the file is
 // unusable at startup, the node does not start. After a failed reload, the last good keys stay in

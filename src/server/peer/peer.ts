@@ -94,7 +94,7 @@ export class Peer {
   /** The peer has closed an inbound connection, and has opened none since. */
   #hasClosedGracefully = false;
   /**
-   * The highest cluster version (docs/glossary.md) that the peer supports. It is kept per lane,
+   * The highest cluster version (docs/reference/glossary.md) that the peer supports. It is kept per lane,
    * because for a moment after the peer's restart the lanes lead to different processes.
    */
   readonly #versionMax = { control: 1, append: 1, forward: 1 };

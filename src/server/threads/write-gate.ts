@@ -1,5 +1,5 @@
 // Tells the socket threads, through shared memory, whether a request to a service may still be
-// written. Two things must hold: the leader's dispatch lease (docs/glossary.md) has not expired,
+// written. Two things must hold: the leader's dispatch lease (docs/reference/glossary.md) has not expired,
 // and the egress policy is still the one that allowed the request.
 
 import { performance } from 'node:perf_hooks';

@@ -8,7 +8,7 @@ export const REJECTIONS = {
   plain_text: 'this port speaks only TLS',
   handshake: 'the TLS handshake failed',
   timeout: 'the TLS handshake took too long',
-  // Evicted for newer handshakes. These keys are public (docs/errors.md).
+  // Evicted for newer handshakes. These keys are public (docs/reference/errors.md).
   crowded: 'too many TLS handshakes were under way',
   no_certificate: 'a certificate is required, and none was shown',
   untrusted: 'the certificate is not from a trusted CA',

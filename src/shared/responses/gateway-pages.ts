@@ -1,4 +1,4 @@
-// Distinguishes a service's own response from a gateway's error or login page (docs/protocol.md
+// Distinguishes a service's own response from a gateway's error or login page (docs/internals/protocol.md
 // §4.4, §12.44). Pure.
 
 const DTM_RESULT = /^\{.*?"dtm_result"\s*:\s*"(SUCCESS|FAILURE|ONGOING)"/s;

@@ -1,5 +1,5 @@
 // Classifies a service's response to a typed workflow's step, or to its compensation
-// (docs/protocol.md §4.4). Pure.
+// (docs/internals/protocol.md §4.4). Pure.
 
 import { dtmResultInError, isHtmlPage } from './gateway-pages.ts';
 

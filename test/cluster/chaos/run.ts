@@ -1,4 +1,4 @@
-// The command `npm run chaos` (docs/testing.md §Chaos).
+// The command `npm run chaos` (docs/internals/testing.md §Chaos).
 //
 // Where it is allowed to, it starts itself again in a network namespace and a mount namespace of its own.
 // Then runs cannot meet each other, and the kernel removes their links and mounts however they end.

@@ -1,4 +1,4 @@
-// The requests that dtm's admin page made when dtm-admin.ts ran it, and what it reads from their answers (docs/protocol.md §1.6).
+// The requests that dtm's admin page made when dtm-admin.ts ran it, and what it reads from their answers (docs/internals/protocol.md §1.6).
 // A browser sends them here too, because a node judges browsers more strictly than programs.
 
 import { expect, it } from 'vitest';

@@ -1,4 +1,4 @@
-// Plays the incident of docs/console.md on dtm's own admin page in front of Assent, and then uses the rest of that page:
+// Plays the incident of docs/reference/console.md on dtm's own admin page in front of Assent, and then uses the rest of that page:
 //
 //   node --import tsx test/cluster/console/dtm-admin.ts FOLDER [ORDERS]
 //

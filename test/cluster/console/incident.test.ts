@@ -1,4 +1,4 @@
-// The incident of docs/console.md. The clicks that the page states are those counted here. The seconds are only printed.
+// The incident of docs/reference/console.md. The clicks that the page states are those counted here. The seconds are only printed.
 
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
@@ -55,7 +55,10 @@ it('an operator finds why 412 orders are stuck, repairs them all, and sees the r
   operator.has('who did what');
 
   console.table(operator.reached);
-  const documented = readFileSync(new URL('../../../docs/console.md', import.meta.url), 'utf8');
+  const documented = readFileSync(
+    new URL('../../../docs/reference/console.md', import.meta.url),
+    'utf8',
+  );
   for (const [goal, { clicks }] of Object.entries(operator.reached))
     expect(documented).toContain(`| ${goal} | ${clicks} click`);
 });

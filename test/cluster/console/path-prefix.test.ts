@@ -1,5 +1,5 @@
 // The console behind nginx, which serves two clusters under path prefixes with the block of
-// docs/console.md, and with a login at a real OpenID provider.
+// docs/reference/console.md, and with a login at a real OpenID provider.
 
 import { randomUUID } from 'node:crypto';
 import { afterAll, expect, it } from 'vitest';

@@ -1,4 +1,4 @@
-// Makes the pictures of docs/console.md from the incident and the payout that this page describes.
+// Makes the pictures of docs/reference/console.md from the incident and the payout that this page describes.
 
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -1,6 +1,6 @@
 // Moves a real dtm under load, by the commands of docs/migrating.md.
 //
-// MIGRATION_FINISHED=100000 makes it a benchmark (docs/benchmarks.md).
+// MIGRATION_FINISHED=100000 makes it a benchmark (docs/internals/benchmarks.md).
 
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';

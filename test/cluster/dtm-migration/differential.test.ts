@@ -1,5 +1,5 @@
 // The same bytes go to a real dtm and to Assent. The responses, the calls that services get and the
-// final status must agree. What differs on purpose is in docs/protocol.md §12.
+// final status must agree. What differs on purpose is in docs/internals/protocol.md §12.
 
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';

@@ -1,4 +1,4 @@
-// The command `npm run soak` (docs/testing.md).
+// The command `npm run soak` (docs/internals/testing.md).
 
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-// Each way of installing in docs/install.md, in an empty folder: its node runs a saga for its client,
+// Each way of installing in docs/reference/install.md, in an empty folder: its node runs a saga for its client,
 // and its CLI shows it. It asks the npm registry for dependencies, and builds once for each git URL.
 
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -10,7 +10,7 @@ import { freePortFlags, manifest, packedArchive, run, start } from './installati
 import { freshClone } from './reader.ts';
 
 const INSTALL_MS_MAX = 600_000;
-const PAGE = readFileSync(join(ROOT, 'docs/install.md'), 'utf8');
+const PAGE = readFileSync(join(ROOT, 'docs/reference/install.md'), 'utf8');
 const COMMANDS = [...PAGE.matchAll(/(?<=\| `)npm install [^`]+/g)].map(([command]) => command);
 const CONSUMER = readFileSync(join(ROOT, 'test/support/fixtures/package-consumer.ts'), 'utf8');
 

@@ -1,4 +1,4 @@
-// What the console asks of a node, through nginx with the block of docs/console.md.
+// What the console asks of a node, through nginx with the block of docs/reference/console.md.
 
 import { randomUUID } from 'node:crypto';
 import { request } from 'undici';

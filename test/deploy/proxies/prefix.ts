@@ -1,4 +1,4 @@
-// A real nginx with the block of docs/console.md. Only the node's address and the prefix are changed.
+// A real nginx with the block of docs/reference/console.md. Only the node's address and the prefix are changed.
 
 import { spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -21,7 +21,7 @@ export async function startPrefixProxy(
   port: number,
   nodes: Readonly<Record<string, number>>,
 ): Promise<PrefixProxy> {
-  const block = blocksOf('../console.md').find(({ language }) => language === 'nginx')!.text;
+  const block = blocksOf('console.md').find(({ language }) => language === 'nginx')!.text;
   const locations = Object.entries(nodes).map(([prefix, nodePort]) =>
     block.replaceAll('/assent', prefix).replace('10.0.0.1:36789', `127.0.0.1:${nodePort}`),
   );

@@ -1,4 +1,4 @@
-// The barrier against real databases (docs/protocol.md §10.1): one suite, every SQL server.
+// The barrier against real databases (docs/internals/protocol.md §10.1): one suite, every SQL server.
 
 import { createPool, type Pool as MysqlPoolOf, type PoolConnection } from 'mysql2/promise';
 import pg from 'pg';

@@ -1,4 +1,4 @@
-// The barrier on SQLite with libsql, whose interface is better-sqlite3's (docs/protocol.md §10.1).
+// The barrier on SQLite with libsql, whose interface is better-sqlite3's (docs/internals/protocol.md §10.1).
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

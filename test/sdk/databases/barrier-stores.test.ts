@@ -1,4 +1,4 @@
-// The barriers on Redis and MongoDB against real servers (docs/protocol.md §10.2, §10.3).
+// The barriers on Redis and MongoDB against real servers (docs/internals/protocol.md §10.2, §10.3).
 
 import { Redis } from 'ioredis';
 import { MongoClient } from 'mongodb';

@@ -1,5 +1,5 @@
 // Workflows with local XA transactions in a real MariaDB and a real PostgreSQL, whose runs break down at the
-// worst places (docs/protocol.md §10.5): resumed by the coordinator, nothing stays prepared.
+// worst places (docs/internals/protocol.md §10.5): resumed by the coordinator, nothing stays prepared.
 
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import {

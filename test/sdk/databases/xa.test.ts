@@ -1,4 +1,4 @@
-// Local XA transactions against real databases (docs/protocol.md §10.1): nothing is left prepared, and
+// Local XA transactions against real databases (docs/internals/protocol.md §10.1): nothing is left prepared, and
 // nothing that was not committed is called so.
 
 import { createPool, type PoolConnection } from 'mysql2/promise';

@@ -18,7 +18,7 @@ const BANK_TABLES = [
   'create table assent_bank.ledger (cell varchar(128) not null, side varchar(16) not null, op varchar(16) not null)',
 ];
 
-// docs/protocol.md §10.1.
+// docs/internals/protocol.md §10.1.
 const BARRIER_COLUMNS = [
   "trans_type varchar(45) default ''",
   "gid varchar(128) default ''",

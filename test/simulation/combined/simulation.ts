@@ -1,4 +1,4 @@
-// The level `combined`: random programs, operators and faults at once (docs/testing.md).
+// The level `combined`: random programs, operators and faults at once (docs/internals/testing.md).
 
 import { systemClock } from '../../../src/base/system.ts';
 import { CLUSTER_URL, connectionReset } from '../../../src/testing/messages.ts';

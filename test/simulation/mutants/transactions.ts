@@ -307,7 +307,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     name: 'staleTopic',
     level: 'replica',
-    what: 'a subscription counts three seconds after it was made (docs/protocol.md §12.10)',
+    what: 'a subscription counts three seconds after it was made (docs/internals/protocol.md §12.10)',
     knownSeed: 1,
     edits: [
       {
@@ -342,7 +342,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     name: 'callbackWithoutLease',
     level: 'replica',
-    what: 'progress does not keep the callback of a workflow away (docs/protocol.md §12.8)',
+    what: 'progress does not keep the callback of a workflow away (docs/internals/protocol.md §12.8)',
     knownSeed: 2,
     edits: [
       {

@@ -29,7 +29,7 @@ it('no benchmark is both a file and a folder', () => {
 });
 
 it('the manual has a command for each benchmark, and for no other', () => {
-  const named = read('docs/benchmarks.md').match(/(?<= bench -- )[a-z][a-z-]*/g);
+  const named = read('docs/internals/benchmarks.md').match(/(?<= bench -- )[a-z][a-z-]*/g);
   expect(new Set(named)).toEqual(new Set(NAMES));
 });
 

@@ -158,7 +158,7 @@ describe('the pictures of a comparison', () => {
 });
 
 describe('the page of the benchmarks', () => {
-  const page = readFileSync(join(ROOT, 'docs/benchmarks.md'), 'utf8');
+  const page = readFileSync(join(ROOT, 'docs/internals/benchmarks.md'), 'utf8');
 
   it.each(['comparison', 'patterns', 'failover'])(
     'takes new results between the marks of "%s" and keeps everything else',

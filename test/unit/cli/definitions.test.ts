@@ -98,8 +98,8 @@ it('bash completes commands, options and values', async () => {
   );
 });
 
-describe('docs/cli.md', () => {
-  const path = join(ROOT, 'docs/cli.md');
+describe('docs/reference/cli.md', () => {
+  const path = join(ROOT, 'docs/reference/cli.md');
   const MARK = '<!-- The rest is written by npm run docs -->\n';
   const [written = ''] = readFileSync(path, 'utf8').split(MARK);
   const SHARED: Readonly<Record<string, Parameters>> = {

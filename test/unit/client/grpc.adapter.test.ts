@@ -1,4 +1,4 @@
-// The client over gRPC, against the definition in proto/ (docs/protocol.md §3): messages, failover, and what
+// The client over gRPC, against the definition in proto/ (docs/internals/protocol.md §3): messages, failover, and what
 // the statuses mean.
 
 import { status as Status } from '@grpc/grpc-js';
@@ -228,7 +228,7 @@ describe('failover', () => {
     expect(second.received).toEqual([]);
   });
 
-  // dtm hands the code of a gRPC branch on, whose transaction goes on (docs/protocol.md §3.3).
+  // dtm hands the code of a gRPC branch on, whose transaction goes on (docs/internals/protocol.md §3.3).
   it.each([Status.INVALID_ARGUMENT, Status.UNIMPLEMENTED, Status.PERMISSION_DENIED])(
     'does not take the code %i of a branch that was waited for for a refusal of the request',
     async (code) => {

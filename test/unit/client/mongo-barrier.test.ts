@@ -1,4 +1,4 @@
-// The barrier on MongoDB against an in-memory stand-in of it (docs/protocol.md §10.3); the same barrier runs
+// The barrier on MongoDB against an in-memory stand-in of it (docs/internals/protocol.md §10.3); the same barrier runs
 // against a real server in test/sdk/databases where there is one.
 
 import { beforeEach, describe, expect, it } from 'vitest';

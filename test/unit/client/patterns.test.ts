@@ -1,4 +1,4 @@
-// What the patterns send, against dtm's own description of its wire (docs/protocol.md §1.3, §10.4).
+// What the patterns send, against dtm's own description of its wire (docs/internals/protocol.md §1.3, §10.4).
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { branchFromQuery, DtmClient, FailureError } from '../../../src/client/index.ts';

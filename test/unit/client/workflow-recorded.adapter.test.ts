@@ -1,5 +1,5 @@
 // Workflows against what dtm's own Go client (v1.19.0) records, byte by byte: the same workflow records the
-// same bytes, and what that client recorded is replayed (docs/protocol.md §10.5). The recording was made by
+// same bytes, and what that client recorded is replayed (docs/internals/protocol.md §10.5). The recording was made by
 // recorded/go; it holds the requests of one execution and what its function saw. This client adds
 // the id of its run and a `business` row before each step, which the Go client does not read.
 
@@ -254,7 +254,7 @@ describe.each([
       });
       return;
     }
-    // Field 7, the steps, is the text "null" there; both mean none (docs/protocol.md §3.2). Field 8 has the run.
+    // Field 7, the steps, is the text "null" there; both mean none (docs/internals/protocol.md §3.2). Field 8 has the run.
     const hex = Buffer.from(prepared, 'base64').toString('hex');
     expect(hex.replace(/422b0a0372756e1224.{72}$/, '3a046e756c6c')).toBe(
       Buffer.from(first.prepare, 'base64').toString('hex'),

@@ -25,7 +25,7 @@ const placesOf = (isWrong: (block: Block) => boolean) => BLOCKS.filter(isWrong).
 it('finds the pages by itself', () => {
   expect(manualPages()).toEqual(
     expect.arrayContaining([
-      ...['README.md', 'README.zh-CN.md', 'CONTRIBUTING.md', 'docs/operations/backup.md'],
+      ...['README.md', 'README.zh-CN.md', 'CONTRIBUTING.md', 'docs/reference/backup.md'],
       ...['sdk/go/docs/services.md', 'deploy/helm/assent/README.md', 'src/client/README.md'],
     ]),
   );

@@ -119,7 +119,7 @@ const USUAL_SETTINGS =
   backup.destination backup.schedule backup.keep backup.recipients tracing.endpoint`.split(/\s+/);
 
 const PAGES: Readonly<Record<string, () => Tables>> = {
-  'access.md': () => ({ roles: rolesTable() }),
+  'reference/access.md': () => ({ roles: rolesTable() }),
   'configuration.md': () => ({
     settings: settingsTable((path) => USUAL_SETTINGS.includes(path)),
     tuning: settingsTable((path) => !USUAL_SETTINGS.includes(path)),
@@ -129,9 +129,9 @@ const PAGES: Readonly<Record<string, () => Tables>> = {
     ),
     'dtm-keys': dtmKeysTable(),
   }),
-  'errors.md': () => ({ errors: errorsTable() }),
-  'metrics.md': metricTables,
-  'routes.md': routeTables,
+  'reference/errors.md': () => ({ errors: errorsTable() }),
+  'reference/metrics.md': metricTables,
+  'reference/routes.md': routeTables,
 };
 
 it.each(Object.entries(PAGES))('docs/%s has the tables of the source', async (name, tables) => {

@@ -40,7 +40,9 @@ it('the README has under 1,200 words', () => {
 
 it('a page for contributors names every script', () => {
   const { scripts } = JSON.parse(read('package.json')) as { scripts: object };
-  const text = ['CONTRIBUTING.md', 'docs/testing.md', 'docs/benchmarks.md'].map(read).join();
+  const text = ['CONTRIBUTING.md', 'docs/internals/testing.md', 'docs/internals/benchmarks.md']
+    .map(read)
+    .join();
   const runByNpm = ['prepare', 'prepack', 'postpack'];
   const isNamed = (name: string) => new RegExp(`(?:npm (?:run )?|\`)${name}[\`\\s]`).test(text);
   expect(Object.keys(scripts).filter((name) => !isNamed(name))).toEqual(runByNpm);
@@ -68,7 +70,7 @@ describe('pages name only existing', () => {
   });
 
   it('commands', () => {
-    const commands = matches(read('docs/cli.md'), /(?<=^### assent ).*/gm);
+    const commands = matches(read('docs/reference/cli.md'), /(?<=^### assent ).*/gm);
     const usage = /(?<=(?:^ *|[`(]|\$ |npx )assent )[a-z][a-z-]*(?: [a-z][a-z-]*)?/gm;
     const exists = (words: string) =>
       commands.some((name) => `${name} `.startsWith(`${words} `) || words.startsWith(`${name} `));

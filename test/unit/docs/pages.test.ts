@@ -1,4 +1,4 @@
-// The pages against what they speak of: their links, and the routes of docs/api.md.
+// The pages against what they speak of: their links, and the routes of docs/reference/api.md.
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -54,8 +54,8 @@ describe.each(PAGES)('%s', (page) => {
   });
 });
 
-describe('docs/api.md', () => {
-  const text = read('docs/api.md');
+describe('docs/reference/api.md', () => {
+  const text = read('docs/reference/api.md');
   const sourceOf = (name: string) => read(`src/server/${name}`);
 
   it('names every route', () => {

@@ -1,4 +1,4 @@
-// Keeps out of the manual the uses of words that docs/glossary.md rules out, and out of the first
+// Keeps out of the manual the uses of words that docs/reference/glossary.md rules out, and out of the first
 // pages what only an upgrade needs.
 
 import { readdirSync, readFileSync } from 'node:fs';

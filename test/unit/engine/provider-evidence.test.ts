@@ -1,4 +1,4 @@
-// What the responses of real gateways and searches prove (docs/protocol.md §15.2).
+// What the responses of real gateways and searches prove (docs/reference/extensions.md §15.2).
 
 import { expect, it } from 'vitest';
 import { VERSION_GATES } from '../../../src/engine/operations/version-gates.ts';

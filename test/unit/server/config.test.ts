@@ -6,7 +6,7 @@ import { printConfig } from '../../../src/server/config/text.ts';
 import { transactionDefaults } from '../../../src/server/dtm/input-defaults.ts';
 import { load, problems } from '../../support/load-config.ts';
 
-/** docs/protocol.md §7, key by key. */
+/** docs/internals/protocol.md §7, key by key. */
 const REFERENCE_KEYS: readonly string[] = [
   ...['Driver', 'Host', 'Port', 'User', 'Password', 'Db', 'Schema'].map((key) => `Store.${key}`),
   ...['MaxOpenConns', 'MaxIdleConns', 'ConnMaxLifeTime'].map((key) => `Store.${key}`),
@@ -101,7 +101,7 @@ describe('sources', () => {
   });
 });
 
-describe("dtm's keys (docs/protocol.md §7)", () => {
+describe("dtm's keys (docs/internals/protocol.md §7)", () => {
   it('those that mean something count in seconds and set ours', () => {
     const yaml = `TimeoutToFail: 60
 RetryInterval: 20

@@ -17,23 +17,24 @@ function numbers(text: string, pattern: RegExp): readonly number[] {
   return [...new Set(found)].sort((a, b) => a - b);
 }
 
-describe('docs/errors.md', () => {
+describe('docs/reference/errors.md', () => {
   it('lists every code that the process ends with', () => {
-    expect(numbers(read('docs/errors.md'), /^\| (\d+) \|/gm)).toEqual(
+    expect(numbers(read('docs/reference/errors.md'), /^\| (\d+) \|/gm)).toEqual(
       Object.values(EXIT).sort((a, b) => a - b),
     );
   });
 
   it('lists every code of JSON-RPC', () => {
-    expect(numbers(read('docs/errors.md'), /^\| (-32\d+) \|/gm)).toEqual(
+    expect(numbers(read('docs/reference/errors.md'), /^\| (-32\d+) \|/gm)).toEqual(
       numbers(read('src/server/dtm/http/json-rpc.ts'), /^const \w+ = (-32_\d+);/gm),
     );
   });
 });
 
-describe('docs/protocol.md', () => {
+describe('docs/internals/protocol.md', () => {
   it('shows the payload of an alert with the keys that are sent', () => {
-    const shown = /^\{"branch".*"event".*\}$/m.exec(read('docs/protocol.md'))?.[0] ?? '{}';
+    const shown =
+      /^\{"branch".*"event".*\}$/m.exec(read('docs/internals/protocol.md'))?.[0] ?? '{}';
     expect(Object.keys(JSON.parse(shown) as object)).toEqual(
       Object.keys(JSON.parse(alertBody(ALERT)) as object),
     );

@@ -401,7 +401,7 @@ export function ongoing(status: 'submitted' | 'aborting'): Transaction {
   return { definition, state: { ...state, branches } };
 }
 
-/** The saga of the example in docs/protocol.md §1.5: it has succeeded. */
+/** The saga of the example in docs/internals/protocol.md §1.5: it has succeeded. */
 export function transaction(changes: Partial<TransactionState> = {}): Transaction {
   const branch = {
     isUndoRequired: false,

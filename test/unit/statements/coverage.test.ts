@@ -1,4 +1,4 @@
-// Every statement of docs/protocol.md has a test whose name carries its number.
+// Every statement of docs/internals/protocol.md has a test whose name carries its number.
 
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
@@ -18,7 +18,7 @@ function numbersInNames(names: readonly string[]): ReadonlySet<string> {
   return numbers;
 }
 
-describe('statements of docs/protocol.md', () => {
+describe('statements of docs/internals/protocol.md', () => {
   const named = numbersInNames(testNames(TESTS));
 
   it('each has a test that carries its number', () => {

@@ -1,4 +1,4 @@
-// The statements of docs/protocol.md that tests answer for, each in a few words: how transactions behave
+// The statements of docs/internals/protocol.md that tests answer for, each in a few words: how transactions behave
 // (§5), what is easily overlooked (§11), and where Assent differs from dtm (§12).
 //
 // Where Assent differs on purpose, the title says what holds here.

@@ -1,4 +1,4 @@
-// A branch call as a curl command, with the request that a node sends (docs/protocol.md §4.2).
+// A branch call as a curl command, with the request that a node sends (docs/internals/protocol.md §4.2).
 
 import { quote } from '../../ui/escaping.ts';
 import type { Detail, Row } from './model.ts';

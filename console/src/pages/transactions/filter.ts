@@ -64,7 +64,7 @@ export function jobFilterOf(filter: Filter): Filter | undefined {
     : { ...filter, statuses };
 }
 
-/** Whether the nodes list these by gid, and not the newest first (docs/api.md). */
+/** Whether the nodes list these by gid, and not the newest first (docs/reference/api.md). */
 export function isByGid({ gidPrefix, stuck, errorKind, statuses = STATUSES }: Filter): boolean {
   const mayBeFinished = stuck !== true && errorKind === undefined && !statuses.every(isUnfinished);
   return gidPrefix !== undefined && mayBeFinished;

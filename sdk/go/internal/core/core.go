@@ -65,7 +65,7 @@ type Call struct {
 	Header map[string]string
 	Body   []byte
 	// Provider says that the service has idempotency keys. It then gets no branch in the query, and
-	// only RefusedBy refuses (docs/protocol.md §15).
+	// only RefusedBy refuses (docs/reference/extensions.md §15).
 	Provider bool
 	// RefusedBy has statuses, and for a provider also objects, as on the wire.
 	RefusedBy []json.RawMessage
@@ -84,7 +84,7 @@ type Call struct {
 	BarrierHints map[string]string
 }
 
-// A Verdict is what a response means for a step (docs/protocol.md §4.4).
+// A Verdict is what a response means for a step (docs/internals/protocol.md §4.4).
 type Verdict int
 
 // The zero Verdict is Unknown, so that nothing is decided by accident.

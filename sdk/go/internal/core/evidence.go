@@ -1,7 +1,7 @@
 package core
 
 // What a barrier and the cluster tell each other, so that a lost record is not taken for a call that never
-// came (docs/protocol.md §10.7).
+// came (docs/internals/protocol.md §10.7).
 
 import (
 	"cmp"

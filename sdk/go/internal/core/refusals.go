@@ -1,6 +1,6 @@
 package core
 
-// What the end of a handler or a step means for the barrier calls that it has seen fail (docs/protocol.md §10.1).
+// What the end of a handler or a step means for the barrier calls that it has seen fail (docs/internals/protocol.md §10.1).
 
 import (
 	"context"

@@ -11,7 +11,7 @@ const MixedRefusal = `a joined error. To refuse, return assent.Fail("%w", err). 
 
 var reservedWords = strings.NewReplacer("FAILURE", "failure", "ONGOING", "ongoing")
 
-// WithoutReservedWords keeps the cluster from taking a message for a result (docs/protocol.md §4.4).
+// WithoutReservedWords keeps the cluster from taking a message for a result (docs/internals/protocol.md §4.4).
 func WithoutReservedWords(text string) string { return reservedWords.Replace(text) }
 
 // WriteFields responds with a JSON object.

@@ -1,4 +1,4 @@
-// Package verdict says what a service's response means (docs/protocol.md §4.4). It is pure.
+// Package verdict says what a service's response means (docs/internals/protocol.md §4.4). It is pure.
 package verdict
 
 import (

@@ -1,4 +1,4 @@
-"""One op of a branch, with the cluster's hints (docs/protocol.md §10.7)."""
+"""One op of a branch, with the cluster's hints (docs/internals/protocol.md §10.7)."""
 
 from __future__ import annotations
 

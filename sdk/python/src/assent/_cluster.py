@@ -40,7 +40,7 @@ _NOT_DONE = frozenset(
         "PROVIDER_DOWN",
     }
 )
-"""The codes whose outcome is none (docs/errors.md). A 503 without one may be a proxy's."""
+"""Codes with the outcome none (docs/reference/errors.md). Another 503 may be a proxy's."""
 
 
 @dataclass(eq=False)
@@ -66,7 +66,7 @@ class ClusterError(Exception):
 
     @classmethod
     def of(cls, reply: Reply) -> ClusterError:
-        """Interpret a response that is not 200 (docs/protocol.md §1.2)."""
+        """Interpret a response that is not 200 (docs/internals/protocol.md §1.2)."""
         status, fields = reply.status, _json.object_in(reply.text)
         header_code = reply.headers.get("Assent-Code", "")
         code = str(fields.get("code", header_code))

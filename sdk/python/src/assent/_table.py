@@ -1,4 +1,4 @@
-"""The barrier's table, which all SDKs share (docs/protocol.md §10.1)."""
+"""The barrier's table, which all SDKs share (docs/internals/protocol.md §10.1)."""
 
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -63,7 +63,7 @@ class Participants:
 
 
 def _judge(name: str, reply: Reply) -> str:
-    """Only 200 is a success, and a word in the body takes precedence (docs/protocol.md §4.4)."""
+    """Only 200 is a success, and a word in the body wins (docs/internals/protocol.md §4.4)."""
     # An error page may be a gateway's.
     is_own = reply.status < 300 or reply.status == 409
     words = reply.text if is_own else str(_json.object_in(reply.text).get("dtm_result"))

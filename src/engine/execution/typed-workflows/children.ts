@@ -1,6 +1,6 @@
 // Starts the children of a typed workflow, and notifies them of its outcome
 // (patterns/typed-workflows/children.ts). child-reports.ts has the other direction. A "join" is the
-// parent's branch row (docs/glossary.md) that stays open until the child has ended for good.
+// parent's branch row (docs/reference/glossary.md) that stays open until the child has ended for good.
 //
 // Invariants
 //   CS1. A child is created by the command that records its step. So it starts exactly once.

@@ -1,5 +1,5 @@
 // Applies an operator's pause of a target service to the workflow steps that workers run. The
-// step's branch row (docs/glossary.md) gets a retry time without using an attempt. So the worker
+// step's branch row (docs/reference/glossary.md) gets a retry time without using an attempt. So the worker
 // suspends the workflow, and the check is repeated when it resumes.
 
 import { pathOfRow } from '../../descriptions/index.ts';

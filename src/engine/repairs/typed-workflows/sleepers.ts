@@ -38,7 +38,7 @@ export function planBulkRelease(
 ): Plan {
   const restorePoint = restorePointOf(context.state);
   if (!isUncertain(restorePoint, stored)) return planRepair(stored, { action: 'release' }, context);
-  // Add the lag: after a restore, cluster time (docs/glossary.md) can stay behind wall-clock time,
+  // Add the lag: after a restore, cluster time (docs/reference/glossary.md) can stay behind wall-clock time,
   // at that of the restored data, for a quarter of an hour.
   const nowMs = context.timeMs + (context.behindMs ?? 0);
   const risk = mayBeUncommitted(restorePoint, stored)

@@ -1,5 +1,5 @@
 // The repair with which an operator records the outcome of a step of a typed workflow.
-// keyed.ts does that for a step with an idempotency key. Terms: docs/glossary.md.
+// keyed.ts does that for a step with an idempotency key. Terms: docs/reference/glossary.md.
 
 import {
   attributionText,

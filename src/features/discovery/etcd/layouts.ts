@@ -1,5 +1,5 @@
 // How the Go frameworks go-zero, kratos and ego register a service instance in etcd
-// (docs/operations/etcd.md). Pure.
+// (docs/reference/etcd.md). Pure.
 //
 // Invariant: only an entry that has the whole shape of a registration becomes an instance. A client
 // chooses the keys that are read, and the address of an instance appears in errors, so a password

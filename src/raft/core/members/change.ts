@@ -12,7 +12,7 @@
 //   M3. The voters change only when the new ones, and enough of the others, have passed a readiness
 //       check. So commits do not wait for a node that is far behind, or that was dead when the
 //       change was requested.
-//   M4. The dispatch lease (docs/glossary.md) stays valid across a change. The new voters can elect
+//   M4. The dispatch lease (docs/reference/glossary.md) stays valid across a change. The new voters can elect
 //       on their own only when a majority of them has the joint entry. That was sent after every
 //       heartbeat round that the old voters alone have confirmed, so these nodes refuse other
 //       candidates for longer than the lease lasts. From the readiness check, a majority of them

@@ -8,7 +8,7 @@ export const ARCHIVE_SECTIONS = {
     destination: live(
       text(
         '',
-        'The folder or `s3://bucket/prefix` in which transactions are [archived](operations/archive.md) before they are deleted. Only `assent config set` can set it, so that it binds every leader.',
+        'The folder or `s3://bucket/prefix` in which transactions are [archived](reference/archive.md) before they are deleted. Only `assent config set` can set it, so that it binds every leader.',
       ),
     ),
     intervalMs: live(
@@ -25,7 +25,7 @@ export const ARCHIVE_SECTIONS = {
     destination: live(
       text(
         '',
-        'The folder or `s3://bucket/prefix` for [scheduled backups](operations/backup.md#on-a-schedule). If empty, none are made.',
+        'The folder or `s3://bucket/prefix` for [scheduled backups](reference/backup.md#on-a-schedule). If empty, none are made.',
       ),
     ),
     schedule: live(
@@ -35,14 +35,14 @@ export const ARCHIVE_SECTIONS = {
     incremental: live(
       flag(
         false,
-        'Whether scheduled backups [share the history files](operations/backup.md#incremental-backups) that have not changed.',
+        'Whether scheduled backups [share the history files](reference/backup.md#incremental-backups) that have not changed.',
       ),
     ),
     compression: live(choice(['none', 'gzip'], 'none', 'The compression of backups.')),
     recipients: live(
       text(
         '',
-        'The public keys for which backups are [encrypted](operations/backup.md#compression-and-encryption), separated by commas. Only `assent config set` can set it, so that it binds every node.',
+        'The public keys for which backups are [encrypted](reference/backup.md#compression-and-encryption), separated by commas. Only `assent config set` can set it, so that it binds every node.',
       ),
     ),
   },
@@ -62,7 +62,7 @@ export const ARCHIVE_SECTIONS = {
     credentials: choice(
       ['static', 'instance', 'container', 'webIdentity'],
       'static',
-      'Where the credentials come from: the three settings below, or [a role](operations/archive.md#roles).',
+      'Where the credentials come from: the three settings below, or [a role](reference/archive.md#roles).',
     ),
     accessKeyId: secret(text('', 'The access key id.')),
     secretAccessKey: secret(text('', 'The secret access key.')),

@@ -7,7 +7,7 @@ export const DISCOVERY_SECTIONS = {
   discovery: {
     driver: text(
       'default',
-      'The framework whose clients look for this node in a [registry](operations/registries.md): `dtm-driver-gozero`, `-kratos`, `-ego`, `-sponge` or `-springcloud`. With any other value, `discovery.target` has no effect.',
+      'The framework whose clients look for this node in a [registry](reference/registries.md): `dtm-driver-gozero`, `-kratos`, `-ego`, `-sponge` or `-springcloud`. With any other value, `discovery.target` has no effect.',
     ),
     target: secret(
       text(

@@ -7,7 +7,7 @@ export const TRACING_SECTIONS = {
     endpoint: secret(
       text(
         '',
-        'The URL to which spans are sent, such as `http://collector:4318/v1/traces`. If empty, [tracing](operations/tracing.md) is off.',
+        'The URL to which spans are sent, such as `http://collector:4318/v1/traces`. If empty, [tracing](reference/tracing.md) is off.',
       ),
     ),
     protocol: choice(['http/protobuf', 'http/json'], 'http/protobuf', 'The OTLP encoding.'),

@@ -1,6 +1,6 @@
 // The settings of transaction processing: defaults, calls to services, and alerts.
 //
-// `live` marks a setting that can be changed at runtime. Terms: docs/glossary.md.
+// `live` marks a setting that can be changed at runtime. Terms: docs/reference/glossary.md.
 
 import {
   bytes,

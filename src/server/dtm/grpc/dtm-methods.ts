@@ -2,8 +2,8 @@
 // protocol-neutral request, and the reply back. Under load, methods of priority `admission` (new
 // work) are refused before those of `progress`. A `ticket` is the request's concurrency slot.
 //
-// Source: docs/protocol.md §3.1–§3.3. If a caller disconnects or reaches its deadline, no call of a
-// branch is cancelled (docs/protocol.md §12.22).
+// Source: docs/internals/protocol.md §3.1–§3.3. If a caller disconnects or reaches its deadline, no call of a
+// branch is cancelled (docs/internals/protocol.md §12.22).
 
 import { status as Status } from '@grpc/grpc-js';
 import type { Priority } from '../../../base/priority.ts';
@@ -49,7 +49,7 @@ const asInternal = (): InvalidStatus => Status.INTERNAL;
 const asUnknown = (): InvalidStatus => Status.UNKNOWN;
 /**
  * The status for an invalid RegisterBranch. A workflow gets INTERNAL, because a conflict must not
- * look like a service's failure (docs/protocol.md §12.11).
+ * look like a service's failure (docs/internals/protocol.md §12.11).
  */
 const asRegistration = ({ TransType }: DtmBranchRequest): InvalidStatus =>
   TransType === 'workflow' ? Status.INTERNAL : Status.UNKNOWN;

@@ -1,4 +1,4 @@
-// Converts between proto/dtmgimp.proto and the engine's types (docs/protocol.md §3.2).
+// Converts between proto/dtmgimp.proto and the engine's types (docs/internals/protocol.md §3.2).
 
 import type { JsonLimits, Transaction } from '../../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../../listener/errors.ts';
@@ -112,7 +112,7 @@ export function rawRegistration(request: DtmBranchRequest): RawRegistration {
   };
 }
 
-/** Includes the result, for a client that reruns a finished workflow (docs/protocol.md §12.2). */
+/** Includes the result, for a client that reruns a finished workflow (docs/internals/protocol.md §12.2). */
 export function progressesReply(transaction: Transaction): DtmProgressesReply {
   const { gid, type, status, rollbackReason, result } = transaction.state;
   const lease = leaseView(transaction);

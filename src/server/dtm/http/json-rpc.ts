@@ -3,14 +3,14 @@
 //
 // An id may be a string, a number or null, and is echoed in the response. A JSON-RPC response has
 // status 200, and a null `result` beside an error. dtm accepts only strings, and responds
-// differently to errors (docs/protocol.md §12.30). As in dtm, all four keys are always present, an
+// differently to errors (docs/internals/protocol.md §12.30). As in dtm, all four keys are always present, an
 // empty or missing id is -32600, and ongoing is -32603 (-32902 is reserved and never sent), because
 // clients look at `error` alone.
 //
 // A request that is refused before it is executed gets a plain HTTP error instead, as when its body
 // is too large, or this node is starting or overloaded.
 //
-// Source: docs/protocol.md §2.
+// Source: docs/internals/protocol.md §2.
 
 import type { Coordinator } from '../../../engine/operations/index.ts';
 import { type JsonLimits, topLevelMembers } from '../../../engine/transaction/index.ts';
@@ -86,7 +86,7 @@ function readCall(text: string, limits: JsonLimits): Call | InvalidCall {
   if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed)) {
     return invalidCall(NO_ID, PARSE_ERROR, 'the body must be one JSON object');
   }
-  // Keys are case-insensitive, and the last duplicate wins (docs/protocol.md §1.1).
+  // Keys are case-insensitive, and the last duplicate wins (docs/internals/protocol.md §1.1).
   const texts = new Map(topLevelMembers(text).map(({ key, value }) => [key.toLowerCase(), value]));
   if ((texts.get('id') ?? '').trim().length > ID_LENGTH_MAX) {
     return invalidCall(NO_ID, PARSE_ERROR, `id must be at most ${ID_LENGTH_MAX} characters`);
@@ -114,7 +114,7 @@ function readCall(text: string, limits: JsonLimits): Call | InvalidCall {
 
 export function procedures({ reader, requests }: JsonRpcOptions): ReadonlyMap<string, Procedure> {
   return new Map<string, Procedure>([
-    // No dtm_result here, unlike the HTTP route (docs/protocol.md §11.37).
+    // No dtm_result here, unlike the HTTP route (docs/internals/protocol.md §11.37).
     [
       'newGid',
       (_coordinator, _params, { actor }) =>

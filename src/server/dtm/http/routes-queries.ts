@@ -1,7 +1,7 @@
 // dtm's query routes, `query` and `all`. Also `resetCronTime`, which finds transactions whose next
 // retry is far off, and makes them due now.
 //
-// Source: docs/protocol.md §1.4.
+// Source: docs/internals/protocol.md §1.4.
 
 import { type Actor, hasPermission } from '../../../engine/commands/index.ts';
 import type { ListFilter } from '../../../engine/operations/index.ts';

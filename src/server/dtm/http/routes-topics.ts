@@ -1,7 +1,7 @@
 // The HTTP routes for message topics, and dtm's key-value routes (scanKV, queryKV), which list
 // them. `topics` is the only KV category that is used in dtm, and the only one here.
 //
-// Source: docs/protocol.md §1.4, §1.5, §6.
+// Source: docs/internals/protocol.md §1.4, §1.5, §6.
 
 import type { Actor } from '../../../engine/commands/index.ts';
 import { positionAfterTopic, type Topic, type TopicPage } from '../../../engine/state/index.ts';
@@ -31,7 +31,7 @@ export interface TopicRoutesOptions {
 const CATEGORY = 'topics';
 
 /**
- * A topic as a KV entry, which omits no field. `v` is a JSON array as text (docs/protocol.md §1.5,
+ * A topic as a KV entry, which omits no field. `v` is a JSON array as text (docs/internals/protocol.md §1.5,
  * §1.6).
  */
 function topicView(topic: Topic, time: TimeFormat, actor: Actor): View {

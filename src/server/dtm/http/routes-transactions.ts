@@ -1,7 +1,7 @@
 // The routes that change a transaction: prepare, submit, abort, registerBranch and its aliases,
 // prepareWorkflow, forceStop, resetNextCronTime; and those that need no engine: newGid, version.
 //
-// Source: docs/protocol.md §1.4.
+// Source: docs/internals/protocol.md §1.4.
 
 import { cancellationOf } from '../../../engine/patterns/index.ts';
 import { newGidFor } from '../../access/index.ts';

@@ -1,4 +1,4 @@
-// Parses the JSON bodies of transaction requests and registerBranch (docs/protocol.md §1.3, §1.4).
+// Parses the JSON bodies of transaction requests and registerBranch (docs/internals/protocol.md §1.3, §1.4).
 
 import type { TransactionInput } from '../../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../../listener/errors.ts';
@@ -49,11 +49,11 @@ const BRANCH_NAMES = [
   'run',
 ] as const;
 
-/** An invalid registerBranch body, for which dtm has a special response (docs/protocol.md §1.2). */
+/** An invalid registerBranch body, for which dtm has a special response (docs/internals/protocol.md §1.2). */
 export class UnreadableBodyError extends InvalidRequestError {}
 
 /**
- * `sanitizesGids`: true for the HTTP routes, and false for JSON-RPC (docs/protocol.md §1.1, §2).
+ * `sanitizesGids`: true for the HTTP routes, and false for JSON-RPC (docs/internals/protocol.md §1.1, §2).
  */
 export class TransactionBodyReader {
   readonly #fields: BodyReader<(typeof NAMES)[number]>;
@@ -121,7 +121,7 @@ export class TransactionBodyReader {
   }
 
   /**
-   * Unknown keys may have any value, because some clients send them (docs/protocol.md §10.6).
+   * Unknown keys may have any value, because some clients send them (docs/internals/protocol.md §10.6).
    * @throws UnreadableBodyError unless it is a flat map of strings; InvalidRequestError
    */
   readRegistration(text: string): RegistrationInput {

@@ -1,5 +1,5 @@
 // The JSON of dtm API responses that contain transactions. They are bounded in size, and say when
-// they are truncated (architecture.md P8). Terms: docs/glossary.md.
+// they are truncated (architecture.md P8). Terms: docs/reference/glossary.md.
 
 import type { TimeSlice } from '../../../base/time-slice.ts';
 import { positionAfter } from '../../../engine/state/index.ts';
@@ -105,7 +105,7 @@ export async function queryText(
 
 /**
  * The response with a workflow's `progresses` (never null or truncated) and `transaction`
- * (docs/protocol.md §1.4).
+ * (docs/internals/protocol.md §1.4).
  */
 export async function workflowText(
   transaction: Transaction,

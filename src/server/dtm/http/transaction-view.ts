@@ -2,7 +2,7 @@
 // After dtm's keys come ours: what it waits for, its last error, and its next attempt.
 //
 // `id`, `create_time`, `update_time` and `concurrent` are always present. Other keys are omitted
-// when empty, and never null: C# clients fail on null (docs/protocol.md §1.5, §11.26–28, §11.40).
+// when empty, and never null: C# clients fail on null (docs/internals/protocol.md §1.5, §11.26–28, §11.40).
 // So a value that is too long for a response can be omitted too.
 
 import { describeTransaction, lastError, rowError } from '../../../engine/descriptions/index.ts';
@@ -156,7 +156,7 @@ export interface BranchRow {
   readonly progress: BranchProgress;
 }
 
-/** The branch rows (docs/glossary.md) that clients see, in the order of creation. */
+/** The branch rows (docs/reference/glossary.md) that clients see, in the order of creation. */
 export function branchRows({ definition, state }: Transaction): readonly BranchRow[] {
   return definition.branches.flatMap((branch, row) => {
     const progress = state.branches[row];
@@ -204,7 +204,7 @@ export function branchView(
 
 // ------------------------------------------------------------------------------------------------
 // dtm's time format: RFC 3339 with the server's offset, and no trailing zeros in the fraction
-// (docs/protocol.md §1.5, §11.40).
+// (docs/internals/protocol.md §1.5, §11.40).
 
 const MINUTE_MS = 60_000;
 

@@ -1,7 +1,7 @@
 // A clock that runs at the speed of another, and can jump ahead of it.
 //
 // Invariant: its monotonic time and its wall-clock time jump together. So to the engine a jump
-// looks like a paused process, not like a clock step: cluster time (docs/glossary.md) and the ages
+// looks like a paused process, not like a clock step: cluster time (docs/reference/glossary.md) and the ages
 // of idempotency keys follow at once.
 
 import type { Cancel, Clock } from '../../../base/ports.ts';

@@ -1,4 +1,4 @@
-// The development routes that read cluster time (docs/glossary.md) and skip it forward, for tests.
+// The development routes that read cluster time (docs/reference/glossary.md) and skip it forward, for tests.
 
 import type { z } from 'zod';
 import { DEV_ENDPOINTS } from '../../../contract/index.ts';

@@ -1,5 +1,5 @@
 // Parses `participants.credentialsFile`, which lists the credentials that the cluster sends to the
-// services it calls (docs/operations/credentials.md). Pure.
+// services it calls (docs/reference/credentials.md). Pure.
 //
 // Invariant: an error names a place in the file, and never quotes a value.
 

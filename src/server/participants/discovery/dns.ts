@@ -9,7 +9,7 @@ import type { LookupFunction } from 'node:net';
 import type { Directory } from './directory.ts';
 import { instanceOf, type ResolverDeps } from './resolve.ts';
 
-/** A target (docs/glossary.md) always has a port, so the default counts as none. */
+/** A target (docs/reference/glossary.md) always has a port, so the default counts as none. */
 const SRV_TARGET = /^(?:http:\/\/(_[\w.-]+)(?::80)?|(?:https:\/\/)?(_[\w.-]+)(?::443)?)$/;
 /** Consul has a tag in the place of the protocol: `_pay._blue.service.consul`. */
 const SRV_HOST = /^_[\w-]+\._(?:tcp|[\w-]+(?=\.service\.))\.([a-z0-9][\w.-]*)$/i;

@@ -1,5 +1,5 @@
 // The addresses of one target service: their refresh by DNS or service discovery, and the ejection
-// of failing ones (docs/operations/discovery.md).
+// of failing ones (docs/reference/discovery.md).
 //
 // Invariants: only calls cause lookups, one at a time. If the egress policy forbids one of the
 // addresses, none is used.

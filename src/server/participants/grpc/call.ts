@@ -1,4 +1,4 @@
-// One gRPC call of a service. The dispatch lease (docs/glossary.md) is checked when the call leaves
+// One gRPC call of a service. The dispatch lease (docs/reference/glossary.md) is checked when the call leaves
 // its queue, and again after waiting for a connection, always right before the write.
 //
 // Invariants: `done` runs once. After each `dispatch`, `slotFreed` releases the call's concurrency
@@ -337,7 +337,7 @@ function problemOf(code: number): Problem {
 
 // ------------------------------------------------------------------------------------------------
 // ABORTED is a failure and FAILED_PRECONDITION is ongoing, as is older services' ABORTED with the
-// message ONGOING (docs/protocol.md §4.4, §11.25). PHP services put the HTTP statuses 409 and 425
+// message ONGOING (docs/internals/protocol.md §4.4, §11.25). PHP services put the HTTP statuses 409 and 425
 // into grpc-status, which dtm retries forever (§12.31).
 
 const OK = 0;

@@ -2,7 +2,7 @@
 // the gRPC library, which would take more than twice the CPU time, and decides by itself when to
 // write and resend. Invariant: `done` runs once per call and never inside `call`.
 //
-// Source: docs/protocol.md §3.4, §3.5, §4.4, §12.31, §12.33.
+// Source: docs/internals/protocol.md §3.4, §3.5, §4.4, §12.31, §12.33.
 
 import type { Cancel, Clock, Random } from '../../../base/ports.ts';
 import { SlotMap } from '../../../base/slot-map.ts';

@@ -5,7 +5,7 @@
 const LENGTH_DELIMITED = 2;
 
 /**
- * A workflow callback's request, `WorkflowData{1 Data}` of proto/workflow.proto (docs/protocol.md
+ * A workflow callback's request, `WorkflowData{1 Data}` of proto/workflow.proto (docs/internals/protocol.md
  * §3.5).
  */
 export function encodeWorkflowData(data: Uint8Array): Uint8Array {

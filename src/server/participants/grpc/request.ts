@@ -1,4 +1,4 @@
-// Parses `host:port/package.Service/Method` (docs/protocol.md §3.4). The target is always a name or
+// Parses `host:port/package.Service/Method` (docs/internals/protocol.md §3.4). The target is always a name or
 // an address, never a scheme like `unix:` or `xds:`, which would let clients reach local sockets.
 
 import {
@@ -83,7 +83,7 @@ export class GrpcUrlCache extends ParseCache<GrpcUrl | string> {
 
 // ------------------------------------------------------------------------------------------------
 // A call's metadata: dtm's keys (`dtm-gid` and so on, and an empty `dtm-dtm`), then the branch
-// headers (docs/protocol.md §3.4, §11.24).
+// headers (docs/internals/protocol.md §3.4, §11.24).
 //
 // Metadata must be printable ASCII, so gRPC transactions refuse other values, which dtm retries
 // forever (§12.33). Branch headers of mixed-protocol transactions are encoded by RFC 8187 instead

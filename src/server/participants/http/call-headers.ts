@@ -1,4 +1,4 @@
-// The headers of an HTTP call to a service (docs/protocol.md §4.2): JSON content types and our
+// The headers of an HTTP call to a service (docs/internals/protocol.md §4.2): JSON content types and our
 // User-Agent, unless the transaction's own headers ("branch headers") override them.
 // Accept-Encoding is always identity, because decompression costs the leader time.
 

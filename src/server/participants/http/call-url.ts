@@ -1,4 +1,4 @@
-// Parses and caches branch URLs, and builds the query of every HTTP call (docs/protocol.md §4.2).
+// Parses and caches branch URLs, and builds the query of every HTTP call (docs/internals/protocol.md §4.2).
 
 import { percentDecoded } from '../../../base/parse.ts';
 import type { BranchCall } from '../../../engine/targets/index.ts';

@@ -4,7 +4,7 @@
 // In dtm's protocol, the keywords FAILURE and ONGOING in a response body state a result. With
 // the setting `trustAnyPage`, a gateway's error or login page counts as the service's response.
 //
-// Source: docs/protocol.md §4.2, §4.4.
+// Source: docs/internals/protocol.md §4.2, §4.4.
 
 import type { BranchCall } from '../../../engine/targets/index.ts';
 import type { HttpMethod } from '../../../engine/transaction/index.ts';
@@ -53,7 +53,7 @@ export const branchCallFormat: HttpCallFormat = {
     const body = call.payload.length > 0 ? call.payload : null;
     if (call.plainMethod !== undefined)
       return { path: url.prefix.slice(0, -1), method: call.plainMethod, body };
-    // A workflow always gets POST: its documented handler accepts nothing else (docs/protocol.md
+    // A workflow always gets POST: its documented handler accepts nothing else (docs/internals/protocol.md
     // §12.8).
     const post = call.payload.length > 0 || call.type === 'xa' || call.type === 'workflow';
     return {
@@ -67,7 +67,7 @@ export const branchCallFormat: HttpCallFormat = {
 };
 
 // ------------------------------------------------------------------------------------------------
-// Classifies an HTTP response (docs/protocol.md §4.4): first ONGOING in the body, then FAILURE,
+// Classifies an HTTP response (docs/internals/protocol.md §4.4): first ONGOING in the body, then FAILURE,
 // then the status. Only 200 is a success. An error status may come from a gateway, so there the
 // keywords count only where a service would put them (gateway-pages.ts).
 
@@ -96,7 +96,7 @@ function readLookup(rule: LookupRule, status: number, body: string): OutcomeKind
   return status < 300 && isHtmlPage(body) ? 'unknown' : lookupVerdict(rule, status, body);
 }
 
-/** Classifies a response by the `outcome` rule that the client has set (docs/protocol.md §13.3). */
+/** Classifies a response by the `outcome` rule that the client has set (docs/reference/extensions.md §13.3). */
 export function readByRule(
   format: HttpCallFormat,
   rule: OutcomeRule,

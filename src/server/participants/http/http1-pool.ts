@@ -1,5 +1,5 @@
 // The HTTP/1.1 keep-alive pool for one address of a target service, with one connection per call.
-// Its owner limits the concurrency. It replaces undici, which takes more CPU (docs/benchmarks.md),
+// Its owner limits the concurrency. It replaces undici, which takes more CPU (docs/internals/benchmarks.md),
 // and rejects responses that dtm accepts.
 //
 // Invariant: the event loop polls a used connection before another request is written to it. So we

@@ -1,5 +1,5 @@
 // Calls branches by JSON-RPC. It shares the HTTP caller's connections and its rate and concurrency
-// limits, because a target (docs/glossary.md) is one service, whatever the protocol.
+// limits, because a target (docs/reference/glossary.md) is one service, whatever the protocol.
 
 import { isObject, jsonOrUndefined } from '../../../base/parse.ts';
 import type { Random } from '../../../base/ports.ts';
@@ -48,7 +48,7 @@ function newId(random: Random): string {
 
 // ------------------------------------------------------------------------------------------------
 // A JSON-RPC call is a POST to the unchanged URL, whose parameter `method` names the method
-// (docs/protocol.md §4.3, §4.4). Unlike in dtm, the codes for failure and ongoing are recognised
+// (docs/internals/protocol.md §4.3, §4.4). Unlike in dtm, the codes for failure and ongoing are recognised
 // (§12.3), and the payload need not be an object (§12.4).
 
 const FAILURE_CODE = -32901;

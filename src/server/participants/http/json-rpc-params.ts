@@ -1,5 +1,5 @@
 // A JSON-RPC call's params: the payload's members, then our four ids, which override them
-// (docs/protocol.md §4.3). The payload is scanned once, shared and never re-serialized: parsed
+// (docs/internals/protocol.md §4.3). The payload is scanned once, shared and never re-serialized: parsed
 // numbers may lose digits, and deep nesting would overflow the stack.
 
 import { isObject, jsonOrUndefined } from '../../../base/parse.ts';
@@ -36,7 +36,7 @@ function paramsPrefixOf(payload: Uint8Array): ParamsPrefix {
   return opening;
 }
 
-/** An empty or null payload, or one that is no object, has no members (docs/protocol.md §12.4). */
+/** An empty or null payload, or one that is no object, has no members (docs/internals/protocol.md §12.4). */
 function readParamsPrefix(payload: Uint8Array): ParamsPrefix {
   const text = new TextDecoder().decode(payload).trim();
   const value = text === '' ? null : jsonOrUndefined(text);

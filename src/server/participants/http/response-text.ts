@@ -6,7 +6,7 @@
 import { Buffer } from 'node:buffer';
 import { addChunk } from '../../../base/pieces.ts';
 
-/** In dtm's protocol, these keywords anywhere in a body set the outcome (docs/protocol.md §4.4). */
+/** In dtm's protocol, these keywords anywhere in a body set the outcome (docs/internals/protocol.md §4.4). */
 const RESULT_KEYWORDS = ['ONGOING', 'FAILURE'] as const;
 type ResultKeyword = (typeof RESULT_KEYWORDS)[number];
 

@@ -1,6 +1,6 @@
 // What one transaction would do on a single server that never fails. Histories are judged by this.
 //
-// It follows docs/api.md and uses nothing of src/, so that a mistake there is not repeated here.
+// It follows docs/reference/api.md and uses nothing of src/, so that a mistake there is not repeated here.
 
 export type Status = 'absent' | 'prepared' | 'submitted' | 'aborting' | 'succeed' | 'failed';
 

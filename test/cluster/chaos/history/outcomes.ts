@@ -1,4 +1,4 @@
-// What an answer over HTTP, or its absence, tells a client about its request (docs/errors.md).
+// What an answer over HTTP, or its absence, tells a client about its request (docs/reference/errors.md).
 
 import type { Answer } from '../lib/storage-cluster.ts';
 import type { Outcome, Request, Status } from './model.ts';

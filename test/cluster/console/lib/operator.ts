@@ -2,7 +2,7 @@
 
 import type { Locator } from 'playwright-core';
 
-/** So many orders are stuck in the incident of docs/console.md. */
+/** So many orders are stuck in the incident of docs/reference/console.md. */
 export const STUCK_ORDERS = 412;
 
 export class Operator {

@@ -1,4 +1,4 @@
-// URLs by which a client tries to make a node call where it must not (docs/operations/egress.md).
+// URLs by which a client tries to make a node call where it must not (docs/reference/egress.md).
 //
 // A node would dial what it is given if the policy broke. So nodes and callers get only the test's own traps on loopback,
 // and all other addresses go to the bare policy, which opens no connection.

@@ -1,5 +1,5 @@
 // An API key, an OAuth 2 client secret and the signing keys of three nodes are rotated under load, as
-// docs/operations/credentials.md says. Services echo what they get, and no copy of the cluster's data may have it.
+// docs/reference/credentials.md says. Services echo what they get, and no copy of the cluster's data may have it.
 
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';

@@ -1,5 +1,5 @@
 // A real node, a program that verifies its signatures, and a provider that wants an API key, set up
-// as docs/payments.md, docs/operations/credentials.md and docs/handlers.md say.
+// as docs/payments.md, docs/reference/credentials.md and docs/handlers.md say.
 
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';

@@ -10,33 +10,35 @@ import { expect } from 'vitest';
 import { ROOT } from '../../../support/pattern-pages.ts';
 import { PORTS, type ScriptCluster } from './script-cluster.ts';
 
-const OPERATIONS = join(ROOT, 'docs/operations');
+const DOCS = join(ROOT, 'docs');
 const DEFAULT_BASE_PORT = 36_789;
 const PART = /<!-- test:\s(?<hidden>.*?)\s-->|^ *```(?<language>\w+)\n(?<text>.*?)^ *```$/gms;
 const END_OF_PART = '--- end of a part ---';
 
 /** changes-under-load.test.ts runs these in this order, and operations-pages.test.ts all others. */
 export const PAGES_UNDER_LOAD = [
-  'upgrade.md#Upgrade',
-  'upgrade.md#Rolling restart',
-  'members.md#Add a node',
-  'members.md#Remove a node',
-  'members.md#Change an address',
-  'members.md#Replace a node',
+  'operations/upgrade.md#Upgrade',
+  'operations/upgrade.md#Rolling restart',
+  'reference/members.md#Add a node',
+  'reference/members.md#Remove a node',
+  'reference/members.md#Change an address',
+  'reference/members.md#Replace a node',
 ] as const;
 
 /** migrate.test.ts runs this one. */
-export const MIGRATION_PAGE = 'upgrade.md#Migrate from 0.1 or 0.2';
+export const MIGRATION_PAGE = 'operations/upgrade.md#Migrate from 0.1 or 0.2';
 
 /** incident.test.ts plays incident.md in a way of its own. */
 export function operationsPages(): readonly string[] {
-  return readdirSync(OPERATIONS).filter((name) => name.endsWith('.md') && name !== 'incident.md');
+  return readdirSync(join(DOCS, 'operations'))
+    .filter((name) => name.endsWith('.md') && name !== 'incident.md')
+    .map((name) => `operations/${name}`);
 }
 
-/** `page` is a path relative to docs/operations, optionally followed by `#` and a level-2 heading. */
+/** `page` is a path relative to docs, optionally followed by `#` and a level-2 heading. */
 function textOf(page: string): string {
   const [path = '', heading] = page.split('#');
-  const text = readFileSync(join(OPERATIONS, path), 'utf8');
+  const text = readFileSync(join(DOCS, path), 'utf8');
   if (heading === undefined) return text;
   return text.split(/^## /m).find((section) => section.startsWith(`${heading}\n`)) ?? '';
 }

@@ -1,5 +1,5 @@
 // For grpc-parity.test.ts: transactions of every pattern, with the answers, calls and rows that they
-// must have. Numbers are those of docs/protocol.md.
+// must have. Numbers are those of docs/internals/protocol.md.
 
 import { afterAll, beforeAll } from 'vitest';
 import { BROKEN, FAILED, GrpcParticipant, NOT_YET } from './grpc-participant.ts';

@@ -1,4 +1,4 @@
-// Every command of docs/operations works as it is written (lib/operations-page.ts says how a page is run).
+// Every command of the operators' pages works as it is written (lib/operations-page.ts says how a page is run).
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import {
@@ -10,39 +10,41 @@ import {
 } from '../lib/operations-page.ts';
 import { HANGS_AFTER_MS, ScriptCluster } from '../lib/script-cluster.ts';
 
+/** The other commands of its page need machines of their own. */
+const BOOTSTRAP = 'deployment.md#Bootstrap';
+
 /** They share a cluster of three nodes, so each finds it as the one before has left it. */
 const PAGES = [
-  'README.md',
-  'monitoring.md',
-  '../configuration.md',
-  'audit.md',
-  'debugging.md',
-  'egress.md',
-  'credentials.md',
-  'targets.md',
-  'webhooks.md',
-  'discovery.md',
-  '../security.md',
-  'registries.md',
-  'etcd.md',
-  'certificates.md',
-  'repair.md',
-  'unknown-outcome.md',
-  'erasure.md',
-  'tracing.md',
-  'archive.md',
-  '../deployment.md#Bootstrap',
-  'backup.md',
-  'restore.md',
-  'lost-quorum.md',
+  'operations/README.md',
+  'operations/monitoring.md',
+  'configuration.md',
+  'reference/audit.md',
+  'reference/debugging.md',
+  'reference/egress.md',
+  'reference/credentials.md',
+  'reference/targets.md',
+  'reference/webhooks.md',
+  'reference/discovery.md',
+  'security.md',
+  'reference/registries.md',
+  'reference/etcd.md',
+  'operations/certificates.md',
+  'reference/repair.md',
+  'operations/unknown-outcome.md',
+  'reference/erasure.md',
+  'reference/tracing.md',
+  'reference/archive.md',
+  BOOTSTRAP,
+  'reference/backup.md',
+  'operations/restore.md',
+  'operations/lost-quorum.md',
 ];
 
 it('no command of docs/operations is left out', { tags: 'smoke' }, () => {
-  const run = [...PAGES, ...PAGES_UNDER_LOAD, MIGRATION_PAGE].filter(
-    (page) => !page.startsWith('../'),
-  );
+  const run = [...PAGES, ...PAGES_UNDER_LOAD, MIGRATION_PAGE].filter((page) => page !== BOOTSTRAP);
+  const wholePages = new Set([...operationsPages(), ...run.map((page) => page.split('#')[0]!)]);
   expect(run.flatMap(commandsOf).toSorted()).toEqual(
-    operationsPages().flatMap(commandsOf).toSorted(),
+    [...wholePages].flatMap(commandsOf).toSorted(),
   );
 });
 
@@ -55,7 +57,7 @@ describe('the commands of docs/operations', { timeout: HANGS_AFTER_MS }, () => {
   afterAll(() => cluster.destroy(), HANGS_AFTER_MS);
 
   for (const page of PAGES) {
-    const tags = page === 'README.md' ? ['smoke'] : [];
+    const tags = page === 'operations/README.md' ? ['smoke'] : [];
     it(`work as ${page} shows them`, { tags }, () => runPage(cluster, page));
   }
 });

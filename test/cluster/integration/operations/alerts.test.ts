@@ -1,4 +1,4 @@
-// An alert on real nodes, from its opening to its end, across the loss of the leader. Source: docs/protocol.md §9.
+// An alert on real nodes, from its opening to its end, across the loss of the leader. Source: docs/internals/protocol.md §9.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type RealCluster, startCluster, until } from '../../../unit/server/real-nodes.ts';

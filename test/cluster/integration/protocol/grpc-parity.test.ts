@@ -1,6 +1,6 @@
 // Every pattern through gRPC and through HTTP, on every node: the same transaction gets the same answers,
 // makes the same calls of its participants, and leaves the same stored rows. Numbers are those of
-// docs/protocol.md.
+// docs/internals/protocol.md.
 
 import { status as Status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';

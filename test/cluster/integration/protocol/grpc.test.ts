@@ -1,6 +1,6 @@
 // gRPC on a real cluster: what participants see, protocols mixed in one transaction, the services beside
 // dtm's, bounds, and what a client notices when nodes stop or are killed. Numbers are those of
-// docs/protocol.md.
+// docs/internals/protocol.md.
 
 import { status as Status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -132,7 +132,7 @@ describe('workflow callbacks', () => {
     expect(message.Data.toString()).toBe('{"id":1}');
     const end = { ReqExtra: { status: 'succeed', result: 'b2s=' } };
     expect((await grpc.call('Submit', { ...start, ...end })).code).toBe(Status.OK);
-    // docs/protocol.md §12.2: every node tells the result.
+    // docs/internals/protocol.md §12.2: every node tells the result.
     for (const { id } of on.cluster.nodes) {
       const { reply } = await grpc.call('PrepareWorkflow', start, { nodeId: id });
       expect(reply['Transaction']).toMatchObject({ Status: 'succeed', Result: 'b2s=' });
@@ -267,7 +267,7 @@ describe('what is beside dtm’s service', () => {
     }
   });
 
-  it('calls are counted by method (docs/protocol.md §8)', async () => {
+  it('calls are counted by method (docs/internals/protocol.md §8)', async () => {
     const text = await (await fetch(`${on.cluster.node(1).url}/api/metrics`)).text();
     expect(text).toMatch(/dtm_server_process_total\{type="grpc",api="newgid",status="ok"\} \d/);
   });

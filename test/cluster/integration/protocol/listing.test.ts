@@ -1,4 +1,4 @@
-// `all`: filters, order, paging, bounds; and resetCronTime (docs/protocol.md §1.4).
+// `all`: filters, order, paging, bounds; and resetCronTime (docs/internals/protocol.md §1.4).
 
 import { describe, expect, it } from 'vitest';
 import { freshGid, NO_CALLS, saga, type TransactionView } from '../lib/client.ts';

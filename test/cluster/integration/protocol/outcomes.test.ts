@@ -1,4 +1,4 @@
-// What a participant receives, and what its answers mean (docs/protocol.md §4, §5.7, §5.12).
+// What a participant receives, and what its answers mean (docs/internals/protocol.md §4, §5.7, §5.12).
 
 import { createServer } from 'node:http';
 import { describe, expect, it } from 'vitest';

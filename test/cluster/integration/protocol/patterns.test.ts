@@ -1,5 +1,5 @@
 // Every pattern on a real cluster, over HTTP and over JSON-RPC, each request to another node. Numbers are
-// those of docs/protocol.md.
+// those of docs/internals/protocol.md.
 
 import { describe, expect, it } from 'vitest';
 import { failureText, freshGid, type Reply, SUCCESS_TEXT } from '../lib/client.ts';
@@ -300,7 +300,7 @@ describe('workflow', () => {
     expect(after.json['transaction']).toMatchObject({
       status: 'succeed',
       result: 'b2s=',
-      // docs/protocol.md §12.7: what prepareWorkflow stored is kept.
+      // docs/internals/protocol.md §12.7: what prepareWorkflow stored is kept.
       custom_data: start.custom_data,
       query_prepared: start.query_prepared,
     });

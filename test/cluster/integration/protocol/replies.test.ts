@@ -1,5 +1,5 @@
 // What the routes answer, byte for byte: statuses, content types, bodies, presence of keys. Numbers are those
-// of docs/protocol.md.
+// of docs/internals/protocol.md.
 
 import { describe, expect, it } from 'vitest';
 import { failureText, freshGid, JSON_TYPE, NO_CALLS, SUCCESS_TEXT, saga } from '../lib/client.ts';

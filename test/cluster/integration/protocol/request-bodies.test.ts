@@ -1,5 +1,5 @@
 // Which request bodies a cluster accepts, and what it answers to the others. Numbers are those of
-// docs/protocol.md.
+// docs/internals/protocol.md.
 
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';

@@ -1,5 +1,5 @@
 // A client whose answer was lost repeats its request on another node, and gets the answer that the first one
-// would have got (P6; docs/protocol.md §12.1, §12.41). Compat: dtm's own answers.
+// would have got (P6; docs/internals/protocol.md §12.1, §12.41). Compat: dtm's own answers.
 
 import { describe, expect, it } from 'vitest';
 import { failureText, freshGid, NO_CALLS, SUCCESS_TEXT, saga } from '../lib/client.ts';

@@ -1,4 +1,4 @@
-// The order of a saga's calls, forward and back; timeouts and retry limits (docs/protocol.md §5.5, §5.7).
+// The order of a saga's calls, forward and back; timeouts and retry limits (docs/internals/protocol.md §5.5, §5.7).
 
 import { describe, expect, it } from 'vitest';
 import { freshGid, type StepView, SUCCESS_TEXT, saga } from '../lib/client.ts';

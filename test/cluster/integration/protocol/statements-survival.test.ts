@@ -1,4 +1,4 @@
-// Statements of docs/protocol.md that only real processes show: what a reply promises when its node dies at
+// Statements of docs/internals/protocol.md that only real processes show: what a reply promises when its node dies at
 // once, and what a bad request or a bad target does not break.
 
 import { describe, expect, it } from 'vitest';
@@ -6,7 +6,7 @@ import { freshGid, SUCCESS_TEXT, saga } from '../lib/client.ts';
 import { threeNodes } from '../lib/fixture.ts';
 import { gate } from '../lib/participant.ts';
 
-// dtm's default, with which it loses steps (docs/protocol.md §12.26).
+// dtm's default, with which it loses steps (docs/internals/protocol.md §12.26).
 const on = threeNodes('UpdateBranchSync: 0\n');
 
 function step(gid: string, branchId: string): object {

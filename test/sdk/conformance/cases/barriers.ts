@@ -1,4 +1,4 @@
-// Barriers on PostgreSQL and MariaDB (docs/protocol.md §10.1, docs/reference/barriers.md).
+// Barriers on PostgreSQL and MariaDB (docs/internals/protocol.md §10.1, docs/reference/barriers.md).
 
 import { expect } from 'vitest';
 import { until } from '../../../support/local-cluster.ts';

@@ -1,4 +1,5 @@
-// Sagas, TCC and messages (docs/protocol.md §5, §13, and docs/reference/patterns.md).
+// Sagas, TCC and messages (docs/internals/protocol.md §5, docs/reference/extensions.md §13,
+// and docs/reference/patterns.md).
 
 import { expect } from 'vitest';
 import { gate, instruct, json, OK, REFUSE, UNAVAILABLE } from '../lib/participants.ts';

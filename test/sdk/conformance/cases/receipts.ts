@@ -1,4 +1,4 @@
-// The option that makes a response count only with a receipt (docs/protocol.md §10.7).
+// The option that makes a response count only with a receipt (docs/internals/protocol.md §10.7).
 
 import { expect } from 'vitest';
 import { callBranch } from '../lib/branch-call.ts';

@@ -1,4 +1,5 @@
-// The tables of responses (docs/protocol.md §4.4 and §15.1, docs/handlers.md).
+// The tables of responses (docs/internals/protocol.md §4.4, docs/reference/extensions.md §15.1,
+// docs/handlers.md).
 
 import { gzipSync } from 'node:zlib';
 import { expect } from 'vitest';

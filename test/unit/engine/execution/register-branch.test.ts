@@ -1,5 +1,5 @@
 // The registration of TCC and XA branches, and what could never be called. Names begin with the
-// number of the statement in docs/protocol.md that they check.
+// number of the statement in docs/internals/protocol.md that they check.
 
 import { describe, expect, test } from 'vitest';
 import { BRANCH_ID_BYTES_MAX } from '../../../../src/engine/execution/operations.ts';

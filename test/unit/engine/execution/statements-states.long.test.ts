@@ -1,8 +1,8 @@
-// Which statuses follow which, and what they write (docs/protocol.md §5.1, §5.2, §5.6, §12.28, §12.38,
+// Which statuses follow which, and what they write (docs/internals/protocol.md §5.1, §5.2, §5.6, §12.28, §12.38,
 // §12.40).
 //
 // Method: random commands of clients and leaders on one replica; every edge that any of them causes must
-// be one that docs/protocol.md has, and each of those must be seen. Then examples.
+// be one that docs/internals/protocol.md has, and each of those must be seen. Then examples.
 
 import assert from 'node:assert';
 import fc from 'fast-check';
@@ -33,13 +33,13 @@ const TYPES = ['saga', 'tcc', 'xa', 'msg', 'workflow'] as const;
 const STATUSES = ['prepared', 'submitted', 'aborting', 'succeed', 'failed'] as const;
 const OUTCOMES = ['success', 'failure', 'ongoing', 'unknown'] as const;
 
-/** docs/protocol.md §5.1, with forceStop: `before>after`; a dash for what does not exist yet. */
+/** docs/internals/protocol.md §5.1, with forceStop: `before>after`; a dash for what does not exist yet. */
 const EDGES: Readonly<Record<TransactionType, readonly string[]>> = {
   saga: [
     '->prepared',
     '->submitted',
     'aborting>failed',
-    // Never submitted (docs/protocol.md §12.34), or stopped.
+    // Never submitted (docs/internals/protocol.md §12.34), or stopped.
     'prepared>failed',
     'prepared>submitted',
     'submitted>aborting',

@@ -1,5 +1,5 @@
 // TCC and XA as clients ask for them: prepare, submit, abort, in every state. Names begin with the
-// number of the statement in docs/protocol.md that they check.
+// number of the statement in docs/internals/protocol.md that they check.
 
 import { describe, expect, test } from 'vitest';
 import { blockersOf, describeTransaction } from '../../../../src/engine/descriptions/index.ts';

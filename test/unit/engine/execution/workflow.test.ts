@@ -1,5 +1,5 @@
 // Workflows as their clients ask for them: prepareWorkflow, registerBranch, submit, in every state. Names
-// begin with the number of the statement in docs/protocol.md that they check.
+// begin with the number of the statement in docs/internals/protocol.md that they check.
 
 import { describe, expect, test } from 'vitest';
 import { describeTransaction } from '../../../../src/engine/descriptions/index.ts';

@@ -1,4 +1,4 @@
-// Every statement about sagas (docs/protocol.md §5.7), its consequences, and what this leader knows.
+// Every statement about sagas (docs/internals/protocol.md §5.7), its consequences, and what this leader knows.
 
 import { describe, expect, test } from 'vitest';
 import { createPatterns, type UncommittedProgress } from '../../../../src/engine/patterns/index.ts';

@@ -1,4 +1,4 @@
-// What TCC and XA do next (docs/protocol.md §5.5, §5.9), and what this leader knows beyond the log.
+// What TCC and XA do next (docs/internals/protocol.md §5.5, §5.9), and what this leader knows beyond the log.
 
 import { describe, expect, test } from 'vitest';
 import { createPatterns, type UncommittedProgress } from '../../../../src/engine/patterns/index.ts';

@@ -1,5 +1,5 @@
 // The leader's loop with messages: check-back, delay, delivery, takeover, and what waits are told. Names
-// begin with the number of the statement in docs/protocol.md that they check.
+// begin with the number of the statement in docs/internals/protocol.md that they check.
 
 import { describe, expect, it } from 'vitest';
 import { unfinishedReasonOf } from '../../../../src/engine/operations/index.ts';

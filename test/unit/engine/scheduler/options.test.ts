@@ -1,5 +1,5 @@
 // Every option of a transaction, in every pattern: given at the creation, or with the submit that completes a
-// prepared one (docs/protocol.md §1.3, §5.3, §5.5, §5.6).
+// prepared one (docs/internals/protocol.md §1.3, §5.3, §5.5, §5.6).
 
 import { describe, expect, it } from 'vitest';
 import type { OperationRequest } from '../../../../src/engine/commands/index.ts';

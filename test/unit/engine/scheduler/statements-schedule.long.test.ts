@@ -1,4 +1,4 @@
-// When a leader looks at transactions, and when it calls again (docs/protocol.md §5.5–§5.7, §5.12, §11.14,
+// When a leader looks at transactions, and when it calls again (docs/internals/protocol.md §5.5–§5.7, §5.12, §11.14,
 // §11.15, §12.9, §12.18).
 
 import { describe, expect, it } from 'vitest';

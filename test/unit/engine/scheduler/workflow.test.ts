@@ -1,5 +1,5 @@
 // The leader's loop with workflows: callbacks leased while progress arrives, back-off, takeover. Names begin
-// with the number of the statement in docs/protocol.md that they check.
+// with the number of the statement in docs/internals/protocol.md that they check.
 
 import { describe, expect, it } from 'vitest';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';

@@ -1,7 +1,7 @@
 // A few cores on a network without manners and disks that forget what was not synced.
 //
 // Owns: messages under way (any of them may be delivered next, twice or never), each node's disk, and what
-// must hold between the nodes (the rules I1 to I6 of docs/testing.md). Time only moves when it is told to.
+// must hold between the nodes (the rules I1 to I6 of docs/internals/testing.md). Time only moves when it is told to.
 // What one core must hold by itself, it asserts.
 
 import { expect } from 'vitest';

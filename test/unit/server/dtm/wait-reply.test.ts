@@ -1,4 +1,4 @@
-// What `wait_result` returns, by type and by how the last call ended (docs/protocol.md §5.4).
+// What `wait_result` returns, by type and by how the last call ended (docs/internals/protocol.md §5.4).
 
 import { describe, expect, it } from 'vitest';
 import { dtmKindOf, type Transaction } from '../../../../src/engine/transaction/index.ts';

@@ -1,4 +1,4 @@
-// The limits of the gRPC API, spoken to by a real client: docs/protocol.md §3.
+// The limits of the gRPC API, spoken to by a real client: docs/internals/protocol.md §3.
 
 import { connect } from 'node:net';
 import { compressionAlgorithms, status as Status } from '@grpc/grpc-js';

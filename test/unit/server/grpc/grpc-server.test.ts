@@ -1,4 +1,4 @@
-// The gRPC API over a coordinator that answers as told, spoken to by a real client: docs/protocol.md §3.
+// The gRPC API over a coordinator that answers as told, spoken to by a real client: docs/internals/protocol.md §3.
 
 import { status as Status } from '@grpc/grpc-js';
 import { describe, expect, it } from 'vitest';
@@ -9,7 +9,7 @@ import { closeAfterEach, fixture, saga } from './server-fixture.ts';
 
 closeAfterEach();
 
-describe('the methods (docs/protocol.md §3.1, §3.2)', () => {
+describe('the methods (docs/internals/protocol.md §3.1, §3.2)', () => {
   it('3.1 NewGid answers 22 letters and digits, also while the engine starts', async () => {
     const { call } = await fixture({ open: false });
     expect(await call('NewGid')).toMatchObject({
@@ -207,7 +207,7 @@ describe('the methods (docs/protocol.md §3.1, §3.2)', () => {
   });
 });
 
-describe('the status codes (docs/protocol.md §3.3)', () => {
+describe('the status codes (docs/internals/protocol.md §3.3)', () => {
   const refused = (
     code: 'NO_LEADER' | 'OVERLOADED' | 'NO_SPACE' | 'RECOVERING',
   ): OperationOutcome => ({
@@ -278,7 +278,7 @@ describe('the status codes (docs/protocol.md §3.3)', () => {
       code: Status.UNKNOWN,
       message: 'unknow trans type: saga',
     });
-    // docs/protocol.md §12.11: the first record of a step stands, and its client must not take that for a
+    // docs/internals/protocol.md §12.11: the first record of a step stands, and its client must not take that for a
     // failure.
     coordinator.outcome = applied({ kind: 'error', message: 'on record with another result' });
     const step = { Gid: 'g', TransType: 'workflow', BranchID: '01' };

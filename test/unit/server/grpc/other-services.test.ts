@@ -170,7 +170,7 @@ describe('what is beside the service', () => {
     });
   });
 
-  it('calls are counted as type grpc, by method (docs/protocol.md §8)', async () => {
+  it('calls are counted as type grpc, by method (docs/internals/protocol.md §8)', async () => {
     const { call, coordinator, metrics } = await fixture();
     await call('Submit', saga());
     coordinator.outcome = applied({ kind: 'failure', message: 'no FAILURE' });

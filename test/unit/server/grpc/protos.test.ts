@@ -1,4 +1,4 @@
-// The proto files against the tables of docs/protocol.md §3: names, numbers and types of fields are the
+// The proto files against the tables of docs/internals/protocol.md §3: names, numbers and types of fields are the
 // protocol, and a test that speaks by the same files cannot see a wrong one.
 
 import { describe, expect, it } from 'vitest';
@@ -26,7 +26,7 @@ function message({ all }: typeof DTM, name: string): MessageDescriptor {
   return (all[name] as unknown as { type: MessageDescriptor }).type;
 }
 
-/** As docs/protocol.md §3.2 has them: number, name, type. */
+/** As docs/internals/protocol.md §3.2 has them: number, name, type. */
 function fields(service: typeof DTM, name: string): readonly string[] {
   const found = message(service, name);
   const typeOf = ({ type, typeName, label, name: field }: Field): string => {
@@ -41,7 +41,7 @@ function fields(service: typeof DTM, name: string): readonly string[] {
   return found.field.map((field) => `${field.number} ${field.name} ${typeOf(field)}`);
 }
 
-describe('dtmgimp (docs/protocol.md §3.1, §3.2)', () => {
+describe('dtmgimp (docs/internals/protocol.md §3.1, §3.2)', () => {
   it('3.1 has the nine methods, all unary, on their paths', () => {
     const methods = Object.entries(DTM.definition).map(([name, { path, ...method }]) => {
       expect(path).toBe(`/dtmgimp.Dtm/${name}`);
@@ -129,7 +129,7 @@ describe('dtmgimp (docs/protocol.md §3.1, §3.2)', () => {
   });
 });
 
-describe('workflow (docs/protocol.md §3.5)', () => {
+describe('workflow (docs/internals/protocol.md §3.5)', () => {
   it('3.5 has Execute, with the data as field 1', () => {
     expect(WORKFLOW.definition['Execute']?.path).toBe('/workflow.Workflow/Execute');
     expect(fields(WORKFLOW, 'workflow.WorkflowData')).toEqual(['1 Data bytes']);

@@ -1,4 +1,4 @@
-// Bodies: what is read as dtm reads it, and what is refused (docs/protocol.md §1.1, §1.3, §11.30, §12).
+// Bodies: what is read as dtm reads it, and what is refused (docs/internals/protocol.md §1.1, §1.3, §11.30, §12).
 
 import { describe, expect, it } from 'vitest';
 import { saga, testApi } from '../fakes.ts';
@@ -82,7 +82,7 @@ describe('11.30: what a strict parser would refuse', () => {
   });
 });
 
-describe('a payload that is not text (docs/protocol.md §1.3)', () => {
+describe('a payload that is not text (docs/internals/protocol.md §1.3)', () => {
   const sagaWith = (payload: object): object => saga({ steps: [{}], payloads: [payload] });
 
   it('comes in base64, and keeps its bytes', async () => {

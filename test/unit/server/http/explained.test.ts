@@ -9,7 +9,7 @@ const CREATED = 'POST /orders answered 201; only 200 means done';
 
 type Outcome = 'success' | 'failure' | 'ongoing' | 'unknown';
 
-/** The saga of the example in docs/protocol.md §1.5, whose action was called twice and ended so. */
+/** The saga of the example in docs/internals/protocol.md §1.5, whose action was called twice and ended so. */
 function called(
   outcome: Outcome,
   detail: string,

@@ -1,4 +1,4 @@
-// Bodies and parameters that no honest client sends (docs/protocol.md §12).
+// Bodies and parameters that no honest client sends (docs/internals/protocol.md §12).
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';

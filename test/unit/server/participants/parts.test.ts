@@ -16,7 +16,7 @@ import { Circuit } from '../../../../src/server/participants/target.ts';
 import { ManualClock } from '../../../support/scheduler-clock.ts';
 import { branchCall, callOnce } from '../../../support/scheduler-http.ts';
 
-describe('the transport rule (docs/protocol.md §4.1)', () => {
+describe('the transport rule (docs/internals/protocol.md §4.1)', () => {
   it.each([
     ['http', 'http://a/b', 'http'],
     ['http', 'a/b', 'http'],

@@ -1,4 +1,4 @@
-// Whatever dtm reads is read, over HTTP and HTTPS (docs/protocol.md §4.4).
+// Whatever dtm reads is read, over HTTP and HTTPS (docs/internals/protocol.md §4.4).
 
 import { describe, expect, it } from 'vitest';
 import { sendHttp } from '../../../../src/client/coordinator/http-request.ts';

@@ -1,4 +1,4 @@
-// A response that nobody asked for is not taken for the answer to the next call (docs/protocol.md §4.4).
+// A response that nobody asked for is not taken for the answer to the next call (docs/internals/protocol.md §4.4).
 
 import type { Socket } from 'node:net';
 import { describe, expect, it } from 'vitest';

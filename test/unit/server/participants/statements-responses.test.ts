@@ -1,4 +1,4 @@
-// What a call of HTTP looks like and what its answer means (docs/protocol.md §4.2, §4.4, §11.4, §11.22, §12).
+// What a call of HTTP looks like and what its answer means (docs/internals/protocol.md §4.2, §4.4, §11.4, §11.22, §12).
 
 import { describe, expect, it } from 'vitest';
 import type { BranchCall } from '../../../../src/engine/targets/caller-port.ts';

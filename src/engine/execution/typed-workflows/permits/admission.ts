@@ -1,6 +1,6 @@
 // Applies an operator's rate and concurrency limits on a target service to the steps of a typed
 // workflow. A "run" is one execution of the workflow by a worker, which holds its lease. Terms:
-// docs/glossary.md. A "permit" allows one attempt of a row. `prefixes` are the URL path prefixes
+// docs/reference/glossary.md. A "permit" allows one attempt of a row. `prefixes` are the URL path prefixes
 // whose limits apply.
 //
 // Invariants

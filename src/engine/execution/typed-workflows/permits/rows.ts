@@ -1,4 +1,4 @@
-// Reads and writes the throttle of a workflow's branch row (docs/glossary.md): its permit or its
+// Reads and writes the throttle of a workflow's branch row (docs/reference/glossary.md): its permit or its
 // queue position under the rate and concurrency limits of the target service.
 
 import { CALLBACK_ROW } from '../../../patterns/index.ts';

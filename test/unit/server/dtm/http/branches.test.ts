@@ -1,5 +1,5 @@
 // registerBranch and its aliases, and what workflows have of their own; numbers are those of
-// docs/protocol.md.
+// docs/internals/protocol.md.
 
 import { describe, expect, it } from 'vitest';
 import type { OperationRequest } from '../../../../../src/engine/commands/index.ts';
@@ -33,7 +33,7 @@ async function refused(body: unknown): Promise<{ status: number; message: string
   return { status, message: parsed.message, type: String(headers['content-type']) };
 }
 
-describe('registerBranch (docs/protocol.md §1.4)', () => {
+describe('registerBranch (docs/internals/protocol.md §1.4)', () => {
   it.each(['registerBranch', 'registerXaBranch', 'registerTccBranch'])(
     '11.19: %s is one and the same',
     async (name) => {

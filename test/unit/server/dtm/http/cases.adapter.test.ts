@@ -83,8 +83,11 @@ it('the refusals of a signal', async () => {
     expect(await signal(gid), gid).toEqual([409, null, 'SIGNAL_LATE']);
 });
 
-it('docs/errors.md lists them all', () => {
-  const page = readFileSync(new URL('../../../../../docs/errors.md', import.meta.url), 'utf8');
+it('docs/reference/errors.md lists them all', () => {
+  const page = readFileSync(
+    new URL('../../../../../docs/reference/errors.md', import.meta.url),
+    'utf8',
+  );
   const [, section = ''] = /^## Cases of one status$(.*?)^## /ms.exec(page) ?? [];
   expect(section.match(/(?<=^\| `)[A-Z_]+/gm)).toEqual(SUBCODES);
 });

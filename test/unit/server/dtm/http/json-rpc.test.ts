@@ -1,4 +1,4 @@
-// JSON-RPC on the HTTP port; numbers are those of docs/protocol.md (§2, §12.30).
+// JSON-RPC on the HTTP port; numbers are those of docs/internals/protocol.md (§2, §12.30).
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -9,7 +9,7 @@ function call(method: string, params: unknown = {}, id: unknown = '7'): object {
 }
 const NOTHING = '{"error":null,"id":"7","jsonrpc":"2.0","result":null}';
 
-describe('calls (docs/protocol.md §2)', () => {
+describe('calls (docs/internals/protocol.md §2)', () => {
   it('11.37: newGid answers a gid without dtm_result', async () => {
     const reply = await testApi().rpc(call('newGid'));
     expect(reply.status).toBe(200);
@@ -90,7 +90,7 @@ describe('in an overload', () => {
   });
 });
 
-describe('errors (docs/protocol.md §2)', () => {
+describe('errors (docs/internals/protocol.md §2)', () => {
   it('a failure is -32901 with the text of the route', async () => {
     const { coordinator, rpc } = testApi();
     const message = "current status 'succeed', cannot sumbmit. FAILURE";

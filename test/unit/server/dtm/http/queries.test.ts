@@ -1,4 +1,4 @@
-// The routes that read and reschedule transactions; numbers are those of docs/protocol.md.
+// The routes that read and reschedule transactions; numbers are those of docs/internals/protocol.md.
 
 import { describe, expect, it } from 'vitest';
 import { applied, testApi, transaction } from '../../fakes.ts';
@@ -16,7 +16,7 @@ describe('query', () => {
     });
   });
 
-  it('11.27, 11.40: a found transaction is shown exactly as dtm shows it (docs/protocol.md §1.5, example)', async () => {
+  it('11.27, 11.40: a found transaction is shown exactly as dtm shows it (docs/internals/protocol.md §1.5, example)', async () => {
     const { coordinator, get } = testApi();
     coordinator.stored = { kind: 'value', value: transaction() };
     const reply = await get('/api/dtmsvr/query?gid=pay-7');

@@ -1,4 +1,4 @@
-// Topics and the KV that shows them; numbers are those of docs/protocol.md.
+// Topics and the KV that shows them; numbers are those of docs/internals/protocol.md.
 
 import { describe, expect, it } from 'vitest';
 import { applied, testApi } from '../../fakes.ts';
@@ -18,7 +18,7 @@ const KV =
 
 const ANSWER_BYTES_MAX = 16 * 1024 * 1024;
 
-describe('subscribe, unsubscribe, delete (docs/protocol.md §1.4, §6)', () => {
+describe('subscribe, unsubscribe, delete (docs/internals/protocol.md §1.4, §6)', () => {
   it('11.39: the first two are GET with side effects, the last is DELETE', async () => {
     const { coordinator, get, delete: remove } = testApi();
     const url = encodeURIComponent('http://s/a?x=1&y=2');
@@ -85,7 +85,7 @@ describe('subscribe, unsubscribe, delete (docs/protocol.md §1.4, §6)', () => {
 });
 
 describe('scanKV and queryKV', () => {
-  it('show a topic as dtm does (docs/protocol.md §6)', async () => {
+  it('show a topic as dtm does (docs/internals/protocol.md §6)', async () => {
     const { coordinator, get } = testApi();
     coordinator.topicPage = { kind: 'value', value: { topics: [TOPIC], nextPosition: 'x1' } };
     expect((await get('/api/dtmsvr/queryKV?cat=topics&key=orders')).text).toBe(`{"kv":[${KV}]}`);

@@ -1,11 +1,11 @@
-// The wire, statement by statement; numbers are those of docs/protocol.md.
+// The wire, statement by statement; numbers are those of docs/internals/protocol.md.
 
 import { describe, expect, it } from 'vitest';
 import { applied, configWith, ongoing, saga, testApi, transaction } from '../../fakes.ts';
 
 const OK = '{"dtm_result":"SUCCESS"}';
 
-describe('replies of routes (docs/protocol.md §1.2, §1.4)', () => {
+describe('replies of routes (docs/internals/protocol.md §1.2, §1.4)', () => {
   it('newGid answers SUCCESS and a gid of 22 characters of base 57', async () => {
     const reply = await testApi({ open: false }).get('/api/dtmsvr/newGid');
     expect(reply.status).toBe(200);
@@ -135,7 +135,7 @@ describe('replies of routes (docs/protocol.md §1.2, §1.4)', () => {
   });
 });
 
-describe('wait_result of a saga (docs/protocol.md §5.4)', () => {
+describe('wait_result of a saga (docs/internals/protocol.md §5.4)', () => {
   const waiting = saga({ wait_result: true });
 
   it('is not waited for without wait_result', async () => {

@@ -1,4 +1,4 @@
-// Calls against real loopback gRPC services: the rules of docs/protocol.md §3.4, §3.5 and §4.4, and the
+// Calls against real loopback gRPC services: the rules of docs/internals/protocol.md §3.4, §3.5 and §4.4, and the
 // dispatch lease.
 
 import dns from 'node:dns';
@@ -37,7 +37,7 @@ async function rawService(status: string, message: string): Promise<string> {
 
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-describe('the call (docs/protocol.md §3.4)', () => {
+describe('the call (docs/internals/protocol.md §3.4)', () => {
   it('3.4 sends the stored bytes verbatim, whatever they are, and ignores the answer', async () => {
     const s = await service((_call, answer) => answer(null, Buffer.from([0xff, 1, 2])));
     const payload = new Uint8Array([0, 255, 10, 128, 7]).subarray(1);
@@ -151,7 +151,7 @@ describe('the call (docs/protocol.md §3.4)', () => {
   });
 });
 
-describe('the answer (docs/protocol.md §4.4)', () => {
+describe('the answer (docs/internals/protocol.md §4.4)', () => {
   it.each([
     [Status.ABORTED, 'stock gone', 'failure', 'stock gone'],
     [Status.ABORTED, 'ONGOING', 'ongoing', 'ONGOING'],

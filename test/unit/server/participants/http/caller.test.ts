@@ -1,4 +1,4 @@
-// Calls against real loopback services: the rules of docs/protocol.md §4.1, §4.2 and §4.4.
+// Calls against real loopback services: the rules of docs/internals/protocol.md §4.1, §4.2 and §4.4.
 
 import { randomBytes } from 'node:crypto';
 import { brotliCompressSync, deflateSync, gzipSync } from 'node:zlib';
@@ -159,7 +159,7 @@ describe('the request', () => {
   });
 });
 
-describe('the answer (docs/protocol.md §4.4)', () => {
+describe('the answer (docs/internals/protocol.md §4.4)', () => {
   const rows: readonly (readonly [number, string, CallOutcome['kind']])[] = [
     [200, '', 'success'],
     [200, '{"a":1}', 'success'],

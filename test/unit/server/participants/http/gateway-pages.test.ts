@@ -1,4 +1,4 @@
-// The pages of gateways decide nothing, and the answers of old services still do (docs/protocol.md §4.4).
+// The pages of gateways decide nothing, and the answers of old services still do (docs/internals/protocol.md §4.4).
 
 import { describe, expect, it } from 'vitest';
 import { httpBranchError } from '../../../../../src/client/branches/branch-outcome.ts';

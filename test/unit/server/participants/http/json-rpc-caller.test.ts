@@ -1,4 +1,4 @@
-// JSON-RPC participants on real loopback services: docs/protocol.md §4.3, §4.4, §12.3 and §12.4.
+// JSON-RPC participants on real loopback services: docs/internals/protocol.md §4.3, §4.4, §12.3 and §12.4.
 
 import dns from 'node:dns';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -64,7 +64,7 @@ function keys(count: number): string {
 
 const IDS = { gid: 'g1', trans_type: 'saga', branch_id: '01', op: 'action' };
 
-describe('the request (docs/protocol.md §4.3)', () => {
+describe('the request (docs/internals/protocol.md §4.3)', () => {
   it('4.3 is a POST to the URL as it is, of the method that the URL names', async () => {
     const { service, call } = await fixture();
     const outcome = await call('{"amount":30}', { headers: { 'x-tenant': '7' } });
@@ -159,7 +159,7 @@ describe('the request (docs/protocol.md §4.3)', () => {
   });
 });
 
-describe('the answer (docs/protocol.md §4.4)', () => {
+describe('the answer (docs/internals/protocol.md §4.4)', () => {
   it.each([
     [200, '{"jsonrpc":"2.0","id":"1","result":{},"error":null}', 'success'],
     [200, '{"result":null}', 'success'],

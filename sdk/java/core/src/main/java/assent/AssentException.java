@@ -20,7 +20,8 @@ public abstract sealed class AssentException extends RuntimeException
   }
 
   /**
-   * Returns the cluster's code from docs/errors.md, such as {@code NO_LEADER}, or an empty text.
+   * Returns the cluster's code from docs/reference/errors.md, such as {@code NO_LEADER}, or an
+   * empty text.
    */
   public String code() {
     return code;

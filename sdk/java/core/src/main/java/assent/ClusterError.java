@@ -13,7 +13,7 @@ final class ClusterError extends Exception {
   private static final long serialVersionUID = 1L;
   private static final int SHOWN_MAX = 300;
 
-  /** The codes whose outcome is none (docs/errors.md). A 503 without one may be a proxy's. */
+  /** Codes with the outcome none (docs/reference/errors.md). Another 503 may be a proxy's. */
   private static final Set<String> NOT_DONE =
       Set.of(
           "RECEIVE_TIMEOUT",
@@ -58,7 +58,7 @@ final class ClusterError extends Exception {
         "the response is not the cluster's: " + Checks.cut(why, SHOWN_MAX));
   }
 
-  /** Interprets a response that is not 200 (docs/protocol.md §1.2). */
+  /** Interprets a response that is not 200 (docs/internals/protocol.md §1.2). */
   static ClusterError of(int status, String headerCode, String body) {
     JsonNode fields = Json.parse(body);
     String code = fields.path("code").asText(headerCode);

@@ -80,7 +80,7 @@ final class Participants {
     }
   }
 
-  /** Only 200 is a success, and a word in the body takes precedence (docs/protocol.md §4.4). */
+  /** Only 200 is a success, and a word in the body wins (docs/internals/protocol.md §4.4). */
   private static String judge(String name, HttpResponse<String> response) {
     int status = response.statusCode();
     String body = response.body().replaceFirst("^\\uFEFF", "");

@@ -8,7 +8,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 
-/** The rows of one branch, in one transaction (docs/protocol.md §10.1). */
+/** The rows of one branch, in one transaction (docs/internals/protocol.md §10.1). */
 final class BarrierTable {
   static final String DEFAULT_NAME = "dtm_barrier.barrier";
 

@@ -4,7 +4,7 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * One op of a branch, with the cluster's hints (docs/protocol.md §10.7).
+ * One op of a branch, with the cluster's hints (docs/internals/protocol.md §10.7).
  *
  * @param recordedIds the barrier calls that the action, or an earlier attempt, has put on record
  * @param isRetried whether the cluster would retry a refusal of this action
