@@ -13,6 +13,7 @@ import {
   stepNameOf,
   type Transaction,
 } from '../transaction/index.ts';
+import { hasChildPivot } from './pivots.ts';
 import { mayHaveEffect, type Step, stepsOf } from './step-state.ts';
 import { hasOpenJoins } from './typed-workflows/children.ts';
 import { committedSteps } from './typed-workflows/journal.ts';
@@ -25,7 +26,7 @@ function remainingSteps(transaction: Transaction): readonly Step[] {
   return stepsOf(transaction).filter(({ state, undo }) => {
     if (!mayHaveEffect(state) || undo.kind === 'read_only') return false;
     if (!('row' in undo)) return true;
-    return !undo.isDue || transaction.state.branches[undo.row]?.details?.pivot !== undefined;
+    return !undo.isDue || hasChildPivot(transaction.state.branches[undo.row]);
   });
 }
 

@@ -21,6 +21,11 @@ export function isUndoable(step: BranchProgress | undefined): boolean {
   return step?.isCommitted !== true && !isPivot(step);
 }
 
+/** Whether the child of this join has reported a pivot that is open or has passed. */
+export function hasChildPivot(join: BranchProgress | undefined): boolean {
+  return join?.details?.pivot !== undefined;
+}
+
 /** The state of a pivot's row, or of a join whose child has pivots. */
 function pivotStateOfRow(
   { status }: TransactionState,
@@ -126,7 +131,7 @@ function isCommittable(
   if (isCommitted || undo.kind === 'read_only') return false;
   if (undo.kind === 'child') {
     const join = branches[undo.row];
-    if (join?.status === 'succeed' && join.details?.pivot !== undefined) return true;
+    if (join?.status === 'succeed' && hasChildPivot(join)) return true;
     // A child that is still running, or was told to roll back, undoes its own steps.
     return state.kind === 'done' && join?.details?.isTold !== true;
   }

@@ -1,11 +1,11 @@
 // Which calls require a receipt, as proof that a handler has responded (docs/internals/protocol.md §10.7).
 // An error envelope or a login page can have any status and body, but has no receipt.
 
-import { stepOptionsOf, type Transaction } from '../transaction/index.ts';
+import { isKeySent, stepOptionsOf, type Transaction } from '../transaction/index.ts';
 
 export function requiresReceipt({ definition, state }: Transaction, row: number): boolean {
   const progress = state.branches[row];
-  const isToProvider = progress?.key !== undefined && progress.key.call.deduplication === undefined;
+  const isToProvider = isKeySent(progress?.key);
   if (isToProvider) return false;
   return (
     progress?.details?.requiresReceipt ??

@@ -52,6 +52,11 @@ export interface Task {
   readonly isListedAsChanged?: boolean;
 }
 
+/** Whether a rollback must learn the attempt's outcome first: that of a keyed call or a pivot. */
+export function needsResult({ key, isPivot }: Task): boolean {
+  return key !== undefined || isPivot === true;
+}
+
 type Outcome =
   | { readonly kind: 'done'; readonly data: string }
   | { readonly kind: 'refused'; readonly refusal: Refusal }
@@ -147,8 +152,7 @@ export async function attempt(
       backoffMs(work.retries, task),
       Math.ceil(retryAfterMsOf(outcome.retryAfter, clock.wallMs())),
     ),
-    ...((task.key !== undefined || task.isPivot === true) &&
-      delivery === 'unsent' && { not_sent: true }),
+    ...(needsResult(task) && delivery === 'unsent' && { not_sent: true }),
     ...(errorKind !== undefined && { error_kind: errorKind, delivery }),
     ...receipt,
     ...outcome.trace,

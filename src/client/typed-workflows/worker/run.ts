@@ -25,7 +25,7 @@ import type { Ending } from '../replay/ending.ts';
 import { Execution } from '../replay/execution.ts';
 import { hasEffect, type Step } from '../steps/steps.ts';
 import type { OpenStep, WorkflowEvent, WorkflowView, WorkflowWire } from '../wire.ts';
-import { type AttemptEnd, attempt, type Task, thrownText } from './attempt.ts';
+import { type AttemptEnd, attempt, needsResult, type Task, thrownText } from './attempt.ts';
 import { isDueSoon, OpenSteps } from './open-steps.ts';
 import { substituteFor } from './rejected-ends.ts';
 import { traceOf } from './stack-trace.ts';
@@ -395,11 +395,7 @@ export class Run {
     const abort = new AbortController();
     const isCode = task.op === 'action' && typeof task.action === 'function';
     this.#blockedSinceMs = undefined;
-    this.#running.set(task.name, {
-      abort,
-      isCode,
-      needsResult: task.key !== undefined || task.isPivot === true,
-    });
+    this.#running.set(task.name, { abort, isCode, needsResult: needsResult(task) });
     const waitedMs = Math.max(
       this.#now() - this.#sentMs,
       context.clock.wallMs() - this.#sentWallMs,
@@ -498,8 +494,9 @@ export class Run {
     // In a rollback, abort only code steps without an idempotency key. An HTTP call must finish, so
     // that it does not arrive after its compensation. The rollback needs the result of a code step
     // with a key, and of a pivot.
-    for (const { abort, isCode, needsResult } of this.#running.values())
-      if (isCode && !needsResult) abort.abort(new Error('the workflow is being rolled back'));
+    for (const running of this.#running.values())
+      if (running.isCode && !running.needsResult)
+        running.abort.abort(new Error('the workflow is being rolled back'));
   }
 
   /** Waits for a notification. If the time is up first, a checkpoint is due. */
