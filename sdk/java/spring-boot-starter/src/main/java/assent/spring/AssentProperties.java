@@ -7,7 +7,7 @@ import org.springframework.boot.context.properties.ConfigurationProperties;
 import org.springframework.boot.context.properties.bind.DefaultValue;
 
 /**
- * The properties under {@code assent}, which docs/handlers.md lists. An unknown one stops the
+ * The properties under {@code assent}, which docs/reference.md lists. An unknown one stops the
  * start.
  */
 @ConfigurationProperties(prefix = "assent", ignoreUnknownFields = false)
