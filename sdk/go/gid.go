@@ -46,7 +46,7 @@ func GIDFrom(ctx context.Context, name string) (string, error) {
 	return core.NamedID(branch, name), nil
 }
 
-const idAdvice = "Give it an id from your own data that differs for each payment and is the same in every repeat, such as the id of an item, or one from assent.DeriveGID. Do not use a random id, or an index in a list"
+const idAdvice = "Give it an id from your own data that differs for each payment and is the same in every retry, such as the id of an item, or one from assent.DeriveGID. Do not use a random id, or an index in a list"
 
 func (c conn) WithID(ctx context.Context, target string, send func(id string, isRemembered bool) error) error {
 	// Another attempt may send it, so the caller must not pay in another way.

@@ -296,7 +296,7 @@ func (b *Barrier[Tx]) rowOf(ctx context.Context, number int) (row, error) {
 	case b.invalid != nil:
 		return row{}, b.invalid
 	case !ok:
-		return row{}, usagef("the context has no branch: pass that of the handler or step, or use assent.WithBranch")
+		return row{}, usagef("the context has no branch: pass the context of the handler or the step, or use assent.WithBranch")
 	case number < 1 || number > 99:
 		return row{}, usagef("Nth takes 1 to 99, got %d", number)
 	}

@@ -86,7 +86,7 @@ func (c refusedCall[Tx]) CheckNoFallback(ctx context.Context, returned error) er
 	case err != nil:
 		return fmt.Errorf("barrier: the refusal of %s was not checked: %v", c.own.name(), err)
 	case isMissed:
-		return usagef("%s was refused in an earlier request, which went on. Its repeat must too: test the error with assent.IsFailure", c.own.name())
+		return usagef("%s was refused in an earlier request, which went on. Its retry must go on too: test the error with assent.IsFailure", c.own.name())
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ func settleFailed(ctx context.Context, scope *core.Scope, own core.BarrierKey) e
 	delete(failed, own)
 	for key, call := range failed {
 		if call.Refusal == nil {
-			return usagef("transaction %d has failed, so only its retry may follow. Return its error, so that the request is repeated: %v", key.Number, call.Err)
+			return usagef("transaction %d has failed, so only its retry may follow. Return its error, so that the request is retried: %v", key.Number, call.Err)
 		}
 	}
 	for key, call := range failed {

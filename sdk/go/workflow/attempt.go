@@ -28,7 +28,7 @@ const (
 	backoffMax = 3650 * 24 * time.Hour
 
 	keyExpired = "was not sent, because its idempotency key has expired by this worker's clock"
-	otherRoute = "was not sent, because its idempotency key is on record with another method, origin or path than the code has. Deploy the earlier code, or list the step in ChangedSteps to repeat the recorded call"
+	otherRoute = "was not sent, because its idempotency key is on record with another method, origin or path than the code has. Deploy the earlier code, or list the step in ChangedSteps to retry the recorded call"
 )
 
 // An attempt runs a step once, or its compensation in code.

@@ -58,7 +58,7 @@ func (s *step) keepKind(recorded *row) {
 // of today's payload, so that must be the one that was sent.
 func (e *execution) changeOf(s *step, recorded *row, addsCompensation bool) error {
 	if recorded.Op != s.op {
-		return e.nondeterminism("%s is on record as a %s, but is now a %s. Give the new one another name", s.name, nounOf(recorded.Op), nounOf(s.op))
+		return e.nondeterminism("%s is on record as a %s, but is now a %s. Give the new step another name", s.name, nounOf(recorded.Op), nounOf(s.op))
 	}
 	if !s.hasEffect() {
 		return nil
@@ -72,7 +72,7 @@ func (e *execution) changeOf(s *step, recorded *row, addsCompensation bool) erro
 	}
 	switch {
 	case (isToRun || addsCompensation) && wasKeyed != isKeyed:
-		return e.nondeterminism("step %s has gained or lost its idempotency key since it began, so a repeat could do its work twice. Deploy the earlier code until the step has ended", s.name)
+		return e.nondeterminism("step %s has gained or lost its idempotency key since it began, so a retry could do its work twice. Deploy the earlier code until the step has ended", s.name)
 	case !addsCompensation && (e.journal.isRollingBack || e.def.isWaived(s.name)):
 		return nil
 	case wasKind != kind:
@@ -127,7 +127,7 @@ func (e *execution) checkPatches(before *row) error {
 }
 
 func (e *execution) missedPatch(marker *row) error {
-	return e.nondeterminism("%s is on record, but the function does not come to its flow.Patched. Deploy the code with that patch, or list %[1]s in ChangedSteps", marker.Name)
+	return e.nondeterminism("%s is on record, but the function does not reach its flow.Patched. Deploy the code with that patch, or list %[1]s in ChangedSteps", marker.Name)
 }
 
 // checkInsertions says why the new steps must not run ahead of the recorded ones.

@@ -179,7 +179,7 @@ func (e *classified) Unwrap() error { return e.class }
 // checkedError keeps a nil pointer in an error, which was meant as a success, from counting as a failure.
 func checkedError(err error) error {
 	if value := reflect.ValueOf(err); value.Kind() == reflect.Pointer && value.IsNil() {
-		return usagef("a nil %T is no nil error. Declare the result or the variable as error", err)
+		return usagef("a nil %T is not a nil error. Declare the result or the variable as error", err)
 	}
 	return err
 }

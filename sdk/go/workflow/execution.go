@@ -175,7 +175,7 @@ func (e *execution) checkStray() {
 // failure. It must be called inside.
 func (e *execution) checkUnwinding(what string) {
 	if e.isContinuing {
-		e.stop(usagef("%s comes after flow.ContinueAsNew, whose error is no failure, and must be returned at once", what))
+		e.stop(usagef("%s comes after flow.ContinueAsNew, whose error is not a failure, and must be returned at once", what))
 	}
 	if isPanicking() {
 		e.stop(withTrace("a deferred call comes to " + what + " during a panic"))
@@ -203,7 +203,7 @@ func (e *execution) take(s *step) bool {
 	var err error
 	switch {
 	case e.byName[strings.ToLower(s.name)] != nil:
-		err = usagef("step %s: another step has this name. In a loop, make it of the item's id with StepName. An index is safe only for a slice in a fixed order, and never for a map", s.name)
+		err = usagef("step %s: another step has this name. In a loop, make the name from the item's id with StepName. An index is safe only for a slice in a fixed order, and never for a map", s.name)
 	case e.skipped > 0 && len(e.steps) > len(e.journal.steps)+2*skippedMax:
 		err = usagef("the function takes too many new steps")
 	case recorded != nil:

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	undeclaredKey  = "takes its idempotency key, so its compensation could miss a charge whose response is lost. Give it the option Idempotency, with which a rollback first learns the outcome, or else UsesKey"
+	undeclaredKey  = "reads its idempotency key, so its compensation could miss a charge whose response is lost. Give it the option Idempotency, with which a rollback first learns the outcome, or else UsesKey"
 	uncheckedDoubt = `the step has no result, but may have taken effect under its idempotency key. Check that at the provider, and use "assent txn resolve". With the option Idempotency, a rollback finds that out by itself`
 )
 

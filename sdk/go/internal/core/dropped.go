@@ -24,7 +24,7 @@ func (s *Scope) CheckHandled(retried BarrierKey) error {
 		var strict *StrictError
 		if key != retried && errors.As(call.Err, &strict) && !strict.IsHandled.Load() {
 			// Not wrapped: it may be a failure, and the function may have paid in another way.
-			return fmt.Errorf("the function went on although barrier call %d had failed. Return its error, or pass that to barrier.Handled: %v", key.Number, call.Err)
+			return fmt.Errorf("the function went on although barrier call %d had failed. Return its error, or pass the error to barrier.Handled: %v", key.Number, call.Err)
 		}
 	}
 	return nil

@@ -33,7 +33,7 @@ func (c *checker) checkStarts(body *ast.BlockStmt) {
 		for _, gid := range start.Args {
 			variable := c.variableOf(gid)
 			if c.calls(gid, sdk, "NewGID") || slices.ContainsFunc(c.results[variable], isNew) && c.isDeclaredIn(variable, body) {
-				c.report(gid, "each repeat of this code has another gid, and pays again: use assent.DeriveGID")
+				c.report(gid, "each retry of this code has another gid, and pays again: use assent.DeriveGID")
 			}
 		}
 	}

@@ -35,12 +35,12 @@ func (c *checker) checkRepeats(node ast.Node) {
 	}
 	switch {
 	case c.calls(call, durable, "Handler", "VoidHandler"):
-		c.report(code, "the handler uses no barrier, so a repeated call takes effect again: use one, or add assent.SafeToRepeat() if a repeat is harmless")
+		c.report(code, "the handler uses no barrier, so a retry takes effect again: use a barrier, or add assent.SafeToRepeat() if a retry is harmless")
 	case len(options) == 0 || c.hasType(options[0], "ReadOnly"):
 	case slices.ContainsFunc(options, func(o ast.Expr) bool { return c.hasType(o, "Idempotency") || c.calls(o, durable, "UsesKey") }):
-		c.report(code, "the step never reads its IdempotencyKey, so a repeat may pay twice: pass the key on, or add durable.SafeToRepeat() if the code has a stable key of its own")
+		c.report(code, "the step never reads its IdempotencyKey, so a retry may pay twice: send that key to the provider, or add durable.SafeToRepeat() if the code has a stable idempotency key of its own")
 	case c.needsGuard(options[0]):
-		c.report(code, "the step uses neither a barrier nor its IdempotencyKey, so a repeat takes effect again: use one, or add durable.SafeToRepeat() if a repeat is harmless")
+		c.report(code, "the step uses neither a barrier nor its IdempotencyKey, so a retry takes effect again: use one of them, or add durable.SafeToRepeat() if a retry is harmless")
 	}
 }
 

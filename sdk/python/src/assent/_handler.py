@@ -268,7 +268,7 @@ class Handler:
     def _encode(self, result: object, attempt: Attempt) -> str | None:
         name = self._function.__name__
         if inspect.isawaitable(result):
-            raise UsageError(f"{name} has returned an awaitable without await")
+            raise UsageError(f"{name} has returned an awaitable without awaiting it")
         is_status = isinstance(result, tuple) and len(result) == 2 and self._returns is Any
         if (
             result is False

@@ -78,7 +78,7 @@ class Verifier:
         )
         require(self._audience and all(self._audience), "an audience is an origin without a path")
         is_list = callers and not isinstance(callers, str)
-        require(callers == "any" or is_list, 'callers is a list of names, or "any"')
+        require(callers == "any" or is_list, 'callers must be a list of names, or "any"')
         self._callers = set(callers) if is_list else None
         sources = {
             _checks.text(name, "a worker's name"): one for name, one in (worker_keys or {}).items()

@@ -17,7 +17,7 @@ INCOMPLETE = "incomplete"
 _KEY = "gid, branch_id, op, barrier_id"
 _WHERE = "WHERE gid = :gid AND branch_id = :branch_id AND op = :op AND barrier_id = :barrier_id"
 _CHARS_MAX = {"gid": 128, "branch_id": 128, "op": 45, "trans_type": 45}
-_AUTOCOMMIT = "the barrier's connection is in autocommit mode. Give it an engine without that"
+_AUTOCOMMIT = "the barrier's connection is in autocommit mode. Use an engine without autocommit"
 
 
 class Sql(Protocol):

@@ -100,7 +100,7 @@ class BranchRouter(APIRouter):
 
     def _required_barrier(self) -> BaseBarrier[Any]:
         if self._barrier is None:
-            raise TypeError("the router has no barrier. Give it one, or pass barrier=False")
+            raise TypeError("the router has no barrier. Pass a barrier, or barrier=False")
         return self._barrier
 
     def _add(

@@ -52,7 +52,7 @@ class Node:
             )
         except OSError as error:
             self._folder.cleanup()
-            raise RuntimeError("put assent-node on the PATH, or set ASSENT_NODE to it") from error
+            raise RuntimeError("put assent-node on the PATH, or its path in ASSENT_NODE") from error
         ready: Future[str] = Future()
         threading.Thread(target=self._read_log, args=[ready], daemon=True).start()
         try:

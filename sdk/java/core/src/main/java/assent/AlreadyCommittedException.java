@@ -13,7 +13,7 @@ public final class AlreadyCommittedException extends AssentException {
 
   AlreadyCommittedException(String gid, String code) {
     super(
-        gid + " has committed in an earlier call, so its work is done and was not repeated",
+        gid + " has committed in an earlier call, so its work is done and did not run again",
         code,
         null);
     this.gid = gid;
