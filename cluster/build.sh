@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs the packages and builds dist/ when they are missing or older than their sources.
 # With the number of a release it builds this one instead, once, under .releases/: from the commit that
-# CHANGELOG.md names, with the packages of this checkout. It exits with code 3 if git does not have that commit.
+# docs/internals/formats.md names, with the packages of this checkout. It exits with code 3 if git does not have that commit.
 set -euo pipefail
 # shellcheck source=cluster/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -17,8 +17,8 @@ fi
 
 build_release() {
   local commit
-  commit="$(sed -n "/^## $build /,/^## /s/.*Its commit: \([0-9a-f]*\).*/\1/p" CHANGELOG.md)"
-  [ -n "$commit" ] || die "CHANGELOG.md names no commit for the release $build"
+  commit="$(sed -n "/^## Releases/,/^## /s/^| $build | .* | \([0-9a-f]*\) |\$/\1/p" docs/internals/formats.md)"
+  [ -n "$commit" ] || die "docs/internals/formats.md names no commit for the release $build"
   if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
     echo "build.sh: this checkout lacks the commit $commit of the release $build; get the whole history with git" >&2
     exit 3

@@ -1,7 +1,7 @@
 // What docs/internals/benchmarks.md shows of a comparison: pictures, the table, and under which conditions.
 
 import type { Comparison, Summary } from './comparison.ts';
-import { conditionsText, floorWarnings, renderTable, summarise, USUAL_KIND } from './comparison.ts';
+import { conditionsText, renderTable, summarise, USUAL_KIND } from './comparison.ts';
 import { barPlot, linePlot } from './plots.ts';
 
 /** The load whose CPU times are drawn, if it was measured: both cores are busy and nothing piles up. */
@@ -72,7 +72,6 @@ export function section(comparison: Comparison, images: readonly string[]): stri
     ...images,
     `Medians of ${rounds} rounds of ${comparison.secondsEach} s each, with the range over the rounds in brackets:`,
     renderTable(comparison),
-    ...floorWarnings(comparison),
     `Conditions: ${conditionsText(comparison)}.`,
   ].join('\n\n');
 }

@@ -109,7 +109,7 @@ export type Check = (typeof BY_LANGUAGE)[keyof typeof BY_LANGUAGE] | 'feature';
 /** Blocks that another test runs, because they need a cluster or a framework's own project. */
 export const RUN_ELSEWHERE: Readonly<Record<string, (block: Block) => boolean>> = {
   'test/cluster/integration/manual/incident.test.ts': ({ page, language }) =>
-    page === 'docs/operations/incident.md' && language === 'console',
+    page === 'docs/operations/stuck-transactions.md' && language === 'console',
   'test/unit/server/dtm/http/workflow-protocol.adapter.test.ts': ({ page, language }) =>
     page === 'docs/workflow-protocol.md' && language === 'http',
   'test/sdk/interop/java-sdk/readme.ts': (block) =>

@@ -1,36 +1,49 @@
-// The releases that the changelog names.
+// The earlier releases, which docs/internals/formats.md lists with the newest first.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+
+const PAGE = 'docs/internals/formats.md';
+const ROW = /^\| (\d+\.\d+\.\d\S*) \| [\d-]+ \| (?:(\d+) )?\| ([0-9a-f]+) \|$/gm;
+
+interface Release {
+  readonly version: string;
+  /** Undefined for the releases before 0.8. */
+  readonly clusterVersion: number | undefined;
+  readonly commit: string;
+}
 
 const read = (name: string): string =>
   readFileSync(join(import.meta.dirname, '../..', name), 'utf8');
 
 const minorOf = (version: string): string => version.split('.', 2).join('.');
 
+function newest(what: string, fits: (release: Release) => boolean): Release {
+  const found = [...read(PAGE).matchAll(ROW)]
+    .map(([, version = '', number, commit = '']) => ({
+      version,
+      clusterVersion: number === undefined ? undefined : Number(number),
+      commit,
+    }))
+    .find(fits);
+  if (found === undefined) throw new Error(`${PAGE} names no ${what}`);
+  return found;
+}
+
 export function commitOf(version: string): string {
-  const sections = read('CHANGELOG.md').split(/^## /m);
-  const section = sections.find((text) => text.startsWith(`${version} `)) ?? '';
-  const commit = /Its commit: ([0-9a-f]+)/.exec(section)?.[1];
-  if (commit === undefined) throw new Error(`CHANGELOG.md names no commit for ${version}`);
-  return commit;
+  return newest(`commit for ${version}`, (release) => release.version === version).commit;
 }
 
 /** The newest one before the minor version in package.json: a patch has no upgrade to finalize. */
 export function previousRelease(): { readonly version: string; readonly commit: string } {
   const current = (JSON.parse(read('package.json')) as { version: string }).version;
-  for (const section of read('CHANGELOG.md').split(/^## /m)) {
-    const version = /^\d+\.\d+\.\d\S*/.exec(section)?.[0];
-    if (version === undefined || minorOf(version) === minorOf(current)) continue;
-    return { version, commit: commitOf(version) };
-  }
-  throw new Error('CHANGELOG.md has no earlier release');
+  return newest('earlier release', ({ version }) => minorOf(version) !== minorOf(current));
 }
 
 /** The newest one that cannot run a cluster of this version. */
-export function releaseBelow(clusterVersion: number): string {
-  const entries = read('CHANGELOG.md').matchAll(/^## (\S+) .*\n\nCluster version (\d+)/gm);
-  const version = [...entries].find(([, , own]) => Number(own) < clusterVersion)?.[1];
-  if (version === undefined) throw new Error('CHANGELOG.md has no earlier cluster version');
-  return version;
+export function releaseBelow(limit: number): string {
+  return newest(
+    'earlier cluster version',
+    ({ clusterVersion }) => clusterVersion !== undefined && clusterVersion < limit,
+  ).version;
 }

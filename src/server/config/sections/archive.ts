@@ -25,7 +25,7 @@ export const ARCHIVE_SECTIONS = {
     destination: live(
       text(
         '',
-        'The folder or `s3://bucket/prefix` for [scheduled backups](reference/backup.md#on-a-schedule). If empty, none are made.',
+        'The folder or `s3://bucket/prefix` for [scheduled backups](operations/restore.md#on-a-schedule). If empty, none are made.',
       ),
     ),
     schedule: live(
@@ -42,7 +42,7 @@ export const ARCHIVE_SECTIONS = {
     recipients: live(
       text(
         '',
-        'The public keys for which backups are [encrypted](reference/backup.md#compression-and-encryption), separated by commas. Only `assent config set` can set it, so that it binds every node.',
+        'The public keys for which backups are [encrypted](operations/restore.md#compression-and-encryption), separated by commas. Only `assent config set` can set it, so that it binds every node.',
       ),
     ),
   },

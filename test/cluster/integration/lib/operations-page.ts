@@ -26,12 +26,12 @@ export const PAGES_UNDER_LOAD = [
 ] as const;
 
 /** migrate.test.ts runs this one. */
-export const MIGRATION_PAGE = 'operations/upgrade.md#Migrate from 0.1 or 0.2';
+export const MIGRATION_PAGE = 'reference/upgrade-notes.md#Migrate from 0.1 or 0.2';
 
-/** incident.test.ts plays incident.md in a way of its own. */
+/** Their `console` blocks are left to incident.test.ts. */
 export function operationsPages(): readonly string[] {
   return readdirSync(join(DOCS, 'operations'))
-    .filter((name) => name.endsWith('.md') && name !== 'incident.md')
+    .filter((name) => name.endsWith('.md'))
     .map((name) => `operations/${name}`);
 }
 

@@ -1,4 +1,4 @@
-// Plays docs/operations/incident.md with real processes. Each `console` block there is a command and what it has printed.
+// Plays the incident of docs/operations/stuck-transactions.md with real processes. Each `console` block there is a command and what it has printed.
 //
 // RECORD_INCIDENT=1 writes what the commands print now into the page.
 
@@ -19,7 +19,7 @@ import { HANGS_AFTER_MS } from '../lib/script-cluster.ts';
 const COUNT = 10_000;
 const GIDS = Array.from({ length: COUNT }, (_, at) => `transfer-${at + 1}`);
 const CLIENTS = 64;
-const PAGE = join(ROOT, 'docs/operations/incident.md');
+const PAGE = join(ROOT, 'docs/operations/stuck-transactions.md');
 const BLOCK = /^```console\n\$ (.*?[^\\])\n(.*?)^```$/gms;
 const LONG_WAIT = { timeout: HANGS_AFTER_MS / 2, interval: 250 };
 const JOB = { id: 'after-outage' };

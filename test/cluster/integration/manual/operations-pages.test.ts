@@ -11,32 +11,37 @@ import {
 import { HANGS_AFTER_MS, ScriptCluster } from '../lib/script-cluster.ts';
 
 /** The other commands of its page need machines of their own. */
-const BOOTSTRAP = 'deployment.md#Bootstrap';
+const BOOTSTRAP = 'reference/deployment.md#Bootstrap';
+const FIRST_STEPS = [
+  'operations/upgrade.md#Check the cluster',
+  'operations/upgrade.md#Rehearse under load',
+];
 
 /** They share a cluster of three nodes, so each finds it as the one before has left it. */
 const PAGES = [
-  'operations/README.md',
+  ...FIRST_STEPS,
   'operations/monitoring.md',
   'configuration.md',
   'reference/audit.md',
   'reference/debugging.md',
-  'reference/egress.md',
-  'reference/credentials.md',
+  'security.md#Restrict what the cluster calls',
+  'security.md#Sign calls to your services',
   'reference/targets.md',
   'reference/webhooks.md',
   'reference/discovery.md',
-  'security.md',
+  'security.md#Harden a cluster',
+  'security.md#Tokens',
   'reference/registries.md',
   'reference/etcd.md',
   'operations/certificates.md',
-  'reference/repair.md',
-  'operations/unknown-outcome.md',
-  'reference/erasure.md',
+  'operations/stuck-transactions.md#Repair a transaction',
+  'operations/stuck-transactions.md#Settle an unknown outcome',
+  "security.md#Erase a customer's data",
   'reference/tracing.md',
   'reference/archive.md',
   BOOTSTRAP,
-  'reference/backup.md',
-  'operations/restore.md',
+  'operations/restore.md#Back up the cluster',
+  'operations/restore.md#Restore a backup',
   'operations/lost-quorum.md',
 ];
 
@@ -57,7 +62,7 @@ describe('the commands of docs/operations', { timeout: HANGS_AFTER_MS }, () => {
   afterAll(() => cluster.destroy(), HANGS_AFTER_MS);
 
   for (const page of PAGES) {
-    const tags = page === 'operations/README.md' ? ['smoke'] : [];
+    const tags = FIRST_STEPS.includes(page) ? ['smoke'] : [];
     it(`work as ${page} shows them`, { tags }, () => runPage(cluster, page));
   }
 });
