@@ -13,6 +13,7 @@ const REFUSAL = /^HTTP\/1\.1 503 .*\r\nretry-after:/is;
 const CLOSES = /\r\nconnection: *close/i;
 /** Without a limit, requests that wait for a handshake would start ever more of them. */
 const HANDSHAKES_MAX = 2;
+const TIMEOUT_CHECK_MS = 100;
 /** For all connections: each read is handled before the next. */
 const READ_BUFFER = Buffer.alloc(64 * 1024);
 
@@ -25,6 +26,7 @@ interface Request {
 interface Connection {
   readonly socket: Socket;
   done: Request['done'] | undefined;
+  sentAtMs: number;
 }
 
 export class HttpWire implements Wire {
@@ -38,6 +40,7 @@ export class HttpWire implements Wire {
   readonly #headers: string;
   readonly #secureContext: SecureContext | undefined;
   #handshakeCount = 0;
+  #timeouts: NodeJS.Timeout | undefined;
 
   /** `ca`: trusted instead of Node's. */
   constructor(url: string, connections: number, token?: string, ca?: Buffer) {
@@ -63,7 +66,18 @@ export class HttpWire implements Wire {
     return (gid) => this.#post(start + gid + rest);
   }
 
+  /** Closes the connection of a request that has timed out, as most HTTP clients do. */
+  disconnectAfter(timeoutMs: number): this {
+    this.#timeouts = setInterval(() => {
+      const beforeMs = performance.now() - timeoutMs;
+      for (const { socket, done, sentAtMs } of this.#all)
+        if (done !== undefined && sentAtMs < beforeMs) socket.destroy();
+    }, TIMEOUT_CHECK_MS);
+    return this;
+  }
+
   async close(): Promise<void> {
+    clearInterval(this.#timeouts);
     for (const { done } of this.#waiting.splice(0)) done();
     for (const { socket } of this.#all) socket.destroy();
   }
@@ -83,6 +97,7 @@ export class HttpWire implements Wire {
     if (request === undefined) return;
     const connection = this.#idle.pop() ?? this.#connect();
     connection.done = request.done;
+    if (this.#timeouts !== undefined) connection.sentAtMs = performance.now();
     connection.socket.write(request.text);
   }
 
@@ -108,7 +123,7 @@ export class HttpWire implements Wire {
       onread: { buffer: READ_BUFFER, callback },
     };
     const socket = (isSecure ? connectTls(options) : connect(options)).setNoDelay();
-    const connection: Connection = { socket, done: undefined };
+    const connection: Connection = { socket, done: undefined, sentAtMs: 0 };
     this.#all.add(connection);
     if (isSecure) this.#countHandshake(socket);
     // Its request reports it.

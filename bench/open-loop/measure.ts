@@ -52,6 +52,12 @@ const GRPC_CONNECTIONS = 16;
 const WARMUP = { clients: 200, measureMs: 40_000 };
 const RECOVERY = { afterMs: 5_000, perSecond: 150, seconds: 2, round: 0 };
 
+function httpWireTo(url: string, { disconnects }: Load): HttpWire {
+  return disconnects === true
+    ? new HttpWire(url, Number.POSITIVE_INFINITY).disconnectAfter(CLIENT_TIMEOUT_MS)
+    : new HttpWire(url, HTTP_CONNECTIONS_MAX);
+}
+
 export async function withClients<T>(
   target: Target,
   load: Load,
@@ -59,7 +65,7 @@ export async function withClients<T>(
 ): Promise<T> {
   const wires: readonly Wire[] =
     load.protocol === 'http'
-      ? target.urls.map((url) => new HttpWire(url, HTTP_CONNECTIONS_MAX))
+      ? target.urls.map((url) => httpWireTo(url, load))
       : (target.grpcAddresses ?? []).map((address) => new GrpcWire(address, GRPC_CONNECTIONS));
   const senders = wires.map((wire) => wire.toServer('submit', sagaOf(load)));
   try {

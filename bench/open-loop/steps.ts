@@ -10,6 +10,8 @@ const PAYLOAD = JSON.stringify({ amount: 30, memo: 'x'.repeat(200) });
 export interface Load {
   readonly protocol: Protocol;
   readonly servicePort: number;
+  /** HTTP clients close the connection at their timeout, and so open ever more in an overload. */
+  readonly disconnects?: boolean;
 }
 
 export function sagaOf({ protocol, servicePort }: Load): Body {
