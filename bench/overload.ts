@@ -22,7 +22,8 @@ const { values } = parseArgs({
   },
 });
 const [from, rounds] = [Number(values.capacity ?? values.from), Number(values.rounds)];
-if (!(from > 0 && rounds > 0)) throw new Error('--from, --capacity and --rounds are numbers above 0');
+if (!(from > 0 && rounds > 0))
+  throw new Error('--from, --capacity and --rounds are numbers above 0');
 const { protocol } = values;
 if (protocol !== 'http' && protocol !== 'grpc') throw new Error('--protocol is http or grpc');
 

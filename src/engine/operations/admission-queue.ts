@@ -5,18 +5,19 @@
 // overload forms one queue, here. A slow disk, network or service makes no turn long, and limits nothing.
 //
 // Invariants
-//   AQ1. A request that can be served within its time limit waits, as in a burst or after a failover. Only
-//        in a sustained overload is the queue kept short, and the excess refused at once.
+//   AQ1. A request that can be served within its time limit waits, as in a burst or after a failover. Once
+//        the queue needs longer than that to drain, it is kept short, and the excess is refused at once.
 //   AQ2. Each client has its own queue, and they are served round robin, so a flood sheds only itself.
 //   AQ3. `done` runs exactly once for each request.
-//   AQ4. A client's requests are served in order. When shedding begins, its oldest ones are refused.
+//   AQ4. A client's requests are served in order. When shedding begins, its oldest ones are refused,
+//        so the work goes to the clients that are most likely to wait still.
 //   AQ5. Shedding ends when the refusals themselves make the turns long, as in a retry storm. Clients
 //        that wait in the queue cost less than clients that retry at once.
 //
 // Sources: Nichols and Jacobson, "Controlling Queue Delay" (CoDel); CockroachDB's admission control.
 
 import type { Clock } from '../../base/ports.ts';
-import { OverloadDetector } from './overload-detector.ts';
+import { OverloadDetector, type Queued } from './overload-detector.ts';
 
 export type AdmissionVerdict = 'admitted' | 'shed';
 
@@ -35,9 +36,7 @@ export interface AdmissionStatus {
   readonly shedCount: number;
 }
 
-interface Waiter extends Applicant {
-  readonly sinceMs: number;
-}
+interface Waiter extends Applicant, Queued {}
 
 /** Shorter turns would batch less. A saga takes about ten of them. */
 const TURN_MS_TARGET = 20;
@@ -50,7 +49,7 @@ const CONGESTED = { delayMs: 800, turnMs: 40 };
  * Most of a transaction's work comes many turns after its admission. With `max` alone, an overloaded
  * node would admit a wave, and then almost nothing until the wave has passed.
  */
-const PER_TURN = { min: 4, first: 16, max: 64, maxWhileShedding: 32, decrease: 0.8 };
+const PER_TURN = { min: 4, first: 16, max: 64, maxWhileCongested: 32, decrease: 0.8 };
 /** Refusing a whole backlog in one turn would delay heartbeats, and look like a retry storm. */
 const TRIMMED_PER_TURN_MAX = 128;
 /** A retry storm: so many consecutive turns are this long and shed this much, at so low a limit. */
@@ -61,7 +60,8 @@ export class AdmissionQueue {
   /** By client, the one to serve next first. None is empty. */
   readonly #queues = new Map<string, Waiter[]>();
   readonly #lengthMax: number;
-  #detector: OverloadDetector;
+  readonly #drainMsMax: number;
+  readonly #detector: OverloadDetector;
   #queued = 0;
   #shedCount = 0;
   #perTurn = PER_TURN.first;
@@ -71,8 +71,9 @@ export class AdmissionQueue {
   /** Undefined while nothing has been admitted in this turn. */
   #turnStartMs: number | undefined;
 
-  constructor(clock: Pick<Clock, 'monotonicMs' | 'defer'>, lengthMax: number) {
+  constructor(clock: Pick<Clock, 'monotonicMs' | 'defer'>, lengthMax: number, drainMsMax: number) {
     this.#lengthMax = lengthMax;
+    this.#drainMsMax = drainMsMax;
     this.#clock = clock;
     this.#detector = new OverloadDetector(clock.monotonicMs());
   }
@@ -110,26 +111,26 @@ export class AdmissionQueue {
     }
     const sinceMs = this.#clock.monotonicMs();
     // An idle node has no turns, so the detector has not seen that its queue was empty.
-    if (this.#queued === 0) this.#detector.observe(sinceMs, 0);
-    queue.push({ sinceMs, ...applicant });
+    if (this.#queued === 0) this.#observe(sinceMs);
+    queue.push({ sinceMs, admittedBefore: this.#detector.admittedCount, ...applicant });
     this.#queues.set(applicant.client, queue);
     this.#queued += 1;
     this.#beginTurn();
   }
 
   status(): AdmissionStatus {
-    const nowMs = this.#clock.monotonicMs();
-    const delayMs = this.#delayMs(nowMs);
-    this.#detector.observe(nowMs, delayMs);
+    const delayMs = this.#observe(this.#clock.monotonicMs());
     const { isShedding } = this.#detector;
     return { queued: this.#queued, delayMs, isShedding, shedCount: this.#shedCount };
   }
 
-  #delayMs(nowMs: number): number {
-    let sinceMs = nowMs;
-    for (const [oldest] of this.#queues.values())
-      sinceMs = Math.min(sinceMs, oldest?.sinceMs ?? nowMs);
-    return nowMs - sinceMs;
+  /** Returns how long the oldest request has waited. */
+  #observe(nowMs: number): number {
+    let oldest: Waiter | undefined;
+    for (const [first] of this.#queues.values())
+      if (first !== undefined && first.sinceMs < (oldest?.sinceMs ?? Infinity)) oldest = first;
+    this.#detector.observe(nowMs, oldest, this.#queued, this.#drainMsMax);
+    return nowMs - (oldest?.sinceMs ?? nowMs);
   }
 
   #countAdmission(): void {
@@ -148,19 +149,18 @@ export class AdmissionQueue {
   #endTurn(): void {
     const nowMs = this.#clock.monotonicMs();
     const turnMs = nowMs - (this.#turnStartMs ?? nowMs);
-    const delayMs = this.#delayMs(nowMs);
+    this.#watchForStorm(turnMs);
+    const delayMs = this.#observe(nowMs);
     const isCongested = this.#detector.isShedding || delayMs > CONGESTED.delayMs;
     const isLong = turnMs > (isCongested ? CONGESTED.turnMs : TURN_MS_TARGET);
-    this.#watchForStorm(turnMs, nowMs);
     // The limit rises only while it is reached, or an overload would begin with a flood.
     const wanted = isLong
       ? this.#perTurn * PER_TURN.decrease
       : this.#perTurn + Math.min(1, this.#queued);
-    const max = this.#detector.isShedding ? PER_TURN.maxWhileShedding : PER_TURN.max;
+    const max = isCongested ? PER_TURN.maxWhileCongested : PER_TURN.max;
     this.#perTurn = Math.min(max, Math.max(PER_TURN.min, wanted));
     this.#turnStartMs = undefined;
     this.#admittedInTurn = 0;
-    this.#detector.observe(nowMs, delayMs);
     if (this.#detector.isShedding) this.#trim(nowMs);
     // A client that is put back comes up again in this loop, after the others (AQ2).
     for (const [client, queue] of this.#queues) {
@@ -172,13 +172,13 @@ export class AdmissionQueue {
   }
 
   /** Keeps AQ5. */
-  #watchForStorm(turnMs: number, nowMs: number): void {
+  #watchForStorm(turnMs: number): void {
     const isOfRefusals =
       this.#detector.isShedding &&
       this.#perTurn <= STORM.perTurn &&
       this.#shedCount - this.#shedBeforeTurn >= STORM.shedCount;
     this.#stormTurns = isOfRefusals && turnMs > STORM.turnMs ? this.#stormTurns + 1 : 0;
-    if (this.#stormTurns >= STORM.turns) this.#detector = new OverloadDetector(nowMs);
+    if (this.#stormTurns >= STORM.turns) this.#detector.stopShedding();
   }
 
   /** Cuts each queue to its share (AQ4). */

@@ -40,9 +40,13 @@ export class AdmittedOperations {
   readonly #queue: AdmissionQueue;
   readonly #backoff: ForwardBackoff;
 
-  constructor(deps: AdmissionDeps, inflightMax: number) {
+  constructor(deps: AdmissionDeps, inflightMax: number, timeoutMs: number) {
     this.#deps = deps;
-    this.#queue = new AdmissionQueue(deps.clock, QUEUED_FRACTION * inflightMax);
+    this.#queue = new AdmissionQueue(
+      deps.clock,
+      QUEUED_FRACTION * inflightMax,
+      WAIT_FRACTION * timeoutMs,
+    );
     this.#backoff = new ForwardBackoff(deps.clock);
   }
 

@@ -111,7 +111,11 @@ export class LocalCoordinator implements Coordinator {
     );
     const { clock, consensus, isStored = () => false } = deps;
     this.#admission = config.shedsLoad
-      ? new AdmittedOperations({ clock, consensus, isStored }, config.openOperationsMax)
+      ? new AdmittedOperations(
+          { clock, consensus, isStored },
+          config.openOperationsMax,
+          config.waitLeaderMs,
+        )
       : undefined;
     const propose = this.#admission?.forwarded(config.waitLeaderMs);
     serveForwarding(

@@ -13,7 +13,7 @@ export {
   forwardComparisonResponse,
   forwardLateResult,
 } from './forwarding.ts';
-export { OverloadDetector } from './overload-detector.ts';
+export { OverloadDetector, type Queued } from './overload-detector.ts';
 export { PeerRpc } from './peer-rpc.ts';
 export { priorityOf, priorityOfGid } from './priority.ts';
 export type * from './types.ts';

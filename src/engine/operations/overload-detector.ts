@@ -1,14 +1,21 @@
-// Decides whether the admission queue is a sustained overload, and how much may then wait
-// (admission-queue.ts AQ1). Pure.
+// Decides whether a queue is an overload, and how much may then wait (admission-queue.ts AQ1). Pure.
 //
-// As in CoDel, only the duration of a backlog counts. Its growth says nothing: on a slow or cold node,
-// a burst grows just like an overload.
+// A queue is bounded by the time that it needs to drain, at the rate at which it was served while its
+// oldest request waited. Its growth says nothing: on a slow or cold node, a burst grows just like an
+// overload.
+
+export interface Queued {
+  readonly sinceMs: number;
+  /** The detector's `admittedCount` when the request arrived. */
+  readonly admittedBefore: number;
+}
 
 const WINDOW_MS = 200;
-/** A queue with less delay has drained. */
-const BACKLOG_DELAY_MS = 100;
-/** A backlog that has lasted this long is an overload once it delays this much. */
-const OVERLOAD = { durationMs: 12_000, delayMs: 800 };
+/**
+ * The rate is measured over at least this fraction of the time limit, and the queue must then stay too
+ * long for as long again. Otherwise one stall, or the slow start of a burst, would count as an overload.
+ */
+const EVIDENCE_FRACTION = 1 / 4;
 /** A queue that sheds is as long as it can serve in `delayMs`. */
 const SHEDDING = { delayMs: 60, lengthMin: 64 };
 /** The overload has ended after this long without a refusal. */
@@ -21,22 +28,22 @@ const BURST = { idleMs: 250, durationMs: 500 };
 
 export class OverloadDetector {
   isShedding = false;
-  #drainedAtMs: number;
-  #shedAtMs = 0;
+  admittedCount = 0;
+  #tooLongSinceMs: number | undefined;
+  #shedAtMs = Number.NEGATIVE_INFINITY;
   #queuedAtMs = 0;
   #idleAtMs = 0;
   #windowStartMs: number;
-  #admittedInWindow = 0;
+  #admittedBeforeWindow = 0;
   #hasShed = false;
   #admittedPerMs = 0;
 
   constructor(nowMs: number) {
-    this.#drainedAtMs = nowMs;
     this.#windowStartMs = nowMs;
   }
 
   countAdmission(): void {
-    this.#admittedInWindow += 1;
+    this.admittedCount += 1;
   }
 
   countShed(): void {
@@ -49,11 +56,16 @@ export class OverloadDetector {
     return Math.max(SHEDDING.lengthMin, this.#admittedPerMs * SHEDDING.delayMs);
   }
 
-  /** `delayMs` is how long the oldest queued request has waited. */
-  observe(nowMs: number, delayMs: number): void {
-    if (delayMs < BACKLOG_DELAY_MS) this.#drainedAtMs = nowMs;
-    const isSustained = nowMs - this.#drainedAtMs >= OVERLOAD.durationMs;
-    if (isSustained && delayMs > OVERLOAD.delayMs) this.shedFrom(nowMs);
+  /** `waitMsMax` is how long a request may queue. */
+  observe(nowMs: number, oldest: Queued | undefined, length: number, waitMsMax: number): void {
+    const delayMs = nowMs - (oldest?.sinceMs ?? nowMs);
+    const servedCount = this.admittedCount - (oldest?.admittedBefore ?? 0);
+    const evidenceMs = EVIDENCE_FRACTION * waitMsMax;
+    // On a fast node, the queue is full before it needs too long.
+    const isFull = nowMs - this.#shedAtMs < evidenceMs;
+    const isTooLong = delayMs > evidenceMs && (isFull || length * delayMs > servedCount * waitMsMax);
+    this.#tooLongSinceMs = isTooLong ? (this.#tooLongSinceMs ?? nowMs) : undefined;
+    if (nowMs - (this.#tooLongSinceMs ?? nowMs) > evidenceMs) this.shedFrom(nowMs);
     else if (nowMs - this.#shedAtMs >= CALM_MS) this.isShedding = false;
     if (delayMs > 0) this.#queuedAtMs = nowMs;
     else if (nowMs - this.#queuedAtMs >= BURST.idleMs) this.#idleAtMs = nowMs;
@@ -61,13 +73,19 @@ export class OverloadDetector {
     this.#hasShed = false;
     const elapsedMs = nowMs - this.#windowStartMs;
     if (elapsedMs < WINDOW_MS) return;
-    this.#admittedPerMs = this.#admittedInWindow / elapsedMs;
-    this.#admittedInWindow = 0;
+    this.#admittedPerMs = (this.admittedCount - this.#admittedBeforeWindow) / elapsedMs;
+    this.#admittedBeforeWindow = this.admittedCount;
     this.#windowStartMs = nowMs;
   }
 
   shedFrom(nowMs: number): void {
     this.isShedding = true;
     this.#shedAtMs = nowMs;
+  }
+
+  /** Only a queue that becomes too long anew starts the shedding again. */
+  stopShedding(): void {
+    this.isShedding = false;
+    this.#tooLongSinceMs = undefined;
   }
 }

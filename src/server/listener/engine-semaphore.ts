@@ -4,11 +4,11 @@
 // engine's limit on open operations, and starve all other requests.
 //
 // Invariants: permits are granted in FIFO order, and none is free while a request is queued. A
-// sustained backlog is shed by the rule of the admission queue, which cannot see it: a fast node
+// backlog that cannot drain in time is shed by the rule of the admission queue, which cannot see it: a fast node
 // serves all permits too quickly for that queue to detect an overload.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
-import { OverloadDetector } from '../../engine/operations/index.ts';
+import { OverloadDetector, type Queued } from '../../engine/operations/index.ts';
 
 /**
  * The fraction of its timeout for which a request may queue. The rest is for its commit, as in the
@@ -16,8 +16,7 @@ import { OverloadDetector } from '../../engine/operations/index.ts';
  */
 const QUEUE_TIMEOUT_FRACTION = 0.8;
 
-interface QueuedRequest {
-  readonly sinceMs: number;
+interface QueuedRequest extends Queued {
   readonly untilMs: number;
   readonly mayShed: boolean;
   readonly cancelTimer: Cancel;
@@ -53,17 +52,19 @@ export class EngineSemaphore {
   acquire(timeoutMs: number, mayShed = false): Promise<number | undefined> {
     const sinceMs = this.#clock.monotonicMs();
     const [oldest] = this.#queue;
-    this.#detector.observe(sinceMs, sinceMs - (oldest?.sinceMs ?? sinceMs));
+    const waitMsMax = QUEUE_TIMEOUT_FRACTION * timeoutMs;
+    this.#detector.observe(sinceMs, oldest, this.#queue.size, waitMsMax);
     if (mayShed && this.#sheddableCount >= this.#detector.lengthMax) {
       this.#detector.countShed();
       return Promise.resolve(undefined);
     }
     return new Promise((resolve) => {
-      const cancelTimer = this.#clock.after(QUEUE_TIMEOUT_FRACTION * timeoutMs, () => {
+      const cancelTimer = this.#clock.after(waitMsMax, () => {
         this.#remove(queued);
         resolve(undefined);
       });
-      const queued = { sinceMs, untilMs: sinceMs + timeoutMs, mayShed, cancelTimer, resolve };
+      const [admittedBefore, untilMs] = [this.#detector.admittedCount, sinceMs + timeoutMs];
+      const queued = { sinceMs, admittedBefore, untilMs, mayShed, cancelTimer, resolve };
       this.#queue.add(queued);
       if (mayShed) this.#sheddableCount += 1;
     });

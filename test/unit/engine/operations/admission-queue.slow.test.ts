@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { AdmittedOperations } from '../../../../src/engine/operations/admitted-operations.ts';
-import { CAPACITY, LENGTH_MAX, node } from './event-loop-model.ts';
+import { CAPACITY, LENGTH_MAX, node, WAIT_MS_MAX } from './event-loop-model.ts';
 
 const REFUSAL_MS = 0.04;
 
@@ -11,7 +11,7 @@ describe('an overload', () => {
     'of %f times the capacity is shed, and what is admitted is fast',
     (factor) => {
       const { offer, queue, turnsMs } = node();
-      offer(factor < 1.1 ? 30 : 15, { flood: factor * CAPACITY });
+      offer(8 + 4 / (factor - 1), { flood: factor * CAPACITY });
       turnsMs.length = 0;
       const admitted = offer(10, { flood: factor * CAPACITY }).filter(({ isShed }) => !isShed);
       expect(admitted.length).toBeGreaterThan(0.95 * 10 * CAPACITY);
@@ -61,7 +61,7 @@ describe('an overload', () => {
 
   it('is noticed although the queue shrinks now and then', () => {
     const { offer, queue } = node();
-    for (let cycle = 0; cycle < 21; cycle += 1) {
+    for (let cycle = 0; cycle < 30; cycle += 1) {
       offer(0.4, { a: 1.6 * CAPACITY });
       offer(0.3, { a: 0.8 * CAPACITY });
     }
@@ -208,8 +208,8 @@ describe('what drains is absorbed (AQ1)', () => {
   });
 
   it('a burst, in longer turns once it delays by 0.8 s', () => {
-    const { arrive, offer, turnsMs, queue } = node();
-    for (let count = 0; count < 2 * CAPACITY; count += 1) arrive();
+    const { arrive, offer, turnsMs, queue } = node(false, 0, () => CAPACITY / 2);
+    for (let count = 0; count < CAPACITY; count += 1) arrive();
     offer(0.75, {});
     expect(Math.max(...turnsMs)).toBeLessThan(25);
     offer(1, {});
@@ -234,11 +234,22 @@ describe('what drains is absorbed (AQ1)', () => {
   });
 
   it('until a request has waited too long, and each gets one verdict (AQ3)', () => {
-    const { arrive, offer, ended } = node();
+    const { arrive, offer, freeze, turn, ended } = node();
     for (let count = 0; count < LENGTH_MAX; count += 1) arrive();
+    freeze(2_000);
+    turn();
     offer(5, {});
     expect(ended).toHaveLength(LENGTH_MAX);
-    expect(ended.filter(({ isShed, waitedMs }) => isShed !== waitedMs > 2_500)).toEqual([]);
+    expect(ended.some(({ isShed }) => isShed)).toBe(true);
+    expect(ended.filter(({ isShed, waitedMs }) => !isShed && waitedMs > WAIT_MS_MAX)).toEqual([]);
+  });
+
+  it('a queue that a stall has made old', () => {
+    const { arrive, offer, freeze, queue } = node();
+    for (let count = 0; count < CAPACITY / 4; count += 1) arrive();
+    freeze(2_500);
+    offer(10, { a: CAPACITY / 2 });
+    expect(queue.status()).toMatchObject({ queued: 0, shedCount: 0 });
   });
 });
 
@@ -263,22 +274,33 @@ describe.each([300, 750, 2_000])('a host that serves %i a second (AQ1)', (capaci
     expect(queue.status().shedCount).toBe(0);
   });
 
-  it.each([2, 3])(
-    'at %i times that, refuses only what is late, and is fast from 15 s on (AQ4)',
+  it.each([0.5, 0.7])('serves a closed loop that queues for %f of the time limit', (share) => {
+    const { arrive, turn, ended, queue } = host();
+    for (let sent = 0; ended.length < 30 * capacity; turn())
+      for (
+        const due = ended.length + (share * capacity * WAIT_MS_MAX) / 1000;
+        sent < due;
+        sent += 1
+      )
+        arrive();
+    expect(queue.status().shedCount).toBe(0);
+  });
+
+  it.each([1.5, 2, 3])(
+    'at %f times that, keeps no client waiting until its timeout, and is then fast (AQ4)',
     (factor) => {
       const { offer } = host();
       const rates = { a: factor * capacity };
-      expect(
-        offer(11, rates).filter(({ isShed, waitedMs }) => isShed && waitedMs <= 2_500),
-      ).toEqual([]);
-      offer(4, rates);
+      const first = offer(3 + 4 / (factor - 1), rates);
+      expect(first.filter(({ waitedMs }) => waitedMs > WAIT_MS_MAX)).toEqual([]);
+      offer(2, rates);
       const admitted = offer(5, rates).filter(({ isShed }) => !isShed);
       expect(admitted.length).toBeGreaterThan(0.95 * 5 * capacity);
       expect(admitted.filter(({ waitedMs }) => waitedMs > 300)).toEqual([]);
     },
   );
 
-  it('sheds a ramp within 15 s of passing its capacity', () => {
+  it('sheds a ramp once its backlog exceeds the time limit, and no earlier', () => {
     const { offer, queue } = host();
     const isShedding = Array.from({ length: 26 }, (_, second) => {
       offer(1, { a: capacity * (0.5 + second / 20) });
@@ -306,6 +328,7 @@ describe('on a busy node', () => {
         isStored: (gid: string) => gid === 'prepared',
       } as never,
       8_000,
+      5_000,
     );
     const execute = (request: never, isGone = false) =>
       operations.execute(
@@ -390,7 +413,7 @@ describe('a follower whose leader has shed a request (FB1)', () => {
   function follower() {
     const { clock, turn, freeze } = node();
     const isStored = (gid: string) => gid === 'prepared';
-    const operations = new AdmittedOperations({ clock, isStored } as never, 8_000);
+    const operations = new AdmittedOperations({ clock, isStored } as never, 8_000, 5_000);
     operations.leaderRefused(submit('first'), 5, 5_000);
     const kindsOf = async (...requests: never[]) => {
       const run = async () => ({ kind: 'unknown', message: '' }) as const;

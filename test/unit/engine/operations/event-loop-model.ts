@@ -4,6 +4,7 @@ import { AdmissionQueue } from '../../../../src/engine/operations/admission-queu
 
 export const CAPACITY = 2_000;
 export const LENGTH_MAX = 6_000;
+export const WAIT_MS_MAX = 4_000;
 
 export function node(
   shedsEarly = false,
@@ -14,7 +15,7 @@ export function node(
   let nowMs = 0;
   let deferred: (() => void)[] = [];
   const clock = { monotonicMs: () => nowMs, defer: (run: () => void) => deferred.push(run) };
-  const queue = new AdmissionQueue(clock, lengthMax);
+  const queue = new AdmissionQueue(clock, lengthMax, WAIT_MS_MAX);
   const ended: { client: string; isShed: boolean; waitedMs: number }[] = [];
   const turnsMs: number[] = [];
   let workMs = 0;
@@ -34,7 +35,7 @@ export function node(
     }
     queue.enqueue({
       client,
-      waitMsMax: 2_500,
+      waitMsMax: WAIT_MS_MAX,
       done: (verdict, ms) => end(client, verdict === 'shed', ms),
     });
   };
