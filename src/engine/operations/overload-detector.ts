@@ -1,7 +1,7 @@
 // Decides whether a queue is an overload, and how much may then wait (admission-queue.ts AQ1). Pure.
 //
 // A queue is bounded by the time that it needs to drain, at the rate at which it was served while its
-// oldest request waited. Its growth says nothing: on a slow or cold node, a burst grows just like an
+// oldest request waited. Growth alone says nothing: on a slow or cold node, a burst grows just like an
 // overload.
 
 export interface Queued {
@@ -12,10 +12,10 @@ export interface Queued {
 
 const WINDOW_MS = 200;
 /**
- * The rate is measured over at least this fraction of the time limit, and the queue must then stay too
- * long for as long again. Otherwise one stall, or the slow start of a burst, would count as an overload.
+ * Fractions of the time limit. The rate is measured over the first, and the queue must then stay too long
+ * for the second, without shrinking. A burst is served slowly while its connections are accepted.
  */
-const EVIDENCE_FRACTION = 1 / 4;
+const EVIDENCE = { measured: 1 / 4, held: 1 / 2 };
 /** A queue that sheds is as long as it can serve in `delayMs`. */
 const SHEDDING = { delayMs: 60, lengthMin: 64 };
 /** The overload has ended after this long without a refusal. */
@@ -29,7 +29,7 @@ const BURST = { idleMs: 250, durationMs: 500 };
 export class OverloadDetector {
   isShedding = false;
   admittedCount = 0;
-  #tooLongSinceMs: number | undefined;
+  #tooLong: { readonly sinceMs: number; readonly length: number } | undefined;
   #shedAtMs = Number.NEGATIVE_INFINITY;
   #queuedAtMs = 0;
   #idleAtMs = 0;
@@ -60,12 +60,15 @@ export class OverloadDetector {
   observe(nowMs: number, oldest: Queued | undefined, length: number, waitMsMax: number): void {
     const delayMs = nowMs - (oldest?.sinceMs ?? nowMs);
     const servedCount = this.admittedCount - (oldest?.admittedBefore ?? 0);
-    const evidenceMs = EVIDENCE_FRACTION * waitMsMax;
-    // On a fast node, the queue is full before it needs too long.
-    const isFull = nowMs - this.#shedAtMs < evidenceMs;
-    const isTooLong = delayMs > evidenceMs && (isFull || length * delayMs > servedCount * waitMsMax);
-    this.#tooLongSinceMs = isTooLong ? (this.#tooLongSinceMs ?? nowMs) : undefined;
-    if (nowMs - (this.#tooLongSinceMs ?? nowMs) > evidenceMs) this.shedFrom(nowMs);
+    const measuredMs = EVIDENCE.measured * waitMsMax;
+    // A queue that refuses requests cannot grow, and on a fast node it is full before it needs too long.
+    const isRefusing = nowMs - this.#shedAtMs < measuredMs;
+    const isTooLong =
+      length * delayMs > servedCount * waitMsMax && length >= (this.#tooLong?.length ?? 0);
+    if (delayMs > measuredMs && (isTooLong || isRefusing))
+      this.#tooLong ??= { sinceMs: nowMs, length };
+    else this.#tooLong = undefined;
+    if (nowMs - (this.#tooLong?.sinceMs ?? nowMs) > EVIDENCE.held * waitMsMax) this.shedFrom(nowMs);
     else if (nowMs - this.#shedAtMs >= CALM_MS) this.isShedding = false;
     if (delayMs > 0) this.#queuedAtMs = nowMs;
     else if (nowMs - this.#queuedAtMs >= BURST.idleMs) this.#idleAtMs = nowMs;
@@ -86,6 +89,6 @@ export class OverloadDetector {
   /** Only a queue that becomes too long anew starts the shedding again. */
   stopShedding(): void {
     this.isShedding = false;
-    this.#tooLongSinceMs = undefined;
+    this.#tooLong = undefined;
   }
 }

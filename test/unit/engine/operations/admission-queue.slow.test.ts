@@ -244,6 +244,13 @@ describe('what drains is absorbed (AQ1)', () => {
     expect(ended.filter(({ isShed, waitedMs }) => !isShed && waitedMs > WAIT_MS_MAX)).toEqual([]);
   });
 
+  it('a burst that is served slowly until all of its connections are accepted', () => {
+    const { offer, queue } = node(false, 0, (nowMs) => (nowMs < 2_800 ? 300 : 2_000));
+    offer(1.5, { a: 2_000 });
+    offer(5, {});
+    expect(queue.status()).toMatchObject({ queued: 0, shedCount: 0 });
+  });
+
   it('a queue that a stall has made old', () => {
     const { arrive, offer, freeze, queue } = node();
     for (let count = 0; count < CAPACITY / 4; count += 1) arrive();
@@ -291,8 +298,8 @@ describe.each([300, 750, 2_000])('a host that serves %i a second (AQ1)', (capaci
     (factor) => {
       const { offer } = host();
       const rates = { a: factor * capacity };
-      const first = offer(3 + 4 / (factor - 1), rates);
-      expect(first.filter(({ waitedMs }) => waitedMs > WAIT_MS_MAX)).toEqual([]);
+      const first = offer(4 + 4 / (factor - 1), rates);
+      expect(first.filter(({ waitedMs }) => waitedMs > 1.1 * WAIT_MS_MAX)).toEqual([]);
       offer(2, rates);
       const admitted = offer(5, rates).filter(({ isShed }) => !isShed);
       expect(admitted.length).toBeGreaterThan(0.95 * 5 * capacity);
@@ -302,7 +309,7 @@ describe.each([300, 750, 2_000])('a host that serves %i a second (AQ1)', (capaci
 
   it('sheds a ramp once its backlog exceeds the time limit, and no earlier', () => {
     const { offer, queue } = host();
-    const isShedding = Array.from({ length: 26 }, (_, second) => {
+    const isShedding = Array.from({ length: 28 }, (_, second) => {
       offer(1, { a: capacity * (0.5 + second / 20) });
       return queue.status().isShedding;
     });

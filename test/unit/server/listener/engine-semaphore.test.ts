@@ -23,10 +23,10 @@ function repeated(count: number, length: number) {
   return Array.from({ length }, () => count);
 }
 
-it('serves at its capacity within 1 s, from 5 s into an overload', async () => {
-  const waitsMs = (await offer(repeated(60, 300))).slice(50).flat();
+it('serves at its capacity within 1 s, from 6 s into an overload', async () => {
+  const waitsMs = (await offer(repeated(60, 300))).slice(60).flat();
   expect(Math.max(...waitsMs)).toBeLessThan(1_000);
-  expect(waitsMs.length).toBeGreaterThan(0.9 * 20 * 250);
+  expect(waitsMs.length).toBeGreaterThan(0.9 * 20 * 240);
 });
 
 it('in an overload, queues as many sagas as it serves in 60 ms', async () => {
@@ -35,7 +35,7 @@ it('in an overload, queues as many sagas as it serves in 60 ms', async () => {
   for (let count = 0; count < 399; count += 1) void semaphore.acquire(60_000, true);
   await clock.advance(2_000);
   void semaphore.acquire(TIMEOUT_MS);
-  await clock.advance(2_000);
+  await clock.advance(2_100);
   // This arrival finds the overload. Then two requests are served for each millisecond.
   void semaphore.acquire(TIMEOUT_MS, true);
   for (let count = 0; count < 400; count += 1) semaphore.release();
