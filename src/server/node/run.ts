@@ -24,13 +24,6 @@ import { reportToServiceManager, systemdNotify } from './service-manager.ts';
 const HEAP_GROWING_PERCENT = 240;
 
 /**
- * How many bytes of a function's code V8 runs before it optimizes the function. With V8's default,
- * which is more than three times this, code that runs once per entry stays slow for the first
- * hundred thousand sagas.
- */
-const INTERRUPT_BUDGET = 20_000;
-
-/**
  * One long-lived slice keeps a whole slab of Node's buffer pool alive. Node 24's slabs of 64 KiB also
  * hold the replication messages, which then wait for a major garbage collection, and trigger it.
  */
@@ -46,10 +39,6 @@ function tuneV8(): void {
   // the next burst would pay for both. Earlier versions do not have the flag.
   if (Number.parseInt(process.versions.node, 10) >= 24)
     setFlagsFromString('--memory-reducer-gc-count=0');
-  // Later versions do not have the flag.
-  if (process.versions.node.startsWith('20.')) {
-    setFlagsFromString(`--interrupt-budget=${INTERRUPT_BUDGET}`);
-  }
 }
 
 function createFatal(logger: Logger): Fatal {
