@@ -48,6 +48,8 @@ export interface ReplicaDeps extends StorageDeps {
   readonly alerts?: AlertSender;
   /** Loggers for the lines that are not about storage. Defaults to `logger`. */
   readonly loggerOf?: (module: LoggingPart) => Logger;
+  /** The share of the last moments for which the main thread was busy. If absent, it is 1. */
+  readonly utilization?: () => number;
   readonly raftObserver?: RaftObserver;
   /** Every entry that this node executes as a leader, before it is appended; for tests. */
   readonly onExecuted?: (entry: CommandEntry, applied: AppliedEntry) => void;

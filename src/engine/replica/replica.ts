@@ -37,6 +37,7 @@ import { createPatterns } from '../patterns/index.ts';
 import { Monitor, StateQueries } from '../queries/index.ts';
 import {
   combineObservers,
+  commitDelayShareAt,
   type ProposeOutcome,
   type RetentionDeps,
   Scheduler,
@@ -174,7 +175,8 @@ export class LocalReplica {
       log,
       machine: this.#machine(fatal),
       builder: this.#execution,
-      commitDelayMs: () => this.scheduler.commitDelayMs,
+      commitDelayMs: () =>
+        commitDelayShareAt(deps.utilization?.() ?? 1) * this.scheduler.commitDelayMs,
       lacksDiskQuorum: () => this.members.diskQuorum.isLacking,
       transport: this.startCheck.guard(transport),
       clock,

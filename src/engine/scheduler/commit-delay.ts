@@ -4,6 +4,7 @@
 // Invariant
 //   CD1. The delay is short unless many calls are in flight, whose results can share an entry, and it
 //        is a fraction of a typical call. So light load and fast services are not delayed.
+//   CD2. The delay trades latency for CPU, so a leader with CPU to spare does not wait.
 
 const MS_PER_CALL_IN_FLIGHT = 0.3;
 /** With shorter calls, commits are most of a transaction's time, so they are delayed less. */
@@ -11,6 +12,14 @@ const SLOW_CALL_MS = 25;
 const FRACTION_OF_CALL = { fast: 0.2, slow: 0.4 };
 /** The median is estimated by moving it this much towards each sample, within these bounds. */
 const MEDIAN = { step: 1.05, msMin: 1, msMax: 1_000 };
+
+/** The utilization of the main thread at which the delay begins. It is whole when the thread is never idle. */
+const BUSY_FROM = 0.7;
+
+/** The share of the delay that pays at this utilization (CD2). */
+export function commitDelayShareAt(utilization: number): number {
+  return Math.max(0, (utilization - BUSY_FROM) / (1 - BUSY_FROM));
+}
 
 export class CommitDelay {
   #medianCallMs = MEDIAN.msMin;

@@ -1,3 +1,4 @@
+export { commitDelayShareAt } from './commit-delay.ts';
 export { DEFAULT_SCHEDULER_CONFIG, type SchedulerConfig } from './config.ts';
 export { combineObservers, type EndedCall, type TransactionObserver } from './observer.ts';
 export type { ProposeOutcome, TransactionSource } from './ports.ts';

@@ -169,6 +169,7 @@ class ProcessReplica implements Replica {
         probe: (address) =>
           probeForEmptyNode(address, this.#dialing, trustOf(config), this.#clusterId),
         ...(this.#webHook === undefined ? {} : { alerts: this.#webHook }),
+        utilization: () => metrics.utilization.recent(),
         raftObserver,
         features: this.#deps.features,
         observers,

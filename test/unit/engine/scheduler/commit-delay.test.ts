@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { CommitDelay } from '../../../../src/engine/scheduler/commit-delay.ts';
+import { CommitDelay, commitDelayShareAt } from '../../../../src/engine/scheduler/commit-delay.ts';
 
 function fed(durationsMs: readonly number[], delay = new CommitDelay()) {
   for (let round = 0; round < 200; round += 1) for (const ms of durationsMs) delay.callEnded(ms);
@@ -25,4 +25,9 @@ describe('the commit delay (CD1)', () => {
   it('ends when slow services have become fast', () => {
     expect(fed([1], fed([30_000])).ms(1_000)).toBeLessThan(1);
   });
+});
+
+it('CD2: only a busy leader waits, and a saturated leader waits in full', () => {
+  expect([0, 0.5, 0.7, 1].map(commitDelayShareAt)).toEqual([0, 0, 0, 1]);
+  expect(commitDelayShareAt(0.85)).toBeCloseTo(0.5);
 });

@@ -37,3 +37,16 @@ describe('the utilization of the event loop', () => {
     expect(meter.value()).toBeLessThan(0.05);
   });
 });
+
+it('has a recent value that follows the load within a second, and an idle period at once', () => {
+  const times = { active: 0, idle: 0 };
+  const utilization = new EventLoopUtilization(() => ({ ...times }));
+  const after = (state: keyof typeof times, ms: number) => {
+    times[state] += ms;
+    return utilization.recent();
+  };
+  const busy = Array.from({ length: 100 }, () => after('active', 10));
+  expect(busy[19]).toBeLessThan(0.5);
+  expect(busy[99]).toBeGreaterThan(0.85);
+  expect(after('idle', 2_000)).toBe(0);
+});
