@@ -77,6 +77,15 @@ describe('an overload', () => {
     expect(ended.filter(({ client }) => client === 'shop')).toMatchObject([{ isShed: false }]);
   });
 
+  it("has the delay of its oldest request, whatever another client's is", () => {
+    const { arrive, freeze, turn, clock, queue } = node();
+    for (let count = 0; count < CAPACITY; count += 1) arrive('flood');
+    freeze(500);
+    turn();
+    arrive('shop');
+    expect(queue.status().delayMs).toBe(clock.monotonicMs());
+  });
+
   it('goes on while the excess is shed before the queue', () => {
     const { offer } = node(true);
     offer(15, { flood: 3 * CAPACITY });
@@ -215,6 +224,25 @@ describe('what drains is absorbed (AQ1)', () => {
     offer(1, {});
     expect(turnsMs.at(-1)).toBeGreaterThan(30);
     expect(queue.status()).toMatchObject({ isShedding: false, shedCount: 0 });
+  });
+
+  it('a burst on a fast node, with half as many a turn once it delays by 0.8 s', () => {
+    const { arrive, offer, turn, ended } = node(false, 0, () => 2 * CAPACITY);
+    for (let count = 0; count < LENGTH_MAX; count += 1) arrive();
+    const admittedInTurn = [0.7, 0.2].map((seconds) => {
+      offer(seconds, {});
+      ended.length = 0;
+      turn();
+      return ended.length;
+    });
+    expect(admittedInTurn).toEqual([64, 32]);
+  });
+
+  it('a backlog of 8 s, if the time limit is longer than that', () => {
+    const { offer, queue } = node(false, 0, () => 500, LENGTH_MAX, 10_000);
+    offer(8, { a: 1_000 });
+    offer(8.5, {});
+    expect(queue.status()).toMatchObject({ queued: 0, shedCount: 0 });
   });
 
   it('a closed loop with many clients', () => {

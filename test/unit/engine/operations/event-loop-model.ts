@@ -11,11 +11,12 @@ export function node(
   refusalMs = 0,
   capacityAt: (nowMs: number) => number = () => CAPACITY,
   lengthMax = LENGTH_MAX,
+  waitMsMax = WAIT_MS_MAX,
 ) {
   let nowMs = 0;
   let deferred: (() => void)[] = [];
   const clock = { monotonicMs: () => nowMs, defer: (run: () => void) => deferred.push(run) };
-  const queue = new AdmissionQueue(clock, lengthMax, WAIT_MS_MAX);
+  const queue = new AdmissionQueue(clock, lengthMax, waitMsMax);
   const ended: { client: string; isShed: boolean; waitedMs: number }[] = [];
   const turnsMs: number[] = [];
   let workMs = 0;
@@ -35,7 +36,7 @@ export function node(
     }
     queue.enqueue({
       client,
-      waitMsMax: WAIT_MS_MAX,
+      waitMsMax,
       done: (verdict, ms) => end(client, verdict === 'shed', ms),
     });
   };

@@ -25,6 +25,10 @@ describe('the commit delay (CD1)', () => {
   it('ends when slow services have become fast', () => {
     expect(fed([1], fed([30_000])).ms(1_000)).toBeLessThan(1);
   });
+
+  it('counts a call as a second at most, and so recovers soon after an outage', () => {
+    expect(fed([30_000]).ms(Number.POSITIVE_INFINITY)).toBe(400);
+  });
 });
 
 it('CD2: only a busy leader waits, and a saturated leader waits in full', () => {
