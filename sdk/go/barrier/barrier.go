@@ -91,19 +91,22 @@ func (b *Barrier[Tx]) transact(ctx context.Context, work func(Tx, entry) error) 
 	if err != nil {
 		return err
 	}
+	committed := false
+	endMessage, err := b.takeMessage(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { endMessage(committed) }()
 	end, err := scope.StartBarrier(number, func(ctx context.Context) error { return b.checkBack(ctx, own) })
 	if err != nil {
 		return usagef("%v", err)
 	}
-	committed := false
 	defer func() { end(committed) }()
 
 	key := core.BarrierKey{Database: b.database, Table: b.table.name, Number: number}
 	if err := settleFailed(ctx, scope, key); err != nil {
 		return err
 	}
-	endMessage := b.takeMessage(ctx, own)
-	defer func() { endMessage(committed) }()
 	outcome := b.runMarked(ctx, own, key, work)
 	err = b.tracked(b.storeFinalRefusal(ctx, own, number, outcome.err))
 	committed = err == nil
@@ -154,7 +157,7 @@ func (b *Barrier[Tx]) runOnce(ctx context.Context, own row, claim *row, work fun
 	}
 	if !entered.skips {
 		id = marked
-		if err := b.insertMessage(ctx, s, own); err != nil {
+		if err := b.insertMessage(ctx, s); err != nil {
 			return err
 		}
 	}

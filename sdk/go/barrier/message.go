@@ -12,9 +12,9 @@ func messageRow(gid string) row {
 }
 
 // insertMessage lets a call that runs commit the message of assent.Client.DoAndSubmitWithin, if it is in one.
-func (b *Barrier[Tx]) insertMessage(ctx context.Context, s session, own row) error {
+func (b *Barrier[Tx]) insertMessage(ctx context.Context, s session) error {
 	message := core.MessageFrom(ctx)
-	if message == nil || !message.IsHeldBy(own.barrierID) {
+	if message == nil {
 		return nil
 	}
 	isFirst, err := b.table.insert(ctx, s, messageRow(message.GID))
@@ -25,19 +25,21 @@ func (b *Barrier[Tx]) insertMessage(ctx context.Context, s session, own row) err
 }
 
 // takeMessage returns the function that ends the call. A call that has not returned nil leaves the message to the next.
-func (b *Barrier[Tx]) takeMessage(ctx context.Context, own row) (end func(hasReturned bool)) {
+func (b *Barrier[Tx]) takeMessage(ctx context.Context) (end func(hasReturned bool), err error) {
 	message := core.MessageFrom(ctx)
-	if message == nil || !message.Take(own.barrierID) {
-		return func(bool) {}
+	if message == nil {
+		return func(bool) {}, nil
+	}
+	if err := message.Take(ctx); err != nil {
+		return nil, err
 	}
 	return func(hasReturned bool) {
-		if !hasReturned {
-			message.Release()
-			return
+		defer message.Release()
+		if hasReturned && core.MessageFrom(ctx) != nil {
+			message.Keep(func(ctx context.Context) (bool, error) {
+				reason, err := b.readRow(ctx, messageRow(message.GID))
+				return reason == opMsg, err
+			})
 		}
-		message.Keep(func(ctx context.Context) (bool, error) {
-			reason, err := b.readRow(ctx, messageRow(message.GID))
-			return reason == opMsg, err
-		})
-	}
+	}, nil
 }

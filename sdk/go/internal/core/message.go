@@ -11,39 +11,32 @@ type PendingMessage struct {
 
 	scope *Scope
 
-	mu       sync.Mutex
-	wasTried bool
-	// holder is the id of the barrier call that has taken the message, so that no simultaneous call inserts its row.
-	holder       string
+	// turn is held by the barrier call that is running. A simultaneous call that committed without the message's row
+	// would be skipped in a retry, and the message would be lost.
+	turn chan struct{}
+
+	mu           sync.Mutex
+	wasTried     bool
 	hasCommitted func(context.Context) (bool, error)
 }
 
-// Take gives the message to a barrier call, unless another call has it.
-func (m *PendingMessage) Take(barrierID string) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.holder != "" {
-		return false
+// Take waits until no other barrier call has the message. Release must follow.
+func (m *PendingMessage) Take(ctx context.Context) error {
+	select {
+	case m.turn <- struct{}{}:
+	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
-	m.wasTried, m.holder = true, barrierID
-	return true
-}
-
-// IsHeldBy reports whether that barrier call has taken the message.
-func (m *PendingMessage) IsHeldBy(barrierID string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.holder == barrierID
+	m.wasTried = true
+	return nil
 }
 
-// Release leaves the message to the next call, after its holder has failed.
-func (m *PendingMessage) Release() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.holder = ""
-}
+// Release lets the next call begin.
+func (m *PendingMessage) Release() { <-m.turn }
 
-// Keep records that the holder has returned nil. hasCommitted reads the message's row.
+// Keep records that a call has returned nil. hasCommitted reads the message's row.
 func (m *PendingMessage) Keep(hasCommitted func(context.Context) (bool, error)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -61,7 +54,7 @@ type messageKey struct{}
 
 // WithMessage gives the message to the barrier calls of the context's branch.
 func WithMessage(ctx context.Context, message *PendingMessage) context.Context {
-	message.scope = ScopeFrom(ctx)
+	message.scope, message.turn = ScopeFrom(ctx), make(chan struct{}, 1)
 	return context.WithValue(ctx, messageKey{}, message)
 }
 

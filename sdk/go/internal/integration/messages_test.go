@@ -38,19 +38,20 @@ func TestOneOfSimultaneousCallsCommitsTheMessage(t *testing.T) {
 	defer receiver.Close()
 	msg := assent.Msg{Steps: []assent.MsgStep{{Action: receiver.URL}}, CheckBack: receiver.URL}
 	ctx := assent.WithBranch(t.Context(), &assent.Branch{GID: t.Name(), TransType: "saga", BranchID: "01", Op: "action"})
-	// The second call ends while the first is open. If both inserted the message's row, the second would wait for good.
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
+	// The second call begins while the first has the message, which the first then fails to commit.
 	is(t, node.Client.DoAndSubmitWithin(ctx, "simultaneous", msg, func(ctx context.Context) error {
 		opened, second := make(chan struct{}), make(chan error, 1)
 		go func() {
 			<-opened
-			second <- b.Call(barrier.Nth(ctx, 2), b.book(t.Name(), 20))
+			second <- b.Call(barrier.Nth(ctx, 2), b.book(t.Name(), 30))
 		}()
-		return b.Call(ctx, func(tx *sql.Tx) error {
+		is(t, b.Call(ctx, func(*sql.Tx) error {
 			close(opened)
-			return errors.Join(<-second, b.book(t.Name(), 10)(tx))
-		})
+			return assent.ErrFailure
+		}), assent.ErrFailure)
+		return <-second
 	}), nil)
 	node.Skip(0)
 	equal(t, received.Load(), 1)
