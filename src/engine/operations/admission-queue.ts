@@ -49,7 +49,7 @@ const CONGESTED = { delayMs: 800, turnMs: 40 };
  * Most of a transaction's work comes many turns after its admission. With `max` alone, an overloaded
  * node would admit a wave, and then almost nothing until the wave has passed.
  */
-const PER_TURN = { min: 4, first: 16, max: 64, maxWhileCongested: 32, decrease: 0.8 };
+const PER_TURN = { min: 4, first: 16, max: 64, maxWhileShedding: 32, decrease: 0.8 };
 /** Refusing a whole backlog in one turn would delay heartbeats, and look like a retry storm. */
 const TRIMMED_PER_TURN_MAX = 128;
 /** A retry storm: so many consecutive turns are this long and shed this much, at so low a limit. */
@@ -149,7 +149,7 @@ export class AdmissionQueue {
   #endTurn(): void {
     const nowMs = this.#clock.monotonicMs();
     const turnMs = nowMs - (this.#turnStartMs ?? nowMs);
-    this.#watchForStorm(turnMs);
+    this.#watchForStorm(turnMs, nowMs);
     const delayMs = this.#observe(nowMs);
     const isCongested = this.#detector.isShedding || delayMs > CONGESTED.delayMs;
     const isLong = turnMs > (isCongested ? CONGESTED.turnMs : TURN_MS_TARGET);
@@ -157,7 +157,7 @@ export class AdmissionQueue {
     const wanted = isLong
       ? this.#perTurn * PER_TURN.decrease
       : this.#perTurn + Math.min(1, this.#queued);
-    const max = isCongested ? PER_TURN.maxWhileCongested : PER_TURN.max;
+    const max = this.#detector.isShedding ? PER_TURN.maxWhileShedding : PER_TURN.max;
     this.#perTurn = Math.min(max, Math.max(PER_TURN.min, wanted));
     this.#turnStartMs = undefined;
     this.#admittedInTurn = 0;
@@ -172,13 +172,14 @@ export class AdmissionQueue {
   }
 
   /** Keeps AQ5. */
-  #watchForStorm(turnMs: number): void {
+  #watchForStorm(turnMs: number, nowMs: number): void {
     const isOfRefusals =
       this.#detector.isShedding &&
       this.#perTurn <= STORM.perTurn &&
       this.#shedCount - this.#shedBeforeTurn >= STORM.shedCount;
     this.#stormTurns = isOfRefusals && turnMs > STORM.turnMs ? this.#stormTurns + 1 : 0;
-    if (this.#stormTurns >= STORM.turns) this.#detector.stopShedding();
+    // The retries then queue, and need time to drain.
+    if (this.#stormTurns >= STORM.turns) this.#detector.absorbUntil(nowMs + 2 * this.#drainMsMax);
   }
 
   /** Cuts each queue to its share (AQ4). */

@@ -31,6 +31,7 @@ export class OverloadDetector {
   admittedCount = 0;
   #tooLong: { readonly sinceMs: number; readonly length: number } | undefined;
   #shedAtMs = Number.NEGATIVE_INFINITY;
+  #absorbsUntilMs = Number.NEGATIVE_INFINITY;
   #queuedAtMs = 0;
   #idleAtMs = 0;
   #windowStartMs: number;
@@ -65,7 +66,7 @@ export class OverloadDetector {
     const isRefusing = nowMs - this.#shedAtMs < measuredMs;
     const isTooLong =
       length * delayMs > servedCount * waitMsMax && length >= (this.#tooLong?.length ?? 0);
-    if (delayMs > measuredMs && (isTooLong || isRefusing))
+    if (nowMs >= this.#absorbsUntilMs && delayMs > measuredMs && (isTooLong || isRefusing))
       this.#tooLong ??= { sinceMs: nowMs, length };
     else this.#tooLong = undefined;
     if (nowMs - (this.#tooLong?.sinceMs ?? nowMs) > EVIDENCE.held * waitMsMax) this.shedFrom(nowMs);
@@ -86,9 +87,9 @@ export class OverloadDetector {
     this.#shedAtMs = nowMs;
   }
 
-  /** Only a queue that becomes too long anew starts the shedding again. */
-  stopShedding(): void {
+  /** Ends the shedding, and ignores the queue's length until then. */
+  absorbUntil(untilMs: number): void {
+    this.#absorbsUntilMs = untilMs;
     this.isShedding = false;
-    this.#tooLong = undefined;
   }
 }

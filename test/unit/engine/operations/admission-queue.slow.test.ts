@@ -21,12 +21,20 @@ describe('an overload', () => {
     },
   );
 
-  it.each([false, true])(
-    'keeps its goodput in a retry storm, whose refusals make every turn long (AQ5, early: %s)',
-    (shedsEarly) => {
+  it.each([
+    [false, CAPACITY],
+    [true, CAPACITY],
+    [true, CAPACITY / 2],
+  ])(
+    'keeps its goodput in a retry storm, whose refusals make every turn long (AQ5, early: %s, at %i a second)',
+    (shedsEarly, capacity) => {
       const [CLIENTS, SAGA_MS] = [5_000, 2_500];
-      const { clock, offer, arrive, turn, ended, turnsMs } = node(shedsEarly, REFUSAL_MS);
-      offer(15, { '': 3 * CAPACITY });
+      const { clock, offer, arrive, turn, ended, turnsMs } = node(
+        shedsEarly,
+        REFUSAL_MS,
+        () => capacity,
+      );
+      offer(15, { '': 3 * capacity });
       ended.length = 0;
       let dueMs = Array.from({ length: CLIENTS }, () => 0);
       let admittedCount = 0;
@@ -42,7 +50,7 @@ describe('an overload', () => {
         }
         turn();
       }
-      expect(admittedCount / 20).toBeGreaterThan(0.8 * CAPACITY);
+      expect(admittedCount / 20).toBeGreaterThan(0.8 * capacity);
       expect(Math.max(...turnsMs)).toBeLessThan(400);
     },
   );
@@ -224,18 +232,6 @@ describe('what drains is absorbed (AQ1)', () => {
     offer(1, {});
     expect(turnsMs.at(-1)).toBeGreaterThan(30);
     expect(queue.status()).toMatchObject({ isShedding: false, shedCount: 0 });
-  });
-
-  it('a burst on a fast node, with half as many a turn once it delays by 0.8 s', () => {
-    const { arrive, offer, turn, ended } = node(false, 0, () => 2 * CAPACITY);
-    for (let count = 0; count < LENGTH_MAX; count += 1) arrive();
-    const admittedInTurn = [0.7, 0.2].map((seconds) => {
-      offer(seconds, {});
-      ended.length = 0;
-      turn();
-      return ended.length;
-    });
-    expect(admittedInTurn).toEqual([64, 32]);
   });
 
   it('a backlog of 8 s, if the time limit is longer than that', () => {
