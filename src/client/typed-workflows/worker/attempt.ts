@@ -53,7 +53,7 @@ export interface Task {
 }
 
 /** Whether a rollback must learn the attempt's outcome first: that of a keyed call or a pivot. */
-export function needsResult({ key, isPivot }: Task): boolean {
+export function needsResult({ key, isPivot }: Pick<Task, 'key' | 'isPivot'>): boolean {
   return key !== undefined || isPivot === true;
 }
 

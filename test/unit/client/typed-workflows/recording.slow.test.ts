@@ -40,7 +40,7 @@ describe('a result that cannot be recorded', () => {
       const handle = await begun(at, run);
       await at.cluster.skip('1m');
       expect((await at.cluster.run(handle.status())).error).toContain(
-        'step mail has succeeded and is not repeated',
+        'step mail has succeeded and is not retried',
       );
       expect([mails, at.calls(), at.errors.length > 0]).toEqual([101, [], true]);
       at.deploy(workflowOf(run, ['mail']));
