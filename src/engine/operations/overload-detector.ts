@@ -60,13 +60,7 @@ export class OverloadDetector {
   /** `waitMsMax` is how long a request may queue. */
   observe(nowMs: number, oldest: Queued | undefined, length: number, waitMsMax: number): void {
     const delayMs = nowMs - (oldest?.sinceMs ?? nowMs);
-    const servedCount = this.admittedCount - (oldest?.admittedBefore ?? 0);
-    const measuredMs = EVIDENCE.measured * waitMsMax;
-    // A queue that refuses requests cannot grow, and on a fast node it is full before it needs too long.
-    const isRefusing = nowMs - this.#shedAtMs < measuredMs;
-    const isTooLong =
-      length * delayMs > servedCount * waitMsMax && length >= (this.#tooLong?.length ?? 0);
-    if (nowMs >= this.#absorbsUntilMs && delayMs > measuredMs && (isTooLong || isRefusing))
+    if (oldest !== undefined && this.#isTooLong(nowMs, oldest, length, waitMsMax))
       this.#tooLong ??= { sinceMs: nowMs, length };
     else this.#tooLong = undefined;
     if (nowMs - (this.#tooLong?.sinceMs ?? nowMs) > EVIDENCE.held * waitMsMax) this.shedFrom(nowMs);
@@ -80,6 +74,16 @@ export class OverloadDetector {
     this.#admittedPerMs = (this.admittedCount - this.#admittedBeforeWindow) / elapsedMs;
     this.#admittedBeforeWindow = this.admittedCount;
     this.#windowStartMs = nowMs;
+  }
+
+  #isTooLong(nowMs: number, oldest: Queued, length: number, waitMsMax: number): boolean {
+    const delayMs = nowMs - oldest.sinceMs;
+    const measuredMs = EVIDENCE.measured * waitMsMax;
+    if (nowMs < this.#absorbsUntilMs || delayMs <= measuredMs) return false;
+    // A queue that refuses requests cannot grow, and on a fast node it is full before it needs too long.
+    if (nowMs - this.#shedAtMs < measuredMs) return true;
+    const servedCount = this.admittedCount - oldest.admittedBefore;
+    return length * delayMs > servedCount * waitMsMax && length >= (this.#tooLong?.length ?? 0);
   }
 
   shedFrom(nowMs: number): void {

@@ -7,9 +7,10 @@ import { type Blocker, blockerOf } from '../../../../src/engine/descriptions/ind
 import { type Coordinator, LocalCoordinator } from '../../../../src/engine/operations/index.ts';
 import type { Transaction } from '../../../../src/engine/transaction/index.ts';
 import { MemoryCluster } from '../../../../src/testing/cluster.ts';
-import { S, type World } from './world.ts';
+import type { TestCluster } from '../../../../src/testing/index.ts';
+import { S } from './world.ts';
 
-export function operatorOf({ cluster }: Pick<World, 'cluster'>, service = S) {
+export function operatorOf({ cluster }: { readonly cluster: TestCluster }, service = S) {
   assert(cluster instanceof MemoryCluster);
   const { node } = cluster;
   const ask = <T>(request: (coordinator: Coordinator) => Promise<T>): Promise<T> =>

@@ -12,7 +12,9 @@ import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executors;
 
-/** The test service of test/sdk/conformance, whose README describes it. It uses only the public API. */
+/**
+ * The test service of test/sdk/conformance, whose README describes it. It uses only the public API.
+ */
 public final class Main {
   static final ObjectMapper JSON = new ObjectMapper();
   private static final Map<String, App> APPS = new ConcurrentHashMap<>();
