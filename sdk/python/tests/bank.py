@@ -33,7 +33,7 @@ def amounts(engine, gid):
 
 @contextmanager
 def without_scans(engine):
-    """Fail if PostgreSQL scans a large barrier table (test/sdk/databases/measured-postgresql.ts)."""
+    """Fail on a scan of a large barrier table (test/sdk/databases/measured-postgresql.ts)."""
     if engine.name != "postgresql":
         yield
         return
