@@ -51,6 +51,10 @@ it(
     await node.submit(quickSaga('young'));
     await expect.poll(figure('failing'), LONG_WAIT).toBe(1);
     await expect.poll(figure('overdue_seconds'), LONG_WAIT).toBeGreaterThan(80_000);
+    // The clock's jump may have timed out an attempt that was in flight.
+    await expect
+      .poll(async () => JSON.stringify(await node.v1('GET /v1/backup/status')), LONG_WAIT)
+      .toContain('does not exist');
     for (const line of ['check', 'archive status']) {
       const { code, stdout } = await assent(line, {
         ASSENT_ENDPOINTS: `http://127.0.0.1:${node.config.listen.httpPort}`,
