@@ -5,8 +5,8 @@
 // overload forms one queue, here. A slow disk, network or service makes no turn long, and limits nothing.
 //
 // Invariants
-//   AQ1. A request that can be served within its time limit waits, as in a burst or after a failover. Once
-//        the queue needs longer than that to drain, it is kept short, and the excess is refused at once.
+//   AQ1. A request that can be served within its time limit waits, as in a burst or after a failover. A queue
+//        that keeps growing and needs long to drain is kept short, and the excess is refused at once.
 //   AQ2. Each client has its own queue, and they are served round robin, so a flood sheds only itself.
 //   AQ3. `done` runs exactly once for each request.
 //   AQ4. A client's requests are served in order. When shedding begins, its oldest ones are refused,
@@ -54,6 +54,8 @@ const PER_TURN = { min: 4, first: 16, max: 64, maxWhileShedding: 32, decrease: 0
 const TRIMMED_PER_TURN_MAX = 128;
 /** A retry storm: so many consecutive turns are this long and shed this much, at so low a limit. */
 const STORM = { turns: 12, turnMs: 3 * TURN_MS_TARGET, shedCount: 500, perTurn: 8 };
+/** How many time limits the backlog of a retry storm or of a new leader gets to drain. */
+const ABSORBED_LIMITS = 3;
 
 export class AdmissionQueue {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'defer'>;
@@ -95,6 +97,11 @@ export class AdmissionQueue {
   /** A follower's queue must not absorb what the leader is shedding. */
   leaderIsShedding(): void {
     this.#detector.shedFrom(this.#clock.monotonicMs());
+  }
+
+  /** Sheds nothing for a while, because a backlog is due that will drain. */
+  absorbBacklog(): void {
+    this.#detector.absorbUntil(this.#clock.monotonicMs() + ABSORBED_LIMITS * this.#drainMsMax);
   }
 
   /** Counts a request that was shed without `enqueue`. */
@@ -149,7 +156,7 @@ export class AdmissionQueue {
   #endTurn(): void {
     const nowMs = this.#clock.monotonicMs();
     const turnMs = nowMs - (this.#turnStartMs ?? nowMs);
-    this.#watchForStorm(turnMs, nowMs);
+    this.#watchForStorm(turnMs);
     const delayMs = this.#observe(nowMs);
     const isCongested = this.#detector.isShedding || delayMs > CONGESTED.delayMs;
     const isLong = turnMs > (isCongested ? CONGESTED.turnMs : TURN_MS_TARGET);
@@ -172,14 +179,13 @@ export class AdmissionQueue {
   }
 
   /** Keeps AQ5. */
-  #watchForStorm(turnMs: number, nowMs: number): void {
+  #watchForStorm(turnMs: number): void {
     const isOfRefusals =
       this.#detector.isShedding &&
       this.#perTurn <= STORM.perTurn &&
       this.#shedCount - this.#shedBeforeTurn >= STORM.shedCount;
     this.#stormTurns = isOfRefusals && turnMs > STORM.turnMs ? this.#stormTurns + 1 : 0;
-    // The retries then queue, and need time to drain.
-    if (this.#stormTurns >= STORM.turns) this.#detector.absorbUntil(nowMs + 2 * this.#drainMsMax);
+    if (this.#stormTurns >= STORM.turns) this.absorbBacklog();
   }
 
   /** Cuts each queue to its share (AQ4). */

@@ -39,6 +39,7 @@ export class AdmittedOperations {
   readonly #deps: AdmissionDeps;
   readonly #queue: AdmissionQueue;
   readonly #backoff: ForwardBackoff;
+  #term = 0;
 
   constructor(deps: AdmissionDeps, inflightMax: number, timeoutMs: number) {
     this.#deps = deps;
@@ -116,6 +117,10 @@ export class AdmittedOperations {
   }
 
   #passes(request: OperationRequest): boolean {
+    const { term } = this.#deps.consensus.leadership();
+    // A new leader inherits a backlog, and is slow until V8 has optimized the leader's code.
+    if (term !== this.#term) this.#queue.absorbBacklog();
+    this.#term = term;
     const gid = newGidOf(request);
     return gid === undefined || this.#queue.tryAdmit() || this.#deps.isStored(gid);
   }

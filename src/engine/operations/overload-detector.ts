@@ -1,8 +1,9 @@
 // Decides whether a queue is an overload, and how much may then wait (admission-queue.ts AQ1). Pure.
 //
-// A queue is bounded by the time that it needs to drain, at the rate at which it was served while its
-// oldest request waited. Growth alone says nothing: on a slow or cold node, a burst grows just like an
-// overload.
+// A burst arrives quickly, and its queue then shrinks. An overload is a backlog that still grows after a
+// while, and needs long to drain at the rate at which it was served while its oldest request waited.
+// Waiting for more evidence would be too late: every waiting client holds a connection, and accepting
+// thousands of new connections leaves no time for transactions.
 
 export interface Queued {
   readonly sinceMs: number;
@@ -11,11 +12,15 @@ export interface Queued {
 }
 
 const WINDOW_MS = 200;
+/** A backlog begins at this delay. Admissions come in waves, so only a gap of this length ends it. */
+const BACKLOG = { delayMs: 100, gapMs: 1_000 };
+/** Fractions of the time limit. A shorter delay would not measure the rate. */
+const OVERLOAD = { duration: 3 / 8, delay: 1 / 8, drainTime: 3 / 4 };
 /**
- * Fractions of the time limit. The rate is measured over the first, and the queue must then stay too long
- * for the second, without shrinking. A burst is served slowly while its connections are accepted.
+ * Refused clients retry after their backoff. So for a while after a long overload, a backlog need not last
+ * to be another overload. A short overload does not count, or regular bursts would be refused for ever.
  */
-const EVIDENCE = { measured: 1 / 4, held: 1 / 2 };
+const RELAPSE = { overloadMs: 5_000, withinMs: 10_000 };
 /** A queue that sheds is as long as it can serve in `delayMs`. */
 const SHEDDING = { delayMs: 60, lengthMin: 64 };
 /** The overload has ended after this long without a refusal. */
@@ -29,8 +34,10 @@ const BURST = { idleMs: 250, durationMs: 500 };
 export class OverloadDetector {
   isShedding = false;
   admittedCount = 0;
-  #tooLong: { readonly sinceMs: number; readonly length: number } | undefined;
+  #backlog = { sinceMs: 0, seenAtMs: Number.NEGATIVE_INFINITY, peakLength: 0 };
   #shedAtMs = Number.NEGATIVE_INFINITY;
+  #sheddingSinceMs = 0;
+  #relapseUntilMs = Number.NEGATIVE_INFINITY;
   #absorbsUntilMs = Number.NEGATIVE_INFINITY;
   #queuedAtMs = 0;
   #idleAtMs = 0;
@@ -60,14 +67,14 @@ export class OverloadDetector {
   /** `waitMsMax` is how long a request may queue. */
   observe(nowMs: number, oldest: Queued | undefined, length: number, waitMsMax: number): void {
     const delayMs = nowMs - (oldest?.sinceMs ?? nowMs);
-    if (oldest !== undefined && this.#isTooLong(nowMs, oldest, length, waitMsMax))
-      this.#tooLong ??= { sinceMs: nowMs, length };
-    else this.#tooLong = undefined;
-    if (nowMs - (this.#tooLong?.sinceMs ?? nowMs) > EVIDENCE.held * waitMsMax) this.shedFrom(nowMs);
+    if (oldest !== undefined && this.#isOverloaded(nowMs, oldest, length, waitMsMax))
+      this.shedFrom(nowMs);
     else if (nowMs - this.#shedAtMs >= CALM_MS) this.isShedding = false;
     if (delayMs > 0) this.#queuedAtMs = nowMs;
     else if (nowMs - this.#queuedAtMs >= BURST.idleMs) this.#idleAtMs = nowMs;
     if (this.#hasShed && nowMs - this.#idleAtMs >= BURST.durationMs) this.#shedAtMs = nowMs;
+    if (this.isShedding && this.#shedAtMs - this.#sheddingSinceMs > RELAPSE.overloadMs)
+      this.#relapseUntilMs = this.#shedAtMs + RELAPSE.withinMs;
     this.#hasShed = false;
     const elapsedMs = nowMs - this.#windowStartMs;
     if (elapsedMs < WINDOW_MS) return;
@@ -76,17 +83,23 @@ export class OverloadDetector {
     this.#windowStartMs = nowMs;
   }
 
-  #isTooLong(nowMs: number, oldest: Queued, length: number, waitMsMax: number): boolean {
+  #isOverloaded(nowMs: number, oldest: Queued, length: number, waitMsMax: number): boolean {
     const delayMs = nowMs - oldest.sinceMs;
-    const measuredMs = EVIDENCE.measured * waitMsMax;
-    if (nowMs < this.#absorbsUntilMs || delayMs <= measuredMs) return false;
+    if (delayMs <= BACKLOG.delayMs) return false;
+    const isNew = nowMs - this.#backlog.seenAtMs > BACKLOG.gapMs;
+    const { sinceMs, peakLength } = isNew ? { sinceMs: nowMs, peakLength: 0 } : this.#backlog;
+    this.#backlog = { sinceMs, seenAtMs: nowMs, peakLength: Math.max(peakLength, length) };
+    const hasLasted = nowMs - sinceMs >= OVERLOAD.duration * waitMsMax || nowMs < this.#relapseUntilMs;
+    if (nowMs < this.#absorbsUntilMs || !hasLasted || delayMs <= OVERLOAD.delay * waitMsMax)
+      return false;
     // A queue that refuses requests cannot grow, and on a fast node it is full before it needs too long.
-    if (nowMs - this.#shedAtMs < measuredMs) return true;
-    const servedCount = this.admittedCount - oldest.admittedBefore;
-    return length * delayMs > servedCount * waitMsMax && length >= (this.#tooLong?.length ?? 0);
+    if (this.#hasShed) return true;
+    const drainMs = (length * delayMs) / (this.admittedCount - oldest.admittedBefore);
+    return length > peakLength && drainMs > OVERLOAD.drainTime * waitMsMax;
   }
 
   shedFrom(nowMs: number): void {
+    if (!this.isShedding) this.#sheddingSinceMs = nowMs;
     this.isShedding = true;
     this.#shedAtMs = nowMs;
   }

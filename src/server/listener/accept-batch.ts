@@ -11,7 +11,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import type { Server } from 'node:net';
 import { BACKLOG } from './listening.ts';
 
-const BATCH_MAX = 32;
+const BATCH_MAX = 64;
 /**
  * A full port evicts connections that have sent nothing. A batch is at most this share of its
  * limit, so that a connection is read before later batches can evict it.

@@ -233,10 +233,10 @@ describe('what drains is absorbed (AQ1)', () => {
     expect(queue.status()).toMatchObject({ isShedding: false, shedCount: 0 });
   });
 
-  it('a backlog of 8 s, if the time limit is longer than that', () => {
+  it('a backlog of 7 s, if the time limit is 10 s', () => {
     const { offer, queue } = node(false, 0, () => 500, LENGTH_MAX, 10_000);
-    offer(8, { a: 1_000 });
-    offer(8.5, {});
+    offer(7, { a: 1_000 });
+    offer(7.5, {});
     expect(queue.status()).toMatchObject({ queued: 0, shedCount: 0 });
   });
 
@@ -328,7 +328,7 @@ describe.each([300, 750, 2_000])('a host that serves %i a second (AQ1)', (capaci
     },
   );
 
-  it('sheds a ramp once its backlog exceeds the time limit, and no earlier', () => {
+  it('sheds a ramp once its backlog nears the time limit, and no earlier', () => {
     const { offer, queue } = host();
     const isShedding = Array.from({ length: 28 }, (_, second) => {
       offer(1, { a: capacity * (0.5 + second / 20) });

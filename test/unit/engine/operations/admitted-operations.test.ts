@@ -11,8 +11,9 @@ describe('on a busy node', () => {
   function busy() {
     const { clock, turn, freeze } = node();
     const started: unknown[] = [];
+    const leadership = { isLeader: true, term: 3, leaderId: 1 };
     const consensus = {
-      leadership: () => ({ isLeader: true, term: 3, leaderId: 1 }),
+      leadership: () => leadership,
       propose: (command: unknown) => started.push(command),
     };
     const operations = new AdmittedOperations(
@@ -36,7 +37,7 @@ describe('on a busy node', () => {
       );
     while (operations.status().queued === 0) void execute(submit('flood'));
     started.length = 0;
-    return { operations, execute, started, turn, freeze };
+    return { operations, execute, started, turn, freeze, leadership };
   }
 
   it('only new transactions wait', () => {
@@ -58,6 +59,21 @@ describe('on a busy node', () => {
     const { operations, execute } = busy();
     for (let count = 0; count < 8_000; count += 1) void execute(submit('flood'));
     expect(operations.status().queued).toBe(6_000);
+  });
+
+  it('the backlog of a new term is not shed for 12 s', () => {
+    const { operations, execute, turn, freeze, leadership } = busy();
+    const isSheddingAfter = (seconds: number) => {
+      for (let step = 0; step < 10 * seconds; step += 1) {
+        for (let count = 0; count < 20; count += 1) void execute(submit('flood'));
+        freeze(100);
+        turn();
+      }
+      return operations.status().isShedding;
+    };
+    expect([isSheddingAfter(11), isSheddingAfter(2)]).toEqual([false, true]);
+    leadership.term += 1;
+    expect([isSheddingAfter(11), isSheddingAfter(2)]).toEqual([false, true]);
   });
 
   it('the wait counts against the timeout', () => {
@@ -107,7 +123,8 @@ describe('a follower whose leader has shed a request (FB1)', () => {
   function follower() {
     const { clock, turn, freeze } = node();
     const isStored = (gid: string) => gid === 'prepared';
-    const operations = new AdmittedOperations({ clock, isStored } as never, 8_000, 5_000);
+    const consensus = { leadership: () => ({ term: 3 }) };
+    const operations = new AdmittedOperations({ clock, consensus, isStored } as never, 8_000, 5_000);
     operations.leaderRefused(submit('first'), 5, 5_000);
     const kindsOf = async (...requests: never[]) => {
       const run = async () => ({ kind: 'unknown', message: '' }) as const;

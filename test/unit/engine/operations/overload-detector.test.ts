@@ -1,16 +1,58 @@
 import { expect, it } from 'vitest';
 import { OverloadDetector } from '../../../../src/engine/operations/overload-detector.ts';
 
-it.each([
-  ['grows', 1, true],
-  ['keeps its length', 0, true],
-  ['shrinks', -1, false],
-])('AQ1: a queue that is too long for 2 s and %s (by %i) sheds: %s', (_, growth, isShedding) => {
+/** Observes every 100 ms. A backlog's oldest request has waited since the backlog began. */
+function observed() {
   const detector = new OverloadDetector(0);
-  const oldest = { sinceMs: 0, admittedBefore: 0 };
-  for (let step = 1; step <= 35; step += 1) {
-    detector.countAdmission();
-    detector.observe(100 * step, oldest, 3_000 + growth * step, 4_000);
+  let nowMs = 0;
+  function backlog(steps: number, { length = 3_000, growth = 1, served = 1, refuses = false } = {}) {
+    const oldest = { sinceMs: nowMs, admittedBefore: detector.admittedCount };
+    for (let step = 1; step <= steps; step += 1) {
+      nowMs += 100;
+      for (let count = 0; count < served; count += 1) detector.countAdmission();
+      if (refuses) detector.countShed();
+      detector.observe(nowMs, oldest, length + growth * step, 4_000);
+    }
+    return detector.isShedding;
   }
-  expect(detector.isShedding).toBe(isShedding);
+  function idle(ms: number) {
+    nowMs += ms;
+    detector.observe(nowMs, undefined, 0, 4_000);
+  }
+  return { backlog, idle };
+}
+
+it.each([
+  ['grows', {}, true],
+  ['keeps its length', { growth: 0 }, false],
+  ['shrinks', { growth: -1 }, false],
+  ['cannot grow, because it is full', { growth: 0, refuses: true }, true],
+  ['grows, but drains in 2.7 s', { served: 110 }, false],
+  ['grows, and needs 3.3 s to drain', { served: 90 }, true],
+])('AQ1: whether a backlog of 1.5 s that %s is shed', (_, how, isShedding) => {
+  expect(observed().backlog(16, how)).toBe(false);
+  expect(observed().backlog(17, how)).toBe(isShedding);
+});
+
+it.each([
+  [500, true],
+  [1_000, false],
+])('AQ1: a backlog goes on after a gap of %i ms: %s', (gapMs, isShedding) => {
+  const { backlog, idle } = observed();
+  backlog(10);
+  idle(gapMs);
+  expect(backlog(5, { length: 4_000 })).toBe(false);
+  idle(0);
+  expect(backlog(6, { length: 5_000 })).toBe(isShedding);
+});
+
+it.each([
+  [8, 6, true],
+  [8, 11, false],
+  [4, 6, false],
+])('after an overload of %i s and a pause of %i s, sheds at once: %s', (seconds, pause, isShed) => {
+  const { backlog, idle } = observed();
+  expect(backlog(10 * seconds)).toBe(true);
+  idle(1_000 * pause);
+  expect(backlog(6)).toBe(isShed);
 });

@@ -40,8 +40,8 @@ async function listening(connectionsMax: number) {
 it('after connections have queued once, each iteration accepts a bounded batch', async () => {
   const { server, batchSize, burst } = await listening(10_000);
   await burst(20);
-  expect(await batchSize).toBe(32);
-  expect(await burst(100)).toEqual([32, 32, 32, 4]);
+  expect(await batchSize).toBe(64);
+  expect(await burst(100)).toEqual([64, 36]);
   server.close();
   await expect(burst(1)).rejects.toThrow('ECONNREFUSED');
 });

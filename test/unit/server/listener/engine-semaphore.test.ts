@@ -32,12 +32,12 @@ it('serves at its capacity within 1 s, from 6 s into an overload', async () => {
 it('in an overload, queues as many sagas as it serves in 60 ms', async () => {
   const clock = new ManualClock();
   const semaphore = new EngineSemaphore(clock, 0);
-  for (let count = 0; count < 399; count += 1) void semaphore.acquire(60_000, true);
-  await clock.advance(2_000);
-  void semaphore.acquire(TIMEOUT_MS);
-  await clock.advance(2_100);
-  // This arrival finds the overload. Then two requests are served for each millisecond.
-  void semaphore.acquire(TIMEOUT_MS, true);
+  for (let count = 0; count < 396; count += 1) void semaphore.acquire(60_000, true);
+  // The last of these arrivals finds the overload. Then two requests are served for each millisecond.
+  for (let count = 0; count < 4; count += 1) {
+    await clock.advance(500);
+    void semaphore.acquire(TIMEOUT_MS);
+  }
   for (let count = 0; count < 400; count += 1) semaphore.release();
   await clock.advance(200);
   const sagas = Array.from({ length: 200 }, () => semaphore.acquire(TIMEOUT_MS, true));
