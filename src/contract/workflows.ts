@@ -226,7 +226,7 @@ const events = z
           delivery: z.enum(['unsent', 'sent', 'indirect']).optional(),
           ...trace,
         }),
-        event('compensated', 'A compensation in code has succeeded.', { name }),
+        event('compensated', 'A compensation in code has succeeded.', { name, receipt }),
         event('exhausted', 'Gives up an optional step.', { name, data: json.optional() }),
         event('reject', 'The signal is invalid.', { name: nameOrSlot, detail }),
         event('commit', 'Makes these steps final.', { steps: names }),

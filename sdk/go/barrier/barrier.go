@@ -220,7 +220,7 @@ func (b *Barrier[Tx]) enter(ctx context.Context, s session, own row, claim *row)
 		return false, fmt.Errorf(`the gid %s was used before, so the action on record may belong to the earlier workflow. This %s was not run. Settle the step by hand, and use "assent txn resolve"`, own.gid, own.op)
 	}
 	if err == nil && isFirst && (isEmpty || !undoes) && core.WasRecorded(branch, own.barrierID) {
-		return false, fmt.Errorf(`the barrier has lost its record of the %s of branch %s of %s (call %s), which was deleted, unless it used no barrier, or only that of a DoAndSubmit. This %s was not run. Restore the record, or settle the step by hand and use "assent txn resolve"`,
+		return false, fmt.Errorf(`the barrier has lost its record of the %s of branch %s of %s (call %s), which was deleted, unless it used no barrier. This %s was not run. Restore the record, or settle the step by hand and use "assent txn resolve"`,
 			cmp.Or(origin.op, own.op), own.branchID, own.gid, own.barrierID, own.op)
 	}
 	if err == nil && !isFirst && own.op == opMsg {

@@ -129,7 +129,7 @@ func (a *attempt) eventOf(end outcome, took time.Duration) *event {
 	}
 	switch {
 	case end.Verdict == core.Success && a.op == opRollback:
-		return &event{Type: "compensated", Name: name}
+		return &event{Type: "compensated", Name: name, Receipt: receipt}
 	case end.Verdict == core.Success:
 		return &event{Type: "result", Name: name, Status: statusSucceed, Data: end.data, Receipt: receipt}
 	case end.Verdict == core.Failure:

@@ -213,7 +213,7 @@ export function lostRecordError(branch: Branch, { origin, own }: BarrierRows): E
   const { op, branchId, gid, barrierId } = origin ?? own;
   const what = `its record of the ${op} of branch ${branchId} of ${gid} (call ${barrierId})`;
   const problem = branch.hints.ids.includes(barrierId)
-    ? `has lost ${what}, which has expired or was deleted, unless the ${op} used no barrier, or only that of a doAndSubmit`
+    ? `has lost ${what}, which has expired or was deleted, unless the ${op} used no barrier`
     : `may have lost ${what}, which would be older than expirySeconds`;
   const remedy = 'Restore the record, or settle the step by hand and use "assent txn resolve"';
   return failRequest(

@@ -2,7 +2,7 @@
 //
 // Source: docs/internals/protocol.md §4.2 and §10.4 (query parameters), §3.4 (metadata).
 
-import { type BarrierHints, hintsFrom, NO_HINTS } from '../barrier/evidence.ts';
+import { type BarrierHints, hintsFrom, MESSAGE_RECEIPT, NO_HINTS } from '../barrier/evidence.ts';
 import { checkString } from '../core/arguments.ts';
 import { asAttempt } from '../core/attempt.ts';
 import { CallTracker } from '../core/calls.ts';
@@ -107,13 +107,13 @@ export class Branch {
   }
 
   /**
-   * The work of `doAndSubmit` leaves no row of this branch. With a receipt, a barrier in the
-   * compensation fails instead of skipping it (docs/internals/protocol.md §10.7).
+   * The work of `doAndSubmit` leaves no row of this branch. This receipt tells the cluster that a
+   * barrier in the compensation will not undo it (docs/internals/protocol.md §10.7).
    */
   #reportMessage(): void {
     this.calls.checkAtEnd((failure) => {
       if (failure === undefined && this.#barriers === 0 && this.recorded.length === 0)
-        this.recorded.push('01');
+        this.recorded.push(MESSAGE_RECEIPT);
     });
   }
 

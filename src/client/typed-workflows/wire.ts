@@ -138,7 +138,7 @@ export type WorkflowEvent =
       readonly compensation: Compensation;
       readonly require_receipt?: true | undefined;
     }
-  | { readonly type: 'compensated'; readonly name: string }
+  | { readonly type: 'compensated'; readonly name: string; readonly receipt?: string }
   | { readonly type: 'reject'; readonly name: string; readonly detail: string }
   | { readonly type: 'commit'; readonly steps: readonly string[] }
   | { readonly type: 'progress'; readonly data: string }

@@ -17,20 +17,24 @@
 import type { Command, TimeJump } from '../commands/index.ts';
 import {
   finalRowStatus,
+  isCompensation,
   isSuperseded,
   type Pattern,
   type Patterns,
+  skipsWork,
   withReplayPlanned,
   withRollbackDeferred,
 } from '../patterns/index.ts';
 import { endedMs, type MutableState, withAllStepsCompensated } from '../state/index.ts';
 import {
+  actionRowOf,
   type BranchProgress,
   type BranchResult,
   type Decision,
   draftOf,
   isFinal,
   REASON_BYTES_MAX,
+  SKIPPED_WORK_VERSION,
   type Transaction,
   truncateText,
 } from '../transaction/index.ts';
@@ -127,7 +131,7 @@ function recordResults(
   stored: Transaction,
   results: readonly BranchResult[],
   pattern: Pattern,
-  { timeMs, term }: AdvanceContext,
+  { timeMs, term, clusterVersion = 0 }: AdvanceContext,
 ): Transaction {
   const { definition, state } = stored;
   const branches = [...state.branches];
@@ -150,7 +154,8 @@ function recordResults(
     const next = recordResult(progress, result, how);
     if (next === undefined) continue;
     changed = true;
-    branches[result.row] = next;
+    branches[result.row] =
+      clusterVersion >= SKIPPED_WORK_VERSION ? withSkippedWork(stored, result, next) : next;
     intervalMs = next.status === 'prepared' ? next.intervalMs : definition.baseIntervalMs;
     if (state.status === 'aborting')
       markUndoRequired(branches, pattern.compensationOf(stored, result.row));
@@ -161,6 +166,19 @@ function recordResults(
   draft.intervalMs = intervalMs;
   draft.updateTimeMs = timeMs;
   return { definition, state: draft };
+}
+
+/** See patterns/barrier-proof.ts BF3. */
+function withSkippedWork(
+  stored: Transaction,
+  { row, receipt }: BranchResult,
+  progress: BranchProgress,
+): BranchProgress {
+  const isCompensated =
+    progress.status === 'succeed' && isCompensation(stored.definition.branches[row]?.op);
+  return isCompensated && skipsWork(stored.state.branches[actionRowOf(stored, row)], receipt)
+    ? { ...progress, details: { ...progress.details, hasSkippedWork: true } }
+    : progress;
 }
 
 function markUndoRequired(branches: BranchProgress[], row: number | undefined): void {

@@ -15,6 +15,7 @@ import {
   type BranchProgress,
   EMPTY_RECEIPT,
   lastAttempt,
+  MESSAGE_RECEIPT,
   mayHaveTakenEffect,
   stepOptionsOf,
   type Transaction,
@@ -126,10 +127,10 @@ function recordsOf(transaction: Transaction, row: number, isUndone: boolean): Re
 }
 
 function idsIn(receipt = EMPTY_RECEIPT): readonly string[] {
-  return receipt === EMPTY_RECEIPT ? [] : receipt.split('.');
+  return receipt === EMPTY_RECEIPT || receipt === MESSAGE_RECEIPT ? [] : receipt.split('.');
 }
 
-function finalReceiptOf(progress: BranchProgress): string | undefined {
+export function finalReceiptOf(progress: BranchProgress): string | undefined {
   const last = lastAttempt(progress);
   const isFinal = last?.outcome === 'success' || last?.outcome === 'failure';
   return progress.details?.receipt ?? (isFinal ? last.receipt : undefined);

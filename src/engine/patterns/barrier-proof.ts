@@ -1,22 +1,25 @@
-// Two decisions rely on a barrier that obeys hints (barrier-hints.ts). dtm's barriers ignore them,
-// and send no receipts. So without a receipt, an operator decides.
+// What the receipts of barriers prove. BF1 and BF2 rely on a barrier that obeys hints (barrier-hints.ts).
+// dtm's barriers ignore hints, and send no receipts. So without a receipt, an operator decides.
 //
 // Invariants
 //   BF1. The refusal of a pivot behind a barrier counts only if no other attempt can still arrive,
 //        or a receipt shows that the barrier has stored it. No compensation blocks such an attempt.
 //   BF2. Under a reused gid, a step that may have had an effect is compensated only if its service
 //        has sent a receipt. Any other barrier could undo the first workflow's step.
+//   BF3. A message's local transaction leaves no record of the action that sent the message. If the
+//        action has no other record, a barrier skips the compensation, and the step is not undone.
 
 import {
   type BranchProgress,
   EMPTY_RECEIPT,
   keyStateOf,
   lastAttempt,
+  MESSAGE_RECEIPT,
   mayHaveTakenEffect,
   NOT_REPEATED,
   type Transaction,
 } from '../transaction/index.ts';
-import { attemptsOf, hasReceipt } from './barrier-hints.ts';
+import { attemptsOf, finalReceiptOf, hasReceipt } from './barrier-hints.ts';
 import { isPivot, mayHaveEffect, stepsOf } from './step-state.ts';
 
 export const UNPROVEN_REFUSAL =
@@ -62,4 +65,10 @@ function wasHeldEarlier(progress: BranchProgress): boolean {
   const { status, details, key } = progress;
   if (status !== 'prepared' || details?.isInherited !== true || key !== undefined) return false;
   return lastAttempt(progress)?.error?.kind === NOT_REPEATED.kind;
+}
+
+/** BF3. `receipt` is that of the compensation's success. */
+export function skipsWork(action: BranchProgress | undefined, receipt = EMPTY_RECEIPT): boolean {
+  const hasUsedBarrier = receipt !== EMPTY_RECEIPT && receipt !== MESSAGE_RECEIPT;
+  return hasUsedBarrier && action !== undefined && finalReceiptOf(action) === MESSAGE_RECEIPT;
 }

@@ -21,6 +21,7 @@ export {
 export { barrierHintsOf } from './barrier-hints.ts';
 export {
   isUnprovenRefusal,
+  skipsWork,
   UNPROVEN_COMPENSATION,
   UNPROVEN_REFUSAL,
   unprovenCompensations,

@@ -110,8 +110,7 @@ export function stepsOf(transaction: Transaction): readonly Step[] {
       undo.kind === 'child'
         ? childStateOf(action, undone)
         : actionStateOf(transaction, action, mayHaveStarted(row));
-    const isUndone =
-      undo.kind !== 'child' && undone?.status === 'succeed' && undone.key?.isSkipped !== true;
+    const isUndone = undo.kind !== 'child' && hasUndone(undone);
     return {
       branchId,
       row,
@@ -121,6 +120,11 @@ export function stepsOf(transaction: Transaction): readonly Step[] {
       isKeyed: action.key !== undefined,
     };
   });
+}
+
+function hasUndone(compensation: BranchProgress | undefined): boolean {
+  const { status, key, details } = compensation ?? {};
+  return status === 'succeed' && key?.isSkipped !== true && details?.hasSkippedWork !== true;
 }
 
 function actionStateOf(

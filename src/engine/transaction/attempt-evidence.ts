@@ -35,6 +35,8 @@ export function withEvidence<T extends object>(
 /** The response header in which a service lists the barrier calls that it has on record. */
 export const RECEIPT_HEADER = 'assent-barrier';
 export const EMPTY_RECEIPT = 'none';
+/** The action has committed a message's local transaction, and made no barrier call of its own. */
+export const MESSAGE_RECEIPT = '00';
 const RECEIPT = /^(?:none|\d\d(?:\.\d\d){0,15})$/;
 
 /** Undefined unless the value is a valid receipt, such as `01.02`. */

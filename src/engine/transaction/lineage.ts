@@ -89,10 +89,12 @@ export interface Continuation {
   readonly takenSignals: readonly (readonly [identity: string, data: string])[];
 }
 
-/** The fields that only a typed workflow's branch rows have. */
+/** The fields that few branch rows have. All but `hasSkippedWork` belong to typed workflows. */
 export interface RowDetails {
   /** The barrier calls that a worker reported with the step's result (patterns/barrier-hints.ts). */
   readonly receipt?: string | undefined;
+  /** The compensation has succeeded, but its barrier did not see the action's work (BF3). */
+  readonly hasSkippedWork?: true | undefined;
   /**
    * The child workflow's gid, in a `child` row (the step that starts it) or a `join` row (which
    * stays open until the child has ended for good).

@@ -6,6 +6,8 @@ import {
   type Branch,
   barrierSchema,
   branchFromQuery,
+  createRouter,
+  createWorkflow,
   FailureError,
   type Msg,
   mongoBarrier,
@@ -24,6 +26,9 @@ type Send = (message: Msg, branch: Branch, debit: (branch: Branch) => Promise<un
 const within: Send = (message, branch, debit) =>
   message.doAndSubmitWithin(branch, CHECK, () => debit(branch));
 
+const plain: Send = (message, _branch, work) => message.doAndSubmit(CHECK, work);
+const byBarrier: Send = (_message, branch, work) => work(branch);
+
 function emptyDatabase() {
   const database = new Database(':memory:');
   database.exec(`${barrierSchema('sqlite').join(';')}; CREATE TABLE moves (cents)`);
@@ -31,7 +36,7 @@ function emptyDatabase() {
 }
 
 /** A saga debits 30 and sends a receipt. Its second step responds with `status`. */
-async function saga(send: Send, status: number, failures = 0) {
+async function saga(send: Send, status: number, failures = 0, refund: Send = byBarrier) {
   const database = emptyDatabase();
   const barrier = sqliteBarrier(database);
   const cluster = await startCluster({
@@ -60,7 +65,9 @@ async function saga(send: Send, status: number, failures = 0) {
   );
   cluster.serve(
     'http://bank/refund',
-    handlerOf((branch) => void move(branch, 30)),
+    handlerOf(async (branch) => {
+      await refund(message(branch), branch, async (local) => move(local, 30));
+    }),
   );
   await cluster.run(
     cluster.client
@@ -71,8 +78,10 @@ async function saga(send: Send, status: number, failures = 0) {
   );
   await cluster.skip('1h');
   const to = (path: string) => cluster.calls.filter(({ url }) => url.endsWith(path));
+  const record = await cluster.run(cluster.client.query('g'));
   return {
-    status: (await cluster.run(cluster.client.query('g')))?.status,
+    status: record?.status,
+    outcome: record?.outcome,
     moves: database.prepare('SELECT cents FROM moves').pluck().all(),
     receipts: to('/receipt').length,
     checkBacks: to('/check').map((call) => call.status),
@@ -144,10 +153,43 @@ it('a function without a barrier call sends nothing, and says so', async () => {
   expect(end.lastResponse('/debit')).toContain('has made no barrier call');
 });
 
-it('a compensation does not skip the work of doAndSubmit silently', async () => {
-  const end = await saga((message, _branch, debit) => message.doAndSubmit(CHECK, debit), 409);
-  expect(end).toMatchObject({ status: 'aborting', moves: [-30] });
-  expect(end.lastResponse('/refund')).toContain('only that of a doAndSubmit');
+it('BF3: a barrier skips the work of doAndSubmit, and the outcome says so', async () => {
+  const end = await saga(plain, 409);
+  expect(end).toMatchObject({ status: 'failed', outcome: 'unknown', moves: [-30] });
+});
+
+it.each<[string, Send, number[]]>([
+  ['with a doAndSubmit of its own', plain, [-30, 30]],
+  ['without a barrier', () => undefined, [-30]],
+])('a compensation %s counts as undoing the work of doAndSubmit', async (_, refund, moves) => {
+  const end = await saga(plain, 409, 0, refund);
+  expect(end).toMatchObject({ status: 'failed', outcome: 'none', moves });
+});
+
+it.each([
+  [true, [{ gid: 'g', step: 'debit', state: 'done' }]],
+  [false, []],
+])('BF3 in the code of a workflow (the compensation has a barrier: %s)', async (has, effects) => {
+  const barrier = sqliteBarrier(emptyDatabase());
+  const cluster = await startCluster({ services: { 'http://mail': () => Response.json({}) } });
+  onTestFinished(() => cluster.close());
+  const workflow = createWorkflow({
+    name: 'pay',
+    async run(flow) {
+      const message = cluster.client.msg({ gid: 'receipt' }).add({ action: 'http://mail/receipt' });
+      const debit = () => message.doAndSubmit(CHECK, async (local) => barrier.call(local, () => 1));
+      await flow.step('debit', debit, {
+        compensate: async (branch) => void (has && barrier.call(branch, () => 1)),
+      });
+      throw new FailureError('no stock');
+    },
+  });
+  const worker = cluster.client.worker({ callback: 'http://app/callback', workflows: [workflow] });
+  cluster.serve('http://app', createRouter({ '/callback': worker }, { signature: false }).fetch);
+  const handle = await cluster.run(worker.start(workflow, undefined, { gid: 'g' }));
+  await cluster.ended('g');
+  const error = await cluster.run(handle.result().catch((thrown: unknown) => thrown));
+  expect(error).toMatchObject({ effects });
 });
 
 it("doAndSubmit before the handler's own call leaves that call to the compensation", async () => {
@@ -155,5 +197,5 @@ it("doAndSubmit before the handler's own call leaves that call to the compensati
     await message.doAndSubmit(CHECK, debit);
     await debit(branch);
   };
-  expect(await saga(send, 409)).toMatchObject({ status: 'failed', moves: [-30, -30, 30] });
+  expect(await saga(send, 409)).toMatchObject({ outcome: 'none', moves: [-30, -30, 30] });
 });

@@ -69,12 +69,15 @@ func (s *Scope) NoteStoredRefusal(number int) {
 	s.refused = append(s.refused, number)
 }
 
+// messageReceipt says that the only barrier call was that of a two-phase message.
+const messageReceipt = "00"
+
 // Receipt is final after [Scope.End].
 func (s *Scope) Receipt() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.barriers) == 0 && s.hasOtherCommit.Load() {
-		return "01"
+		return messageReceipt
 	}
 	var ids []string
 	for _, number := range slices.Sorted(maps.Keys(s.barriers)) {

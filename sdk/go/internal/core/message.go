@@ -71,5 +71,5 @@ func MessageFrom(ctx context.Context) *PendingMessage {
 }
 
 // NoteOtherCommit records that the function has committed a message's local transaction, which leaves no row of this
-// branch. The receipt of a success then makes a barrier in the compensation fail, instead of skipping it.
+// branch. The receipt of a success then tells the cluster that a barrier in the compensation will not undo it.
 func (s *Scope) NoteOtherCommit() { s.hasOtherCommit.Store(true) }

@@ -23,7 +23,7 @@ import { type TraceFields, traceOf } from './stack-trace.ts';
 export type AttemptEnd =
   | ResultEvent
   | AttemptEvent
-  | { readonly type: 'compensated'; readonly name: string };
+  | { readonly type: 'compensated'; readonly name: string; readonly receipt?: string };
 
 /** One attempt to run: of a step's action, or of its compensation. */
 export interface Task {
@@ -136,7 +136,7 @@ export async function attempt(
   const receipt = receiptFieldOf(outcome, task);
   if (outcome.kind === 'done')
     return op === 'rollback'
-      ? { type: 'compensated', name }
+      ? { type: 'compensated', name, ...receipt }
       : { type: 'result', name, status: 'succeed', data: outcome.data, ...receipt };
   if (outcome.kind === 'refused')
     return { type: 'result', name, status: 'failed', data: toJson(outcome.refusal), ...receipt };

@@ -5,6 +5,7 @@ import {
   firstOnlyRefusalsOf,
   isRunning,
   isUnprovenRefusal,
+  skipsWork,
   UNPROVEN_REFUSAL,
 } from '../../patterns/index.ts';
 import { asUnsent, keyStateOf, withEvidence } from '../../transaction/index.ts';
@@ -56,7 +57,7 @@ export function recordAttempt(
     return `the ${op} of step ${event.name} was not due`;
   // An operator may have marked it as done.
   if (!draft.isOpen(row)) return undefined;
-  if (event.type === 'compensated') draft.close(row, 'succeed');
+  if (event.type === 'compensated') recordCompensation(draft, row, event);
   else {
     const { outcome, detail, durationMs, retryInMs: intervalMs } = event;
     const { key } = draft.progressOf(row) ?? {};
@@ -73,4 +74,10 @@ export function recordAttempt(
     recordTrace(draft, row, event.trace);
   }
   return undefined;
+}
+
+function recordCompensation(draft: WorkflowDraft, row: number, event: Event<'compensated'>): void {
+  draft.close(row, 'succeed');
+  if (skipsWork(draft.progressOf(draft.find(event.name, 'action')), event.receipt))
+    draft.addDetails(row, { hasSkippedWork: true });
 }

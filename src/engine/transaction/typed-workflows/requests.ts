@@ -97,7 +97,7 @@ export type WorkflowEvent =
       readonly receipt?: string | undefined;
       readonly trace?: StackTrace | undefined;
     }
-  | { readonly type: 'compensated'; readonly name: string }
+  | { readonly type: 'compensated'; readonly name: string; readonly receipt?: string | undefined }
   /** The signal's data is invalid. The wait goes on, and another signal may be sent. */
   | { readonly type: 'reject'; readonly name: string; readonly detail: string }
   /** Replaces the published value, which is JSON. It takes no row. */

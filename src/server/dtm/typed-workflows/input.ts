@@ -312,7 +312,7 @@ function reportEventOf(event: JsonFields, limits: InputLimits): WorkflowEvent {
         ...trace(),
       };
     case 'compensated':
-      return { type, name: nameOf(event) };
+      return { type, name: nameOf(event), ...receiptOf(event) };
     case 'reject':
       return { type, name: nameWithOccurrenceOf(event), detail: detail() };
     case 'commit':
