@@ -194,7 +194,7 @@ func (a *attempt) runCode(ctx context.Context, ended chan<- outcome) {
 	}
 	err = core.ScopeFrom(ctx).Settle(err)
 	if err == nil {
-		err = a.checkDoubt(core.ScopeFrom(ctx).Receipt())
+		err = a.checkDoubt(core.ScopeFrom(ctx).OwnReceipt())
 	}
 	switch {
 	case err == nil:

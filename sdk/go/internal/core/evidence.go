@@ -75,10 +75,18 @@ const messageReceipt = "00"
 // Receipt is final after [Scope.End].
 func (s *Scope) Receipt() string {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.barriers) == 0 && s.hasOtherCommit.Load() {
+	hasOnlyMessage := len(s.barriers) == 0 && s.hasOtherCommit.Load()
+	s.mu.Unlock()
+	if hasOnlyMessage {
 		return messageReceipt
 	}
+	return s.OwnReceipt()
+}
+
+// OwnReceipt ignores the barrier call of a message, which has not seen the records of this branch.
+func (s *Scope) OwnReceipt() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	var ids []string
 	for _, number := range slices.Sorted(maps.Keys(s.barriers)) {
 		if (s.barriers[number] || slices.Contains(s.refused, number)) && len(ids) < receiptIDsMax {
