@@ -89,7 +89,8 @@ export class OverloadDetector {
     const isNew = nowMs - this.#backlog.seenAtMs > BACKLOG.gapMs;
     const { sinceMs, peakLength } = isNew ? { sinceMs: nowMs, peakLength: 0 } : this.#backlog;
     this.#backlog = { sinceMs, seenAtMs: nowMs, peakLength: Math.max(peakLength, length) };
-    const hasLasted = nowMs - sinceMs >= OVERLOAD.duration * waitMsMax || nowMs < this.#relapseUntilMs;
+    const hasLasted =
+      nowMs - sinceMs >= OVERLOAD.duration * waitMsMax || nowMs < this.#relapseUntilMs;
     if (nowMs < this.#absorbsUntilMs || !hasLasted || delayMs <= OVERLOAD.delay * waitMsMax)
       return false;
     // A queue that refuses requests cannot grow, and on a fast node it is full before it needs too long.

@@ -187,7 +187,6 @@ it.each([
   const worker = cluster.client.worker({ callback: 'http://app/callback', workflows: [workflow] });
   cluster.serve('http://app', createRouter({ '/callback': worker }, { signature: false }).fetch);
   const handle = await cluster.run(worker.start(workflow, undefined, { gid: 'g' }));
-  await cluster.ended('g');
   const error = await cluster.run(handle.result().catch((thrown: unknown) => thrown));
   expect(error).toMatchObject({ effects });
 });

@@ -124,7 +124,11 @@ describe('a follower whose leader has shed a request (FB1)', () => {
     const { clock, turn, freeze } = node();
     const isStored = (gid: string) => gid === 'prepared';
     const consensus = { leadership: () => ({ term: 3 }) };
-    const operations = new AdmittedOperations({ clock, consensus, isStored } as never, 8_000, 5_000);
+    const operations = new AdmittedOperations(
+      { clock, consensus, isStored } as never,
+      8_000,
+      5_000,
+    );
     operations.leaderRefused(submit('first'), 5, 5_000);
     const kindsOf = async (...requests: never[]) => {
       const run = async () => ({ kind: 'unknown', message: '' }) as const;

@@ -5,7 +5,10 @@ import { OverloadDetector } from '../../../../src/engine/operations/overload-det
 function observed() {
   const detector = new OverloadDetector(0);
   let nowMs = 0;
-  function backlog(steps: number, { length = 3_000, growth = 1, served = 1, refuses = false } = {}) {
+  function backlog(
+    steps: number,
+    { length = 3_000, growth = 1, served = 1, refuses = false } = {},
+  ) {
     const oldest = { sinceMs: nowMs, admittedBefore: detector.admittedCount };
     for (let step = 1; step <= steps; step += 1) {
       nowMs += 100;
@@ -55,4 +58,25 @@ it.each([
   expect(backlog(10 * seconds)).toBe(true);
   idle(1_000 * pause);
   expect(backlog(6)).toBe(isShed);
+});
+
+it('a short overload counts from its own beginning, also on a node that has run for long', () => {
+  const { backlog, idle } = observed();
+  idle(60_000);
+  expect(backlog(40)).toBe(true);
+  idle(6_000);
+  expect(backlog(6)).toBe(false);
+});
+
+it('AQ1: a backlog that rises, but stays below its peak, is not shed', () => {
+  const { backlog } = observed();
+  backlog(10, { length: 4_000 });
+  expect(backlog(20)).toBe(false);
+});
+
+it('AQ1: a backlog need not reach the peak of an earlier backlog to be shed', () => {
+  const { backlog, idle } = observed();
+  backlog(10, { length: 4_000 });
+  idle(2_000);
+  expect(backlog(17)).toBe(true);
 });
