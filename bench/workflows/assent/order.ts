@@ -1,10 +1,10 @@
 // The order workflow in Assent.
 
-import { defineWorkflow, FailureError, typed } from 'assent-client';
+import { createWorkflow, FailureError, typed } from 'assent-client';
 import type { Approval, Order, Payment } from '../orders.ts';
 import { SERVICES } from '../services.ts';
 
-export const order = defineWorkflow({
+export const order = createWorkflow({
   name: 'order',
   input: typed<Order>(),
   signals: { approval: typed<Approval>() },
@@ -13,6 +13,7 @@ export const order = defineWorkflow({
     await flow.call('reserve', { url: `${SERVICES}/reserve`, payload, compensate });
     const approval = await flow.waitFor('approval', { timeout: '3d' });
     if (!approval?.approved) throw new FailureError('not approved');
-    return flow.call('charge', { url: `${SERVICES}/charge`, payload, result: typed<Payment>() });
+    const charge = { url: `${SERVICES}/charge`, payload, result: typed<Payment>() };
+    return flow.call('charge', { ...charge, pivot: true, barrier: true });
   },
 });
