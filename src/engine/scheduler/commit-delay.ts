@@ -13,12 +13,15 @@ const FRACTION_OF_CALL = { fast: 0.2, slow: 0.4 };
 /** The median is estimated by moving it this much towards each sample, within these bounds. */
 const MEDIAN = { step: 1.05, msMin: 1, msMax: 1_000 };
 
-/** The utilization of the main thread at which the delay begins. It is whole when the thread is never idle. */
-const BUSY_FROM = 0.7;
+/**
+ * The utilizations of the main thread at which the delay begins, and is whole. Where it shares its cores,
+ * CPU is short before the thread is always busy.
+ */
+const BUSY = { from: 0.5, to: 0.75 };
 
 /** The share of the delay that pays at this utilization (CD2). */
 export function commitDelayShareAt(utilization: number): number {
-  return Math.max(0, (utilization - BUSY_FROM) / (1 - BUSY_FROM));
+  return Math.min(1, Math.max(0, (utilization - BUSY.from) / (BUSY.to - BUSY.from)));
 }
 
 export class CommitDelay {

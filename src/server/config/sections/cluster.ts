@@ -147,7 +147,7 @@ export const CLUSTER_SECTIONS = {
       20,
       0,
       100,
-      'While the leader is more than 70 % busy and many calls to slow services are in flight, it waits up to this long between two log entries, which saves CPU and fsyncs. It never waits longer than two fifths of a typical call. 0 turns this off.',
+      'While the leader is more than 50 % busy and many calls to slow services are in flight, it waits up to this long between two log entries, which saves CPU and fsyncs. It never waits longer than two fifths of a typical call. 0 turns this off.',
     ),
     warmFollowers: flag(true, 'Has no effect. It is accepted so that older files stay valid.'),
     pendingReadsMax: count(

@@ -32,6 +32,6 @@ describe('the commit delay (CD1)', () => {
 });
 
 it('CD2: only a busy leader waits, and a saturated leader waits in full', () => {
-  expect([0, 0.5, 0.7, 1].map(commitDelayShareAt)).toEqual([0, 0, 0, 1]);
-  expect(commitDelayShareAt(0.85)).toBeCloseTo(0.5);
+  expect([0, 0.5, 0.75, 1].map(commitDelayShareAt)).toEqual([0, 0, 1, 1]);
+  expect(commitDelayShareAt(0.625)).toBeCloseTo(0.5);
 });
