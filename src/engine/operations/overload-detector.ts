@@ -12,8 +12,8 @@ export interface Queued {
 }
 
 const WINDOW_MS = 200;
-/** A backlog begins at this delay. Admissions come in waves, so only a gap of this length ends it. */
-const BACKLOG = { delayMs: 100, gapMs: 1_000 };
+/** A queue with more delay is a backlog. */
+const BACKLOG_DELAY_MS = 100;
 /** Fractions of the time limit. A shorter delay would not measure the rate. */
 const OVERLOAD = { duration: 3 / 8, delay: 1 / 8, drainTime: 3 / 4 };
 /**
@@ -34,7 +34,7 @@ const BURST = { idleMs: 250, durationMs: 500 };
 export class OverloadDetector {
   isShedding = false;
   admittedCount = 0;
-  #backlog = { sinceMs: 0, seenAtMs: Number.NEGATIVE_INFINITY, peakLength: 0 };
+  #backlog = { ageMs: 0, peakLength: 0, isPresent: false, observedAtMs: 0 };
   #shedAtMs = Number.NEGATIVE_INFINITY;
   #sheddingSinceMs = 0;
   #relapseUntilMs = Number.NEGATIVE_INFINITY;
@@ -67,8 +67,7 @@ export class OverloadDetector {
   /** `waitMsMax` is how long a request may queue. */
   observe(nowMs: number, oldest: Queued | undefined, length: number, waitMsMax: number): void {
     const delayMs = nowMs - (oldest?.sinceMs ?? nowMs);
-    if (oldest !== undefined && this.#isOverloaded(nowMs, oldest, length, waitMsMax))
-      this.shedFrom(nowMs);
+    if (this.#isOverloaded(nowMs, oldest, length, waitMsMax)) this.shedFrom(nowMs);
     else if (nowMs - this.#shedAtMs >= CALM_MS) this.isShedding = false;
     if (delayMs > 0) this.#queuedAtMs = nowMs;
     else if (nowMs - this.#queuedAtMs >= BURST.idleMs) this.#idleAtMs = nowMs;
@@ -83,20 +82,35 @@ export class OverloadDetector {
     this.#windowStartMs = nowMs;
   }
 
-  #isOverloaded(nowMs: number, oldest: Queued, length: number, waitMsMax: number): boolean {
-    const delayMs = nowMs - oldest.sinceMs;
-    if (delayMs <= BACKLOG.delayMs) return false;
-    const isNew = nowMs - this.#backlog.seenAtMs > BACKLOG.gapMs;
-    const { sinceMs, peakLength } = isNew ? { sinceMs: nowMs, peakLength: 0 } : this.#backlog;
-    this.#backlog = { sinceMs, seenAtMs: nowMs, peakLength: Math.max(peakLength, length) };
-    const hasLasted =
-      nowMs - sinceMs >= OVERLOAD.duration * waitMsMax || nowMs < this.#relapseUntilMs;
-    if (nowMs < this.#absorbsUntilMs || !hasLasted || delayMs <= OVERLOAD.delay * waitMsMax)
-      return false;
+  /**
+   * Admissions come in waves, so a gap does not end a backlog. The gap counts against the backlog's age,
+   * or regular small bursts would add up to an old backlog. Returns whether the length is a new peak.
+   */
+  #followBacklog(nowMs: number, isPresent: boolean, length: number, ageMsMax: number): boolean {
+    const before = this.#backlog;
+    const changeMs = (isPresent && before.isPresent ? 1 : -1) * (nowMs - before.observedAtMs);
+    const ageMs = Math.min(ageMsMax, Math.max(0, before.ageMs + changeMs));
+    const peakLength = ageMs === 0 ? length : Math.max(before.peakLength, length);
+    this.#backlog = { ageMs, peakLength, isPresent, observedAtMs: nowMs };
+    return length > before.peakLength;
+  }
+
+  #isOverloaded(
+    nowMs: number,
+    oldest: Queued | undefined,
+    length: number,
+    waitMsMax: number,
+  ): boolean {
+    const delayMs = nowMs - (oldest?.sinceMs ?? nowMs);
+    const durationMs = OVERLOAD.duration * waitMsMax;
+    const isGrowing = this.#followBacklog(nowMs, delayMs > BACKLOG_DELAY_MS, length, durationMs);
+    const hasLasted = this.#backlog.ageMs >= durationMs || nowMs < this.#relapseUntilMs;
+    if (oldest === undefined || delayMs <= OVERLOAD.delay * waitMsMax) return false;
+    if (!hasLasted || nowMs < this.#absorbsUntilMs) return false;
     // A queue that refuses requests cannot grow, and on a fast node it is full before it needs too long.
     if (this.#hasShed) return true;
     const drainMs = (length * delayMs) / (this.admittedCount - oldest.admittedBefore);
-    return length > peakLength && drainMs > OVERLOAD.drainTime * waitMsMax;
+    return isGrowing && drainMs > OVERLOAD.drainTime * waitMsMax;
   }
 
   shedFrom(nowMs: number): void {

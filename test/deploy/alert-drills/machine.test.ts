@@ -7,7 +7,7 @@ import { it } from 'vitest';
 import { pidOf } from '../../support/processes.ts';
 import { prelude, Site } from './site.ts';
 
-const FILES_MAX = 400;
+const FILES_MAX = 800;
 const HEAP_MIB = 256;
 
 const FEW_FILES = prelude(`

@@ -38,15 +38,22 @@ it.each([
 });
 
 it.each([
-  [500, true],
-  [1_000, false],
-])('AQ1: a backlog goes on after a gap of %i ms: %s', (gapMs, isShedding) => {
+  [200, true],
+  [800, false],
+])('AQ1: a backlog of 1.2 s is old 1.2 s after a gap of %i ms: %s', (gapMs, isShedding) => {
   const { backlog, idle } = observed();
-  backlog(10);
+  backlog(14);
   idle(gapMs);
-  expect(backlog(5, { length: 4_000 })).toBe(false);
-  idle(0);
-  expect(backlog(6, { length: 5_000 })).toBe(isShedding);
+  expect(backlog(12, { length: 4_000 })).toBe(isShedding);
+});
+
+it('AQ1: regular small bursts do not make the backlog of a large burst old', () => {
+  const { backlog, idle } = observed();
+  for (let count = 0; count < 10; count += 1) {
+    backlog(3, { length: 200 });
+    idle(600);
+  }
+  expect(backlog(14)).toBe(false);
 });
 
 it.each([
