@@ -99,7 +99,7 @@ func Handler[In, Out any](fn func(ctx context.Context, in In) (Out, error), opti
 			return nil
 		})
 		hasReturned = true
-		InjectReceipt(ctx, w.Header())
+		injectReceiptFor(ctx, w.Header(), err)
 		if err == nil {
 			core.WriteJSON(w, http.StatusOK, []byte(escapeWords.Replace(string(result))))
 			return

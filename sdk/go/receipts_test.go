@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"assent.example/assent"
 	"assent.example/assent/assenttest"
+	"assent.example/assent/internal/core"
 )
 
 // once gives the first response without a receipt, as an error handler would, and then a success with one.
@@ -73,4 +75,14 @@ func TestRequireReceipt(t *testing.T) {
 		equal(t, statusOf(t, node, "checked"), assent.StatusPrepared)
 		s.got(t)
 	})
+}
+
+func TestOnlyASuccessReportsAMessage(t *testing.T) {
+	for receipt, err := range map[string]error{"00": nil, "none": assent.ErrFailure} {
+		ctx := assent.WithBranch(t.Context(), &assent.Branch{GID: "g", TransType: "saga", BranchID: "01", Op: "action"})
+		core.ScopeFrom(ctx).NoteOtherCommit()
+		response := httptest.NewRecorder()
+		assent.RespondContext(ctx, response, err)
+		equal(t, response.Header().Get(core.ReceiptHeader), receipt)
+	}
 }

@@ -30,7 +30,7 @@ func Respond(w http.ResponseWriter, err error) {
 // RespondContext is [Respond] with the barrier's receipt, which [TxOptions].RequireReceipt demands, and without which
 // the cluster does not trust a pivot's refusal after a lost response. Ctx is the result of [WithBranch].
 func RespondContext(ctx context.Context, w http.ResponseWriter, err error) {
-	InjectReceipt(ctx, w.Header())
+	injectReceiptFor(ctx, w.Header(), err)
 	Respond(w, err)
 }
 
@@ -38,8 +38,18 @@ func RespondContext(ctx context.Context, w http.ResponseWriter, err error) {
 // last barrier call. It adds nothing if the context has no branch.
 func InjectReceipt(ctx context.Context, header http.Header) {
 	if scope := core.ScopeFrom(ctx); scope != nil {
-		header.Set(core.ReceiptHeader, scope.Receipt())
+		header.Set(core.ReceiptHeader, scope.OwnReceipt())
 	}
+}
+
+// injectReceiptFor reports a message's barrier call only with a success. With a refusal, the cluster would take that
+// call for a stored refusal.
+func injectReceiptFor(ctx context.Context, header http.Header, err error) {
+	if scope := core.ScopeFrom(ctx); scope != nil && err == nil {
+		header.Set(core.ReceiptHeader, scope.Receipt())
+		return
+	}
+	InjectReceipt(ctx, header)
 }
 
 func respondError(w http.ResponseWriter, status int, message string) {
