@@ -97,7 +97,10 @@ function stepLine(row: Row, undo: Row | undefined, detail: Detail, child?: Child
   const own = ownState(row, detail, child);
   // A child that has failed has rolled itself back.
   const undoing = row.op === 'child' && row.status === 'failed' ? undefined : undo;
-  const undone = undoing && undoState(undoing, detail, child);
+  const ended = undoing && undoState(undoing, detail, child);
+  // A barrier has skipped the compensation.
+  const isSkipped = ended === 'compensated' && row.op === 'action' && row.stepState === 'done';
+  const undone = isSkipped ? 'notCompensated' : ended;
   const second = undoing && undoBar(undoing, detail, child);
   const bars = [ownBar(row, own, detail), ...(second === undefined ? [] : [second])];
   return { row, undo, state: combined(row, own, undone), bars };

@@ -187,6 +187,8 @@ describe('the lines of the console', () => {
     const record = { status: 'succeed', lineage: { runOf: 'g' } } as const;
     expect(statesOf(step(wanted), record)).toEqual(['pay handedOn']);
     expect(statesOf(step({ ...wanted, ...DONE }), aborting)).toEqual(['pay compensated']);
+    const skipped = { ...wanted, ...DONE, details: { hasSkippedWork: true } } as const;
+    expect(statesOf(step(skipped), aborting)).toEqual(['pay notCompensated']);
   });
 
   it('tell a child that was undone from one that has ended, or of which a part stands', () => {
