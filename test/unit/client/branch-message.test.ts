@@ -179,7 +179,9 @@ it.each([
       const message = cluster.client.msg({ gid: 'receipt' }).add({ action: 'http://mail/receipt' });
       const debit = () => message.doAndSubmit(CHECK, async (local) => barrier.call(local, () => 1));
       await flow.step('debit', debit, {
-        compensate: async (branch) => void (has && barrier.call(branch, () => 1)),
+        async compensate(branch) {
+          if (has) barrier.call(branch, () => 1);
+        },
       });
       throw new FailureError('no stock');
     },
