@@ -17,8 +17,8 @@ const BACKLOG_DELAY_MS = 100;
 /** Fractions of the time limit. A shorter delay would not measure the rate. */
 const OVERLOAD = { duration: 3 / 8, delay: 1 / 8, drainTime: 3 / 4 };
 /**
- * Refused clients retry after their backoff. So for a while after a long overload, a backlog need not last
- * to be another overload. A short overload does not count, or regular bursts would be refused for ever.
+ * Refused clients retry after their backoff. So for a while after a long overload, any backlog that
+ * still grows is another overload. A short overload does not count, or regular bursts would be refused for ever.
  */
 const RELAPSE = { overloadMs: 5_000, withinMs: 10_000 };
 /** A queue that sheds is as long as it can serve in `delayMs`. */
@@ -104,9 +104,10 @@ export class OverloadDetector {
     const delayMs = nowMs - (oldest?.sinceMs ?? nowMs);
     const durationMs = OVERLOAD.duration * waitMsMax;
     const isGrowing = this.#followBacklog(nowMs, delayMs > BACKLOG_DELAY_MS, length, durationMs);
-    const hasLasted = this.#backlog.ageMs >= durationMs || nowMs < this.#relapseUntilMs;
     if (oldest === undefined || delayMs <= OVERLOAD.delay * waitMsMax) return false;
-    if (!hasLasted || nowMs < this.#absorbsUntilMs) return false;
+    if (nowMs < this.#absorbsUntilMs) return false;
+    if (nowMs < this.#relapseUntilMs) return isGrowing || this.#hasShed;
+    if (this.#backlog.ageMs < durationMs) return false;
     // A queue that refuses requests cannot grow, and on a fast node it is full before it needs too long.
     if (this.#hasShed) return true;
     const drainMs = (length * delayMs) / (this.admittedCount - oldest.admittedBefore);

@@ -64,7 +64,9 @@ it.each([
   const { backlog, idle } = observed();
   expect(backlog(10 * seconds)).toBe(true);
   idle(1_000 * pause);
-  expect(backlog(6)).toBe(isShed);
+  expect(backlog(5, { length: 500, served: 100 })).toBe(false);
+  idle(100);
+  expect(backlog(6, { length: 600, served: 100 })).toBe(isShed);
 });
 
 it('a short overload counts from its own beginning, also on a node that has run for long', () => {
