@@ -146,6 +146,10 @@ export function participantsConfig(config: Config, certificates: Certificates): 
     queueTotalMax: participants.queueTotalMax,
     responseBytesMax: participants.answerBytesMax,
     keepAliveMs: participants.keepAliveMs,
+    // An operator's own value may stand for a firewall's idle timeout, so it is never exceeded.
+    ...(participants.keepAliveMs !== DEFAULT_PARTICIPANTS_CONFIG.keepAliveMs && {
+      keepAliveMsPerTlsConnection: 0,
+    }),
     trustAnyPage: config.compat.trustAnyPage,
     circuitFailuresMax: participants.circuitFailuresMax,
     circuitDelayMsMin: participants.circuitDelayMsMin,

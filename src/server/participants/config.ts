@@ -27,6 +27,11 @@ export interface ParticipantsConfig {
   /** The idle timeout, unless the service announces a shorter one. 0: no connection reuse. */
   readonly keepAliveMs: number;
   /**
+   * A pool of TLS connections keeps them for about as long as their handshakes would take, if that
+   * is longer than `keepAliveMs`. Otherwise a short pause would cost thousands of handshakes.
+   */
+  readonly keepAliveMsPerTlsConnection: number;
+  /**
    * How long the first connections for a path are left idle, to detect a service that responds
    * twice to one request (http/reuse-policy.ts). 0: never.
    */
@@ -70,6 +75,7 @@ export const DEFAULT_PARTICIPANTS_CONFIG: ParticipantsConfig = {
   connectTimeoutMs: 3000,
   sendDelayMsMax: 150,
   keepAliveMs: 4000,
+  keepAliveMsPerTlsConnection: 10,
   watchMs: 2000,
   trustAnyPage: false,
   circuitFailuresMax: 5,

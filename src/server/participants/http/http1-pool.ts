@@ -27,6 +27,8 @@ import type { ThreadConnections } from './thread-connections.ts';
  * request races with that.
  */
 const BEFORE_CLOSE_MS = 2000;
+/** Below the 60 s after which common load balancers close an idle connection. */
+const EXTENDED_KEEP_ALIVE_MS_MAX = 50_000;
 /**
  * Throttles the scans for expired connections: they are at least `idle count / SCANNED_PER_MS` ms
  * apart. Expiry is also checked on reuse.
@@ -48,6 +50,7 @@ interface PoolDeps extends Pick<ConnectionDeps, 'clock' | 'scheduler' | 'lookup'
 export class Http1Pool implements HttpConnections, IdleConnectionHolder {
   readonly #clock: Clock;
   readonly #keepAliveMs: number;
+  readonly #keepAliveMsPerConnection: number;
   readonly #reuse: ReusePolicy;
   readonly #budget: ConnectionBudget | undefined;
   /**
@@ -81,6 +84,7 @@ export class Http1Pool implements HttpConnections, IdleConnectionHolder {
     this.#budget = deps.budget;
     this.#clock = deps.clock;
     this.#keepAliveMs = config.keepAliveMs;
+    this.#keepAliveMsPerConnection = isSecure ? config.keepAliveMsPerTlsConnection : 0;
     const forwarder = isSecure ? undefined : deps.proxy;
     this.#heads = new RequestHeads(host, forwarder);
     this.#connectionDeps = {
@@ -204,8 +208,10 @@ export class Http1Pool implements HttpConnections, IdleConnectionHolder {
 
   #closedByService({ idleSinceMs }: Http1Connection): void {
     const nowMs = this.#clock.monotonicMs();
-    if (nowMs - idleSinceMs > this.#keepAliveMs) return;
-    this.#reuse.closedWhenIdleFor(nowMs - idleSinceMs, nowMs);
+    const idleMs = nowMs - idleSinceMs;
+    // A close after `keepAliveMs` only limits the extension of that time.
+    const floorMs = idleMs > this.#keepAliveMs ? this.#keepAliveMs : 0;
+    this.#reuse.limitIdleTime(Math.max(floorMs, idleMs / 2), nowMs);
     this.#pruneLater();
   }
 
@@ -228,8 +234,9 @@ export class Http1Pool implements HttpConnections, IdleConnectionHolder {
   }
 
   #keep(connection: Http1Connection, nowMs: number): void {
+    const reopenMs = this.#all.size * this.#keepAliveMsPerConnection;
     const idleMs = Math.min(
-      this.#keepAliveMs,
+      Math.max(this.#keepAliveMs, Math.min(reopenMs, EXTENDED_KEEP_ALIVE_MS_MAX)),
       connection.keepAliveMs - BEFORE_CLOSE_MS,
       this.#reuse.idleMsMax(nowMs),
     );

@@ -52,10 +52,10 @@ export class ReusePolicy {
     return nowMs < this.#shortenedUntilMs ? this.#idleMsMax : Infinity;
   }
 
-  closedWhenIdleFor(idleMs: number, nowMs: number): void {
-    const halfMs = Math.max(IDLE_MS_MIN, idleMs / 2);
-    if (halfMs >= this.idleMsMax(nowMs)) return;
-    this.#idleMsMax = halfMs;
+  limitIdleTime(wantedMs: number, nowMs: number): void {
+    const idleMs = Math.max(IDLE_MS_MIN, wantedMs);
+    if (idleMs >= this.idleMsMax(nowMs)) return;
+    this.#idleMsMax = idleMs;
     this.#shortenedUntilMs = nowMs + RESTRICTION_MS;
   }
 
