@@ -50,8 +50,11 @@ const CONGESTED = { delayMs: 800, turnMs: 40 };
  * node would admit a wave, and then almost nothing until the wave has passed.
  */
 const PER_TURN = { min: 4, first: 16, max: 64, maxWhileShedding: 32, decrease: 0.8 };
-/** Refusing a whole backlog in one turn would delay heartbeats, and look like a retry storm. */
-const TRIMMED_PER_TURN_MAX = 128;
+/**
+ * Refusing a whole backlog in one turn would delay heartbeats. But until a client is refused, it
+ * opens a new connection for its next request.
+ */
+const TRIMMED_PER_TURN_MAX = 1_024;
 /** A retry storm: so many consecutive turns are this long and shed this much, at so low a limit. */
 const STORM = { turns: 12, turnMs: 3 * TURN_MS_TARGET, shedCount: 500, perTurn: 8 };
 /** How many time limits the backlog of a retry storm or of a new leader gets to drain. */

@@ -17,10 +17,10 @@ const BACKLOG_DELAY_MS = 100;
 /** Fractions of the time limit. A shorter delay would not measure the rate. */
 const OVERLOAD = { duration: 3 / 8, delay: 1 / 8, drainTime: 3 / 4 };
 /**
- * Refused clients retry after their backoff. So for a while after a long overload, any backlog that
- * still grows is another overload. A short overload does not count, or regular bursts would be refused for ever.
+ * Refused clients retry after their backoff. So for a while after an overload, any backlog that
+ * still grows is another overload. That time follows the overload's duration, or regular bursts would be refused for ever.
  */
-const RELAPSE = { overloadMs: 5_000, withinMs: 10_000 };
+const RELAPSE = { factor: 3, withinMsMax: 10_000 };
 /** A queue that sheds is as long as it can serve in `delayMs`. */
 const SHEDDING = { delayMs: 60, lengthMin: 64 };
 /** The overload has ended after this long without a refusal. */
@@ -72,14 +72,19 @@ export class OverloadDetector {
     if (delayMs > 0) this.#queuedAtMs = nowMs;
     else if (nowMs - this.#queuedAtMs >= BURST.idleMs) this.#idleAtMs = nowMs;
     if (this.#hasShed && nowMs - this.#idleAtMs >= BURST.durationMs) this.#shedAtMs = nowMs;
-    if (this.isShedding && this.#shedAtMs - this.#sheddingSinceMs > RELAPSE.overloadMs)
-      this.#relapseUntilMs = this.#shedAtMs + RELAPSE.withinMs;
+    if (this.isShedding) this.#expectRelapse();
     this.#hasShed = false;
     const elapsedMs = nowMs - this.#windowStartMs;
     if (elapsedMs < WINDOW_MS) return;
     this.#admittedPerMs = (this.admittedCount - this.#admittedBeforeWindow) / elapsedMs;
     this.#admittedBeforeWindow = this.admittedCount;
     this.#windowStartMs = nowMs;
+  }
+
+  #expectRelapse(): void {
+    const overloadMs = this.#shedAtMs - this.#sheddingSinceMs;
+    const withinMs = Math.min(RELAPSE.withinMsMax, RELAPSE.factor * overloadMs);
+    this.#relapseUntilMs = Math.max(this.#relapseUntilMs, this.#shedAtMs + withinMs);
   }
 
   /**
@@ -90,7 +95,9 @@ export class OverloadDetector {
     const before = this.#backlog;
     const changeMs = (isPresent && before.isPresent ? 1 : -1) * (nowMs - before.observedAtMs);
     const ageMs = Math.min(ageMsMax, Math.max(0, before.ageMs + changeMs));
-    const peakLength = ageMs === 0 ? length : Math.max(before.peakLength, length);
+    // The peak of a backlog that was shed would hide the growth of the next backlog.
+    const isNew = ageMs === 0 || this.isShedding;
+    const peakLength = isNew ? length : Math.max(before.peakLength, length);
     this.#backlog = { ageMs, peakLength, isPresent, observedAtMs: nowMs };
     return length > before.peakLength;
   }

@@ -131,13 +131,13 @@ describe('an overload', () => {
     expect(ended.filter(({ waitedMs }) => waitedMs > 150)).toEqual([]);
   });
 
-  it('has its backlog refused over many turns (AQ4)', () => {
-    const { arrive, turn, offer, queue } = node();
+  it('has its backlog refused over a few turns (AQ4)', () => {
+    const { arrive, turn, queue } = node();
     for (let count = 0; count < LENGTH_MAX; count += 1) arrive();
     queue.leaderIsShedding();
     turn();
-    expect(queue.status().shedCount).toBeLessThan(LENGTH_MAX / 20);
-    offer(1, {});
+    expect(queue.status().shedCount).toBeLessThan(LENGTH_MAX / 5);
+    for (let count = 0; count < 10; count += 1) turn();
     expect(queue.status().queued).toBe(0);
   });
 

@@ -22,7 +22,7 @@ function observed() {
     nowMs += ms;
     detector.observe(nowMs, undefined, 0, 4_000);
   }
-  return { backlog, idle };
+  return { backlog, idle, detector };
 }
 
 it.each([
@@ -59,7 +59,8 @@ it('AQ1: regular small bursts do not make the backlog of a large burst old', () 
 it.each([
   [8, 6, true],
   [8, 11, false],
-  [4, 6, false],
+  [4, 5, true],
+  [4, 7, false],
 ])('after an overload of %i s and a pause of %i s, sheds at once: %s', (seconds, pause, isShed) => {
   const { backlog, idle } = observed();
   expect(backlog(10 * seconds)).toBe(true);
@@ -72,9 +73,56 @@ it.each([
 it('a short overload counts from its own beginning, also on a node that has run for long', () => {
   const { backlog, idle } = observed();
   idle(60_000);
-  expect(backlog(40)).toBe(true);
+  expect(backlog(30)).toBe(true);
   idle(6_000);
   expect(backlog(6)).toBe(false);
+});
+
+it.each([
+  ['grows', {}, true],
+  ['shrinks', { growth: -1 }, false],
+  ['is full', { growth: 0, refuses: true }, true],
+])('soon after an overload, whether a backlog of 0.5 s that %s is shed', (_, how, isShedding) => {
+  const { backlog, idle } = observed();
+  backlog(80);
+  idle(3_000);
+  expect(backlog(7, how)).toBe(isShedding);
+});
+
+it('a new leader absorbs its backlog also soon after an overload', () => {
+  const { backlog, idle, detector } = observed();
+  backlog(80);
+  idle(3_000);
+  detector.absorbUntil(20_000);
+  expect(backlog(20)).toBe(false);
+});
+
+it('a short relapse does not shorten the time in which a relapse is expected', () => {
+  const { backlog, idle } = observed();
+  backlog(80);
+  idle(3_000);
+  expect(backlog(6)).toBe(true);
+  idle(3_000);
+  expect(backlog(6)).toBe(true);
+});
+
+it('regular bursts are absorbed again after an overload', () => {
+  const { backlog, idle } = observed();
+  backlog(80);
+  const shed = Array.from({ length: 6 }, () => {
+    idle(3_000);
+    return backlog(12);
+  });
+  expect([shed[0], ...shed.slice(-2)]).toEqual([true, false, false]);
+});
+
+it('AQ1: the peak of a backlog that was shed does not hide the next backlog', () => {
+  const { backlog, idle } = observed();
+  backlog(80, { length: 5_000 });
+  idle(100);
+  // The queue is long enough to keep the backlog old, and too short to be shed.
+  for (let count = 0; count < 6; count += 1) backlog(4, { length: 100, growth: 0 });
+  expect(backlog(6, { length: 500 })).toBe(true);
 });
 
 it('AQ1: a backlog that rises, but stays below its peak, is not shed', () => {
