@@ -146,7 +146,7 @@ export function participantsConfig(config: Config, certificates: Certificates): 
     queueTotalMax: participants.queueTotalMax,
     responseBytesMax: participants.answerBytesMax,
     keepAliveMs: participants.keepAliveMs,
-    // An operator's own value may stand for a firewall's idle timeout, so it is never exceeded.
+    // Any value but the default may stand for a firewall's idle timeout, so it is a strict limit.
     ...(participants.keepAliveMs !== DEFAULT_PARTICIPANTS_CONFIG.keepAliveMs && {
       keepAliveMsPerTlsConnection: 0,
     }),

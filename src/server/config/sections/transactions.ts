@@ -107,7 +107,7 @@ export const TRANSACTION_SECTIONS = {
       4_000,
       0,
       600_000,
-      'Keep-alive timeout of an idle HTTP connection to a service. 0 disables connection reuse. With the default value, a pool of more than 400 HTTPS connections keeps them for 10 ms per connection, and for at most 50 s.',
+      'Keep-alive timeout of an idle HTTP connection to a service. 0 disables connection reuse. With the default value, more than 400 HTTPS connections to one address are kept for 10 ms per connection, and for at most 50 s.',
     ),
     circuitFailuresMax: count(
       5,

@@ -16,7 +16,7 @@ import type { FairScheduler, PacedTask } from '../fair-scheduler.ts';
 import { isConnectionHeader, virtualHostIn } from './call-headers.ts';
 import type { HttpBody } from './form.ts';
 import { type LastHead, ResponseReader } from './http1-response.ts';
-import { type ThreadConnections, ThreadStream } from './thread-connections.ts';
+import { LocalDelayError, type ThreadConnections, ThreadStream } from './thread-connections.ts';
 
 /** Aborts the current request. Valid from `onRequestStart` until the request ends. */
 export interface RequestController {
@@ -293,7 +293,8 @@ export class Http1Connection implements RequestController {
   }
 
   #lost(error: Error): void {
-    if (!this.#isBusy || !this.#hasResponse) this.#deps.closedByService(this);
+    const isByService = !(error instanceof LocalDelayError);
+    if (isByService && (!this.#isBusy || !this.#hasResponse)) this.#deps.closedByService(this);
     this.#fail(error);
   }
 

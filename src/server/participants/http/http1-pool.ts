@@ -229,8 +229,12 @@ export class Http1Pool implements HttpConnections, IdleConnectionHolder {
     this.#needsPruning = false;
     this.#idle = this.#idle.filter((one) => !one.isClosed);
     const idleMsMax = this.#reuse.idleMsMax(nowMs);
-    for (const one of this.#idle)
-      one.idleUntilMs = Math.min(one.idleUntilMs, one.idleSinceMs + idleMsMax);
+    const outliving = this.#idle.filter((one) => one.idleUntilMs > one.idleSinceMs + idleMsMax);
+    if (outliving.length === 0) return;
+    for (const one of outliving) one.idleUntilMs = one.idleSinceMs + idleMsMax;
+    this.#cancelIdleTimer?.();
+    this.#cancelIdleTimer = undefined;
+    if (!this.#isClosed) this.#scheduleIdleExpiry(nowMs);
   }
 
   #keep(connection: Http1Connection, nowMs: number): void {

@@ -94,7 +94,7 @@ export class ThreadConnections {
       const attempted = `attempted address: ${hostname}:${port}, timeout: ${connectTimeoutMs}ms`;
       stream.destroy(
         this.isDelayedLocally(target)
-          ? unsent('its handshake waited for those of other services')
+          ? new LocalDelayError('its handshake waited for those of other services')
           : new errors.ConnectTimeoutError(`Connect Timeout Error (${attempted})`),
       );
     };
@@ -160,6 +160,13 @@ function addressesOf(
 
 function unsent(why: string): Error {
   return new Error(`${NOT_SENT}: ${why}`);
+}
+
+/** This node delayed the request for too long, which says nothing about the service. */
+export class LocalDelayError extends Error {
+  constructor(why: string) {
+    super(`${NOT_SENT}: ${why}`);
+  }
 }
 
 /** Reports the result of connecting exactly once. */
@@ -399,7 +406,7 @@ export class ThreadStream extends ThreadDuplex {
     const { message, code } = error;
     // With HTTP/2, other requests may be in progress.
     if (code === 'LOCAL_DELAY' && !(this.#isMultiplexed && this.#requestsWritten > 0))
-      return unsent(message);
+      return new LocalDelayError(message);
     return this.#attempt.isOver ? this.#endError(message, requestsSent) : errorOf(error);
   }
 

@@ -3,6 +3,8 @@
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { ReusePolicy } from '../../../../src/server/participants/http/reuse-policy.ts';
+import { DEFAULT_PARTICIPANTS_CONFIG } from '../../../../src/server/participants/index.ts';
 import { realClock } from '../../../support/scheduler-clock.ts';
 import { branchCall, callOnce } from '../../../support/scheduler-http.ts';
 import { rawService, response, secureCallers } from '../../../support/secure-callers.ts';
@@ -19,7 +21,9 @@ async function poolOf(size: number, scheme: 'http' | 'https', headers = '') {
     used.push(socket);
     socket.write(response(200, '', headers));
   });
-  const { http } = await secureCallers({ watchMs: 0, keepAliveMsPerTlsConnection: 10 * size });
+  const keepAliveMsPerTlsConnection =
+    size * DEFAULT_PARTICIPANTS_CONFIG.keepAliveMsPerTlsConnection;
+  const { http } = await secureCallers({ watchMs: 0, keepAliveMsPerTlsConnection });
   const advance = (ms: number) => {
     offsetMs += ms;
   };
@@ -31,7 +35,7 @@ async function poolOf(size: number, scheme: 'http' | 'https', headers = '') {
     return connections.length === before;
   }
   await isReusedAfter(0);
-  return { isReusedAfter, advance, used };
+  return { isReusedAfter, advance, used, http, origin, connections };
 }
 
 it.each([
@@ -44,6 +48,14 @@ it.each([
 ] as const)('%i %s connections are reused after %i ms: %s', async (size, scheme, ms, isReused) => {
   const { isReusedAfter } = await poolOf(size, scheme);
   expect(await isReusedAfter(ms)).toBe(isReused);
+});
+
+it('the time grows with the number of open connections', async () => {
+  const { isReusedAfter, http, origin, connections } = await poolOf(300, 'https');
+  await Promise.all(Array.from({ length: 4 }, () => callOnce(http, branchCall(origin))));
+  await new Promise<void>((resolve) => realClock.defer(resolve));
+  expect(connections).toHaveLength(4);
+  expect(await isReusedAfter(6_000)).toBe(true);
 });
 
 it('a timeout that the service announces limits a large pool too', async () => {
@@ -64,3 +76,24 @@ it.each([
     expect([await isReusedAfter(earlyMs), await isReusedAfter(lateMs)]).toEqual([true, false]);
   },
 );
+
+it('closes the other idle connections early too, when the service has closed one', async () => {
+  const { http, origin, used } = await poolOf(10_000, 'https');
+  await Promise.all([callOnce(http, branchCall(origin)), callOnce(http, branchCall(origin))]);
+  await new Promise<void>((resolve) => realClock.defer(resolve));
+  const [first, second] = new Set(used);
+  first!.end();
+  await expect.poll(() => second!.closed).toBe(true);
+});
+
+it('a request that this node has delayed does not shorten the idle time', async () => {
+  const limitIdleTime = vi.spyOn(ReusePolicy.prototype, 'limitIdleTime');
+  onTestFinished(() => limitIdleTime.mockRestore());
+  const { origin, connections } = await rawService('https', (socket) =>
+    socket.write(response(200)),
+  );
+  const { http } = await secureCallers({ sendDelayMsMax: -1 });
+  expect((await callOnce(http, branchCall(origin))).kind).not.toBe('success');
+  expect(connections).not.toEqual([]);
+  expect(limitIdleTime).not.toHaveBeenCalled();
+});
