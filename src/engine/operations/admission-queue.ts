@@ -194,8 +194,10 @@ export class AdmissionQueue {
   /** Cuts each queue to its share (AQ4). */
   #trim(nowMs: number): void {
     const lengthMax = Math.ceil(this.#detector.lengthMax / this.#queues.size);
+    let budget = TRIMMED_PER_TURN_MAX;
     for (const queue of this.#queues.values()) {
-      const excess = queue.splice(0, Math.min(TRIMMED_PER_TURN_MAX, queue.length - lengthMax));
+      const excess = queue.splice(0, Math.min(budget, queue.length - lengthMax));
+      budget -= excess.length;
       this.#queued -= excess.length;
       for (const waiter of excess) this.#shed(waiter, nowMs - waiter.sinceMs);
     }

@@ -18,7 +18,8 @@ const BACKLOG_DELAY_MS = 100;
 const OVERLOAD = { duration: 3 / 8, delay: 1 / 8, drainTime: 3 / 4 };
 /**
  * Refused clients retry after their backoff. So for a while after an overload, any backlog that
- * still grows is another overload. That time follows the overload's duration, or regular bursts would be refused for ever.
+ * still grows is another overload. That time follows the overload's duration, and a relapse counts
+ * only once that time is over. Otherwise regular bursts would be refused for ever.
  */
 const RELAPSE = { factor: 3, withinMsMax: 10_000 };
 /** A queue that sheds is as long as it can serve in `delayMs`. */
@@ -36,7 +37,7 @@ export class OverloadDetector {
   admittedCount = 0;
   #backlog = { ageMs: 0, peakLength: 0, isPresent: false, observedAtMs: 0 };
   #shedAtMs = Number.NEGATIVE_INFINITY;
-  #sheddingSinceMs = 0;
+  #overloadSinceMs = 0;
   #relapseUntilMs = Number.NEGATIVE_INFINITY;
   #absorbsUntilMs = Number.NEGATIVE_INFINITY;
   #queuedAtMs = 0;
@@ -82,7 +83,7 @@ export class OverloadDetector {
   }
 
   #expectRelapse(): void {
-    const overloadMs = this.#shedAtMs - this.#sheddingSinceMs;
+    const overloadMs = this.#shedAtMs - this.#overloadSinceMs;
     const withinMs = Math.min(RELAPSE.withinMsMax, RELAPSE.factor * overloadMs);
     this.#relapseUntilMs = Math.max(this.#relapseUntilMs, this.#shedAtMs + withinMs);
   }
@@ -122,7 +123,7 @@ export class OverloadDetector {
   }
 
   shedFrom(nowMs: number): void {
-    if (!this.isShedding) this.#sheddingSinceMs = nowMs;
+    if (!this.isShedding) this.#overloadSinceMs = Math.max(nowMs, this.#relapseUntilMs);
     this.isShedding = true;
     this.#shedAtMs = nowMs;
   }

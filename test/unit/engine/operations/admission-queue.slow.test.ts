@@ -131,13 +131,32 @@ describe('an overload', () => {
     expect(ended.filter(({ waitedMs }) => waitedMs > 150)).toEqual([]);
   });
 
-  it('has its backlog refused over a few turns (AQ4)', () => {
+  it.each([
+    [1.5, 5, 13],
+    [1.5, 5, 10],
+    [1.3, 6, 12],
+    [2, 2.8, 7],
+  ])(
+    'is not prolonged by bursts of %f times the capacity for %f s in %i s',
+    (times, on, period) => {
+      const { offer } = node(false, 0, () => 500);
+      offer(10, { flood: 1_000 });
+      offer(3, {});
+      const shedCounts = Array.from({ length: 10 }, () => {
+        const ended = [...offer(on, { shop: times * 500 }), ...offer(period - on, {})];
+        return ended.filter(({ isShed }) => isShed).length;
+      });
+      expect(shedCounts.slice(-5)).toEqual([0, 0, 0, 0, 0]);
+    },
+  );
+
+  it.each([1, 6])('has the backlog of %i clients refused over a few turns (AQ4)', (clients) => {
     const { arrive, turn, queue } = node();
-    for (let count = 0; count < LENGTH_MAX; count += 1) arrive();
+    for (let count = 0; count < LENGTH_MAX; count += 1) arrive(String(count % clients));
     queue.leaderIsShedding();
     turn();
     expect(queue.status().shedCount).toBeLessThan(LENGTH_MAX / 5);
-    for (let count = 0; count < 10; count += 1) turn();
+    for (let count = 0; count < 12; count += 1) turn();
     expect(queue.status().queued).toBe(0);
   });
 

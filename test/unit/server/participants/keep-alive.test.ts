@@ -42,7 +42,7 @@ it.each([
   [400, 'https', 5_000, false],
   [3_000, 'https', 20_000, true],
   [3_000, 'https', 31_000, false],
-  [10_000, 'https', 40_000, true],
+  [10_000, 'https', 48_000, true],
   [10_000, 'https', 51_000, false],
   [3_000, 'http', 5_000, false],
 ] as const)('%i %s connections are reused after %i ms: %s', async (size, scheme, ms, isReused) => {
@@ -96,4 +96,23 @@ it('a request that this node has delayed does not shorten the idle time', async 
   expect((await callOnce(http, branchCall(origin))).kind).not.toBe('success');
   expect(connections).not.toEqual([]);
   expect(limitIdleTime).not.toHaveBeenCalled();
+});
+
+it('leaves no idle timer behind when the idle time is shortened', async () => {
+  const after = realClock.after.bind(realClock);
+  const pending = new Set<object>();
+  const spy = vi.spyOn(realClock, 'after').mockImplementation((ms, run) => {
+    const [timer, cancel] = [{}, after(ms, run)];
+    if (ms > 45_000 && ms <= 50_000) pending.add(timer);
+    return () => (pending.delete(timer), cancel());
+  });
+  onTestFinished(() => spy.mockRestore());
+  const { http, origin, used } = await poolOf(10_000, 'https');
+  await Promise.all([callOnce(http, branchCall(origin)), callOnce(http, branchCall(origin))]);
+  await new Promise<void>((resolve) => realClock.defer(resolve));
+  expect(pending.size).toBe(1);
+  const [first, second] = new Set(used);
+  first!.end();
+  await expect.poll(() => second!.closed).toBe(true);
+  expect(pending.size).toBe(0);
 });
