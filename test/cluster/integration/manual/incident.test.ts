@@ -88,7 +88,7 @@ function essenceOf(output: string): string {
 
 function terminalOf(cluster: LocalCluster, bankUrl: string) {
   let page = readFileSync(PAGE, 'utf8');
-  const [recordedUrl] = /http:\/\/127\.0\.0\.1:\d+/.exec(page)!;
+  const [recordedUrl] = /(?<=assent target pause )http:\/\/127\.0\.0\.1:\d+/.exec(page)!;
   page = page.replaceAll(recordedUrl, bankUrl);
   const blocks = [...page.matchAll(BLOCK)];
   const outputs: string[] = [];
