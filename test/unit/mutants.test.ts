@@ -1,10 +1,11 @@
 // The mutants that the simulator must find are patches of the program's text (test/simulation/mutants).
 // Whoever changes that text learns here that a mutant no longer fits, and not only from the simulator.
 
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { mutantSources, seedLiterals, withKnownSeed } from '../simulation/known-seeds.ts';
+import { GUARD_MUTANTS } from '../simulation/mutants/guards.ts';
 import { ALL_PATCHES, MUTANTS } from '../simulation/mutants/index.ts';
 import { applyEdit } from '../simulation/mutate.ts';
 
@@ -13,6 +14,11 @@ test.each(ALL_PATCHES)('$name fits the program as it is now', ({ edits }) => {
     const text = readFileSync(join(import.meta.dirname, '../../src', edit.file), 'utf8');
     expect(applyEdit(text, edit)).toContain(edit.by);
   }
+});
+
+test('the test files that must find a mutant exist', () => {
+  const files = GUARD_MUTANTS.map(({ testFile }) => join(import.meta.dirname, '..', testFile));
+  expect(files.filter((file) => !existsSync(file))).toEqual([]);
 });
 
 test.each(['passed.has(row)', 'bypassed.has(r'])('rejects %s, which splits a name', (replace) => {

@@ -151,13 +151,13 @@ export const FAMILY_GUARD_MUTANTS: readonly GuardMutant[] = [
   guard(
     'adoptStranger',
     'a child replaces the transaction that has its gid',
-    ['children', 'never adopts a transaction'],
+    ['children.long', 'never adopts a transaction'],
     [CHILDREN, ' || load(context, gid) !== undefined', ''],
   ),
   guard(
     'cancelReturnedChild',
     'a child is cancelled although its parent has its result',
-    ['children', 'cannot be cancelled or time out'],
+    ['children.long', 'cannot be cancelled or time out'],
     [
       PATTERN,
       'if (!isRunning(stored.state)) return { result: failure(returnedText(stored)) };',
@@ -167,13 +167,13 @@ export const FAMILY_GUARD_MUTANTS: readonly GuardMutant[] = [
   guard(
     'runningChildAwaitsTurn',
     'a child goes on paying while its parent is rolled back',
-    ['children', 'is cancelled at once'],
+    ['children.long', 'is cancelled at once'],
     [JOINS, '!hasReturned || isNextToUndo', 'isNextToUndo'],
   ),
   guard(
     'catchFanOut',
     'a function goes on with half of a fan-out',
-    ['children', 'even inside a catch'],
+    ['children.long', 'even inside a catch'],
     [
       'client/typed-workflows/replay/fan-out.ts',
       'const failure = failureIn(error);',
@@ -183,7 +183,7 @@ export const FAMILY_GUARD_MUTANTS: readonly GuardMutant[] = [
   guard(
     'earlierRunsResponseCounts',
     'the response to a call is recorded on a row of the next run',
-    ['continue-as-new', 'for that of another row'],
+    ['continue-as-new.slow', 'for that of another row'],
     [JOURNAL, 'generation !== transaction.state.lineage?.generation', 'false'],
     ['engine/scheduler/branch-call.ts', 'call.generation !== state.lineage?.generation', 'false'],
   ),
@@ -211,13 +211,13 @@ export const FAMILY_GUARD_MUTANTS: readonly GuardMutant[] = [
   guard(
     'lostWaitSwallowsSignal',
     'a wait that has lost a race takes the next signal',
-    ['continue-as-new', 'would swallow the next one'],
+    ['continue-as-new.slow', 'would swallow the next one'],
     [FLOW, 'if (host.isPending(', 'if (false && host.isPending('],
   ),
   guard(
     'onceOnlySignalTwice',
     'a signal that arrives once is delivered to two runs',
-    ['continue-as-new', 'is not taken again by the next run'],
+    ['continue-as-new.slow', 'is not taken again by the next run'],
     [SLOTS, 'if (identity !== undefined)', 'if (isRepeatable && identity)'],
   ),
   guard(
