@@ -146,10 +146,6 @@ export function participantsConfig(config: Config, certificates: Certificates): 
     queueTotalMax: participants.queueTotalMax,
     responseBytesMax: participants.answerBytesMax,
     keepAliveMs: participants.keepAliveMs,
-    // Any value but the default may stand for a firewall's idle timeout, so it is a strict limit.
-    ...(participants.keepAliveMs !== DEFAULT_PARTICIPANTS_CONFIG.keepAliveMs && {
-      keepAliveMsPerTlsConnection: 0,
-    }),
     trustAnyPage: config.compat.trustAnyPage,
     circuitFailuresMax: participants.circuitFailuresMax,
     circuitDelayMsMin: participants.circuitDelayMsMin,

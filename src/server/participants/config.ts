@@ -28,7 +28,7 @@ export interface ParticipantsConfig {
   readonly keepAliveMs: number;
   /**
    * A pool of TLS connections keeps them for about as long as their handshakes would take, if that
-   * is longer than `keepAliveMs`. Otherwise a short pause would cost thousands of handshakes.
+   * is longer than `keepAliveMs` and that has its default. Otherwise a short pause would cost thousands of handshakes.
    */
   readonly keepAliveMsPerTlsConnection: number;
   /**

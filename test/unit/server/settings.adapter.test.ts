@@ -236,10 +236,7 @@ const PROOFS: Proofs = {
       expect(() => testEgress({ [path]: 'dns.test:53' })).toThrow('must have IP addresses');
     },
   },
-  'participants.keepAliveMs': {
-    value: '3007',
-    reaches: { 'participants.keepAliveMs': 3_007, 'participants.keepAliveMsPerTlsConnection': 0 },
-  },
+  'participants.keepAliveMs': number(3_007, 'participants.keepAliveMs'),
   'participants.grpcIdleMs': number(300_001, 'participants.grpcIdleMs'),
   // Off, the files would be refused; with them it is seen to be on.
   'participants.grpcTls': { value: 'true', reaches: {} },

@@ -9,7 +9,7 @@
 import { errors } from 'undici';
 import type { HttpProxy } from '../../../base/addresses.ts';
 import type { Cancel, Clock } from '../../../base/ports.ts';
-import type { ParticipantsConfig } from '../config.ts';
+import { DEFAULT_PARTICIPANTS_CONFIG, type ParticipantsConfig } from '../config.ts';
 import type { ConnectionBudget, IdleConnectionHolder } from './connection-budget.ts';
 import { lengthOf } from './form.ts';
 import {
@@ -84,7 +84,9 @@ export class Http1Pool implements HttpConnections, IdleConnectionHolder {
     this.#budget = deps.budget;
     this.#clock = deps.clock;
     this.#keepAliveMs = config.keepAliveMs;
-    this.#keepAliveMsPerConnection = isSecure ? config.keepAliveMsPerTlsConnection : 0;
+    // Any value but the default may stand for a firewall's idle timeout, so it is a strict limit.
+    const mayExtend = isSecure && config.keepAliveMs === DEFAULT_PARTICIPANTS_CONFIG.keepAliveMs;
+    this.#keepAliveMsPerConnection = mayExtend ? config.keepAliveMsPerTlsConnection : 0;
     const forwarder = isSecure ? undefined : deps.proxy;
     this.#heads = new RequestHeads(host, forwarder);
     this.#connectionDeps = {

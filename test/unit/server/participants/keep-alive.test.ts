@@ -10,7 +10,7 @@ import { branchCall, callOnce } from '../../../support/scheduler-http.ts';
 import { rawService, response, secureCallers } from '../../../support/secure-callers.ts';
 
 /** A pool whose only connection counts as `size` connections, and whose clock the test advances. */
-async function poolOf(size: number, scheme: 'http' | 'https', headers = '') {
+async function poolOf(size: number, scheme: 'http' | 'https', headers = '', config = {}) {
   const monotonicMs = realClock.monotonicMs.bind(realClock);
   let offsetMs = 0;
   const clock = vi.spyOn(realClock, 'monotonicMs');
@@ -23,7 +23,7 @@ async function poolOf(size: number, scheme: 'http' | 'https', headers = '') {
   });
   const keepAliveMsPerTlsConnection =
     size * DEFAULT_PARTICIPANTS_CONFIG.keepAliveMsPerTlsConnection;
-  const { http } = await secureCallers({ watchMs: 0, keepAliveMsPerTlsConnection });
+  const { http } = await secureCallers({ watchMs: 0, keepAliveMsPerTlsConnection, ...config });
   const advance = (ms: number) => {
     offsetMs += ms;
   };
@@ -49,6 +49,14 @@ it.each([
   const { isReusedAfter } = await poolOf(size, scheme);
   expect(await isReusedAfter(ms)).toBe(isReused);
 });
+
+it.each([0, 3_999, 4_001])(
+  'keepAliveMs %i is a strict limit for a large pool',
+  async (keepAliveMs) => {
+    const { isReusedAfter } = await poolOf(3_000, 'https', '', { keepAliveMs });
+    expect(await isReusedAfter(keepAliveMs + 1)).toBe(false);
+  },
+);
 
 it('the time grows with the number of open connections', async () => {
   const { isReusedAfter, http, origin, connections } = await poolOf(300, 'https');
