@@ -111,8 +111,11 @@ it('leaves no idle timer behind when the idle time is shortened', async () => {
   const pending = new Set<object>();
   const spy = vi.spyOn(realClock, 'after').mockImplementation((ms, run) => {
     const [timer, cancel] = [{}, after(ms, run)];
-    if (ms > 45_000 && ms <= 50_000) pending.add(timer);
-    return () => (pending.delete(timer), cancel());
+    if (ms > 45_000 && ms < 55_000) pending.add(timer);
+    return () => {
+      pending.delete(timer);
+      cancel();
+    };
   });
   onTestFinished(() => spy.mockRestore());
   const { http, origin, used } = await poolOf(10_000, 'https');
