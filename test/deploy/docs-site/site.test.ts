@@ -89,7 +89,7 @@ describe('in a browser', () => {
   });
 
   it.each([
-    ['replace a node', '/docs/operations/members.html#replace-a-node'],
+    ['replace a node', '/docs/reference/members.html#replace-a-node'],
     ['kubernetes', '/deploy/helm/assent/#assent-on-kubernetes'],
     ['幂等', '/README.zh-CN.html#使用须知'],
   ])('the first result for "%s" is %s', async (query, link) => {
