@@ -18,10 +18,10 @@ const BACKLOG_DELAY_MS = 100;
 const OVERLOAD = { duration: 3 / 8, delay: 1 / 8, drainTime: 3 / 4 };
 /**
  * Refused clients retry after their backoff. So for a while after an overload, any backlog that
- * still grows is another overload. That time follows the overload's duration, and a relapse counts
- * only once that time is over. Otherwise regular bursts would be refused for ever.
+ * still grows is another overload. That time follows the overload's duration, and a relapse after
+ * an idle queue counts only once that time is over. Otherwise regular bursts would be refused for ever.
  */
-const RELAPSE = { factor: 3, withinMsMax: 10_000 };
+const RELAPSE = { factor: 3, withinMsMax: 15_000 };
 /** A queue that sheds is as long as it can serve in `delayMs`. */
 const SHEDDING = { delayMs: 60, lengthMin: 64 };
 /** The overload has ended after this long without a refusal. */
@@ -123,7 +123,9 @@ export class OverloadDetector {
   }
 
   shedFrom(nowMs: number): void {
-    if (!this.isShedding) this.#overloadSinceMs = Math.max(nowMs, this.#relapseUntilMs);
+    // A mild overload is shed in episodes, between which the queue is never idle.
+    const isNew = this.#idleAtMs > this.#shedAtMs || nowMs >= this.#relapseUntilMs;
+    if (!this.isShedding && isNew) this.#overloadSinceMs = Math.max(nowMs, this.#relapseUntilMs);
     this.isShedding = true;
     this.#shedAtMs = nowMs;
   }

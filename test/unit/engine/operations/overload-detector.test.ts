@@ -58,7 +58,8 @@ it('AQ1: regular small bursts do not make the backlog of a large burst old', () 
 
 it.each([
   [8, 6, true],
-  [8, 11, false],
+  [8, 13, true],
+  [8, 16, false],
   [4, 5, true],
   [4, 7, false],
 ])('after an overload of %i s and a pause of %i s, sheds at once: %s', (seconds, pause, isShed) => {
@@ -106,10 +107,22 @@ it('a short relapse does not shorten the time in which a relapse is expected', (
   expect(backlog(6)).toBe(true);
 });
 
+it('an overload that is shed in episodes counts as one, while the queue is never idle', () => {
+  const { backlog, idle } = observed();
+  backlog(80);
+  for (let episode = 0; episode < 4; episode += 1) {
+    for (let count = 0; count < 30; count += 1) backlog(1, { length: 10 });
+    expect(backlog(1, { length: 10 })).toBe(false);
+    expect(backlog(6)).toBe(true);
+  }
+  idle(6_000);
+  expect(backlog(6)).toBe(true);
+});
+
 it('regular bursts are absorbed again after an overload', () => {
   const { backlog, idle } = observed();
   backlog(80);
-  const shed = Array.from({ length: 6 }, () => {
+  const shed = Array.from({ length: 8 }, () => {
     idle(3_000);
     return backlog(12);
   });
