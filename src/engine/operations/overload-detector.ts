@@ -42,6 +42,7 @@ export class OverloadDetector {
   #absorbsUntilMs = Number.NEGATIVE_INFINITY;
   #queuedAtMs = 0;
   #idleAtMs = 0;
+  #calmAtMs = 0;
   #windowStartMs: number;
   #admittedBeforeWindow = 0;
   #hasShed = false;
@@ -72,6 +73,7 @@ export class OverloadDetector {
     else if (nowMs - this.#shedAtMs >= CALM_MS) this.isShedding = false;
     if (delayMs > 0) this.#queuedAtMs = nowMs;
     else if (nowMs - this.#queuedAtMs >= BURST.idleMs) this.#idleAtMs = nowMs;
+    if (nowMs - this.#queuedAtMs >= CALM_MS) this.#calmAtMs = nowMs;
     if (this.#hasShed && nowMs - this.#idleAtMs >= BURST.durationMs) this.#shedAtMs = nowMs;
     if (this.isShedding) this.#expectRelapse();
     this.#hasShed = false;
@@ -123,8 +125,8 @@ export class OverloadDetector {
   }
 
   shedFrom(nowMs: number): void {
-    // A mild overload is shed in episodes, between which the queue is never idle.
-    const isNew = this.#idleAtMs > this.#shedAtMs || nowMs >= this.#relapseUntilMs;
+    // A mild overload is shed in episodes, between which the queue is idle only briefly.
+    const isNew = this.#calmAtMs > this.#shedAtMs || nowMs >= this.#relapseUntilMs;
     if (!this.isShedding && isNew) this.#overloadSinceMs = Math.max(nowMs, this.#relapseUntilMs);
     this.isShedding = true;
     this.#shedAtMs = nowMs;

@@ -107,11 +107,12 @@ it('a short relapse does not shorten the time in which a relapse is expected', (
   expect(backlog(6)).toBe(true);
 });
 
-it('an overload that is shed in episodes counts as one, while the queue is never idle', () => {
+it('an overload that is shed in episodes counts as one, while the queue is idle only briefly', () => {
   const { backlog, idle } = observed();
   backlog(80);
   for (let episode = 0; episode < 4; episode += 1) {
     for (let count = 0; count < 30; count += 1) backlog(1, { length: 10 });
+    idle(500);
     expect(backlog(1, { length: 10 })).toBe(false);
     expect(backlog(6)).toBe(true);
   }
