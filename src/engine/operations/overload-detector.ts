@@ -17,11 +17,10 @@ const BACKLOG_DELAY_MS = 100;
 /** Fractions of the time limit. A shorter delay would not measure the rate. */
 const OVERLOAD = { duration: 3 / 8, delay: 1 / 8, drainTime: 3 / 4 };
 /**
- * Refused clients retry after their backoff. So for a while after an overload, any backlog that
- * still grows is another overload. That time follows the overload's duration, and a relapse after
- * an idle queue counts only once that time is over. Otherwise regular bursts would be refused for ever.
+ * Refused clients retry after their backoff. So for this long after an overload, any backlog that
+ * still grows is shed. Such a relapse never extends this time, or regular bursts would be refused for ever.
  */
-const RELAPSE = { factor: 3, withinMsMax: 15_000 };
+const RELAPSE_WITHIN_MS = 30_000;
 /** A queue that sheds is as long as it can serve in `delayMs`. */
 const SHEDDING = { delayMs: 60, lengthMin: 64 };
 /** The overload has ended after this long without a refusal. */
@@ -37,12 +36,12 @@ export class OverloadDetector {
   admittedCount = 0;
   #backlog = { ageMs: 0, peakLength: 0, isPresent: false, observedAtMs: 0 };
   #shedAtMs = Number.NEGATIVE_INFINITY;
-  #overloadSinceMs = 0;
+  /** Whether this node has found an overload, instead of a relapse or of the leader's refusal. */
+  #isConfirmed = false;
   #relapseUntilMs = Number.NEGATIVE_INFINITY;
   #absorbsUntilMs = Number.NEGATIVE_INFINITY;
   #queuedAtMs = 0;
   #idleAtMs = 0;
-  #calmAtMs = 0;
   #windowStartMs: number;
   #admittedBeforeWindow = 0;
   #hasShed = false;
@@ -69,25 +68,20 @@ export class OverloadDetector {
   /** `waitMsMax` is how long a request may queue. */
   observe(nowMs: number, oldest: Queued | undefined, length: number, waitMsMax: number): void {
     const delayMs = nowMs - (oldest?.sinceMs ?? nowMs);
-    if (this.#isOverloaded(nowMs, oldest, length, waitMsMax)) this.shedFrom(nowMs);
-    else if (nowMs - this.#shedAtMs >= CALM_MS) this.isShedding = false;
+    if (this.#isOverloaded(nowMs, oldest, length, waitMsMax)) {
+      this.#isConfirmed ||= nowMs >= this.#relapseUntilMs;
+      this.shedFrom(nowMs);
+    } else if (nowMs - this.#shedAtMs >= CALM_MS) this.#stopShedding();
     if (delayMs > 0) this.#queuedAtMs = nowMs;
     else if (nowMs - this.#queuedAtMs >= BURST.idleMs) this.#idleAtMs = nowMs;
-    if (nowMs - this.#queuedAtMs >= CALM_MS) this.#calmAtMs = nowMs;
     if (this.#hasShed && nowMs - this.#idleAtMs >= BURST.durationMs) this.#shedAtMs = nowMs;
-    if (this.isShedding) this.#expectRelapse();
+    if (this.#isConfirmed) this.#relapseUntilMs = this.#shedAtMs + RELAPSE_WITHIN_MS;
     this.#hasShed = false;
     const elapsedMs = nowMs - this.#windowStartMs;
     if (elapsedMs < WINDOW_MS) return;
     this.#admittedPerMs = (this.admittedCount - this.#admittedBeforeWindow) / elapsedMs;
     this.#admittedBeforeWindow = this.admittedCount;
     this.#windowStartMs = nowMs;
-  }
-
-  #expectRelapse(): void {
-    const overloadMs = this.#shedAtMs - this.#overloadSinceMs;
-    const withinMs = Math.min(RELAPSE.withinMsMax, RELAPSE.factor * overloadMs);
-    this.#relapseUntilMs = Math.max(this.#relapseUntilMs, this.#shedAtMs + withinMs);
   }
 
   /**
@@ -125,9 +119,6 @@ export class OverloadDetector {
   }
 
   shedFrom(nowMs: number): void {
-    // A mild overload is shed in episodes, between which the queue is idle only briefly.
-    const isNew = this.#calmAtMs > this.#shedAtMs || nowMs >= this.#relapseUntilMs;
-    if (!this.isShedding && isNew) this.#overloadSinceMs = Math.max(nowMs, this.#relapseUntilMs);
     this.isShedding = true;
     this.#shedAtMs = nowMs;
   }
@@ -135,6 +126,11 @@ export class OverloadDetector {
   /** Ends the shedding, and ignores the queue's length until then. */
   absorbUntil(untilMs: number): void {
     this.#absorbsUntilMs = untilMs;
+    this.#stopShedding();
+  }
+
+  #stopShedding(): void {
     this.isShedding = false;
+    this.#isConfirmed = false;
   }
 }

@@ -150,6 +150,25 @@ describe('an overload', () => {
     },
   );
 
+  it.each([0.3, 0.5, 0.7])(
+    'is not prolonged by bursts on a base load of %f that queues briefly every second',
+    (base) => {
+      const { offer, arrive, queue } = node(false, 0, () => 500);
+      const shedOfPeriod = () => {
+        const before = queue.status().shedCount;
+        offer(1.5, { shop: 1_000 });
+        for (let second = 0; second < 9; second += 1) {
+          for (let count = 0; count < 30; count += 1) arrive('shop');
+          offer(1, { shop: base * 500 - 30 });
+        }
+        return queue.status().shedCount - before;
+      };
+      expect(Array.from({ length: 3 }, shedOfPeriod)).toEqual([0, 0, 0]);
+      offer(10, { flood: 1_000 });
+      expect(Array.from({ length: 10 }, shedOfPeriod).slice(-5)).toEqual([0, 0, 0, 0, 0]);
+    },
+  );
+
   it.each([1, 6])('has the backlog of %i clients refused over a few turns (AQ4)', (clients) => {
     const { arrive, turn, queue } = node();
     for (let count = 0; count < LENGTH_MAX; count += 1) arrive(String(count % clients));

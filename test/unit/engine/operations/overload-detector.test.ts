@@ -58,10 +58,10 @@ it('AQ1: regular small bursts do not make the backlog of a large burst old', () 
 
 it.each([
   [8, 6, true],
-  [8, 13, true],
-  [8, 16, false],
-  [4, 5, true],
-  [4, 7, false],
+  [3, 28, true],
+  [3, 30, false],
+  [60, 28, true],
+  [60, 30, false],
 ])('after an overload of %i s and a pause of %i s, sheds at once: %s', (seconds, pause, isShed) => {
   const { backlog, idle } = observed();
   expect(backlog(10 * seconds)).toBe(true);
@@ -71,12 +71,12 @@ it.each([
   expect(backlog(6, { length: 600, served: 100 })).toBe(isShed);
 });
 
-it('a short overload counts from its own beginning, also on a node that has run for long', () => {
-  const { backlog, idle } = observed();
-  idle(60_000);
-  expect(backlog(30)).toBe(true);
-  idle(6_000);
-  expect(backlog(6)).toBe(false);
+it("the leader's refusals do not make a follower shed its next burst", () => {
+  const { backlog, idle, detector } = observed();
+  detector.shedFrom(0);
+  expect(backlog(1)).toBe(true);
+  idle(3_000);
+  expect(backlog(12)).toBe(false);
 });
 
 it.each([
@@ -98,36 +98,32 @@ it('a new leader absorbs its backlog also soon after an overload', () => {
   expect(backlog(20)).toBe(false);
 });
 
-it('a short relapse does not shorten the time in which a relapse is expected', () => {
+it('a relapse neither shortens nor extends the time in which a relapse is expected', () => {
   const { backlog, idle } = observed();
   backlog(80);
-  idle(3_000);
-  expect(backlog(6)).toBe(true);
-  idle(3_000);
-  expect(backlog(6)).toBe(true);
-});
-
-it('an overload that is shed in episodes counts as one, while the queue is idle only briefly', () => {
-  const { backlog, idle } = observed();
-  backlog(80);
-  for (let episode = 0; episode < 4; episode += 1) {
-    for (let count = 0; count < 30; count += 1) backlog(1, { length: 10 });
-    idle(500);
-    expect(backlog(1, { length: 10 })).toBe(false);
-    expect(backlog(6)).toBe(true);
-  }
-  idle(6_000);
-  expect(backlog(6)).toBe(true);
-});
-
-it('regular bursts are absorbed again after an overload', () => {
-  const { backlog, idle } = observed();
-  backlog(80);
-  const shed = Array.from({ length: 8 }, () => {
-    idle(3_000);
+  const shed = Array.from({ length: 6 }, () => {
+    idle(5_300);
     return backlog(12);
   });
-  expect([shed[0], ...shed.slice(-2)]).toEqual([true, false, false]);
+  expect(shed).toEqual([true, true, true, true, false, false]);
+});
+
+it('a backlog that is an overload after that time begins the time again', () => {
+  const { backlog, idle } = observed();
+  backlog(80);
+  idle(20_000);
+  backlog(120);
+  idle(20_000);
+  expect(backlog(6)).toBe(true);
+});
+
+it('the refusals after a retry storm or a failover do not extend that time', () => {
+  const { backlog, idle, detector } = observed();
+  backlog(80);
+  detector.absorbUntil(20_000);
+  backlog(50, { refuses: true });
+  idle(26_000);
+  expect(backlog(6)).toBe(false);
 });
 
 it('AQ1: the peak of a backlog that was shed does not hide the next backlog', () => {
