@@ -206,7 +206,7 @@ export const BUGS: readonly Bug[] = [
     what: "a result's schema is checked against today's clock in a replay",
     file: `${CLIENT}/typed-workflows/replay/settlement.ts`,
     from: 'safeValidate(schema, read, validAtMs)',
-    to: 'safeValidate(schema, read)',
+    to: 'safeValidate(schema, read, [])',
     caughtBy: 'values: an input and a result that have expired block neither a replay nor a refund',
     symptom: /the workflow is stuck: .*it has expired/,
   },
