@@ -71,6 +71,22 @@ it.each([
   expect(backlog(6, { length: 600, served: 100 })).toBe(isShed);
 });
 
+it.each([
+  [29, true],
+  [30, false],
+])(
+  'expects a relapse from the last refusal of a short queue, %i s later: %s',
+  (pause, isShedding) => {
+    const { backlog, idle } = observed();
+    backlog(30);
+    // Shedding keeps the delay low, so only the refusals show that the overload goes on.
+    for (let count = 0; count < 600; count += 1) backlog(1, { length: 64, refuses: true });
+    // A node with a base load observes its empty queue in every turn.
+    for (let count = 0; count < 10 * pause; count += 1) idle(100);
+    expect(backlog(6)).toBe(isShedding);
+  },
+);
+
 it("the leader's refusals do not make a follower shed its next burst", () => {
   const { backlog, idle, detector } = observed();
   detector.shedFrom(0);
