@@ -69,7 +69,8 @@ export class OverloadDetector {
   observe(nowMs: number, oldest: Queued | undefined, length: number, waitMsMax: number): void {
     const delayMs = nowMs - (oldest?.sinceMs ?? nowMs);
     if (this.#isOverloaded(nowMs, oldest, length, waitMsMax)) {
-      this.#isConfirmed ||= nowMs >= this.#relapseUntilMs;
+      // A queue that sheds is full by design, which is no evidence of a new overload.
+      this.#isConfirmed ||= !this.isShedding && nowMs >= this.#relapseUntilMs;
       this.shedFrom(nowMs);
     } else if (nowMs - this.#shedAtMs >= CALM_MS) this.#stopShedding();
     if (delayMs > 0) this.#queuedAtMs = nowMs;

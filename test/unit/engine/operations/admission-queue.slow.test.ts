@@ -169,6 +169,27 @@ describe('an overload', () => {
     },
   );
 
+  // On a slow node, even the short queue delays long enough to look like a backlog.
+  it.each([10, 10.25, 10.5, 11, 12, 15, 15.5, 16])(
+    'is not prolonged on a slow node by a long burst every %f s',
+    (seconds) => {
+      const { offer, queue, freeze, turn, clock } = node(true, 0, () => 100);
+      const shedOfPeriod = () => {
+        const [before, startMs] = [queue.status().shedCount, clock.monotonicMs()];
+        offer(5, { shop: 150 });
+        while (clock.monotonicMs() < startMs + 1_000 * seconds) {
+          if (queue.status().queued === 0) freeze(10);
+          turn();
+        }
+        return queue.status().shedCount - before;
+      };
+      expect(Array.from({ length: 3 }, shedOfPeriod)).toEqual([0, 0, 0]);
+      offer(10, { flood: 200 });
+      offer(seconds - 5, {});
+      expect(Array.from({ length: 10 }, shedOfPeriod).slice(-5)).toEqual([0, 0, 0, 0, 0]);
+    },
+  );
+
   it.each([1, 6])('has the backlog of %i clients refused over a few turns (AQ4)', (clients) => {
     const { arrive, turn, queue } = node();
     for (let count = 0; count < LENGTH_MAX; count += 1) arrive(String(count % clients));

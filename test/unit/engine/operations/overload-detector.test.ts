@@ -124,13 +124,16 @@ it('a relapse neither shortens nor extends the time in which a relapse is expect
   expect(shed).toEqual([true, true, true, true, false, false]);
 });
 
-it('a backlog that is an overload after that time begins the time again', () => {
+it.each([
+  ['an overload that begins after that time', 30_000, true],
+  ['a relapse that outlasts that time', 20_000, false],
+])('whether %s begins the time again', (_, pauseMs, isShedding) => {
   const { backlog, idle } = observed();
   backlog(80);
+  idle(pauseMs);
+  expect(backlog(120)).toBe(true);
   idle(20_000);
-  backlog(120);
-  idle(20_000);
-  expect(backlog(6)).toBe(true);
+  expect(backlog(6)).toBe(isShedding);
 });
 
 it('the refusals after a retry storm or a failover do not extend that time', () => {
