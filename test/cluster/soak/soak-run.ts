@@ -226,9 +226,10 @@ export class SoakRun {
     const { site, load, waiter } = this.#scene;
     const client = load.newClient(site.hosts);
     for (const gid of gids.slice(-10)) {
+      // A workflow's gid is remembered after the retention, as a record without branches.
       await waiter.until(
         `retention has deleted ${gid}`,
-        async () => (await client.query(gid)) === undefined,
+        async () => ((await client.query(gid))?.branches.length ?? 0) === 0,
       );
       this.#deletionsChecked += 1;
     }
