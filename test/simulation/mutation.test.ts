@@ -30,10 +30,10 @@ describe('mutants', () => {
 });
 
 describe('determinism', () => {
-  test.each(LEVELS)(
-    'the same seed gives the same trace, twice and in a bundled copy in a new process (%s)',
-    async (level) => {
-      const seed = 7;
+  // In the last run, steps throw. A stored stack trace would have other paths in the copy.
+  test.each([...LEVELS.map((level) => [7, level] as const), [3, 'payments'] as const])(
+    'seed %i gives the same trace, twice and in a bundled copy in a new process (%s)',
+    async (seed, level) => {
       const { hash } = await runLevel(level, requestOf(seed));
       expect((await runLevel(level, requestOf(seed))).hash).toBe(hash);
       const words = ['--level', level, '--seed', String(seed), '--hash'];

@@ -8,6 +8,7 @@ import {
   type StrictFlow,
   typed,
 } from '../../../src/client/index.ts';
+import { stacklessError } from '../../support/stackless-error.ts';
 import type { Answer } from '../bank.ts';
 import type { Application } from '../durable/program.ts';
 import type { Prng } from '../prng.ts';
@@ -69,7 +70,10 @@ export function paymentApplication(
 ): Application<Order[]> {
   const send: Send = async (request) => {
     if (participants.faulty && random.chance(0.2))
-      throw Object.assign(new Error('ECONNREFUSED'), { code: 'ECONNREFUSED', syscall: 'connect' });
+      throw Object.assign(stacklessError('ECONNREFUSED'), {
+        code: 'ECONNREFUSED',
+        syscall: 'connect',
+      });
     const answer = await participants.request(request, 2 * TIMEOUT_MS, () =>
       provider.serve(request),
     );
@@ -153,6 +157,6 @@ async function bySdk(
   const headers = idempotencyKey === undefined ? {} : { 'Idempotency-Key': idempotencyKey };
   const payload = Buffer.from(JSON.stringify(payment));
   const { kind, detail } = await send({ gid, branchId, op, url, headers, payload });
-  if (kind !== 'success') throw kind === 'failure' ? new FailureError() : new Error(detail);
+  if (kind !== 'success') throw kind === 'failure' ? new FailureError() : stacklessError(detail);
   return JSON.parse(detail) as { id: string };
 }
