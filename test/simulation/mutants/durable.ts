@@ -28,7 +28,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
     'state.branches[step]?.isCommitted === true ? [] : [row]',
     '[row]',
   ]),
-  mutant('commitInRollback', 5, 'a commit point is recorded after a cancellation', [
+  mutant('commitInRollback', 7, 'a commit point is recorded after a cancellation', [
     CHECKPOINT,
     IF_RUNNING,
     `return event.type === 'commit' || isRunning(draft.state) ? recordProgress`,
@@ -95,7 +95,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
     'Math.max(retryMs, leaseEndMs, ',
     'Math.max(retryMs, ',
   ]),
-  mutant('staleRunRecords', 4, 'a run that has lost its lease still records checkpoints', [
+  mutant('staleRunRecords', 8, 'a run that has lost its lease still records checkpoints', [
     CHECKPOINT,
     'leaseHolder(stored) !== run || seq <=',
     'seq <=',

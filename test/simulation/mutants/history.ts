@@ -72,7 +72,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'gidFilterAnswersForAllFiles',
     level: 'history',
     what: 'a gid in a file that the combined filter has not read is taken for a new one',
-    knownSeed: 1,
+    knownSeed: 9,
     edits: [
       {
         file: 'engine/history/gid-filter.ts',
@@ -85,7 +85,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'recordsHiddenDuringFlush',
     level: 'history',
     what: 'records cannot be read while they are being flushed',
-    knownSeed: 1,
+    knownSeed: 3,
     edits: [
       {
         file: 'engine/store/state-layers.ts',
@@ -207,7 +207,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'lostFileHasNoGids',
     level: 'history',
     what: 'a gid of a lost history file is taken for a new one',
-    knownSeed: 17,
+    knownSeed: 51,
     edits: [
       {
         file: 'engine/history/history.ts',

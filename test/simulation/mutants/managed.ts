@@ -7,7 +7,7 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
     name: 'removeSilentMember',
     level: 'managed',
     what: 'a declared member that is only unreachable is removed (plan.ts ML1)',
-    knownSeed: 1,
+    knownSeed: 12,
     edits: [
       {
         file: 'engine/members/plan.ts',

@@ -39,7 +39,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
   mutant(
     'believesEarlyLookup',
     'a lookup that finds nothing counts while the action is on its way',
-    20,
+    30,
     {
       file: 'engine/scheduler/keyed-calls.ts',
       replace: 'if (result.atMs >= settledMs) return result;',
@@ -49,7 +49,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
   mutant(
     'messageRepeatsExpiredKey',
     'a message is delivered again after the lifetime of its key',
-    3,
+    2,
     {
       file: 'engine/scheduler/keyed-calls.ts',
       replace: 'if (hasExpired || (',
@@ -92,7 +92,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
       by: '[row]',
     },
   ),
-  mutant('trustsRunsLastAttempt', 'a refused connection counts for the earlier attempts too', 25, {
+  mutant('trustsRunsLastAttempt', 'a refused connection counts for the earlier attempts too', 30, {
     file: 'engine/execution/typed-workflows/step-results.ts',
     replace: "keyStateOf(key).kind === 'issued'",
     by: 'event.isUnsent && key !== undefined',
