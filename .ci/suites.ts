@@ -345,7 +345,7 @@ export const SUITES: readonly Suite[] = [
     name: 'hostile',
     lane: 'cluster',
     seconds: 400,
-    command: 'node --import tsx test/cluster/hostile-requests/run.ts --minutes 5',
+    command: 'node --import tsx test/cluster/hostile-requests/run.ts',
     isForRelease: true,
     coveredBy: 'smoke-abuse',
     needs: ['build'],

@@ -137,7 +137,7 @@ async function main(): Promise<number> {
   if (options.write !== undefined) writeFileSync(options.write, `${table}\n`);
   if (leftOut.length > 0) console.log(`left out for lack of time: ${leftOut.join(', ')}`);
   const failed = rows.filter((row) => row.violations.length > 0).length + leftOut.length;
-  console.log(`${rows.length - failed} passed, ${failed} failed`);
+  console.log(`${rows.length + leftOut.length - failed} passed, ${failed} failed`);
   return failed;
 }
 
