@@ -110,11 +110,17 @@ describe.skipIf(!mountable)('a full disk', () => {
     const [alsoFull = 0, roomy = 0] = await cluster.followers();
     await cluster.push(leader, 20);
     const { term = 0 } = await cluster.view(leader);
-    for (const id of [alsoFull, leader]) fillDisk(cluster.data(id), 2 * 1024 * 1024);
+    const filler = fillDisk(cluster.data(alsoFull), 2 * 1024 * 1024);
+    fillDisk(cluster.data(leader), 2 * 1024 * 1024);
     await until('the node with room leads', 30_000, async () =>
       (await cluster.view(roomy)).role === 'leader' ? true : undefined,
     );
     expect((await cluster.view(roomy)).term).toBe(term + 1);
+    await until('new work is refused while a majority has no room', 30_000, async () => {
+      const { text } = await cluster.submit(roomy, { gid: cluster.freshGid('probe'), wait: true });
+      return text.includes('NO_SPACE') ? true : undefined;
+    });
+    rmSync(filler);
     await cluster.push(leader, 20);
     await expectSameEverywhere(cluster);
   });
