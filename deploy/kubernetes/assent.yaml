@@ -426,7 +426,7 @@ metadata:
   labels:
     app.kubernetes.io/name: assent
     app.kubernetes.io/instance: "assent"
-    app.kubernetes.io/version: "1.0.0-rc.4"
+    app.kubernetes.io/version: "1.0.0-rc.5"
 spec:
   replicas: 3
   serviceName: assent-peers
@@ -482,7 +482,7 @@ spec:
               app.kubernetes.io/name: assent
       containers:
         - name: assent
-          image: "assent:1.0.0-rc.4"
+          image: "assent:1.0.0-rc.5"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -593,7 +593,7 @@ spec:
       terminationGracePeriodSeconds: 1
       containers:
         - name: record
-          image: "assent:1.0.0-rc.4"
+          image: "assent:1.0.0-rc.5"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -1081,7 +1081,7 @@ spec:
       terminationGracePeriodSeconds: 1
       containers:
         - name: prepare
-          image: "assent:1.0.0-rc.4"
+          image: "assent:1.0.0-rc.5"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:

@@ -32,8 +32,9 @@ import type { Configuration, LogIndex, Member, NodeId } from './types.ts';
  *  16  release 0.28: schedules, the progress of workflows, signal-with-start, and erasure
  *  17  release 1.0: all-or-nothing cancellation, and the identity of a schedule's runs
  *  18  release 1.0.0-rc.4: all-or-nothing timeouts and aborts
+ *  19  release 1.0.0-rc.5: workflows that only go forward after a pivot
  */
-export const CLUSTER_VERSION_MAX = 18;
+export const CLUSTER_VERSION_MAX = 19;
 
 export function clusterVersionOf({ version = 1 }: Pick<Configuration, 'version'>): number {
   return version;
