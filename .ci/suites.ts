@@ -29,6 +29,15 @@ function withReleasePart(suite: Suite, seconds: number): readonly Suite[] {
   return [suite, { ...suite, ...part, tag: 'release', isForRelease: true }];
 }
 
+/** For each release, a suite that runs its host application and examples, unchanged, on today's SDK. */
+function onReleasedPrograms(suite: Suite): readonly Suite[] {
+  return ['rc.3', 'rc.4'].map((release) => ({
+    ...suite,
+    name: `${suite.name}-${release}`,
+    env: { ...LONG_TIMEOUTS, ASSENT_RELEASE: `1.0.0-${release}` },
+  }));
+}
+
 export const SUITES: readonly Suite[] = [
   ...REQUIRED.map((suite) => ({ ...suite, isRequired: true })),
   integration('protocol', 110, 'protocol/', { load: 'waiting' }),
@@ -63,17 +72,15 @@ export const SUITES: readonly Suite[] = [
       env: { ...LONG_TIMEOUTS, ASSENT_HOST_ROUNDS: '1' },
     },
   },
-  {
-    // The previous release's host application and README, unchanged, on today's SDK.
-    name: 'python-sdk-rc.3',
+  ...onReleasedPrograms({
+    name: 'python-sdk',
     lane: 'system',
     seconds: 60,
     command: `npm run --silent test:python-sdk -- -k 'test_host or test_readme'`,
     needs: ['build', 'debian', 'python-packages'],
-    env: { ...LONG_TIMEOUTS, ASSENT_RELEASE: '1.0.0-rc.3' },
     network: 'host',
     coveredBy: 'smoke-python-sdk',
-  },
+  }),
   {
     name: 'java-sdk',
     lane: 'system',
@@ -87,16 +94,15 @@ export const SUITES: readonly Suite[] = [
       needs: ['build', 'debian', 'java-libraries'],
     },
   },
-  {
-    name: 'java-sdk-rc.3',
+  ...onReleasedPrograms({
+    name: 'java-sdk',
     lane: 'system',
     seconds: 100,
     command: 'npm run --silent test:java-sdk',
     needs: ['build', 'debian'],
-    env: { ...LONG_TIMEOUTS, ASSENT_RELEASE: '1.0.0-rc.3' },
     network: 'host',
     coveredBy: 'smoke-java-sdk',
-  },
+  }),
   {
     name: 'go-sdk',
     lane: 'system',
@@ -107,26 +113,24 @@ export const SUITES: readonly Suite[] = [
     network: 'host',
     coveredBy: 'go-test',
   },
-  {
-    name: 'typescript-sdk-rc.3',
+  ...onReleasedPrograms({
+    name: 'typescript-sdk',
     lane: 'system',
     seconds: 200,
     command:
       'npx vitest run --project host --project integration test/sdk/host-application/host.test.ts test/cluster/integration/client/examples.test.ts',
     needs: ['build', 'debian', 'host-packages'],
-    env: { ...LONG_TIMEOUTS, ASSENT_RELEASE: '1.0.0-rc.3' },
     coveredBy: 'host',
-  },
-  {
-    name: 'go-sdk-rc.3',
+  }),
+  ...onReleasedPrograms({
+    name: 'go-sdk',
     lane: 'system',
     seconds: 240,
     command: 'npm run --silent test:go-sdk',
     needs: ['build', 'debian', 'database-servers', 'orm-packages', 'go-wallet'],
-    env: { ...LONG_TIMEOUTS, ASSENT_RELEASE: '1.0.0-rc.3' },
     network: 'host',
     coveredBy: 'go-test',
-  },
+  }),
   {
     // go-zero takes minutes to build.
     name: 'go-frameworks',
