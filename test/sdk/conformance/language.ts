@@ -262,6 +262,19 @@ export interface TccBranch {
   readonly confirm: string;
   readonly cancel: string;
   readonly payload: unknown;
+  /** The try is declared safe to retry. */
+  readonly barrier?: true;
+}
+
+/**
+ * The local transaction of a message or a start on commit. It inserts the effect `msg` for the id or
+ * gid, and then runs the code at `handlerUrl`. The code's query has that id or gid, `trans_type=msg`,
+ * `branch_id=00` and `op=msg`. The code's result is the payload of every step, or the input.
+ */
+interface OnCommit {
+  readonly checkBack: string;
+  /** Of the code. */
+  readonly argument: unknown;
 }
 
 interface Addressed {
@@ -341,6 +354,22 @@ export interface Commands {
     /** The message follows a local transaction, which is as that of the handler `call`. */
     checkBack?: string;
   };
+  /** A message with one step. Its value is `done`, or `repeated` if the id was sent before. */
+  readonly sendOnCommit: OnCommit & { id: string; action: string; labels?: Texts };
+  /** With `run` its handle waits for the end, and its value is a `SagaEnd`. */
+  readonly sagaOnCommit: OnCommit &
+    Concurrency & {
+      gid: string;
+      labels?: Texts;
+      steps: readonly { action: string; compensate: string }[];
+      run?: boolean;
+    };
+  /** As `start`. With `run`, its value is the result that its handle gives. */
+  readonly workflowOnCommit: OnCommit &
+    Addressed &
+    Concurrency & { labels?: Texts; callback?: string; run?: boolean };
+  /** Prunes the barrier's rows that are older than a day. */
+  readonly prune: { clusterId: string };
 }
 
 export interface Status {

@@ -16,7 +16,7 @@ async function bank(s: Stage, dialect?: Dialect) {
   return { app, database, send, effects: () => database.effects(s.gid) };
 }
 
-/** Each of `ops` gets a 200, and those in `done` take effect. */
+/** Those of `ops` in `done` take effect. Each gets a 200, unless it follows its compensation. */
 function sequence(
   type: string,
   ops: readonly string[],
@@ -25,8 +25,13 @@ function sequence(
 ): Case {
   return async (s) => {
     const { send, effects } = await bank(s, dialect);
-    for (const op of ops)
-      expect(await send('call', op, { trans_type: type })).toMatchObject({ status: 200 });
+    let isUndone = false;
+    for (const op of ops) {
+      const isUndoing = ['compensate', 'cancel', 'rollback'].includes(op);
+      const status = isUndone && !isUndoing && s.sdk.hasSafeRetries ? 409 : 200;
+      expect(await send('call', op, { trans_type: type })).toMatchObject({ status });
+      isUndone ||= isUndoing;
+    }
     expect(await effects()).toEqual(done);
   };
 }

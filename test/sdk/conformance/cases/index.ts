@@ -1,5 +1,6 @@
 import type { Case } from '../lib/stage.ts';
 import { BARRIERS } from './barriers.ts';
+import { CHAOS } from './chaos.ts';
 import { CHILDREN } from './children.ts';
 import { CONCURRENCY_KEYS } from './concurrency-keys.ts';
 import { CRASHES } from './crashes.ts';
@@ -9,6 +10,7 @@ import { FALLBACKS } from './fallbacks.ts';
 import { FAN_OUTS } from './fan-outs.ts';
 import { FUNCTION } from './function.ts';
 import { KEYS } from './keys.ts';
+import { ON_COMMIT, PRUNING } from './on-commit.ts';
 import { ORDERS } from './orders.ts';
 import { PATTERNS } from './patterns.ts';
 import { PIVOTS } from './pivots.ts';
@@ -16,6 +18,7 @@ import { PROGRESS } from './progress.ts';
 import { RECEIPTS, WORKFLOW_RECEIPTS } from './receipts.ts';
 import { REPLAY } from './replay.ts';
 import { RESPONSES } from './responses.ts';
+import { RETRIES } from './retries.ts';
 import { ROLLBACKS } from './rollbacks.ts';
 import { SCHEDULES } from './schedules.ts';
 import { SIGNAL_WITH_START } from './signal-with-start.ts';
@@ -28,7 +31,11 @@ import { WORKFLOWS } from './workflows.ts';
 const GROUPS = {
   crashes: CRASHES,
   failover: FAILOVER,
+  chaos: CHAOS,
   orders: ORDERS,
+  'on commit': ON_COMMIT,
+  pruning: PRUNING,
+  retries: RETRIES,
   'fan-outs': FAN_OUTS,
   function: FUNCTION,
   values: VALUES,
@@ -52,6 +59,9 @@ const GROUPS = {
   receipts: RECEIPTS,
   'receipts of workflows': WORKFLOW_RECEIPTS,
 };
+
+/** The titles of the cases that only the SDKs among `WITH_SAFE_RETRIES` take. */
+export const SAFE_RETRIES = /^(?:chaos:|on commit:|pruning:|retries:|orders: .*on commit)/;
 
 export const CASES: ReadonlyMap<string, Case> = new Map(
   Object.entries(GROUPS).flatMap(([group, cases]) =>

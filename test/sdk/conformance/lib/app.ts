@@ -16,6 +16,7 @@ export type Route =
   | 'undo'
   | 'fallback'
   | 'message'
+  | 'send-on-commit'
   | 'check-back';
 export type Settings = Omit<Deployment, 'callback' | 'workflows'>;
 
@@ -82,7 +83,8 @@ export class App {
       const response = await this.#send(worker, name, given);
       if (response.problem !== undefined) return response;
     }
-    const defaults = name === 'start' ? { callback: this.url('callback') } : {};
+    const isStart = name === 'start' || name === 'workflowOnCommit';
+    const defaults = isStart ? { callback: this.url('callback') } : {};
     return this.#send(service, name, { ...defaults, ...given });
   }
 

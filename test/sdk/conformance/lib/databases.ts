@@ -5,6 +5,7 @@ import pg from 'pg';
 import { barrierSchema } from '../../../../src/client/index.ts';
 import { startMariaDb } from '../../databases/mariadb.ts';
 import { startMeasuredPostgreSql } from '../../databases/measured-postgresql.ts';
+import { DEADLOCK_SCHEMA } from './database-faults.ts';
 
 export type Dialect = 'postgres' | 'mysql';
 type Rows = readonly { readonly op: string }[];
@@ -15,6 +16,8 @@ export interface Database {
   effects(gid: string): Promise<readonly string[]>;
   /** Deletes the barrier's rows. */
   prune(gid: string): Promise<unknown>;
+  /** Makes the barrier's rows of the gids that begin so two days old. Only for PostgreSQL. */
+  age(prefix: string): Promise<unknown>;
   /** How many transactions wait for a lock. Only for MariaDB. */
   lockWaits(): Promise<number>;
   /** Runs `work` on a large table, and returns the statements that have scanned it. Only for PostgreSQL. */
@@ -46,6 +49,7 @@ export async function startDatabase(dialect: Dialect): Promise<Database> {
   try {
     for (const statement of barrierSchema(dialect)) await query(statement);
     await query('CREATE TABLE effect (id SERIAL PRIMARY KEY, gid TEXT, op TEXT)');
+    if (!isMysql) for (const statement of DEADLOCK_SCHEMA) await query(statement);
   } catch (error) {
     await server.stop();
     throw error;
@@ -54,6 +58,11 @@ export async function startDatabase(dialect: Dialect): Promise<Database> {
     url: server.url,
     stop: () => server.stop(),
     prune: (gid) => query('DELETE FROM dtm_barrier.barrier WHERE gid = ?', gid),
+    age: (prefix) =>
+      query(
+        "UPDATE dtm_barrier.barrier SET create_time = now() - INTERVAL '2 days' WHERE starts_with(gid, ?)",
+        prefix,
+      ),
     scansOf: async (work) => {
       await query('SELECT fill_barrier()');
       await work();

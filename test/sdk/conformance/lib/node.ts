@@ -16,10 +16,11 @@ export interface TransactionRecord {
 
 export class DevNode {
   readonly origin: string;
-  readonly #child: ChildProcess;
+  readonly #args: readonly string[];
+  #child!: ChildProcess;
 
-  private constructor(child: ChildProcess, origin: string) {
-    this.#child = child;
+  private constructor(args: readonly string[], origin: string) {
+    this.#args = args;
     this.origin = origin;
   }
 
@@ -36,7 +37,20 @@ export class DevNode {
       '--transactions.requestTimeoutMs=30000',
       ...flags,
     ];
-    const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] });
+    const node = new DevNode(args, `http://127.0.0.1:${http}`);
+    await node.#spawn();
+    return node;
+  }
+
+  /** Kills the node, and starts it again with its data and its ports. */
+  async restart(): Promise<void> {
+    await this.stop();
+    await this.#spawn();
+  }
+
+  async #spawn(): Promise<void> {
+    const child = spawn(process.execPath, this.#args, { stdio: ['ignore', 'pipe', 'pipe'] });
+    this.#child = child;
     let output = '';
     await new Promise<void>((resolve, reject) => {
       const read = (chunk: Buffer): void => {
@@ -49,7 +63,6 @@ export class DevNode {
         reject(new Error(`the node did not start. Has "npm run build" run?\n${output}`)),
       );
     });
-    return new DevNode(child, `http://127.0.0.1:${http}`);
   }
 
   async query(gid: string): Promise<TransactionRecord | undefined> {

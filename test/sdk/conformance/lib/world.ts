@@ -13,6 +13,8 @@ import { type Command, Service } from './service.ts';
 
 export interface Sdk {
   readonly command: Command;
+  /** Whether it is among `WITH_SAFE_RETRIES`. */
+  readonly hasSafeRetries: boolean;
   /** For the cases that do not kill it. */
   readonly service: Service;
   /** For a thin SDK: the TypeScript service that runs the workflows of its apps. */
@@ -31,9 +33,10 @@ export class World {
   async sdk(entry: SdkEntry, edit?: Edit): Promise<Sdk> {
     const command = await entry.build(this.folder, edit);
     const service = await this.#startService(command);
-    if (!entry.isThin) return { command, service };
+    const sdk = { command, service, hasSafeRetries: entry.hasSafeRetries === true };
+    if (!entry.isThin) return sdk;
     this.#worker ??= buildTypeScript(this.folder).then((built) => this.#startService(built));
-    return { command, service, worker: await this.#worker };
+    return { ...sdk, worker: await this.#worker };
   }
 
   /** It signs its calls. */

@@ -1,7 +1,8 @@
 // The SDKs of this repository, by their names in CONFORMANCE_SDK.
 
 import { BUGS } from '../bugs.ts';
-import { CASES } from '../cases/index.ts';
+import { CASES, SAFE_RETRIES } from '../cases/index.ts';
+import { USES_RELEASED_FORMS } from '../cases/orders.ts';
 import { THIN_CASES } from '../cases/thin.ts';
 import { buildGo, buildTypeScript } from '../lib/sdks.ts';
 import type { Case } from '../lib/stage.ts';
@@ -18,10 +19,16 @@ export const SDKS: Readonly<Record<string, SdkEntry>> = {
   python: PYTHON_ENTRY,
 };
 
+/** The SDKs that take the cases of `SAFE_RETRIES`. */
+const WITH_SAFE_RETRIES: readonly string[] = [];
+
 /** Any other name is the shell command of a test service. */
 export function sdkNamed(name: string): SdkEntry {
+  const entry = SDKS[name];
+  const hasSafeRetries = WITH_SAFE_RETRIES.includes(name) || USES_RELEASED_FORMS;
   return (
-    SDKS[name] ?? {
+    (entry && { ...entry, hasSafeRetries }) ?? {
+      hasSafeRetries: true,
       isThin: process.env['CONFORMANCE_THIN'] === '1',
       // With `exec`, signals reach the service itself.
       build: () => Promise.resolve(['sh', '-c', `exec ${name}`]),
@@ -30,7 +37,9 @@ export function sdkNamed(name: string): SdkEntry {
   );
 }
 
-export function casesOf({ isThin, moreCases = [] }: SdkEntry): ReadonlyMap<string, Case> {
-  if (!isThin) return CASES;
-  return new Map([...THIN_CASES, ...moreCases.map((title) => [title, CASES.get(title)!] as const)]);
+export function casesOf(entry: SdkEntry): ReadonlyMap<string, Case> {
+  const { isThin, moreCases = [], hasSafeRetries = false } = entry;
+  const more = moreCases.map((title) => [title, CASES.get(title)!] as const);
+  const all = isThin ? [...THIN_CASES, ...more] : [...CASES];
+  return new Map(all.filter(([title]) => hasSafeRetries || !SAFE_RETRIES.test(title)));
 }

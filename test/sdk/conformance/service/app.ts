@@ -21,7 +21,7 @@ import { type Workflows, workflowNamed, workflowsOf } from './interpreter.ts';
 import { concurrencyOf, message, operateSchedule, saga, tcc } from './patterns.ts';
 
 type Handlers = {
-  readonly [Name in Exclude<keyof Commands, 'deploy' | 'close'>]: (
+  readonly [Name in Exclude<keyof Commands, 'deploy' | 'close' | 'prune' | `${string}OnCommit`>]: (
     given: Commands[Name],
   ) => Promise<unknown>;
 };
