@@ -37,6 +37,7 @@ const OPERATION_PERMISSIONS: Readonly<Record<DtmOperation['kind'], Permission>> 
   abort: 'txn:write',
   registerBranch: 'txn:write',
   prepareWorkflow: 'txn:write',
+  prepareStart: 'txn:write',
   startWorkflow: 'txn:write',
   changeWorkflow: 'txn:write',
   forceStop: 'txn:operate',
@@ -166,6 +167,7 @@ function auditProbeOf(context: OperationContext, request: DtmOperation): AuditPr
     }
     case 'prepare':
     case 'prepareWorkflow':
+    case 'prepareStart':
     case 'startWorkflow':
     case 'changeWorkflow':
     case 'registerBranch':

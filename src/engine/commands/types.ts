@@ -94,6 +94,13 @@ type BareRequest =
   | RegisterRequest
   | StartWorkflow
   | ChangeWorkflow
+  /** Prepares a message, given without steps, that starts `start`. Requires cluster version 19. */
+  | {
+      readonly kind: 'prepareStart';
+      readonly transaction: TransactionInput;
+      readonly start: TransactionInput;
+      readonly defaults: TransactionDefaults;
+    }
   /** Creates a workflow, or finds it in any status: the caller then reads its progress. */
   | {
       readonly kind: 'prepareWorkflow';

@@ -33,16 +33,20 @@ import {
   type Decision,
   draftOf,
   isFinal,
+  isStartRow,
+  preparedStartOf,
   REASON_BYTES_MAX,
   SKIPPED_WORK_VERSION,
   type Transaction,
   truncateText,
 } from '../transaction/index.ts';
 import { recordResult } from './branch-progress.ts';
+import type { BuildContext } from './creation.ts';
 import { expiresMs } from './index-keys.ts';
 import { withKeysInDoubt, withSendIntents, withUnsent } from './keys.ts';
 import { withLateResults } from './late-results.ts';
 import { isParked, PatternFault, unparked, withParked } from './parking.ts';
+import { attemptStart } from './prepared-starts.ts';
 import { withRetryLimit } from './retry-limit.ts';
 import { retentionTimeMs } from './time-jumps.ts';
 import type { TransactionTable } from './transaction-table.ts';
@@ -66,13 +70,30 @@ type ParkCommand = Extract<Command, { readonly kind: 'park' }>;
 
 /** Returns the fault of the pattern, if it had one (A5). */
 export function advance(
+  context: AdvanceContext & BuildContext,
+  command: AdvanceCommand,
+): PatternFault | undefined {
+  const stored = context.table.load(command.gid);
+  // The transaction was deleted meanwhile: there is nothing to record.
+  if (stored === undefined) return undefined;
+  const { definition } = stored;
+  const start =
+    preparedStartOf(definition) && command.results.find(({ row }) => isStartRow(definition, row));
+  if (start === undefined) return record(context, stored, command);
+  // The scheduler only says that the start is due. Its result is found here (prepared-starts.ts OC1).
+  const results = command.results.filter((result) => result !== start);
+  const fault = record(context, stored, { ...command, results, decision: undefined });
+  const message = fault === undefined ? context.table.load(command.gid) : undefined;
+  if (message !== undefined) attemptStart(context, message, start);
+  return fault;
+}
+
+function record(
   context: AdvanceContext,
+  stored: Transaction,
   command: AdvanceCommand,
 ): PatternFault | undefined {
   const { table, timeMs } = context;
-  const stored = table.load(command.gid);
-  // The transaction was deleted meanwhile: there is nothing to record.
-  if (stored === undefined) return undefined;
   const pattern = context.patterns[stored.definition.kind];
   if (pattern === undefined) throw new Error(`${stored.definition.type} has no pattern`);
   let after = stored;

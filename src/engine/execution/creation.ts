@@ -37,7 +37,7 @@ import {
 } from '../transaction/index.ts';
 import { refusalOfKey } from './concurrency-keys.ts';
 import { rememberedResult, withReusedGid } from './gid-reuse.ts';
-import { initialPrincipals, subscribedRows } from './principals.ts';
+import { type AuthorContext, initialPrincipals, subscribedRows } from './principals.ts';
 import type { Sessions } from './sessions.ts';
 import { authorsOfRows, publishProblem, subscribersFor, type TopicTable } from './topics.ts';
 import type { TransactionTable } from './transaction-table.ts';
@@ -67,6 +67,9 @@ export interface OperationContext {
   readonly findPlanned?: (state: ReadableState, gid: string) => Transaction | undefined;
   readonly sessions?: Pick<Sessions, 'close'> | undefined;
 }
+
+/** What the creation of a transaction needs, which a leader's own command has too. */
+export type BuildContext = Omit<OperationContext, 'index' | 'opId'> & AuthorContext;
 
 export interface AdminContext extends OperationContext {
   readonly actor: Actor;
@@ -170,7 +173,7 @@ function grpcProblemOfSteps(definition: TransactionDefinition): string | undefin
  * (architecture.md P8).
  */
 export function refusalIfOverloaded(
-  { fullTargets }: OperationContext,
+  { fullTargets }: BuildContext,
   { protocol, branches }: TransactionDefinition,
   firstRow = 0,
 ): OperationResult | undefined {
@@ -201,7 +204,7 @@ export function create(
 
 /** The new transaction, not yet saved, or why it is refused. */
 export function buildTransaction(
-  context: OperationContext,
+  context: BuildContext,
   kind: TransactionKind,
   input: TransactionInput,
   defaults: TransactionDefaults,

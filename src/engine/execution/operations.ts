@@ -23,7 +23,7 @@ import {
 import { abort, forceStop } from './abort.ts';
 import { applyOutcome, load, type OperationContext, refusalIfOverloaded } from './creation.ts';
 import { subscribingPrincipal, withAuthorRecorded } from './principals.ts';
-import { prepare, prepareWorkflow, submit } from './submit.ts';
+import { prepare, prepareStart, prepareWorkflow, submit } from './submit.ts';
 import { runTopicOperation } from './topics.ts';
 import { changeTypedWorkflow, startTypedWorkflow } from './typed-workflows/operations.ts';
 import { HELD_ERROR, isHeld } from './uncertain.ts';
@@ -34,6 +34,8 @@ export function runOperation(context: OperationContext, request: DtmOperation): 
   switch (request.kind) {
     case 'prepare':
       return prepare(context, request.transaction, request.defaults);
+    case 'prepareStart':
+      return prepareStart(context, request);
     case 'submit':
       return submit(context, request);
     case 'abort':
@@ -67,6 +69,8 @@ export function gidsOf(request: OperationRequest): readonly string[] {
     case 'prepareWorkflow':
     case 'startWorkflow':
       return [request.transaction.gid];
+    case 'prepareStart':
+      return [request.transaction.gid, request.start.gid];
     case 'changeWorkflow':
     case 'abort':
     case 'forceStop':

@@ -30,6 +30,8 @@ const ADMIN = ':admin';
 export interface AuthorContext {
   readonly actor?: Actor | undefined;
   readonly clusterVersion?: number | undefined;
+  /** For a prepared start, those of its message, which stand in for the actor. */
+  readonly principals?: readonly string[] | undefined;
 }
 
 /** Other kinds of identity get a prefix, so that none can take the name of a token. */
@@ -41,7 +43,9 @@ function principalOf(actor: Actor | undefined): string {
 export function initialPrincipals({
   actor,
   clusterVersion = 0,
-}: AuthorContext): string[] | undefined {
+  principals,
+}: AuthorContext): readonly string[] | undefined {
+  if (principals !== undefined) return principals;
   if (clusterVersion < PROVIDERS_VERSION) return undefined;
   const principal = principalOf(actor);
   return principal === ANONYMOUS ? undefined : [principal];

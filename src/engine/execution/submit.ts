@@ -18,6 +18,7 @@ import {
   isRollback,
   type OperationResult,
   type Protocol,
+  preparedStartOf,
   success,
   type Transaction,
   type TransactionDefaults,
@@ -40,6 +41,7 @@ import {
 } from './creation.ts';
 import { refusalIfRemembered } from './gid-reuse.ts';
 import { leftoverAtPrepare, leftoverAtSubmit } from './leftover-branches.ts';
+import { attemptStart, messageOfStart } from './prepared-starts.ts';
 import { principalsWithActor } from './principals.ts';
 import { differingSchedule, differingWork, mergeSubmit, refusalIfOtherKey } from './resubmit.ts';
 import { HELD_ERROR, isHeld } from './uncertain.ts';
@@ -61,6 +63,14 @@ export function prepare(
   const aborted = abortForLeftover(context, stored, leftoverAtPrepare(input, stored));
   if (aborted !== undefined) return cannotPrepare(aborted, undefined);
   return refusalIfRescheduled(input, stored) ?? success(stored);
+}
+
+export function prepareStart(
+  context: OperationContext,
+  request: RequestOf<'prepareStart'>,
+): OperationResult {
+  const message = messageOfStart(context, request);
+  return 'kind' in message ? message : prepare(context, message, request.defaults);
 }
 
 function cannotPrepare(stored: Transaction, differsIn: string | undefined): OperationResult {
@@ -105,7 +115,8 @@ export function submit(
     case 'prepared': {
       const aborted = abortForLeftover(context, stored, leftoverAtSubmit(input, stored));
       if (aborted !== undefined) return cannotSubmit(aborted, false);
-      return submitPrepared(context, stored, input, defaults, isRescue);
+      const submitOf = preparedStartOf(stored.definition) ? submitStart : submitPrepared;
+      return submitOf(context, stored, input, defaults, isRescue);
     }
     case 'submitted': {
       // A repeated submit keeps the stored rows, and never regenerates them (docs/internals/protocol.md
@@ -171,6 +182,22 @@ function refusalOfRepeat(
   return differsIn === undefined
     ? refusalIfRescheduled(input, stored)
     : cannotSubmit(stored, false, differsIn);
+}
+
+/** Starts in the same command, if it can. The submit's fields are compared, and override nothing. */
+function submitStart(
+  context: OperationContext,
+  stored: Transaction,
+  input: TransactionInput,
+  defaults: TransactionDefaults,
+  isRescue: boolean,
+): OperationResult {
+  const refused = refusalOfRepeat(input, stored);
+  if (refused !== undefined) return refused;
+  const bare = { ...input, customData: undefined, protocol: undefined, options: {} };
+  const result = submitPrepared(context, stored, bare, defaults, isRescue);
+  const submitted = result.kind === 'success' ? load(context, input.gid) : undefined;
+  return submitted === undefined ? result : success(attemptStart(context, submitted));
 }
 
 /** The submit's fields override those of the prepare (docs/internals/protocol.md §5.3). */

@@ -66,6 +66,7 @@ import { writeTombstone } from './gid-reuse.ts';
 import { expiresMs, historyIndexesOf, indexesOf } from './index-keys.ts';
 import { withKeysUpdated } from './keys.ts';
 import { unparkedOnStatusChange } from './parking.ts';
+import { withoutEndedStart } from './start-payload.ts';
 import type { RecordKeys, Records, TransactionCache } from './transaction-cache.ts';
 import { type IsLarge, type PartsCache, TransactionParts } from './transaction-parts.ts';
 import { withOtherPivotsRespected } from './typed-workflows/ancestors.ts';
@@ -242,6 +243,8 @@ export class TransactionTable {
    * unless the command does. If it throws, nothing is written.
    */
   save(before: Transaction | undefined, after: Transaction, by: SaveOptions = {}): Transaction {
+    const emptied = withoutEndedStart(after);
+    if (emptied !== undefined) return this.replace(before, emptied, by);
     const key = concurrencyKeyOf(after);
     if (key === undefined || by.takesKey === true) return this.#save(before, after, by);
     const [state, timeMs, aheadOfWallMs] = [this.#state, this.#timeMs, this.#aheadOfWallMs];

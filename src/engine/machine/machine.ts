@@ -211,7 +211,7 @@ export class Execution {
   }
 
   get #context() {
-    const { timeMs, aheadOfWallMs = 0, term, clusterVersion } = this.#position;
+    const { timeMs, aheadOfWallMs = 0, term, clusterVersion, fullTargets } = this.#position;
     const { patterns } = this.#deps;
     return {
       state: this.#state,
@@ -222,6 +222,7 @@ export class Execution {
       aheadOfWallMs,
       term,
       clusterVersion,
+      fullTargets,
     };
   }
 

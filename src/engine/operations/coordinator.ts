@@ -213,8 +213,9 @@ export class LocalCoordinator implements Coordinator {
       const isUpgraded = (): boolean => this.#deps.isAtLeast(gate.version);
       return this.#executeIfUpgraded(request, timeoutMs, isUpgraded, message);
     }
+    const mayRunSaga = request.kind === 'submit' || request.kind === 'prepareStart';
     const sent =
-      request.kind === 'submit' && this.#deps.commitsEachResult?.() === true
+      mayRunSaga && this.#deps.commitsEachResult?.() === true
         ? { ...request, defaults: { ...request.defaults, commitEachResult: true as const } }
         : request;
     return this.#operations.execute(sent, timeoutMs, this.#deps.isQuarantined);

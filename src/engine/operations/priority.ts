@@ -32,6 +32,7 @@ export function priorityOf(request: OperationRequest, gids: Gids): Priority {
         ? 'admission'
         : priorityOfGid(request.transaction.gid, gids);
     case 'prepare':
+    case 'prepareStart':
     case 'subscribe':
     case 'unsubscribe':
     case 'deleteTopic':

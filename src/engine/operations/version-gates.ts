@@ -12,6 +12,7 @@ import {
   FROZEN,
   isPivotEvent,
   LONG_WORKFLOWS_VERSION,
+  PREPARED_START_VERSION,
   PROGRESS_VERSION,
   PROVIDERS_VERSION,
   type ProviderCall,
@@ -30,6 +31,11 @@ interface VersionGate {
 }
 
 export const VERSION_GATES: readonly VersionGate[] = [
+  {
+    version: PREPARED_START_VERSION,
+    feature: 'it is a start on commit',
+    isUsedBy: ({ kind }) => kind === 'prepareStart',
+  },
   {
     version: REQUIRED_RECEIPTS_VERSION,
     feature: 'it requires receipts',

@@ -39,7 +39,9 @@ import {
   callTimeoutMs,
   concurrencyKeyOf,
   isFinal,
+  isStartRefused,
   nameOfTransaction,
+  preparedStartOf,
   stepOptionsOf,
   type Transaction,
   type TransactionKind,
@@ -138,7 +140,9 @@ function quoted(name: string | undefined): string {
 function endText(transaction: Transaction, nowMs: number): string {
   const { state } = transaction;
   const ago = `${spanText(nowMs - (state.finishTimeMs ?? state.rollbackTimeMs ?? state.updateTimeMs))} ago`;
-  if (state.status === 'succeed') return `succeeded ${ago}, and waits for nothing`;
+  const start = preparedStartOf(transaction.definition);
+  const started = start === undefined ? '' : ` by starting ${start.gid}`;
+  if (state.status === 'succeed') return `succeeded ${ago}${started}, and waits for nothing`;
   if (state.forced !== undefined)
     return `was force-stopped ${ago}, so nothing more is called or undone`;
   const why = rollbackText(state.rollbackReason);
@@ -168,6 +172,8 @@ function waitOf(transaction: Transaction, queryContext: QueryContext): Wait {
     };
   }
   const [blocker, ...others] = blockersOf(transaction, nowMs, isThrottled);
+  const ofStart = startWait(transaction, blocker);
+  if (ofStart !== undefined) return ofStart;
   if (blocker === undefined && isHeldBack(transaction))
     return withAlternatives(transaction, keyWait(transaction, queryContext));
   if (blocker === undefined)
@@ -181,6 +187,29 @@ function waitOf(transaction: Transaction, queryContext: QueryContext): Wait {
   const queued = hold === undefined ? queuedWait(transaction, queryContext) : undefined;
   if (queued !== undefined) return { ...queued, cause: wait.cause };
   return withAlternatives(transaction, wait);
+}
+
+/** For a submitted message that starts a transaction, unless an internal error has parked it. */
+function startWait(transaction: Transaction, blocker: Blocker | undefined): Wait | undefined {
+  const start = preparedStartOf(transaction.definition);
+  if (start === undefined || transaction.state.status !== 'submitted') return undefined;
+  const subject = `the start of the ${TYPE_NAMES[start.type]} ${start.gid}`;
+  if (isStartRefused(transaction) && awaitsOperator(transaction.state))
+    return {
+      cause: 'parked',
+      waitsFor: `${subject}, whose sender has committed, but whose gid was taken or is remembered`,
+      unblock:
+        'an operator has the application do that work under another gid, and runs "assent txn force-stop" on this message',
+    };
+  if (blocker?.errorKind === 'parked') return undefined;
+  if (blocker?.nextTryMs === undefined) return { cause: 'running', waitsFor: subject };
+  return {
+    cause: 'failing',
+    waitsFor: `${subject}, which has met an overload at attempt ${blocker.attemptCount}`,
+    untilMs: blocker.nextTryMs,
+    event: 'the next attempt is due',
+    unblock: 'fewer transactions wait for its targets and its concurrency key',
+  };
 }
 
 function keyWait(transaction: Transaction, { lock }: QueryContext): Wait {

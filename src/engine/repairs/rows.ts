@@ -44,6 +44,7 @@ import {
   hasKeyPlaceholder,
   type IdempotencyKey,
   isFinal,
+  isStartRow,
   placeholdersIn,
   samePayload,
   stepOptionsOf,
@@ -67,11 +68,16 @@ interface FoundRow {
 }
 
 function find(
-  { definition: { branches } }: Transaction,
+  { definition }: Transaction,
   { branchId, op }: BranchRowRef,
 ): FoundRow | RefusedRepair {
+  const { branches } = definition;
   const row = branches.findIndex((one) => one.branchId === branchId && one.op === op);
   const branch = branches[row];
+  if (isStartRow(definition, row))
+    return impossible(
+      'this action is a start inside the cluster, which can be neither corrected nor marked as done; retry the message, or force-stop it',
+    );
   if (branch !== undefined)
     return { kind: 'found', row, branch, name: `${op} of branch ${branchId}` };
   const some = branches.slice(0, 6).map((one) => `${one.branchId} ${one.op}`);
@@ -94,6 +100,7 @@ export function editableRows(transaction: Transaction): readonly number[] {
   return definition.branches.flatMap((branch, row) => {
     const progress = state.branches[row];
     if (isFinal(status) || progress?.status !== 'prepared' || branch.url === '') return [];
+    if (isStartRow(definition, row)) return [];
     if (status === 'prepared') return isCallbackRow(branch) ? [row] : [];
     if (branch.op === 'resume') return [row];
     if (status === 'aborting' || definition.kind === 'typedWorkflow')
@@ -127,7 +134,8 @@ function rowsAwaitedNow(transaction: Transaction, nowMs: number): readonly numbe
   // Ignores a post-restore hold, and a saga's timeout: after a restore, that has often passed
   // although the old cluster completed the saga.
   const driven = isHeld(transaction) ? unparked(transaction) : transaction;
-  return awaitedRows(driven, type === 'saga' ? createTimeMs : nowMs);
+  const rows = awaitedRows(driven, type === 'saga' ? createTimeMs : nowMs);
+  return rows.filter((row) => !isStartRow(transaction.definition, row));
 }
 
 export function planEdit(

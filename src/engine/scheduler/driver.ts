@@ -28,7 +28,12 @@ import {
   recordedResults,
 } from '../patterns/index.ts';
 import type { TargetThrottle } from '../targets/index.ts';
-import type { BranchResult, KeyChanges, Transaction } from '../transaction/index.ts';
+import {
+  type BranchResult,
+  isStartRow,
+  type KeyChanges,
+  type Transaction,
+} from '../transaction/index.ts';
 import { emptyUrlResult } from './branch-call.ts';
 import { Calls } from './calls.ts';
 import type { SchedulerConfig } from './config.ts';
@@ -259,19 +264,21 @@ export class Driver {
   #nextActions(run: Run, pattern: Pattern, nowMs: number): NextActions {
     for (;;) {
       const actions = pattern.next(run.transaction, nowMs, run);
-      const { branches } = run.transaction.definition;
-      const hasNoUrl = (row: number): boolean => branches[row]?.url === '';
+      const { definition } = run.transaction;
+      // The command that records the result of a prepared start makes that start.
+      const needsNoCall = (row: number): boolean =>
+        definition.branches[row]?.url === '' || isStartRow(definition, row);
       const isStuck = (row: number): boolean =>
         run.transaction.state.branches[row]?.key !== undefined &&
         verdictOf(run.transaction, row, this.#clockReadingsAt(nowMs)) === 'stuck';
       const ended = run.isDeciding
         ? []
-        : actions.call.filter((row) => hasNoUrl(row) || isStuck(row));
+        : actions.call.filter((row) => needsNoCall(row) || isStuck(row));
       if (ended.length === 0) {
         return actions;
       }
       for (const row of ended) {
-        const resultOf = hasNoUrl(row) ? emptyUrlResult : notRepeatedResult;
+        const resultOf = needsNoCall(row) ? emptyUrlResult : notRepeatedResult;
         run.started.add(row);
         run.uncommittedResults.set(
           row,

@@ -203,6 +203,7 @@ export {
   scheduleTriggerKey,
   scheduleTriggerUseKey,
 } from './schedule-keys.ts';
+export { decodeStart, encodeStart, type StartRequest } from './start-codec.ts';
 export {
   hasSearchIndex,
   NO_TERMS,

@@ -65,6 +65,8 @@ export const SCHEDULE_LOSSES_VERSION = 18;
 export const REQUIRED_RECEIPTS_VERSION = 18;
 /** A compensation that has skipped the work of a message does not count as undoing its step. */
 export const SKIPPED_WORK_VERSION = 18;
+/** An older leader would call the action of a prepared start as a URL. */
+export const PREPARED_START_VERSION = 19;
 
 /** For operators. The refusals that SDKs read are in frozen-texts.ts. */
 export function needsVersionText(subject: string, version: number): string {

@@ -16,6 +16,7 @@ export * from './limit-usage.ts';
 export * from './lineage.ts';
 export * from './outcome-rule.ts';
 export * from './payloads.ts';
+export * from './prepared-start.ts';
 export * from './provider-calls.ts';
 export * from './provider-evidence.ts';
 export * from './routes.ts';

@@ -6,6 +6,7 @@
 // path or query, so it can be shown to everybody.
 
 import { unambiguousUrl } from './calls.ts';
+import { START_URL } from './prepared-start.ts';
 import { parseGrpcServiceUrl, parseServiceUrl } from './service-url.ts';
 import type { Protocol } from './types.ts';
 
@@ -55,6 +56,7 @@ export function withoutPlainScheme(url: string): string {
 }
 
 function readName(url: string): string {
+  if (url === START_URL) return url;
   const isHttp = /^https?:\/\//i.test(url);
   // The default port of gRPC is that of HTTPS.
   const address = isHttp ? url : `https://${url}`;

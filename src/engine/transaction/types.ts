@@ -96,6 +96,8 @@ export interface Extensions {
   readonly isTimeoutAllOrNothing?: true;
   /** A response counts only with a receipt (patterns/receipt-rule.ts). Requires cluster version 18. */
   readonly requiresReceipt?: true;
+  /** What this message starts (prepared-start.ts). No request has it. Requires cluster version 19. */
+  readonly start?: { readonly gid: string; readonly type: TransactionType };
 }
 
 /**

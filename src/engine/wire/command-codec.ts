@@ -25,6 +25,7 @@ import {
   OUTCOMES,
   type Registration,
   TRANSACTION_STATUSES,
+  type TransactionInput,
   valuesLength,
 } from '../transaction/index.ts';
 import { packComparison, unpackComparison } from './comparison-codec.ts';
@@ -63,6 +64,7 @@ const REQUEST_KINDS = [
   'directive',
   'startWorkflow',
   'changeWorkflow',
+  'prepareStart',
 ] as const satisfies readonly OperationRequest['kind'][];
 
 const REGISTRATIONS = ['tcc', 'xa', 'workflow'] as const satisfies readonly Registration['kind'][];
@@ -138,13 +140,10 @@ function sizeOfRequest(request: OperationRequest): number {
   switch (request.kind) {
     case 'prepare':
     case 'submit':
-    case 'prepareWorkflow': {
-      const { payloads = [], steps = [], customData = '' } = request.transaction;
-      let size = customData.length + extensionsLength(request.transaction.options);
-      for (const payload of payloads) size += payload.length;
-      for (const { action, compensate } of steps) size += action.length + compensate.length;
-      return size;
-    }
+    case 'prepareWorkflow':
+      return sizeOfInput(request.transaction);
+    case 'prepareStart':
+      return sizeOfInput(request.transaction) + sizeOfInput(request.start);
     case 'startWorkflow':
     case 'changeWorkflow':
       return sizeOfTypedWorkflowRequest(request);
@@ -162,6 +161,14 @@ function sizeOfRequest(request: OperationRequest): number {
     case 'releaseQuarantine':
       return 0;
   }
+}
+
+function sizeOfInput(input: TransactionInput): number {
+  const { payloads = [], steps = [], customData = '' } = input;
+  let size = customData.length + extensionsLength(input.options);
+  for (const payload of payloads) size += payload.length;
+  for (const { action, compensate } of steps) size += action.length + compensate.length;
+  return size;
 }
 
 /** @throws {FormatError} The command is of another version of Assent, or damaged. */
@@ -251,6 +258,10 @@ function packRequest(request: OperationRequest): readonly unknown[] {
       if (branchCount !== undefined) return [...fields, '', branchCount];
       return workflowRun === undefined ? fields : [...fields, workflowRun];
     }
+    case 'prepareStart': {
+      const { transaction, defaults, start } = request;
+      return [kind, packInput(transaction), packDefaults(defaults), packInput(start)];
+    }
     case 'startWorkflow':
     case 'changeWorkflow':
       return [kind, ...packTypedWorkflowRequest(request)];
@@ -296,6 +307,16 @@ function unpackAbort(fields: readonly unknown[]): OperationRequest {
   };
 }
 
+function unpackPrepareStart(fields: readonly unknown[]): OperationRequest {
+  const [, message, defaults, start] = fields as readonly [number, unknown[], unknown[], unknown[]];
+  return {
+    kind: 'prepareStart',
+    transaction: unpackInput(message),
+    start: unpackInput(start),
+    defaults: unpackDefaults(defaults),
+  };
+}
+
 function unpackRequest(fields: readonly unknown[]): OperationRequest {
   const kind = enumValueOf(REQUEST_KINDS, fields[0]);
   switch (kind) {
@@ -308,6 +329,8 @@ function unpackRequest(fields: readonly unknown[]): OperationRequest {
       else if (workflowRun !== undefined) transaction = { workflowRun, ...transaction };
       return { kind, transaction, defaults: unpackDefaults(defaults) };
     }
+    case 'prepareStart':
+      return unpackPrepareStart(fields);
     case 'startWorkflow':
     case 'changeWorkflow':
       return unpackTypedWorkflowRequest(kind, fields.slice(1));

@@ -55,8 +55,7 @@ export class TracedRequest implements WrappedRequest {
       roll: random.next(),
       startMs: this.#startMs,
     });
-    const traced =
-      trace === undefined ? request : { ...request, transaction: { trace, ...transaction } };
+    const traced = trace === undefined ? request : withTrace(request, trace);
     return this.#execute(traced, timeoutMs, transaction.gid, trace);
   }
 
@@ -201,6 +200,21 @@ export class TracedRequest implements WrappedRequest {
       },
     });
   }
+}
+
+/** The transaction of a prepared start gets its top span below that of the message. */
+function withTrace(
+  request: Extract<OperationRequest, { readonly transaction: unknown }>,
+  trace: TransactionTrace,
+): OperationRequest {
+  const transaction = { trace, ...request.transaction };
+  if (request.kind !== 'prepareStart') return { ...request, transaction };
+  const { context, anchor } = trace;
+  const below = anchor && {
+    context: { ...context, spanId: newSpanId() },
+    anchor: { ...anchor, parentId: context.spanId },
+  };
+  return { ...request, transaction, start: { trace: below ?? trace, ...request.start } };
 }
 
 /**

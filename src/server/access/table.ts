@@ -62,6 +62,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   'GET /api/dtmsvr/newGid': anonymousOr('txn:query'),
   'GET /api/dtmsvr/query': anonymousOr('txn:query'),
   'POST /api/dtmsvr/prepare': anonymousOr('txn:write'),
+  'POST /api/dtmsvr/prepareStart': anonymousOr('txn:write'),
   'POST /api/dtmsvr/submit': anonymousOr('txn:write'),
   'POST /api/dtmsvr/abort': anonymousOr('txn:write'),
   'POST /api/dtmsvr/registerBranch': anonymousOr('txn:write'),

@@ -106,6 +106,7 @@ export function extensionsOf(
     keySeed: steps?.some(({ provider }) => provider !== undefined) ? newKeySeed() : undefined,
     continuation: undefined,
     progress: undefined,
+    start: undefined,
     gidRetentionMs: gidRetentionOf(sourceOf('gid_retention_ms'), 'gid_retention_ms'),
     gidRetentionMsMin: gidRetentionOf(sourceOf('gid_retention_ms_min'), 'gid_retention_ms_min'),
     ...concurrencyOf(sourceOf('concurrency_key')),

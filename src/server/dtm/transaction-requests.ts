@@ -29,7 +29,7 @@ import { forbiddenUrlOf, refusalIfNew, refusalOfBranch } from './allowed-urls.ts
 import { factsOf, replyTo } from './outcome-reply.ts';
 import type { RegistrationInput } from './registration-input.ts';
 import type { TransactionRef } from './transaction-input.ts';
-import { readBack, WorkflowRequests } from './typed-workflows/requests.ts';
+import { readBack, WorkflowRequests, workflowProblemOf } from './typed-workflows/requests.ts';
 import { waitReply } from './wait-reply.ts';
 
 export interface RequestsOptions {
@@ -92,6 +92,30 @@ export class TransactionRequests {
     const { defaults } = this.#options;
     const request = { kind: 'prepare', transaction, defaults } as const;
     return replyTo(coordinator, transaction.gid, await this.#execute(coordinator, request));
+  }
+
+  /** Prepares `message`, which starts the saga or typed workflow `start` once it is submitted. */
+  async prepareStart(
+    coordinator: Coordinator,
+    message: TransactionInput,
+    start: TransactionInput,
+  ): Promise<Reply> {
+    const isWorkflow = start.type === 'workflow';
+    const problem = isWorkflow ? workflowProblemOf(start) : undefined;
+    if (problem !== undefined) return problem;
+    const ofStart = forbiddenUrlOf(this.#egress, start);
+    const forbidden =
+      forbiddenUrlOf(this.#egress, message) ?? (ofStart && `start.body: ${ofStart}`);
+    const refusal =
+      forbidden && (await refusalIfNew(coordinator, this.#egress, message, forbidden));
+    if (refusal) return refusal;
+    const outcome = await this.#execute(coordinator, {
+      kind: 'prepareStart',
+      transaction: message,
+      start: isWorkflow ? this.workflows.withKeySeed(start) : start,
+      defaults: this.#options.defaults,
+    });
+    return replyTo(coordinator, message.gid, outcome);
   }
 
   /** `ticket` is the request's slot in admission control, which it gives up while it waits. */

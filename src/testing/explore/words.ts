@@ -15,6 +15,7 @@ const OPS: Readonly<Record<string, string>> = {
 
 const REQUESTS: Readonly<Record<string, string>> = {
   prepare: 'prepare the transaction',
+  prepareStart: 'prepare the start',
   submit: 'submit the transaction',
   abort: 'abort the transaction',
   registerBranch: 'record a branch',

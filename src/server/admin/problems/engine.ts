@@ -3,6 +3,7 @@
 
 import type { ResponseOf } from '../../../contract/index.ts';
 import { type Count, spanText } from '../../../engine/queries/index.ts';
+import { START_URL } from '../../../engine/transaction/index.ts';
 import { targetViews } from '../targets.ts';
 import {
   type AreaReport,
@@ -44,11 +45,18 @@ function toleranceText(tolerance: number): string {
   return `The cluster tolerates ${tolerance === 0 ? 'no voter failure' : countText(tolerance, 'voter failure')}.`;
 }
 
+/** Their senders have committed, and no retry comes by itself. */
+function isOfRefusedStarts({ target, errorKind }: Count['groups'][number]): boolean {
+  return target === START_URL && errorKind === 'parked';
+}
+
 function descriptionOf(group: Count['groups'][number]): Omit<Problem, 'kind' | 'severity'> {
   const { target, route, errorKind, count, samples } = group;
   return {
     subject: target || undefined,
-    message: `${countText(count, 'transaction is', 'transactions are')} stuck${target && ` on ${target}${route}`} (${errorKind}).`,
+    message: isOfRefusedStarts(group)
+      ? `${countText(count, 'start on commit has', 'starts on commit have')} not happened, although the sender has committed. "assent txn explain" says why.`
+      : `${countText(count, 'transaction is', 'transactions are')} stuck${target && ` on ${target}${route}`} (${errorKind}).`,
     gids: samples.map(({ gid }) => gid),
   };
 }
@@ -73,7 +81,7 @@ export function transactionProblems(patienceMs: number): ProblemSource {
       const problems = groups.map(
         (group): Problem => ({
           kind: 'transactions_stuck',
-          severity: needsOperator(group) ? 'problem' : 'warning',
+          severity: isOfRefusedStarts(group) || needsOperator(group) ? 'problem' : 'warning',
           ...descriptionOf(group),
         }),
       );

@@ -21,6 +21,7 @@ const VISIBLE_KEYS: ReadonlySet<string> = new Set([
   ...['create_time', 'update_time', 'finish_time', 'rollback_time'],
   ...['next_cron_interval', 'next_cron_time', 'next_attempt_time'],
   ...['name', 'labels', 'inputs', 'compensate_inputs', 'response_status', 'outcome', 'effects'],
+  ...['start_gid', 'start_refused'],
 ]);
 const URL_KEYS: ReadonlySet<string> = new Set(['url', 'query_prepared', 'action', 'compensate']);
 

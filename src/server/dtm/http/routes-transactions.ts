@@ -1,5 +1,6 @@
 // The routes that change a transaction: prepare, submit, abort, registerBranch and its aliases,
-// prepareWorkflow, forceStop, resetNextCronTime; and those that need no engine: newGid, version.
+// prepareStart, prepareWorkflow, forceStop, resetNextCronTime; and those that need no engine:
+// newGid, version.
 //
 // Source: docs/internals/protocol.md §1.4.
 
@@ -21,6 +22,7 @@ import {
 } from '../../http/route.ts';
 import type { TransactionRequests } from '../index.ts';
 import { readBack } from '../typed-workflows/requests.ts';
+import { readPreparedStart } from './prepared-start-body.ts';
 import { type TransactionBodyReader, UnreadableBodyError } from './transaction-body.ts';
 import { estimatedMemoryBytes, workflowText } from './transaction-text.ts';
 import type { ViewOptions } from './transaction-view.ts';
@@ -40,6 +42,11 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
 
   async function prepare({ coordinator, text }: ApiRequest): Promise<ApiResponse> {
     return replyResponse(await requests.prepare(coordinator, reader.readTransaction(text())));
+  }
+
+  async function prepareStart({ coordinator, text }: ApiRequest): Promise<ApiResponse> {
+    const { message, start } = readPreparedStart(reader, text());
+    return replyResponse(await requests.prepareStart(coordinator, message, start));
   }
 
   /** `ticket` is the request's place under the node's concurrency limits (listener/ticket.ts). */
@@ -105,6 +112,7 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
     ),
     standaloneRoute('version', () => valueResponse({ version })),
     route('POST', 'prepare', 'admission', prepare),
+    route('POST', 'prepareStart', 'admission', prepareStart),
     overflowRoute('POST', 'submit', submit),
     route('POST', 'abort', 'progress', abort),
     // Old Node and PHP clients use the aliases. The priority is `progress`, because a client aborts

@@ -83,8 +83,8 @@ export class TransactionBodyReader {
   }
 
   /** @throws InvalidRequestError */
-  readTransaction(text: string): TransactionInput {
-    return this.#transactionOf(this.#fields.read(text));
+  readTransaction(text: string, defaultType = ''): TransactionInput {
+    return this.#transactionOf(this.#fields.read(text), defaultType);
   }
 
   /**
@@ -104,10 +104,10 @@ export class TransactionBodyReader {
     return refusal ?? this.#transactionOf(fields);
   }
 
-  #transactionOf(fields: TransactionFields): TransactionInput {
+  #transactionOf(fields: TransactionFields, defaultType = ''): TransactionInput {
     return this.#inputs.transaction({
       gid: this.#gid(readText(fields, 'gid')),
-      type: readText(fields, 'trans_type'),
+      type: readText(fields, 'trans_type') || defaultType,
       steps: rawSteps(readList(fields, 'steps')),
       payloads: readList(fields, 'payloads').map(readPayloadOfStep),
       queryPrepared: readText(fields, 'query_prepared'),

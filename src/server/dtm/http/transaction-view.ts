@@ -8,8 +8,10 @@
 import { describeTransaction, lastError, rowError } from '../../../engine/descriptions/index.ts';
 import { effectsOf, outcomeOf } from '../../../engine/patterns/index.ts';
 import {
+  isStartRefused,
   lastAttempt,
   payloadBytes,
+  preparedStartOf,
   stepOptionsOf,
   type Transaction,
 } from '../../../engine/transaction/index.ts';
@@ -130,6 +132,8 @@ export function transactionView(transaction: Transaction, viewOptions: ViewOptio
   putOptional(view, 'name', name);
   if (labels !== undefined) view['labels'] = labels;
   if (concurrencyKey !== undefined) view['concurrency_key'] = concurrencyKey;
+  putOptional(view, 'start_gid', preparedStartOf(definition)?.gid);
+  if (isStartRefused(transaction)) view['start_refused'] = true;
   const isFinal = state.status === 'succeed' || state.status === 'failed';
   const { waitingFor, notUndone } = describeTransaction(transaction, viewOptions.nowMs());
   if (!isFinal) view['waiting_for'] = waitingFor;

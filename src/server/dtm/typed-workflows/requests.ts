@@ -22,6 +22,7 @@ import {
 } from '../../../engine/transaction/index.ts';
 import type { Egress } from '../../egress/index.ts';
 import {
+  type ErrorReply,
   failureReply,
   invalidReply,
   operationReply,
@@ -43,6 +44,15 @@ interface Options {
   readonly newKeySeed?: () => string;
 }
 
+/** Checks the fields that a typed workflow needs beyond those of dtm's workflows. */
+export function workflowProblemOf(workflow: TransactionInput): ErrorReply | undefined {
+  const { type, protocol = 'http', queryPrepared } = workflow;
+  if (type === 'workflow' && protocol === 'http' && queryPrepared !== undefined) return undefined;
+  return invalidReply(
+    'a durable workflow needs the trans_type workflow, the protocol http, and its callback URL as query_prepared',
+  );
+}
+
 export class WorkflowRequests {
   readonly #options: Options;
   readonly #egress: Egress;
@@ -58,12 +68,8 @@ export class WorkflowRequests {
     first: Checkpoint,
     signal?: Signal,
   ): Promise<Reply<Transaction>> {
-    const { gid, type, protocol = 'http', queryPrepared } = transaction;
-    if (type !== 'workflow' || protocol !== 'http' || queryPrepared === undefined) {
-      return invalidReply(
-        'a durable workflow needs the trans_type workflow, the protocol http, and its callback URL as query_prepared',
-      );
-    }
+    const invalid = workflowProblemOf(transaction);
+    if (invalid !== undefined) return invalid;
     const forbidden = forbiddenUrlOf(this.#egress, transaction) ?? this.#forbiddenUrlOf(first);
     const refusal =
       forbidden && (await refusalIfNew(coordinator, this.#egress, transaction, forbidden));
@@ -71,22 +77,25 @@ export class WorkflowRequests {
     const problem = validateInput(transaction, 'typedWorkflow');
     if (problem?.kind === 'error') return invalidReply(problem.message);
     const { run, events } = first;
-    const { options } = transaction;
-    // The seed is stored at the start: any later step may need an idempotency key, which must be
-    // the same after a restore from a backup.
-    const extensions = {
-      ...options.extensions,
-      keySeed: (this.#options.newKeySeed ?? newKeySeed)(),
-    };
     const { defaults } = this.#options;
-    return this.#execute(coordinator, gid, {
+    return this.#execute(coordinator, transaction.gid, {
       kind: 'startWorkflow',
-      transaction: { ...transaction, options: { ...options, extensions } },
+      transaction: this.withKeySeed(transaction),
       defaults,
       run,
       events,
       ...(signal && { signal }),
     });
+  }
+
+  /**
+   * The seed is stored at the start: any later step may need an idempotency key, which must be the
+   * same after a restore from a backup.
+   */
+  withKeySeed(workflow: TransactionInput): TransactionInput {
+    const { options } = workflow;
+    const keySeed = (this.#options.newKeySeed ?? newKeySeed)();
+    return { ...workflow, options: { ...options, extensions: { ...options.extensions, keySeed } } };
   }
 
   async checkpoint(

@@ -124,6 +124,13 @@ export const OTHER_WRITES: readonly Scene[] = [
   (sample) => [post('submit', saga(sample))],
   (sample) => [post('submit', { ...saga(sample), wait_result: true })],
   (sample) => [post('prepare', message(sample))],
+  (sample) => [
+    post('prepareStart', {
+      gid: `${sample.id}.attempt`,
+      query_prepared: sample.url,
+      start: { route: 'submit', body: saga(sample) },
+    }),
+  ],
   (sample) => [post('prepareWorkflow', workflow(sample))],
   (sample) => [started(sample)],
   (sample) => [post('signalWithStartWorkflow', { ...workflow(sample), signal: approval })],
