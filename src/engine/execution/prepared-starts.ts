@@ -2,14 +2,14 @@
 // (docs/reference/extensions.md §16). The prepare, the check-back and the abort are those of a message.
 //
 // Invariants
-//   OC1. The message succeeds in the command that creates its transaction, or that finds one with
+//   PT1. The message succeeds in the command that creates its transaction, or that finds one with
 //        the same content under the gid, and in no other way. So the start happens once.
-//   OC2. Only `prepareStart` marks a message as a start, after the leader has checked the start as a
+//   PT2. Only `prepareStart` marks a message as a start, after the leader has checked the start as a
 //        request of that client. No later request and no repair changes what it starts.
-//   OC3. A start that meets an overload is retried. Any other refusal parks the message until an
+//   PT3. A start that meets an overload is retried. Any other refusal parks the message until an
 //        operator force-stops it, and no retry creates the transaction any more: after the other
 //        transaction's retention, barriers would still skip steps under that gid.
-//   OC4. The old cluster may have run what a restored message starts. So that is created as a
+//   PT4. The old cluster may have run what a restored message starts. So that is created as a
 //        restored transaction, and is held (uncertain.ts U2).
 
 import type { RequestOf } from '../commands/index.ts';
@@ -49,7 +49,7 @@ function kindOfStart({ type }: TransactionInput): TransactionKind {
   return type === 'workflow' ? 'typedWorkflow' : 'saga';
 }
 
-/** The message to prepare, or why the start would be refused now (OC2). */
+/** The message to prepare, or why the start would be refused now (PT2). */
 export function messageOfStart(
   context: BuildContext,
   { transaction: message, start, defaults }: RequestOf<'prepareStart'>,
@@ -123,7 +123,7 @@ function takenResult(clause: string): OperationResult {
 }
 
 /**
- * Makes one attempt to start the transaction of a submitted message, and saves its result (OC1).
+ * Makes one attempt to start the transaction of a submitted message, and saves its result (PT1).
  * `proposed` identifies the scheduler's attempt, whose repeat does nothing.
  */
 export function attemptStart(
@@ -178,7 +178,7 @@ function plannedFor(context: BuildContext, message: Transaction): ReturnType<typ
   const { principals } = message.definition.options;
   const asSender = { ...context, actor: undefined, principals };
   if (!isFromOldCluster(context.state, message)) return planStart(asSender, request);
-  // The term 0 says that another leader may have called its steps (OC4).
+  // The term 0 says that another leader may have called its steps (PT4).
   const planned = planStart({ ...asSender, timeMs: message.state.createTimeMs, term: 0 }, request);
   if (planned === undefined || 'kind' in planned) return planned;
   return withHold(planned, false, context.timeMs);

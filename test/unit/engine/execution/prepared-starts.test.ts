@@ -56,7 +56,7 @@ function attempt(node: WithHistory, number = 1) {
   return node.advance('g.1', 'submitted', [due], { to: 'succeed' });
 }
 
-it.each([SAGA, WORKFLOW])('OC1: the submit starts a $type, once', (start) => {
+it.each([SAGA, WORKFLOW])('PT1: the submit starts a $type, once', (start) => {
   const node = prepared(start);
   expect(attempt(node).changes).toEqual([]);
   expect(node.find('g')).toBeUndefined();
@@ -68,7 +68,7 @@ it.each([SAGA, WORKFLOW])('OC1: the submit starts a $type, once', (start) => {
   expect(attempt(node, 2).changes).toEqual([]);
 });
 
-it('OC1: the check-back starts it, or ends it for good', () => {
+it('PT1: the check-back starts it, or ends it for good', () => {
   const [committed, aborted] = [prepared(), prepared()];
   committed.advance('g.1', 'prepared', [result(0, 'success')], { to: 'submitted' });
   attempt(committed);
@@ -127,7 +127,7 @@ it('the prepare rejects a gid that is taken or remembered, unless the content ma
 it.each([
   ['other content', (node: WithHistory) => node.submit(sagaInput('g', 1))],
   ['a saga that is only prepared', (node: WithHistory) => node.prepare(SAGA)],
-])('OC3: a gid that was taken by %s after the prepare parks the message', (_, take) => {
+])('PT3: a gid that was taken by %s after the prepare parks the message', (_, take) => {
   const node = prepared();
   take(node);
   const other = node.get('g');
@@ -138,7 +138,7 @@ it.each([
   expect(node.get('g')).toEqual(other);
 });
 
-it('OC3: a refused start stays refused when the other transaction has expired', () => {
+it('PT3: a refused start stays refused when the other transaction has expired', () => {
   const node = prepared(SAGA, cluster().expire(0));
   node.finish('g');
   node.submit(BARE);
@@ -152,7 +152,7 @@ it('OC3: a refused start stays refused when the other transaction has expired', 
   expect(awaitsOperator(node.get('g.1').state)).toBe(true);
 });
 
-it('OC3: a start that meets an overload is retried, with a growing interval', () => {
+it('PT3: a start that meets an overload is retried, with a growing interval', () => {
   const node = prepared();
   const overloaded = { fullTargets: new Set(['http://s0:80']) };
   Object.assign(node.clocks, overloaded);
@@ -178,7 +178,7 @@ it('the start takes its concurrency key only when it happens', () => {
   expect([isQueued(node.get('holder')), isQueued(node.get('g'))]).toEqual([false, true]);
 });
 
-it('OC2: the start is checked as a request of its client, and has that identity', () => {
+it('PT2: the start is checked as a request of its client, and has that identity', () => {
   const node = cluster();
   const as = (actor: Actor, start: TransactionInput) =>
     node.operate({ ...request(start), requester: { actor, reason: '' } });
@@ -191,7 +191,7 @@ it('OC2: the start is checked as a request of its client, and has that identity'
   expect(node.get('g').definition.options.principals).toEqual(['shop']);
 });
 
-it('OC2: an ordinary message with the same action and payload starts nothing', () => {
+it('PT2: an ordinary message with the same action and payload starts nothing', () => {
   const { steps, payloads } = prepared().get('g.1').definition;
   const node = cluster();
   expect(steps).toEqual([{ action: START_URL, compensate: '' }]);
@@ -202,7 +202,7 @@ it('OC2: an ordinary message with the same action and payload starts nothing', (
   expect(node.find('g')).toBeUndefined();
 });
 
-it('OC2: no repair changes the start, or marks it as done', () => {
+it('PT2: no repair changes the start, or marks it as done', () => {
   const node = prepared();
   node.submit(sagaInput('g', 1));
   node.submit(BARE);
@@ -219,7 +219,7 @@ it('OC2: no repair changes the start, or marks it as done', () => {
   expect(possible.map(({ action }) => action)).toEqual(['retry', 'force-stop', 'edit-headers']);
 });
 
-it('OC4: what a restored message starts is held, and its keys count as possibly sent', () => {
+it('PT4: what a restored message starts is held, and its keys count as possibly sent', () => {
   const node = prepared(keyedInput([KEYED]));
   restore(node.state, node.nowMs, () => undefined);
   node.nowMs += 2 * DAY_MS;
