@@ -7,6 +7,7 @@ import type { Prng } from './prng.ts';
 import type { Level } from './run-result.ts';
 import type { Scenario, ScenarioWorld } from './scenario.ts';
 import { CopiedQuorum } from './scenarios/copies.ts';
+import { PreparedStarts } from './scenarios/prepared-starts.ts';
 import { SagaResults } from './scenarios/saga-results.ts';
 import { PreferredZones } from './scenarios/zones.ts';
 
@@ -17,6 +18,7 @@ export const OWN_SCENARIOS: Partial<
   family: Families,
   copies: CopiedQuorum,
   results: SagaResults,
+  starts: PreparedStarts,
   payments: Payments,
   zones: PreferredZones,
 };

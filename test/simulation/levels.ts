@@ -17,6 +17,7 @@ import {
 import { drawPaymentOptions } from './payments/scenario.ts';
 import type { Level } from './run-result.ts';
 import { drawCopiesOptions } from './scenarios/copies.ts';
+import { drawStartsOptions } from './scenarios/prepared-starts.ts';
 import { drawResultsOptions } from './scenarios/saga-results.ts';
 import { drawZonesOptions } from './scenarios/zones.ts';
 
@@ -63,6 +64,12 @@ const DEFINITIONS: readonly LevelDefinition[] = [
     summary: 'whole nodes with sagas that put the result of a step into later payloads',
     ciSeeds: 6,
     drawOptions: drawResultsOptions,
+  },
+  {
+    name: 'starts',
+    summary: 'whole nodes with sagas that start when a local transaction commits',
+    ciSeeds: 6,
+    drawOptions: drawStartsOptions,
   },
   {
     name: 'payments',

@@ -7,6 +7,7 @@ export type Level =
   | 'cluster'
   | 'repair'
   | 'results'
+  | 'starts'
   | 'payments'
   | 'integrity'
   | 'targets'

@@ -2,7 +2,7 @@ import { useMutation } from '@tanstack/react-query';
 import { SearchIcon } from 'lucide-react';
 import { useRef, useState } from 'react';
 import { Input, SearchField } from 'react-aria-components';
-import { ApiError, call, href, navigate } from '../data/index.ts';
+import { ApiError, call, href, navigate, searchPrefixOf } from '../data/index.ts';
 import { useShortcut } from '../ui/index.ts';
 import { useWords } from './words.ts';
 
@@ -12,7 +12,9 @@ async function addressOf(gid: string): Promise<string> {
     () => false,
     (error: unknown) => error instanceof ApiError && error.status === 404,
   );
-  return isUnknown ? href('/transactions', { gidPrefix: gid }) : href('/transaction', { gid });
+  return isUnknown
+    ? href('/transactions', { gidPrefix: searchPrefixOf(gid) })
+    : href('/transaction', { gid });
 }
 
 export function Search() {

@@ -98,3 +98,6 @@ export async function filterOf(
     createdToMs: tighterBound(Math.min, ago(olderThan), options.createdTo),
   };
 }
+
+/** The target of a start on commit, which is no service. */
+export const START_TARGET = 'assent://start';

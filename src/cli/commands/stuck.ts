@@ -8,6 +8,7 @@ import { readProblems, showFindings } from '../problems.ts';
 import { durationText, operand, pathOption, pluralize, shellQuote } from '../text.ts';
 import { columnIfUsed, type Lines, type View } from '../view.ts';
 import { keyHints, keysTable } from './concurrency-keys.ts';
+import { START_TARGET } from './filter.ts';
 
 /** The names of a group's transactions. A node of an older version does not send them. */
 function namesOf({ names = [] }: { readonly names?: readonly string[] }): string {
@@ -75,6 +76,17 @@ function showStuck(stuck: OutputOf<'stuck'>, view: View): Lines {
     return keys
       ? [caveat, keys, view.next(keyHints(blockedKeys[0]))]
       : caveat || noneStuckText(stuck);
+  return [
+    view.colors.bold(`${pluralize(count, 'transaction is', 'transactions are')} stuck.`),
+    caveat,
+    view.section(stuckTable(groups, nowMs, view)),
+    groupCount > groups.length && `and ${pluralize(groupCount - groups.length, 'smaller group')}`,
+    keys && ['', keys],
+    view.next(suggestedCommands(largest)),
+  ];
+}
+
+function suggestedCommands(largest: OutputOf<'stuck'>['groups'][number]) {
   const {
     target,
     errorKind,
@@ -82,26 +94,24 @@ function showStuck(stuck: OutputOf<'stuck'>, view: View): Lines {
     pausedPath,
     sampleGids: [gid],
   } = largest;
+  const isService = target !== START_TARGET;
   const filter = `${target === null ? '' : `--target ${shellQuote(target)} `}--error ${errorKind}`;
-  return [
-    view.colors.bold(`${pluralize(count, 'transaction is', 'transactions are')} stuck.`),
-    caveat,
-    view.section(stuckTable(groups, nowMs, view)),
-    groupCount > groups.length && `and ${pluralize(groupCount - groups.length, 'smaller group')}`,
-    keys && ['', keys],
-    view.next({
-      'Explain one': gid && `txn explain ${operand(gid)}`,
-      'Resolve each one': errorKind === 'outcome_unknown' && 'txn resolve --help',
-      'Pause the target': target !== null && hold === null && `target pause ${operand(target)}`,
-      'Resume the target':
-        target !== null &&
-        hold === 'paused' &&
-        `target resume ${operand(target)}${pathOption(pausedPath)}`,
-      'If it was restored': errorKind === 'parked' && gid && `txn release ${operand(gid)}`,
-      'Once it is fixed':
-        hold !== 'quarantine' && errorKind !== 'outcome_unknown' && `txn retry ${filter}`,
-    }),
-  ];
+  return {
+    'Explain one': gid && `txn explain ${operand(gid)}`,
+    'Resolve each one': errorKind === 'outcome_unknown' && 'txn resolve --help',
+    'Pause the target':
+      target !== null && isService && hold === null && `target pause ${operand(target)}`,
+    'Resume the target':
+      target !== null &&
+      hold === 'paused' &&
+      `target resume ${operand(target)}${pathOption(pausedPath)}`,
+    'If it was restored': errorKind === 'parked' && gid && `txn release ${operand(gid)}`,
+    'Once it is fixed':
+      isService &&
+      hold !== 'quarantine' &&
+      errorKind !== 'outcome_unknown' &&
+      `txn retry ${filter}`,
+  };
 }
 
 /** The entries of the list of problems that the tables do not explain. */

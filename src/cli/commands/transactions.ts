@@ -14,7 +14,7 @@ import {
   timeText,
 } from '../text.ts';
 import { columnIfUsed, type Lines, type View } from '../view.ts';
-import { FILTER_OPTIONS, filterOf, GID } from './filter.ts';
+import { FILTER_OPTIONS, filterOf, GID, START_TARGET } from './filter.ts';
 import {
   lineageFacts,
   progressText,
@@ -200,6 +200,10 @@ function remainsFacts({
 /** Suggests the next commands. `hold` is why the blocking call is not being sent, or null. */
 function suggestedCommands(stuck: Stuck, url: string | null | undefined) {
   const { gid, obstacle: blocker } = stuck;
+  if (blocker?.target === START_TARGET && blocker.hold === null)
+    return {
+      'End it': blocker.errorKind === 'parked' && `txn force-stop --reason WHY ${operand(gid)}`,
+    };
   const target = blocker?.target ? operand(blocker.target) : undefined;
   return {
     'See the target': target && `target show ${target}`,

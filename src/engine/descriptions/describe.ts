@@ -9,7 +9,9 @@ import {
   type BranchDefinition,
   type BranchProgress,
   isFinal,
+  isStartRow,
   lastAttempt,
+  START_URL,
   stepOptionsOf,
   type Transaction,
   type TransactionStatus,
@@ -93,6 +95,7 @@ export function rowError(branch: BranchDefinition, progress: BranchProgress): st
     case 'ongoing':
       return withResponseText('it answered that it has not finished yet', last.detail);
     case 'failure':
+      if (branch.url === START_URL) return last.detail;
       return withResponseText(
         progress.status === 'failed' || isCallbackRow(branch)
           ? 'it answered that it failed'
@@ -132,6 +135,11 @@ export function lastError({ definition, state }: Transaction): LastError | undef
   const branch = definition.branches[latest.row];
   const progress = state.branches[latest.row];
   if (branch === undefined || progress === undefined) return undefined;
+  if (isStartRow(definition, latest.row))
+    return {
+      text: `the start: ${rowError(branch, progress) ?? ''}`,
+      retryAtMs: progress.retryAtMs,
+    };
   const step = stepOptionsOf(definition, latest.row)?.name;
   const text = `${nameOf(branch)}${step === undefined ? '' : ` (${step})`}: ${rowError(branch, progress) ?? ''}`;
   if (!awaitsOperator(state)) return { text, retryAtMs: progress.retryAtMs };

@@ -78,8 +78,9 @@ export function messageOfStart(
 function isRepeat(context: BuildContext, stored: Transaction, request: StartRequest): boolean {
   if (preparedStartOf(stored.definition)?.gid !== request.input.gid) return false;
   if (isFinal(stored.state.status)) return true;
-  const contentOf = ({ options, trace: _, ...fields }: TransactionInput): Uint8Array => {
-    // Each request gets a new seed.
+  const contentOf = ({ options, ...fields }: TransactionInput): Uint8Array => {
+    // Each request gets a new seed and a new trace.
+    delete fields.trace;
     const extensions = { ...options.extensions, keySeed: '' };
     return encodeStart({ ...request, input: { ...fields, options: { ...options, extensions } } });
   };

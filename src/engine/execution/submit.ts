@@ -115,8 +115,7 @@ export function submit(
     case 'prepared': {
       const aborted = abortForLeftover(context, stored, leftoverAtSubmit(input, stored));
       if (aborted !== undefined) return cannotSubmit(aborted, false);
-      const submitOf = preparedStartOf(stored.definition) ? submitStart : submitPrepared;
-      return submitOf(context, stored, input, defaults, isRescue);
+      return submitOf(stored)(context, stored, input, defaults, isRescue);
     }
     case 'submitted': {
       // A repeated submit keeps the stored rows, and never regenerates them (docs/internals/protocol.md
@@ -182,6 +181,10 @@ function refusalOfRepeat(
   return differsIn === undefined
     ? refusalIfRescheduled(input, stored)
     : cannotSubmit(stored, false, differsIn);
+}
+
+function submitOf({ definition }: Transaction): typeof submitPrepared {
+  return preparedStartOf(definition) === undefined ? submitPrepared : submitStart;
 }
 
 /** Starts in the same command, if it can. The submit's fields are compared, and override nothing. */

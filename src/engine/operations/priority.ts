@@ -4,6 +4,7 @@
 
 import type { Priority } from '../../base/priority.ts';
 import type { OperationRequest } from '../commands/index.ts';
+import type { TransactionInput } from '../transaction/index.ts';
 import type { Coordinator } from './types.ts';
 
 type Gids = Pick<Coordinator, 'isStored'>;
@@ -19,12 +20,8 @@ export function priorityOf(request: OperationRequest, gids: Gids): Priority {
     case 'releaseQuarantine':
     case 'directive':
       return 'progress';
-    case 'submit': {
-      const { gid, type, steps } = request.transaction;
-      if (type === 'saga' && steps !== undefined) return 'admission';
-      // The other types follow a prepare, without which TCC and XA have no branches.
-      return type === 'saga' || type === 'msg' ? priorityOfGid(gid, gids) : 'progress';
-    }
+    case 'submit':
+      return priorityOfSubmit(request.transaction, gids);
     case 'prepareWorkflow':
       return priorityOfGid(request.transaction.gid, gids);
     case 'startWorkflow':
@@ -38,6 +35,12 @@ export function priorityOf(request: OperationRequest, gids: Gids): Priority {
     case 'deleteTopic':
       return 'admission';
   }
+}
+
+function priorityOfSubmit({ gid, type, steps }: TransactionInput, gids: Gids): Priority {
+  if (type === 'saga' && steps !== undefined) return 'admission';
+  // The other types follow a prepare, without which TCC and XA have no branches.
+  return type === 'saga' || type === 'msg' ? priorityOfGid(gid, gids) : 'progress';
 }
 
 /** For a request that creates its transaction, or else advances it. */

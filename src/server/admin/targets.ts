@@ -24,7 +24,12 @@ import {
   type LiveTarget,
   viewOfTarget,
 } from '../../engine/targets/index.ts';
-import { INVALID_TARGET, PREFIX_FORM, prefixOf } from '../../engine/transaction/index.ts';
+import {
+  INVALID_TARGET,
+  PREFIX_FORM,
+  prefixOf,
+  START_URL,
+} from '../../engine/transaction/index.ts';
 import { shownValue } from '../dtm/index.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 
@@ -193,6 +198,11 @@ async function change(
   const { names, stats, alerts } = await readTargets(call);
   const { targets, raft } = call.replica;
   const target = nameOf(text, names, force);
+  if (target === START_URL)
+    throw new ApiError(
+      'NOT_POSSIBLE',
+      `${START_URL} is no service, so pause or limit the targets of the started transactions`,
+    );
   if (dryRun) {
     const before = recordOf(call, target);
     const context = { timeMs: Math.round(raft.logTimeNowMs()), actor: call.actor, reason };

@@ -12,6 +12,7 @@ import { readTransaction } from '../../engine/store/index.ts';
 import { concurrencyKeyOf, redactedUrl, type Transaction } from '../../engine/transaction/index.ts';
 import { shownValue } from '../dtm/index.ts';
 import { ConcurrencyLimit, requestSlice } from '../http/pacing.ts';
+import { attemptsText } from './attempts.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 import { childViews } from './child-views.ts';
 import { withLineage } from './lineage-views.ts';
@@ -165,9 +166,10 @@ async function load({ replica }: Call, gid: string, withPayloads: boolean): Prom
   );
   if (found !== undefined) return found;
   const remembered = await readRemembered(replica.store.reader, gid);
-  if (remembered !== undefined) throw new ApiError('NO_SUCH_THING', rememberedText(remembered));
-  throw new ApiError(
-    'NO_SUCH_THING',
-    `there is no transaction with the gid ${shownValue(gid)}; a finished one is deleted when its retention ends`,
-  );
+  const text =
+    remembered === undefined
+      ? `there is no transaction with the gid ${shownValue(gid)}; a finished one is deleted when its retention ends`
+      : rememberedText(remembered);
+  const attempts = await attemptsText(replica, gid);
+  throw new ApiError('NO_SUCH_THING', attempts === undefined ? text : `${text}. ${attempts}`);
 }

@@ -16,6 +16,7 @@ import { MANAGED_MUTANTS } from './managed.ts';
 import { MEMBER_MUTANTS } from './members.ts';
 import { OPERATING_MUTANTS } from './operating.ts';
 import { PAYMENT_MUTANTS } from './payments.ts';
+import { PREPARED_START_MUTANTS } from './prepared-starts.ts';
 import { REPAIR_MUTANTS } from './repairs.ts';
 import { RESULT_MUTANTS } from './results.ts';
 import { STORAGE_MUTANTS } from './storage.ts';
@@ -35,6 +36,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...OPERATING_MUTANTS,
   ...REPAIR_MUTANTS,
   ...RESULT_MUTANTS,
+  ...PREPARED_START_MUTANTS,
   ...PAYMENT_MUTANTS,
   ...INTEGRITY_MUTANTS,
   ...COPY_MUTANTS,

@@ -1,8 +1,14 @@
 import { execFileSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
+import { searchPrefixOf } from '../../../console/src/data/gid-prefix.ts';
 import { RefetchThrottle } from '../../../console/src/data/refetch-throttle.ts';
 import { ownPage } from '../../../console/src/pages/login/return.ts';
 import { commandLine, quote, visible } from '../../../console/src/ui/escaping.ts';
+
+it("a search for a long id finds its message's attempts", () => {
+  expect(searchPrefixOf('order-7')).toBe('order-7');
+  expect(searchPrefixOf(`a${'ü'.repeat(60)}`)).toBe(`a${'ü'.repeat(47)}`);
+});
 
 describe('foreign text in the console', () => {
   it('shows what has no shape, and keeps lines only where it is asked to', () => {

@@ -4,7 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { SearchX } from 'lucide-react';
 import { useState } from 'react';
 import { Redirect } from 'wouter';
-import { ApiError, call, href, useParams, useRead } from '../../data/index.ts';
+import { ApiError, call, href, searchPrefixOf, useParams, useRead } from '../../data/index.ts';
 import {
   ButtonLink,
   Card,
@@ -177,7 +177,7 @@ function Missing({ gid, message }: { gid: string; message: string }) {
       <Empty icon={SearchX} title={words.missing}>
         <span className="stack">
           {words.missingHint}
-          <ButtonLink href={href('/transactions', { gidPrefix: gid })}>
+          <ButtonLink href={href('/transactions', { gidPrefix: searchPrefixOf(gid) })}>
             {words.searchPrefix}
           </ButtonLink>
         </span>

@@ -44,11 +44,6 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
     return replyResponse(await requests.prepare(coordinator, reader.readTransaction(text())));
   }
 
-  async function prepareStart({ coordinator, text }: ApiRequest): Promise<ApiResponse> {
-    const { message, start } = readPreparedStart(reader, text());
-    return replyResponse(await requests.prepareStart(coordinator, message, start));
-  }
-
   /** `ticket` is the request's place under the node's concurrency limits (listener/ticket.ts). */
   async function submit(request: ApiRequest): Promise<ApiResponse> {
     const { coordinator, text, ticket, shedEarly } = request;
@@ -100,11 +95,6 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
     );
   }
 
-  async function resetNextCronTime({ coordinator, text }: ApiRequest): Promise<ApiResponse> {
-    const { gid } = reader.readTransactionRef(text());
-    return replyResponse(await requests.resetNextCronTime(coordinator, gid));
-  }
-
   // Under load, `admission` routes (new work) are refused before `progress` routes (running work).
   return [
     standaloneRoute('newGid', ({ actor }) =>
@@ -112,7 +102,7 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
     ),
     standaloneRoute('version', () => valueResponse({ version })),
     route('POST', 'prepare', 'admission', prepare),
-    route('POST', 'prepareStart', 'admission', prepareStart),
+    route('POST', 'prepareStart', 'admission', (request) => prepareStart(options, request)),
     overflowRoute('POST', 'submit', submit),
     route('POST', 'abort', 'progress', abort),
     // Old Node and PHP clients use the aliases. The priority is `progress`, because a client aborts
@@ -122,7 +112,23 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
     ),
     overflowRoute('POST', 'prepareWorkflow', prepareWorkflow),
     route('POST', 'forceStop', 'progress', forceStop),
-    route('POST', 'resetNextCronTime', 'progress', resetNextCronTime),
+    route('POST', 'resetNextCronTime', 'progress', (request) => retryNow(options, request)),
     ...workflowRoutes(reader, requests.workflows, options.hasSkippedTime),
   ];
+}
+
+async function prepareStart(
+  { reader, requests }: TransactionRoutesOptions,
+  { coordinator, text }: ApiRequest,
+): Promise<ApiResponse> {
+  const { message, start } = readPreparedStart(reader, text());
+  return replyResponse(await requests.prepareStart(coordinator, message, start));
+}
+
+async function retryNow(
+  { reader, requests }: TransactionRoutesOptions,
+  { coordinator, text }: ApiRequest,
+): Promise<ApiResponse> {
+  const { gid } = reader.readTransactionRef(text());
+  return replyResponse(await requests.resetNextCronTime(coordinator, gid));
 }

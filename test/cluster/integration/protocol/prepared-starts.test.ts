@@ -127,6 +127,25 @@ it('the prepare needs a check-back, and no other request can name a start', asyn
   expect(await query('shop-6')).toBeNull();
 });
 
+it.each(['shop-welcome', `shop-${'ü'.repeat(60)}`])(
+  'an operator finds the attempts of the id %s',
+  async (id) => {
+    const head = id.slice(0, 50);
+    const [aborted, sent] = [head + TOKEN, head + TOKEN.toLowerCase()];
+    const message = { trans_type: 'msg', steps: [{ action: '' }], payloads: [''] };
+    await post('submit', { ...message, gid: sent });
+    await post('submit', { ...message, gid: `${head}.other${TOKEN}`, wait_result: true });
+    await post('prepare', { ...message, gid: aborted });
+    await decide('abort', head);
+    await expect.poll(() => query(encodeURI(sent)), LONG_WAIT).toMatchObject({ status: 'succeed' });
+    for (const command of ['show', 'explain']) {
+      const output = await run(`txn ${command} ${id}`);
+      expect(output).toContain(`attempts: ${sent} (succeed), ${aborted} (failed)`);
+      expect(output).not.toContain('.other');
+    }
+  },
+);
+
 it('a gid that is taken after the prepare is a problem until an operator ends it', async () => {
   const gid = `shop-8${TOKEN}`;
   const other = saga('shop-8', [{ action: '', compensate: '' }]);
@@ -136,9 +155,14 @@ it('a gid that is taken after the prepare is a problem until an operator ends it
   expect([late.status, JSON.parse(late.text)]).toMatchObject([409, { code: 'GID_TAKEN' }]);
   expect(await decide('submit', 'shop-8')).toMatchObject({ status: 200 });
   expect(await query(gid)).toMatchObject({ status: 'submitted', start_refused: true });
+  const { text } = await send(follower, `GET /api/dtmsvr/query?gid=${gid}`, ADMIN);
+  expect(text).toContain('"the start: another transaction has the gid, and differs in steps"');
   await expect.poll(listed, LONG_WAIT).toEqual([[gid]]);
-  expect(await run(`txn explain ${gid}`)).toMatch(/^0 .*start of the saga shop-8.*was taken/);
+  expect(await run(`txn explain ${gid}`)).toMatch(
+    /^0 .*start of the saga shop-8.*was taken.*End it/,
+  );
   expect(await run(`txn resolve ${gid} 01 action --reason test --yes`)).toMatch(/^7 .*a start/);
+  expect(await run('target pause assent://start --force')).toMatch(/^7 .*no service/);
 
   expect(await run(`txn retry ${gid} --yes`)).toMatch(/^0 /);
   await expect.poll(() => run(`txn show ${gid}`), LONG_WAIT).toMatch(/01 action 2 .*differs in/);

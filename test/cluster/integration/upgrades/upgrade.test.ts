@@ -105,6 +105,29 @@ it.each(versionsFrom('0.27.0'))(
   },
 );
 
+it('a start on commit is refused until the upgrade is finalized', async () => {
+  const { node, client } = await openRecorded('1.0.0-rc.4');
+  const body = { gid: 'order', trans_type: 'saga', steps: [{}], payloads: [''] };
+  const message = { gid: 'order.attempt', query_prepared: 'http://127.0.0.1:9/' };
+  const prepare = () =>
+    client.post('prepareStart', { ...message, start: { route: 'submit', body } });
+  expect((await prepare()).text).toContain('cluster version 19');
+  await v1At(node.node(1).url)('POST /v1/upgrade/finalize');
+  expect((await prepare()).status).toBe(200);
+});
+
+it.for(versionsFrom('1.0.0-rc.5'))(
+  'the prepared start of version %s happens, and its refused one stays parked',
+  async (version, { skip }) => {
+    const { client, documents } = await openRecorded(version);
+    const isRecorded = 'transactions/on-commit.attempt' in documents;
+    skip(version === '1.0.0-rc.5' && !isRecorded, 'it was not recorded');
+    await client.post('submit', { gid: 'on-commit.attempt', trans_type: 'msg' });
+    expect((await client.ended('on-commit', 'succeed'))['labels']).toEqual({ order: 'on-commit' });
+    expect((await client.transaction('on-commit-taken.attempt'))['start_refused']).toBe(true);
+  },
+);
+
 it('erasure is refused until the upgrade is finalized', async () => {
   const { node } = await openRecorded('0.27.0');
   const erase = () => v1At(node.node(1).url)('POST /v1/erasures', { gids: ['told-1'] });

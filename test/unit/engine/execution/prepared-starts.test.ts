@@ -147,7 +147,7 @@ it('PT3: a refused start stays refused when the other transaction has expired', 
   attempt(node, 2);
   expect(node.get('g.1').state.branches[START_ROW]?.firstAttempts).toMatchObject([
     { outcome: 'failure' },
-    { outcome: 'failure', detail: expect.stringContaining('retention is over') },
+    { outcome: 'failure', detail: expect.stringContaining('retention is over') as unknown },
   ]);
   expect(awaitsOperator(node.get('g.1').state)).toBe(true);
 });
