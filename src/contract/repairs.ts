@@ -131,9 +131,18 @@ export const REPAIR_ENDPOINTS = {
   },
   'POST /v1/transactions/{gid}/acknowledge': {
     needs: 'txn:operate',
-    summary: 'Take a workflow whose timeout or abort has met a pivot off the list of problems.',
+    summary: 'Take a workflow whose ending has met a pivot off the list of problems.',
     input: z.strictObject({ gid, reason: reason.optional() }),
     response: z.object({ gid: z.string(), index: raftIndex }),
+  },
+  'POST /v1/problems/acknowledge': {
+    needs: 'txn:operate',
+    summary: 'Take many such workflows off the list of problems. A repeat changes nothing.',
+    input: z.strictObject({ gids: z.array(gid).min(1).max(100), reason: reason.optional() }),
+    response: z.object({
+      acknowledged: z.array(z.string()),
+      notListed: z.array(z.string()).describe('The gids that the list did not have.'),
+    }),
   },
   'POST /v1/transactions/{gid}/signal': {
     needs: 'txn:operate',

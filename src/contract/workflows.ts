@@ -122,6 +122,7 @@ const creation = {
   query_prepared: z.string().describe('The callback URL.'),
   custom_data: z.string().describe('JSON text: {"data":"<base64 of the input>","name":"…"}'),
   timeout_to_fail: count.optional().describe('Seconds until it is rolled back. Default: never.'),
+  all_or_nothing: flag.describe('Nothing automatic ends it once a pivot may have succeeded.'),
   retry_interval: count.optional().describe('Seconds: the first backoff of the cluster.'),
   request_timeout: count.optional().describe("Seconds, for the cluster's calls."),
   branch_headers: stringMap.optional().describe('For callbacks and compensations.'),
@@ -264,6 +265,9 @@ const journal = z.array(
       data: z.string().optional().describe('A fingerprint, a signal or a result.'),
       has_compensation: flag,
       committed: trueOrAbsent,
+      awaits_commit: trueOrAbsent.describe(
+        'Its pivot has committed it, but the next `commit` must list it.',
+      ),
       now_ms: dateMs.optional(),
       accepted_ms: dateMs.optional().describe('When the cluster accepted a signal.'),
     }),

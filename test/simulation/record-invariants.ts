@@ -114,6 +114,12 @@ function* cancellationWaits({ state }: Transaction, rows: readonly Row[]): Gener
     rows.some(
       (row) => hasSucceeded(row) || (row.details?.pivot === 'passed' && !row.details.isInherited),
     );
-  if (state.status !== 'prepared' || hasPassed || !rows.some(isInDoubt))
-    yield 'PV7: its cancellation is still pending, although it could be decided';
+  // A parent's rollback also waits after a pivot, and a child's ending also waits for its relatives.
+  const { pendingCause, parent, hasReturned } = state.lineage ?? {};
+  const isRunning = state.status === 'prepared' && hasReturned !== true;
+  const waits =
+    pendingCause === 'parentRollback' ||
+    ((pendingCause === 'exhausted' || !hasPassed) &&
+      (parent !== undefined || rows.some(isInDoubt)));
+  if (!isRunning || !waits) yield 'PV7: its ending is still pending, although it could be decided';
 }

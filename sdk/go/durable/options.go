@@ -79,8 +79,9 @@ func Timeout(d time.Duration) interface {
 // Deadline ends a wait at a time.
 func Deadline(t time.Time) WaitOption { return option{workflow.Deadline(t)} }
 
-// TryCancelOnTimeout makes the workflow's [Timeout] all or nothing: the workflow runs on if a pivot of its family has
-// succeeded. Otherwise a timeout also ends a workflow that has paid. It needs cluster version 18.
+// TryCancelOnTimeout makes the workflow all or nothing. Once a pivot of its family may have succeeded, nothing
+// automatic ends it: neither its [Timeout], nor exhausted attempts, nor its parent's rollback. Without it, each of those
+// skips the remaining steps of a workflow that has paid. Before cluster version 19, it covers only the timeout.
 func TryCancelOnTimeout() DefineOption { return option{workflow.TryCancelOnTimeout()} }
 
 // RetryInterval is the first backoff of callbacks and of the cluster's compensations, in whole seconds.

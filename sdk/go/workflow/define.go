@@ -94,8 +94,9 @@ func continuation(next *continued, returned error) *ending {
 	return &ending{err: usagef("%v", returned)}
 }
 
-// TryCancelOnTimeout makes the workflow's [Timeout] all or nothing: the workflow runs on if a pivot of its family has
-// succeeded. Otherwise a timeout also ends a workflow that has paid. It needs cluster version 18.
+// TryCancelOnTimeout makes the workflow all or nothing. Once a pivot of its family may have succeeded, nothing
+// automatic ends it: neither its [Timeout], nor exhausted attempts, nor its parent's rollback. Without it, each of those
+// skips the remaining steps of a workflow that has paid. Before cluster version 19, it covers only the timeout.
 func TryCancelOnTimeout() Option {
 	return plainOption("TryCancelOnTimeout", forDefine, func(s *settings) { s.triesCancelOnTimeout = true })
 }

@@ -324,7 +324,7 @@ func (e *execution) deliver(result *row, own *event) {
 	e.clock.noteDelivered(result, own)
 	e.isSilent.Store(result.isPassed || e.journal.isRollingBack)
 	recorded := e.journal.recorded[s.name]
-	if result.Status == statusSucceed && s.hasEffect() && recorded != nil && !recorded.Committed && !recorded.isMarker() {
+	if result.Status == statusSucceed && s.hasEffect() && recorded != nil && (!recorded.Committed || recorded.AwaitsCommit) && !recorded.isMarker() {
 		e.succeeded = append(e.succeeded, s.name)
 	}
 	if s.op == opWait && result.Data == rejectedData {

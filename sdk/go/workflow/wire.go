@@ -125,6 +125,8 @@ type row struct {
 	// HasCompensation is nil except for an action that is not committed.
 	HasCompensation *bool `json:"has_compensation"`
 	Committed       bool  `json:"committed"`
+	// AwaitsCommit asks the next commit to list the step, to show that it follows the step's pivot.
+	AwaitsCommit bool `json:"awaits_commit"`
 	NowMs           int64 `json:"now_ms"`
 	// AcceptedMs is that of a signal.
 	AcceptedMs int64 `json:"accepted_ms"`
@@ -251,6 +253,7 @@ type startRequest struct {
 	RetryInterval int64             `json:"retry_interval,omitempty"`
 	BranchHeaders map[string]string `json:"branch_headers,omitempty"`
 	Labels        map[string]string `json:"labels,omitempty"`
+	AllOrNothing  bool              `json:"all_or_nothing,omitempty"`
 	Run           string            `json:"run,omitempty"`
 	Events        []*event          `json:"events,omitempty"`
 	Signal        *signalFields     `json:"signal,omitempty"`
@@ -272,6 +275,7 @@ func newStartRequest(def *definition, gid, input string, s *settings) *startRequ
 		RetryInterval: core.RoundUp(def.retryInterval, time.Second),
 		BranchHeaders: headers,
 		Labels:        s.labels,
+		AllOrNothing:  def.triesCancelOnTimeout,
 	}
 }
 

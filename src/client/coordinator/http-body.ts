@@ -42,6 +42,7 @@ export function transactionBody(request: TransactionRequest): JsonObject {
     req_extra: request.requestExtra,
     protocol: options.branchProtocol ?? 'http',
     concurrent: request.concurrent ?? false,
+    all_or_nothing: request.isAllOrNothing,
     ...optionFields(options),
     ...extensionFields(options),
   });

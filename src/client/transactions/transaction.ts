@@ -74,6 +74,8 @@ export interface TransactionRequest {
   readonly payloads?: readonly Uint8Array[];
   /** JSON text. */
   readonly customData?: string;
+  /** Nothing automatic ends this typed workflow after a pivot. */
+  readonly isAllOrNothing?: true;
   readonly queryPrepared?: string;
   readonly rollbackReason?: string;
   readonly concurrent?: boolean;

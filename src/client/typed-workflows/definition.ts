@@ -33,7 +33,8 @@ import { stepName } from './steps/step-name.ts';
 export interface RetryPolicy {
   /**
    * After this many attempts the workflow is rolled back, because the step may have taken effect.
-   * An `optional` step throws instead. Default: unlimited.
+   * An `optional` step throws instead, and `onTimeout: 'tryCancel'` lets a workflow that has paid go
+   * on. Default: unlimited.
    */
   readonly maxAttempts?: number;
   /** Default: 1 s. */
@@ -401,9 +402,10 @@ interface Settings {
    */
   readonly timeout?: Duration;
   /**
-   * With `'tryCancel'`, the timeout is all or nothing: the workflow runs on if a pivot of its family
-   * has succeeded. The default, `'cancel'`, also ends a workflow that has paid, and skips its
-   * remaining steps. `'tryCancel'` needs cluster version 18.
+   * With `'tryCancel'`, nothing automatic ends the workflow once a pivot of its family may have
+   * succeeded: neither its timeout, nor exhausted attempts, nor its parent's rollback. With the
+   * default, `'cancel'`, each of those skips the remaining steps of a workflow that has paid.
+   * Before cluster version 19, `'tryCancel'` covers only the timeout.
    */
   readonly onTimeout?: 'cancel' | 'tryCancel';
   /**

@@ -75,6 +75,7 @@ export function startRequest(
     transactionType: 'workflow',
     options: transactionOptionsOf(workflow, options),
     ...(options.callback === undefined ? {} : { queryPrepared: options.callback }),
+    ...(workflow.onTimeout === 'tryCancel' && { isAllOrNothing: true }),
     customData: JSON.stringify({
       data: Buffer.from(input).toString('base64'),
       name: workflow.name,

@@ -170,6 +170,8 @@ export interface JournalRow {
   readonly has_compensation?: boolean;
   /** Set for an action that a `commit` event has made final. It then lacks `has_compensation`. */
   readonly committed?: true;
+  /** A pivot has committed it. The next `commit` must list it, to show that it follows that pivot. */
+  readonly awaits_commit?: true;
   /** The time of a result. Nodes before 0.18 do not send it. */
   readonly now_ms?: number;
   /** When the cluster accepted a signal. Nodes before 1.0.0-rc.4 do not send it. */

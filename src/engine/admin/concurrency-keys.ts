@@ -7,6 +7,7 @@ import {
   CONCURRENCY_KEYS_VERSION,
   concurrencyKeyOf,
   isFinal,
+  isKeyKept,
   isQueued,
   type Transaction,
 } from '../transaction/index.ts';
@@ -31,7 +32,7 @@ export const releaseConcurrencyKey = adminCommand({
     const stored = table.loadIfIntact(lock.holder);
     const problem = releaseProblem(release, lock, stored);
     if (problem !== undefined) return refuse('NOT_POSSIBLE', problem);
-    if (stored?.state.lineage?.keepsKey === true && concurrencyKeyOf(stored) === key)
+    if (stored !== undefined && isKeyKept(stored) && concurrencyKeyOf(stored) === key)
       table.save(stored, withKeptKey(stored, false));
     passKeyOn(context, key, lock);
     const next = lock.first ?? null;

@@ -57,6 +57,7 @@ export { sweepTombstones, tombstoneExpiry } from './tombstones.ts';
 export { signalWorkflow } from './typed-workflows/signals.ts';
 export {
   acknowledgeWorkflow,
+  acknowledgeWorkflows,
   expireWorkflowProblems,
 } from './typed-workflows/workflow-problems.ts';
 export { wakeQueuedWorkflows } from './wake-queued.ts';

@@ -1,12 +1,7 @@
 // Aborts and force-stops transactions. operations.ts has the rules.
 
 import type { RequestOf } from '../commands/index.ts';
-import {
-  cancelAllOrNothing,
-  cancelledBeforeStart,
-  type RequestOutcome,
-  withReplayPlanned,
-} from '../patterns/index.ts';
+import { cancelledBeforeStart, type RequestOutcome, withReplayPlanned } from '../patterns/index.ts';
 import { isFromOldCluster } from '../state/index.ts';
 import {
   error,
@@ -24,7 +19,7 @@ import { applyOutcome, load, type OperationContext } from './creation.ts';
 import { forceStopped } from './force-stop.ts';
 import { refusalIfRemembered } from './gid-reuse.ts';
 import { affectedAncestors } from './typed-workflows/ancestors.ts';
-import { mayLackPivot } from './typed-workflows/restore-doubt.ts';
+import { cancelAllOrNothing, cancelPlainly } from './typed-workflows/cancellation.ts';
 import { HELD_ERROR, isHeld } from './uncertain.ts';
 
 /**
@@ -53,13 +48,16 @@ export function abort(context: OperationContext, request: RequestOf<'abort'>): O
 }
 
 function abortOutcome(
-  { state, patterns, timeMs }: OperationContext,
+  context: OperationContext,
   stored: Transaction,
   request: RequestOf<'abort'>,
 ): RequestOutcome | undefined {
-  return request.isAllOrNothing && stored.definition.kind === 'typedWorkflow'
-    ? cancelAllOrNothing(stored, request.rollbackReason, timeMs, mayLackPivot(state, stored))
-    : patterns[stored.definition.kind]?.abort?.(stored, request, timeMs);
+  const { kind } = stored.definition;
+  const { isAllOrNothing, requester, rollbackReason } = request;
+  if (kind !== 'typedWorkflow')
+    return context.patterns[kind]?.abort?.(stored, request, context.timeMs);
+  if (isAllOrNothing) return cancelAllOrNothing(context, stored, rollbackReason);
+  return cancelPlainly(context, stored, requester?.isRescue ? 'abort' : 'cancel', rollbackReason);
 }
 
 /** For a gid that has no transaction. */

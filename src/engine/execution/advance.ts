@@ -22,7 +22,6 @@ import {
   type Pattern,
   type Patterns,
   skipsWork,
-  withReplayPlanned,
   withRollbackDeferred,
 } from '../patterns/index.ts';
 import { endedMs, type MutableState, withAllStepsCompensated } from '../state/index.ts';
@@ -50,8 +49,8 @@ import { attemptStart } from './prepared-starts.ts';
 import { withRetryLimit } from './retry-limit.ts';
 import { retentionTimeMs } from './time-jumps.ts';
 import type { TransactionTable } from './transaction-table.ts';
+import { timedOut } from './typed-workflows/cancellation.ts';
 import { notifyChildren } from './typed-workflows/children.ts';
-import { timedOut } from './typed-workflows/timeouts.ts';
 
 export interface AdvanceContext {
   readonly state: MutableState;
@@ -142,10 +141,10 @@ function withDecision(
   stored: Transaction,
   decision: Decision,
 ): Transaction {
-  const decided = withReplayPlanned(stored, decide(stored, decision, context.timeMs), context);
   // The leader begins the rollback of a typed workflow only at its timeout.
-  const isTimeout = decision.to === 'aborting' && stored.definition.kind === 'typedWorkflow';
-  return isTimeout ? timedOut(context, stored, decided) : decided;
+  return decision.to === 'aborting' && stored.definition.kind === 'typedWorkflow'
+    ? timedOut(context, stored, decision.reason)
+    : decide(stored, decision, context.timeMs);
 }
 
 function recordResults(

@@ -26,11 +26,12 @@ import {
 import {
   concurrencyKeyOf,
   draftOf,
+  hasStoppedChild,
   isFinal,
   isQueued,
   KEY_HELD,
-  type Lineage,
   type OperationResult,
+  type StateDetails,
   type Transaction,
   type TransactionInput,
 } from '../transaction/index.ts';
@@ -105,7 +106,7 @@ export function withKeptKey(transaction: Transaction, isKept: boolean): Transact
   return withLineage(transaction, { keepsKey: isKept || undefined });
 }
 
-function withLineage({ definition, state }: Transaction, change: Lineage): Transaction {
+function withLineage({ definition, state }: Transaction, change: StateDetails): Transaction {
   const draft = draftOf(state);
   const lineage = { ...state.lineage, ...change };
   draft.lineage = Object.values(lineage).every((one) => one === undefined) ? undefined : lineage;
@@ -143,8 +144,8 @@ export function updateKey(
 
 /** Whether a force stop of it, or of a descendant, has left steps done or in doubt. */
 export function isStoppedHalfway(transaction: Transaction): boolean {
-  const { forced, lineage } = transaction.state;
-  if (lineage?.hasStoppedChild === true) return true;
+  if (hasStoppedChild(transaction)) return true;
+  const { forced } = transaction.state;
   return forced !== undefined && (hasOpenJoins(transaction) || effectsOf(transaction).length > 0);
 }
 

@@ -30,7 +30,7 @@ import {
   type BranchProgress,
   error,
   GENERATION_SEPARATOR,
-  type Lineage,
+  type GidReuseDetails,
   type OperationResult,
   type ProviderCall,
   type Transaction,
@@ -96,14 +96,14 @@ export function refusalIfReusedWithKey(
 }
 
 /** What a workflow passes on to its children, its parent and its next run. Undefined: nothing. */
-export function familyFlagsOf(workflow: Transaction): Lineage | undefined {
+export function familyFlagsOf(workflow: Transaction): GidReuseDetails | undefined {
   const { hasReusedGid } = workflow.state.lineage ?? {};
   const reuse = hasReusedGid && { hasReusedGid };
   return usesKeys(workflow) ? { hasUsedKeys: true, ...reuse } : reuse;
 }
 
 /** What a workflow passes on to the child or the next run with that gid. */
-export function inheritedFlagsOf(workflow: Transaction, gid: string): Lineage | undefined {
+export function inheritedFlagsOf(workflow: Transaction, gid: string): GidReuseDetails | undefined {
   const { gid: own, lineage } = workflow.state;
   const flags = familyFlagsOf(workflow);
   const isDerived = gid === own || gid.startsWith(own + GENERATION_SEPARATOR);

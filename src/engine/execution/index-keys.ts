@@ -11,12 +11,18 @@ import {
   stuckIndex,
   targetOf,
 } from '../state/index.ts';
-import { isFinal, lastAttempt, type Transaction, UNTIL_RETRIED_MS } from '../transaction/index.ts';
+import {
+  isFinal,
+  isKeyKept,
+  lastAttempt,
+  type Transaction,
+  UNTIL_RETRIED_MS,
+} from '../transaction/index.ts';
 
 /** When a finished transaction may be deleted; undefined while it is unfinished. */
 export function expiresMs({ definition, state }: Transaction): number | undefined {
   if (!isFinal(state.status)) return undefined;
-  if (state.lineage?.keepsKey === true) return UNTIL_RETRIED_MS;
+  if (isKeyKept({ state })) return UNTIL_RETRIED_MS;
   return endedMs(state) + definition.retentionMs;
 }
 

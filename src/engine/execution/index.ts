@@ -57,8 +57,21 @@ export {
 export { TransactionCache } from './transaction-cache.ts';
 export { type IsLarge, PartsCache } from './transaction-parts.ts';
 export { type TableDeps, TransactionTable } from './transaction-table.ts';
-export { affectedAncestors, ancestorsOf } from './typed-workflows/ancestors.ts';
+export {
+  affectedAncestors,
+  ancestorsOf,
+  type Loader,
+  loaderOf,
+} from './typed-workflows/ancestors.ts';
+export {
+  cancelAllOrNothing,
+  cancellationResultOf,
+  cancelPlainly,
+  interruptedBy,
+  isCancellationPending,
+} from './typed-workflows/cancellation.ts';
 export { WorkflowDraft } from './typed-workflows/draft.ts';
+export { type EndingContext, withEnding } from './typed-workflows/endings.ts';
 export { rowsOfWorker } from './typed-workflows/keyed.ts';
 export { NOT_TYPED_WORKFLOW, RUN_NOT_STARTED } from './typed-workflows/operations.ts';
 export {
@@ -76,7 +89,6 @@ export {
   stepUsageOf,
 } from './typed-workflows/permits/step-limiter.ts';
 export { resolveStep } from './typed-workflows/resolutions.ts';
-export { mayLackPivot } from './typed-workflows/restore-doubt.ts';
 export { recordSignal } from './typed-workflows/signal.ts';
 export { repeatableNameOf } from './typed-workflows/signal-slots.ts';
 export {

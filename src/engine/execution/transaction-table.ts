@@ -23,7 +23,7 @@ import type {
   StatusListener,
   TransactionChange,
 } from '../commands/index.ts';
-import { isHeldBack, type Patterns, withCancellationDecided } from '../patterns/index.ts';
+import { isHeldBack, type Patterns } from '../patterns/index.ts';
 import {
   decodeTransaction,
   definitionKey,
@@ -49,36 +49,30 @@ import {
 import {
   CONCURRENCY_KEYS_VERSION,
   concurrencyKeyOf,
-  draftOf,
   EVIDENCE_VERSION,
   isFinal,
-  KEPT_HOLDERS_VERSION,
+  isKeyKept,
   LARGE_HISTORY_VERSION,
   type Transaction,
   type TransactionDefinition,
 } from '../transaction/index.ts';
 import { assertValidChange } from './assertions.ts';
 import type { CommandBudget } from './command-budget.ts';
-import { keepsKey, updateKey, withKeptKey, withQueueMark } from './concurrency-keys.ts';
+import { updateKey, withQueueMark } from './concurrency-keys.ts';
 import { isDeferred, markDeferredHistory } from './deferred-history.ts';
+import { type SaveContext, withDerivedState } from './derived-state.ts';
 import { writeErasure } from './erasure.ts';
 import { writeTombstone } from './gid-reuse.ts';
 import { expiresMs, historyIndexesOf, indexesOf } from './index-keys.ts';
-import { withKeysUpdated } from './keys.ts';
-import { unparkedOnStatusChange } from './parking.ts';
 import { withoutEndedStart } from './start-payload.ts';
 import type { RecordKeys, Records, TransactionCache } from './transaction-cache.ts';
 import { type IsLarge, type PartsCache, TransactionParts } from './transaction-parts.ts';
-import { withOtherPivotsRespected } from './typed-workflows/ancestors.ts';
-import { reportToParent } from './typed-workflows/child-reports.ts';
+import { type Relatives, reportToParent } from './typed-workflows/child-reports.ts';
 import { orphanChildren } from './typed-workflows/orphans.ts';
-import { withRestoreDoubt } from './typed-workflows/restore-doubt.ts';
-import { withUnprovenCompensationsHeld } from './typed-workflows/reused-gids.ts';
 import {
   deleteWorkflowProblem,
   updateWorkflowProblem,
 } from './typed-workflows/workflow-problems.ts';
-import { isHeld } from './uncertain.ts';
 
 /** What the tables of all entries share. */
 export interface TableDeps {
@@ -116,7 +110,7 @@ export class TransactionTable {
   readonly storesEffects: boolean;
   readonly hasConcurrencyKeys: boolean;
   readonly #hasTombstones: boolean;
-  readonly #keepsHolders: boolean;
+  readonly #context: SaveContext & { readonly state: MutableState; readonly table: Relatives };
   #lastKeys: RecordKeys | undefined;
   /**
    * Whether the cluster keeps a history. Only true is cached: a command of this entry may start it.
@@ -140,7 +134,7 @@ export class TransactionTable {
     this.#aheadOfWallMs = aheadOfWallMs;
     this.storesEffects = clusterVersion >= EVIDENCE_VERSION;
     this.hasConcurrencyKeys = clusterVersion >= CONCURRENCY_KEYS_VERSION;
-    this.#keepsHolders = clusterVersion >= KEPT_HOLDERS_VERSION;
+    this.#context = { state, table: this, patterns: deps.patterns, timeMs, clusterVersion };
     this.#hasLargeHistory = clusterVersion >= LARGE_HISTORY_VERSION;
     this.#hasTombstones = clusterVersion >= EVIDENCE_VERSION;
   }
@@ -256,29 +250,21 @@ export class TransactionTable {
   }
 
   #save(before: Transaction | undefined, changed: Transaction, by: SaveOptions): Transaction {
-    // A rollback would end the hold of a restored workflow.
-    const after = isHeld(changed)
-      ? changed
-      : withCancellationDecided(withOtherPivotsRespected(this, changed), this.#timeMs);
-    const updated = withKeysUpdated(
-      this.#state,
-      unparkedOnStatusChange(
-        before,
-        this.storesEffects ? withRestoreDoubt(this.#state, before, after) : after,
-      ),
-      this.#timeMs,
-    );
-    const decided = updated.state.lineage?.sharesBarrierRows
-      ? withUnprovenCompensationsHeld(updated, this.#timeMs)
-      : updated;
-    const dueMs = by.dueMs ?? this.#dueMs(decided);
-    const timed = dueMs === decided.state.dueMs ? decided : withDue(decided, dueMs);
-    const saved = this.#withRetention(before, timed);
+    const saved = withDerivedState(this.#context, changed, { before, dueMs: by.dueMs });
     if (before !== undefined) assertValidChange(before, saved);
     const { writtenBytes } = this.#deps.budget;
     const stored = this.#store(before, saved);
     this.#deps.budget.wroteTransaction(writtenBytes);
-    if (by.isHistorical === true) return stored;
+    if (by.isHistorical !== true) this.#propagate(before, saved, by.opId);
+    return stored;
+  }
+
+  /** Updates everything else that depends on the stored transaction. */
+  #propagate(
+    before: Transaction | undefined,
+    saved: Transaction,
+    opId: OperationId | undefined,
+  ): void {
     if (this.#hasTombstones && isFinal(saved.state.status))
       writeTombstone(this.#state, this, saved);
     if (before?.state.status !== saved.state.status) {
@@ -286,20 +272,13 @@ export class TransactionTable {
         listener.statusChanged(this.#state, before?.state.status, saved, this.#timeMs);
     }
     // Listeners get the payloads that came with the command, even those stored out of line.
-    this.#report(before, saved, by.opId);
-    if (saved.definition.kind === 'typedWorkflow') {
-      updateWorkflowProblem(this.#state, before, saved, this.#timeMs);
-      reportToParent(this, before, saved, this.#timeMs);
-      if (saved.state.forced !== undefined && before?.state.forced === undefined)
-        orphanChildren({ table: this, state: this.#state }, saved);
-    }
-    return stored;
-  }
-
-  #withRetention(before: Transaction | undefined, after: Transaction): Transaction {
-    const isKept =
-      this.#keepsHolders && before !== undefined && keepsKey(this.#state, before, after);
-    return isKept ? withKeptKey(after, true) : after;
+    this.#report(before, saved, opId);
+    if (saved.definition.kind !== 'typedWorkflow') return;
+    updateWorkflowProblem(this.#context, before, saved);
+    // These save relatives, whose changes must be reported after this one.
+    reportToParent(this, before, saved, this.#timeMs);
+    if (saved.state.forced !== undefined && before?.state.forced === undefined)
+      orphanChildren(this.#context, saved);
   }
 
   /**
@@ -352,7 +331,7 @@ export class TransactionTable {
   #mayEnterHistory(transaction: Transaction): boolean {
     if ((expiresMs(transaction) ?? 0) <= this.#timeMs) return false;
     // The expiry of a history record cannot change.
-    if (transaction.state.lineage?.keepsKey === true) return false;
+    if (isKeyKept(transaction)) return false;
     this.#hasHistory ||= watermarkOf(this.#state) !== undefined;
     return this.#hasHistory;
   }
@@ -441,15 +420,6 @@ export class TransactionTable {
     else this.#report(transaction, undefined, undefined);
   }
 
-  #dueMs(transaction: Transaction): number | undefined {
-    const { status, parked } = transaction.state;
-    if (isFinal(status)) return undefined;
-    if (parked !== undefined) return parked.untilMs;
-    const pattern = this.#deps.patterns[transaction.definition.kind];
-    if (pattern === undefined) throw new Error(`${transaction.definition.kind} has no pattern`);
-    return pattern.dueMs(transaction, this.#timeMs);
-  }
-
   /**
    * Replaces the old index keys by the new ones (TT1). Most saves change neither the status nor the
    * search terms, so the search index keys are then built only once.
@@ -515,10 +485,4 @@ function isSameList(one: readonly string[], other: readonly string[]): boolean {
 /** Avoids a copy for the usual transaction, which has no search terms. */
 function concatenated(prefixes: readonly string[], termKeys: readonly string[]): readonly string[] {
   return termKeys.length === 0 ? prefixes : prefixes.concat(termKeys);
-}
-
-function withDue({ definition, state }: Transaction, dueMs: number | undefined): Transaction {
-  const draft = draftOf(state);
-  draft.dueMs = dueMs;
-  return { definition, state: draft };
 }

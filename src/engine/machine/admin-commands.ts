@@ -3,6 +3,7 @@
 import type { AdminCommand, AdminCommands } from '../admin/index.ts';
 import {
   acknowledgeWorkflow,
+  acknowledgeWorkflows,
   changeSettings,
   changeTarget,
   changeTargetPath,
@@ -59,6 +60,7 @@ const BUILT_IN_COMMANDS: readonly AdminCommand[] = [
   wakeQueuedWorkflows,
   releaseConcurrencyKey,
   acknowledgeWorkflow,
+  acknowledgeWorkflows,
   expireWorkflowProblems,
 ];
 

@@ -54,12 +54,18 @@ export {
 export { earlyByMs, isDelayed, MSG_ROWS_MAX, parseDelivery, topicOf } from './msg-input.ts';
 export { freshProgress } from './new-transaction.ts';
 export {
+  allPivots,
+  awaitsCommit,
   cancellationOf,
+  hasChildPivot,
   hasPassedPivot,
-  hasPivotBeside,
   isRollbackPending,
   isUndoable,
+  type PivotSummary,
   pivotStateOf,
+  pivotsBeside,
+  pivotsOf,
+  stepsAwaitingCommit,
   withPivotsCommitted,
 } from './pivots.ts';
 export {
@@ -160,10 +166,9 @@ export function createPatterns(): Patterns {
 }
 export { requiresReceipt } from './receipt-rule.ts';
 export {
-  cancelAllOrNothing,
-  cancellationResultOf,
-  dueCancellationOf,
-  interruptedBy,
-  withCancellationDecided,
-  withCancellationRequested,
-} from './typed-workflows/cancellation.ts';
+  causeForChildren,
+  decideEnding,
+  type EndingFacts,
+  protectionOf,
+  type Verdict,
+} from './typed-workflows/ending-rule.ts';

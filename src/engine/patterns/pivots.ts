@@ -73,15 +73,53 @@ export function isRollbackPending(state: TransactionState): boolean {
   return awaitedPivotRow(state) !== undefined;
 }
 
-/** A child's open pivot always counts, because the child may send it before a rollback reaches it. */
-export function hasPivotInDoubt(state: TransactionState): boolean {
-  return has({ ...state, status: 'aborting' }, 'open');
+export interface PivotSummary {
+  readonly isInDoubt: boolean;
+  readonly hasPassed: boolean;
+  /** A pivot has passed, and the function has neither committed nor continued as new since. */
+  readonly hasUncommitted: boolean;
 }
 
-/** Whether a pivot has passed or is open, other than those of this child and its descendants. */
-export function hasPivotBeside(state: TransactionState, childGid: string): boolean {
+/** Whether the row's pivot has passed, and the function has not committed since. */
+export function awaitsCommit(state: TransactionState, progress: BranchProgress): boolean {
+  return pivotStateOfRow(state, progress) === 'passed' && progress.details?.isBeforeCommit !== true;
+}
+
+/** The branch ids of such pivots and children, from the row `first` on. */
+export function stepsAwaitingCommit(
+  { definition, state }: Transaction,
+  first: number,
+): ReadonlySet<string> {
+  const ids = new Set<string>();
+  for (let row = first; row < state.branches.length; row += 1) {
+    const [branch, progress] = [definition.branches[row], state.branches[row]];
+    if (branch && progress && awaitsCommit(state, progress)) ids.add(branch.branchId);
+  }
+  return ids;
+}
+
+/** A child's open pivot always counts, because the child may send it before a rollback reaches it. */
+export function pivotsOf(state: TransactionState): PivotSummary {
+  return {
+    isInDoubt: has({ ...state, status: 'aborting' }, 'open'),
+    hasPassed: hasPassedPivot(state),
+    hasUncommitted: state.branches.some((progress) => awaitsCommit(state, progress)),
+  };
+}
+
+/** The pivots other than those of this child and its descendants. Any open pivot is in doubt. */
+export function pivotsBeside(state: TransactionState, childGid: string): PivotSummary {
   const branches = state.branches.filter(({ details }) => details?.child !== childGid);
-  return pivotStateOf({ ...state, branches }) !== undefined;
+  const others = { ...state, branches };
+  return { ...pivotsOf(others), isInDoubt: has(others, 'open') };
+}
+
+export function allPivots(summaries: readonly PivotSummary[]): PivotSummary {
+  return {
+    isInDoubt: summaries.some(({ isInDoubt }) => isInDoubt),
+    hasPassed: summaries.some(({ hasPassed }) => hasPassed),
+    hasUncommitted: summaries.some(({ hasUncommitted }) => hasUncommitted),
+  };
 }
 
 /** How pivots limit a rollback that has begun. Undefined: they do not. */

@@ -20,11 +20,7 @@ import {
 import { isUncertain } from '../execution/index.ts';
 import {
   committedSteps,
-  deadlineOf,
   effectsOf,
-  hasAllOrNothingTimeout,
-  hasPassedPivot,
-  ignoresLimits,
   isHeldBack,
   isRollbackPending,
   openTimers,
@@ -47,6 +43,7 @@ import {
   type TransactionKind,
 } from '../transaction/index.ts';
 import { effectsText, errorTexts, rollbackText, rowName, spanText, TYPE_NAMES } from './phrases.ts';
+import { timeoutEvent } from './timeout-event.ts';
 
 /** Why calls are held back. In the post-restore quarantine, the cluster calls no service. */
 export type Hold =
@@ -353,17 +350,11 @@ function withAlternatives({ definition, state }: Transaction, wait: Wait): Wait 
     return { ...wait, unblock: `its client submits or aborts it, or when ${wait.unblock}` };
   }
   const { timeoutMs } = definition;
-  const isTimed =
-    definition.kind === 'typedWorkflow'
-      ? deadlineOf({ definition, state }) !== undefined &&
-        !(hasAllOrNothingTimeout({ definition, state }) && hasPassedPivot(state))
-      : state.type === 'saga' &&
-        state.status === 'submitted' &&
-        !ignoresLimits({ definition, state });
-  if (!isTimed || timeoutMs === undefined) return wait;
+  const event = timeoutEvent({ definition, state });
+  if (event === undefined || timeoutMs === undefined) return wait;
   const untilMs = state.createTimeMs + timeoutMs;
   if (wait.untilMs !== undefined && wait.untilMs < untilMs) return wait;
-  return { ...wait, untilMs, event: 'its timeout rolls it back' };
+  return { ...wait, untilMs, event };
 }
 
 function ordinaryWait(transaction: Transaction, { nowMs, isLimited }: QueryContext): Wait {

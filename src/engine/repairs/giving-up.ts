@@ -19,15 +19,22 @@ import {
   refuseAsEnded,
   unchanged,
 } from '../commands/index.ts';
-import { decide, forceStopped, mayLackPivot, withKeysUpdated } from '../execution/index.ts';
 import {
   cancelAllOrNothing,
   cancellationResultOf,
+  cancelPlainly,
+  decide,
+  type EndingContext,
+  forceStopped,
+  interruptedBy,
+  loaderOf,
+  withKeysUpdated,
+} from '../execution/index.ts';
+import {
   committedSteps,
   compensationsOfAnyLeader,
   createPatterns,
   hasOpenJoins,
-  interruptedBy,
   isPastPivot,
   isRollbackPending,
   notUndone,
@@ -52,7 +59,10 @@ export function planAbort(
   isAllOrNothing = false,
 ): Plan {
   const { type, status, forced } = stored.state;
-  if (status === 'aborting') return unchanged(stored, 'it is being rolled back already');
+  if (status === 'aborting') {
+    const escalation = isAllOrNothing ? undefined : planEscalation(stored, context);
+    return escalation ?? unchanged(stored, 'it is being rolled back already');
+  }
   if (status === 'failed' && forced === undefined)
     return unchanged(stored, 'it was rolled back already');
   if (isFinal(status)) return refuseAsEnded(stored);
@@ -87,13 +97,25 @@ export function planAbort(
   return abortPlan(withKeysUpdated(context.state, marked, context.timeMs), risk);
 }
 
+function endingContextOf(context: RepairContext): EndingContext {
+  return { ...context, table: loaderOf(context.state) };
+}
+
+/** Undefined: the rollback waits for no child that has paid. */
+function planEscalation(stored: Transaction, context: RepairContext): Plan | undefined {
+  if (stored.definition.kind !== 'typedWorkflow') return undefined;
+  const after = cancelPlainly(endingContextOf(context), stored, 'abort', '')?.after;
+  const summary = 'The rollback stops waiting for its children, and ends them at once.';
+  const warnings = ['A child that has passed a pivot then skips its remaining steps.'];
+  return after && { kind: 'planned', after, summary, warnings };
+}
+
 /** An all-or-nothing abort of a typed workflow. Undefined: no pivot is in the way of a plain abort. */
 function planIfHeldBack(stored: Transaction, context: RepairContext): Plan | undefined {
   if (stored.definition.kind !== 'typedWorkflow') return undefined;
   const reason = attributionText('aborted', context);
-  const mayHavePaid = mayLackPivot(context.state, stored);
   const { result, after = stored } =
-    cancelAllOrNothing(stored, reason, context.timeMs, mayHavePaid) ?? {};
+    cancelAllOrNothing(endingContextOf(context), stored, reason) ?? {};
   if (result?.kind === 'error') return impossible(result.message);
   if (result === undefined || after.state.status !== 'prepared') return undefined;
   if (cancellationResultOf(after.state) === 'too_late')
@@ -161,6 +183,8 @@ function aborted(stored: Transaction, context: RepairContext): Transaction | und
   const { gid, type, status } = stored.state;
   const { state, timeMs } = context;
   const reason = attributionText('aborted', context);
+  if (stored.definition.kind === 'typedWorkflow')
+    return cancelPlainly(endingContextOf(context), stored, 'abort', reason)?.after;
   if (type !== 'saga') {
     return PATTERNS[stored.definition.kind]?.abort?.(
       stored,

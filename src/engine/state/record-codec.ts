@@ -11,13 +11,13 @@ import {
   type BranchProgress,
   type IdempotencyKey,
   kindOf,
-  type Lineage,
   OUTCOMES,
   type ParkedState,
   PROTOCOLS,
   REPAIR_ACTIONS,
   type Repair,
   type RowDetails,
+  type StateDetails,
   TRANSACTION_STATUSES,
   TRANSACTION_TYPES,
   type Transaction,
@@ -328,7 +328,7 @@ export function stateOf(
     parked: parked === null ? undefined : unpackParked(parked, createTimeMs),
     repairs: repairs?.map(unpackRepair),
     lease: lease && unpackLease(lease),
-    lineage: lineage === undefined ? undefined : (JSON.parse(lineage) as Lineage),
+    lineage: lineage === undefined ? undefined : (JSON.parse(lineage) as StateDetails),
     branches,
   };
 }

@@ -40,7 +40,7 @@ export const LARGE_HISTORY_VERSION = 11;
 export const PROVIDERS_VERSION = 12;
 /** From this cluster version on, a workflow may have commit points (the `commit` event). */
 export const COMMIT_POINT_VERSION = 12;
-/** From this cluster version on, a workflow may store `Lineage` and `RowDetails` (lineage.ts). */
+/** From this cluster version on, a workflow may store `StateDetails` and `RowDetails`. */
 export const LONG_WORKFLOWS_VERSION = 13;
 /** From this cluster version on, steps can be pivots, and more evidence about their effects is stored. */
 export const EVIDENCE_VERSION = 14;
@@ -67,6 +67,8 @@ export const REQUIRED_RECEIPTS_VERSION = 18;
 export const SKIPPED_WORK_VERSION = 18;
 /** An older leader would call the action of a prepared start as a URL. */
 export const PREPARED_START_VERSION = 19;
+/** No automatic ending follows a pivot, and every workflow that fails after one is listed. */
+export const ENDING_RULE_VERSION = 19;
 
 /** For operators. The refusals that SDKs read are in frozen-texts.ts. */
 export function needsVersionText(subject: string, version: number): string {

@@ -17,3 +17,13 @@ export function concurrencyKeyOf({
 export function isQueued({ state }: Pick<Transaction, 'state'>): boolean {
   return state.lineage?.isQueued === true;
 }
+
+/** Whether it has ended, and does not expire until an operator releases its key. */
+export function isKeyKept({ state }: Pick<Transaction, 'state'>): boolean {
+  return state.lineage?.keepsKey === true;
+}
+
+/** Whether a force stop of a descendant has left steps, so that the root keeps its key. */
+export function hasStoppedChild({ state }: Pick<Transaction, 'state'>): boolean {
+  return state.lineage?.hasStoppedChild === true;
+}

@@ -10,12 +10,7 @@ export interface Lineage {
   readonly generation?: number | undefined;
   /** What `flow.now()` returns before the first result. Absent: the time of its creation. */
   readonly startMs?: number | undefined;
-  /**
-   * The workflow that started this one, the branch id of that step, and the number of ancestors.
-   */
-  readonly parent?:
-    | { readonly gid: string; readonly branchId: string; readonly depth: number }
-    | undefined;
+  readonly parent?: ParentLink | undefined;
   /**
    * This child workflow's function has returned. The child stays `prepared`, because its parent can
    * still roll back.
@@ -23,46 +18,20 @@ export interface Lineage {
   readonly hasReturned?: true | undefined;
   /** The workflow's parent was stopped by force. */
   readonly isOrphan?: true | undefined;
-  /** A relative or an earlier run has a step with an idempotency key (execution/gid-reuse.ts). */
-  readonly hasUsedKeys?: true | undefined;
-  /** Barriers may know the gid of this workflow, or of a relative, from an earlier workflow. */
-  readonly hasReusedGid?: true | undefined;
-  /** That holds for its own gid, so a barrier's record of its step may be the earlier workflow's. */
-  readonly sharesBarrierRows?: true | undefined;
   /** This is the record of an earlier run of the workflow with that gid. */
   readonly runOf?: string | undefined;
-  /**
-   * Set if the workflow began after a restore, as a child or a later run of a workflow from the old
-   * cluster. Also set if an operator released it from the post-restore quarantine while cluster
-   * time (docs/reference/glossary.md) lagged wall-clock time.
-   */
-  readonly restored?: RestoredStart | undefined;
-  /** It failed after a restore, and the old cluster may have taken steps that its journal lacks. */
-  readonly mayLackSteps?: true | undefined;
   /** A pivot of an earlier run has succeeded. */
   readonly isPastPivot?: true | undefined;
-  /** The reason of an all-or-nothing cancellation that waits for a pivot. Older nodes ignore it. */
-  readonly pendingCancellation?: string | undefined;
-  /** Its all-or-nothing timeout has passed. This and the following require cluster version 18. */
-  readonly hasTimedOut?: true | undefined;
-  /** What has begun its rollback, or that of a child after whose failure it began no step. */
-  readonly interruptedBy?: 'timeout' | 'abort' | undefined;
-  /** How many signals of each name the earlier runs have rejected. */
-  readonly rejectedSignals?: SignalCounts | undefined;
-  /** How many they have taken, but not read. Nodes before 0.23 keep this and the following. */
-  readonly unreadSignals?: SignalCounts | undefined;
-  /**
-   * The items that this stalled slice of a fan-out still runs (typed-workflows/stalled-slices.ts).
-   */
-  readonly stragglers?: number | undefined;
-  /** One of its slices has stalled, and no run has been told. */
-  readonly hasNewStall?: true | undefined;
-  /** This saga, message or workflow has not got its concurrency key (concurrency-key.ts). */
-  readonly isQueued?: true | undefined;
-  /** A force stop of a descendant has left steps, so the root keeps its concurrency key. */
-  readonly hasStoppedChild?: true | undefined;
-  /** It has ended, and does not expire until an operator releases its concurrency key. */
-  readonly keepsKey?: true | undefined;
+}
+
+interface ParentLink {
+  /** The workflow that started this one, and the branch id of that step. */
+  readonly gid: string;
+  readonly branchId: string;
+  /** The number of ancestors. */
+  readonly depth: number;
+  /** It is an independent item of a fan-out, so its failure ends no ancestor. Since cluster version 19. */
+  readonly isIndependent?: true | undefined;
 }
 
 export type SignalCounts = readonly (readonly [name: string, count: number])[];
@@ -141,6 +110,10 @@ export interface RowDetails {
   readonly requiresReceipt?: true | undefined;
   /** In a `join` row: the pivots of the child and of its descendants. */
   readonly pivot?: PivotState | undefined;
+  /** In a pivot's row or a `join` row: the function has committed after that pivot's success. */
+  readonly isBeforeCommit?: true | undefined;
+  /** The step has used up its attempts, and a pivot makes it go on. Requires cluster version 19. */
+  readonly isPastMaxAttempts?: true | undefined;
   /** In a `join` row: what remains of a child that has failed, or has passed a pivot. */
   readonly effects?: readonly Effect[] | undefined;
   /** In a `join` row: the parent's SDK reads `catchable` in the child's failure. */

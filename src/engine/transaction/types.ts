@@ -4,7 +4,8 @@
 //
 // Sources: docs/internals/architecture.md §Transactions; docs/internals/protocol.md §1.3, §1.5, §5.
 
-import type { Continuation, Lineage, RowDetails } from './lineage.ts';
+import type { Continuation, RowDetails } from './lineage.ts';
+import type { StateDetails } from './state-details.ts';
 import type { IdempotencyKey, OutcomeRule, StepOptions, StepValues } from './step-types.ts';
 import type { WorkflowProgress } from './typed-workflows/progress.ts';
 
@@ -94,6 +95,8 @@ export interface Extensions {
   readonly progress?: WorkflowProgress;
   /** A typed workflow's timeout respects its pivots. Requires cluster version 18. */
   readonly isTimeoutAllOrNothing?: true;
+  /** So does every other automatic ending. It takes effect from cluster version 19 on. */
+  readonly isAllOrNothing?: true;
   /** A response counts only with a receipt (patterns/receipt-rule.ts). Requires cluster version 18. */
   readonly requiresReceipt?: true;
   /** What this message starts (prepared-start.ts). No request has it. Requires cluster version 19. */
@@ -346,7 +349,7 @@ export interface TransactionState {
   /** Workflow: which run (one execution by a worker) may take steps. Requires cluster version 5. */
   readonly lease?: WorkflowLease | undefined;
   /** Typed workflow: its links to its parent and its earlier runs. */
-  readonly lineage?: Lineage | undefined;
+  readonly lineage?: StateDetails | undefined;
   readonly branches: readonly BranchProgress[];
 }
 
@@ -412,7 +415,7 @@ export interface AbortRequest {
    * If true, a repeated request gets dtm's response, not the idempotent one (architecture.md P6).
    */
   readonly strict?: boolean;
-  /** A typed workflow runs on if a pivot stands (patterns/typed-workflows/cancellation.ts). */
+  /** A typed workflow runs on if a pivot stands (patterns/typed-workflows/ending-rule.ts). */
   readonly isAllOrNothing?: true;
 }
 

@@ -5,6 +5,7 @@
 import type { CheckedInputOf, ResponseOf } from '../../contract/index.ts';
 import {
   acknowledgeWorkflow,
+  acknowledgeWorkflows,
   denialOfPlan,
   discardTransaction,
   refusalOfDiscard,
@@ -59,6 +60,8 @@ export const repairHandlers = (repair = repairHandler(new Previews<string>(PREVI
       const { index } = await call.propose(acknowledgeWorkflow, { gid }, reason);
       return { gid, index };
     },
+    'POST /v1/problems/acknowledge': async ({ gids, reason }, call) =>
+      (await call.propose(acknowledgeWorkflows, { gids }, reason)).result,
     'POST /v1/transactions/{gid}/force-stop': (input, call) =>
       repair({ ...input, action: 'force-stop' }, call),
     'POST /v1/transactions/{gid}/resolve-branch': (input, call) => {

@@ -98,6 +98,9 @@ export function extensionsOf(
     inHeader[name] === undefined && raw.extensions?.[name] !== undefined
       ? { options: { ...raw.extensions, ...inHeader }, prefix: '' }
       : { options: inHeader, prefix: `${OPTIONS_HEADER}.` };
+  // An older node ignores this field of the body, so a new SDK can start workflows before the upgrade.
+  const isAllOrNothing =
+    type === 'workflow' ? flagOf(raw.extensions?.['all_or_nothing'], 'all_or_nothing') : undefined;
   const extensions = withoutUndefined<Extensions>({
     name: nameOf(field('name'), 'name', NAME_LENGTH_MAX),
     labels: labelsOf(textsIn(field('labels'), 'labels', limits)),
@@ -111,6 +114,7 @@ export function extensionsOf(
     gidRetentionMsMin: gidRetentionOf(sourceOf('gid_retention_ms_min'), 'gid_retention_ms_min'),
     ...concurrencyOf(sourceOf('concurrency_key')),
     isTimeoutAllOrNothing: isTimeoutAllOrNothing(inHeader['on_timeout'], type),
+    isAllOrNothing,
     requiresReceipt: requiresReceipt(inHeader['require_receipt'], type),
   });
   if (Object.keys(extensions).length === 0) return undefined;

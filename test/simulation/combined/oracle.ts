@@ -156,7 +156,7 @@ function* pivotsCommit(facts: Facts): Violations {
   }
 }
 
-/** No all-or-nothing timeout, cancellation or abort ends a root whose family has paid. */
+/** No automatic ending, and no all-or-nothing cancellation or abort, ends a root whose family has paid. */
 function* endingsAreAllOrNothing(facts: Facts): Violations {
   const { plans, ledger, observations, count } = facts;
   for (const { gid, isSaga } of plans.isAllOrNothing ? plans.roots : []) {
@@ -164,7 +164,14 @@ function* endingsAreAllOrNothing(facts: Facts): Violations {
     const isAbort = observations.repairs.some(
       (one) => one.gid === gid && one.action === 'abort' && reason.includes(one.reason),
     );
-    const isEnded = isAbort || reason === TRY_CANCEL_REASON || reason.startsWith('Timeout after');
+    const exhausted = plans.stepAt(gid, /^exhausted: step (\w+)/.exec(reason)?.[1] ?? '');
+    const { runs } = plans.all.get(gid)!;
+    const neverCommits = runs.length === 1 && runs.flat().every(({ kind }) => kind !== 'commit');
+    const isEnded =
+      isAbort ||
+      reason === TRY_CANCEL_REASON ||
+      reason.startsWith('Timeout after') ||
+      (exhausted !== undefined && neverCommits);
     if (isSaga || status !== 'failed' || !isEnded) continue;
     count('checked.allOrNothing');
     for (const pivot of plans.stepsWithin(gid).filter((one) => one.isPivot && ledger.stands(one)))

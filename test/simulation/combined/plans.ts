@@ -82,7 +82,7 @@ export class Plans {
   readonly haveProgress: boolean;
   /** The programs use `new DtmClient` and `defineWorkflow`. */
   readonly isDeprecated: boolean;
-  /** Timeouts, cancellations and the aborts of roots let a workflow that has paid run on. */
+  /** Automatic endings, cancellations and the aborts of roots let a workflow that has paid run on. */
   readonly isAllOrNothing: boolean;
   readonly all = new Map<string, Plan>();
   readonly steps = new Map<string, Step>();

@@ -47,7 +47,7 @@ export async function repairListed(deps: Deps, operator: Operator, pollMs: numbe
   }
 }
 
-/** A root that a plain timeout or abort has ended after a pivot is listed, and no other has to be. */
+/** A root that has failed after a pivot is listed, unless it was cancelled or may have committed. */
 export async function checkInterruptionsListed(deps: OperatorDeps): Promise<void> {
   const { world, plans, ledger, observations } = deps;
   const isRemoved = (['retention', 'erasure', 'restores'] as const).some((one) => world.has(one));
@@ -61,7 +61,11 @@ export async function checkInterruptionsListed(deps: OperatorDeps): Promise<void
     const isForced = observations.repairs.some(
       (one) => one.action === 'force-stop' && isWithin(one.gid, gid),
     );
-    if (isSaga || !hasPaid || isForced || !/^(Timeout after|aborted by)/.test(reason)) continue;
+    const { runs } = plans.all.get(gid)!;
+    const neverCommits = runs.length === 1 && runs.flat().every(({ kind }) => kind !== 'commit');
+    const isInterrupted = !isForced && /^(Timeout after|aborted by)/.test(reason);
+    const mustBeListed = isInterrupted || (neverCommits && !reason.startsWith('cancelled'));
+    if (isSaga || !hasPaid || status !== 'failed' || !mustBeListed) continue;
     world.count('checked.listedInterruption');
     if (isListed !== true)
       throw new InvariantViolated(

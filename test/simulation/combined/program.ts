@@ -12,6 +12,7 @@ import {
   textResponse,
 } from '../../../src/testing/messages.ts';
 import { SimProcess } from '../sim-clock.ts';
+import { PAYOUT_WORKFLOWS } from './payouts.ts';
 import { SETTLEMENT_WORKFLOWS } from './settlements.ts';
 import { type WorkflowDeps, Workflows } from './workflows.ts';
 import type { World } from './world.ts';
@@ -47,7 +48,7 @@ export class Program {
     );
     this.worker = this.client.worker({
       callback: CALLBACK_URL,
-      workflows: [...this.workflows.all, ...SETTLEMENT_WORKFLOWS],
+      workflows: [...this.workflows.all, ...SETTLEMENT_WORKFLOWS, ...PAYOUT_WORKFLOWS],
       verifyCallback: false,
       onError: (error, gid) => world.note('program.error', `${gid} ${String(error).slice(0, 200)}`),
     });

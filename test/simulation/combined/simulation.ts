@@ -14,6 +14,7 @@ import type { Send } from './node.ts';
 import { Observations } from './observations.ts';
 import { Operator, type OperatorDeps } from './operator.ts';
 import { checkInvariants, checkReuse } from './oracle.ts';
+import { PAYOUTS_URL, Payouts } from './payouts.ts';
 import { PAYROLL_URL, Payroll } from './payroll.ts';
 import { describePlan, Plans, rootOf } from './plans.ts';
 import { checkInterruptionsListed, repairListed } from './problems.ts';
@@ -77,6 +78,7 @@ async function simulate(world: World, plans: Plans, nodeCount: number): Promise<
   const send: Send = async (request) => {
     const { origin } = request.url;
     if (origin === PAYROLL_URL) return payroll.serve(request);
+    if (origin === PAYOUTS_URL) return payouts.serve(request);
     if (origin === SETTLEMENTS_URL) return settlements.serve(request);
     if (origin !== CLUSTER_URL && origin !== PROGRAM_URL) return services.send(request);
     await world.sleep(random.between(1, 20));
@@ -94,6 +96,7 @@ async function simulate(world: World, plans: Plans, nodeCount: number): Promise<
   const operator = new Operator(deps);
   const payroll: Payroll = new Payroll(deps);
   const settlements: Settlements = new Settlements(deps);
+  const payouts: Payouts = new Payouts(deps);
   const check = (): void => checkInvariants({ ...deps, count: () => undefined });
   services.onFirstCall = (step) => {
     if (!step.isPivot || !world.isFaulty || random.chance(0.5)) return;
@@ -107,6 +110,7 @@ async function simulate(world: World, plans: Plans, nodeCount: number): Promise<
   application.start();
   payroll.start();
   settlements.start(CALLBACK_URL);
+  payouts.start(CALLBACK_URL);
   const eraser = new Eraser({ ...deps, operator, application });
   eraser.start();
   for (const { gid, isSaga } of plans.haveProgress ? plans.roots : [])
@@ -124,6 +128,7 @@ async function simulate(world: World, plans: Plans, nodeCount: number): Promise<
   world.note('healed');
   await payroll.finish();
   await settlements.finish();
+  await payouts.finish();
   if (world.has('retention')) {
     application.worker.kill();
     await operator.unfinished();

@@ -87,7 +87,7 @@ export class Workflows {
     ) as typeof defineWorkflow;
     const onTimeout = deps.plans.isAllOrNothing ? 'tryCancel' : 'cancel';
     this.all = [
-      define({ ...shared, name: 'patient' }),
+      define({ ...shared, name: 'patient', onTimeout }),
       define({ ...shared, name: 'timed', timeout: TIMEOUT_SECONDS * 1_000, onTimeout }),
     ];
   }

@@ -22,6 +22,7 @@ const OPTIONS = {
   timeouts: 0.5,
   cancellations: 0.5,
   allOrNothing: 0.5,
+  endings: 0.5,
   deprecatedApi: 0.15,
   concurrencyKeys: 0.25,
   schedules: 0.2,

@@ -88,6 +88,11 @@ export class CommitPoints {
       (later.has(one) ? this.#succeeded : this.#upToPivot).push(one);
   }
 
+  /** Records the success of a pivot, or of a child with one, that is final in the journal. */
+  notePassedPivot(name: string): void {
+    this.#upToPivot.push(name);
+  }
+
   noteRequested(name: string): void {
     this.#causes.set(name, this.#lastDelivered);
   }

@@ -432,6 +432,7 @@ export class Replayer {
     const isOpen = row !== undefined && row.committed !== true && !isMarker(row);
     if (result.status === 'succeed' && hasEffect(requested.step) && isOpen)
       this.commits.noteSuccess(requested.step);
+    else if (result.status === 'succeed' && row?.awaits_commit) this.commits.notePassedPivot(name);
     const settling = settlementOf(
       this.workflow,
       requested.step,

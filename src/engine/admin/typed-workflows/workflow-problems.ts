@@ -2,7 +2,7 @@
 
 import { type AdminOutcome, refuse } from '../../commands/index.ts';
 import { hasProblemExpired, workflowProblemOf, writeWorkflowProblem } from '../../state/index.ts';
-import { ALL_OR_NOTHING_TIMEOUT_VERSION } from '../../transaction/index.ts';
+import { ALL_OR_NOTHING_TIMEOUT_VERSION, ENDING_RULE_VERSION } from '../../transaction/index.ts';
 import { adminCommand } from '../command.ts';
 
 export const acknowledgeWorkflow = adminCommand({
@@ -19,6 +19,27 @@ export const acknowledgeWorkflow = adminCommand({
     writeWorkflowProblem(state, gid, undefined);
     const auditEvent = { action: 'txn.acknowledge', subject: gid, before: problem };
     return { kind: 'done', result: null, auditEvent };
+  },
+});
+
+interface Acknowledged {
+  readonly acknowledged: readonly string[];
+  readonly notListed: readonly string[];
+}
+
+export const acknowledgeWorkflows = adminCommand({
+  name: 'acknowledgeWorkflows',
+  needs: 'txn:operate',
+  since: ENDING_RULE_VERSION,
+  run({ state }, input: { readonly gids: readonly string[] }): AdminOutcome<Acknowledged> {
+    const gids = [...new Set(input.gids)];
+    const acknowledged = gids.filter((gid) => workflowProblemOf(state, gid) !== undefined);
+    const result = { acknowledged, notListed: gids.filter((gid) => !acknowledged.includes(gid)) };
+    const [subject] = acknowledged;
+    if (subject === undefined) return { kind: 'done', result };
+    for (const gid of acknowledged) writeWorkflowProblem(state, gid, undefined);
+    const auditEvent = { action: 'txn.acknowledge', subject, after: { gids: acknowledged } };
+    return { kind: 'done', result, auditEvent };
   },
 });
 

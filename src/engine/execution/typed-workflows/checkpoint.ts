@@ -25,7 +25,6 @@ import {
   asPossiblySent,
   awaitsReplay,
   CALLBACK_ROW,
-  dueCancellationOf,
   isRunning,
   isStep,
   leasedUntilMs,
@@ -42,6 +41,7 @@ import {
   type Checkpoint,
   error,
   isFinal,
+  isPivotEvent,
   isQueued,
   keyStateOf,
   nameOfTransaction,
@@ -51,7 +51,9 @@ import {
   type WorkflowEvent,
   withEvidence,
 } from '../../transaction/index.ts';
+import { commit, decidePendingEndings, recordFailure } from './checkpoint-endings.ts';
 import { type LogTime, needsCompensationAfterRefusal, WorkflowDraft } from './draft.ts';
+import { beforePivot, type EndingContext, holdsLastDoubt } from './endings.ts';
 import { recordLostRun, scheduleLostRunBackoff } from './lost-runs.ts';
 import { addCleanup, addCompensation, begin, type Event } from './new-steps.ts';
 import { applyResolutions } from './resolutions.ts';
@@ -73,10 +75,10 @@ const OLD_CLIENT = 'this workflow has continued as new, which needs a client of 
  * Losing the race for the lease is not an error.
  */
 export function recordCheckpoint(
+  context: EndingContext,
   stored: Transaction,
   checkpoint: Checkpoint,
   { rowsMax, ...at }: LogTime & { readonly rowsMax: number },
-  inheritedCancellation?: string,
 ): RequestOutcome {
   const { run, seq, events } = checkpoint;
   const mismatch = mismatchOf(stored, checkpoint);
@@ -92,13 +94,11 @@ export function recordCheckpoint(
   const unread = unreadSignalProblem(draft, events);
   if (unread !== undefined) return { result: error(unread) };
   replaceUnread(draft, checkpoint.unread);
+  const isAwaitedAbove = holdsLastDoubt(context, stored);
   for (const event of events) {
-    const problem = record(draft, event);
+    const problem = record(context, draft, event);
     if (problem !== undefined) return { result: error(problem) };
-    // Otherwise a fallback could follow the refusal of a pivot
-    // (patterns/typed-workflows/cancellation.ts PV7).
-    const cancellation = dueCancellationOf(draft.state, inheritedCancellation);
-    if (cancellation !== undefined) draft.rollBack(cancellation);
+    decidePendingEndings(context, draft, isAwaitedAbove);
   }
   const excess = draft.excess(rowsMax);
   if (excess !== undefined) return { result: error(excess) };
@@ -210,8 +210,18 @@ function movesForward(event: WorkflowEvent): event is ForwardEvent {
 }
 
 /** Returns why the event is invalid, or undefined if it is valid. */
-function record(draft: WorkflowDraft, event: WorkflowEvent): string | undefined {
-  if (movesForward(event)) return isRunning(draft.state) ? recordProgress(draft, event) : undefined;
+function record(
+  context: EndingContext,
+  draft: WorkflowDraft,
+  event: WorkflowEvent,
+): string | undefined {
+  if (isPivotEvent(event) && isRunning(draft.state)) {
+    const checked = beforePivot(context, draft.transaction);
+    if (typeof checked === 'string') return checked;
+    draft.adopt(checked);
+  }
+  if (movesForward(event))
+    return isRunning(draft.state) ? recordProgress(context, draft, event) : undefined;
   switch (event.type) {
     case 'compensation':
       return addCompensation(draft, event);
@@ -230,7 +240,11 @@ function record(draft: WorkflowDraft, event: WorkflowEvent): string | undefined 
 }
 
 /** Records nothing that could escape a rollback's compensations (CP2). */
-function recordProgress(draft: WorkflowDraft, event: ForwardEvent): string | undefined {
+function recordProgress(
+  context: EndingContext,
+  draft: WorkflowDraft,
+  event: ForwardEvent,
+): string | undefined {
   const { state } = draft;
   switch (event.type) {
     case 'cleanup':
@@ -255,8 +269,7 @@ function recordProgress(draft: WorkflowDraft, event: ForwardEvent): string | und
       markUnread(draft, event.unread);
       return prepareToContinue(draft);
     case 'fail':
-      draft.rollBack(event.reason);
-      return undefined;
+      return recordFailure(context, draft, event);
     case 'step':
     case 'sleep':
     case 'wait':
@@ -298,18 +311,6 @@ function endExhaustedSteps(draft: WorkflowDraft, events: readonly WorkflowEvent[
   return hasFailedExhaustedStep;
 }
 
-function commit(draft: WorkflowDraft, { steps }: Event<'commit'>): string | undefined {
-  const left = new Set(steps);
-  for (const [row, { op, branchId }] of draft.rows.entries()) {
-    const hasSucceeded = isStep(op) && draft.progressOf(row)?.status === 'succeed';
-    if (hasSucceeded && left.delete(stepNameOf(branchId))) draft.change(row, { isCommitted: true });
-  }
-  const [name] = left;
-  return name === undefined
-    ? undefined
-    : `step ${name} has not succeeded, so it cannot be committed`;
-}
-
 /** Renews or releases (`lease(0)`) the run's lease, and schedules the next callback. */
 function renewOrReleaseLease(
   draft: WorkflowDraft,
@@ -338,7 +339,11 @@ function renewOrReleaseLease(
     draft.change(CALLBACK_ROW, { isUndoRequired: false });
   if (isFinal(state.status)) state.lease = undefined;
   else if (state.status === 'prepared' && !isRunning(state)) lease(0);
-  else if (last?.type === 'suspend' && maySuspend(draft, hasUnseenResults, last.force)) {
+  else if (isRunning(state) && events.some(({ type }) => type === 'fail')) {
+    // A pivot has held the ending back. The run has abandoned its function, so a new run goes on.
+    draft.planCallback(timeMs);
+    lease(0);
+  } else if (last?.type === 'suspend' && maySuspend(draft, hasUnseenResults, last.force)) {
     if (state.status === 'prepared') {
       draft.planCallback(retryTimeOf(draft, last.retries));
       watchSlice(draft);

@@ -10,13 +10,14 @@
 import { isAllowedGid } from '../../commands/index.ts';
 import {
   CALLBACK_ROW,
+  causeForChildren,
   dueJoins,
-  rollingBack,
   scheduleExtensionsOf,
   withReplayPlanned,
 } from '../../patterns/index.ts';
 import {
   ALL_STEPS,
+  ENDING_RULE_VERSION,
   error,
   isFinal,
   keyTextOf,
@@ -32,6 +33,8 @@ import { isParked } from '../parking.ts';
 import { isHeld, mayBeUncommitted, withHold } from '../uncertain.ts';
 import { parentRollbackReason } from './ancestors.ts';
 import { WorkflowDraft } from './draft.ts';
+import { withEnding, withRollbackEscalated } from './endings.ts';
+import { hasIndependentItems } from './stalled-slices.ts';
 
 /** Bounds the nesting of child workflows, which may be recursive. */
 const DEPTH_MAX = 10;
@@ -136,10 +139,13 @@ function newChild(
   if ('kind' in created) return created;
   const draft = new WorkflowDraft(created, context);
   draft.planCallback(timeMs);
+  const isIndependent =
+    (context.clusterVersion ?? 0) >= ENDING_RULE_VERSION && hasIndependentItems(parent);
+  const link = { gid, branchId: branches[row]?.branchId ?? '', depth: depthOf(parent) + 1 };
   draft.state.lineage = {
     ...created.state.lineage,
     ...inheritedFlagsOf(parent, start.gid),
-    parent: { gid, branchId: branches[row]?.branchId ?? '', depth: depthOf(parent) + 1 },
+    parent: isIndependent ? { ...link, isIndependent } : link,
     startMs: timeMs - aheadOfWallMs,
     restored: restoredStartOf(context.state, parent, row),
   };
@@ -177,11 +183,14 @@ export function notifyChildren(context: Context, stored: Transaction): void {
     if (child?.state.lineage?.parent?.gid !== stored.state.gid || isFinal(child.state.status))
       closeUnreported(draft, row);
     else if (child.state.status === 'prepared') {
-      const after = isUndoRequired ? cancelled(context, child) : succeeded(context, child);
+      const after = isUndoRequired ? cancelled(context, stored, child) : succeeded(context, child);
       // Close the join now. Otherwise the child's report would close it, and write the parent
       // again.
-      if (after.state.status === 'succeed') draft.close(row, 'succeed');
+      if (after.state.status === 'succeed' && !isUndoRequired) draft.close(row, 'succeed');
       changes.push([child, after]);
+    } else if (child.state.status === 'aborting' && causeForChildren(stored) !== 'parentRollback') {
+      const after = isUndoRequired ? withRollbackEscalated(child, causeForChildren(stored)) : child;
+      if (after !== child) changes.push([child, after]);
     }
     if (table.isBudgetSpent) break;
   }
@@ -197,9 +206,9 @@ function closeUnreported(draft: WorkflowDraft, row: number): void {
   draft.close(row, 'succeed');
 }
 
-function cancelled(context: Context, child: Transaction): Transaction {
-  const reason = parentRollbackReason(child);
-  return withReplayPlanned(child, rollingBack(child, reason, context.timeMs), context);
+function cancelled(context: Context, parent: Transaction, child: Transaction): Transaction {
+  const ending = { cause: causeForChildren(parent), reason: parentRollbackReason(child) };
+  return withReplayPlanned(child, withEnding(context, child, ending), context);
 }
 
 function succeeded(context: Context, child: Transaction): Transaction {

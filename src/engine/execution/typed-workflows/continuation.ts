@@ -24,9 +24,10 @@ import {
   type BranchProgress,
   branchIdOf,
   gidOfRun,
-  type Lineage,
   type Payload,
   SIGNAL_NUMBER_SEPARATOR,
+  type SignalCounts,
+  type SignalDetails,
   stepNameOf,
   type Transaction,
   withRows,
@@ -98,6 +99,10 @@ function nextRun(context: OperationContext, ended: Transaction, input: string): 
         isOrphan: state.lineage?.isOrphan,
         hasStoppedChild: state.lineage?.hasStoppedChild,
         hasTimedOut: state.lineage?.hasTimedOut,
+        // A parent's rollback, or a relative's pivot, can keep an ending pending until now.
+        pendingCancellation: state.lineage?.pendingCancellation,
+        pendingCause: state.lineage?.pendingCause,
+        recheckMs: state.lineage?.recheckMs,
         isPastPivot: hasPassedPivot(state) || undefined,
         ...lostSignalsOf(ended),
         generation,
@@ -109,9 +114,9 @@ function nextRun(context: OperationContext, ended: Transaction, input: string): 
   };
 }
 
-function lostSignalsOf(ended: Transaction): Pick<Lineage, 'rejectedSignals' | 'unreadSignals'> {
+function lostSignalsOf(ended: Transaction): SignalDetails {
   const lost = untakenSignals(ended, false);
-  const counts = (countOf: (signal: UntakenSignal) => number): Lineage['rejectedSignals'] => {
+  const counts = (countOf: (signal: UntakenSignal) => number): SignalCounts | undefined => {
     const names = lost.filter((one) => countOf(one) > 0).slice(-LOST_NAMES_MAX);
     return names.length === 0 ? undefined : names.map((one) => [one.name, countOf(one)]);
   };

@@ -11,7 +11,6 @@ import {
   isCompensation,
   nextCompensation,
   REGISTERED_BYTES_MAX,
-  rollingBack,
   SHORT_RESULT_BYTES_MAX,
   UNTIL_RESOLVED_MS,
   withCompensationsAligned,
@@ -239,10 +238,11 @@ export class WorkflowDraft {
     }
   }
 
-  rollBack(reason: string): void {
-    const { state } = rollingBack(this.transaction, reason, this.at.timeMs);
+  /** Takes over what an ending (endings.ts) has changed. */
+  adopt({ state }: Transaction): void {
     this.state.status = state.status;
     this.state.rollbackReason = state.rollbackReason;
+    this.state.lineage = state.lineage;
     for (const [row, progress] of state.branches.entries()) this.#progress[row] = progress;
   }
 

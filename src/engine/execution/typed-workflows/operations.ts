@@ -1,5 +1,4 @@
-// The operations on typed workflows. A cancellation is dtm's abort
-// (patterns/typed-workflows/pattern.ts).
+// The operations on typed workflows. A cancellation is dtm's abort (cancellation.ts).
 //
 // A run is one execution of the workflow's function by a worker. It holds a lease on the workflow,
 // and reports its events in checkpoint requests. Steps are stored as branch rows.
@@ -19,7 +18,6 @@ import {
   type Checkpoint,
   draftOf,
   EVIDENCE_VERSION,
-  error,
   FROZEN,
   failure,
   isFinal,
@@ -36,11 +34,6 @@ import { refusalIfRemembered, refusalIfReusedWithKey } from '../gid-reuse.ts';
 import { withAuthorRecorded } from '../principals.ts';
 import { differingWork, refusalIfOtherKey } from '../resubmit.ts';
 import { HELD_ERROR, isHeld } from '../uncertain.ts';
-import {
-  inheritedCancellationOf,
-  withOtherPivotsRespected,
-  withPivotChecked,
-} from './ancestors.ts';
 import { recordCheckpoint } from './checkpoint.ts';
 import { newChildren } from './children.ts';
 import { continueAsNew } from './continuation.ts';
@@ -94,6 +87,7 @@ export function startTypedWorkflow(
   draft.lease = { run, untilMs: timeMs + leaseMsOf(definition), term, seq: 0 };
   const first = checkpointAsOf({ run, seq: 1, known: 1, events }, context.clusterVersion);
   const outcome = recordCheckpoint(
+    context,
     { definition, state: draft },
     first,
     logTimeOf(context, rowsMax),
@@ -163,15 +157,8 @@ function checkpointOutcome(
   sent: Checkpoint,
   at: ReturnType<typeof logTimeOf>,
 ): RequestOutcome {
-  const checkpoint = withPivotChecked(
-    context.table,
-    stored,
-    checkpointAsOf(sent, context.clusterVersion),
-  );
-  if (typeof checkpoint === 'string') return { result: error(checkpoint) };
-  const inherited = inheritedCancellationOf(context.table, stored);
-  const current = withOtherPivotsRespected(context.table, stored);
-  return withAuthorRecorded(context, stored, recordCheckpoint(current, checkpoint, at, inherited));
+  const checkpoint = checkpointAsOf(sent, context.clusterVersion);
+  return withAuthorRecorded(context, stored, recordCheckpoint(context, stored, checkpoint, at));
 }
 
 /** The events that were recorded: none for a retry, or for a request for the lease. */

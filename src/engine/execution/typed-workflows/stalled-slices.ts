@@ -8,10 +8,22 @@
 //   FW2. A parent's run is not suspended before it has seen a new stall.
 
 import { CALLBACK_ROW, isRunning, isWorkerFailing } from '../../patterns/index.ts';
-import type { Transaction } from '../../transaction/index.ts';
+import { nameOfTransaction, type Transaction } from '../../transaction/index.ts';
 import type { WorkflowDraft } from './draft.ts';
 
 const QUIET_MS = { min: 5_000, max: 60_000 };
+
+/** The SDKs' workflows for slices. */
+const SLICE = 'assent.fanOut';
+const INDEPENDENT_SLICE = 'assent.fanOutIndependent';
+
+export function isSlice(workflow: Transaction): boolean {
+  return nameOfTransaction(workflow.definition) === SLICE || hasIndependentItems(workflow);
+}
+
+export function hasIndependentItems({ definition }: Transaction): boolean {
+  return nameOfTransaction(definition) === INDEPENDENT_SLICE;
+}
 
 /** Call it when a run suspends. Marks a stalled slice, or plans a callback to look again (FW1). */
 export function watchSlice(slice: WorkflowDraft): void {

@@ -21,19 +21,16 @@
 //        That is the exception to DW1 and DW2: none of its attempts is running.
 
 import {
-  type AbortRequest,
   ADDED_COMPENSATION_VERSION,
   BAD_ANSWER,
   type BranchResult,
   type Decision,
   draftOf,
-  failure,
   isFinal,
   payloadBytes,
   REASON_BYTES_MAX,
   splitStepPayload,
   stepNameOf,
-  success,
   type Transaction,
   timeoutReason,
   truncateText,
@@ -45,13 +42,7 @@ import { freshProgress } from '../new-transaction.ts';
 import { newWorkflow } from '../new-workflow.ts';
 import { awaitedPivotRow, isRollbackPending, isUndoable } from '../pivots.ts';
 import { isPivot } from '../step-state.ts';
-import type {
-  CallOverrides,
-  NextActions,
-  Pattern,
-  RequestOutcome,
-  UncommittedProgress,
-} from '../types.ts';
+import type { CallOverrides, NextActions, Pattern, UncommittedProgress } from '../types.ts';
 import { callbackOf, validateWorkflow } from '../workflow-input.ts';
 import { leasedUntilMs } from '../workflow-lease.ts';
 import { hasOpenJoins, joinsToNotify } from './children.ts';
@@ -95,7 +86,6 @@ export function createTypedWorkflowPattern(): Pattern {
     compensationOf: () => undefined,
     dueMs,
     callOf,
-    abort: cancel,
   };
 }
 
@@ -158,7 +148,7 @@ function nextSequentialActions(
   if (isFinal(status)) return waiting(undefined, () => 'nothing: it is finished');
   const row = nextRow(transaction, nowMs);
   const deadlineMs =
-    row === CALLBACK_ROW ? (deadlineOf(transaction) ?? replayWaitEndMs(transaction)) : undefined;
+    row === CALLBACK_ROW ? (timeoutDueMs(transaction) ?? replayWaitEndMs(transaction)) : undefined;
   const response = (): string =>
     pivotText(transaction) ?? `the response of its ${row ? 'compensation' : 'callback'}`;
   if (row !== undefined && pending.inflight.has(row)) return waiting(deadlineMs, response);
@@ -279,14 +269,21 @@ export function deadlineOf({ definition: { timeoutMs }, state }: Transaction): n
   return state.createTimeMs + timeoutMs;
 }
 
+/** When the leader next decides the timeout. */
+function timeoutDueMs(transaction: Transaction): number | undefined {
+  const { state } = transaction;
+  return deadlineOf(transaction) ?? (isRunning(state) ? state.lineage?.recheckMs : undefined);
+}
+
 export function hasAllOrNothingTimeout({ definition }: Transaction): boolean {
-  return definition.options.extensions?.isTimeoutAllOrNothing === true;
+  const { isTimeoutAllOrNothing, isAllOrNothing } = definition.options.extensions ?? {};
+  return (isTimeoutAllOrNothing ?? isAllOrNothing) === true;
 }
 
 /** The decision that follows from the state and the time alone. */
 function decisionOf(transaction: Transaction, nowMs: number): Decision | undefined {
   const { definition, state } = transaction;
-  if (nowMs >= (deadlineOf(transaction) ?? Number.POSITIVE_INFINITY)) {
+  if (nowMs >= (timeoutDueMs(transaction) ?? Number.POSITIVE_INFINITY)) {
     const reason = timeoutReason(definition.timeoutMs ?? 0);
     return { to: 'aborting', reason, compensate: compensationRows(transaction) };
   }
@@ -319,21 +316,8 @@ function dueMs(transaction: Transaction, nowMs: number): number | undefined {
   const isChildUndoNext =
     isCompensating(transaction.state) && isJoin(transaction, nextRow(transaction, nowMs));
   const callMs = isChildUndoNext ? undefined : callAtMs(transaction);
-  const atMs = earliest([callMs, deadlineOf(transaction), ...standalone]);
+  const atMs = earliest([callMs, timeoutDueMs(transaction), ...standalone]);
   return atMs === 0 ? nowMs : (atMs ?? NEVER_MS);
-}
-
-function cancel(
-  stored: Transaction,
-  request: AbortRequest,
-  timeMs: number,
-): RequestOutcome | undefined {
-  const { status, forced } = stored.state;
-  if (status === 'succeed' || status === 'submitted' || forced !== undefined) return undefined;
-  if (status !== 'prepared') return { result: success(stored) };
-  if (!isRunning(stored.state)) return { result: failure(returnedText(stored)) };
-  const after = rollingBack(stored, request.rollbackReason || 'cancelled', timeMs);
-  return { result: success(after), after };
 }
 
 /**
@@ -344,7 +328,10 @@ export function returnedText({ state }: Transaction): string {
   return `this child workflow has returned its result, so only a rollback of its parent ${state.lineage?.parent?.gid} can undo it`;
 }
 
-/** A rollback compensates every recorded step that no commit point has made final (DW3). */
+/**
+ * A rollback compensates every recorded step that no commit point has made final (DW3). Only
+ * execution/typed-workflows/endings.ts begins one.
+ */
 export function rollingBack(
   { definition, state }: Transaction,
   reason: string,

@@ -11,15 +11,8 @@ import {
   type RepairContext,
   type RepairRequest,
 } from '../../commands/index.ts';
-import { affectedAncestors, withKeysUpdated } from '../../execution/index.ts';
-import {
-  isRollbackPending,
-  leavesSteps,
-  pivotStateOf,
-  rollingBack,
-  stepsOf,
-} from '../../patterns/index.ts';
-import { IncompleteTransactionError, readingOf } from '../../state/index.ts';
+import { affectedAncestors, loaderOf, withEnding, withKeysUpdated } from '../../execution/index.ts';
+import { isRollbackPending, leavesSteps, pivotStateOf, stepsOf } from '../../patterns/index.ts';
 import type { Transaction } from '../../transaction/index.ts';
 
 /** Bounds what one plan reads (architecture.md P8). A job plans many repairs in one command. */
@@ -127,20 +120,9 @@ class Family {
   }
 
   loadIfIntact(gid: string): Transaction | undefined {
-    const reading = readingOf(gid, 'withoutPayloads');
-    try {
-      let next = reading.next();
-      while (next.done !== true) {
-        const values = next.value.map((key) => this.#context.state.get(key));
-        for (const value of values)
-          this.#bytesLeft -= Math.max(RECORD_BYTES_MIN, value?.length ?? 0);
-        next = reading.next(values);
-      }
-      return next.value;
-    } catch (error) {
-      if (error instanceof IncompleteTransactionError) return undefined;
-      throw error;
-    }
+    return loaderOf(this.#context.state, (value) => {
+      this.#bytesLeft -= Math.max(RECORD_BYTES_MIN, value?.length ?? 0);
+    }).loadIfIntact(gid);
   }
 
   addAncestors(ancestors: readonly Transaction[]): void {
@@ -154,9 +136,10 @@ class Family {
 
   rolledBack(transaction: Transaction): Transaction {
     const { state, timeMs } = this.#context;
-    return transaction.state.status === 'prepared'
-      ? withKeysUpdated(state, rollingBack(transaction, '', timeMs), timeMs)
-      : transaction;
+    if (transaction.state.status !== 'prepared') return transaction;
+    const context = { state, timeMs, table: this };
+    const ended = withEnding(context, transaction, { cause: 'abort', reason: '' });
+    return withKeysUpdated(state, ended, timeMs);
   }
 
   /** Returns the branch ids of the children of which something remains, or may. */

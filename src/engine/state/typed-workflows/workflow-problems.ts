@@ -1,15 +1,25 @@
-// The typed workflows whose timeout or abort has met a pivot, for the list of problems. They have
+// The typed workflows whose ending has met a pivot, for the list of problems. They have
 // their own keys, because no index can find them among the other transactions.
 //
 //   0x18 gid    what has happened, as a JSON document
 
+import type { EndingCause } from '../../transaction/index.ts';
 import { type ReadableState, readDocument, writeDocument } from '../collections.ts';
 import { gidBytes, gidOfBytes, type KeyRange } from '../keyspace.ts';
 import type { Key, MutableState } from '../types.ts';
 
 export interface WorkflowProblem {
-  /** `overdue`: it runs on after its timeout. Otherwise, what has ended it after a pivot. */
-  readonly cause: 'overdue' | 'timeout' | 'abort';
+  /**
+   * What has ended the workflow after a pivot. Or it runs on: after its timeout (`overdue`), after
+   * the last attempt of a step (`retrying`), or while an ancestor's rollback waits (`awaited`).
+   */
+  readonly cause:
+    | Exclude<EndingCause, 'cancel' | 'parentCancel'>
+    | 'overdue'
+    | 'retrying'
+    | 'awaited';
+  /** That ancestor. */
+  readonly waitingGid?: string | undefined;
   readonly sinceMs: number;
   /** The end of the workflow's retention. Undefined: the workflow is running. */
   readonly expiresMs?: number | undefined;

@@ -1,4 +1,4 @@
-// The typed workflows whose timeout or abort has met a pivot.
+// The typed workflows whose ending has met a pivot.
 
 import type { Cancel } from '../../../base/ports.ts';
 import { expireWorkflowProblems } from '../../../engine/admin/index.ts';
@@ -30,15 +30,55 @@ async function entriesOf(reader: Pick<StateReader, 'range'>): Promise<readonly E
   return pairs.map(workflowProblemIn);
 }
 
+/** How long a rollback may wait for a child before it is listed. */
+const CHILD_WAIT_MS = 5 * 60_000;
+const CHILDREN_LISTED_MAX = 4;
+
+const ENDING_TEXTS: Readonly<
+  Record<Exclude<Entry['cause'], 'overdue' | 'retrying' | 'awaited'>, string>
+> = {
+  failure: 'A failure of its function or of a child',
+  abort: 'An abort',
+  parentAbort: 'The abort of an ancestor',
+  forceStop: 'A force stop',
+  tryCancel: 'A cancellation',
+  timeout: 'A timeout',
+  exhausted: 'A step without a result',
+  parentRollback: 'The rollback of its parent',
+};
+
 function problemOf({ gid, cause, sinceMs }: Entry, nowMs: number): Problem {
   const about = { subject: gid, gids: [gid] };
   const ago = `${spanText(Math.max(0, nowMs - sinceMs))} ago`;
-  if (cause === 'overdue') {
-    const message = `The workflow ${gid} reached its timeout ${ago}, and runs on because a pivot has succeeded or may have.`;
+  if (cause === 'overdue' || cause === 'retrying' || cause === 'awaited') {
+    const what = cause === 'retrying' ? 'used up the attempts of a step' : 'reached its timeout';
+    const message = `The workflow ${gid} ${what} ${ago}, and runs on because a pivot has succeeded or may have.`;
     return { kind: 'workflow_overdue', severity: 'warning', message, ...about };
   }
-  const message = `${cause === 'timeout' ? 'A timeout' : 'An abort'} ended the workflow ${gid} after a pivot ${ago}. Complete its remaining steps by hand, and then run "assent txn acknowledge".`;
+  const message = `${ENDING_TEXTS[cause]} ended the workflow ${gid} after a pivot ${ago}. Complete its remaining steps by hand, and then run "assent txn acknowledge".`;
   return { kind: 'workflow_interrupted', severity: 'problem', message, ...about };
+}
+
+/** One entry for each rollback that has waited long. `children` has the oldest first. */
+function waitingRollbacks(children: readonly Entry[], nowMs: number): readonly Problem[] {
+  const byAncestor = new Map<string, readonly Entry[]>();
+  for (const child of children.filter(({ sinceMs }) => nowMs - sinceMs >= CHILD_WAIT_MS)) {
+    const gid = child.waitingGid ?? child.gid;
+    const others = byAncestor.get(gid) ?? [];
+    if (others.length < CHILDREN_LISTED_MAX) byAncestor.set(gid, [...others, child]);
+  }
+  return Array.from(byAncestor, ([gid, awaited]) => {
+    const gids = awaited.map((one) => one.gid);
+    const span = spanText(nowMs - (awaited[0]?.sinceMs ?? nowMs));
+    const message = `The rollback of the workflow ${gid} has waited ${span} for its descendant ${gids[0]}, which runs on because a pivot has succeeded or may have.`;
+    return {
+      kind: 'workflow_overdue',
+      severity: 'warning',
+      message,
+      subject: gid,
+      gids: [gid, ...gids],
+    };
+  });
 }
 
 export const WORKFLOW_PROBLEMS: ProblemSource = {
@@ -46,10 +86,14 @@ export const WORKFLOW_PROBLEMS: ProblemSource = {
   async check({ store, raft }) {
     const entries = await entriesOf(store.reader);
     const nowMs = raft.logTimeNowMs();
-    const problems = entries
+    const current = entries
       .filter((entry) => !hasProblemExpired(entry, nowMs))
-      .toSorted((one, other) => one.sinceMs - other.sinceMs)
-      .map((entry) => problemOf(entry, nowMs));
+      .toSorted((one, other) => one.sinceMs - other.sinceMs);
+    const isAwaited = ({ cause }: Entry): boolean => cause === 'awaited';
+    const problems = [
+      ...current.filter((entry) => !isAwaited(entry)).map((entry) => problemOf(entry, nowMs)),
+      ...waitingRollbacks(current.filter(isAwaited), nowMs),
+    ];
     if (entries.length === ENTRIES_MAX) problems.push(INCOMPLETE);
     return problems.length === 0 ? undefined : reportOf(problems, '');
   },

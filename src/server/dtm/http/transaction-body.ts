@@ -33,6 +33,7 @@ const NAMES = [
   'concurrency_key',
   'on_conflict',
   'gid_retention_ms',
+  'all_or_nothing',
 ] as const;
 type TransactionFields = Fields<(typeof NAMES)[number]>;
 
@@ -179,7 +180,9 @@ function readExtensions(fields: TransactionFields): JsonObject | undefined {
   const outcome = fields.get('outcome');
   const key = fields.get('concurrency_key');
   const retentionMs = fields.get('gid_retention_ms');
-  if ((name ?? labels ?? outcome ?? key ?? retentionMs) === undefined) return undefined;
+  const isAllOrNothing = fields.get('all_or_nothing');
+  if ((name ?? labels ?? outcome ?? key ?? retentionMs ?? isAllOrNothing) === undefined)
+    return undefined;
   return {
     name,
     labels,
@@ -188,6 +191,7 @@ function readExtensions(fields: TransactionFields): JsonObject | undefined {
     concurrency_key: unless('', key),
     on_conflict: unless('', fields.get('on_conflict')),
     gid_retention_ms: unless(0, retentionMs),
+    all_or_nothing: isAllOrNothing,
   };
 }
 

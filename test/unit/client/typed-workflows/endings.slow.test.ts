@@ -1,9 +1,9 @@
-// A sample of endings.full.test.ts. The stride is prime, so every value of each dimension occurs.
+// Each cause of an ending, at each stand of a child's pivot. endings.full.test.ts has all combinations.
 
 import { it } from 'vitest';
-import { checkEnding, ENDINGS } from './endings.ts';
+import { checkEnding, ENDINGS, TITLE } from './endings.ts';
 
-it.each(ENDINGS.filter((_, at) => at % 7 === 0))(
-  'PV7, PV8, PV9: $family; $stand; $form $by of the $target',
+it.each(ENDINGS.filter((one) => one.hasOption && one.family === 'a child pays and books'))(
+  TITLE,
   checkEnding,
 );

@@ -2,28 +2,30 @@
 
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createWorkflow, type Flow, typed } from '../../../../src/client/index.ts';
+import { interruptedBy } from '../../../../src/engine/execution/index.ts';
 import { Admin } from '../../../../src/engine/operations/index.ts';
-import { interruptedBy } from '../../../../src/engine/patterns/index.ts';
 import type { Transaction } from '../../../../src/engine/transaction/index.ts';
 import { begin, checkEnding, type Ending } from './endings.ts';
 import { bank, named, PIVOT } from './payouts.ts';
 import { S, undoable } from './world.ts';
 
 const TIMEOUT: Ending = {
+  cause: 'timeout',
   by: 'timeout',
-  form: 'plain',
+  hasOption: false,
   stand: 'paid',
   family: 'the root pays and books',
   target: 'root',
 };
 
 it('PV8: an all-or-nothing timeout lets a workflow book its payout', () =>
-  checkEnding({ ...TIMEOUT, form: 'all or nothing' }));
+  checkEnding({ ...TIMEOUT, hasOption: true }));
 
 it('PV7: a pending abort stops the fallback of a grandchild', () =>
   checkEnding({
-    by: 'abort',
-    form: 'all or nothing',
+    cause: 'tryCancel',
+    by: 'all-or-nothing abort',
+    hasOption: false,
     stand: 'in doubt, then refused',
     family: 'a grandchild pays',
     target: 'root',
@@ -37,6 +39,14 @@ it('PV9: a plain timeout after a payout is listed until it is acknowledged', asy
   await at.operator.acknowledge('g');
   expect(await listed()).toEqual([]);
   await expect(at.operator.acknowledge('g')).rejects.toThrow('has no workflow "g"');
+});
+
+it('PV9: an operator acknowledges many workflows at once', async () => {
+  const { at, listed } = await begin({ ...TIMEOUT, family: 'a child pays and books' });
+  await at.operator.acknowledgeAll('g~member', 'other');
+  expect(await listed()).toEqual(['workflow_interrupted']);
+  await at.operator.acknowledgeAll('g', 'g~member');
+  expect(await listed()).toEqual([]);
 });
 
 it('PV9: the entry ends with the retention of its workflow', async () => {

@@ -1,21 +1,64 @@
-// Generates the ways in which a workflow with a pivot can be ended, and judges each by the calls that
-// the services have got.
+// Generates the ways in which a workflow with a pivot can be ended, from the engine's list of causes,
+// and judges each by the calls that the services have got.
 
 import assert from 'node:assert/strict';
 import { expect } from 'vitest';
 import {
   createWorkflow,
+  FailureError,
   type Flow,
+  repeatable,
   StepRefusedError,
   typed,
 } from '../../../../src/client/index.ts';
+import { ENDING_CAUSES, type EndingCause } from '../../../../src/engine/transaction/index.ts';
 import { WORKFLOW_PROBLEMS } from '../../../../src/server/admin/problems/workflows.ts';
 import { MemoryCluster } from '../../../../src/testing/cluster.ts';
 import { bank, PIVOT } from './payouts.ts';
 import { S, undoable } from './world.ts';
 
-const ENDERS = ['timeout', 'abort', 'cancel'] as const;
-const FORMS = ['plain', 'all or nothing'] as const;
+type Bank = Awaited<ReturnType<typeof bank>>;
+
+interface Trigger {
+  /** It happens to a parent of the root. */
+  readonly isAbove?: true;
+  readonly isDeliberate?: true;
+  /** What the function does when it gets a signal. */
+  readonly inFunction?: (flow: Flow) => Promise<unknown>;
+  readonly request?: (at: Bank, gid: string) => Promise<unknown>;
+}
+
+const ANY = createWorkflow({ name: 'any', async run() {} });
+const fail = () => Promise.reject(new FailureError('no'));
+const handleOf = (at: Bank, gid: string) =>
+  at.cluster.client.workflow({ ...ANY, name: gid.split('~').at(-1)!.replace(/^g$/, 'top') }, gid);
+const repair = (action: string, allOrNothing?: true) => (at: Bank, gid: string) =>
+  at.operator.repair(gid, action, { allOrNothing, rollBackParent: true });
+const cancel = (at: Bank, gid: string) => at.cluster.run(handleOf(at, gid).cancel());
+
+const TRIGGERS: Record<EndingCause, Record<string, Trigger>> = {
+  failure: { failure: { isDeliberate: true, inFunction: fail } },
+  cancel: { cancel: { isDeliberate: true, request: cancel } },
+  abort: { abort: { isDeliberate: true, request: repair('abort') } },
+  forceStop: { 'force stop': { isDeliberate: true, request: repair('force-stop') } },
+  parentCancel: { "parent's cancel": { isAbove: true, isDeliberate: true, request: cancel } },
+  parentAbort: {
+    "parent's abort": { isAbove: true, isDeliberate: true, request: repair('abort') },
+  },
+  parentRollback: { "parent's failure": { isAbove: true, inFunction: fail } },
+  tryCancel: {
+    tryCancel: { request: (at, gid) => at.cluster.run(handleOf(at, gid).tryCancel()) },
+    'all-or-nothing abort': { request: repair('abort', true) },
+  },
+  timeout: { timeout: {} },
+  exhausted: {
+    'exhausted attempts': {
+      inFunction: (flow) =>
+        flow.call('notify', { url: `${S}/notify`, readOnly: true, retry: { maxAttempts: 2 } }),
+    },
+  },
+};
+
 const STANDS = ['unsent', 'paid', 'in doubt, then paid', 'in doubt, then refused'] as const;
 
 /** Who pays and who books, and the stands at which the workflow `member` is running. */
@@ -29,24 +72,33 @@ const FAMILIES = {
 } as const;
 
 export interface Ending {
-  readonly by: (typeof ENDERS)[number];
-  readonly form: (typeof FORMS)[number];
+  readonly cause: EndingCause;
+  readonly by: string;
+  /** Whether all workflows of the family have `onTimeout: 'tryCancel'`. */
+  readonly hasOption: boolean;
   readonly stand: (typeof STANDS)[number];
   readonly family: keyof typeof FAMILIES;
   readonly target: 'root' | 'member';
 }
 
-export const ENDINGS: readonly Ending[] = Object.entries(FAMILIES).flatMap(([family, running]) =>
+const SITUATIONS = Object.entries(FAMILIES).flatMap(([family, running]) =>
   STANDS.flatMap((stand) =>
-    ENDERS.flatMap((by) =>
-      FORMS.flatMap((form) =>
-        (['root', 'member'] as const)
-          .filter((target) => target === 'root' || running.some((one) => one === stand))
-          .map((target) => ({ by, form, stand, family: family as Ending['family'], target })),
-      ),
+    (['root', 'member'] as const)
+      .filter((target) => target === 'root' || running.some((one) => one === stand))
+      .map((target) => ({ stand, family: family as Ending['family'], target })),
+  ),
+);
+
+/** A cause without a trigger throws here. */
+export const ENDINGS: readonly Ending[] = ENDING_CAUSES.flatMap((cause) =>
+  Object.entries(TRIGGERS[cause]).flatMap(([by, { isAbove }]) =>
+    SITUATIONS.filter(({ target }) => target === 'root' || !isAbove).flatMap((situation) =>
+      [false, true].map((hasOption) => ({ cause, by, hasOption, ...situation })),
     ),
   ),
 );
+
+export const TITLE = 'PV6 to PV9: $by of the $target; $family; $stand; option: $hasOption';
 
 async function pay(flow: Flow) {
   await flow.sleep('review', '10m');
@@ -63,18 +115,28 @@ async function book(flow: Flow) {
   await flow.call('book', undoable('book'));
 }
 
-function workflowsOf({ by, form, stand, family, target }: Ending) {
-  const timeout = {
-    timeout: stand === 'unsent' ? '5m' : '20m',
-    onTimeout: form === 'plain' ? 'cancel' : 'tryCancel',
-  } as const;
-  const define = (name: string, run: (flow: Flow, input: unknown) => Promise<unknown>) =>
-    createWorkflow({
-      name,
+const triggerOf = ({ cause, by }: Ending) => TRIGGERS[cause][by]!;
+
+/** The workflow with the gid `g` is named `top`, and each other after its step. */
+function workflowsOf(ending: Ending) {
+  const { cause, hasOption, stand, family, target } = ending;
+  const { isAbove, inFunction } = triggerOf(ending);
+  const define = (role: string, run: (flow: Flow, input: unknown) => Promise<unknown>) => {
+    const isTarget = role === (isAbove ? 'outer' : target);
+    return createWorkflow({
+      name: role === (isAbove ? 'outer' : 'root') ? 'top' : role,
       input: typed<unknown>(),
-      ...(by === 'timeout' && name === target && timeout),
-      run,
+      signals: { trigger: repeatable(typed<null>()) },
+      ...(hasOption && { onTimeout: 'tryCancel' }),
+      ...(isTarget && cause === 'timeout' && { timeout: stand === 'unsent' ? '5m' : '20m' }),
+      run(flow, input) {
+        const main = run(flow, input);
+        if (!isTarget || inFunction === undefined) return main;
+        const triggered = flow.waitFor('trigger').then(() => inFunction(flow));
+        return Promise.race([main, triggered.then(() => main)]);
+      },
     });
+  };
   const payer = define('payer', pay);
   const member = define('member', async (flow) => {
     if (family === 'a child pays and books') await pay(flow);
@@ -84,78 +146,108 @@ function workflowsOf({ by, form, stand, family, target }: Ending) {
     if (isPaid === true) return book(flow);
     await flow.call('debit', undoable('debit'));
     if (family.startsWith('the root pays') || family === 'an earlier run pays') await pay(flow);
-    if (family === 'an earlier run pays') return flow.continueAsNew(true);
+    if (family === 'an earlier run pays') return flow.continueAsNew(true, { allBranches: true });
     if (family === 'a child pays, and its sibling books')
       await flow.executeChild('payer', payer, null);
     if (family !== 'the root pays and books') await flow.executeChild('member', member, null);
     if (family === 'the root pays and books' || family === 'a grandchild pays') await book(flow);
   });
-  return { root, member, payer };
+  const outer = define('outer', (flow) => flow.executeChild('root', root, null));
+  return isAbove ? [outer, root, member, payer] : [root, member, payer];
+}
+
+export function problemsOf({ cluster }: Bank) {
+  assert(cluster instanceof MemoryCluster);
+  const report = Promise.resolve(WORKFLOW_PROBLEMS.check(cluster.node.replica!));
+  return cluster.run(report).then((found) => found?.problems ?? []);
 }
 
 /** Runs the family to the moment at which its pivot's outcome is known, and its ending has happened. */
 export async function begin(ending: Ending) {
-  const { by, form, stand, target } = ending;
+  const { stand, target } = ending;
   const at = await bank();
   const { cluster } = at;
-  assert(cluster instanceof MemoryCluster);
-  const listed = async () => {
-    const report = await cluster.run(
-      Promise.resolve(WORKFLOW_PROBLEMS.check(cluster.node.replica!)),
-    );
-    return report?.problems.map(({ kind }) => kind) ?? [];
-  };
+  const listed = async () => [...new Set((await problemsOf(at)).map(({ kind }) => kind))];
   if (stand === 'paid' || stand === 'unsent') at.respond(200);
-  const workflows = workflowsOf(ending);
-  const worker = at.deploy(...Object.values(workflows));
-  const handle = await cluster.run(worker.start(workflows.root, null, { gid: 'g' }));
+  at.respond(503, '/notify');
+  const [top, ...others] = workflowsOf(ending);
+  await cluster.run(at.deploy(top!, ...others).start(top!, null, { gid: 'g' }));
   await cluster.skip(stand === 'unsent' ? '6m' : '35m');
 
   const gid = target === 'root' ? 'g' : 'g~member';
-  const targetHandle = cluster.client.workflow(workflows[target], gid);
-  const allOrNothing = form === 'all or nothing';
-  let request: Promise<unknown> = Promise.resolve();
-  if (by === 'abort')
-    request = at.operator.repair(gid, 'abort', { allOrNothing, rollBackParent: true });
-  if (by === 'cancel')
-    request = cluster.run(allOrNothing ? targetHandle.tryCancel() : targetHandle.cancel());
-  const refusal = await request.then(() => undefined, String);
+  const { inFunction, request } = triggerOf(ending);
+  const signal = () => {
+    const workflow = target === 'root' ? top! : others[0]!;
+    return cluster.run(cluster.client.workflow(workflow, gid).signal('trigger', null));
+  };
+  const sent = inFunction === undefined ? request?.(at, gid) : signal();
+  const refusal = await sent?.then(() => undefined, String);
+  await cluster.skip(stand === 'unsent' ? '1m' : '6m');
   const listedInDoubt = await listed();
 
   at.respond(stand === 'in doubt, then refused' ? 402 : 200);
   await cluster.skip('1h');
-  return { at, handle, refusal, listed, listedInDoubt };
+  at.respond(200, '/notify');
+  return { at, refusal, listed, listedInDoubt };
+}
+
+/** What the manual promises. */
+function expectationOf(ending: Ending) {
+  const { cause, by, hasOption, stand, family, target } = ending;
+  const { isDeliberate, isAbove } = triggerOf(ending);
+  const isOfChild = cause === 'tryCancel' && target === 'member';
+  const isPaid = stand.endsWith('paid') || isOfChild;
+  const isCommitted = family === 'an earlier run pays' && stand === 'paid';
+  const isHeld = cause === 'tryCancel' || (hasOption && !isDeliberate);
+  const isReleased =
+    (cause === 'exhausted' && isCommitted) ||
+    (cause === 'parentRollback' && family === 'an earlier run pays');
+  const goesOn = isPaid && isHeld && !isReleased;
+  const isChildAwaited =
+    hasOption && cause === 'failure' && target === 'root' && family === 'a child pays and books';
+  const isCancelled = cause === 'parentCancel' || (cause === 'cancel' && target === 'root');
+  const succeeds = goesOn && !isAbove;
+  // A force stop leaves a pivot in doubt as it is, and compensates nothing in its workflow.
+  const isStopped = cause === 'forceStop';
+  const mayBePaid = isPaid || (isStopped && stand !== 'unsent');
+  const isExempt = isCommitted && !isAbove && cause !== 'timeout' && cause !== 'abort';
+  const isLate = isHeld && cause !== 'tryCancel' && !(isReleased && isCommitted);
+  return {
+    refusal: isOfChild
+      ? 'only a whole family'
+      : by === 'all-or-nothing abort' && stand === 'paid' && 'too late',
+    calls: {
+      status: succeeds ? 'succeed' : 'failed',
+      refunds: Number(!mayBePaid && !(isStopped && target === 'root')),
+      fallbacks: Number(isOfChild && stand === 'in doubt, then refused'),
+      bookings: Number(goesOn || (isPaid && isChildAwaited)),
+      wasSent: stand !== 'unsent' || isOfChild,
+    },
+    isOverdue: stand !== 'unsent' && (isLate || isChildAwaited),
+    isInterrupted: mayBePaid && !succeeds && !isCancelled && !isExempt,
+  };
 }
 
 export async function checkEnding(ending: Ending): Promise<void> {
-  const { by, form, stand, target } = ending;
   const { at, refusal, listed, listedInDoubt } = await begin(ending);
-  await at.cluster.skip('4h');
+  await at.cluster.skip('5h');
   const { status } = await at.cluster.ended('g');
-  const isAllOrNothing = form === 'all or nothing';
-  const isOfChild = isAllOrNothing && target === 'member' && by !== 'timeout';
-  const isTooLate = isAllOrNothing && by === 'abort' && stand === 'paid';
-  const refusals = isOfChild ? 'only a whole family' : isTooLate && 'too late';
-  expect(refusal).toEqual(refusals === false ? undefined : expect.stringContaining(refusals));
-
-  const isPaid = stand.endsWith('paid') || isOfChild;
-  const isBooked = isPaid && isAllOrNothing;
+  const expected = expectationOf(ending);
+  expect(refusal).toEqual(
+    expected.refusal === false ? undefined : expect.stringContaining(expected.refusal),
+  );
   expect({
     status,
     refunds: at.count('/undo-debit'),
     fallbacks: at.count('/fallback'),
     bookings: at.count('/book'),
     wasSent: at.count('/payout') > 0,
-  }).toEqual({
-    status: isBooked ? 'succeed' : 'failed',
-    refunds: Number(!isPaid),
-    fallbacks: Number(isOfChild && stand === 'in doubt, then refused'),
-    bookings: Number(isBooked),
-    wasSent: stand !== 'unsent' || isOfChild,
-  });
-
-  const isOverdue = by === 'timeout' && isAllOrNothing && stand !== 'unsent';
-  expect(listedInDoubt.includes('workflow_overdue')).toBe(isOverdue);
-  const isInterrupted = by !== 'cancel' && isPaid && !isBooked;
-  expect(await listed()).toEqual(isInterrupted ? ['workflow_interrupted'] : []);
+  }).toEqual(expected.calls);
+  expect(at.count('/undo-book')).toBe(0);
+  // The function reaches its fallback beside the step that is retried, before the run learns of the rollback.
+  expect(at.errors.filter((error) => !error.includes('the pivot fallback'))).toEqual([]);
+  expect(await listed()).toEqual(expected.isInterrupted ? ['workflow_interrupted'] : []);
+  // An ancestor's rollback also waits for a descendant whose pivot is in doubt.
+  if (expected.isOverdue || !ending.hasOption)
+    expect(listedInDoubt.includes('workflow_overdue')).toBe(expected.isOverdue);
 }

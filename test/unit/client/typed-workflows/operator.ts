@@ -44,6 +44,7 @@ export function operatorOf({ cluster }: { readonly cluster: TestCluster }, servi
     repair: (gid: string, action: string, more = {}) =>
       command('repairTransaction', { gid, action, ...more }),
     acknowledge: (gid: string) => command('acknowledgeWorkflow', { gid }),
+    acknowledgeAll: (...gids: string[]) => command('acknowledgeWorkflows', { gids }),
     signal: (name: string, data: unknown) =>
       command('signalWorkflow', { gid: 'g', name, data: JSON.stringify(data), rowsMax: 2_000 }),
     retry: (gid = 'g') => command('repairTransaction', { gid, action: 'retry' }),

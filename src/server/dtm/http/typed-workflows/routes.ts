@@ -3,8 +3,8 @@
 // checkpoints.
 
 import { randomUUID } from 'node:crypto';
+import { cancellationResultOf } from '../../../../engine/execution/index.ts';
 import { priorityOfGid } from '../../../../engine/operations/index.ts';
-import { cancellationResultOf } from '../../../../engine/patterns/index.ts';
 import type { Checkpoint, Signal, Transaction } from '../../../../engine/transaction/index.ts';
 import { type ApiResponse, replyResponse, valueResponse } from '../../../http/response.ts';
 import { type ApiRequest, overflowRoute, type Route, route } from '../../../http/route.ts';

@@ -9,6 +9,7 @@ import {
   isCancelled,
   lastError,
 } from '../../../../engine/descriptions/index.ts';
+import { isCancellationPending } from '../../../../engine/execution/index.ts';
 import {
   barrierHintsOf,
   CALLBACK_ROW,
@@ -18,6 +19,7 @@ import {
   effectsOf,
   isCompensating,
   isCompensation,
+  isStep,
   isUndoable,
   lateSignals,
   leaseHolder,
@@ -30,6 +32,7 @@ import {
   rowToCall,
   scheduleExtensionsOf,
   standaloneCompensations,
+  stepsAwaitingCommit,
   untakenSignals,
   workerKeyOf,
   workerRunsNext,
@@ -110,7 +113,7 @@ function statusView(transaction: Transaction, isNamed: boolean): View {
     view['cancellation'] = cancellationOf(state);
     if (status === 'failed') view['committed'] = committed;
   }
-  if (state.lineage?.pendingCancellation !== undefined) view['cancellation'] = 'pending';
+  if (isCancellationPending(state)) view['cancellation'] = 'pending';
   if (forced) view['forced'] = true;
   if (generation !== undefined) view['generation'] = generation;
   return view;
@@ -178,6 +181,7 @@ function journalView(transaction: Transaction, known: number): readonly View[] {
   const compensated = new Set(
     rows.flatMap(({ op, branchId }) => (isCompensation(op) ? [branchId] : [])),
   );
+  const awaitingCommit = stepsAwaitingCommit(transaction, known);
   return rows.flatMap(({ op, branchId: name, payload: at }, offset) => {
     if (op === 'resume' || op === 'join' || isCompensation(op)) return [];
     const progress = state.branches[known + offset];
@@ -190,6 +194,8 @@ function journalView(transaction: Transaction, known: number): readonly View[] {
       // adds a compensation to it.
       has_compensation: op === 'action' && isUndoable(progress) ? compensated.has(name) : undefined,
       committed: progress?.isCommitted,
+      awaits_commit:
+        isStep(op) && progress?.isCommitted && awaitingCommit.has(name) ? true : undefined,
       now_ms: op === 'result' ? (progress?.details?.nowMs ?? progress?.createTimeMs) : undefined,
       accepted_ms: op === 'signal' ? progress?.createTimeMs : undefined,
     };
@@ -269,7 +275,7 @@ export function runView(
       barrier_hints: barrierHintsOf(transaction, row, state.updateTimeMs),
       pivot: key?.call.isPivot,
       queued,
-      exhausted: details?.isExhausted,
+      exhausted: details?.isExhausted ?? details?.isPastMaxAttempts,
     };
   };
   const compensationView = (row: number): View => {

@@ -1,0 +1,112 @@
+// What follows from a change of a transaction, whichever command has made it. The transaction table
+// applies these steps before it stores anything. Each step says why it comes after the one before.
+
+import { type Patterns, withReplayPlanned } from '../patterns/index.ts';
+import {
+  draftOf,
+  EVIDENCE_VERSION,
+  isFinal,
+  KEPT_HOLDERS_VERSION,
+  type Transaction,
+} from '../transaction/index.ts';
+import { keepsKey, withKeptKey } from './concurrency-keys.ts';
+import { withKeysUpdated } from './keys.ts';
+import { unparkedOnStatusChange } from './parking.ts';
+import { type EndingContext, withPendingEndingDecided } from './typed-workflows/endings.ts';
+import { withRestoreDoubt } from './typed-workflows/restore-doubt.ts';
+import { withUnprovenCompensationsHeld } from './typed-workflows/reused-gids.ts';
+import { isHeld } from './uncertain.ts';
+
+export interface SaveContext extends EndingContext {
+  readonly clusterVersion: number;
+  readonly patterns: Patterns;
+}
+
+interface Change {
+  readonly before: Transaction | undefined;
+  /** The due time, if the command sets one. */
+  readonly dueMs: number | undefined;
+}
+
+type Step = (context: SaveContext, after: Transaction, change: Change) => Transaction;
+
+const STEPS: readonly Step[] = [
+  decidePendingEnding,
+  markRestoreDoubt,
+  unpark,
+  updateKeysAndPivots,
+  holdUnprovenCompensations,
+  setDueTime,
+  keepConcurrencyKey,
+];
+
+export function withDerivedState(
+  context: SaveContext,
+  changed: Transaction,
+  change: Change,
+): Transaction {
+  let after = changed;
+  for (const step of STEPS) after = step(context, after, change);
+  return after;
+}
+
+/** First, because it alone can change the status, which all later steps read. */
+function decidePendingEnding(context: SaveContext, after: Transaction): Transaction {
+  // A rollback would end the hold of a restored workflow.
+  if (after.state.lineage?.pendingCancellation === undefined || isHeld(after)) return after;
+  return withReplayPlanned(after, withPendingEndingDecided(context, after), context);
+}
+
+/** Reacts to the beginning of a rollback. */
+function markRestoreDoubt(
+  context: SaveContext,
+  after: Transaction,
+  { before }: Change,
+): Transaction {
+  if (context.clusterVersion < EVIDENCE_VERSION) return after;
+  return withRestoreDoubt(context.state, before, after);
+}
+
+/** Reacts to any new status. */
+function unpark(_context: SaveContext, after: Transaction, { before }: Change): Transaction {
+  return unparkedOnStatusChange(before, after);
+}
+
+/** Decides which compensations are due, by the status and by what may have been sent. */
+function updateKeysAndPivots({ state, timeMs }: SaveContext, after: Transaction): Transaction {
+  return withKeysUpdated(state, after, timeMs);
+}
+
+/** Holds back some of the compensations that are due by now. */
+function holdUnprovenCompensations({ timeMs }: SaveContext, after: Transaction): Transaction {
+  if (after.state.lineage?.sharesBarrierRows !== true) return after;
+  return withUnprovenCompensationsHeld(after, timeMs);
+}
+
+/** After every step that changes what is called next. */
+function setDueTime(context: SaveContext, after: Transaction, change: Change): Transaction {
+  const dueMs = change.dueMs ?? dueMsOf(context, after);
+  if (dueMs === after.state.dueMs) return after;
+  const draft = draftOf(after.state);
+  draft.dueMs = dueMs;
+  return { definition: after.definition, state: draft };
+}
+
+/** Last, because it depends on the effects that remain of a transaction that has ended. */
+function keepConcurrencyKey(
+  context: SaveContext,
+  after: Transaction,
+  { before }: Change,
+): Transaction {
+  if (context.clusterVersion < KEPT_HOLDERS_VERSION || before === undefined) return after;
+  return keepsKey(context.state, before, after) ? withKeptKey(after, true) : after;
+}
+
+function dueMsOf({ patterns, timeMs }: SaveContext, transaction: Transaction): number | undefined {
+  const { status, parked } = transaction.state;
+  if (isFinal(status)) return undefined;
+  if (parked !== undefined) return parked.untilMs;
+  const pattern = patterns[transaction.definition.kind];
+  if (pattern === undefined) throw new Error(`${transaction.definition.kind} has no pattern`);
+  return pattern.dueMs(transaction, timeMs);
+}

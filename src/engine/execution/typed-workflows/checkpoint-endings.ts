@@ -1,0 +1,80 @@
+// The endings that a checkpoint (checkpoint.ts) brings about or decides.
+
+import { parseRollbackReason } from '../../descriptions/index.ts';
+import { awaitsCommit, isRunning, isStep, pivotsOf } from '../../patterns/index.ts';
+import { stepNameOf } from '../../transaction/index.ts';
+import { parentRollbackReason } from './ancestors.ts';
+import type { WorkflowDraft } from './draft.ts';
+import { type EndingContext, withEnding, withPendingEndingDecided } from './endings.ts';
+import type { Event } from './new-steps.ts';
+
+const EXHAUSTED_STEP = /^step ([\w.:-]+) /;
+
+/**
+ * A run reports exhausted attempts as a `fail`, because it does not know the family's pivots. If
+ * those hold the ending back, the step is shown as `exhausted`, which makes every SDK retry it.
+ */
+export function recordFailure(
+  context: EndingContext,
+  draft: WorkflowDraft,
+  { reason }: Event<'fail'>,
+): string | undefined {
+  const row = exhaustedRowOf(draft, reason);
+  const cause = row === undefined ? 'failure' : 'exhausted';
+  draft.adopt(withEnding(context, draft.transaction, { cause, reason }));
+  if (row === undefined || !isRunning(draft.state)) return undefined;
+  if (draft.progressOf(row)?.details?.isPastMaxAttempts === true)
+    return 'this step must be retried beyond its attempts, which needs a client of 0.18 or later';
+  draft.addDetails(row, { isPastMaxAttempts: true });
+  return undefined;
+}
+
+/** Undefined if the function itself has failed, as with the error of an optional step. */
+function exhaustedRowOf(draft: WorkflowDraft, text: string): number | undefined {
+  const { kind, reason } = parseRollbackReason(text);
+  const name = kind === 'exhausted' ? EXHAUSTED_STEP.exec(reason)?.[1] : undefined;
+  const row = name === undefined ? -1 : draft.find(name, 'action');
+  if (row < 0) return undefined;
+  // An operator's result can close the step while the run still waits for its other attempts.
+  const { isExhausted, isPastMaxAttempts } = draft.progressOf(row)?.details ?? {};
+  return draft.isOpen(row) || (isExhausted ?? isPastMaxAttempts) === undefined ? row : undefined;
+}
+
+/**
+ * Call it after each event, or a fallback could follow the refusal of a pivot (ending-rule.ts PV7).
+ * `isAwaitedAbove`: an ancestor's pending ending waits only for this workflow's pivots.
+ */
+export function decidePendingEndings(
+  context: EndingContext,
+  draft: WorkflowDraft,
+  isAwaitedAbove: boolean,
+): void {
+  if (!isRunning(draft.state)) return;
+  if (draft.state.lineage?.pendingCancellation !== undefined)
+    draft.adopt(withPendingEndingDecided(context, draft.transaction));
+  if (!isAwaitedAbove || !isRunning(draft.state)) return;
+  const { isInDoubt, hasPassed } = pivotsOf(draft.state);
+  if (isInDoubt || hasPassed) return;
+  const reason = parentRollbackReason(draft.transaction);
+  draft.adopt(withEnding(context, draft.transaction, { cause: 'parentRollback', reason }));
+}
+
+/** Makes the steps final, and notes which pivots the commit has followed. */
+export function commit(draft: WorkflowDraft, { steps }: Event<'commit'>): string | undefined {
+  const left = new Set(steps);
+  let lastRow = 0;
+  for (const [row, { op, branchId }] of draft.rows.entries()) {
+    const hasSucceeded = isStep(op) && draft.progressOf(row)?.status === 'succeed';
+    if (!hasSucceeded || !left.delete(stepNameOf(branchId))) continue;
+    draft.change(row, { isCommitted: true });
+    lastRow = row;
+  }
+  // The rows decide, and not the time: a replay records a commit that a deploy has added earlier on.
+  for (const [row, progress] of draft.state.branches.entries())
+    if (row <= lastRow && awaitsCommit(draft.state, progress))
+      draft.addDetails(row, { isBeforeCommit: true });
+  const [name] = left;
+  return name === undefined
+    ? undefined
+    : `step ${name} has not succeeded, so it cannot be committed`;
+}
