@@ -144,6 +144,10 @@ export const CLUSTER_ENDPOINTS = {
             .describe(
               "How far its clock is ahead of the other members', if it differs from theirs.",
             ),
+          isDiskHung: z
+            .literal(true)
+            .optional()
+            .describe('A write has been pending for an election timeout, so it counts as behind.'),
           damagedFileCount: z
             .int()
             .optional()

@@ -1,4 +1,4 @@
-// Whether enough voters have disk space for new transactions.
+// What the leader knows of the members' disks, and whether enough have space for new transactions.
 //
 // Invariants
 //   DQ1. The leader refuses new transactions only while current reports show so many voters below
@@ -29,6 +29,7 @@ export function lacksDiskQuorum(
 export class DiskQuorum {
   readonly #deps: DiskQuorumDeps;
   #isLacking = false;
+  #hungIds: readonly NodeId[] = [];
 
   constructor(deps: DiskQuorumDeps) {
     this.#deps = deps;
@@ -36,6 +37,10 @@ export class DiskQuorum {
 
   get isLacking(): boolean {
     return this.#isLacking;
+  }
+
+  isDiskHung(id: NodeId): boolean {
+    return this.#hungIds.includes(id);
   }
 
   /** Polls the members until it is cancelled. Only the leader needs that. */
@@ -49,12 +54,14 @@ export class DiskQuorum {
       const members = ids.length > 1 ? await pollStatus(ids) : [];
       if (isStopped) return;
       this.#isLacking = lacksDiskQuorum(configuration(), members);
+      this.#hungIds = members.filter(({ isDiskHung }) => isDiskHung).map(({ id }) => id);
       cancel = clock.after(POLL_INTERVAL_MS, () => void poll());
     };
     void poll();
     return () => {
       isStopped = true;
       this.#isLacking = false;
+      this.#hungIds = [];
       cancel?.();
     };
   }

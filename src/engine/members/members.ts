@@ -237,6 +237,7 @@ export class Members {
         version: report?.version,
         disk: report?.disk,
         damagedFileCount: report?.damagedFileCount,
+        isDiskHung: report?.isDiskHung,
         zone: report?.zone,
         clockErrorMs: clockErrors[at],
       };
@@ -247,6 +248,8 @@ export class Members {
 function stateOf(report: SelfReport | undefined, ownIndex: number): MemberDescription['state'] {
   if (report === undefined) return 'unreachable';
   if (report.isRecovering) return 'recovering';
+  // It responds to heartbeats, but acknowledges no entry, so it counts for no quorum.
+  if (report.isDiskHung === true) return 'behind';
   const hasNothing = report.appliedIndex === 0 && ownIndex > 0;
   return hasNothing || ownIndex - report.appliedIndex > LAG_ENTRIES_MAX ? 'behind' : 'well';
 }

@@ -81,6 +81,8 @@ export interface NodeDetails {
   readonly disk?: DiskStats | undefined;
   /** How many files of finished transactions await repair. Not reported before version 0.15. */
   readonly damagedFileCount?: number | undefined;
+  /** A write of its log has been pending for an election timeout. Not reported before 1.0.0-rc.5. */
+  readonly isDiskHung?: true | undefined;
   /** `node.zone`, if it is set. */
   readonly zone?: string | undefined;
 }

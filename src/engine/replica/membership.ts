@@ -56,6 +56,7 @@ export function membership(
       version: config.version,
       disk: diskStats(log),
       damagedFileCount: store.historyDamage().length,
+      isDiskHung: raft.status().writePendingMs > electionTimeoutMs || undefined,
       zone: zones.zone || undefined,
     }),
     isUnverifiedCopy: () => startCheck.isUnverifiedCopy,

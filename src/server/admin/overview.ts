@@ -121,7 +121,10 @@ function clusterView(
     isStale && `${self} reaches no leader that has a majority`,
     quarantine.isActive && 'the cluster is in quarantine',
     // `well` is the API's word for healthy.
-    ...members.map(({ id, state }) => state !== 'well' && `node ${id} is ${state}`),
+    ...members.map(
+      ({ id, state, isDiskHung }) =>
+        state !== 'well' && `node ${id} is ${state}${isDiskHung ? ', because its disk hangs' : ''}`,
+    ),
     ...members.map(
       ({ id, damagedFileCount = 0 }) =>
         damagedFileCount > 0 && `node ${id} has damaged history files that are not repaired yet`,

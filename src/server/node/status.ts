@@ -73,11 +73,12 @@ export class ReplicaStatus implements NodeStatusSource {
     const responsive = raft.peers.filter(
       ({ state, lastContactMs = sinceMs }) => state !== 'snapshot' && lastContactMs > sinceMs,
     );
-    const isResponsive = (id: number): boolean =>
-      [raft, ...responsive].some(({ nodeId }) => nodeId === id);
+    const { diskQuorum } = this.#opened.replica.members;
+    const isHealthy = (id: number): boolean =>
+      [raft, ...responsive].some(({ nodeId }) => nodeId === id) && !diskQuorum.isDiskHung(id);
     const { voters, outgoing } = raft.configuration;
     const voterSets = [voters, outgoing].filter((ids) => ids.length > 0);
-    return Math.min(...voterSets.map((ids) => toleranceOf(ids, isResponsive)));
+    return Math.min(...voterSets.map((ids) => toleranceOf(ids, isHealthy)));
   }
 
   log(): LogStatus | undefined {

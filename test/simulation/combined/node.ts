@@ -54,9 +54,12 @@ export class Disk {
     openCopy: (path) => Promise.resolve(this.#stores.get(path)?.snapshot() ?? new MemoryKv()),
   };
 
+  /** Every fsync waits for it. */
+  hang: Promise<void> | undefined;
+
   /** Begins as a copy of `original`. */
   constructor(world: World, original?: Disk) {
-    this.files = new MemoryFiles(() => world.sleep(SYNC_MS), original?.files);
+    this.files = new MemoryFiles(() => this.hang ?? world.sleep(SYNC_MS), original?.files);
     const stores = original === undefined ? [] : [...original.#stores];
     this.#stores = new Map(stores.map(([path, store]) => [path, store.snapshot()]));
   }
@@ -138,6 +141,19 @@ export class Node {
   setDiskFull(isFull: boolean): void {
     // Above what a flush needs, and below the floor.
     this.#disk.files.freeBytes = () => Promise.resolve(isFull ? 2 ** 28 : 2 ** 40);
+  }
+
+  /** Returns the function that lets its writes complete again. */
+  hangDisk(): () => void {
+    const disk = this.#disk;
+    let resume = (): void => undefined;
+    disk.hang = new Promise((resolve) => {
+      resume = resolve;
+    });
+    return () => {
+      disk.hang = undefined;
+      resume();
+    };
   }
 
   /** Returns its disk as it is now. What the dead process still writes goes to its own copy. */

@@ -13,8 +13,9 @@ export interface Condition {
   readonly severeAfterMs: number;
   readonly explains: (entry: Entry) => boolean;
   readonly end: () => unknown;
-  /** The node whose process is gone, or whose disk is full. */
+  /** The node whose process is gone, or whose disk hangs or is full. */
   readonly downId?: number;
+  readonly hungId?: number;
   readonly fullId?: number;
 }
 
@@ -42,6 +43,16 @@ function fullDisk({ cluster }: Scene, id: number): Condition {
   return { name: `full disk ${id}`, severeAfterMs: 0, explains, end, fullId: id };
 }
 
+/** Only a write shows that a disk hangs. */
+function hungDisk({ world, cluster, post }: Scene, id: number): Condition {
+  const end = cluster.node(id).hangDisk();
+  world.spawn(() =>
+    post('/api/dtmsvr/prepare', { gid: `write-${world.nowMs}`, trans_type: 'tcc' }),
+  );
+  const explains = says(`node ${id} is behind, because its disk hangs`);
+  return { name: `hung disk ${id}`, severeAfterMs: 0, explains, end, hungId: id };
+}
+
 function wrongClock({ cluster, random }: Scene, id: number): Condition {
   const { process } = cluster.node(id);
   process.wallOffsetMs = random.pick([-1, 1]) * random.pick([2_000, 3_600_000]);
@@ -65,6 +76,8 @@ export function beginMemberConditions(scene: Scene): readonly Condition[] {
     () => [fullDisk(scene, one), wrongClock(scene, other)],
     () => [wrongClock(scene, one)],
     () => [nodeDown(scene, one)],
+    () => [hungDisk(scene, one)],
+    () => [hungDisk(scene, one), wrongClock(scene, other)],
   ])();
 }
 

@@ -4,6 +4,7 @@
 //   LISTED   A condition is a problem within its stated time.
 //   CALM     Nothing else is a problem, nor is a condition before that time.
 //   ALERTED  Each problem opens an alert, and every alert ends after its cause.
+//   TOLERANCE A member that is down, or whose disk hangs, does not count towards the tolerance.
 //   ROOM     New transactions are refused if and only if no majority has disk space (disk-quorum.ts
 //            DQ1). Accepted transactions go on.
 
@@ -88,10 +89,18 @@ async function openAlertsOf({ cluster }: Scene, nodeId: number) {
 }
 
 async function judge(scene: Scene, conditions: readonly Condition[], ageMs: number): Promise<void> {
-  for (const nodeId of [1, 2, 3].filter((id) => !conditions.some(({ downId }) => downId === id))) {
+  // A node whose disk hangs cannot read linearizably, so it reports that it is unavailable.
+  const healthy = [1, 2, 3].filter(
+    (id) => !conditions.some(({ downId, hungId }) => downId === id || hungId === id),
+  );
+  for (const nodeId of healthy) {
     const list = await read<ResponseOf<'GET /v1/problems'>>(scene, nodeId, '/v1/problems');
     const severe = list.problems.filter(({ severity }) => severity === 'problem');
     const where = `at node ${nodeId} after ${Math.round(ageMs / 1_000)} s`;
+    const { message } = list.areas.find(({ area }) => area === 'cluster')!;
+    scene.world.count(`checked.tolerance.${healthy.length}`);
+    if (!message.includes(`tolerates ${healthy.length === 3 ? 1 : 'no'} voter failure`))
+      throw new InvariantViolated('TOLERANCE', `"${message}" ${where}`);
     const possible = conditions.filter(({ severeAfterMs }) => ageMs >= severeAfterMs - SLACK_MS);
     const stray = severe.find((entry) => !possible.some(({ explains }) => explains(entry)));
     if (stray !== undefined) throw new InvariantViolated('CALM', `"${stray.message}" ${where}`);

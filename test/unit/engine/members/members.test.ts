@@ -248,6 +248,13 @@ describe('a leader', () => {
 });
 
 describe('the members', () => {
+  it('count as behind while their disk hangs', async () => {
+    await begin(3, 1);
+    world.details.set(3, { isDiskHung: true });
+    const { tolerance, members } = await world.end(world.members.get(1)!.describe());
+    expect([tolerance, members[2]]).toMatchObject([0, { state: 'behind', isDiskHung: true }]);
+  });
+
   it('are described also without a majority', async () => {
     await begin(5, 1);
     for (const id of [1, 4, 5]) world.cluster.crash(id);
