@@ -2,7 +2,7 @@
 // end as it did (sequence.ts BS1, BS2).
 
 import type { Branch } from '../branches/branch.ts';
-import { isRefusal, UsageError } from '../core/errors.ts';
+import { isRefusal, OngoingError, UsageError } from '../core/errors.ts';
 import type { RowStore } from './markers.ts';
 import { checkNoDuplicate, type Refusal, releaseMarker, warnOnce } from './pending.ts';
 import {
@@ -20,7 +20,7 @@ import type { Awaitable } from './steps.ts';
 /** Each repeat stores one more refusal, and reads the earlier ones. This bounds what it costs. */
 const NEXT_CALLS_MAX = 3;
 const STAYS_REFUSED =
-  'a barrier call stays refused, because its handler keeps ending with another error, and may have paid in another way. See "Release a pending refusal" in docs/reference/barriers.md';
+  'a barrier call stays refused, because its handler keeps ending with another error, and may have paid in another way. To wait for a top-up, rethrow the FailureError, because the cluster retries this call. See "Release a pending refusal" in docs/reference/barriers.md';
 
 const undoneOf = (action: BarrierRow): BarrierRow => noteOf(action, 'undone', 'undone');
 
@@ -86,8 +86,11 @@ export function watchFallback(branch: Branch, call: RowStore, refused: RefusedCa
     await releaseMarker(call, own, refusal, { isFinal, closed });
   });
   // The marker stays after an error, because an undeclared fallback may have paid.
-  branch.calls.afterError(() => {
-    if (refusal.isJoined && !isFinal && !isRepeat && !isDeclared) warnOnce(STAYS_REFUSED);
+  branch.calls.checkAfterError((error) => {
+    if (!refusal.isJoined || isFinal || isRepeat || isDeclared) return;
+    warnOnce(STAYS_REFUSED);
+    // ONGOING would only be a warning for the operator, who alone can release the call.
+    if (error instanceof OngoingError) throw new Error(`${STAYS_REFUSED}: ${error.message}`);
   });
 }
 

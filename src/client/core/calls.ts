@@ -46,7 +46,7 @@ export class CallTracker {
   readonly #failed: FailedCall[] = [];
   #fatal: Error | undefined;
   readonly #checks: ((failure?: Error) => unknown)[] = [];
-  readonly #afterError: (() => void)[] = [];
+  readonly #afterError: ((error: unknown) => void)[] = [];
 
   /** Whether a function is running in `within`, so that its end will be seen. */
   get isRunning(): boolean {
@@ -97,9 +97,9 @@ export class CallTracker {
     this.#checks.push(check);
   }
 
-  /** Registers a task that runs if the function throws anything but a refusal. It must not throw. */
-  afterError(task: () => void): void {
-    this.#afterError.push(task);
+  /** Registers a check that runs if the function throws anything but a refusal. It may replace the error. */
+  checkAfterError(check: (error: unknown) => void): void {
+    this.#afterError.push(check);
   }
 
   /** Runs the function and waits for its calls. Throws if it left one pending or unobserved. */
@@ -142,7 +142,7 @@ export class CallTracker {
   async #checkError(error: unknown): Promise<void> {
     const failure = failureIn(error);
     if (failure !== undefined) for (const check of this.#checks) await check(failure);
-    if (!isRefusal(failure)) for (const task of this.#afterError) task();
+    if (!isRefusal(failure)) for (const check of this.#afterError) check(error);
   }
 
   async #end(): Promise<void> {

@@ -14,6 +14,8 @@ import (
 
 const settleTimeout = 10 * time.Second
 
+const staysRefused = `assent: a barrier call stays refused, because its handler keeps ending with another error, and may have paid in another way. To wait for a top-up, return the refusal, because the cluster retries this call. See "Release a pending refusal" in docs/reference/barriers.md`
+
 var warnStaysRefused sync.Once
 
 // VerdictOf classifies the error that a handler or a step has returned. Package assent sets it.
@@ -123,7 +125,10 @@ func (s *Scope) Settle(err error) error {
 	}
 	for key, call := range failed {
 		if verdict != Success {
-			s.warnIfStuck(key)
+			// Ongoing would only be a warning for the operator, who alone can release the call.
+			if s.warnIfStuck(key) && verdict == Ongoing {
+				return fmt.Errorf("%s: %v", staysRefused, err)
+			}
 		} else if problem := call.Refusal.Store(ctx); problem != nil {
 			return fmt.Errorf("the refusal of transaction %d was not stored: %v", key.Number, problem)
 		}
@@ -132,12 +137,12 @@ func (s *Scope) Settle(err error) error {
 }
 
 // warnIfStuck tells of a marker that has outlasted a second request. It stays, because an undeclared fallback may have paid.
-func (s *Scope) warnIfStuck(key BarrierKey) {
-	if slices.ContainsFunc(s.pending[key], func(marker PendingRefusal) bool { return marker.IsJoined && !marker.IsStored }) {
-		warnStaysRefused.Do(func() {
-			slog.Warn(`assent: a barrier call stays refused, because its handler keeps ending with another error, and may have paid in another way. See "Release a pending refusal" in docs/reference/barriers.md`)
-		})
+func (s *Scope) warnIfStuck(key BarrierKey) bool {
+	isStuck := slices.ContainsFunc(s.pending[key], func(marker PendingRefusal) bool { return marker.IsJoined && !marker.IsStored })
+	if isStuck {
+		warnStaysRefused.Do(func() { slog.Warn(staysRefused) })
 	}
+	return isStuck
 }
 
 func (s *Scope) settleRefusal(ctx context.Context, err error, undeclared map[BarrierKey]FailedBarrier) error {

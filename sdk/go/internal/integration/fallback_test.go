@@ -146,7 +146,7 @@ func testFallbacks[Tx any](t *testing.T, b bank[Tx]) {
 		})
 
 		t.Run("keeps "+r.name+" refused through polls", func(t *testing.T) {
-			expect(t, r, then(refuse(errNoFunds), assent.ErrOngoing), 425, 425)
+			expect(t, r, then(refuse(errNoFunds), assent.ErrOngoing), 425, 500)
 			expect(t, r, pay(t.Name()), 409, 200)
 			equal(t, b.balance(t.Name()), 1)
 		})

@@ -7,6 +7,7 @@ import type { Case, Cases } from '../lib/stage.ts';
 
 const REFUSAL = instruct({ fail: 'no funds' });
 const ERROR = instruct({ throw: 'timeout' });
+const ONGOING = instruct({ ongoing: 'short' });
 
 type Request = readonly [handler: 'declared' | 'undeclared' | 'without', status: number];
 
@@ -69,12 +70,30 @@ export const FALLBACKS: Cases = {
   ),
   'an undeclared fallback outlasts repeated errors and polls': afterRefusal(
     'msg',
-    [ERROR, ERROR, instruct({ ongoing: 'short' })],
+    [ERROR, ERROR, ONGOING],
     [
       ['undeclared', 500],
       ['undeclared', 500],
-      ['undeclared', 425],
+      ['undeclared', 500],
       ['undeclared', 200],
+    ],
+  ),
+  'a call that stays refused is an error from its second poll on': afterRefusal(
+    'msg',
+    [ONGOING, ONGOING],
+    [
+      ['undeclared', 425],
+      ['undeclared', 500],
+    ],
+  ),
+  'a declared fallback may poll for ever': afterRefusal(
+    'msg',
+    [ONGOING, ONGOING, ONGOING],
+    [
+      ['declared', 425],
+      ['declared', 425],
+      ['declared', 425],
+      ['declared', 200],
     ],
   ),
   'a handler that passes its refusal on runs its call again': afterRefusal(
