@@ -53,6 +53,7 @@ import {
 } from '../transaction/index.ts';
 import { mayHaveTakenEffect } from './effects.ts';
 import { planKeyedOutcome, queuedRows, refusalWhileInFlight, rowsInDoubt } from './keyed.ts';
+import { planReplacedResult } from './typed-workflows/replaced-results.ts';
 import { planSignalDiscard } from './typed-workflows/signals.ts';
 import { planStepOutcome } from './typed-workflows/steps.ts';
 
@@ -344,8 +345,13 @@ export function planResolve(
   const { state } = stored;
   const { timeMs } = context;
   const progress = state.branches[row];
-  if (progress?.status === 'succeed')
-    return unchanged(stored, `the ${name} has succeeded already${awaitedText(stored, timeMs)}`);
+  if (progress?.status === 'succeed') {
+    const isStep = stored.definition.kind === 'typedWorkflow' && found.branch.op === 'action';
+    return (
+      (isStep ? planReplacedResult(stored, found, resolution, context) : undefined) ??
+      unchanged(stored, `the ${name} has succeeded already${awaitedText(stored, timeMs)}`)
+    );
+  }
   if (isFinal(state.status)) return refuseAsEnded(stored);
   if (progress?.key !== undefined)
     return planKeyedOutcome(stored, { row, name, key: progress.key }, resolution, context);

@@ -30,7 +30,7 @@ const PENDING_MAX = 16;
 const LATE_ATTEMPT_WARNING =
   'An earlier attempt may still reach the service. If one is running and brings a result, that stands instead.';
 const SCHEMA_WARNING =
-  'The function gets the response as the result of the step. One that does not fit its schema leaves the workflow stuck, and cannot be replaced.';
+  'The function gets the response as the result of the step. One that does not fit its schema leaves the workflow stuck, until you record another.';
 const BARRIER_WARNING =
   'Its work must have been done, and be noted in the barrier of the service, or a compensation finds nothing to undo.';
 
