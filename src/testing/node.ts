@@ -41,8 +41,8 @@ class Incarnation {
 }
 
 export class MemoryNode {
-  /** The gids of the transactions that are `prepared`. */
-  readonly prepared = new Set<string>();
+  /** By gid, the transactions that are `prepared`. */
+  readonly prepared = new Map<string, Transaction>();
   /** Is called with every version of a transaction that is stored. */
   onStored: ((transaction: Transaction) => void) | undefined;
   readonly #time: VirtualTime;
@@ -180,7 +180,7 @@ export class MemoryNode {
     for (const { gid, before, after } of changes) {
       this.#time.noteEvent();
       if (after !== undefined) this.onStored?.(after);
-      if (after?.state.status === 'prepared') this.prepared.add(gid);
+      if (after?.state.status === 'prepared') this.prepared.set(gid, after);
       else this.prepared.delete(gid);
       this.#records.changed(gid, {
         isNew: before === undefined && after !== undefined,

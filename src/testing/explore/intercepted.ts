@@ -71,13 +71,17 @@ export function interceptRequest(
   };
 }
 
-/** Sends what `handle.cancel()` sends, from a process into which no failure is injected. */
-export async function cancelWorkflow({ network }: MemoryCluster, gid: string): Promise<void> {
+/**
+ * Sends what `handle.cancel()` sends, or `tryCancel()` if the workflow has `onTimeout: 'tryCancel'`,
+ * from a process into which no failure is injected.
+ */
+export async function cancelWorkflow({ node, network }: MemoryCluster, gid: string): Promise<void> {
+  const isAllOrNothing = node.prepared.get(gid)?.definition.options.extensions?.isAllOrNothing;
   const fields = { gid, trans_type: 'workflow', rollback_reason: 'cancelled: by the test' };
   await network.deliver({
     from: 'program',
     method: 'POST',
-    url: new URL('/api/dtmsvr/abort', CLUSTER_URL),
+    url: new URL(`/api/dtmsvr/${isAllOrNothing ? 'tryCancelWorkflow' : 'abort'}`, CLUSTER_URL),
     headers: [['content-type', 'application/json']],
     body: Buffer.from(JSON.stringify(fields)),
   });

@@ -309,9 +309,13 @@ function outcomeOf(records: readonly TransactionRecord[]): Trial['outcome'] {
   return isRolledBack ? 'rolledBack' : 'other';
 }
 
-function endText({ status, rollbackReason }: TransactionRecord, number: number): readonly string[] {
+function endText(
+  { status, rollbackReason, outcome }: TransactionRecord,
+  number: number,
+): readonly string[] {
   const name = number === 0 ? 'The transaction' : `Transaction ${number}`;
   if (status === 'succeed') return [`${name} has succeeded.`];
   const reason = rollbackReason === '' ? '.' : `: ${oneLine(rollbackReason)}`;
-  return status === 'failed' ? [`${name} is rolled back${reason}`] : [];
+  const end = outcome === 'unknown' ? 'has failed, and some of its steps remain' : 'is rolled back';
+  return status === 'failed' ? [`${name} ${end}${reason}`] : [];
 }

@@ -97,6 +97,12 @@ it('a workflow is approved after a rejected signal, blames its service, sleeps, 
   await shows(list.locator('[data-gid="flow-1"]'), /^\s*Select flow-1\s+Sleeping/);
   await shows(region(page, 'Step cool-off: sleep'), /until \d{4}-/);
   await button(page, 'Cancel the workflow').click();
+  const allOrNothing = dialog.getByRole('checkbox', { name: /^All or nothing/ });
+  expect(await allOrNothing.isChecked()).toBe(true);
+  await shows(dialog, '--all-or-nothing');
+  await dialog.getByText(/^All or nothing/).click();
+  await shows(dialog, 'skips its later steps');
+  await dialog.getByText(/^All or nothing/).click();
   await dialog.getByLabel('Reason').fill('fraud');
   await button(dialog, 'Cancel the workflow').click();
   await expect.poll(() => statusOf('flow-1')).toBe('failed');

@@ -23,6 +23,7 @@ import { useLanguage } from '../../words/index.ts';
 import { Chips } from '../transactions/chips.tsx';
 import { createdUntil, type Filter, fieldsOf, inputOf, optionsOf } from '../transactions/filter.ts';
 import { ONCE } from '../transactions/reading.ts';
+import { useAllOrNothing } from './all-or-nothing.tsx';
 import { Failures, JobProgress, JobSummary } from './progress.tsx';
 import { useWords } from './words.ts';
 
@@ -48,6 +49,7 @@ export function StartJob({ action, filter, onClose }: JobRequest & { onClose: ()
   const [id] = useState(newId);
   const [rate, setRate] = useState<number | null>(DEFAULT_RATE);
   const isFinal = action !== 'retry';
+  const choice = useAllOrNothing(action === 'abort');
   const clock = useQuery({
     ...ONCE,
     queryKey: ['time of a preview', id],
@@ -65,6 +67,7 @@ export function StartJob({ action, filter, onClose }: JobRequest & { onClose: ()
           ? undefined
           : {
               action,
+              ...choice.input,
               ...inputOf(bound),
               all: fieldsOf(filter).length === 0,
               id,
@@ -81,6 +84,7 @@ export function StartJob({ action, filter, onClose }: JobRequest & { onClose: ()
       command={(reason) =>
         commandLine(`txn ${action}`, [], {
           ...optionsOf(bound ?? filter),
+          ...choice.flag,
           rate: ratePerSecond === DEFAULT_RATE ? undefined : ratePerSecond,
           'job-id': id,
           reason,
@@ -97,6 +101,7 @@ export function StartJob({ action, filter, onClose }: JobRequest & { onClose: ()
     >
       <p>{words.effects[action]}</p>
       <Chips filter={filter} />
+      {choice.fields}
       {clock.error !== null && <ErrorNotice error={clock.error} />}
       <NumberField label={words.rate} min={1} max={10_000} value={rate} onChange={setRate} />
     </ActionDialog>

@@ -17,6 +17,7 @@ import {
   visible,
 } from '../../ui/index.ts';
 import { useLanguage } from '../../words/index.ts';
+import { useAllOrNothing } from '../jobs/all-or-nothing.tsx';
 import { ICONS, type JobRequest, VARIANTS } from '../jobs/start-job.tsx';
 import { base64Of } from './curl.ts';
 import { useJsonField } from './json-field.ts';
@@ -154,8 +155,14 @@ export function RepairDialog({
   gid,
   intent,
   isChild,
+  isRunning,
   onClose,
-}: Props & { intent: Intent; isChild: boolean }) {
+}: Props & { intent: Intent; isChild: boolean; isRunning: boolean }) {
+  // Only a plain abort applies to most children, and to a rollback that waits for a child.
+  const choice = useAllOrNothing(
+    'isCancel' in intent && intent.isCancel === true,
+    isRunning && !isChild,
+  );
   const consent = useParentConsent(isChild && intent.action !== 'retry');
   const words = useWords();
   const common = useCommon(intent, onClose);
@@ -166,12 +173,15 @@ export function RepairDialog({
       <ActionDialog
         {...common}
         endpoint={`POST /v1/transactions/{gid}/${action}`}
-        input={{ gid, ...consent.input }}
+        input={{ gid, ...choice.input, ...consent.input }}
         confirmText={action === 'force-stop' ? gid : undefined}
-        command={(reason) => commandLine(`txn ${action}`, [gid], { ...consent.flag, reason })}
+        command={(reason) =>
+          commandLine(`txn ${action}`, [gid], { ...choice.flag, ...consent.flag, reason })
+        }
       >
         <UntrustedText mono text={gid} />
         <p>{words.effects[action]}</p>
+        {choice.fields}
         {consent.checkbox}
       </ActionDialog>
     );

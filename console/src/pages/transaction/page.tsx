@@ -100,6 +100,7 @@ function Transaction({ gid }: { gid: string }) {
         <RepairDialog
           gid={gid}
           isChild={found?.parentGid !== undefined}
+          isRunning={found?.status === 'prepared'}
           intent={intent}
           onClose={() => onIntent(undefined)}
         />
