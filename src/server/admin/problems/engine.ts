@@ -75,7 +75,8 @@ export function transactionProblems(patienceMs: number): ProblemSource {
         sinceMs,
       }: Count['groups'][number]): boolean => {
         if (errorKind === 'outcome_unknown') return true;
-        const isPaused = errorKind === 'not_called' && holdOf(target, path)?.kind === 'paused';
+        // The end of a pause retries a call that has failed before, but not a parked one.
+        const isPaused = errorKind !== 'parked' && holdOf(target, path)?.kind === 'paused';
         return errorKind !== 'ongoing' && !isPaused && ageOf(sinceMs) >= patienceMs;
       };
       const problems = groups.map(

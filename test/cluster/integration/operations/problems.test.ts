@@ -87,7 +87,10 @@ it('a kept key and stopped schedules are reported until an operator acts', async
   expect(await listed()).toEqual([]);
 }, 120_000);
 
-it('a plain abort after a pivot is reported until an operator acknowledges it', async () => {
+it('a plain abort after a pivot is reported until an operator acknowledges it', {
+  tags: 'smoke',
+  timeout: 120_000,
+}, async () => {
   const payout = createWorkflow({
     name: 'payout',
     async run(flow) {
@@ -116,7 +119,10 @@ it('a plain abort after a pivot is reported until an operator acknowledges it', 
 
   expect(await run('txn acknowledge payout-1 --reason booked')).toMatch(/^0 Acknowledged/);
   expect(await listed()).toEqual([]);
-}, 120_000);
+  expect(await run('txn acknowledge payout-1 payout-2')).toMatch(
+    /^0 Acknowledged 0 .*payout-2 was not/,
+  );
+});
 
 it('the zero values of a client that sends all fields ask for no key', async () => {
   await submit('plain', service.on('plain', {}), {

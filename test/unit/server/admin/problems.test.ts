@@ -77,6 +77,30 @@ it('a pause, and what waits for it, is a warning', async () => {
   ]);
 });
 
+it('a call that has failed before the pause of its target is a warning too', async () => {
+  const { cluster, answers, operator, submit, listed } = await shop();
+  answers.set('/pay', status(503));
+  await submit('g');
+  await cluster.skip('10m');
+  await operator.pause();
+  await cluster.skip('2s');
+  expect(await listed(STUCK)).toEqual(['warning transactions_stuck']);
+  await operator.resume();
+  await cluster.skip('2s');
+  expect(await listed(STUCK)).toEqual(['problem transactions_stuck']);
+});
+
+it('a call that waits behind an open circuit breaker is a problem', async () => {
+  const { cluster, replica, operator, submit, listed } = await shop();
+  // The network in memory has no breakers, so a pause holds the call back in their place.
+  await operator.pause();
+  await submit('g');
+  await cluster.skip('10m');
+  const context = replica.monitor.queryContext();
+  replica.monitor.queryContext = () => ({ ...context, holdOf: () => ({ kind: 'circuit_open' }) });
+  expect(await listed(STUCK)).toEqual(['problem transactions_stuck']);
+});
+
 it('a blocked concurrency key is a warning, and a kept key is a problem', async () => {
   const { cluster, answers, operator, submit, listed } = await shop();
   answers.set('/pay', status(425));
