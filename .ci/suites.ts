@@ -416,6 +416,11 @@ export const SUITES: readonly Suite[] = [
     node: 24,
     coveredBy: 'recorded-data',
   }),
+  integration('upgrade-from-rc.4', 150, 'upgrades/upgrade-with-workflows', {
+    node: 24,
+    env: { ASSENT_UPGRADE_FROM: '1.0.0-rc.4' },
+    coveredBy: 'rolling-upgrade',
+  }),
   integration('upgrade-from-rc.3', 150, 'upgrades/upgrade-with-workflows', {
     node: 24,
     env: { ASSENT_UPGRADE_FROM: '1.0.0-rc.3' },

@@ -126,8 +126,8 @@ type row struct {
 	HasCompensation *bool `json:"has_compensation"`
 	Committed       bool  `json:"committed"`
 	// AwaitsCommit asks the next commit to list the step, to show that it follows the step's pivot.
-	AwaitsCommit bool `json:"awaits_commit"`
-	NowMs           int64 `json:"now_ms"`
+	AwaitsCommit bool  `json:"awaits_commit"`
+	NowMs        int64 `json:"now_ms"`
 	// AcceptedMs is that of a signal.
 	AcceptedMs int64 `json:"accepted_ms"`
 	// isPassed says that a step is on record after this result, so the function has accepted it.

@@ -37,6 +37,8 @@ export interface Definition {
   /** `isText`: only strings are valid. */
   readonly signals?: Readonly<Record<string, { repeatable?: boolean; isText?: boolean }>>;
   readonly timeoutMs?: number;
+  /** Nothing automatic ends it after a pivot. */
+  readonly allOrNothing?: true;
   readonly retryIntervalMs?: number;
   readonly headers?: Texts;
   readonly changedSteps?: readonly string[];

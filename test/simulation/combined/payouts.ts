@@ -1,12 +1,7 @@
 // Lets each cause of an ending meet a pivot. The bank holds back the response to a payout, or the
 // ledger the booking, until the ending has happened. It has its own oracle.
 
-import {
-  createWorkflow,
-  FailureError,
-  type StrictFlow,
-  typed,
-} from '../../../src/client/index.ts';
+import { createWorkflow, FailureError, type StrictFlow, typed } from '../../../src/client/index.ts';
 import type { ResponseOf } from '../../../src/contract/index.ts';
 import { ENDING_CAUSES, type EndingCause } from '../../../src/engine/transaction/index.ts';
 import { jsonResponse, type ReceivedResponse } from '../../../src/testing/messages.ts';
@@ -185,12 +180,15 @@ export class Payouts {
     const isStopped = cause === 'forceStop';
     if (isDeclined) {
       if (calls.has('/book')) return 'has booked a payout that was declined';
-      return calls.has('/release') || isStopped ? undefined : 'was declined, and has not rolled back';
+      return calls.has('/release') || isStopped
+        ? undefined
+        : 'was declined, and has not rolled back';
     }
     if (calls.has('/release')) return 'has paid, and has released the money';
     const own = await this.#ended(this.#all.get(gid)!.isNested ? `${gid}~payout` : gid);
     if (own === null || own.status === 'succeed') return undefined;
-    const isAborted = mayBeAborted && (await this.#ended(gid))?.rollback_reason?.includes('aborted by');
+    const isAborted =
+      mayBeAborted && (await this.#ended(gid))?.rollback_reason?.includes('aborted by');
     if (AUTOMATIC.includes(cause) && !isAborted && !(cause === 'parentRollback' && mayBeAborted))
       return 'has paid, and has ended unbooked';
     if (cause === 'cancel' || cause === 'parentCancel') return undefined;

@@ -29,6 +29,7 @@ func programOf(definitions []definition) *program {
 		}
 		options := append(headerOptions(d.Headers), workflow.ChangedSteps(d.ChangedSteps...),
 			when(d.TimeoutMs > 0, workflow.Timeout(d.TimeoutMs.duration())),
+			when(d.AllOrNothing, workflow.TryCancelOnTimeout()),
 			when(d.RetryIntervalMs > 0, workflow.RetryInterval(d.RetryIntervalMs.duration())))
 		w := workflow.Define(d.Name, func(flow *workflow.Flow, input any) (any, error) {
 			in := &interpreter{program: p, definition: d, flow: flow, variables: object{"input": input}, futures: map[string]future{}}

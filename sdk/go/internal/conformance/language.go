@@ -18,6 +18,7 @@ type definition struct {
 	Body            []statement
 	Signals         map[string]struct{ Repeatable, IsText bool }
 	TimeoutMs       millis
+	AllOrNothing    bool
 	RetryIntervalMs millis
 	Headers         map[string]string
 	ChangedSteps    []string

@@ -42,6 +42,9 @@ func (c checked) Validate() error {
 
 func (p *program) defineSafe(d definition) {
 	options := []durable.DefineOption{durable.ChangedSteps(d.ChangedSteps...)}
+	if d.AllOrNothing {
+		options = append(options, durable.TryCancelOnTimeout())
+	}
 	if d.TimeoutMs > 0 {
 		options = append(options, durable.Timeout(d.TimeoutMs.duration()))
 	}

@@ -19,7 +19,11 @@ type Sdk = typeof currentSdk;
 const RELEASE = process.env['ASSENT_UPGRADE_FROM'] ?? '0.20.4';
 const HAS_SCHEDULES = RELEASE !== '0.20.4';
 /** That release runs with the recommended API, and its orders pay in a pivot. */
-const HAS_PIVOTS = RELEASE === '1.0.0-rc.3';
+const HAS_PIVOTS = RELEASE === '1.0.0-rc.3' || RELEASE === '1.0.0-rc.4';
+/** Its option `onTimeout` covers only the timeout. */
+const HAS_ON_TIMEOUT = RELEASE === '1.0.0-rc.4';
+/** How many calls of a payout's booking fail. */
+const OUTAGE_CALLS = 4;
 const ORDER_INTERVAL_MS = 250;
 
 function appOf(sdk: Sdk, endpoints: readonly string[], origin: string) {
@@ -62,8 +66,24 @@ function appOf(sdk: Sdk, endpoints: readonly string[], origin: string) {
       });
     },
   });
+  const payout = define({
+    name: 'payout',
+    ...common,
+    timeout: '1h',
+    ...(HAS_ON_TIMEOUT && { onTimeout: 'tryCancel' }),
+    signals: { settled: sdk.typed<boolean>() },
+    async run(flow) {
+      await flow.call('pay', { url: `${origin}/payout/pay`, pivot: true, barrier: true });
+      await flow.waitFor('settled');
+      const retry = { maxAttempts: 2, initialInterval: 100 };
+      await flow.call('book', { url: `${origin}/payout/book`, compensate: false, retry } as never);
+    },
+  });
   const client = HAS_PIVOTS ? sdk.createClient({ endpoints }) : new sdk.DtmClient({ endpoints });
-  const worker = client.worker({ callback: `${origin}/callback`, workflows: [order, ship, tick] });
+  const worker = client.worker({
+    callback: `${origin}/callback`,
+    workflows: [order, ship, tick, payout],
+  });
   onTestFinished(() => client.close());
   const schedule = () =>
     worker.schedule(tick, '', {
@@ -72,7 +92,7 @@ function appOf(sdk: Sdk, endpoints: readonly string[], origin: string) {
       overlap: 'buffer_all',
       catchupWindow: '1h',
     });
-  return { order, worker, schedule };
+  return { order, payout, client, worker, schedule };
 }
 
 it(`no transaction or workflow of ${RELEASE} fails`, { timeout: 3 * HANGS_AFTER_MS }, async () => {
@@ -84,12 +104,21 @@ it(`no transaction or workflow of ${RELEASE} fails`, { timeout: 3 * HANGS_AFTER_
   // A barrier would take a repeat with the same gid and branch id for a duplicate.
   const effects = new Map<string, string>();
   const ticks = new Map<string, string>();
+  const bookings: string[] = [];
   const server = createServer(({ url = '' }, response) => {
     const { pathname, searchParams } = new URL(url, 'http://app');
     if (pathname === '/callback') {
       void app.worker
         .serveCallback(url)
         .then(({ status, headers, body }) => response.writeHead(status, headers).end(body));
+      return;
+    }
+    if (pathname.startsWith('/payout/')) {
+      const gid = searchParams.get('gid') ?? '';
+      const isDown =
+        pathname.endsWith('/book') && bookings.filter((one) => one === gid).length < OUTAGE_CALLS;
+      if (pathname.endsWith('/book')) bookings.push(gid);
+      response.writeHead(isDown ? 503 : 200).end('{}');
       return;
     }
     (pathname.startsWith('/tick/') ? ticks : effects).set(
@@ -104,6 +133,14 @@ it(`no transaction or workflow of ${RELEASE} fails`, { timeout: 3 * HANGS_AFTER_
   const endpoints = [0, 10, 20].map((offset) => `http://127.0.0.1:${cluster.basePort + offset}`);
   let app = appOf(oldSdk, endpoints, origin);
   if (HAS_SCHEDULES) await app.schedule();
+  // Today's SDK starts such a workflow on the old cluster too, which ignores the new flag.
+  const today = appOf(currentSdk, endpoints, origin);
+  const startToday = (gid: string) =>
+    today.client.startWorkflow(today.payout, '', { gid, callback: `${origin}/callback` });
+  if (HAS_ON_TIMEOUT) {
+    await app.worker.start(app.payout, '', { gid: 'payout-old' });
+    await startToday('payout-before');
+  }
 
   const approve = async (gid: string): Promise<void> => {
     const handle = app.worker.handle(app.order, gid);
@@ -140,6 +177,30 @@ it(`no transaction or workflow of ${RELEASE} fails`, { timeout: 3 * HANGS_AFTER_
   const { code, output } = await load.end();
   expect(output).toMatch(/in all: \d{3,} completed, 0 failed/);
   expect([code, errors]).toEqual([0, []]);
+
+  if (HAS_ON_TIMEOUT) {
+    // The old worker runs all three. Only a workflow with the flag goes on beyond its attempts.
+    await startToday('payout-after');
+    const ends = ['payout-old', 'payout-before', 'payout-after'].map(async (gid) => {
+      const handle = today.client.workflow(today.payout, gid);
+      await handle.signal('settled', true);
+      const end = await handle.result().then(
+        () => 'booked',
+        () => 'failed',
+      );
+      return [end, bookings.filter((one) => one === gid).length];
+    });
+    expect(await Promise.all(ends)).toEqual([
+      ['failed', 2],
+      ['failed', 2],
+      ['booked', OUTAGE_CALLS + 1],
+    ]);
+    const list = await (await fetch(`${endpoints[0]}/v1/problems`)).text();
+    expect(list.match(/(?<="subject":")payout-\w+/g)?.sort()).toEqual([
+      'payout-before',
+      'payout-old',
+    ]);
+  }
 
   await app.worker.close();
   app = appOf(currentSdk, endpoints, origin);

@@ -5,6 +5,7 @@ import { CHILDREN } from './children.ts';
 import { CONCURRENCY_KEYS } from './concurrency-keys.ts';
 import { CRASHES } from './crashes.ts';
 import { DEPLOYS } from './deploys.ts';
+import { ENDINGS } from './endings.ts';
 import { FAILOVER } from './failover.ts';
 import { FALLBACKS } from './fallbacks.ts';
 import { FAN_OUTS } from './fan-outs.ts';
@@ -52,6 +53,7 @@ const GROUPS = {
   'signal-with-start': SIGNAL_WITH_START,
   schedules: SCHEDULES,
   pivots: PIVOTS,
+  endings: ENDINGS,
   signatures: SIGNATURES,
   barriers: BARRIERS,
   fallbacks: FALLBACKS,

@@ -54,6 +54,7 @@ function workflowOf(definition: Definition, workflows: Workflows): Workflow {
     name,
     signals: Object.fromEntries(signals),
     progress: CHECKED,
+    ...(definition.allOrNothing && { onTimeout: 'tryCancel' as const }),
     ...defined({ timeout: timeoutMs, retryInterval: retryIntervalMs, headers, changedSteps }),
     run: async (flow: unknown, input: unknown) =>
       (await new Interpreter(flow as Flow, definition, workflows, input).block(body))?.value ??
