@@ -159,9 +159,9 @@ export const FAMILY_GUARD_MUTANTS: readonly GuardMutant[] = [
     'a child is cancelled although its parent has its result',
     ['children.long', 'cannot be cancelled or time out'],
     [
-      PATTERN,
-      'if (!isRunning(stored.state)) return { result: failure(returnedText(stored)) };',
-      '',
+      'engine/execution/typed-workflows/cancellation.ts',
+      "status === 'prepared' && !isRunning(stored.state)",
+      'false',
     ],
   ),
   guard(
