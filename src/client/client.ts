@@ -28,6 +28,7 @@ import { type EraseOptions, type EraseResult, erase } from './erase.ts';
 import { ScheduleHandle } from './schedules/handle.ts';
 import { workerSignerOf } from './signature/worker-signer.ts';
 import { Msg, type MsgOptions } from './transactions/msg.ts';
+import { trackedBy } from './transactions/on-commit.ts';
 import { Saga, type SagaOptions } from './transactions/saga.ts';
 import { Tcc, Xa } from './transactions/tcc-xa.ts';
 import { checkGid } from './transactions/transaction.ts';
@@ -46,6 +47,12 @@ import {
 } from './typed-workflows/replay/replay-check.ts';
 import { type RemoteScheduleOptions, scheduleWorkflow } from './typed-workflows/schedule.ts';
 import { signalWithStart, startRemotely } from './typed-workflows/start.ts';
+import {
+  checkStartOnCommit,
+  type RemoteStartOnCommitOptions,
+  type SaveInput,
+  startWorkflowOnCommit,
+} from './typed-workflows/start-on-commit.ts';
 import type {
   RemoteSignalWithStartOptions,
   RemoteStartOptions,
@@ -169,14 +176,14 @@ export class DtmClient {
     );
     const coordinator = this.#ownCoordinator();
     const onHiddenError = options.onHiddenError ?? warn;
-    const { clock, newRunId } = deps;
+    const { clock, random, newRunId } = deps;
     const isRequired = flagOf(options.requireIds, 'requireIds');
     const missingIds = isRequired
       ? 'required'
       : options.requireIds === false
         ? 'position'
         : 'random';
-    this.#context = { coordinator, caller, clock, newRunId, missingIds, onHiddenError };
+    this.#context = { coordinator, caller, clock, random, newRunId, missingIds, onHiddenError };
   }
 
   /**
@@ -214,12 +221,11 @@ export class DtmClient {
    *
    * @example
    * ```ts
-   * await client
-   *   .msg({ gid: 'welcome-7', requireReceipt: true })
-   *   .add({ action: 'http://mail/welcome', payload: { account: 7 } })
-   *   .doAndSubmit('http://accounts/check-back', (branch) =>
-   *     barrier.call(branch, (db) => db.query('INSERT INTO account (id) VALUES (7)')),
-   *   );
+   * const options = { id: 'welcome-7', barrier, checkBack: 'http://accounts/check-back' };
+   * await client.msg({ requireReceipt: true }).sendOnCommit(options, async (db, message) => {
+   *   await db.query('INSERT INTO account (id) VALUES (7)');
+   *   message.add({ action: 'http://mail/welcome', payload: { account: 7 } });
+   * });
    * ```
    */
   msg(options: MsgOptions = {}): Msg {
@@ -322,6 +328,18 @@ export class DtmClient {
     options: RemoteStartOptions,
   ): Promise<WorkflowHandle<Result, Declared, Progress>> {
     return startRemotely(this.#context, workflow, input, options);
+  }
+
+  /** As `worker.startOnCommit`, for a process that does not run the workflow. */
+  startOnCommit<Connection, Input, Result, Declared extends Signals, Progress = unknown>(
+    workflow: Workflow<Input, Result, Declared, Progress>,
+    options: RemoteStartOnCommitOptions<Connection, NoInfer<Input>>,
+    save: SaveInput<NoInfer<Connection>, NoInfer<Input>>,
+  ): Promise<WorkflowHandle<Result, Declared, Progress>> {
+    return trackedBy(options, async () => {
+      checkStartOnCommit(options, { callback: true, serverless: true });
+      return await startWorkflowOnCommit({ context: this.#context }, workflow, options, save);
+    });
   }
 
   /** As `worker.signalWithStart`, for a process that does not run the workflow. */

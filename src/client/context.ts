@@ -37,6 +37,8 @@ export interface Context {
   readonly coordinator: Coordinator;
   readonly caller: BranchCaller;
   readonly clock: Clock;
+  /** For jitter. */
+  readonly random: () => number;
   /** Returns a unique id for one execution of a workflow. */
   readonly newRunId: () => string;
   readonly missingIds: MissingIds;

@@ -121,9 +121,11 @@ export type {
   ProviderOutcome,
   ProviderRefusal,
 } from './transactions/idempotency.ts';
-export type { Msg, MsgOptions, MsgStep } from './transactions/msg.ts';
+export type { Msg, MsgOptions, MsgStep, SendOnCommitOptions } from './transactions/msg.ts';
+export type { OnCommitOptions } from './transactions/on-commit.ts';
 export type { JsonPointer, OutcomeRule } from './transactions/outcome-rule.ts';
 export type { Saga, SagaOptions, SagaStep } from './transactions/saga.ts';
+export type { SagaHandle } from './transactions/saga-handle.ts';
 export type { RunOptions, SagaResult } from './transactions/saga-result.ts';
 export type { StepResult } from './transactions/step-options.ts';
 export type { StepRefusal } from './transactions/step-refusal.ts';
@@ -180,6 +182,10 @@ export type {
   ReplayReport,
 } from './typed-workflows/replay/replay-check.ts';
 export type { RemoteScheduleOptions, WorkflowScheduleOptions } from './typed-workflows/schedule.ts';
+export type {
+  RemoteStartOnCommitOptions,
+  StartOnCommitOptions,
+} from './typed-workflows/start-on-commit.ts';
 export type {
   RemoteSignalWithStartOptions,
   RemoteStartOptions,

@@ -7,6 +7,9 @@ import type { Branch } from '../branches/branch.ts';
 import { CommitUnknownError, messageOf } from '../core/errors.ts';
 import { isError } from '../core/realms.ts';
 import { type OpenCall, type ResultRows, TransactionalBarrier } from './barrier.ts';
+import { LOCK_WAIT_SECONDS, stillOpenError } from './check-back.ts';
+import { noteIfCompensated } from './late-calls.ts';
+import { claimId } from './outbox.ts';
 import { ClaimTakenError } from './pending.ts';
 import type { StoredRow } from './results.ts';
 import {
@@ -22,6 +25,7 @@ import {
   skipReason,
 } from './rules.ts';
 import { checkAgainstHints, checkFoundRow } from './sequence.ts';
+import { runSteps } from './steps.ts';
 import { checkTable, DEFAULT_TABLE } from './table.ts';
 
 /** The subset of mongodb's ClientSession that is used. */
@@ -53,6 +57,7 @@ const DUPLICATE_KEY = 11_000;
 /** The index exists under another name. */
 const INDEX_OPTIONS_CONFLICT = 85;
 const UNAUTHORIZED = 13;
+const TIME_LIMIT_EXCEEDED = 50;
 /** Transient transaction errors are retried for this long, with exponential backoff. */
 const RETRY_MS_MAX = 20_000;
 const BACKOFF_MS_MIN = 5;
@@ -61,6 +66,8 @@ const TRANSIENT = 'TransientTransactionError';
 const UNKNOWN_COMMIT = 'UnknownTransactionCommitResult';
 /** A barrier row must survive a failover of the replica set. */
 const DURABLE = { writeConcern: { w: 'majority' } } as const;
+/** A write outside a transaction waits for the transactions that it conflicts with. */
+const CHECK_BACK = { ...DURABLE, maxTimeMS: LOCK_WAIT_SECONDS * 1_000 } as const;
 /** Transactions read from the primary, whatever the client's read preference. */
 const TRANSACTION = { ...DURABLE, readPreference: 'primary' } as const;
 /** Data that is not on a majority can be rolled back, and a secondary can be stale. */
@@ -192,6 +199,7 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
     try {
       await this.#insert(row, undefined);
     } catch (error) {
+      if (hasCode(error, TIME_LIMIT_EXCEEDED)) throw stillOpenError(error);
       // The message's sender committed between the read and the insert. Its row is read below.
       if (!hasCode(error, DUPLICATE_KEY)) throw error;
     }
@@ -202,7 +210,7 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
   async #run<T>(
     session: Session,
     branch: Branch,
-    { origin, own, claim, message }: BarrierRows,
+    { origin, own, claim, message, outbox }: BarrierRows,
     work: (call: OpenCall<Session>) => Promise<T>,
   ): Promise<T> {
     try {
@@ -211,10 +219,16 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
       const isTaken = claim !== undefined && !(await this.#insert(claim, session));
       const inserted = { origin: originInserted, own: await this.#insert(own, session) };
       checkAgainstHints(branch, { origin, own }, inserted);
-      const found = inserted.own ? undefined : (await rows.readStored(own))?.reason;
+      const readReason = async (row: BarrierRow) => (await rows.readStored(row))?.reason;
+      const found = inserted.own ? undefined : await readReason(own);
+      await runSteps(noteIfCompensated(branch, own, found, readReason));
       checkFoundRow(branch, own, found);
       const why = skipReason(branch.op, inserted, found);
       if (why === undefined && isTaken) throw new ClaimTakenError();
+      if (why === undefined && outbox)
+        await runSteps(
+          claimId({ insert: (row) => this.#insert(row, session), readReason }, outbox),
+        );
       if (why === undefined && message && !(await this.#insert(message, session)))
         throw messageDecidedError(message);
       return await work({ origin, own, why, rows });
@@ -259,7 +273,7 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
       create_time: now,
       update_time: now,
     };
-    await this.#collection.insertOne(document, session === undefined ? DURABLE : { session });
+    await this.#collection.insertOne(document, session === undefined ? CHECK_BACK : { session });
     return true;
   }
 }

@@ -58,6 +58,8 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
   readonly #table: string;
   #lastInsert: { readonly row: BarrierRow; readonly id: number | undefined } | undefined;
   #own: BarrierRow | undefined;
+  /** The id of the own row. The rows of a message are inserted after it. */
+  #ownId: number | undefined;
   readonly #incomplete = incompleteReason();
   #hasSavepoint = false;
   /** Set once the own row is marked as incomplete, to whether that has worked. */
@@ -87,6 +89,7 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
    */
   async mark(own?: BarrierRow): Promise<void> {
     this.#own = own;
+    this.#ownId = this.#lastInsert?.id;
     const [header] = await this.connection.query(`SAVEPOINT ${SAVEPOINT}`);
     this.#hasSavepoint = true;
     if (((numberOf(header, 'serverStatus') ?? AUTOCOMMIT) & AUTOCOMMIT) === 0) return;
@@ -114,7 +117,7 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
 
   /** Sent ahead of a procedure. If that commits half of the work, no repeat takes it for all. */
   #markIncomplete(): void {
-    const id = this.#lastInsert?.id;
+    const id = this.#ownId;
     if (this.#own === undefined || id === undefined) return;
     this.#markedIncomplete ??= this.#update(
       markIncomplete(this.#table, id, this.#incomplete),

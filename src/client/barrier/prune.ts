@@ -4,6 +4,7 @@
 //   BN1. A gid counts as unknown only if the expected cluster, with a quorum and outside a
 //        quarantine, has told a caller who may see every gid.
 //   BN2. The rows of a gid go together, or a reused gid could run an action and skip its compensation.
+//   BN3. The rows of an id stay while the cluster needs the attempt that has committed (outbox.ts).
 
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { type Duration, durationMs } from '../core/duration.ts';
@@ -11,6 +12,7 @@ import { UsageError } from '../core/errors.ts';
 import { isJsonObject } from '../core/realms.ts';
 import type { Barrier } from './barrier.ts';
 import { literal } from './literals.ts';
+import { attemptGidOf, IDENTITIES } from './outbox.ts';
 import { type PlainStatements, SqlTableBarrier } from './sql-barrier.ts';
 
 export interface PruneOptions extends CallOptions {
@@ -34,6 +36,11 @@ export interface PruneResult {
 
 /** Gets a route below /api/dtmsvr. */
 type Get = (route: string) => Promise<Readonly<Record<string, unknown>>>;
+
+interface Attempt {
+  readonly id: string;
+  readonly gid: string;
+}
 
 const DAY_MS = 86_400_000;
 const BATCH_GIDS = 200;
@@ -59,7 +66,8 @@ export async function pruneBarrier(
     const [count, after] = [Math.min(left, BATCH_GIDS), next ?? ''];
     const batch = await barrier.withTable((table) => readGids(table, after, count, seconds));
     const old = batch.filter(({ isOld }) => isOld).map(({ gid }) => gid);
-    const unneeded = await unneededOf(get, old);
+    const attempts = await barrier.withTable((table) => readAttempts(table, old));
+    const unneeded = await unneededOf(get, old, attempts);
     keptGids += old.length - unneeded.length;
     if (unneeded.length > 0) {
       await checkCluster(get, clusterId);
@@ -91,12 +99,17 @@ async function checkCluster(get: Get, clusterId: string): Promise<void> {
   }
 }
 
-async function unneededOf(get: Get, gids: readonly string[]): Promise<string[]> {
+async function unneededOf(
+  get: Get,
+  gids: readonly string[],
+  attempts: readonly Attempt[],
+): Promise<string[]> {
   const responses = new Map<string, Promise<boolean>>();
   const isFree = async (gid: string): Promise<boolean> => {
     // A child's gid begins with its parent's, which could start it again.
     const parents = [...gid.matchAll(/(?<=.)~/gs)].map(({ index }) => gid.slice(0, index));
-    for (const one of [...parents, gid]) {
+    const own = attempts.filter(({ id }) => id === gid).map((attempt) => attempt.gid);
+    for (const one of [...parents, gid, ...own]) {
       if (!responses.has(one)) responses.set(one, isNeeded(get, one));
       if (await responses.get(one)) return false;
     }
@@ -119,12 +132,15 @@ async function isNeeded(get: Get, gid: string): Promise<boolean> {
   return transaction['status'] !== 'succeed' && transaction['outcome'] !== 'none';
 }
 
-function partsOf({ dialect }: PlainStatements, seconds: number): { hexGid: string; isOld: string } {
+function hexOf({ dialect }: PlainStatements, column: string): string {
+  return dialect === 'mysql'
+    ? `LOWER(HEX(CONVERT(${column} USING utf8mb4)))`
+    : `encode(convert_to(${column}, 'UTF8'), 'hex')`;
+}
+
+function partsOf(table: PlainStatements, seconds: number): { hexGid: string; isOld: string } {
   return {
-    hexGid:
-      dialect === 'mysql'
-        ? 'LOWER(HEX(CONVERT(gid USING utf8mb4)))'
-        : "encode(convert_to(gid, 'UTF8'), 'hex')",
+    hexGid: hexOf(table, 'gid'),
     isOld: `create_time < now() - INTERVAL '${seconds}' SECOND`,
   };
 }
@@ -145,6 +161,21 @@ async function readGids(
     gid: Buffer.from(row.slice(1), 'hex').toString(),
     isOld: row.startsWith('1'),
   }));
+}
+
+/** The attempts that the identity rows of these gids name (BN3). */
+async function readAttempts(table: PlainStatements, gids: readonly string[]): Promise<Attempt[]> {
+  if (gids.length === 0) return [];
+  const list = (texts: readonly string[]) =>
+    texts.map((text) => literal(table.dialect, text)).join();
+  const rows = await table.select(
+    `SELECT CONCAT(${hexOf(table, 'gid')}, '.', ${hexOf(table, 'reason')}) FROM ${table.name}` +
+      ` WHERE gid IN (${list(gids)}) AND barrier_id IN (${list(Object.values(IDENTITIES))})`,
+  );
+  return rows.map((row) => {
+    const [id = '', token = ''] = row.split('.').map((hex) => Buffer.from(hex, 'hex').toString());
+    return { id, gid: attemptGidOf(id, token) };
+  });
 }
 
 /** Also compares the bytes, because the collation may take a needed gid for one of these. */

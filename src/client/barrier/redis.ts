@@ -15,6 +15,7 @@
 
 import type { Branch } from '../branches/branch.ts';
 import { FailureError, messageOf, UsageError } from '../core/errors.ts';
+import { noteIfCompensated } from './late-calls.ts';
 import { isMarker } from './markers.ts';
 import { ClaimTakenError } from './pending.ts';
 import {
@@ -41,6 +42,7 @@ import {
   skipReason,
 } from './rules.ts';
 import { checkFoundRow, lostRecordError, reusedGidError, runInSequence } from './sequence.ts';
+import { runSteps } from './steps.ts';
 
 const DAY_SECONDS = 86_400;
 const EXPIRY_SECONDS = 7 * DAY_SECONDS;
@@ -172,7 +174,10 @@ export class RedisBarrier {
     const inserted = { own: reply !== 'REPEATED', origin: reply === 'EMPTY' };
     const why = skipReason(own.op, inserted, undefined);
     if (why === undefined) return { kind: 'done', value: Number(reply) };
-    if (await this.#isRefused(own)) checkFoundRow(branch, own, REFUSED);
+    const read = (row: BarrierRow): Promise<unknown> => this.#read(row, key);
+    const found = await read(own);
+    await runSteps(noteIfCompensated(branch, own, found, read));
+    if (found === REFUSED) checkFoundRow(branch, own, REFUSED);
     if (origin === undefined || !(await this.#isRefused(origin))) return { kind: 'skipped', why };
     checkFoundRow(branch, own, ACTION_REFUSED);
     return { kind: 'skipped', why: 'nothing-to-compensate' };

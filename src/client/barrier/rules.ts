@@ -9,6 +9,7 @@
 
 import type { Branch } from '../branches/branch.ts';
 import { CommitUnknownError, DuplicateError, FailureError, UsageError } from '../core/errors.ts';
+import type { OutboxRows } from './outbox.ts';
 
 /** With `MSG_OP`, identifies the barrier row of a two-phase message's local transaction. */
 export const MSG_BRANCH = '00';
@@ -29,6 +30,7 @@ export const SAVEPOINT = 'assent_barrier';
 export const BARRIER_CALL = 'the call of a barrier';
 
 const UNDOING_OPS = ['cancel', 'compensate', 'rollback'];
+const ENDED_EARLY = 'the transaction ended before the handler returned';
 const ID_CHARS_MAX = 128;
 const OP_CHARS_MAX = 45;
 
@@ -46,8 +48,8 @@ export interface BarrierRow {
 }
 
 /**
- * `skipped` is a success too: the call was a duplicate, a compensation with nothing to undo, or an
- * action that arrived after its compensation.
+ * `skipped` is no error: the call was a duplicate, a compensation with nothing to undo, or an action
+ * that arrived after its compensation. The last makes the SDK respond with a refusal.
  */
 export type BarrierResult<T> =
   | { readonly kind: 'done'; readonly value: T }
@@ -68,8 +70,12 @@ export function originOf(op: string): string | undefined {
   }
 }
 
+export function undoingOpsOf(op: string): readonly string[] {
+  return UNDOING_OPS.filter((undoing) => originOf(undoing) === op);
+}
+
 /** Rejects ids that a column would truncate, because they could collide. */
-function checkLengths({ gid, branchId, op, transactionType }: BarrierRow): void {
+export function checkLengths({ gid, branchId, op, transactionType }: BarrierRow): void {
   if (gid.length > ID_CHARS_MAX || branchId.length > ID_CHARS_MAX) {
     throw new UsageError(`a barrier takes gids and branch ids of up to ${ID_CHARS_MAX} characters`);
   }
@@ -87,6 +93,14 @@ export interface BarrierRows {
   readonly claim?: BarrierRow | undefined;
   /** Inserted only if the call runs, which then commits that message (branch-message.ts). */
   readonly message?: BarrierRow | undefined;
+  /** Claimed only if the call runs, before `message` is inserted. */
+  readonly outbox?: OutboxRows | undefined;
+}
+
+/** The row that commits a message, and that its check-back reads. */
+export function messageRow(gid: string): BarrierRow {
+  const ids = { gid, branchId: MSG_BRANCH, op: MSG_OP, barrierId: FIRST_BARRIER };
+  return { transactionType: 'msg', ...ids, reason: MSG_OP };
 }
 
 export function messageDecidedError({ gid }: BarrierRow): Error {
@@ -144,16 +158,19 @@ export function isFinalRefusal(branch: Branch): boolean {
  */
 export function refusalRows(own: BarrierRow): readonly [BarrierRow, ...BarrierRow[]] {
   if (isNote(own)) return [own, ...(own.parts ?? [])];
-  const undoing = UNDOING_OPS.filter((op) => originOf(op) === own.op);
   return [
     { ...own, reason: REFUSED },
-    ...undoing.map((op) => ({ ...own, op, reason: ACTION_REFUSED })),
+    ...undoingOpsOf(own.op).map((op) => ({ ...own, op, reason: ACTION_REFUSED })),
   ];
 }
 
 /** The error for a handler that has committed or rolled back the barrier's transaction itself. */
 export function endedEarlyError(cause?: unknown): CommitUnknownError {
-  return new CommitUnknownError('the transaction ended before the handler returned', cause);
+  return new CommitUnknownError(ENDED_EARLY, cause);
+}
+
+export function hasEndedEarly(error: unknown): boolean {
+  return error instanceof CommitUnknownError && error.message === ENDED_EARLY;
 }
 
 /**

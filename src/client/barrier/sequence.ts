@@ -21,6 +21,7 @@ import { isPromise } from '../core/realms.ts';
 import { announceCommit, completedCommits } from './commit-channel.ts';
 import { blockFallback, requireNextCall, watchFallback, watchPivot } from './end-checks.ts';
 import type { RowStore } from './markers.ts';
+import type { OutboxRows } from './outbox.ts';
 import {
   checkNotRun,
   markPending,
@@ -65,9 +66,10 @@ interface Sequence {
   readonly refusedActions: Set<string>;
 }
 
-/** What the next barrier call of a branch commits along with its own rows (branch-message.ts). */
+/** What the next barrier call of a branch commits along with its own rows (branch-message.ts, on-commit.ts). */
 export interface PendingMessage {
-  readonly row: BarrierRow;
+  readonly row: BarrierRow | undefined;
+  readonly outbox?: OutboxRows;
   /** The store of the call that has taken the row, unless that call has failed. */
   store?: RowStore;
 }
@@ -112,7 +114,11 @@ function* runWithMessage(
 ): Steps<unknown> {
   message.store = call;
   try {
-    return yield* run(branch, call, { ...barrierRows(branch), message: message.row });
+    return yield* run(branch, call, {
+      ...barrierRows(branch),
+      message: message.row,
+      outbox: message.outbox,
+    });
   } catch (error) {
     delete message.store;
     throw error;

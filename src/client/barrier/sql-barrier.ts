@@ -3,11 +3,14 @@
 // compensation, the `origin` row of the op that it undoes (rules.ts).
 
 import type { Branch } from '../branches/branch.ts';
-import { CommitUnknownError } from '../core/errors.ts';
+import { CommitUnknownError, OngoingError } from '../core/errors.ts';
 import { type OpenCall, type ResultRows, TransactionalBarrier } from './barrier.ts';
+import { withShortLockWait } from './check-back.ts';
 import { isDeadlock } from './driver-errors.ts';
 import type { Dialect } from './guard/statements.ts';
+import { noteIfCompensated } from './late-calls.ts';
 import { literal, literalStatements } from './literals.ts';
+import { claimId } from './outbox.ts';
 import { ClaimTakenError } from './pending.ts';
 import {
   abortsMessage,
@@ -22,6 +25,7 @@ import {
   skipReason,
 } from './rules.ts';
 import { checkAgainstHints, checkFoundRow } from './sequence.ts';
+import { runSteps } from './steps.ts';
 
 const DEADLOCK_TRIES_MAX = 10;
 
@@ -96,7 +100,7 @@ export abstract class SqlTableBarrier<Connection> extends TransactionalBarrier<C
 
   async #transactOnce<T>(
     branch: Branch,
-    { origin, own, claim, message }: BarrierRows,
+    { origin, own, claim, message, outbox }: BarrierRows,
     work: (call: OpenCall<Connection>) => Promise<T>,
   ): Promise<T> {
     return await this.inTransaction(async (session) => {
@@ -107,12 +111,15 @@ export abstract class SqlTableBarrier<Connection> extends TransactionalBarrier<C
       if (origin !== undefined && !inserted.origin) await session.checkDuplicate?.(origin);
       if (!inserted.own) await session.checkDuplicate?.(own);
       const found = inserted.own ? undefined : await session.readReason(own);
+      await runSteps(noteIfCompensated(branch, own, found, (row) => session.readReason(row)));
       checkFoundRow(branch, own, found);
       const why = skipReason(branch.op, inserted, found);
-      if (why === undefined && isTaken) throw new ClaimTakenError();
-      if (why === undefined) await session.mark?.(own);
-      if (why === undefined && message && !(await session.insert(message)))
-        throw messageDecidedError(message);
+      if (why === undefined) {
+        if (isTaken) throw new ClaimTakenError();
+        await session.mark?.(own);
+        if (outbox) await runSteps(claimId(session, outbox));
+        if (message && !(await session.insert(message))) throw messageDecidedError(message);
+      }
       try {
         return await work({ origin, own, why, rows: session });
       } catch (error) {
@@ -162,9 +169,14 @@ export class SqlBarrier<Connection> extends SqlTableBarrier<Connection> {
     const session = await this.#connect();
     let broken = true;
     try {
-      const reason = await insertIfAbsent(session, row);
+      const reason = await insertIfAbsent(session, row, (insert) =>
+        withShortLockWait(session.plainStatements(), insert),
+      );
       broken = false;
       checkBackResult(reason);
+    } catch (error) {
+      if (error instanceof OngoingError) broken = !(await rollBackAfter(session, error));
+      throw error;
     } finally {
       session.release(broken);
     }
@@ -178,10 +190,11 @@ export class SqlBarrier<Connection> extends SqlTableBarrier<Connection> {
 export async function insertIfAbsent<Connection>(
   session: SqlSession<Connection>,
   row: BarrierRow,
+  around = (insert: () => Promise<boolean>): Promise<boolean> => insert(),
 ): Promise<unknown> {
   // Explicit, because a server may have autocommit off.
   await session.begin();
-  const inserted = await session.insert(row);
+  const inserted = await around(() => session.insert(row));
   if (!inserted) await session.checkDuplicate?.(row);
   await session.commit();
   return inserted ? row.reason : await committedReason(session, row);

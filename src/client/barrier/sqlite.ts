@@ -6,6 +6,8 @@ import type { Branch } from '../branches/branch.ts';
 import { asAttempt } from '../core/attempt.ts';
 import { UsageError } from '../core/errors.ts';
 import { announceCommit } from './commit-channel.ts';
+import { noteIfCompensated } from './late-calls.ts';
+import { claimId, type OutboxRows } from './outbox.ts';
 import { ClaimTakenError } from './pending.ts';
 import {
   parseResult,
@@ -24,6 +26,7 @@ import {
   checkBackResult,
   checkBackRow,
   endedEarlyError,
+  MSG_OP,
   messageDecidedError,
   type RefusalOutcome,
   refusalRows,
@@ -32,6 +35,7 @@ import {
   skipReason,
 } from './rules.ts';
 import { checkAgainstHints, checkFoundRow, runInSequence } from './sequence.ts';
+import { runSteps } from './steps.ts';
 import {
   type BarrierStatements,
   barrierStatements,
@@ -145,7 +149,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
   /** `own` is this call's barrier row. For a compensation, `origin` is the row of its action. */
   #inTransaction<T>(
     branch: Branch,
-    { origin, own, claim, message }: BarrierRows,
+    { origin, own, claim, message, outbox }: BarrierRows,
     work: Work<T>,
   ): T {
     this.#begin();
@@ -156,9 +160,13 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
       const inserted = { origin: originInserted, own: this.#insert(own) };
       checkAgainstHints(branch, { origin, own }, inserted);
       const found = inserted.own ? undefined : this.#readReason(own);
+      const readReason = (row: BarrierRow): unknown => this.#readReason(row);
+      void runSteps(noteIfCompensated(branch, own, found, readReason));
       checkFoundRow(branch, own, found);
       const why = skipReason(branch.op, inserted, found);
       if (why === undefined && isTaken) throw new ClaimTakenError();
+      if (why === undefined && outbox)
+        void runSteps(claimId({ insert: (row) => this.#insert(row), readReason }, outbox));
       if (why === undefined && message && !this.#insert(message))
         throw messageDecidedError(message);
       const result = asAttempt(attemptKeyOf(own), () => work(why, { origin, own }));
@@ -209,6 +217,12 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
     this.#checkNoTransaction();
     this.#insert(row);
     checkBackResult(this.#readReason(row));
+  }
+
+  /** Whether a transaction with this id has committed. @internal */
+  hasId({ identity, fence }: OutboxRows): boolean {
+    if (this.#readReason(identity) !== undefined) return true;
+    return fence !== undefined && this.#readReason(fence) === MSG_OP;
   }
 
   #readReason(row: BarrierRow): unknown {

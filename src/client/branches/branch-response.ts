@@ -40,8 +40,9 @@ function withoutResultKeywords(text: string): string {
  * `branch`, it has the receipt.
  */
 export function httpAnswerOf(error?: unknown, branch?: Branch): BranchHttpAnswer {
-  const answer = answerWithoutReceipt(error);
-  return branch instanceof Branch ? withReceipt(answer, branch.recorded) : answer;
+  if (!(branch instanceof Branch)) return answerWithoutReceipt(error);
+  const outcome = error === undefined ? branch.calls.refusal : error;
+  return withReceipt(answerWithoutReceipt(outcome), branch.recorded);
 }
 
 function withReceipt(answer: BranchHttpAnswer, recorded: readonly string[]): BranchHttpAnswer {

@@ -117,6 +117,10 @@ export class HttpCoordinator extends Coordinator {
     return parseWorkflowRecord(record) ?? Promise.reject(malformed('a reply without transaction'));
   }
 
+  async prepareStart(body: JsonObject, options: AttemptOptions): Promise<void> {
+    await this.#expectSuccess({ method: 'POST', route: 'prepareStart', body, ...options });
+  }
+
   async subscribe(subscription: Subscription, options: CallOptions = {}): Promise<void> {
     const { topic, url, remark = '' } = subscription;
     const route = `subscribe?${new URLSearchParams({ topic, url, remark }).toString()}`;

@@ -38,6 +38,8 @@ interface FailedCall extends Call {
 
 /** Tracks the calls that one user function starts, to detect a missing `await`. */
 export class CallTracker {
+  /** Replaces the function's success, and nothing else (barrier/late-calls.ts). */
+  refusal: Error | undefined;
   #state: 'unwatched' | 'running' | 'ended' = 'unwatched';
   /**
    * The pending calls, each with a promise that resolves when the call settles, and never rejects.
@@ -132,7 +134,10 @@ export class CallTracker {
     }
     for (const check of this.#checks) await check();
     const caught = this.#failed.find(({ mustSucceed }) => mustSucceed);
-    if (caught === undefined) return value;
+    if (caught === undefined) {
+      if (this.refusal !== undefined) throw this.refusal;
+      return value;
+    }
     throw new UsageError(
       `the function must not return after ${caught.what} has failed: ${messageOf(caught.error)}`,
       caught.error,

@@ -33,11 +33,15 @@ export function gidFrom(parts: readonly (string | number)[]): string {
   return gidOfUuid(createHash('sha256').update(JSON.stringify(parts)).digest('hex').slice(0, 32));
 }
 
+/** As many whole characters as fit. */
+export function utf8Prefix(text: string, bytesMax: number): string {
+  return text.slice(0, new TextEncoder().encodeInto(text, new Uint8Array(bytesMax)).read);
+}
+
 /** Every SDK derives the same gid. It begins like `gid`, so that a token's gid prefix still matches. */
 export function derivedGid(gid: string, branchId: string, op: string, name: string): string {
-  const { read } = new TextEncoder().encodeInto(gid, new Uint8Array(PREFIX_BYTES_MAX));
   const hash = createHash('sha256').update([gid, branchId, op, name].join('\0')).digest('hex');
-  return `${gid.slice(0, read)}-${hash.slice(0, 32)}`;
+  return `${utf8Prefix(gid, PREFIX_BYTES_MAX)}-${hash.slice(0, 32)}`;
 }
 
 /** Numbers the children of a branch, or of the transaction itself (`parent` empty). */

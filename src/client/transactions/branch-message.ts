@@ -5,20 +5,36 @@
 //        own row decides what happens once, what is refused for good, and what is compensated.
 //   BW2. An aborted message therefore proves only that its own attempt has not committed, and a retry
 //        goes on with the next gid.
+//   BW3. A call whose committed message was aborted is no success, because that message is lost.
 
-import { type BarrierRow, FIRST_BARRIER, MSG_BRANCH, MSG_OP } from '../barrier/rules.ts';
+import { MSG_BRANCH, MSG_OP, messageRow } from '../barrier/rules.ts';
 import { type PendingMessage, pendingMessages } from '../barrier/sequence.ts';
 import type { Branch } from '../branches/branch.ts';
 import { type Context, gidOf } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { isRolledBack } from '../core/doubt.ts';
-import { AlreadyEndedError, messageOf, RefusedError, UsageError } from '../core/errors.ts';
-import { derivedGid } from '../core/gid.ts';
+import {
+  AlreadyEndedError,
+  GidTakenError,
+  messageOf,
+  RefusedError,
+  UsageError,
+} from '../core/errors.ts';
+import { derivedGid, newGid } from '../core/gid.ts';
 import { remembered, type TransactionRequest } from './transaction.ts';
+import { outcomeOfRollback } from './transaction-record.ts';
 
-/** Each check-back that finds no commit uses up one gid. */
-const GIDS_MAX = 1_000;
+/** Each retry prepares the numbered gids again. After so many, each attempt has a random one. */
+const NUMBERED_GIDS_MAX = 16;
 const WAS_SUBMITTED = /^current status '(succeed|submitted)', cannot prepare/;
+
+/** `other`: an earlier attempt has prepared the gid with other content, and may have committed. */
+type GidState = 'open' | 'ended' | 'aborted' | 'other';
+
+interface TriedGid {
+  readonly request: TransactionRequest;
+  readonly state: GidState;
+}
 
 export async function doAndSubmitWithin<T>(
   context: Context,
@@ -28,8 +44,8 @@ export async function doAndSubmitWithin<T>(
 ): Promise<T> {
   if (branch.op === MSG_OP || pendingMessages.has(branch))
     throw new UsageError('doAndSubmitWithin cannot be nested in another message');
-  const { request, hasEnded } = await prepareOpenGid(context, first, options).catch(retried);
-  const message: PendingMessage = { row: rowOf(request.gid) };
+  const tried = await prepareOpenGid(context, first, options).catch(retried);
+  const message: PendingMessage = { row: messageRow(tried[0].request.gid) };
   const callsBefore = branch.barrierCount;
   pendingMessages.set(branch, message);
   let value: T;
@@ -43,8 +59,19 @@ export async function doAndSubmitWithin<T>(
       'the function has made no barrier call with its branch, so nothing is sent. Call barrier.call(branch, …) inside the function',
     );
   // Without a commit, as after the compensation, the check-back aborts the message.
-  if (!hasEnded && (await message.store?.read(message.row)) === MSG_OP)
-    await context.coordinator.submit(request, options).catch(retried);
+  for (const { request, state } of tried) {
+    if (state === 'ended') break;
+    if ((await message.store?.read(messageRow(request.gid))) !== MSG_OP) continue;
+    const { gid } = request;
+    if (state !== 'aborted') {
+      const bare = { gid, transactionType: 'msg', options: {} } as const;
+      await context.coordinator.submit(state === 'open' ? request : bare, options).catch(retried);
+    } else if (branch.calls.refusal === undefined)
+      throw new Error(
+        `the message ${gid} has committed, but was aborted, so nothing has sent it. Its check-back must read the database of the function's first barrier call. Send it by hand, and use "assent txn resolve"`,
+      );
+    break;
+  }
   return value;
 }
 
@@ -53,33 +80,38 @@ function retried(cause: unknown): never {
   throw new Error(`the message needs a retry of this call: ${messageOf(cause)}`, { cause });
 }
 
-function rowOf(gid: string): BarrierRow {
-  const ids = { gid, branchId: MSG_BRANCH, op: MSG_OP, barrierId: FIRST_BARRIER };
-  return { transactionType: 'msg', ...ids, reason: MSG_OP };
-}
-
-/** Prepares the first gid that is not aborted (BW2). */
+/** Prepares the first gid that this attempt can use (BW2). Returns it, and then the earlier ones. */
 async function prepareOpenGid(
   context: Context,
   first: TransactionRequest,
   options: CallOptions,
-): Promise<{ readonly request: TransactionRequest; readonly hasEnded: boolean }> {
-  for (let count = 0; count < GIDS_MAX; count += 1) {
-    const gid = count === 0 ? first.gid : derivedGid(first.gid, MSG_BRANCH, MSG_OP, String(count));
+): Promise<readonly [TriedGid, ...TriedGid[]]> {
+  const earlier: TriedGid[] = [];
+  for (let count = 0; count <= NUMBERED_GIDS_MAX; count += 1) {
+    const name = count === NUMBERED_GIDS_MAX ? newGid() : String(count);
+    const gid = count === 0 ? first.gid : derivedGid(first.gid, MSG_BRANCH, MSG_OP, name);
     let request = { ...first, gid };
-    try {
-      await gidOf(context, gid).send((isRemembered) => {
+    const state = await gidOf(context, gid)
+      .send((isRemembered) => {
         request = remembered({ ...first, gid }, isRemembered);
         return context.coordinator.prepare(request, options);
-      });
-      return { request, hasEnded: false };
-    } catch (error) {
-      if (error instanceof RefusedError && WAS_SUBMITTED.test(error.message))
-        return { request, hasEnded: false };
-      if (error instanceof AlreadyEndedError && error.ending === 'succeeded')
-        return { request, hasEnded: true };
-      if (!isRolledBack(error)) throw error;
-    }
+      })
+      .then((): GidState => 'open', stateAfter);
+    if (state === 'open' || state === 'ended') return [{ request, state }, ...earlier];
+    earlier.push({ request, state });
   }
-  throw new Error(`${first.gid} was aborted ${GIDS_MAX} times`);
+  throw new Error(`a new gid for ${first.gid} was rejected`);
+}
+
+/** What the rejection of a prepare says about its gid. Rethrows any other error. */
+function stateAfter(error: unknown): GidState {
+  if (error instanceof RefusedError && WAS_SUBMITTED.test(error.message)) return 'open';
+  if (error instanceof AlreadyEndedError && error.ending === 'succeeded') return 'ended';
+  if (isRolledBack(error)) return 'aborted';
+  const other = error instanceof GidTakenError ? error.transaction : undefined;
+  if (other?.transactionType !== 'msg') throw error;
+  if (other.status === 'prepared') return 'other';
+  if (other.status === 'submitted' || other.status === 'succeed') return 'ended';
+  if (outcomeOfRollback(other) === 'none') return 'aborted';
+  throw error;
 }

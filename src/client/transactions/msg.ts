@@ -2,6 +2,7 @@
 //
 // Source: docs/internals/protocol.md §10.4, §5.8.
 
+import type { BarrierResult } from '../barrier/rules.ts';
 import { Branch } from '../branches/branch.ts';
 import {
   abortAfter,
@@ -13,7 +14,7 @@ import {
   type TransactionSpec,
 } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
-import { checkStep, checkString, checkUrl } from '../core/arguments.ts';
+import { checkFields, checkStep, checkString, checkUrl } from '../core/arguments.ts';
 import { currentAttempt, type RequestId } from '../core/attempt.ts';
 import {
   CommitUnknownError,
@@ -32,7 +33,15 @@ import type { Prepared } from '../legacy/restarts.ts';
 import { declareSchedule, type ScheduleOptions } from '../schedules/declare.ts';
 import type { ScheduleHandle } from '../schedules/handle.ts';
 import { doAndSubmitWithin } from './branch-message.ts';
+import { Draft } from './draft.ts';
 import { LocalTransaction } from './local-transaction.ts';
+import {
+  checkOnCommit,
+  ON_COMMIT_OPTIONS,
+  type OnCommitOptions,
+  onCommit,
+  trackedBy,
+} from './on-commit.ts';
 import { STEP_OPTIONS, type StepOptions, stepOptionsOnWire } from './step-options.ts';
 import type { NewTransaction, Step, TransactionRequest } from './transaction.ts';
 
@@ -57,6 +66,11 @@ export interface MsgOptions extends StartOptions {
   readonly delaySeconds?: number;
   /** Assent only: not delivered before this time. dtm would deliver it at once. */
   readonly deliverAt?: Date;
+}
+
+export interface SendOnCommitOptions<Connection> extends OnCommitOptions<Connection> {
+  /** The idempotency key of the local transaction. The gid of each attempt begins with it. */
+  readonly id: string;
 }
 
 /** A two-phase message: calls that are made if, and only if, a local transaction commits. */
@@ -162,6 +176,47 @@ export class Msg {
   }
 
   /**
+   * Runs `business` in a database transaction, and sends the message if, and only if, that commits.
+   * Add the steps before this call, or to the message that `business` gets.
+   *
+   * A retry with the same id is always safe. After a failure it runs `business` again, and may send
+   * another payload. After a commit it skips `business`, and returns `skipped`.
+   */
+  sendOnCommit<Connection, T>(
+    options: SendOnCommitOptions<Connection>,
+    business: (connection: Connection, message: Pick<Msg, 'add' | 'addTopic'>) => T | Promise<T>,
+  ): Promise<BarrierResult<T>> {
+    return trackedBy(options, async () => {
+      checkFields(options, 'the options of sendOnCommit', { ...ON_COMMIT_OPTIONS, id: true });
+      const { id, checkBack } = options;
+      const own: MsgOptions = this.#spec.options;
+      if (own.gid !== undefined)
+        throw new UsageError('sendOnCommit takes the option id, so its message must have no gid');
+      checkString(id, 'id', 'a non-empty string');
+      checkOnCommit(own);
+      const draft = new Draft<Msg>(this, {
+        sizeOf: (message) => message.#steps.length,
+        copy: () => {
+          const copy = new Msg(this.#context, { ...own, gid: id });
+          copy.#steps.push(...this.#steps);
+          copy.#payloads.push(...this.#payloads);
+          return copy;
+        },
+      });
+      const { coordinator } = this.#context;
+      const { result } = await onCommit<Connection, T, NewTransaction>(this.#context, options, {
+        kind: 'message',
+        id,
+        run: (connection) => draft.fill((message) => business(connection, message)),
+        content: () => draft.take().#request(checkBack),
+        prepare: (gid, content, more) => coordinator.prepare({ ...content, gid }, more),
+        submission: (gid, content) => ({ ...content, gid }),
+      });
+      return result;
+    });
+  }
+
+  /**
    * Prepares the message and runs `business`, which must commit its local transaction through the
    * branch barrier of the branch that it gets. The message is submitted if that transaction has
    * committed and aborted if not, whatever `business` returns or throws. If that is unclear, a
@@ -171,7 +226,8 @@ export class Msg {
    * resolves if `business` used no barrier of this client and the check-back gave no result. The
    * coordinator's check-back then decides.
    *
-   * In a handler or a step, use `doAndSubmitWithin`.
+   * A failed attempt uses up the gid, so prefer `sendOnCommit`. In a handler or a step, this method
+   * must be `doAndSubmitWithin`.
    */
   async doAndSubmit<T>(
     queryPrepared: string,
@@ -194,6 +250,7 @@ export class Msg {
    * `doAndSubmit` for a handler or a step. The message commits with the first barrier call that
    * `business` makes with `branch`, so the branch's compensation undoes that call, and a retry of the
    * branch goes on after a failed attempt. The message needs a gid such as `branch.deriveGid(name)`.
+   * Prefer `sendOnCommit`.
    */
   async doAndSubmitWithin<T>(
     branch: Branch,

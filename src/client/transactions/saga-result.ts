@@ -45,7 +45,7 @@ export type SagaResult =
 
 type Query = (options: CallOptions) => Promise<TransactionRecord | undefined>;
 
-const WAIT_MS = 10_000;
+export const WAIT_MS = 10_000;
 const POLL_MS_MIN = 10;
 const POLL_MS_MAX = 1_000;
 

@@ -11,12 +11,22 @@ import {
 } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
-import { checkDuration, checkStep, checkStepNumbers, checkUrl } from '../core/arguments.ts';
+import {
+  checkDuration,
+  checkFields,
+  checkStep,
+  checkStepNumbers,
+  checkUrl,
+} from '../core/arguments.ts';
 import type { RequestId } from '../core/attempt.ts';
 import { RefusedError, UsageError } from '../core/errors.ts';
 import { type Payload, payloadBytes } from '../core/payload.ts';
 import { declareSchedule, type ScheduleOptions } from '../schedules/declare.ts';
 import type { ScheduleHandle } from '../schedules/handle.ts';
+import { Draft } from './draft.ts';
+import { checkOnCommit, ON_COMMIT_OPTIONS, type OnCommitOptions, trackedBy } from './on-commit.ts';
+import { startOnCommit } from './prepared-start.ts';
+import { SagaHandle } from './saga-handle.ts';
 import { awaitSaga, type RunOptions, type SagaResult } from './saga-result.ts';
 import { type SagaStepOptions, STEP_OPTIONS, stepOptionsOnWire } from './step-options.ts';
 import type { NewTransaction, Step } from './transaction.ts';
@@ -122,6 +132,50 @@ export class Saga {
       options,
       known,
     );
+  }
+
+  /**
+   * Runs `business` in a database transaction, and starts the saga if, and only if, that commits.
+   * Add the steps before this call, or to the saga that `business` gets. A retry with the same gid
+   * is always safe: after a commit, it skips `business`. HTTP only.
+   *
+   * @example
+   * ```ts
+   * const options = { barrier, checkBack: 'http://shop/check-back' };
+   * const handle = await client.saga({ gid: 'order-7' }).startOnCommit(options, async (db, saga) => {
+   *   await db.query('INSERT INTO orders (id) VALUES (7)');
+   *   saga.add({ action: 'http://pay/charge', compensate: 'http://pay/refund', payload: { order: 7 } });
+   * });
+   * const { status } = await handle.result();
+   * ```
+   */
+  startOnCommit<Connection>(
+    options: OnCommitOptions<Connection>,
+    business: (connection: Connection, saga: Pick<Saga, 'add' | 'runAfter'>) => unknown,
+  ): Promise<SagaHandle> {
+    return trackedBy(options, async () => {
+      checkFields(options, 'the options of startOnCommit', ON_COMMIT_OPTIONS);
+      const own: SagaOptions = this.#transaction.options;
+      const { gid } = own;
+      if (typeof gid !== 'string') throw new UsageError('startOnCommit needs a saga with a gid');
+      checkOnCommit(own);
+      const draft = new Draft<Saga>(this, {
+        sizeOf: (saga) => saga.#steps.length + saga.#orders.size,
+        copy: () => {
+          const copy = new Saga(this.#context, own);
+          copy.#steps.push(...this.#steps);
+          copy.#payloads.push(...this.#payloads);
+          for (const [step, after] of this.#orders) copy.#orders.set(step, after);
+          return copy;
+        },
+      });
+      const start = await startOnCommit(this.#context, options, {
+        id: gid,
+        run: (connection) => draft.fill((saga) => business(connection, saga)),
+        content: () => ({ ...draft.take().#request(), gid }),
+      });
+      return new SagaHandle(start);
+    });
   }
 
   /** Declares a schedule that submits this saga at each occurrence, under a gid of its own. */

@@ -6,14 +6,26 @@
 import type { BranchReply } from '../branches/branch-caller.ts';
 import type { BranchContext, Context, TransactionSpec } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
-import { checkHttpBranchUrl, checkStep, checkUrl, type FieldsOf } from '../core/arguments.ts';
+import {
+  checkHttpBranchUrl,
+  checkStep,
+  checkUrl,
+  type FieldsOf,
+  flagOf,
+} from '../core/arguments.ts';
 import { BranchIds } from '../core/gid.ts';
 import { type Payload, payloadBytes } from '../core/payload.ts';
+import { retryPeriodMs, retryTry } from './try-retries.ts';
 
 export interface TccBranch extends CallOptions {
   readonly try: string;
   readonly confirm: string;
   readonly cancel: string;
+  /**
+   * The try uses a barrier, so it is safe to retry. It is then retried while its outcome is unknown,
+   * within the transaction's timeout. Default: it is sent once.
+   */
+  readonly barrier?: boolean;
   readonly payload?: Payload;
 }
 
@@ -21,6 +33,7 @@ const TCC_BRANCH: FieldsOf<TccBranch> = {
   try: true,
   confirm: true,
   cancel: true,
+  barrier: true,
   payload: true,
   signal: true,
 };
@@ -36,6 +49,8 @@ abstract class TwoPhase {
   protected readonly branches: BranchContext;
   /** For URLs that imply none. Undefined for nested branches, because only the initiator knows it. */
   protected readonly protocol: string | undefined;
+  /** When a try is no longer retried. */
+  protected readonly untilMs: number;
   readonly #transaction: TransactionSpec;
   readonly #ids: BranchIds;
 
@@ -43,6 +58,7 @@ abstract class TwoPhase {
     this.context = context;
     this.branches = branches;
     this.#transaction = transaction;
+    this.untilMs = context.clock.nowMs() + retryPeriodMs(transaction.options);
     this.#ids = branches.ids ?? new BranchIds(branches.parent);
     const { branchProtocol = 'http' } = transaction.options;
     if (branches.parent === undefined)
@@ -78,9 +94,15 @@ export class Tcc extends TwoPhase {
     const { coordinator, caller } = this.context;
     const call = this.nextCall(branch);
     const fields = { confirm: branch.confirm, cancel: branch.cancel };
-    await coordinator.registerBranch({ ...call, fields }, { signal: call.signal });
-    if (branch.cancel === '') this.branches.withoutCancel?.add(call.branchId);
-    return await caller.call({ ...call, url: branch.try, op: 'try', dtm: coordinator.address });
+    const { signal } = call;
+    // A repeated registration changes nothing, but fails once the TCC is cancelled.
+    const attempt = async (): Promise<BranchReply> => {
+      await coordinator.registerBranch({ ...call, fields }, { signal });
+      if (branch.cancel === '') this.branches.withoutCancel?.add(call.branchId);
+      return await caller.call({ ...call, url: branch.try, op: 'try', dtm: coordinator.address });
+    };
+    if (flagOf(branch.barrier, 'barrier') !== true) return await attempt();
+    return await retryTry(this.context, { untilMs: this.untilMs, signal }, attempt);
   }
 }
 

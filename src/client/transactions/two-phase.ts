@@ -28,6 +28,9 @@ const NOT_ABORTED = {
   unknown: 'its abort has failed too, so a retry of the call may commit the transaction',
 };
 
+const WAS_CANCELLED =
+  '. This TCC was cancelled, and its gid cannot run again. To go on, use a new gid with a counter, and count up only past TCCs that are rolled back. See "Go on after a cancelled TCC" in docs/patterns.md';
+
 type Execute<T> = (transaction: TransactionSpec, branches: BranchContext) => Promise<T>;
 
 /** The cluster aborts if an earlier attempt with this gid has left other branches. */
@@ -42,7 +45,13 @@ async function prepareAndRun<T>(
   options: StartOptions,
 ): Promise<T> {
   const [calls, ids] = [new CallTracker(), new BranchIds()];
-  const prepared = await prepareNew(context, id, { ...spec, ...branchCount(0) }, options);
+  const prepared = await prepareNew(context, id, { ...spec, ...branchCount(0) }, options).catch(
+    (error: unknown) => {
+      if (spec.transactionType === 'tcc' && isRolledBack(error))
+        (error as Error).message += WAS_CANCELLED;
+      throw error;
+    },
+  );
   const transaction = { ...spec, gid: prepared.gid };
   const branches = { calls, ids, signal: options.signal, withoutCancel: new Set<string>() };
   let value: T;

@@ -54,6 +54,8 @@ interface HandleDeps {
   readonly workflow: Workflow;
   readonly host?: Host;
   readonly run?: LocalRun;
+  /** Of a start on commit, which may not have happened yet. */
+  readonly start?: { wait(options: CallOptions): Promise<unknown> };
 }
 
 /**
@@ -104,7 +106,8 @@ export class WorkflowHandle<
   }
 
   async #signal(request: SignalOnWire, options: CallOptions): Promise<void> {
-    const { wire, workflow, host } = this.#deps;
+    const { wire, workflow, host, start } = this.#deps;
+    if (start !== undefined) await start.wait(options);
     const send = (run: string | undefined): Promise<WorkflowView> =>
       wire.signal(
         { gid: this.gid, workflow: workflow.name, ...request, run },
@@ -272,7 +275,8 @@ export class WorkflowHandle<
     options: CallOptions,
     progressAfter?: number,
   ): Promise<WorkflowView> {
-    const { wire, workflow } = this.#deps;
+    const { wire, workflow, start } = this.#deps;
+    if (start !== undefined) await start.wait(options);
     const view = await wire.query(this.gid, waits, options, progressAfter);
     if (view.workflow === workflow.name) return view;
     throw new GidTakenError(

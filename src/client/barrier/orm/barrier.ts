@@ -3,6 +3,7 @@
 import type { Branch } from '../../branches/branch.ts';
 import { CommitUnknownError, UsageError } from '../../core/errors.ts';
 import type { Barrier } from '../barrier.ts';
+import { withShortLockWait } from '../check-back.ts';
 import { checkBackResult, checkBackRow } from '../rules.ts';
 import { SqlTableBarrier } from '../sql-barrier.ts';
 import { checkTable, DEFAULT_TABLE } from '../table.ts';
@@ -23,7 +24,7 @@ export class OrmBarrier<Handle> extends SqlTableBarrier<Handle> {
   async queryPrepared(branch: Branch): Promise<void> {
     const row = checkBackRow(branch);
     const isInserted = await this.inTransaction(async (rows) => {
-      if (await rows.insert(row)) return true;
+      if (await withShortLockWait(rows.plainStatements(), () => rows.insert(row))) return true;
       await rows.checkDuplicate(row);
       return false;
     });

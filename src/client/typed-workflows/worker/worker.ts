@@ -13,10 +13,17 @@ import { doubtIfRepeated } from '../../core/attempt.ts';
 import { OngoingError, UnavailableError, UsageError } from '../../core/errors.ts';
 import type { InputOf } from '../../core/schema.ts';
 import type { ScheduleHandle } from '../../schedules/handle.ts';
+import { trackedBy } from '../../transactions/on-commit.ts';
 import { type Signals, type Workflow, workflowsByName } from '../definition.ts';
 import { type Host, type LocalRun, WorkflowHandle } from '../handle.ts';
 import { scheduleWorkflow, type WorkflowScheduleOptions } from '../schedule.ts';
 import { signalWithStart, startSuspended } from '../start.ts';
+import {
+  checkStartOnCommit,
+  type SaveInput,
+  type StartOnCommitOptions,
+  startWorkflowOnCommit,
+} from '../start-on-commit.ts';
 import {
   type ChosenGid,
   checkCallback,
@@ -146,6 +153,35 @@ export class Worker {
     return await id.send(async (isRemembered, gid) => {
       await this.#verifyOnce();
       return await this.#create(workflow, json, { ...options, gid, isRemembered });
+    });
+  }
+
+  /**
+   * Runs `save` in a database transaction, and starts the workflow if, and only if, that commits.
+   * `save` returns the input. A retry with the same gid is always safe: after a commit, it skips
+   * `save`. The handle's methods first wait for the start.
+   *
+   * @example
+   * ```ts
+   * const greet = createWorkflow({ name: 'greet', input: z.string(), run: async (_, name) => `Hi ${name}` });
+   * const options = { gid: 'greet-ada', barrier, checkBack: 'http://shop/check-back' };
+   * const handle = await worker.startOnCommit(greet, options, async (db) => {
+   *   await db.query("INSERT INTO guest (name) VALUES ('Ada')");
+   *   return 'Ada';
+   * });
+   * ```
+   */
+  startOnCommit<Connection, Input, Result, Declared extends Signals, Progress = unknown>(
+    workflow: Workflow<Input, Result, Declared, Progress>,
+    options: StartOnCommitOptions<Connection, NoInfer<Input>>,
+    save: SaveInput<NoInfer<Connection>, NoInfer<Input>>,
+  ): Promise<WorkflowHandle<Result, Declared, Progress>> {
+    return trackedBy(options, async () => {
+      checkStartOnCommit(options);
+      this.#checkRegistered(workflow);
+      const { callback } = this.#options;
+      const remote = { ...options, callback, serverless: this.#isServerless };
+      return await startWorkflowOnCommit(this.#handleDeps, workflow, remote, save);
     });
   }
 

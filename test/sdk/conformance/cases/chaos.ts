@@ -24,7 +24,6 @@ const ORDERS = 36;
 const AT_ONCE = 6;
 /** Only a kill fails an attempt that has no fault. */
 const RETRIES_MAX = KILLS.length + 2;
-const CHECK_BACK_MS = 60_000;
 
 type Fault = (typeof FATAL | typeof HARMLESS | typeof KILLS)[number];
 
@@ -61,7 +60,7 @@ function save(s: Stage, [shop, worker]: readonly [App, App], order: Order, attem
 
 export const CHAOS: Cases = {
   async 'every committed order runs once, no other order runs, and no id is used up'(s) {
-    const [database, service] = await Promise.all([s.world.database(), s.process(), s.skipsTime()]);
+    const [database, service] = await Promise.all([s.world.database(), s.process(), s.hurries()]);
     const proxy = await proxyDatabase(database.url);
     s.defer(() => proxy.close());
     const orders = Array.from({ length: ORDERS }, (_, at) => orderAt(s.gid, at));
@@ -146,12 +145,13 @@ export const CHAOS: Cases = {
     };
     await Promise.all(Array.from({ length: AT_ONCE }, work));
     await restarts;
-    await s.until(async () => {
-      const gids = [...attempts, ...orders.map(({ id }) => id)];
+    // The attempts first, because their ends start the others.
+    for (const gids of [[...attempts], orders.map(({ id }) => id)]) await s.until(async () => {
       const records = await Promise.all(gids.map((gid) => s.node.query(gid)));
-      if (records.every((one) => /^(?:succeed|failed)$/.test(one?.status ?? 'failed'))) return true;
-      await s.node.skip(CHECK_BACK_MS);
-      return undefined;
+      const open = gids.filter((_, at) => !/^(?:succeed|failed)$/.test(records[at]?.status ?? 'failed'));
+      // Skips the backoffs that the kills have caused.
+      await Promise.all(open.map((gid) => s.node.repair(gid, 'retry')));
+      return open.length === 0 || undefined;
     });
 
     const saved = s.services.reports('handler').map(({ argument }) => argument as Saved);

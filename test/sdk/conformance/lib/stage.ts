@@ -199,6 +199,11 @@ export class Stage {
     await this.#ownNode(`--tracing.endpoint=${collector.origin}/v1/traces`);
   }
 
+  /** Replaces `node` with one of its own, which checks back as early as a node can. */
+  hurries(): Promise<void> {
+    return this.#ownNode('--transactions.timeoutToFailMs=10000');
+  }
+
   async #ownNode(flag: string): Promise<void> {
     const node = await DevNode.start(this.world.folder, [flag]);
     this.defer(() => node.stop());

@@ -1,7 +1,7 @@
 // One deployment: a client, a worker and the handlers.
 
 import {
-  type Branch,
+  Branch,
   branchHandler,
   DtmClient,
   type ExpressMiddleware,
@@ -18,10 +18,10 @@ import { runCode } from './code.ts';
 import { type Connection, type Database, openDatabase } from './database.ts';
 import { defined } from './defined.ts';
 import { type Workflows, workflowNamed, workflowsOf } from './interpreter.ts';
-import { concurrencyOf, message, operateSchedule, saga, tcc } from './patterns.ts';
+import { concurrencyOf, message, operateSchedule, RUN_WAIT_MS, saga, tcc } from './patterns.ts';
 
 type Handlers = {
-  readonly [Name in Exclude<keyof Commands, 'deploy' | 'close' | 'prune' | `${string}OnCommit`>]: (
+  readonly [Name in Exclude<keyof Commands, 'deploy' | 'close'>]: (
     given: Commands[Name],
   ) => Promise<unknown>;
 };
@@ -137,6 +137,41 @@ export class App {
       message(this.#client, given, (branch) =>
         this.#database.barrier.call(branch, this.#business(branch, null)),
       ),
+    sendOnCommit: async ({ id, action, labels, checkBack, argument }) => {
+      const options = { id, checkBack, barrier: this.#database.barrier };
+      const result = await this.#client
+        .msg(defined({ labels }))
+        .sendOnCommit(options, async (connection, draft) => {
+          draft.add({ action, payload: await this.#local(id, argument)(connection) });
+        });
+      return result.kind === 'done' ? result.kind : result.why;
+    },
+    sagaOnCommit: async (given) => {
+      const { gid, labels, checkBack, argument } = given;
+      const handle = await this.#client
+        .saga(defined({ gid, labels, ...concurrencyOf(given) }))
+        .startOnCommit(
+          { checkBack, barrier: this.#database.barrier },
+          async (connection, draft) => {
+            const payload = await this.#local(gid, argument)(connection);
+            for (const step of given.steps) draft.add({ ...step, payload });
+          },
+        );
+      return given.run === true ? await handle.result({ waitMs: RUN_WAIT_MS }) : null;
+    },
+    workflowOnCommit: async (given) => {
+      const { gid, labels, checkBack, callback } = given;
+      const { barrier } = this.#database;
+      const workflow = workflowNamed(given.workflow, this.#workflows);
+      const options = defined({ gid, labels, checkBack, barrier, ...concurrencyOf(given) });
+      const save = this.#local(gid, given.argument);
+      const handle = await (callback === undefined
+        ? this.#worker.startOnCommit(workflow, options, save)
+        : this.#client.startOnCommit(workflow, { ...options, callback }, save));
+      return given.run === true ? await handle.result() : null;
+    },
+    prune: ({ clusterId }) =>
+      this.#client.pruneBarrier(this.#database.barrier, { clusterId, olderThan: '1d' }),
   };
 
   constructor(deployment: Deployment) {
@@ -193,6 +228,16 @@ export class App {
             );
         },
       ),
+      '/send-on-commit': branchHandler(
+        typed<{ id?: string; action: string; checkBack: string }>(),
+        async (branch, { id = branch.deriveGid('message'), action, checkBack }) => {
+          await this.#client
+            .msg()
+            .sendOnCommit({ id, barrier, checkBack, branch }, async (connection, draft) => {
+              draft.add({ action, payload: await this.#business(branch, null)(connection) });
+            });
+        },
+      ),
       '/check-back': branchHandler((branch) => barrier.queryPrepared(branch)),
     };
     this.routes = expressMiddleware(routes, signature && { signature: signatureOf(signature) });
@@ -212,6 +257,12 @@ export class App {
     return viaWorker === true
       ? this.#worker.handle(workflow, gid)
       : this.#client.workflow(workflow, gid);
+  }
+
+  /** The local transaction of a message or a start on commit. */
+  #local(gid: string, argument: unknown) {
+    const branch = new Branch({ gid, transactionType: 'msg', branchId: '00', op: 'msg' });
+    return this.#business(branch, argument);
   }
 
   #business(branch: Branch, argument: unknown) {

@@ -4,7 +4,7 @@ import { type Branch, type DtmClient, FailureError } from '../../../../src/clien
 import type { Commands, SagaEnd, ScheduleState } from '../language.ts';
 import { defined } from './defined.ts';
 
-const RUN_WAIT_MS = 120_000;
+export const RUN_WAIT_MS = 120_000;
 
 function secondsOf(ms: number | undefined): number | undefined {
   return ms === undefined ? undefined : ms / 1_000;

@@ -1,0 +1,341 @@
+// Runs one attempt of a message with an id, or of a start on commit: it claims the id, runs the
+// application's code, prepares, commits and submits. barrier/outbox.ts has the rows.
+//
+// Invariants
+//   OC1. The local transaction commits only after the cluster has accepted its content.
+//   OC2. Only the barrier's answer aborts an attempt, and no failure of the cluster is an error
+//        after the commit, because the check-back delivers.
+//
+// Source: docs/internals/protocol.md §10.8.
+
+import { isDeepStrictEqual } from 'node:util';
+import type { Barrier } from '../barrier/barrier.ts';
+import { attemptGidOf, IdTakenError, type OutboxRows, outboxRows } from '../barrier/outbox.ts';
+import {
+  type BarrierResult,
+  hasEndedEarly,
+  MSG_OP,
+  messageRow,
+  type SkipReason,
+} from '../barrier/rules.ts';
+import { type PendingMessage, pendingMessages } from '../barrier/sequence.ts';
+import { SqliteBarrier, type SqliteDatabase } from '../barrier/sqlite.ts';
+import { Branch } from '../branches/branch.ts';
+import { type Context, gidOf } from '../context.ts';
+import type { AttemptOptions, CallOptions } from '../coordinator/coordinator.ts';
+import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
+import { checkUrl, type FieldsOf, invalidOption } from '../core/arguments.ts';
+import { currentAttempt } from '../core/attempt.ts';
+import {
+  AlreadyEndedError,
+  CancelledError,
+  CommitUnknownError,
+  CoordinatorError,
+  FailureError,
+  GidTakenError,
+  InvalidRequestError,
+  markOutcomeUnknown,
+  messageOf,
+  UnavailableError,
+  UsageError,
+} from '../core/errors.ts';
+import { newGid } from '../core/gid.ts';
+import { checkGid, type TransactionOptions, type TransactionRequest } from './transaction.ts';
+
+export interface OnCommitOptions<Connection> extends CallOptions {
+  /** A barrier on a SQL database, an ORM or MongoDB. */
+  readonly barrier: Barrier<Connection> | SqliteBarrier<Connection & SqliteDatabase>;
+  /** The URL of a route that serves `barrier.queryPrepared`. */
+  readonly checkBack: string;
+  /** Required in a handler or a step. The call is then the next barrier call of this branch. */
+  readonly branch?: Branch;
+}
+
+export const ON_COMMIT_OPTIONS: FieldsOf<OnCommitOptions<unknown>> = {
+  barrier: true,
+  checkBack: true,
+  branch: true,
+  signal: true,
+};
+
+/** What a message and a start do differently. */
+export interface Outgoing<Connection, T, Content> {
+  readonly kind: 'message' | 'start';
+  readonly id: string;
+  /** The application's code. A barrier on MongoDB may run it again. */
+  run(connection: Connection): T | Promise<T>;
+  /** The content after the code has ended. On SQLite it is needed before, without `ended`. */
+  content(ended?: { readonly value: T }): Content | Promise<Content>;
+  prepare(gid: string, content: Content, options: AttemptOptions): Promise<unknown>;
+  /** Default: only the gid. */
+  submission?(gid: string, content: Content): TransactionRequest;
+}
+
+export interface Sent<T> {
+  readonly result: BarrierResult<T>;
+  /** The attempt that has committed, if one has. */
+  readonly attemptGid: string | undefined;
+}
+
+/** A prepare holds a connection and locks, and a submit delays a caller who needs no answer. */
+const REQUEST_MS_MAX = 5_000;
+const RESUBMIT_MS_MAX = 2_000;
+
+/** Rejects the options that the cluster could act on only after the commit. */
+export function checkOnCommit({ waitResult, onConflict }: TransactionOptions): void {
+  if (waitResult === true) throw new UsageError('a transaction on commit cannot have waitResult');
+  if (onConflict === 'refuse')
+    throw new UsageError(
+      "a transaction on commit cannot have onConflict: 'refuse', because the refusal would come after the commit",
+    );
+}
+
+export async function onCommit<Connection, T, Content>(
+  context: Context,
+  options: OnCommitOptions<Connection>,
+  outgoing: Outgoing<Connection, T, Content>,
+): Promise<Sent<T>> {
+  const { barrier, checkBack, branch } = options;
+  checkGid(outgoing.id);
+  checkUrl(checkBack, 'checkBack');
+  if (checkBack === '') throw invalidOption('checkBack', 'a URL', checkBack);
+  if (typeof (barrier as Partial<typeof barrier> | undefined)?.call !== 'function')
+    throw new UsageError(
+      'the option barrier must be a barrier on a SQL database, an ORM or MongoDB. Redis has no transaction that could wait for the cluster',
+    );
+  const run = (): Promise<Sent<T>> => new OutboxAttempt(context, options, outgoing).run();
+  if (branch === undefined) {
+    if (currentAttempt()?.call?.hasEnded() !== false) return await run();
+    throw new UsageError(
+      "in a handler or a step, pass its branch as the option branch, and call this outside other barrier calls. Otherwise the branch's compensation would not undo the local transaction",
+    );
+  }
+  if (!(branch instanceof Branch)) throw invalidOption('branch', "a handler's branch", branch);
+  if (branch.op === MSG_OP || pendingMessages.has(branch))
+    throw new UsageError('a transaction on commit cannot be nested in a two-phase message');
+  return await run();
+}
+
+/** Tracks the whole call in a handler, so that a missing `await` is noticed. */
+export function trackedBy<T>(options: unknown, run: () => Promise<T>): Promise<T> {
+  const { branch } = Object(options) as { readonly branch?: unknown };
+  return branch instanceof Branch ? branch.calls.start('a transaction on commit', run) : run();
+}
+
+class OutboxAttempt<Connection, T, Content> {
+  readonly #context: Context;
+  readonly #options: OnCommitOptions<Connection>;
+  readonly #outgoing: Outgoing<Connection, T, Content>;
+  readonly #rows: OutboxRows;
+  /** Of the attempt's message, as its check-back gets it. */
+  readonly #own: Branch;
+  readonly #pending: PendingMessage;
+  #prepared: { readonly content: Content } | undefined;
+  /** Set once only the commit is left. */
+  #ended: { readonly value: T } | undefined;
+
+  constructor(
+    context: Context,
+    options: OnCommitOptions<Connection>,
+    outgoing: Outgoing<Connection, T, Content>,
+  ) {
+    const token = newGid();
+    const row = messageRow(attemptGidOf(outgoing.id, token));
+    this.#context = context;
+    this.#options = options;
+    this.#outgoing = outgoing;
+    this.#rows = outboxRows(outgoing.kind, outgoing.id, token);
+    this.#own = new Branch(row);
+    // Without a handler, the attempt's row is the call's own.
+    this.#pending = { row: options.branch && row, outbox: this.#rows };
+  }
+
+  async run(): Promise<Sent<T>> {
+    const { barrier } = this.#options;
+    let result: BarrierResult<T>;
+    try {
+      result = await (barrier instanceof SqliteBarrier
+        ? this.#transactOnSqlite(barrier)
+        : this.#transact(barrier));
+    } catch (error) {
+      return await this.#afterError(error);
+    }
+    if (result.kind === 'skipped') return await this.#afterSkip(result.why);
+    await this.#submit();
+    return { result, attemptGid: this.#own.gid };
+  }
+
+  /** Only the barrier call that `call` starts takes the rows. */
+  #withRows<Result>(call: (branch: Branch) => Result): Result {
+    const { branch = this.#own } = this.#options;
+    pendingMessages.set(branch, this.#pending);
+    try {
+      return call(branch);
+    } finally {
+      pendingMessages.delete(branch);
+    }
+  }
+
+  #transact(barrier: Barrier<Connection>): Promise<BarrierResult<T>> {
+    const business = async (connection: Connection): Promise<T> => {
+      if (this.#pending.store === undefined)
+        throw new UsageError('the option barrier must be a barrier of this copy of the client');
+      const value = await this.#outgoing.run(connection);
+      await this.#prepare(await this.#outgoing.content({ value }));
+      this.#ended = { value };
+      return value;
+    };
+    return this.#withRows((branch) => barrier.call(branch, business));
+  }
+
+  /** The transaction is synchronous, and cannot wait for the cluster. So the prepare comes first. */
+  async #transactOnSqlite(
+    barrier: SqliteBarrier<Connection & SqliteDatabase>,
+  ): Promise<BarrierResult<T>> {
+    const callsBefore = this.#options.branch?.barrierCount;
+    if (!barrier.hasId(this.#rows)) await this.#prepare(await this.#outgoing.content());
+    // A retry could number the calls in another order.
+    if (this.#options.branch?.barrierCount !== callsBefore)
+      throw new UsageError('on SQLite, await a transaction on commit before the next barrier call');
+    const business = (connection: Connection): T => {
+      if (this.#prepared === undefined) throw new Error('the id was pruned while it was read');
+      return this.#outgoing.run(connection) as T;
+    };
+    return this.#withRows((branch) => barrier.call(branch, business));
+  }
+
+  async #prepare(content: Content): Promise<void> {
+    if (this.#prepared !== undefined) {
+      if (isDeepStrictEqual(content, this.#prepared.content)) return;
+      throw this.#notPrepared(new Error('the database has run the code again, with other content'));
+    }
+    const { gid } = this.#own;
+    const { signal } = this.#options;
+    const prepare = (options: AttemptOptions) => this.#outgoing.prepare(gid, content, options);
+    try {
+      await gidOf(this.#context, gid).send(() =>
+        bounded(this.#context, REQUEST_MS_MAX, prepare, signal),
+      );
+    } catch (error) {
+      const failure = this.#notPrepared(error);
+      // Another attempt of the handler may commit, so the error must not justify a fallback.
+      throw this.#options.branch === undefined ? failure : markOutcomeUnknown(failure);
+    }
+    this.#prepared = { content };
+  }
+
+  /** Whatever has become of the request, the local transaction does not commit (OC1). */
+  #notPrepared(cause: unknown): Error {
+    const { id } = this.#outgoing;
+    const message = `nothing has committed, and a retry with the id ${id} is safe: ${messageOf(cause)}`;
+    if (cause instanceof GidTakenError || cause instanceof AlreadyEndedError)
+      return new GidTakenError(`nothing has committed: ${cause.message}`, { cause });
+    if (cause instanceof UsageError) return new UsageError(message, cause);
+    if (cause instanceof InvalidRequestError)
+      return new InvalidRequestError(message, 'none', cause);
+    if (cause instanceof CoordinatorError)
+      return new CoordinatorError(message, cause.status, 'none');
+    return this.#options.signal?.aborted === true
+      ? new CancelledError(message, 'none', this.#options.signal.reason)
+      : new UnavailableError(message, 'none', cause);
+  }
+
+  async #afterSkip(why: SkipReason): Promise<Sent<T>> {
+    if (this.#prepared !== undefined) await this.#settle();
+    const token = await this.#pending.store?.read(this.#rows.identity);
+    const gid = typeof token === 'string' ? attemptGidOf(this.#outgoing.id, token) : undefined;
+    return await this.#repeated(why, gid);
+  }
+
+  async #afterError(error: unknown): Promise<Sent<T>> {
+    const isInHandler = this.#options.branch !== undefined;
+    const hasCommitted = this.#prepared === undefined ? false : await this.#settle();
+    // In a handler, a skipped debit must not count as a success.
+    if (isInHandler) throw error;
+    if (error instanceof IdTakenError) return await this.#repeated('repeated', error.attemptGid);
+    const { id } = this.#outgoing;
+    if (hasCommitted === undefined) {
+      const message = `it is not known whether the local transaction has committed. A retry with the id ${id} tells: ${messageOf(error)}`;
+      throw new CommitUnknownError(message, error);
+    }
+    if (hasEndedEarly(error)) throw error;
+    if (hasCommitted) {
+      if (this.#ended === undefined) throw markOutcomeUnknown(error);
+      return { result: { kind: 'done', ...this.#ended }, attemptGid: this.#own.gid };
+    }
+    if (!(error instanceof CommitUnknownError) || this.#prepared === undefined) throw error;
+    const message = `nothing has committed, and a retry with the id ${id} is safe: ${error.message}`;
+    throw new UnavailableError(message, 'none', error.cause ?? error);
+  }
+
+  /** Asks the barrier as the check-back does, and passes its answer on (OC2). Undefined: unknown. */
+  async #settle(): Promise<boolean | undefined> {
+    const { gid } = this.#own;
+    try {
+      await this.#options.barrier.queryPrepared(this.#own);
+    } catch (error) {
+      if (!(error instanceof FailureError)) {
+        this.#context.onHiddenError(error, `check-back of ${gid}`);
+        return undefined;
+      }
+      const request = { ...bareMessage(gid), rollbackReason: error.message };
+      await this.#send('abort', request);
+      return false;
+    }
+    await this.#submit();
+    return true;
+  }
+
+  #submit(): Promise<void> {
+    const { gid } = this.#own;
+    const request = this.#prepared && this.#outgoing.submission?.(gid, this.#prepared.content);
+    return this.#send('submit', request ?? bareMessage(gid));
+  }
+
+  async #send(change: 'submit' | 'abort', request: TransactionRequest): Promise<void> {
+    const { coordinator, onHiddenError } = this.#context;
+    await bounded(this.#context, REQUEST_MS_MAX, (options) =>
+      coordinator[change](request, options),
+    ).catch((error: unknown) => onHiddenError(error, `${change} of ${request.gid}`));
+  }
+
+  /** Spares the attempt that has committed the wait for its check-back. */
+  async #repeated(why: SkipReason, gid: string | undefined): Promise<Sent<T>> {
+    const { coordinator } = this.#context;
+    if (gid !== undefined && coordinator instanceof HttpCoordinator) {
+      await bounded(this.#context, RESUBMIT_MS_MAX, async (options) => {
+        // The submit of a gid that the cluster has forgotten would create an empty message.
+        if ((await coordinator.query(gid, options))?.status === 'prepared')
+          await coordinator.submit(bareMessage(gid), options);
+      }).catch(() => undefined);
+    }
+    return { result: { kind: 'skipped', why }, attemptGid: gid };
+  }
+}
+
+function bareMessage(gid: string): TransactionRequest {
+  return { gid, transactionType: 'msg', options: {} };
+}
+
+/** Gives a request a deadline, and each endpoint half of it, so that one hung node cannot use it up. */
+async function bounded<T>(
+  { clock }: Context,
+  timeoutMs: number,
+  request: (options: AttemptOptions) => Promise<T>,
+  signal?: AbortSignal,
+): Promise<T> {
+  const controller = new AbortController();
+  const stop = (): void => controller.abort(signal?.reason);
+  const late = new Error(`the cluster has not accepted the request within ${timeoutMs} ms`);
+  const cancel = clock.after(timeoutMs, () => controller.abort(late), 'timeout');
+  signal?.addEventListener('abort', stop, { once: true });
+  if (signal?.aborted === true) stop();
+  try {
+    return await request({ signal: controller.signal, attemptTimeoutMs: timeoutMs / 2 });
+  } catch (error) {
+    throw error instanceof CancelledError && error.cause === late ? late : error;
+  } finally {
+    cancel();
+    signal?.removeEventListener('abort', stop);
+  }
+}
