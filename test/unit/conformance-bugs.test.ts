@@ -6,9 +6,11 @@ import { BUGS } from '../sdk/conformance/bugs.ts';
 import { CASES } from '../sdk/conformance/cases/index.ts';
 import { APPLICABLE } from '../sdk/conformance/cases/thin.ts';
 import { edited } from '../sdk/conformance/lib/sdks.ts';
-import { casesOf, SDKS } from '../sdk/conformance/sdks/index.ts';
+import { casesOf, SDKS, sdkNamed } from '../sdk/conformance/sdks/index.ts';
 
-const PLANTED = Object.values(SDKS).flatMap((sdk) => sdk.bugs.map((bug) => ({ ...bug, sdk })));
+const PLANTED = Object.keys(SDKS)
+  .map(sdkNamed)
+  .flatMap((sdk) => sdk.bugs.map((bug) => ({ ...bug, sdk })));
 
 it.each(PLANTED)('$what: its place and its case exist', (bug) => {
   expect(() => edited(bug)).not.toThrow();

@@ -2,6 +2,7 @@
 
 import { COORDINATION_BUGS } from './coordination-bugs.ts';
 import type { Edit } from './lib/sdks.ts';
+import { RETRY_BUGS } from './retry-bugs.ts';
 
 export interface Bug extends Edit {
   readonly what: string;
@@ -15,6 +16,7 @@ const GO = 'sdk/go/workflow';
 
 export const BUGS: readonly Bug[] = [
   ...COORDINATION_BUGS,
+  ...RETRY_BUGS,
   {
     what: 'a late action takes its fallback after the compensation',
     file: `${CLIENT}/barrier/end-checks.ts`,

@@ -10,6 +10,7 @@ import {
   mongoBarrier,
   type RedisBarrier,
   redisBarrier,
+  serveBranch,
 } from '../../../src/client/index.ts';
 import {
   type MongoServer,
@@ -18,6 +19,7 @@ import {
   startMongoDb,
   startRedis,
 } from './index.ts';
+import { testOnCommit } from './lib/on-commit-suite.ts';
 
 let gids = 0;
 function branch(op: string, gid: string): Branch {
@@ -61,6 +63,27 @@ describe('the barrier on Redis', () => {
     expect(await redis.get(`${gid}-01-action-01`)).toBe('op');
     const leftMs = await redis.pttl(`${gid}-01-action-01`);
     expect(Date.now() + leftMs).toBeGreaterThanOrEqual(begunMs + 99_000);
+  });
+
+  it.each([
+    [
+      ['action', 'action', 'compensate', 'action'],
+      [200, 200, 200, 409],
+    ],
+    [
+      ['cancel', 'try'],
+      [200, 409],
+    ],
+  ])('LC1: responds to %j with %j', async (ops, expected) => {
+    const statuses: number[] = [];
+    for (const op of ops) {
+      const query = { gid, trans_type: 'saga', branch_id: '01', op };
+      const amount = op === 'action' || op === 'try' ? -10 : 10;
+      statuses.push(
+        (await serveBranch(query, (own) => barrier.adjust(own, 'account', amount))).status,
+      );
+    }
+    expect([statuses, await balance()]).toEqual([expected, 30]);
   });
 
   it('knows a repeat although the account has been emptied by the first', async () => {
@@ -133,6 +156,8 @@ describe('the barrier on MongoDB', () => {
   };
   const balance = async () =>
     (await client.db('bank').collection('account').findOne({ owner: 'a' }))?.['balance'] as number;
+
+  testOnCommit(() => ({ barrier, debit: add(-30), balance }));
 
   it('runs once, compensates once, and stops what comes late', async () => {
     await barrier.call(branch('action', gid), add(-30));

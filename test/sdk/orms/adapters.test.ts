@@ -22,6 +22,7 @@ import {
 } from '../databases/index.ts';
 import { fakeCluster } from '../databases/lib/fake-cluster.ts';
 import { type Ledger, openLedger } from '../databases/lib/ledger.ts';
+import { testOnCommit } from '../databases/lib/on-commit-suite.ts';
 import { ORMS, POSTGRES_ORMS } from './lib/orms.ts';
 import { attempt, ignore, latch } from './lib/promises.ts';
 import type { Subject } from './lib/subject.ts';
@@ -183,6 +184,8 @@ describe.each(SERVERS)('on %s', (database, start) => {
       await expect(barrier.call(branch('msg', '2'), take)).rejects.toThrow(DuplicateError);
       expect(await balances()).toEqual(DEBITED);
     });
+
+    testOnCommit(() => ({ barrier, debit: take, balance: async () => (await balances())[0] }));
 
     describe('a two-phase message', () => {
       let cluster: TestCluster;

@@ -36,7 +36,13 @@ function emptyDatabase() {
 }
 
 /** A saga debits 30 and sends a receipt. Its second step responds with `status`. */
-async function saga(send: Send, status: number, failures = 0, refund: Send = byBarrier) {
+async function saga(
+  send: Send,
+  status: number,
+  failures = 0,
+  refund: Send = byBarrier,
+  period: '1h' | '1d' = '1h',
+) {
   const database = emptyDatabase();
   const barrier = sqliteBarrier(database);
   const cluster = await startCluster({
@@ -76,7 +82,7 @@ async function saga(send: Send, status: number, failures = 0, refund: Send = byB
       .add({ action: 'http://ship/send', compensate: '' })
       .submit(),
   );
-  await cluster.skip('1h');
+  await cluster.skip(period);
   const to = (path: string) => cluster.calls.filter(({ url }) => url.endsWith(path));
   const record = await cluster.run(cluster.client.query('g'));
   return {
@@ -101,6 +107,27 @@ it('BW2: a retry sends the message after the check-back has aborted it', async (
   const end = await saga(within, 200, 4);
   expect(end).toMatchObject({ status: 'succeed', moves: [-30], receipts: 1 });
   expect(end.checkBacks).toContain(409);
+});
+
+it('BW2: a retry sends its own payload, after any number of failures', async () => {
+  let attempt = 0;
+  const send: Send = (message, branch, debit) =>
+    within(message.add({ action: 'http://mail/time', payload: ++attempt }), branch, debit);
+  const end = await saga(send, 200, 20, byBarrier, '1d');
+  expect(end).toMatchObject({ status: 'succeed', moves: [-30], receipts: 1 });
+});
+
+it('BW3: a call is no success if a check-back on another database has aborted its message', async () => {
+  const other = sqliteBarrier(emptyDatabase());
+  let attempts = 0;
+  const send: Send = (message, branch) =>
+    within(message, branch, async () => {
+      other.call(branch, () => 1);
+      if (++attempts <= 4) throw new Error('the connection is lost');
+    });
+  const end = await saga(send, 200);
+  expect(end).toMatchObject({ status: 'submitted', receipts: 0 });
+  expect(end.lastResponse('/debit')).toContain('has committed, but was aborted');
 });
 
 it('BW1: an action that comes after its compensation sends nothing', async () => {

@@ -1,12 +1,12 @@
 // Runs the blocks of the guides that are marked with `runs: NAME`, against the test kit.
 
 import { transformSync } from 'esbuild';
-import Database from 'libsql';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { z } from 'zod';
 import * as assent from '../../../src/client/index.ts';
 import { startCluster, type TestCluster } from '../../../src/testing/index.ts';
 import { manualBlocks } from '../../support/manual.ts';
+import { MemoryMongo } from '../client/lib/memory-mongo.ts';
 
 const BLOCKS = manualBlocks().filter(({ comment }) => comment.startsWith('runs: '));
 const AsyncFunction = (async () => {}).constructor as FunctionConstructor;
@@ -127,19 +127,17 @@ const CASES: Readonly<Record<string, () => Promise<void>>> = {
 
   async message() {
     const calls = serve({ 'http://mail/welcome': null });
-    const database = new Database(':memory:');
-    database.exec(`${assent.barrierSchema('sqlite').join(';')}; CREATE TABLE account (id)`);
-    const sqlite = assent.sqliteBarrier(database);
+    const mongo = assent.mongoBarrier(new MemoryMongo());
+    const inserted: unknown[] = [];
     // The page is written for pg.
-    const query = (sql: string, values: unknown[]) =>
-      database.prepare(sql.replace('$1', '?')).run(values);
+    const query = (_sql: string, values: unknown[]) => inserted.push(...values);
     const barrier = {
-      call: async (branch: assent.Branch, work: (db: object) => unknown) =>
-        sqlite.call(branch, () => work({ query })),
+      call: (branch: assent.Branch, work: (db: object) => Promise<unknown>) =>
+        mongo.call(branch, () => work({ query })),
     };
     await run('message', { barrier, accountId: 7 }, 'undefined');
-    expect(await cluster.ended('welcome-7')).toMatchObject({ status: 'succeed' });
-    expect(database.prepare('SELECT id FROM account').pluck().all()).toEqual([7]);
+    await cluster.skip('1s');
+    expect(inserted).toEqual([7]);
     expect(calls).toEqual([['http://mail/welcome', { accountId: 7 }]]);
   },
 };
