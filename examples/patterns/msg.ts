@@ -1,7 +1,7 @@
 // A two-phase message: it is delivered if and only if bank A's local transaction commits. This
 // program is bank A. Bank B and an auditor receive the message.
 //
-//   1. A pays                            → the message is delivered
+//   1. A pays, and retries               → the message is delivered once
 //   2. A has insufficient funds          → nothing is delivered
 //   3. A crashes after its commit        → the coordinator checks back, and delivers
 //   4. A crashes before its commit       → the coordinator checks back, and drops it
@@ -94,43 +94,40 @@ const server = createServer((request, response) => {
 await once(server.listen(0, '127.0.0.1'), 'listening');
 const services = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 
-// excerpt: initiator
-/** A's local transaction. The barrier row commits with it, and the check-back reads that row. */
-function pay(branch: Branch, amount: number): void {
-  a.barrier.call(branch, (database) => {
-    const { changes } = database
-      .prepare('UPDATE account SET balance = balance - :amount WHERE balance >= :amount')
-      .run({ amount });
-    if (changes === 0) throw new FailureError(`A has less than ${amount}`);
-  });
-  console.log(`   A: pays ${amount}, committed`);
+function pay(database: Database.Database, amount: number): void {
+  const { changes } = database
+    .prepare('UPDATE account SET balance = balance - :amount WHERE balance >= :amount')
+    .run({ amount });
+  if (changes === 0) throw new FailureError(`A has less than ${amount}`);
+  console.log(`   A: pays ${amount}`);
 }
 
-function message(gid: string) {
+function message(options: { readonly gid?: string } = {}) {
   // Check back after 2 s without a submit. The default is 35 s.
-  return client.msg({ gid, timeoutToFailSeconds: 2, retryIntervalSeconds: 1 });
+  return client.msg({ ...options, timeoutToFailSeconds: 2, retryIntervalSeconds: 1 });
 }
 
-async function transfer(amount: number): Promise<string> {
-  const gid = newGid();
-  const msg = message(gid).add({ action: `${services}/b/in`, payload: { amount } });
+// excerpt: initiator
+async function transfer(id: string, amount: number): Promise<string> {
+  // On SQLite, the steps come before the call.
+  const msg = message().add({ action: `${services}/b/in`, payload: { amount } });
+  const options = { id, barrier: a.barrier, checkBack: `${services}/a/committed` };
   try {
-    await msg.doAndSubmit(`${services}/a/committed`, async (branch) => pay(branch, amount));
+    return (await msg.sendOnCommit(options, (database) => pay(database, amount))).kind;
   } catch (error) {
     if (!(error instanceof FailureError)) throw error;
-    console.log(`   A: ${error.message}`);
+    return error.message;
   }
-  return await ended(gid);
 }
 // excerpt end
 
-/** What doAndSubmit does, up to a crash. */
+/** One attempt by hand, up to a crash. The check-back reads the row that commits with `pay`. */
 async function transferAndDie(amount: number, when: 'before' | 'after'): Promise<string> {
   const gid = newGid();
-  const msg = message(gid).add({ action: `${services}/b/in`, payload: { amount } });
+  const msg = message({ gid }).add({ action: `${services}/b/in`, payload: { amount } });
   await msg.prepare(`${services}/a/committed`);
   const branch = new Branch({ gid, transactionType: 'msg', branchId: '00', op: 'msg' });
-  if (when === 'after') pay(branch, amount);
+  if (when === 'after') a.barrier.call(branch, (database) => pay(database, amount));
   console.log(`   A: dies ${when} its commit`);
   const status = await ended(gid);
   // The sender may only have been paused, and resume now.
@@ -140,7 +137,7 @@ async function transferAndDie(amount: number, when: 'before' | 'after'): Promise
 
 function commitLate(branch: Branch, amount: number): void {
   try {
-    pay(branch, amount);
+    a.barrier.call(branch, (database) => pay(database, amount));
   } catch (error) {
     if (!(error instanceof DuplicateError)) throw error;
     console.log('   A: wakes up, and may not commit any more');
@@ -151,12 +148,17 @@ async function publish(amount: number): Promise<string> {
   const topic = `paid-${newGid()}`;
   await client.subscribe({ topic, url: `${services}/b/in` });
   await client.subscribe({ topic, url: `${services}/auditor/note` });
-  const gid = newGid();
-  const msg = message(gid).addTopic(topic, { amount });
-  await msg.doAndSubmit(`${services}/a/committed`, async (branch) => pay(branch, amount));
-  const status = await ended(gid);
+  const options = { id: newGid(), barrier: a.barrier, checkBack: `${services}/a/committed` };
+  const msg = message().addTopic(topic, { amount });
+  const { kind } = await msg.sendOnCommit(options, (database) => pay(database, amount));
+  await until(() => audited.includes(amount));
   await client.deleteTopic(topic);
-  return status;
+  return kind;
+}
+
+async function until(holds: () => boolean): Promise<void> {
+  const signal = AbortSignal.timeout(30_000);
+  while (!holds()) await pause(50, undefined, { signal });
 }
 
 /** The final status, which every accepted transaction reaches. */
@@ -170,7 +172,8 @@ async function ended(gid: string): Promise<string> {
 }
 
 let mistakes = 0;
-function expectBalances(status: string, wantedA: number, wantedB: number): void {
+async function expectBalances(status: string, wantedA: number, wantedB: number): Promise<void> {
+  await until(() => balanceOf(b.database) >= wantedB);
   const [balanceA, balanceB] = [balanceOf(a.database), balanceOf(b.database)];
   const good = balanceA === wantedA && balanceB === wantedB;
   if (!good) mistakes += 1;
@@ -178,21 +181,22 @@ function expectBalances(status: string, wantedA: number, wantedB: number): void 
 }
 
 try {
-  console.log('1. A pays 30 to B');
-  expectBalances(await transfer(30), 70, 30);
+  console.log('1. A pays 30 to B, and retries');
+  const id = newGid();
+  await expectBalances(await transfer(id, 30), 70, 30);
+  await expectBalances(await transfer(id, 30), 70, 30);
 
   console.log('2. A pays 200 to B');
-  expectBalances(await transfer(200), 70, 30);
+  await expectBalances(await transfer(newGid(), 200), 70, 30);
 
   console.log('3. A pays 20 to B, and dies');
-  expectBalances(await transferAndDie(20, 'after'), 50, 50);
+  await expectBalances(await transferAndDie(20, 'after'), 50, 50);
 
   console.log('4. A pays 20 to B, and dies earlier');
-  expectBalances(await transferAndDie(20, 'before'), 50, 50);
+  await expectBalances(await transferAndDie(20, 'before'), 50, 50);
 
   console.log('5. A pays 10, for all who subscribed');
-  expectBalances(await publish(10), 40, 60);
-  if (!audited.includes(10)) mistakes += 1;
+  await expectBalances(await publish(10), 40, 60);
 
   console.log(mistakes === 0 ? 'the balances are correct' : 'the balances are WRONG');
   process.exitCode = mistakes === 0 ? 0 : 1;

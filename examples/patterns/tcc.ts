@@ -3,7 +3,7 @@
 //
 //   1. both tries succeed    → both are confirmed, in reverse order
 //   2. B rejects its try     → both are cancelled; B's cancel is empty
-//   3. B's try arrives late  → it is already cancelled, and must do nothing
+//   3. B's first try hangs   → it is retried, and the barrier skips the late one
 //
 // Run: npx tsx examples/patterns/tcc.ts [--url http://127.0.0.1:36789 …]
 
@@ -13,7 +13,6 @@ import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { parseArgs } from 'node:util';
 import {
-  BranchError,
   barrierSchema,
   createClient,
   FailureError,
@@ -29,7 +28,7 @@ const { values } = given(() =>
     options: { url: { type: 'string', multiple: true, default: httpUrls() } },
   }),
 );
-// A slower try times out, which aborts the transaction.
+// A slower try times out, and is retried.
 const client = given(() => createClient({ endpoints: values.url, branchTimeoutMs: 1_000 }));
 await expectCluster(client, values.url);
 
@@ -52,8 +51,8 @@ class Bank {
   readonly #barrier = sqliteBarrier(this.#database);
   readonly #server = createServer((request, response) => void this.#serve(request, response));
   readonly served = new EventEmitter();
-  /** Delays each try. */
-  delay: Promise<unknown> = Promise.resolve();
+  /** Each delays one try. */
+  readonly delays: Promise<unknown>[] = [];
 
   constructor(name: string, openingBalance: number) {
     this.#name = name;
@@ -73,7 +72,7 @@ class Bank {
       const { amount } = (await json(request)) as { readonly amount: number };
       const statement = STATEMENTS[url.pathname];
       if (statement === undefined) throw new Error(`no such path: ${url.pathname}`);
-      if (branch.op === 'try') await this.delay;
+      if (branch.op === 'try') await this.delays.shift();
       // Idempotent for this gid, branch and op. A try after its cancel is skipped.
       const result = this.#barrier.call(branch, (database) => {
         const { changes } = database.prepare(statement).run({ amount });
@@ -115,6 +114,7 @@ async function transfer(amount: number): Promise<void> {
     try: `${url}/try`,
     confirm: `${url}/confirm`,
     cancel: `${url}/cancel`,
+    barrier: true,
     payload,
   });
   // Returns once all are confirmed. An error inside cancels the branches, and is rethrown.
@@ -154,18 +154,13 @@ try {
   }
   expectBalances(70, 30);
 
-  console.log('3. A pays 20 to B, whose try hangs until after its cancel');
+  console.log('3. A pays 20 to B, whose first try hangs until after the confirm');
+  b.delays.push(once(b.served, 'transferred'));
+  await transfer(20);
   const lateTry = once(b.served, 'try');
-  b.delay = once(b.served, 'cancel');
-  try {
-    await transfer(20);
-    mistakes += 1;
-  } catch (error) {
-    if (!(error instanceof BranchError)) throw error;
-    console.log('   cancelled: no answer in time');
-  }
+  b.served.emit('transferred');
   await lateTry;
-  expectBalances(70, 30);
+  expectBalances(50, 50);
 
   console.log(mistakes === 0 ? 'the balances are correct' : 'the balances are WRONG');
   process.exitCode = mistakes === 0 ? 0 : 1;
