@@ -99,6 +99,22 @@ const BUGS: readonly Bug[] = [
     symptom: /the response to tcc/,
   },
   {
+    what: 'an action whose compensation is on record counts as a success',
+    file: `${MAIN}/handler/Passage.java`,
+    from: 'isCompensated = outcome.isCompensated();',
+    to: '',
+    caughtBy: 'retries: a late saga whose debit was compensated credits nothing',
+    symptom: /rolled-back/,
+  },
+  {
+    what: 'pruning forgets an id whose message is not delivered yet',
+    file: `${MAIN}/Pruning.java`,
+    from: 'noneMatch(this::isNeeded)',
+    to: 'noneMatch(attempt -> false)',
+    caughtBy: 'pruning: an id is kept while the cluster needs its attempt',
+    symptom: /to be 'repeated'/,
+  },
+  {
     what: 'a workflow whose steps stand counts as rolled back',
     file: `${MAIN}/WorkflowHandle.java`,
     from: 'why.path("outcome").asText().equals("none")',

@@ -67,7 +67,7 @@ public final class AssentClient {
     return new Tcc(this, gid);
   }
 
-  /** Describes a message. Nothing is sent before its {@code submit} or {@code submitAfter}. */
+  /** Describes a message. Nothing is sent before its {@code submit} or {@code sendOnCommit}. */
   public Message message(String gid) {
     return new Message(this, gid);
   }
@@ -79,7 +79,7 @@ public final class AssentClient {
 
   /** Returns the handle of a workflow that exists. It sends no request. */
   public <R> WorkflowHandle<R> handle(Workflow<?, R> workflow, String gid) {
-    return new WorkflowHandle<>(this, workflow, gid);
+    return new WorkflowHandle<>(this, workflow, gid, null);
   }
 
   /** Returns the record of a gid, unless that was never used, or its retention is over. */

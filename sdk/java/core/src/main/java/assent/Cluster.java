@@ -35,8 +35,8 @@ final class Cluster {
   private final Supplier<String> token;
   private final Duration attemptTimeout;
   private final Duration totalTimeout;
-  private final AtomicInteger current = new AtomicInteger();
-  private final RetryBudget budget = new RetryBudget();
+  private final AtomicInteger current;
+  private final RetryBudget budget;
 
   Cluster(
       List<String> endpoints,
@@ -49,6 +49,29 @@ final class Cluster {
     this.token = token;
     this.attemptTimeout = attemptTimeout;
     this.totalTimeout = totalTimeout;
+    current = new AtomicInteger();
+    budget = new RetryBudget();
+  }
+
+  private Cluster(Cluster shared, Duration timeout) {
+    endpoints = shared.endpoints;
+    http = shared.http;
+    token = shared.token;
+    totalTimeout = Deadline.min(shared.totalTimeout, timeout);
+    // A node that hangs must leave time for another.
+    attemptTimeout =
+        Deadline.min(shared.attemptTimeout, endpoints.size() == 1 ? timeout : timeout.dividedBy(2));
+    current = shared.current;
+    budget = shared.budget;
+  }
+
+  /** Returns a view whose requests, with their retries, take at most {@code timeout}. */
+  Cluster within(Duration timeout) {
+    return new Cluster(this, timeout);
+  }
+
+  Duration totalTimeout() {
+    return totalTimeout;
   }
 
   String currentEndpoint() {

@@ -8,6 +8,7 @@ import assent.internal.Json;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.lang.System.Logger.Level;
+import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.regex.Pattern;
@@ -34,6 +35,10 @@ final class Coordinator {
 
   Coordinator(Cluster cluster) {
     this.cluster = cluster;
+  }
+
+  Coordinator within(Duration timeout) {
+    return new Coordinator(cluster.within(timeout));
   }
 
   Optional<Transaction> query(String gid) throws ClusterError {
@@ -66,6 +71,9 @@ final class Coordinator {
    */
   boolean prepare(ObjectNode body) {
     String gid = body.get("gid").asText();
+    // A TCC registers its branches after the prepare, so that has no content to compare.
+    boolean isMessage = body.has("steps");
+    String advice = isMessage ? "" : Tcc.ADVICE_AFTER_CANCEL;
     try {
       send("prepare", body);
       return true;
@@ -74,19 +82,17 @@ final class Coordinator {
         throw switch (e.code) {
           case "ALREADY_SUCCEEDED" -> new AlreadyCommittedException(gid, e.code);
           case "ALREADY_ROLLED_BACK" ->
-              new RolledBackException(gid, "only its gid is remembered", e.code);
+              new RolledBackException(gid, "only its gid is remembered", e.code, advice);
           default -> e.toException();
         };
       }
       Transaction found = find(gid).orElseThrow(() -> e.withUnknown(true).toException());
-      // A TCC registers its branches after the prepare, so that has no content to compare.
-      boolean isMessage = body.has("steps");
       if (differs(body, found) || isMessage && e.reason == Reason.GID_TAKEN) {
         throw e.asTaken(gid, "it belongs to a " + found.type() + " with other content")
             .toException();
       }
       if (found.state().rollsBack() && !found.hasEffects()) {
-        throw new RolledBackException(found.failure().orElseThrow());
+        throw new RolledBackException(found.failure().orElseThrow(), "", advice);
       }
       if (found.state() == State.FAILED) {
         throw new EffectsRemainException(found.failure().orElseThrow());
@@ -189,7 +195,8 @@ final class Coordinator {
     return found;
   }
 
-  private Optional<Transaction> find(String gid) {
+  /** Returns nothing also if the query fails. */
+  Optional<Transaction> find(String gid) {
     try {
       return query(gid);
     } catch (ClusterError e) {

@@ -3,6 +3,7 @@ package assent;
 import assent.RejectedException.Reason;
 import assent.handler.Barrier;
 import assent.handler.DuplicateMessageException;
+import assent.handler.Outbox;
 import assent.internal.Attempt;
 import assent.internal.Checks;
 import assent.internal.Json;
@@ -14,6 +15,12 @@ import java.util.Optional;
 
 /** A list of calls that the cluster repeats until each has succeeded. */
 public final class Message extends TransactionBuilder<Message> {
+  /** The local transaction of {@link #sendOnCommit}. */
+  @FunctionalInterface
+  public interface Work<T, E extends Exception> {
+    T run(Connection connection, Message message) throws E;
+  }
+
   Message(AssentClient client, String gid) {
     super(client, "msg", gid);
   }
@@ -59,6 +66,28 @@ public final class Message extends TransactionBuilder<Message> {
   }
 
   /**
+   * Runs {@code work} in a local transaction, and delivers the message if, and only if, that
+   * commits. The work may add the steps. At most one transaction commits with the message's id, and
+   * after a rollback the id can be used again, also with another payload.
+   *
+   * <p>In a handler, or another open transaction of the barrier, the work joins that transaction,
+   * which after any exception can only roll back. With Spring, use {@code TransactionalMessages}.
+   *
+   * @param checkBackUrl where {@link assent.handler.Handlers#checkBack} is served, with this
+   *     barrier
+   * @throws AlreadyCommittedException in place of {@link Sent#isRepeat}, if the work would join a
+   *     transaction
+   * @throws RejectedException if the cluster has not taken the message. Nothing has committed.
+   * @throws OutcomeUnknownException if the transaction may have committed. A retry tells.
+   */
+  public <T, E extends Exception> Sent<T> sendOnCommit(
+      Barrier barrier, String checkBackUrl, Work<T, E> work) throws E {
+    Outbox.Result<T> result =
+        OnCommit.send(this, barrier, checkBackUrl, connection -> work.run(connection, this));
+    return new Sent<>(result.isRepeat(), result.value());
+  }
+
+  /**
    * Sends a message that depends on no local transaction, or that {@link #prepare} has prepared.
    */
   public void submit() {
@@ -76,7 +105,7 @@ public final class Message extends TransactionBuilder<Message> {
 
   /**
    * Stores a message that is sent after {@link #submit} or a successful check-back. Most senders
-   * want {@link #submitAfter}.
+   * want {@link #sendOnCommit}.
    *
    * @return false if this message was sent before
    * @throws RolledBackException if the cluster has discarded it
@@ -204,7 +233,7 @@ public final class Message extends TransactionBuilder<Message> {
   }
 
   private RolledBackException ruledOut() {
-    return new RolledBackException(gid, "its local transaction has not committed", "");
+    return new RolledBackException(gid, "its local transaction has not committed", "", "");
   }
 
   /** An operator can abort a prepared message, whatever its sender has done. */

@@ -2,6 +2,7 @@ package assent;
 
 import assent.handler.Response;
 import assent.internal.Checks;
+import assent.internal.Deadline;
 import assent.internal.Http;
 import assent.internal.Json;
 import assent.signature.Signer;
@@ -20,7 +21,7 @@ final class Participants {
 
   private final Transport http;
   private final Signer signer;
-  private final Duration timeout;
+  final Duration timeout;
 
   Participants(Transport http, Signer signer, Duration timeout) {
     this.http = http;
@@ -39,7 +40,8 @@ final class Participants {
       String payload,
       Map<String, String> headers,
       String endpoint,
-      boolean requiresReceipt) {
+      boolean requiresReceipt,
+      Duration timeoutMax) {
     String query =
         "branch_id="
             + branchId
@@ -67,7 +69,8 @@ final class Participants {
     }
     String name = "the try " + url.getHost() + url.getRawPath();
     try {
-      HttpResponse<String> response = http.send("try", request, timeout, RESPONSE_BYTES_MAX);
+      HttpResponse<String> response =
+          http.send("try", request, Deadline.min(timeout, timeoutMax), RESPONSE_BYTES_MAX);
       if (requiresReceipt
           && !String.join(",", response.headers().allValues(Response.RECEIPT)).matches(RECEIPT)) {
         throw new OutcomeUnknownException(

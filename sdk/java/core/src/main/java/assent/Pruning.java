@@ -73,9 +73,13 @@ public final class Pruning {
     for (long left = gidsMax; left > 0; left -= BATCH_GIDS) {
       int count = (int) Math.min(left, BATCH_GIDS);
       List<BarrierGids.Gid> batch = table.read(next, count, ageSeconds);
-      List<String> old =
-          batch.stream().filter(BarrierGids.Gid::isOld).map(BarrierGids.Gid::value).toList();
-      List<String> unneeded = old.stream().filter(this::isFree).toList();
+      List<BarrierGids.Gid> old = batch.stream().filter(BarrierGids.Gid::isOld).toList();
+      List<String> unneeded =
+          old.stream()
+              .filter(
+                  gid -> isFree(gid.value()) && gid.attempts().stream().noneMatch(this::isNeeded))
+              .map(BarrierGids.Gid::value)
+              .toList();
       keptGids += old.size() - unneeded.size();
       if (!unneeded.isEmpty()) {
         checkCluster();

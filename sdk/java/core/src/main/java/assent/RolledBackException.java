@@ -11,16 +11,16 @@ public final class RolledBackException extends AssentException {
   private final Failure failure;
 
   RolledBackException(Failure failure) {
-    this(failure, "");
+    this(failure, "", "");
   }
 
   /** For a rollback of which the cluster has no record. */
-  RolledBackException(String gid, String reason, String code) {
-    this(new Failure(gid, "failed", "", reason, 0, "", List.of(), List.of()), code);
+  RolledBackException(String gid, String reason, String code, String advice) {
+    this(new Failure(gid, "failed", "", reason, 0, "", List.of(), List.of()), code, advice);
   }
 
-  private RolledBackException(Failure failure, String code) {
-    super(failure.gid() + " was rolled back: " + failure.reason(), code, null);
+  RolledBackException(Failure failure, String code, String advice) {
+    super(failure.gid() + " was rolled back: " + failure.reason() + advice, code, null);
     this.failure = failure;
   }
 

@@ -1,10 +1,12 @@
 package assent;
 
 import assent.RejectedException.Reason;
+import assent.handler.Barrier;
 import assent.internal.Checks;
 import assent.internal.Deadline;
 import assent.internal.Json;
 import com.fasterxml.jackson.databind.node.ObjectNode;
+import java.sql.Connection;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -13,6 +15,12 @@ import java.util.List;
 public final class Saga extends TransactionBuilder<Saga> {
   private static final long POLL_MS = 10;
   private static final long POLL_MS_MAX = 1_000;
+
+  /** The local transaction of {@link #startOnCommit}. */
+  @FunctionalInterface
+  public interface Work<E extends Exception> {
+    void run(Connection connection, Saga saga) throws E;
+  }
 
   private final List<String> names = new ArrayList<>();
   private final ObjectNode orders = Json.object();
@@ -93,7 +101,27 @@ public final class Saga extends TransactionBuilder<Saga> {
         throw e.toException();
       }
     }
-    Transaction end = awaitEnd(Deadline.after(wait));
+    awaitSuccess(Deadline.after(wait));
+  }
+
+  /**
+   * Runs {@code work} in a local transaction, and starts the saga if, and only if, that commits.
+   * The work may add the steps. Transactions, retries and exceptions are as in {@link
+   * Message#sendOnCommit}. It needs cluster version 19.
+   */
+  public <E extends Exception> SagaHandle startOnCommit(
+      Barrier barrier, String checkBackUrl, Work<E> work) throws E {
+    OnCommit.Work<Void> local =
+        connection -> {
+          work.run(connection, this);
+          return null;
+        };
+    return new SagaHandle(
+        this, OnCommit.start(this, barrier, checkBackUrl, local, "submit", none -> body()));
+  }
+
+  void awaitSuccess(Deadline deadline) {
+    Transaction end = awaitEnd(deadline);
     if (end.state() == State.FAILED) {
       Failure failure = end.failure().orElseThrow();
       throw end.hasEffects()
@@ -124,6 +152,18 @@ public final class Saga extends TransactionBuilder<Saga> {
             null);
       }
     }
+  }
+
+  @Override
+  Runnable snapshot() {
+    Runnable restore = super.snapshot();
+    int count = names.size();
+    ObjectNode oldOrders = orders.deepCopy();
+    return () -> {
+      restore.run();
+      names.subList(count, names.size()).clear();
+      orders.removeAll().setAll(oldOrders);
+    };
   }
 
   @Override

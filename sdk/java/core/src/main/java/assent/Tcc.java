@@ -1,15 +1,33 @@
 package assent;
 
 import assent.internal.Checks;
+import assent.internal.Deadline;
 import assent.internal.Http;
 import assent.internal.Json;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.net.URI;
+import java.time.Duration;
 import java.util.Locale;
+import java.util.Optional;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.function.Function;
 
 /** A transaction whose branches this program tries, and the cluster then confirms or cancels. */
 public final class Tcc extends TransactionBuilder<Tcc> {
+  static final String ADVICE_AFTER_CANCEL =
+      ". This TCC is certainly cancelled. To go on, run it under a new gid that is derived from an"
+          + " attempt counter, as in call.deriveGid(\"booking-\" + attempt)";
+
   private static final int BRANCHES_MAX = 99;
+
+  /** The default of the nodes' {@code transactions.timeoutToFailMs}. */
+  private static final long DEFAULT_TIMEOUT_SECONDS = 35;
+
+  private static final Duration SUBMIT_MARGIN_MAX = Duration.ofSeconds(2);
+  private static final Duration QUERY_TIMEOUT = Duration.ofSeconds(1);
+  private static final Duration LAST_TRY_MIN = Duration.ofMillis(100);
+  private static final long BACKOFF_MS = 100;
+  private static final long BACKOFF_MS_MAX = 2_000;
 
   /** The function that makes the tries. */
   @FunctionalInterface
@@ -18,7 +36,15 @@ public final class Tcc extends TransactionBuilder<Tcc> {
   }
 
   /** The URLs of a branch. The payload goes to all three. */
-  public record Branch(String tryUrl, String confirmUrl, String cancelUrl, Object payload) {}
+  public record Branch(String tryUrl, String confirmUrl, String cancelUrl, Object payload) {
+    /** Says that the service has a barrier, so that the try is safe to retry. */
+    public RetriedBranch usesBarrier() {
+      return new RetriedBranch(this);
+    }
+  }
+
+  /** A branch whose try is retried while its outcome is unknown. */
+  public record RetriedBranch(Branch branch) {}
 
   Tcc(AssentClient client, String gid) {
     super(client, "tcc", gid);
@@ -38,8 +64,11 @@ public final class Tcc extends TransactionBuilder<Tcc> {
     ObjectNode body = body();
     // The cluster aborts if an earlier attempt with this gid has left other branches.
     body.putObject("req_extra").put("branch_count", "0");
+    Duration timeout =
+        Duration.ofSeconds(fields.path("timeout_to_fail").asLong(DEFAULT_TIMEOUT_SECONDS));
+    Duration margin = Deadline.min(SUBMIT_MARGIN_MAX, timeout.dividedBy(10));
+    Tries tries = new Tries(Deadline.after(timeout.minus(margin)));
     client.coordinator.prepare(body);
-    Tries tries = new Tries();
     T result;
     try {
       result = function.run(tries);
@@ -56,11 +85,14 @@ public final class Tcc extends TransactionBuilder<Tcc> {
 
   /** Makes the tries of one transaction. It is thread-safe. */
   public final class Tries {
+    private final Deadline retriesEnd;
     private int started;
     private int succeeded;
     private boolean isClosed;
 
-    private Tries() {}
+    private Tries(Deadline retriesEnd) {
+      this.retriesEnd = retriesEnd;
+    }
 
     /**
      * Registers a branch, so that it can be cancelled, and calls its try once.
@@ -72,8 +104,28 @@ public final class Tcc extends TransactionBuilder<Tcc> {
     }
 
     /** Is {@link #call(Branch)}, and returns the JSON of the try's response. */
-    @SuppressWarnings("unchecked")
     public <T> T call(Branch branch, Class<T> responseType) {
+      return call(branch, responseType, false);
+    }
+
+    /**
+     * Registers a branch, and calls its try until that has a result, with backoff and within the
+     * TCC's timeout.
+     *
+     * @throws RefusalException if the service has refused
+     * @throws RolledBackException if the TCC was cancelled meanwhile
+     */
+    public void call(RetriedBranch branch) {
+      call(branch, Void.class);
+    }
+
+    /** Is {@link #call(RetriedBranch)}, and returns the JSON of the try's response. */
+    public <T> T call(RetriedBranch branch, Class<T> responseType) {
+      return call(branch.branch(), responseType, true);
+    }
+
+    @SuppressWarnings("unchecked")
+    private <T> T call(Branch branch, Class<T> responseType, boolean isRetried) {
       String id = String.format(Locale.ROOT, "%02d", start());
       URI url = Http.url(branch.tryUrl(), "tryUrl");
       String payload = client.codec.encode(branch.payload());
@@ -90,19 +142,51 @@ public final class Tcc extends TransactionBuilder<Tcc> {
       } catch (ClusterError e) {
         throw e.toException();
       }
-      String response =
-          client.participants.callTry(
-              url,
-              gid,
-              id,
-              payload,
-              headers,
-              client.cluster.currentEndpoint(),
-              options.has(RECEIPT));
+      Function<Duration, String> send =
+          timeout ->
+              client.participants.callTry(
+                  url,
+                  gid,
+                  id,
+                  payload,
+                  headers,
+                  client.cluster.currentEndpoint(),
+                  options.has(RECEIPT),
+                  timeout);
+      String response = isRetried ? retry(send) : send.apply(client.participants.timeout);
       T result =
           responseType == Void.class ? null : (T) client.codec.decode(response, responseType);
       succeed();
       return result;
+    }
+
+    private String retry(Function<Duration, String> send) {
+      Duration timeout = client.participants.timeout;
+      for (long backoff = BACKOFF_MS; ; backoff = Math.min(2 * backoff, BACKOFF_MS_MAX)) {
+        try {
+          return send.apply(timeout);
+        } catch (OutcomeUnknownException e) {
+          long pause = backoff / 2 + ThreadLocalRandom.current().nextLong(backoff / 2 + 1);
+          if (!retriesEnd.pause(pause) || !mayStillCommit()) {
+            throw e;
+          }
+          timeout = retriesEnd.left();
+          if (timeout.compareTo(LAST_TRY_MIN) < 0) {
+            throw e;
+          }
+        }
+      }
+    }
+
+    /** A query that fails is no reason to give up. */
+    private boolean mayStillCommit() {
+      Optional<Transaction> found = client.coordinator.within(QUERY_TIMEOUT).find(gid);
+      if (found.filter(one -> one.state().rollsBack() && !one.hasEffects()).isPresent()) {
+        throw new RolledBackException(found.get().failure().orElseThrow(), "", ADVICE_AFTER_CANCEL);
+      }
+      synchronized (this) {
+        return !isClosed && found.filter(one -> one.state() != State.PREPARED).isEmpty();
+      }
     }
 
     private synchronized int start() {

@@ -153,6 +153,36 @@ public abstract sealed class TransactionBuilder<B extends TransactionBuilder<B>>
     return withOptions(body, sent);
   }
 
+  /**
+   * Returns the options of a start's check-back. A header may choose the tenant's database, and
+   * without a receipt, a stray 200 would start what has not committed.
+   */
+  ObjectNode checkBackOptions() {
+    ObjectNode body = Json.object();
+    headers.forEach(
+        (name, value) -> {
+          if (!name.matches("(?i)assent-.*")) {
+            body.withObjectProperty("branch_headers").put(name, value);
+          }
+        });
+    return withOptions(body, Json.object().put(RECEIPT, true));
+  }
+
+  /** Returns what takes all later changes back. */
+  Runnable snapshot() {
+    ObjectNode oldFields = fields.deepCopy();
+    ObjectNode oldOptions = options.deepCopy();
+    Map<String, String> oldHeaders = Map.copyOf(headers);
+    boolean followedCommit = followsCommit;
+    return () -> {
+      fields.removeAll().setAll(oldFields);
+      options.removeAll().setAll(oldOptions);
+      headers.clear();
+      headers.putAll(oldHeaders);
+      followsCommit = followedCommit;
+    };
+  }
+
   /** A call can be retried for longer than the cluster keeps a finished transaction. */
   boolean isRemembered() {
     return Attempt.mayRepeat(gid);

@@ -36,7 +36,11 @@ public final class WorkflowHandle<R> {
   private final String gid;
   private final String query;
 
-  WorkflowHandle(AssentClient client, Workflow<?, R> workflow, String gid) {
+  /** It is null unless the handle comes from {@link WorkflowStart#startOnCommit}. */
+  private final PendingStart start;
+
+  WorkflowHandle(AssentClient client, Workflow<?, R> workflow, String gid, PendingStart start) {
+    this.start = start;
     this.client = client;
     this.workflow = workflow;
     this.gid = Checks.gid(gid);
@@ -47,8 +51,17 @@ public final class WorkflowHandle<R> {
     return gid;
   }
 
-  /** Does not wait. */
+  /**
+   * Returns whether {@link WorkflowStart#startOnCommit} has found that an earlier transaction had
+   * committed, so that its function did not run.
+   */
+  public boolean isRepeat() {
+    return start != null && start.isRepeat;
+  }
+
+  /** Does not wait for the end. */
   public WorkflowStatus status() {
+    awaitStart();
     try {
       JsonNode view = checked(client.cluster.get(query));
       return WorkflowStatus.of(State.of(view.path("status").asText()), view);
@@ -95,6 +108,7 @@ public final class WorkflowHandle<R> {
 
   /** Returns the workflow's last progress, if it has reported any. It does not wait. */
   public <P> Optional<Progress<P>> progress(Class<P> type) {
+    awaitStart();
     try {
       return progressIn(checked(client.cluster.get(query)), type, 0);
     } catch (ClusterError e) {
@@ -162,6 +176,7 @@ public final class WorkflowHandle<R> {
   }
 
   private Cancellation requestCancel(String route, ObjectNode body, String reason) {
+    awaitStart();
     try {
       // The gid may belong to another workflow.
       checked(client.cluster.get(query));
@@ -177,7 +192,14 @@ public final class WorkflowHandle<R> {
     }
   }
 
+  private void awaitStart() {
+    if (start != null) {
+      start.await(Deadline.after(client.cluster.totalTimeout()));
+    }
+  }
+
   private <T> void send(Signal<T> signal, T data, String id) {
+    awaitStart();
     ObjectNode body =
         signal
             .toJson(gid, client.codec.encode(data), id)
@@ -195,6 +217,9 @@ public final class WorkflowHandle<R> {
   private Optional<JsonNode> await(
       String parameters, Duration wait, Predicate<JsonNode> isAwaited) {
     Deadline deadline = Deadline.after(Checks.positive(wait, "wait"));
+    if (start != null) {
+      start.await(deadline);
+    }
     JsonNode view = null;
     try {
       view = checked(client.cluster.get(query));

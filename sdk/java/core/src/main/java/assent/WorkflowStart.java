@@ -1,11 +1,13 @@
 package assent;
 
 import assent.RejectedException.Reason;
+import assent.handler.Barrier;
 import assent.internal.CanonicalJson;
 import assent.internal.Checks;
 import assent.internal.Json;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.nio.charset.StandardCharsets;
+import java.sql.Connection;
 import java.util.Base64;
 
 /**
@@ -13,6 +15,12 @@ import java.util.Base64;
  * workers' definition apply only to their own starts.
  */
 public final class WorkflowStart<I, R> extends TransactionBuilder<WorkflowStart<I, R>> {
+  /** The local transaction of {@link #startOnCommit}. It returns the workflow's input. */
+  @FunctionalInterface
+  public interface Work<I, E extends Exception> {
+    I run(Connection connection) throws E;
+  }
+
   private final Workflow<I, R> workflow;
 
   WorkflowStart(AssentClient client, Workflow<I, R> workflow, String gid) {
@@ -39,6 +47,20 @@ public final class WorkflowStart<I, R> extends TransactionBuilder<WorkflowStart<
               : e)
           .toException();
     }
+  }
+
+  /**
+   * Runs {@code work} in a local transaction, and starts the workflow with its result if, and only
+   * if, that commits. Transactions, retries and exceptions are as in {@link Message#sendOnCommit}.
+   * It needs cluster version 19.
+   *
+   * @return a handle whose methods first wait for the start
+   */
+  public <E extends Exception> WorkflowHandle<R> startOnCommit(
+      Barrier barrier, String checkBackUrl, Work<I, E> work) throws E {
+    PendingStart start =
+        OnCommit.<I>start(this, barrier, checkBackUrl, work::run, "startWorkflow", this::bodyWith);
+    return new WorkflowHandle<>(client, workflow, gid, start);
   }
 
   /**

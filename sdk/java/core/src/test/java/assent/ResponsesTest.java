@@ -174,7 +174,7 @@ class ResponsesTest {
     responses.put("whoami", "{'gidPrefix':null,'permissions':['txn:read']}");
     responses.put("members", "{'clusterId':'c'}");
     responses.put("overview", "{'stale':false,'cluster':{'quarantined':false}}");
-    var readThenDelete = List.of(List.of(new BarrierGids.Gid("g", true)), 1).iterator();
+    var readThenDelete = List.of(List.of(new BarrierGids.Gid("g", true, List.of())), 1).iterator();
     Transactions database =
         new Transactions() {
           @Override

@@ -39,7 +39,7 @@ import org.springframework.transaction.IllegalTransactionStateException;
 import org.springframework.transaction.support.TransactionTemplate;
 
 /** What holds on every database. */
-abstract class BankContract extends HandoffContract {
+abstract class BankContract extends StartContract {
   BankContract(String scheme) {
     super(scheme);
   }
@@ -57,7 +57,8 @@ abstract class BankContract extends HandoffContract {
     expect(200, "", call("/credit", "01", "compensate", move(30)));
     expect(200, "", call("/credit", "01", "compensate", move(30)));
     expect(200, "", call("/credit", "02", "compensate", move(30)));
-    expect(200, "", call(path, "02", "action", move(30)));
+    expect(409, "was compensated", call(path, "01", "action", move(30)));
+    expect(409, "was compensated", call(path, "02", "action", move(30)));
     assertEquals(100, balance());
   }
 

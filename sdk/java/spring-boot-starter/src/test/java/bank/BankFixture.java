@@ -136,10 +136,14 @@ abstract class BankFixture {
   }
 
   State end() throws InterruptedException {
-    while (!assent.query(gid).orElseThrow().state().isFinal()) {
+    return end(gid);
+  }
+
+  State end(String id) throws InterruptedException {
+    while (!assent.query(id).orElseThrow().state().isFinal()) {
       Thread.sleep(20);
     }
-    return assent.query(gid).orElseThrow().state();
+    return assent.query(id).orElseThrow().state();
   }
 
   String url(String path) {

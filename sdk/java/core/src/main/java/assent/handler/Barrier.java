@@ -1,5 +1,6 @@
 package assent.handler;
 
+import assent.OngoingException;
 import assent.RefusalException;
 import assent.internal.BarrierGids;
 import assent.internal.Checks;
@@ -37,7 +38,6 @@ public final class Barrier {
   private static final int DEADLOCK_TRIES_MAX = 10;
   private static final int GENERATIONS_MAX = 10_000;
   private static final int RESULT_BYTES_MAX = 1 << 20;
-  private static final ThreadLocal<Boolean> IS_WORKING = new ThreadLocal<>();
 
   /** The local transaction of a message. */
   @FunctionalInterface
@@ -49,6 +49,14 @@ public final class Barrier {
   interface Effect {
     String run(Transactions.Session session, Supplier<String> actionResult) throws Exception;
   }
+
+  /**
+   * What a call has found or done.
+   *
+   * @param result the JSON of the call that has taken effect, which is null unless it has one
+   * @param isCompensated whether it is an action or a try whose compensation is on record
+   */
+  record Outcome(String result, boolean isCompensated) {}
 
   private final Transactions transactions;
   private final String table;
@@ -96,9 +104,20 @@ public final class Barrier {
         .equals(ROLLBACK);
   }
 
+  /**
+   * Is {@link #checkBack}, but does not hold a connection while a long local transaction is open.
+   *
+   * @throws OngoingException if that transaction has not ended within about a second
+   */
+  boolean checkBackBriefly(String gid) {
+    return !alone(Branch.ofMessage(gid), rows -> rows.insertBriefly(Branch.MESSAGE, ID, ROLLBACK))
+        .orElse(ROLLBACK)
+        .equals(ROLLBACK);
+  }
+
   /** Is {@link #checkBack} in an open transaction, for {@link assent.Message#prepareIn}. */
   public boolean checkBack(String gid, Connection connection) {
-    return !new BarrierTable(connection, table, Branch.ofMessage(gid))
+    return !rowsOf(gid, connection)
         .insert(Branch.MESSAGE, ID, ROLLBACK)
         .orElse(ROLLBACK)
         .equals(ROLLBACK);
@@ -111,11 +130,31 @@ public final class Barrier {
 
   /** Fails if the thread is in a transaction, whose rollback would not undo one of the barrier. */
   public void checkOutsideTransaction() {
-    if (IS_WORKING.get() != null || transactions.isActive()) {
+    if (RunningWork.current() != null || transactions.isActive()) {
       throw new IllegalStateException(
           "a barrier begins its own transaction, but one is active. With Spring, send a message"
               + " from there with TransactionalMessages");
     }
+  }
+
+  /** Returns the thread's transaction, in which this barrier's check-back finds the rows. */
+  Optional<OpenTransaction> openTransaction() {
+    Optional<OpenTransaction> ofFramework = transactions.current();
+    RunningWork work = RunningWork.current();
+    if (ofFramework.isPresent() || work == null) {
+      return ofFramework;
+    }
+    if (!work.barrier.transactions.equals(transactions)) {
+      throw new IllegalStateException(
+          "a message joins the transaction of its handler, so both need a barrier on the same"
+              + " DataSource");
+    }
+    return Optional.of(work);
+  }
+
+  /** Returns the rows of a message. */
+  BarrierTable rowsOf(String gid, Connection connection) {
+    return new BarrierTable(connection, table, Branch.ofMessage(gid));
   }
 
   /** Runs the local transaction of a prepared message, for {@link assent.Message#submitAfter}. */
@@ -156,46 +195,55 @@ public final class Barrier {
     };
   }
 
-  /** Returns the result of the call that has taken effect, which is null unless it has one. */
-  String run(Branch branch, boolean hasResult, Effect effect) throws Exception {
+  Outcome run(Branch branch, boolean hasResult, Effect effect) throws Exception {
     checkOutsideTransaction();
-    AtomicReference<Transactions.Session> begun = new AtomicReference<>();
+    AtomicReference<RunningWork> begun = new AtomicReference<>();
+    Outcome outcome;
     try {
-      return transact(
-          () -> begun.get() != null,
-          session -> {
-            BarrierTable rows = new BarrierTable(session.connection(), table, branch);
-            String open = newOpenReason();
-            if (!enter(rows, branch, open)) {
-              return hasResult ? storedResult(rows, branch, branch.op()) : null;
-            }
-            begun.set(session);
-            return perform(session, rows, branch, open, effect);
-          });
+      outcome =
+          transact(
+              () -> begun.get() != null,
+              session -> {
+                BarrierTable rows = new BarrierTable(session.connection(), table, branch);
+                String open = newOpenReason();
+                if (!enter(rows, branch, open)) {
+                  return new Outcome(
+                      hasResult ? storedResult(rows, branch, branch.op()) : null,
+                      isCompensated(rows, branch));
+                }
+                begun.set(new RunningWork(this, session));
+                return new Outcome(perform(begun.get(), rows, branch, open, effect), false);
+              });
     } catch (Throwable e) {
-      if (begun.get() != null && begun.get().hasEscaped()) {
-        forbidRepeats(branch, e);
+      if (begun.get() != null && begun.get().session.hasEscaped()) {
+        forbidRepeats(branch, ID, e);
       }
       throw e;
     }
+    if (begun.get() != null) {
+      begun.get().submitMessages();
+    }
+    return outcome;
   }
 
   private static String perform(
-      Transactions.Session session, BarrierTable rows, Branch branch, String open, Effect effect)
+      RunningWork work, BarrierTable rows, Branch branch, String open, Effect effect)
       throws Exception {
-    session.beginWork();
-    String result;
-    IS_WORKING.set(true);
-    try {
-      result =
-          effect.run(session, () -> storedResult(rows, branch, Branch.ORIGINS.get(branch.op())));
-      session.flush();
-    } finally {
-      IS_WORKING.remove();
-    }
-    complete(rows, open, result);
-    session.checkAtCommit(() -> checkStands(rows, branch));
+    Supplier<String> actionResult =
+        () -> storedResult(rows, branch, Branch.ORIGINS.get(branch.op()));
+    String result = work.run(() -> effect.run(work.session, actionResult));
+    complete(rows, branch, open, result);
+    work.session.checkAtCommit(() -> checkStands(rows, branch));
     return result;
+  }
+
+  /** An empty compensation inserts its own row too, so that row alone tells. */
+  private static boolean isCompensated(BarrierTable rows, Branch branch) {
+    return Branch.ORIGINS.entrySet().stream()
+        .filter(undoing -> undoing.getValue().equals(branch.op()))
+        .anyMatch(
+            undoing ->
+                rows.reason(undoing.getKey(), ID).filter(undoing.getKey()::equals).isPresent());
   }
 
   Optional<String> peekActionResult(Branch branch) {
@@ -211,9 +259,9 @@ public final class Barrier {
     return value.isMissingNode() ? "null" : value.toString();
   }
 
-  private void forbidRepeats(Branch branch, Throwable failure) {
+  void forbidRepeats(Branch branch, String barrierId, Throwable failure) {
     try {
-      alone(branch, rows -> rows.insert(branch.op(), ID, BarrierTable.INCOMPLETE));
+      alone(branch, rows -> rows.insert(branch.op(), barrierId, BarrierTable.INCOMPLETE));
     } catch (RuntimeException e) {
       failure.addSuppressed(e);
     }
@@ -355,11 +403,11 @@ public final class Barrier {
   }
 
   /** The token tells this call's row from one that a repeat has inserted after a rollback. */
-  private static String newOpenReason() {
+  static String newOpenReason() {
     return BarrierTable.INCOMPLETE + ":" + UUID.randomUUID().toString().replace("-", "");
   }
 
-  private static void complete(BarrierTable rows, String open, String result) {
+  private static void complete(BarrierTable rows, Branch branch, String open, String result) {
     String stored = result == null ? null : Json.ascii("{\"value\":" + result + "}");
     if (stored != null && stored.length() > RESULT_BYTES_MAX) {
       throw new BarrierException(
@@ -368,11 +416,15 @@ public final class Barrier {
               + " bytes, but this one has "
               + stored.length());
     }
-    if (!rows.complete(ID, open, stored)) {
-      throw new BarrierException(
-          "the transaction was rolled back before its work had returned, as by a deadlock that was"
-              + " swallowed");
+    if (!rows.complete(ID, open, branch.op(), stored)) {
+      throw rolledBackEarly();
     }
+  }
+
+  static BarrierException rolledBackEarly() {
+    return new BarrierException(
+        "the transaction was rolled back before its work had returned, as by a deadlock that was"
+            + " swallowed");
   }
 
   private static String storedResult(BarrierTable rows, Branch branch, String op) {
@@ -417,7 +469,7 @@ public final class Barrier {
    * Retries a deadlock, with which InnoDB ends some of the duplicates that wait for one row. It
    * does not once the work has begun, which may have effects outside the transaction.
    */
-  private <T> T transact(BooleanSupplier hasBegun, Transactions.Work<T> work) throws Exception {
+  <T> T transact(BooleanSupplier hasBegun, Transactions.Work<T> work) throws Exception {
     for (int tries = 1; ; tries++) {
       try {
         return transactions.run(work);

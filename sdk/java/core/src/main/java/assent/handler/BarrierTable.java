@@ -1,5 +1,6 @@
 package assent.handler;
 
+import assent.OngoingException;
 import java.sql.Connection;
 import java.sql.PreparedStatement;
 import java.sql.ResultSet;
@@ -20,6 +21,8 @@ final class BarrierTable {
       " WHERE gid = ? AND branch_id = ? AND op = ? AND barrier_id = ?";
   private static final int ID_CHARS_MAX = 128;
   private static final int WORD_CHARS_MAX = 45;
+  private static final int MYSQL_LOCK_WAIT_TIMEOUT = 1205;
+  private static final String POSTGRESQL_LOCK_NOT_AVAILABLE = "55P03";
 
   private final Connection connection;
   private final String name;
@@ -70,6 +73,44 @@ final class BarrierTable {
                         "a row of " + branch + " can be neither inserted nor read")));
   }
 
+  /**
+   * Is {@link #insert}, but waits for another transaction only briefly: on MySQL for its shortest
+   * timeout, a second.
+   *
+   * @throws OngoingException after that wait
+   */
+  Optional<String> insertBriefly(String op, String barrierId, String reason) {
+    String restore = isMysql ? "SET SESSION innodb_lock_wait_timeout = " + lockWaitSeconds() : null;
+    update(isMysql ? "SET SESSION innodb_lock_wait_timeout = 1" : "SET LOCAL lock_timeout = 250");
+    try {
+      return insert(op, barrierId, reason);
+    } catch (BarrierException e) {
+      if (e.getCause() instanceof SQLException cause
+          && (isMysql
+              ? cause.getErrorCode() == MYSQL_LOCK_WAIT_TIMEOUT
+              : POSTGRESQL_LOCK_NOT_AVAILABLE.equals(cause.getSQLState()))) {
+        throw new OngoingException("the local transaction of " + branch.gid() + " is still open");
+      }
+      throw e;
+    } finally {
+      // The connection returns to the application's pool.
+      if (restore != null) {
+        update(restore);
+      }
+    }
+  }
+
+  private long lockWaitSeconds() {
+    try (PreparedStatement statement =
+            connection.prepareStatement("SELECT @@SESSION.innodb_lock_wait_timeout");
+        ResultSet row = statement.executeQuery()) {
+      row.next();
+      return row.getLong(1);
+    } catch (SQLException e) {
+      throw explained(e);
+    }
+  }
+
   Optional<String> reason(String op, String barrierId) {
     Optional<String> reason = read("reason", op, barrierId);
     if (reason.filter(text -> text.startsWith(INCOMPLETE)).isPresent()) {
@@ -87,10 +128,9 @@ final class BarrierTable {
   }
 
   /** Returns false unless the row still has the reason {@code open}. The result may be null. */
-  boolean complete(String barrierId, String open, String result) {
+  boolean complete(String barrierId, String open, String reason, String result) {
     List<String> values =
-        new ArrayList<>(
-            List.of(branch.op(), branch.gid(), branch.id(), branch.op(), barrierId, open));
+        new ArrayList<>(List.of(reason, branch.gid(), branch.id(), branch.op(), barrierId, open));
     String sql = "UPDATE " + name + " SET reason = ?";
     // dtm's table has no column for results.
     if (result != null) {

@@ -85,6 +85,8 @@ public final class Handlers {
 
   /**
    * The handler is skipped for a repeat, an empty compensation and an action that comes too late.
+   * The response to an action or a try whose compensation is on record is a refusal, so that a
+   * transaction which reuses a forgotten gid rolls back.
    */
   public Endpoint handle(Barrier barrier, Handler handler) {
     return handleWithin(
@@ -126,7 +128,10 @@ public final class Handlers {
         });
   }
 
-  /** Serves the URL in {@link assent.Message#checkBack}. */
+  /**
+   * Serves the check-back of messages and starts. While their transaction is open, it responds with
+   * 425.
+   */
   public Endpoint checkBack(Barrier barrier) {
     return endpoint(
         true,
@@ -135,7 +140,7 @@ public final class Handlers {
             Checks.require(
                 incoming.branch().op().equals(Branch.MESSAGE), "this URL serves only check-backs");
             Response response =
-                barrier.checkBack(incoming.branch().gid())
+                barrier.checkBackBriefly(incoming.branch().gid())
                     ? Response.success(null)
                     : Response.error(409, "the local transaction has not committed");
             return response.withReceipt(false);
@@ -158,7 +163,14 @@ public final class Handlers {
           try {
             Checks.require(
                 !incoming.branch().op().equals(Branch.MESSAGE), "this URL serves no check-backs");
-            return Response.success(wiring.serve(passage)).withReceipt(true);
+            String result = wiring.serve(passage);
+            // Only the response changes: an aspect could catch a refusal, and pay in another way.
+            Response response =
+                passage.isCompensated()
+                    ? Response.error(
+                        409, incoming.branch() + " was compensated under this gid before")
+                    : Response.success(result);
+            return response.withReceipt(true);
           } catch (Throwable e) {
             return passage
                 .storedRefusal()

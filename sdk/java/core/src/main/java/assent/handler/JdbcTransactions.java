@@ -10,14 +10,8 @@ import java.sql.SQLException;
 import javax.sql.DataSource;
 
 /** Transactions on plain JDBC. */
-final class JdbcTransactions implements Transactions {
+record JdbcTransactions(DataSource dataSource) implements Transactions {
   private static final System.Logger LOG = System.getLogger("assent");
-
-  private final DataSource dataSource;
-
-  JdbcTransactions(DataSource dataSource) {
-    this.dataSource = dataSource;
-  }
 
   @Override
   public <T> T run(Work<T> work) throws Exception {

@@ -18,6 +18,7 @@ public final class Passage {
   private final Call call;
   private final Probe probe = Attempt.current().probe;
   private volatile Exception storedRefusal;
+  private volatile boolean isCompensated;
 
   Passage(Barrier barrier, Incoming incoming, boolean hasResult, JsonCodec codec) {
     this.barrier = barrier;
@@ -48,19 +49,22 @@ public final class Passage {
       throw storedRefusal;
     }
     try {
-      return barrier.run(
-          branch,
-          hasResult,
-          (session, actionResult) -> {
-            call.enter(session.connection(), actionResult);
-            Object result = handler.handle(call);
-            // An entity may get its id and its version only now.
-            session.flush();
-            if (probe != null) {
-              probe.beforeCommit(result);
-            }
-            return hasResult ? codec.encode(result) : null;
-          });
+      Barrier.Outcome outcome =
+          barrier.run(
+              branch,
+              hasResult,
+              (session, actionResult) -> {
+                call.enter(session.connection(), actionResult);
+                Object result = handler.handle(call);
+                // An entity may get its id and its version only now.
+                session.flush();
+                if (probe != null) {
+                  probe.beforeCommit(result);
+                }
+                return hasResult ? codec.encode(result) : null;
+              });
+      isCompensated = outcome.isCompensated();
+      return outcome.result();
     } catch (Exception e) {
       if (isRefusal(e) && barrier.settleRefusal(branch)) {
         storedRefusal = e;
@@ -77,6 +81,11 @@ public final class Passage {
   /** Returns whether a handler would refuse with this exception. */
   public boolean isRefusal(Throwable e) {
     return Handlers.isRefusal(e);
+  }
+
+  /** Returns whether the barrier has skipped an action or a try whose compensation is on record. */
+  boolean isCompensated() {
+    return isCompensated;
   }
 
   Optional<Exception> storedRefusal() {

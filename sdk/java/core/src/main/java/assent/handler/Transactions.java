@@ -1,6 +1,7 @@
 package assent.handler;
 
 import java.sql.Connection;
+import java.util.Optional;
 
 /** Gives a {@link Barrier} the local transactions of a framework. */
 public interface Transactions {
@@ -39,6 +40,11 @@ public interface Transactions {
    * exception, which it rethrows as it is. Its own exceptions are unchecked.
    */
   <T> T run(Work<T> work) throws Exception;
+
+  /** Returns the transaction that the current thread is in, if a message can join it. */
+  default Optional<OpenTransaction> current() {
+    return Optional.empty();
+  }
 
   /** Returns whether the current thread is in a transaction already. */
   default boolean isActive() {

@@ -1,6 +1,7 @@
 package assent.internal;
 
 import assent.handler.BarrierException;
+import assent.handler.Outbox;
 import assent.handler.Transactions;
 import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
@@ -8,17 +9,23 @@ import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
+import java.util.stream.Stream;
 
 /** Reads and deletes a barrier's rows by gid, each time in a short transaction. */
 public record BarrierGids(Transactions transactions, String table) {
-  /** It is old if all of its rows are. */
-  public record Gid(String value, boolean isOld) {}
+  /**
+   * It is old if all of its rows are.
+   *
+   * @param attempts the gids of the messages that its identity rows name
+   */
+  public record Gid(String value, boolean isOld, List<String> attempts) {}
 
   /** Walks the unique index, which begins with the gid, so a whole run reads each row once. */
   public List<Gid> read(String after, int count, long ageSeconds) {
     String sql =
-        "SELECT gid, MIN(CASE WHEN %s THEN 1 ELSE 0 END) FROM %s WHERE gid > ? GROUP BY gid"
-                .formatted(isOld(ageSeconds), table)
+        "SELECT gid, MIN(CASE WHEN %s THEN 1 ELSE 0 END), %s, %s FROM %s WHERE gid > ? GROUP BY gid"
+                .formatted(isOld(ageSeconds), tokenIn(Outbox.SENT), tokenIn(Outbox.STARTED), table)
             + " ORDER BY gid LIMIT "
             + count;
     return transact(
@@ -28,7 +35,13 @@ public record BarrierGids(Transactions transactions, String table) {
             List<Gid> gids = new ArrayList<>();
             ResultSet rows = statement.executeQuery();
             while (rows.next()) {
-              gids.add(new Gid(rows.getString(1), rows.getInt(2) == 1));
+              String gid = rows.getString(1);
+              List<String> attempts =
+                  Stream.of(rows.getString(3), rows.getString(4))
+                      .filter(Objects::nonNull)
+                      .map(token -> Names.attemptGid(gid, token))
+                      .toList();
+              gids.add(new Gid(gid, rows.getInt(2) == 1, attempts));
             }
             return gids;
           }
@@ -60,6 +73,10 @@ public record BarrierGids(Transactions transactions, String table) {
             return statement.executeUpdate();
           }
         });
+  }
+
+  private static String tokenIn(String barrierId) {
+    return "MAX(CASE WHEN op = 'msg' AND barrier_id = '" + barrierId + "' THEN reason END)";
   }
 
   private static String isOld(long seconds) {

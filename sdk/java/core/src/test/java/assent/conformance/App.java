@@ -8,6 +8,9 @@ import assent.JsonCodec;
 import assent.Message;
 import assent.OngoingException;
 import assent.RefusalException;
+import assent.SagaHandle;
+import assent.Sent;
+import assent.WorkflowHandle;
 import assent.handler.Barrier;
 import assent.handler.Call;
 import assent.handler.Endpoint;
@@ -86,6 +89,7 @@ final class App {
               barrier,
               call -> business(call.connection(), Ids.of(call), call.actionResult(Object.class)));
       case "message" -> handlers.handle(barrier, this::sendWithin);
+      case "send-on-commit" -> handlers.handle(barrier, this::sendOnCommitWithin);
       case "check-back" -> handlers.checkBack(barrier);
       default -> throw new UnsupportedOperationException(name);
     };
@@ -96,6 +100,15 @@ final class App {
       case "saga" -> Patterns.saga(client, given);
       case "tcc" -> Patterns.tcc(client, given);
       case "message" -> send(Patterns.message(client, given), given.has("checkBack"));
+      case "sendOnCommit" -> sendOnCommit(given);
+      case "sagaOnCommit" -> sagaOnCommit(given);
+      case "workflowOnCommit" -> workflowOnCommit(given);
+      case "prune" ->
+          client
+              .pruneBarrier(barrier, given.get("clusterId").asText())
+              .olderThan(Duration.ofDays(1))
+              .run()
+              .deletedRows();
       default -> workflows.execute(command, given);
     };
   }
@@ -109,6 +122,62 @@ final class App {
       message.submit();
     }
     return null;
+  }
+
+  private Object sendOnCommit(JsonNode given) throws Exception {
+    Sent<Message> sent =
+        Patterns.withOptions(client.message(given.get("id").asText()), given)
+            .sendOnCommit(
+                barrier,
+                given.get("checkBack").asText(),
+                (connection, message) ->
+                    message.add(
+                        given.get("action").asText(), save(connection, message.gid(), given)));
+    return sent.isRepeat() ? "repeated" : "done";
+  }
+
+  private Object sagaOnCommit(JsonNode given) throws Exception {
+    SagaHandle handle =
+        Patterns.withOptions(client.saga(given.get("gid").asText()), given)
+            .startOnCommit(
+                barrier,
+                given.get("checkBack").asText(),
+                (connection, saga) -> {
+                  Object payload = save(connection, saga.gid(), given);
+                  for (JsonNode step : given.get("steps")) {
+                    saga.add(step.get("action").asText(), step.get("compensate").asText(), payload);
+                  }
+                });
+    return given.path("run").asBoolean()
+        ? Patterns.endOf(() -> handle.awaitSuccess(Patterns.WAIT))
+        : null;
+  }
+
+  private Object workflowOnCommit(JsonNode given) throws Exception {
+    WorkflowHandle<Object> handle =
+        workflows
+            .startOf(given)
+            .startOnCommit(
+                barrier,
+                given.get("checkBack").asText(),
+                connection -> save(connection, given.get("gid").asText(), given));
+    return given.path("run").asBoolean() ? handle.result(Patterns.WAIT) : null;
+  }
+
+  private Object save(Connection connection, String id, JsonNode given) throws Exception {
+    return business(connection, new Ids(id, "msg", "00", "msg"), given.get("argument"));
+  }
+
+  private void sendOnCommitWithin(Call call) throws Exception {
+    JsonNode given = call.payload(JsonNode.class);
+    client
+        .message(given.path("id").asText(call.deriveGid("message")))
+        .sendOnCommit(
+            barrier,
+            given.get("checkBack").asText(),
+            (connection, message) ->
+                message.add(
+                    given.get("action").asText(), business(connection, Ids.of(call), given)));
   }
 
   /** The check-back submits the message. */

@@ -59,8 +59,12 @@ final class Patterns {
       saga.submit();
       return null;
     }
+    return endOf(() -> saga.run(WAIT));
+  }
+
+  static Object endOf(Runnable awaitSuccess) {
     try {
-      saga.run(WAIT);
+      awaitSuccess.run();
       return Map.of("status", "succeeded");
     } catch (RolledBackException e) {
       Failure why = e.failure();
@@ -120,14 +124,16 @@ final class Patterns {
               List<Object> responses = new ArrayList<>();
               for (JsonNode one : given.get("branches")) {
                 try {
+                  Tcc.Branch branch =
+                      new Tcc.Branch(
+                          one.get("try").asText(),
+                          one.get("confirm").asText(),
+                          one.get("cancel").asText(),
+                          one.get("payload"));
                   responses.add(
-                      tries.call(
-                          new Tcc.Branch(
-                              one.get("try").asText(),
-                              one.get("confirm").asText(),
-                              one.get("cancel").asText(),
-                              one.get("payload")),
-                          Object.class));
+                      one.has("barrier")
+                          ? tries.call(branch.usesBarrier(), Object.class)
+                          : tries.call(branch, Object.class));
                 } catch (RuntimeException e) {
                   if (!given.path("ignoresErrors").asBoolean()) {
                     throw e;

@@ -23,22 +23,34 @@ final class Workflows {
     this.definitions = definitions;
   }
 
-  Object execute(String command, JsonNode given) {
-    Workflow<Object, Object> workflow =
-        new Workflow<>(given.get("workflow").asText(), Object.class, Object.class);
-    WorkflowHandle<Object> handle = client.handle(workflow, given.get("gid").asText());
+  WorkflowStart<Object, Object> startOf(JsonNode given) {
+    WorkflowStart<Object, Object> start =
+        client.workflow(workflowOf(given), given.get("gid").asText());
+    Patterns.withOptions(start, definitionOf(given));
+    return Patterns.withOptions(start, given).callback(given.get("callback").asText());
+  }
+
+  private static Workflow<Object, Object> workflowOf(JsonNode given) {
+    return new Workflow<>(given.get("workflow").asText(), Object.class, Object.class);
+  }
+
+  private JsonNode definitionOf(JsonNode given) {
     ObjectNode definition = Main.JSON.createObjectNode();
     for (JsonNode one : definitions) {
-      if (one.get("name").asText().equals(workflow.name())) {
+      if (one.get("name").equals(given.get("workflow"))) {
         definition.setAll((ObjectNode) one);
         definition.remove("name");
       }
     }
+    return definition;
+  }
+
+  Object execute(String command, JsonNode given) {
+    WorkflowHandle<Object> handle = client.handle(workflowOf(given), given.get("gid").asText());
+    JsonNode definition = definitionOf(given);
     switch (command) {
       case "start", "signalWithStart" -> {
-        WorkflowStart<Object, Object> start =
-            Patterns.withOptions(client.workflow(workflow, handle.gid()), definition);
-        Patterns.withOptions(start, given).callback(given.get("callback").asText());
+        WorkflowStart<Object, Object> start = startOf(given);
         JsonNode input = given.get("input");
         if (!given.has("signal")) {
           start.start(input);

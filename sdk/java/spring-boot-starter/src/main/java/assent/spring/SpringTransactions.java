@@ -1,9 +1,11 @@
 package assent.spring;
 
+import assent.handler.OpenTransaction;
 import assent.handler.Transactions;
 import java.lang.reflect.Method;
 import java.sql.Connection;
 import java.util.Objects;
+import java.util.Optional;
 import javax.sql.DataSource;
 import org.springframework.aop.framework.AopProxyUtils;
 import org.springframework.beans.BeanWrapper;
@@ -65,9 +67,13 @@ final class SpringTransactions implements Transactions {
 
   /** Returns the connection of the current transaction. Any other would commit on its own. */
   Connection connection() {
+    return holder().getConnection();
+  }
+
+  ConnectionHolder holder() {
     if (TransactionSynchronizationManager.getResource(dataSource)
         instanceof ConnectionHolder holder) {
-      return holder.getConnection();
+      return holder;
     }
     throw new IllegalStateException(
         "the transaction manager does not expose its JDBC connection. With JPA, it needs a"
@@ -95,6 +101,11 @@ final class SpringTransactions implements Transactions {
   @Override
   public boolean isActive() {
     return TransactionSynchronizationManager.isActualTransactionActive();
+  }
+
+  @Override
+  public Optional<OpenTransaction> current() {
+    return isActive() ? Optional.of(new JoinedTransaction(this)) : Optional.empty();
   }
 
   @Override
