@@ -201,7 +201,7 @@ async function failureIn(
   // during the request.
   return new NoResponse(
     endpoint,
-    `its ${statusCode} response is not from Assent`,
+    statusCode === 404 ? UNKNOWN_ROUTE : `its ${statusCode} response is not from Assent`,
     statusCode < 300 || statusCode >= 500,
   );
 }
@@ -221,12 +221,24 @@ function unknownOutcomeOf(failure: Failure): Failure | undefined {
 
 const UNREACHABLE = 'no node is reachable; ';
 const UNTRUSTED = 'a certificate was rejected; ';
-const MESSAGE_PREFIX = new RegExp(`^(${UNREACHABLE}|${UNTRUSTED})`);
+const UNSUPPORTED = 'no node knows this command; ';
+const UNKNOWN_ROUTE = 'it responds with 404, so it is an older node, or no node of Assent';
+const MESSAGE_PREFIX = new RegExp(`^(${UNREACHABLE}|${UNTRUSTED}|${UNSUPPORTED})`);
 
 /** Prefers a node's error response, which says more than the others being unreachable. */
 function summaryOf(failures: readonly Failure[]): Failure {
   const causes = failures.map(({ message }) => message.replace(MESSAGE_PREFIX, '')).join('; ');
-  const [prefix, hint] = causes.includes(' certificate')
+  const [prefix, hint] = causes.includes(UNKNOWN_ROUTE)
+    ? [UNSUPPORTED, 'Upgrade the nodes, or check that --endpoints names their HTTP ports.']
+    : explanationOf(causes);
+  return (
+    failures.find(({ exit }) => exit !== 'unreachable') ??
+    new Failure('unreachable', 'UNREACHABLE', prefix + causes, hint)
+  );
+}
+
+function explanationOf(causes: string): readonly [prefix: string, hint: string] {
+  return causes.includes(' certificate')
     ? [
         UNTRUSTED,
         'Pass the CA of the nodes in --ca or ASSENT_CA, and use a host name from their certificates. Pass a client certificate in --cert and --key.',
@@ -235,8 +247,4 @@ function summaryOf(failures: readonly Failure[]): Failure {
         UNREACHABLE,
         'Are the nodes running? List them in --endpoints or ASSENT_ENDPOINTS, with https:// if they use TLS. Mutual TLS also needs --cert and --key.',
       ];
-  return (
-    failures.find(({ exit }) => exit !== 'unreachable') ??
-    new Failure('unreachable', 'UNREACHABLE', prefix + causes, hint)
-  );
 }
