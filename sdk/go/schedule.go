@@ -92,7 +92,13 @@ func declareSchedule(ctx context.Context, c core.Conn, s Schedule, transaction a
 		Transaction     map[string]json.RawMessage `json:"transaction"`
 	}{s.Cron, s.TimeZone, core.RoundUp(s.Every, time.Millisecond), core.RoundUp(s.Offset, time.Millisecond), s.Overlap, core.RoundUp(s.CatchupWindow, time.Millisecond), s.Paused, s.Version, fields}
 	var reply struct{ Warnings []string }
-	err = (&ScheduleHandle{s.ID, c}).send(ctx, "", body, &reply)
+	handle := &ScheduleHandle{s.ID, c}
+	err = handle.send(ctx, "", body, &reply)
+	// An older node ignores this field in a start, but rejects it here.
+	if err != nil && strings.Contains(err.Error(), "unknown field") && strings.Contains(err.Error(), "all_or_nothing") {
+		delete(fields, "all_or_nothing")
+		err = handle.send(ctx, "", body, &reply)
+	}
 	for _, warning := range reply.Warnings {
 		c.Logger().WarnContext(ctx, warning, "schedule", s.ID)
 	}

@@ -5,6 +5,7 @@ import type { CallOptions } from '../coordinator/coordinator.ts';
 import { transactionBody } from '../coordinator/http-body.ts';
 import { checkStep, type FieldsOf } from '../core/arguments.ts';
 import { type Duration, durationMs } from '../core/duration.ts';
+import { messageOf } from '../core/errors.ts';
 import type { NewTransaction } from '../transactions/transaction.ts';
 import { type ScheduleDescription, ScheduleHandle, sendToSchedule } from './handle.ts';
 
@@ -69,7 +70,14 @@ export async function declareSchedule(
     // `stable_gids` is in here because older nodes refuse unknown fields elsewhere.
     transaction: { ...transactionBody({ ...request, gid: '' }), gid: undefined, stable_gids: true },
   };
-  const response = await sendToSchedule(context, id, '', body, { signal });
+  const response = await sendToSchedule(context, id, '', body, { signal }).catch(
+    (error: unknown) => {
+      // An older node ignores this field in a start, but rejects it here.
+      if (!messageOf(error).includes('unknown field "all_or_nothing"')) throw error;
+      const older = { ...body, transaction: { ...body.transaction, all_or_nothing: undefined } };
+      return sendToSchedule(context, id, '', older, { signal });
+    },
+  );
   const { warnings = [] } = response as { readonly warnings?: readonly string[] };
   for (const warning of warnings) process.emitWarning(`schedule ${id}: ${warning}`, 'DtmWarning');
   return handle;

@@ -5,7 +5,7 @@ import { STEP_FIELDS, TRANSACTION_FIELDS } from '../../server/dtm/json-body.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-const FIELDS: readonly string[] = [...TRANSACTION_FIELDS, 'stable_gids'];
+const FIELDS: readonly string[] = [...TRANSACTION_FIELDS, 'stable_gids', 'all_or_nothing'];
 const FIELDS_OF_STEP = ['action', 'compensate', 'data', ...STEP_FIELDS];
 const SHOWN_LENGTH_MAX = 60;
 

@@ -140,6 +140,7 @@ it(`no transaction or workflow of ${RELEASE} fails`, { timeout: 3 * HANGS_AFTER_
   if (HAS_ON_TIMEOUT) {
     await app.worker.start(app.payout, '', { gid: 'payout-old' });
     await startToday('payout-before');
+    await today.worker.schedule(today.payout, '', { id: 'payouts', every: '365d', paused: true });
   }
 
   const approve = async (gid: string): Promise<void> => {

@@ -295,3 +295,13 @@ it('a worker that cannot retry beyond the attempts backs off', async () => {
     expect.stringContaining('0.18 or later'),
   ]);
 });
+
+it('PV6: the runs of a schedule have the option', async () => {
+  const at = await bank();
+  const workflow = safe('w', payAndBook);
+  await at.cluster.run(at.deploy(workflow).schedule(workflow, null, { id: 's', every: '1d' }));
+  await at.cluster.skip('25h');
+  at.respond(200);
+  await at.cluster.skip('10m');
+  expect(at.count('/book')).toBe(1);
+});
