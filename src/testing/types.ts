@@ -240,7 +240,10 @@ export interface Failure {
 }
 
 export interface Outcome<Value = unknown> {
-  /** The status of the first transaction. Undefined if the application crashed before it began. */
+  /**
+   * The status of the first transaction, which for a start on commit is the started saga or
+   * workflow. Undefined if the application crashed before it began.
+   */
   readonly status: 'succeed' | 'failed' | undefined;
   /** All transactions that have begun since the setup, in order. All of them have ended. */
   readonly transactions: readonly TransactionRecord[];

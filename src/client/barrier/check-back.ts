@@ -3,7 +3,7 @@
 
 import { OngoingError } from '../core/errors.ts';
 import { hasCode } from './driver-errors.ts';
-import type { PlainStatements } from './sql-barrier.ts';
+import type { PlainStatements } from './literals.ts';
 
 export const LOCK_WAIT_SECONDS = 1;
 /** Of MySQL and of PostgreSQL. */

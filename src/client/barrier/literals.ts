@@ -6,6 +6,16 @@ import type { Dialect } from './guard/statements.ts';
 import type { BarrierRow } from './rules.ts';
 import { type BarrierStatements, barrierStatements, insertValues, keyValues } from './table.ts';
 
+/** Statements on the barrier's table that have no parameters. */
+export interface PlainStatements {
+  readonly dialect: Dialect;
+  readonly name: string;
+  /** Returns the last column of each row. */
+  select(sql: string): Promise<readonly string[]>;
+  /** Returns the number of affected rows. */
+  execute(sql: string): Promise<number>;
+}
+
 /** Begins the `reason` of a row whose handler has not returned. Only an early commit shows it. */
 const INCOMPLETE = 'incomplete';
 

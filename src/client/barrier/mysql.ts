@@ -15,11 +15,12 @@ import {
   literal,
   literalStatements,
   markIncomplete,
+  type PlainStatements,
   replaceReason,
 } from './literals.ts';
 import { type StoredRow, withMissingColumnHint } from './results.ts';
 import { type BarrierRow, endedEarlyError, SAVEPOINT } from './rules.ts';
-import { type PlainStatements, SqlBarrier, type SqlSession } from './sql-barrier.ts';
+import { SqlBarrier, type SqlSession } from './sql-barrier.ts';
 import { type BarrierStatements, checkTable, DEFAULT_TABLE } from './table.ts';
 
 /** The subset of mysql2's PoolConnection that is used. */

@@ -10,20 +10,20 @@
 // Source: docs/internals/protocol.md §10.8.
 
 import { utf8Prefix } from '../core/gid.ts';
-import { type BarrierRow, checkLengths, MSG_OP, messageRow, ROLLBACK } from './rules.ts';
+import {
+  type BarrierRow,
+  checkLengths,
+  MSG_OP,
+  messageRow,
+  type OutboxRows,
+  ROLLBACK,
+} from './rules.ts';
 import { type Awaitable, type Steps, wait } from './steps.ts';
 
 /** The barrier ids of identity rows. */
 export const IDENTITIES = { message: '01-sent', start: '01-started' } as const;
 /** With a dot and a token, an attempt's gid stays within a gid's 128 characters. */
 const ID_BYTES_MAX = 96;
-
-export interface OutboxRows {
-  /** Its reason is the attempt's token. */
-  readonly identity: BarrierRow;
-  /** Only of a message (OB3). */
-  readonly fence: BarrierRow | undefined;
-}
 
 /** The statements of an open database transaction. */
 export interface RowTransaction {

@@ -6,10 +6,10 @@ import type { Barrier } from './barrier.ts';
 import { guardPostgres } from './guard/drivers.ts';
 import { Guard } from './guard/guard.ts';
 import { borrow } from './held-connection.ts';
-import { lastValue } from './literals.ts';
+import { lastValue, type PlainStatements } from './literals.ts';
 import { type StoredRow, withMissingColumnHint } from './results.ts';
 import { type BarrierRow, endedEarlyError } from './rules.ts';
-import { type PlainStatements, SqlBarrier, type SqlSession } from './sql-barrier.ts';
+import { SqlBarrier, type SqlSession } from './sql-barrier.ts';
 import { barrierStatements, checkTable, DEFAULT_TABLE, insertValues, keyValues } from './table.ts';
 
 interface ErrorSource {

@@ -11,9 +11,9 @@ import { type Duration, durationMs } from '../core/duration.ts';
 import { UsageError } from '../core/errors.ts';
 import { isJsonObject } from '../core/realms.ts';
 import type { Barrier } from './barrier.ts';
-import { literal } from './literals.ts';
+import { literal, type PlainStatements } from './literals.ts';
 import { attemptGidOf, IDENTITIES } from './outbox.ts';
-import { type PlainStatements, SqlTableBarrier } from './sql-barrier.ts';
+import { SqlTableBarrier } from './sql-barrier.ts';
 
 export interface PruneOptions extends CallOptions {
   /** As in `GET /v1/members`. A restore changes it, so keep it in your configuration. */

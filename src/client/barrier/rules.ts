@@ -9,7 +9,6 @@
 
 import type { Branch } from '../branches/branch.ts';
 import { CommitUnknownError, DuplicateError, FailureError, UsageError } from '../core/errors.ts';
-import type { OutboxRows } from './outbox.ts';
 
 /** With `MSG_OP`, identifies the barrier row of a two-phase message's local transaction. */
 export const MSG_BRANCH = '00';
@@ -82,6 +81,14 @@ export function checkLengths({ gid, branchId, op, transactionType }: BarrierRow)
   if (op.length > OP_CHARS_MAX || transactionType.length > OP_CHARS_MAX) {
     throw new UsageError(`a barrier takes ops of up to ${OP_CHARS_MAX} characters`);
   }
+}
+
+/** The rows that claim the id of a message or a start on commit (outbox.ts). */
+export interface OutboxRows {
+  /** Its reason is the attempt's token. */
+  readonly identity: BarrierRow;
+  /** Only of a message (OB3). */
+  readonly fence: BarrierRow | undefined;
 }
 
 /** The rows of one barrier call. */

@@ -21,7 +21,6 @@ import { isPromise } from '../core/realms.ts';
 import { announceCommit, completedCommits } from './commit-channel.ts';
 import { blockFallback, requireNextCall, watchFallback, watchPivot } from './end-checks.ts';
 import type { RowStore } from './markers.ts';
-import type { OutboxRows } from './outbox.ts';
 import {
   checkNotRun,
   markPending,
@@ -42,6 +41,7 @@ import {
   isFinalRefusal,
   MSG_OP,
   nameOf,
+  type OutboxRows,
   REFUSED,
   type RefusalOutcome,
 } from './rules.ts';

@@ -7,9 +7,8 @@ import { CommitUnknownError, OngoingError } from '../core/errors.ts';
 import { type OpenCall, type ResultRows, TransactionalBarrier } from './barrier.ts';
 import { withShortLockWait } from './check-back.ts';
 import { isDeadlock } from './driver-errors.ts';
-import type { Dialect } from './guard/statements.ts';
 import { noteIfCompensated } from './late-calls.ts';
-import { literal, literalStatements } from './literals.ts';
+import { literal, literalStatements, type PlainStatements } from './literals.ts';
 import { claimId } from './outbox.ts';
 import { ClaimTakenError } from './pending.ts';
 import {
@@ -28,16 +27,6 @@ import { checkAgainstHints, checkFoundRow } from './sequence.ts';
 import { runSteps } from './steps.ts';
 
 const DEADLOCK_TRIES_MAX = 10;
-
-/** Statements on the barrier's table that have no parameters. */
-export interface PlainStatements {
-  readonly dialect: Dialect;
-  readonly name: string;
-  /** Returns the last column of each row. */
-  select(sql: string): Promise<readonly string[]>;
-  /** Returns the number of affected rows. */
-  execute(sql: string): Promise<number>;
-}
 
 /** The barrier's statements within one transaction. */
 export interface SqlRows<Connection> extends ResultRows<Connection> {

@@ -7,7 +7,7 @@ import { asAttempt } from '../core/attempt.ts';
 import { UsageError } from '../core/errors.ts';
 import { announceCommit } from './commit-channel.ts';
 import { noteIfCompensated } from './late-calls.ts';
-import { claimId, type OutboxRows } from './outbox.ts';
+import { claimId } from './outbox.ts';
 import { ClaimTakenError } from './pending.ts';
 import {
   parseResult,
@@ -28,6 +28,7 @@ import {
   endedEarlyError,
   MSG_OP,
   messageDecidedError,
+  type OutboxRows,
   type RefusalOutcome,
   refusalRows,
   SAVEPOINT,

@@ -10,12 +10,13 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Barrier } from '../barrier/barrier.ts';
-import { attemptGidOf, IdTakenError, type OutboxRows, outboxRows } from '../barrier/outbox.ts';
+import { attemptGidOf, IdTakenError, outboxRows } from '../barrier/outbox.ts';
 import {
   type BarrierResult,
   hasEndedEarly,
   MSG_OP,
   messageRow,
+  type OutboxRows,
   type SkipReason,
 } from '../barrier/rules.ts';
 import { type PendingMessage, pendingMessages } from '../barrier/sequence.ts';

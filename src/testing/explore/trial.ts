@@ -268,7 +268,7 @@ class Run {
   async #checkInvariant(transactions: readonly TransactionRecord[]): Promise<Problem | undefined> {
     const { scenario, cluster, injector, state } = this.#deps;
     const outcome: Outcome = {
-      status: transactions[0]?.status as Outcome['status'],
+      status: transactions.find((one) => !isPreparedStart(one))?.status as Outcome['status'],
       transactions,
       value: this.#value,
       error: this.#thrown?.error,
@@ -283,6 +283,11 @@ class Run {
       return { kind: 'invariant', text: `${text}: ${messageOf(error)}`, cause: error };
     }
   }
+}
+
+/** The message of a start on commit, which succeeds however the started transaction ends. */
+function isPreparedStart({ branches }: TransactionRecord): boolean {
+  return branches.some(({ url }) => url === 'assent://start');
 }
 
 function isOpen({ status }: TransactionRecord): boolean {

@@ -14,26 +14,17 @@ import {
   UsageError,
 } from '../../../src/client/index.ts';
 import { checkHandler, startCluster, type TestCluster } from '../../../src/testing/index.ts';
-import {
-  type SqlServer,
-  startMariaDb,
-  startMeasuredPostgreSql,
-  startMySql,
-} from '../databases/index.ts';
+import type { SqlServer } from '../databases/index.ts';
 import { fakeCluster } from '../databases/lib/fake-cluster.ts';
 import { type Ledger, openLedger } from '../databases/lib/ledger.ts';
 import { testOnCommit } from '../databases/lib/on-commit-suite.ts';
 import { ORMS, POSTGRES_ORMS } from './lib/orms.ts';
 import { attempt, ignore, latch } from './lib/promises.ts';
+import { SERVERS } from './lib/servers.ts';
 import type { Subject } from './lib/subject.ts';
 
 type Handler = (tx: unknown) => Promise<unknown>;
 
-const SERVERS = Object.entries({
-  PostgreSQL: startMeasuredPostgreSql,
-  MariaDB: startMariaDb,
-  MySQL: startMySql,
-});
 const CONNECTIONS = 4;
 const UNTOUCHED = [100, 100, 100];
 const DEBITED = [70, 100, 100];

@@ -44,7 +44,7 @@ async function shop() {
     options: { id: 'm', barrier, checkBack },
     save: (): void => void database.exec('INSERT INTO orders VALUES (1)'),
     /** The numbers of orders and of mails, once everything has ended. */
-    async counts(): Promise<number[]> {
+    counts: async (): Promise<number[]> => {
       await cluster.skip('1h');
       const mails = cluster.calls.filter(({ url }) => url.startsWith(MAIL.action));
       return [database.prepare('SELECT id FROM orders').all().length, mails.length];
@@ -116,7 +116,10 @@ it('rejects what it could not send truthfully, and commits nothing', async () =>
       client
         .msg()
         .add(MAIL)
-        .sendOnCommit(options, (_, draft) => [save(), draft.add(MAIL)]),
+        .sendOnCommit(options, (_, draft) => {
+          save();
+          draft.add(MAIL);
+        }),
     'Redis has no': () => client.msg().add(MAIL).sendOnCommit(onRedis, save),
     waitResult: () => client.msg({ waitResult: true }).add(MAIL).sendOnCommit(options, save),
     'no gid': () => client.msg({ gid: 'm' }).add(MAIL).sendOnCommit(options, save),

@@ -191,6 +191,24 @@ describe('a confirm', () => {
   });
 });
 
+it('passes a message on commit', async () => {
+  const checked = checkHandler({
+    setup(cluster) {
+      const { barrier, insert, state } = bankIn(cluster);
+      const checkBack = branchHandler((branch) => barrier.queryPrepared(branch));
+      cluster.serve('http://shop', createRouter({ '/check': checkBack }, { signature: false }));
+      const options = { id: 'receipt', barrier, checkBack: 'http://shop/check' };
+      const action = branchHandler(async (branch) => {
+        const message = cluster.client.msg().add({ action: 'http://mail' });
+        await message.sendOnCommit({ ...options, branch }, () => insert(5));
+      });
+      const compensate = branchHandler((branch) => barrier.call(branch, () => insert(-5)));
+      return { action, compensate, state };
+    },
+  });
+  await expect(checked).resolves.toBeUndefined();
+});
+
 it("passes a message in the handler's barrier call, and a remembered result", async () => {
   const checked = checkHandler({
     setup(cluster) {

@@ -74,6 +74,18 @@ const TRANSACTIONS = {
       .doAndSubmit('http://bank/check', async (branch) => {
         bank.barrier.call(branch, () => bank.insert(1));
       }),
+  'message on commit': ({ client }, bank) =>
+    client
+      .msg()
+      .add({ action: ADD, payload: 10 })
+      .sendOnCommit({ id: 'm', barrier: bank.barrier, checkBack: 'http://bank/check' }, () =>
+        bank.insert(1),
+      ),
+  'saga on commit': ({ client }, bank) =>
+    client
+      .saga({ gid: 'g' })
+      .add({ action: ADD, compensate: UNDO, payload: 11 })
+      .startOnCommit({ barrier: bank.barrier, checkBack: 'http://bank/check' }, () => undefined),
   "dtm's workflow": (cluster, bank) => {
     const workflows = cluster.client.workflows({ callback: 'http://app/resume' });
     const execute: Parameters<typeof workflows.register>[1] = async (run) => {

@@ -13,13 +13,14 @@ import {
   literal,
   literalStatements,
   markIncomplete,
+  type PlainStatements,
   replaceReason,
 } from '../literals.ts';
 import { READ_ONLY_ERRNOS } from '../mysql.ts';
 import { IN_FAILED_TRANSACTION, OPEN_FLAG_SETTING, READ_ONLY_TRANSACTION } from '../postgres.ts';
 import { type StoredRow, withMissingColumnHint } from '../results.ts';
 import { type BarrierRow, endedEarlyError } from '../rules.ts';
-import type { PlainStatements, SqlRows } from '../sql-barrier.ts';
+import type { SqlRows } from '../sql-barrier.ts';
 import type { OrmTransaction } from './adapter.ts';
 import type { Gate } from './gate.ts';
 
