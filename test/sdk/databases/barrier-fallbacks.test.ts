@@ -84,7 +84,9 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
   it('doubts a missing record only if it would have expired', async () => {
     const expected = name.startsWith('Redis') ? 500 : 200;
     expect((await serve('compensate&barrier_age=604800', refund)).status).toBe(expected);
-    expect((await serve('action&barrier_age=604800', pay(false))).status).toBe(expected);
+    // Where the compensation is on record, this action is late.
+    const late = name.startsWith('Redis') ? 500 : 409;
+    expect((await serve('action&barrier_age=604800', pay(false))).status).toBe(late);
     expect((await serve('compensate&barrier_age=3600', refund)).status).toBe(200);
     expect(await moved()).toBe(0);
   });
