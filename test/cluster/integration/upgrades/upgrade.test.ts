@@ -116,12 +116,10 @@ it('a start on commit is refused until the upgrade is finalized', async () => {
   expect((await prepare()).status).toBe(200);
 });
 
-it.for(versionsFrom('1.0.0-rc.5'))(
+it.each(versionsFrom('1.0.0-rc.5'))(
   'the prepared start of version %s happens, and its refused one stays parked',
-  async (version, { skip }) => {
-    const { client, documents } = await openRecorded(version);
-    const isRecorded = 'transactions/on-commit.attempt' in documents;
-    skip(version === '1.0.0-rc.5' && !isRecorded, 'it was not recorded');
+  async (version) => {
+    const { client } = await openRecorded(version);
     await client.post('submit', { gid: 'on-commit.attempt', trans_type: 'msg' });
     expect((await client.ended('on-commit', 'succeed'))['labels']).toEqual({ order: 'on-commit' });
     expect((await client.transaction('on-commit-taken.attempt'))['start_refused']).toBe(true);
