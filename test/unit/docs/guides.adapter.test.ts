@@ -45,6 +45,18 @@ function mount(url: string, route: assent.Routes[string]): void {
   cluster.serve(url, assent.createRouter({ [new URL(url).pathname]: route }, { signature: false }));
 }
 
+/** A barrier whose connection looks like pg's, for which the page is written. */
+function recordingBarrier() {
+  const mongo = assent.mongoBarrier(new MemoryMongo());
+  const inserted: unknown[] = [];
+  const query = (_sql: string, values: unknown[]) => inserted.push(...values);
+  const barrier = {
+    call: (branch: assent.Branch, work: (db: object) => Promise<unknown>) =>
+      mongo.call(branch, () => work({ query })),
+  };
+  return { barrier, inserted };
+}
+
 const CASES: Readonly<Record<string, () => Promise<void>>> = {
   async order() {
     const calls = serve({ 'http://stock/reserve': null, 'http://stock/release': null });
@@ -127,18 +139,49 @@ const CASES: Readonly<Record<string, () => Promise<void>>> = {
 
   async message() {
     const calls = serve({ 'http://mail/welcome': null });
-    const mongo = assent.mongoBarrier(new MemoryMongo());
-    const inserted: unknown[] = [];
-    // The page is written for pg.
-    const query = (_sql: string, values: unknown[]) => inserted.push(...values);
-    const barrier = {
-      call: (branch: assent.Branch, work: (db: object) => Promise<unknown>) =>
-        mongo.call(branch, () => work({ query })),
-    };
+    const { barrier, inserted } = recordingBarrier();
     await run('message', { barrier, accountId: 7 }, 'undefined');
     await cluster.skip('1s');
     expect(inserted).toEqual([7]);
     expect(calls).toEqual([['http://mail/welcome', { accountId: 7 }]]);
+  },
+
+  async workflowOnCommit() {
+    const order = assent.createWorkflow({
+      name: 'order',
+      input: assent.typed<{ id: string; cents: number }>(),
+      run: async (_flow, input) => input,
+    });
+    const worker = cluster.client.worker({ callback: `${SHOP}/callback`, workflows: [order] });
+    mount(`${SHOP}/callback`, worker);
+    const { barrier, inserted } = recordingBarrier();
+    const given = { barrier, worker, order, id: '7', cents: 30 };
+    expect(await run('workflowOnCommit', given, 'handle.result()')).toEqual({ id: '7', cents: 30 });
+    expect(inserted).toEqual(['7', 30]);
+  },
+
+  async sagaOnCommit() {
+    const calls = serve({ 'http://pay/charge': null });
+    const { barrier, inserted } = recordingBarrier();
+    expect(await run('sagaOnCommit', { barrier, id: '7', cents: 30 }, 'status')).toBe('succeeded');
+    expect(inserted).toEqual(['7', 30]);
+    expect(calls).toEqual([['http://pay/charge', { id: '7', cents: 30 }]]);
+  },
+
+  async cancelledTcc() {
+    const calls = serve({ 'http://seat/confirm': null, 'http://seat/cancel': null });
+    const reserve = assent.branchHandler(async () => {
+      if (calls.length === 0) throw new Error('the database is down until the first cancel');
+    });
+    mount('http://seat/try', reserve);
+    const urls = { confirm: 'http://seat/confirm', cancel: 'http://seat/cancel' };
+    const seat = { ...urls, try: 'http://seat/try' };
+    mount(`${SHOP}/book`, await run<assent.Routes[string]>('cancelledTcc', { seat }, 'book'));
+    const saga = cluster.client.saga({ gid: 'trip' });
+    await cluster.run(saga.add({ action: `${SHOP}/book`, compensate: '' }).submit());
+    expect(await cluster.ended('trip')).toMatchObject({ status: 'succeed' });
+    await cluster.skip('1s');
+    expect(calls.map((call) => (call as string[])[0])).toEqual([urls.cancel, urls.confirm]);
   },
 };
 

@@ -77,8 +77,7 @@ it.each([
       const start = Reflect.get(WorkflowWire.prototype, 'start');
       const spy = vi.spyOn(WorkflowWire.prototype, 'start');
       spy.mockImplementation(function (this: WorkflowWire, request, ...rest) {
-        const { isAllOrNothing: _, ...older } = request;
-        return start.call(this, older, ...rest);
+        return start.call(this, { ...request, isAllOrNothing: undefined }, ...rest);
       });
       onTestFinished(() => spy.mockRestore());
       return safe('w', payAndBook, '1h');

@@ -191,9 +191,9 @@ export async function begin(ending: Ending) {
   return { at, refusal, listed, listedInDoubt };
 }
 
-/** What the manual promises. */
-function expectationOf(ending: Ending) {
-  const { cause, by, hasOption, stand, family, target } = ending;
+/** What the manual's rule says of the ending. */
+function ruleFor(ending: Ending) {
+  const { cause, hasOption, stand, family, target } = ending;
   const { isDeliberate, isAbove } = triggerOf(ending);
   const isOfChild = cause === 'tryCancel' && target === 'member';
   const isPaid = stand.endsWith('paid') || isOfChild;
@@ -205,24 +205,47 @@ function expectationOf(ending: Ending) {
   const goesOn = isPaid && isHeld && !isReleased;
   const isChildAwaited =
     hasOption && cause === 'failure' && target === 'root' && family === 'a child pays and books';
-  const isCancelled = cause === 'parentCancel' || (cause === 'cancel' && target === 'root');
   const succeeds = goesOn && !isAbove;
   // A force stop leaves a pivot in doubt as it is, and compensates nothing in its workflow.
-  const isStopped = cause === 'forceStop';
-  const mayBePaid = isPaid || (isStopped && stand !== 'unsent');
-  const isExempt = isCommitted && !isAbove && cause !== 'timeout' && cause !== 'abort';
+  const mayBePaid = isPaid || (cause === 'forceStop' && stand !== 'unsent');
+  return {
+    isOfChild,
+    isPaid,
+    isCommitted,
+    isHeld,
+    isReleased,
+    goesOn,
+    isChildAwaited,
+    succeeds,
+    mayBePaid,
+  };
+}
+
+function expectedRefusal(ending: Ending): string | false {
+  if (ruleFor(ending).isOfChild) return 'only a whole family';
+  return ending.by === 'all-or-nothing abort' && ending.stand === 'paid' && 'too late';
+}
+
+function expectedCalls(ending: Ending) {
+  const { cause, stand, target } = ending;
+  const { isOfChild, isPaid, goesOn, isChildAwaited, succeeds, mayBePaid } = ruleFor(ending);
+  return {
+    status: succeeds ? 'succeed' : 'failed',
+    refunds: Number(!mayBePaid && !(cause === 'forceStop' && target === 'root')),
+    fallbacks: Number(isOfChild && stand === 'in doubt, then refused'),
+    bookings: Number(goesOn || (isPaid && isChildAwaited)),
+    wasSent: stand !== 'unsent' || isOfChild,
+  };
+}
+
+function expectedProblems(ending: Ending) {
+  const { cause, stand, target } = ending;
+  const { isCommitted, isHeld, isReleased, isChildAwaited, succeeds, mayBePaid } = ruleFor(ending);
+  const isCancelled = cause === 'parentCancel' || (cause === 'cancel' && target === 'root');
+  const isExempt =
+    isCommitted && !triggerOf(ending).isAbove && cause !== 'timeout' && cause !== 'abort';
   const isLate = isHeld && cause !== 'tryCancel' && !(isReleased && isCommitted);
   return {
-    refusal: isOfChild
-      ? 'only a whole family'
-      : by === 'all-or-nothing abort' && stand === 'paid' && 'too late',
-    calls: {
-      status: succeeds ? 'succeed' : 'failed',
-      refunds: Number(!mayBePaid && !(isStopped && target === 'root')),
-      fallbacks: Number(isOfChild && stand === 'in doubt, then refused'),
-      bookings: Number(goesOn || (isPaid && isChildAwaited)),
-      wasSent: stand !== 'unsent' || isOfChild,
-    },
     isOverdue: stand !== 'unsent' && (isLate || isChildAwaited),
     isInterrupted: mayBePaid && !succeeds && !isCancelled && !isExempt,
   };
@@ -232,20 +255,19 @@ export async function checkEnding(ending: Ending): Promise<void> {
   const { at, refusal, listed, listedInDoubt } = await begin(ending);
   await at.cluster.skip('5h');
   const { status } = await at.cluster.ended('g');
-  const expected = expectationOf(ending);
-  expect(refusal).toEqual(
-    expected.refusal === false ? undefined : expect.stringContaining(expected.refusal),
-  );
+  const reason = expectedRefusal(ending);
+  expect(refusal).toEqual(reason === false ? undefined : expect.stringContaining(reason));
   expect({
     status,
     refunds: at.count('/undo-debit'),
     fallbacks: at.count('/fallback'),
     bookings: at.count('/book'),
     wasSent: at.count('/payout') > 0,
-  }).toEqual(expected.calls);
+  }).toEqual(expectedCalls(ending));
   expect(at.count('/undo-book')).toBe(0);
   // The function reaches its fallback beside the step that is retried, before the run learns of the rollback.
   expect(at.errors.filter((error) => !error.includes('the pivot fallback'))).toEqual([]);
+  const expected = expectedProblems(ending);
   expect(await listed()).toEqual(expected.isInterrupted ? ['workflow_interrupted'] : []);
   // An ancestor's rollback also waits for a descendant whose pivot is in doubt.
   if (expected.isOverdue || !ending.hasOption)
