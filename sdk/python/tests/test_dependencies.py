@@ -109,7 +109,7 @@ async def test_what_follows_a_yield_runs_only_in_the_call_that_commits(bank):
     assert (statuses, bank.amounts()) == ([200, 200], [1])
     bank.gid += "-late"
     statuses = [(await bank.call(handler, op)).status_code for op in ("compensate", "action")]
-    assert (statuses, bank.amounts()) == ([200, 200], [])
+    assert (statuses, bank.amounts()) == ([200, 409], [])
 
 
 @pytest.mark.parametrize("scope", ["function", "request"])

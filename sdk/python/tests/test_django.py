@@ -28,6 +28,7 @@ from assent import (
     Call,
     Client,
     RefusalError,
+    RejectedError,
     RolledBackError,
     State,
     Step,
@@ -114,8 +115,9 @@ def site(database, gid):
 
 def test_repeats_and_late_calls_take_no_effect(site):
     long = "12345678901234567.123456789012345678901"
-    for op in ["action", "action", "compensate", "compensate", "action"]:
+    for op in ["action", "action", "compensate", "compensate"]:
         assert site.call(site.book, op, long).status_code == 200
+    assert site.call(site.book, "action", long).status_code == 409
     assert site.amounts() == [Decimal(long)] * 2
 
 
@@ -317,6 +319,61 @@ def test_a_message_follows_the_outermost_transaction(site, origin, assent_node):
         place()
         assert client.query(site.gid).state is State.SUCCEEDED
     assert site.amounts() == [1, 2]
+    assert site.send(site.handlers.check_back(), "msg").status_code == 200
+
+
+def test_a_message_on_commit_can_be_retried(site, assent_node):
+    def save(_):
+        site.book(1)
+        return [Step("http://127.0.0.1:1", 2)]
+
+    def crash(_):
+        site.book(9)
+        raise RuntimeError("deadlock")
+
+    options = {"barrier": site.barrier, "check_back": "http://127.0.0.1:1"}
+    with Client(assent_node.url) as client:
+        with transaction.atomic(site.alias), pytest.raises(UsageError, match="one is active"):
+            client.send_on_commit(site.gid, save, **options)
+        with pytest.raises(RuntimeError):
+            client.send_on_commit(site.gid, crash, **options)
+        sent = [client.send_on_commit(site.gid, work, **options) for work in (save, crash)]
+    assert (sent, site.amounts()) == ([True, False], [1])
+
+
+def test_a_start_follows_its_handler_and_its_savepoint(site, origin, assent_node):
+    handles = []
+
+    def save(_):
+        site.book(1)
+        return [Step(f"{origin}/deliver", 2, compensate=f"{origin}/deliver")]
+
+    def place() -> None:
+        options = {"barrier": site.barrier, "check_back": origin}
+        with suppress(RuntimeError), transaction.atomic(site.alias):
+            handles.append(client.start_saga_on_commit(gid, save, **options))
+            raise RuntimeError("undone")
+        handles.append(client.start_saga_on_commit(gid, save, **options))
+        assert client.query(gid) is None
+
+    gid = f"{site.gid}-saga"
+    route(place=site.handlers.handler(place), deliver=site.handlers.handler(site.book))
+    with Client(assent_node.url) as client:
+        assert Browser().get("/place", ids(site.gid)).status_code == 200
+        with pytest.raises(RejectedError, match="was not started"):
+            handles[0].result()
+        handles[1].result()
+    assert site.amounts() == [1, 2]
+
+
+def test_a_check_back_does_not_wait_for_an_open_transaction(site):
+    row = f"'{site.gid}', '00', 'msg', '01', 'msg'"
+    with site.observer.begin() as open_one:
+        open_one.exec_driver_sql(
+            "INSERT INTO dtm_barrier.barrier (gid, branch_id, op, barrier_id, reason)"
+            f" VALUES ({row})"
+        )
+        assert site.send(site.handlers.check_back(), "msg").status_code == 425
     assert site.send(site.handlers.check_back(), "msg").status_code == 200
 
 

@@ -125,12 +125,13 @@ def test_balances_are_exact_and_other_requests_unharmed(host, assent_node):
         until(lambda: all(client.query(gid).state.is_final for gid in moves))
         assert {gid: client.query(gid).state for gid in moves} == moves
     for at, gid in enumerate(moves):
-        httpx.post(
+        repeat = httpx.post(
             f"{servers[at % 2].url}/acme/book",
             params=ids(gid),
             json={"account": "alice", "cents": -10},
             timeout=60,
-        ).raise_for_status()
+        )
+        assert repeat.status_code == (200 if moves[gid] is State.SUCCEEDED else 409)
 
     balances = [sql(shop, f"SELECT cents FROM {tenant}.account") for tenant in TENANTS]
     assert balances == [[10000 - 80 * ROUNDS], [10000 + 80 * ROUNDS]]

@@ -149,7 +149,7 @@ async def test_each_outcome_is_stored_whoever_has_begun_the_transaction(bank, sc
     bank.gid += "-refused"
     assert [await status(refuse), await status(bank.book), bank.amounts()] == [409, 409, []]
     bank.gid += "-late"
-    assert [await status(bank.book, op) for op in ("compensate", "action")] == [200, 200]
+    assert [await status(bank.book, op) for op in ("compensate", "action")] == [200, 409]
     assert bank.amounts() == []
 
 

@@ -23,6 +23,7 @@ from ._handler import ActionResult, Call
 from ._keys import Keys
 from ._prune import PruneResult
 from ._records import Effect, Failure, State, Transaction
+from ._saga import AsyncSagaHandle, SagaHandle
 from ._signatures import UNVERIFIED, Verifier
 from ._steps import NO_COMPENSATION, Idempotency, Match, OutcomeRule, Step
 from ._table import barrier_schema
@@ -35,6 +36,7 @@ __all__ = [
     "ActionResult",
     "AssentError",
     "AsyncClient",
+    "AsyncSagaHandle",
     "AsyncTcc",
     "AsyncWorkflowHandle",
     "BarrierError",
@@ -59,6 +61,7 @@ __all__ = [
     "RefusalError",
     "RejectedError",
     "RolledBackError",
+    "SagaHandle",
     "Signal",
     "State",
     "Step",

@@ -55,6 +55,10 @@ class Attempt:
     def on_send(self, idempotency_key: str) -> None:
         """The test kit overrides it, to compare the gids of two attempts."""
 
+    def id_on_commit(self, given: str) -> str:
+        """The test kit overrides it, because each of its scenarios needs an id of its own."""
+        return given
+
     def on_swallowed_refusal(self, message: str) -> None:
         """The test kit overrides it, to fail the check."""
         warn_once(message)

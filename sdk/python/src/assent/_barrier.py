@@ -2,7 +2,8 @@
 
 Each call inserts a row in the same transaction as the effect, and a compensation also inserts the
 row of its action. The first insert wins. So a repeat is skipped, a compensation without an action
-is empty, and an action after its compensation is skipped.
+is empty, and an action after its compensation is skipped. Such an action is no success, because it
+may belong to a new transaction under a gid that the cluster has forgotten.
 
 A call's row is incomplete until its work has returned. If that work commits a part of itself and
 then fails, every repeat therefore fails too, instead of taking the part for the whole.
@@ -13,13 +14,14 @@ import uuid
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
 from enum import Enum, auto
-from typing import Generic, Protocol, TypeVar
+from typing import Generic, Protocol, TypeVar, cast
 
 from . import _json
-from ._attempt import Attempt, Purpose
+from ._attempt import Attempt, Purpose, setting
 from ._branch import MESSAGE, ORIGINS, Branch
 from ._errors import BarrierError, DuplicateMessageError, RefusalError, UsageError
 from ._io import run_sync
+from ._scope import Scope, current_scope
 from ._table import INCOMPLETE, DeadlockError, Rows, Sql, check_name, qualified, schema
 from ._watch import Watch
 
@@ -30,7 +32,7 @@ T = TypeVar("T")
 ID = "01"
 """A handler is one transaction, so its barrier call is always the first."""
 
-_REFUSED, _ROLLBACK = "refused", "rollback"
+_REFUSED, ROLLBACK = "refused", "rollback"
 _DEADLOCK_TRIES_MAX = 10
 _GENERATIONS_MAX = 10_000
 _RESULT_BYTES_MAX = 1 << 20
@@ -46,6 +48,9 @@ class Local(Sql, Protocol[S_co]):
     @property
     def watch(self) -> Watch: ...
 
+    async def open_savepoints(self) -> None:
+        """Send the savepoints that the ORM has held back, so that they cover our statements."""
+
     async def flush(self) -> None:
         """Write what the ORM has held back. Fail if the transaction must not commit."""
 
@@ -59,11 +64,24 @@ class Database(Protocol[S_co]):
 
     def is_in_transaction(self) -> bool: ...
 
+    def is_database_of(self, local: Local[object]) -> bool:
+        """Whether a check-back would see what that transaction commits."""
+
+    def session_of(self, session: object) -> object:
+        """Return the session that a registry, such as a `scoped_session`, stands for."""
+
+    def note_loaded(self) -> Callable[[], Awaitable[None]]:
+        """Return a function that loads the session's present objects again after a rollback."""
+
     def is_own_session(self, value: object) -> bool:
         """Whether it is a session on the barrier's engine."""
 
     def is_session(self, annotation: object) -> bool:
         """Whether a handler's parameter of this type stands for the barrier's session."""
+
+
+class CompensatedError(RefusalError):
+    """An action or a try has come after its compensation. No handler can catch it."""
 
 
 class Results(Enum):
@@ -77,7 +95,7 @@ class Results(Enum):
 class Core(Generic[S]):
     def __init__(self, database: Database[S], table: str, *, is_in_session: bool = False) -> None:
         self.database = database
-        self.table = table
+        self.table = self._given_table = table
         self._is_in_session = is_in_session
 
     def in_session(self, session: object, purpose: Purpose) -> "Core[S]":
@@ -108,15 +126,16 @@ class Core(Generic[S]):
     ) -> str | None:
         """Return the JSON result of the call that has taken effect, if that has one."""
         self.check_outside_transaction()
-        reason = _new_open_reason()
-        async with self._begin(branch, lambda rows: _enter(rows, reason)) as (local, rows, runs):
+        reason = new_open_reason()
+        async with self.begin(branch, lambda rows: _enter(rows, reason)) as (scope, rows, runs):
+            local = scope.local
             if not runs:
                 return await _result_of_repeat(rows, results)
             if branch.op == "confirm":
                 await _check_try(rows, try_has_barrier)
             with local.watch.running(attempt):
                 result = await work(local, rows)
-            await _complete(rows, reason, result)
+            await complete(rows, reason, result)
             attempt.before_commit()
         return result
 
@@ -134,33 +153,40 @@ class Core(Generic[S]):
     @asynccontextmanager
     async def message(self, gid: str) -> AsyncIterator[S]:
         """Be the local transaction of a prepared message."""
-        reason = _new_open_reason()
+        reason = new_open_reason()
         branch = Branch.of_message(gid)
-        async with self._begin(branch, lambda rows: _enter(rows, reason)) as (local, rows, _):
-            with local.watch.running():
-                yield local.session
-                await local.flush()
-            await _complete(rows, reason, None)
+        async with self.begin(branch, lambda rows: _enter(rows, reason)) as (scope, rows, _):
+            with scope.local.watch.running():
+                yield scope.local.session
+                await scope.local.flush()
+            await complete(rows, reason, None)
 
-    async def check_back(self, gid: str) -> bool:
-        """Return whether a message's local transaction has committed. If not, it never will."""
-        found = await self._alone(
-            Branch.of_message(gid), lambda rows: rows.insert(MESSAGE, ID, _ROLLBACK)
-        )
-        return found not in (None, _ROLLBACK)
+    async def check_back(self, gid: str, *, waits: bool = False) -> bool:
+        """Return whether a message's local transaction has committed. If not, it never will.
+
+        Unless it `waits`, it raises `OngoingError` while that transaction is open.
+        """
+
+        async def rule_out(rows: Rows) -> str | None:
+            async with AsyncExitStack() as stack:
+                if not waits:
+                    await stack.enter_async_context(rows.waiting_briefly())
+                return await rows.insert(MESSAGE, ID, ROLLBACK)
+
+        return await self._alone(Branch.of_message(gid), rule_out) not in (None, ROLLBACK)
 
     async def settle_refusal(self, branch: Branch) -> bool:
         """Follow the rollback of a refused call, and return whether the refusal is on record."""
         return await self._alone(branch, _settle_refusal)
 
     async def _alone(self, branch: Branch, work: Callable[[Rows], Awaitable[T]]) -> T:
-        async with self._begin(branch, work) as (_, _, result):
+        async with self.begin(branch, work) as (_, _, result):
             return result
 
     @asynccontextmanager
-    async def _begin(
+    async def begin(
         self, branch: Branch, first: Callable[[Rows], Awaitable[T]]
-    ) -> AsyncIterator[tuple[Local[S], Rows, T]]:
+    ) -> AsyncIterator[tuple[Scope[S], Rows, T]]:
         """Retry a deadlock, with which InnoDB ends some of the duplicates that wait for one row.
 
         Only `first` is retried, because the block may have effects outside the transaction.
@@ -181,8 +207,19 @@ class Core(Generic[S]):
                 # The rollback has undone what the application had set up in its session.
                 if tries == _DEADLOCK_TRIES_MAX or self._is_in_session:
                     raise
-        async with transaction:
-            yield local, rows, value
+        scope = Scope(local, self._given_table, self.table)
+        try:
+            async with transaction:
+                with setting(current_scope, cast(Scope[object], scope)):
+                    yield scope, rows, value
+                for member in scope.members:
+                    await member.before_commit()
+        except Exception as error:
+            for member in scope.members:
+                await member.after_end(error)
+            raise
+        for member in scope.members:
+            await member.after_end(None)
 
 
 class BaseBarrier(Generic[S]):
@@ -218,7 +255,7 @@ class AsyncBaseBarrier(BaseBarrier[S]):
         return await self._core.once(key, work)
 
 
-def _new_open_reason() -> str:
+def new_open_reason() -> str:
     """The token tells this call's row from one that a repeat has inserted after a rollback."""
     return f"{INCOMPLETE}:{uuid.uuid4().hex}"
 
@@ -236,10 +273,26 @@ async def _enter(rows: Rows, open_reason: str) -> bool:
             raise _fallback_of_another(branch)
         raise RefusalError(f"{branch} was refused in an earlier request")
     _check_records(branch, is_first=found is None, is_empty=is_empty)
+    if found is not None and await _is_compensated(rows, branch.op, found):
+        raise CompensatedError(
+            f"{branch} was compensated under this gid before, so it was not run. Use a new gid"
+        )
     runs = found is None and not is_empty
     if runs and not is_claimed:
         raise _fallback_of_another(branch)
     return runs
+
+
+async def _is_compensated(rows: Rows, op: str, reason: str) -> bool:
+    """Take the reason in the row of `op`, which an empty compensation may have inserted."""
+    undoing = [one for one, origin in ORIGINS.items() if origin == op]
+    if reason in undoing:
+        return True
+    for one in undoing:
+        # A stored refusal also inserts these rows, with another reason.
+        if await rows.reason(one, ID) == one:
+            return True
+    return False
 
 
 async def _check_try(rows: Rows, has_barrier: bool) -> None:
@@ -251,7 +304,7 @@ async def _check_try(rows: Rows, has_barrier: bool) -> None:
             " not run. If the try uses none, give the confirm try_has_barrier=False, and the cancel"
             ' no barrier. Otherwise settle the step by hand, and use "assent txn resolve"'
         )
-    if found in (_REFUSED, "cancel"):
+    if found == _REFUSED or (found is not None and await _is_compensated(rows, "try", found)):
         raise BarrierError(
             f"the try before {rows.branch} was refused or cancelled, so the confirm was not run."
             ' Settle the step by hand, and use "assent txn resolve"'
@@ -321,7 +374,7 @@ async def _settle_refusal(rows: Rows) -> bool:
     return found == _REFUSED
 
 
-async def _complete(rows: Rows, open_reason: str, result: str | None) -> None:
+async def complete(rows: Rows, open_reason: str, result: str | None) -> None:
     stored = None if result is None else f"{_RESULT_PREFIX}{_json.in_ascii(result)}}}"
     if stored and len(stored) > _RESULT_BYTES_MAX:
         raise BarrierError(f"a result has at most {_RESULT_BYTES_MAX} bytes, not {len(stored)}")
@@ -347,8 +400,6 @@ async def _result_of_repeat(rows: Rows, results: Results) -> str | None:
     result = await _stored_result(rows, branch.op)
     if result is not None or branch.undoes or results is Results.MAYBE:
         return result
-    if await rows.reason(branch.op, ID) in ORIGINS:
-        raise RefusalError(f"{branch} came after its compensation, and was not run")
     raise BarrierError(f"{branch} has taken effect without a result")
 
 

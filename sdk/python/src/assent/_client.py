@@ -13,6 +13,7 @@ from typing_extensions import Self, Unpack
 from . import _checks, _coordinator, _handle, _message, _saga, _tcc
 from ._barrier import AsyncBaseBarrier, SyncBaseBarrier
 from ._checks import Duration
+from ._client_on_commit import AsyncOnCommit, OnCommit
 from ._cluster import Cluster, public_errors
 from ._handle import AsyncWorkflowHandle, WorkflowHandle
 from ._io import LIMITS, AsyncIo, BlockingIo, Io, SyncContext, run_sync
@@ -92,7 +93,7 @@ def _token_of(options: ClientOptions) -> Callable[[], str] | None:
     return None
 
 
-class Client(_BaseClient):
+class Client(_BaseClient, OnCommit):
     """Reaches a cluster, and fails over between its nodes. It is thread-safe: share one.
 
     The gid of a transaction is its idempotency key. Derive it from your own data, such as the id
@@ -177,6 +178,7 @@ class Client(_BaseClient):
 
         `check_back` is the URL at which this service serves check-backs from the same barrier. Any
         exception rolls both back, and another attempt then needs a new gid.
+        Prefer `send_on_commit`, which can be retried with the same id.
 
         With the request's SQLAlchemy `session`, the block continues that session's transaction and
         ends it, so it needs no second connection.
@@ -236,7 +238,7 @@ class Client(_BaseClient):
         self.close()
 
 
-class AsyncClient(_BaseClient):
+class AsyncClient(_BaseClient, AsyncOnCommit):
     """Is `Client` for one asyncio event loop. A cancelled call has an unknown outcome."""
 
     def __init__(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import random
 import re
 import threading
@@ -10,6 +11,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
+from urllib.parse import quote
 
 from . import _json
 from ._errors import AssentError, GidTakenError, OutcomeUnknownError, Reason, RejectedError
@@ -187,12 +189,26 @@ class Cluster:
     async def get(self, route: str) -> Object:
         return await self._send(route, route, None, self._total_timeout)
 
+    @staticmethod
+    def query_route(gid: str) -> str:
+        return f"query?gid={quote(gid, safe='')}"
+
+    async def briefly(self, route: str, body: Object | None, seconds: float) -> Object:
+        """Give each node half of the time, so that one hung node cannot use it up."""
+        text = None if body is None else _json.encode(body).encode()
+        return await self._send(route, route, text, min(self._total_timeout, seconds), seconds / 2)
+
     async def poll(self, route: str, retry_route: str, deadline: Deadline) -> Object:
         """A retry takes `retry_route`, which does not wait: a node could hold it for too long."""
         return await self._send(route, retry_route, None, min(self._total_timeout, deadline.left))
 
     async def _send(
-        self, route: str, retry_route: str, body: bytes | None, timeout: float
+        self,
+        route: str,
+        retry_route: str,
+        body: bytes | None,
+        timeout: float,
+        node_timeout: float = math.inf,
     ) -> Object:
         deadline = Deadline(timeout)
         misses: dict[str, str] = {}
@@ -204,7 +220,7 @@ class Cluster:
             url = f"{self._endpoints[at]}/{retry_route if tried else route}"
             tried += 1
             try:
-                response = await self._attempt(url, body, deadline)
+                response = await self._attempt(url, body, min(node_timeout, deadline.left))
             except ClusterError as caught:
                 error = caught
             else:
@@ -236,9 +252,9 @@ class Cluster:
         full = 0 if rest else min(_BACKOFF_MAX, _BACKOFF * 2 ** min(rounds - 1, 16))
         return await pause(self.io, random.uniform(full / 2, full), within=latest.left)
 
-    async def _attempt(self, url: str, body: bytes | None, deadline: Deadline) -> Object:
+    async def _attempt(self, url: str, body: bytes | None, seconds: float) -> Object:
         headers = {"Authorization": f"Bearer {self._token()}"} if self._token else {}
-        timeout = max(0.001, min(self._attempt_timeout, deadline.left))
+        timeout = max(0.001, min(self._attempt_timeout, seconds))
         try:
             reply = await self.io.send(
                 Exchange(url, headers, body, timeout=timeout, bytes_max=_RESPONSE_BYTES_MAX)

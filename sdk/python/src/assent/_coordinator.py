@@ -6,7 +6,6 @@ at once, so only its record tells what a 409 means.
 
 import logging
 import re
-from urllib.parse import quote
 
 from . import _json
 from ._attempt import is_repeatable, note_sent
@@ -26,12 +25,16 @@ _has_no_retention = re.compile(
     r"(a gid retention|options of steps), and this needs cluster version"
     r"|no field \W*gid_retention_ms_min"
 ).search
+_NEW_GID = (
+    "To try again after this error, and after no other, use a new gid that is derived from an"
+    " attempt counter"
+)
 _INCOMPARABLE = "it was used before, and its content cannot be compared"
 
 
 async def query(cluster: Cluster, gid: str) -> Record | None:
     try:
-        response = await cluster.get(f"query?gid={quote(gid, safe='')}")
+        response = await cluster.get(cluster.query_route(gid))
         return None if response.get("transaction", {}) is None else Record(response)
     except ClusterError as error:
         # A failed read must not be taken for a transaction that has done nothing.
@@ -81,6 +84,8 @@ async def send_tcc(cluster: Cluster, route: str, body: Object) -> bool:
             if found.has_effects:
                 raise error_of(failure, is_undone=False) from None
         message = f"{failure.gid} was rolled back: {failure.reason}"
+        if route == "prepare":
+            message += f". {_NEW_GID}"
         raise TccRolledBackError(message, failure, error.code) from None
     return True
 

@@ -5,21 +5,24 @@ import uuid
 from collections.abc import AsyncGenerator, Iterator
 from contextlib import aclosing
 from types import NoneType
-from typing import Any, Generic, cast
+from typing import Any, Generic, TypeVar, cast
 from urllib.parse import quote
 
-from . import _checks, _json
+from . import _checks, _json, _start
 from ._attempt import is_outside, is_repeatable, note_sent
 from ._checks import Duration
 from ._cluster import Cluster, ClusterError, public_errors
 from ._errors import AssentError, OutcomeUnknownError, Reason, UsageError, error_of
 from ._io import Deadline, SyncContext, pause, run_sync
 from ._json import Object
+from ._on_commit import LocalWork, checked_id
 from ._options import WorkflowOptions, body_of
 from ._records import Failure, State, effects_in, state_in
+from ._start import Start
 from ._workflows import (
     Cancellation,
     Data,
+    Input,
     Progress,
     Result,
     Signal,
@@ -28,6 +31,9 @@ from ._workflows import (
     status_of,
 )
 
+S = TypeVar("S")
+
+_START_WAIT = 30.0
 _POLL, _POLL_MAX = 0.01, 2.0
 _HELD_MIN = 1.0
 _NO_DATA: Any = None
@@ -41,14 +47,7 @@ async def start(
     callback: str,
     options: WorkflowOptions,
 ) -> None:
-    value = _json.conformed(value, workflow.input)
-    text = "" if workflow.input is NoneType else _json.encode(value)
-    body = body_of("workflow", gid, options, WorkflowOptions) | {
-        "query_prepared": _checks.text(callback, "callback"),
-        "custom_data": _json.encode(
-            {"data": base64.b64encode(text.encode()).decode(), "name": workflow.name}
-        ),
-    }
+    body = _input_of(workflow, value) | _head_of(gid, callback, options)
     note_sent(gid)
     try:
         state_in(await cluster.post("startWorkflow", body))
@@ -57,13 +56,55 @@ async def start(
         raise (error.as_taken(gid, why) if error.status == 409 else error).public() from None
 
 
+async def on_commit(
+    cluster: Cluster,
+    workflow: Workflow[Input, Result, Progress],
+    gid: str,
+    local: LocalWork[S, Input],
+    callback: str,
+    check_back: str,
+    options: WorkflowOptions,
+) -> "AsyncWorkflowHandle[Result, Progress]":
+    gid = checked_id(gid, options)
+    head = _head_of(gid, callback, options)
+    started = await _start.on_commit(
+        cluster,
+        gid,
+        local,
+        check_back=check_back,
+        headers=options.get("headers", {}),
+        route="startWorkflow",
+        body_of_start=lambda value: head | _input_of(workflow, value),
+    )
+    return AsyncWorkflowHandle(cluster, workflow, gid, started)
+
+
+def _head_of(gid: str, callback: str, options: WorkflowOptions) -> Object:
+    body = body_of("workflow", gid, options, WorkflowOptions)
+    return body | {"query_prepared": _checks.text(callback, "callback")}
+
+
+def _input_of(workflow: Workflow[Any, Any, Any], value: object) -> Object:
+    value = _json.conformed(value, workflow.input)
+    text = "" if workflow.input is NoneType else _json.encode(value)
+    data = base64.b64encode(text.encode()).decode()
+    return {"custom_data": _json.encode({"data": data, "name": workflow.name})}
+
+
 class AsyncWorkflowHandle(Generic[Result, Progress]):
-    """Reaches one workflow."""
+    """Reaches one workflow. After a start on commit, each method first waits for that start."""
 
     def __init__(
-        self, cluster: Cluster, workflow: Workflow[Any, Result, Progress], gid: str
+        self,
+        cluster: Cluster,
+        workflow: Workflow[Any, Result, Progress],
+        gid: str,
+        start: Start | None = None,
     ) -> None:
         self.gid = _checks.gid(gid)
+        self.is_repeat = start is not None and start.is_repeat
+        """Of a start on commit: an earlier call has committed, so this call's work has not run."""
+        self._start = start
         self._cluster = cluster
         self._workflow = workflow
         self._query = f"queryWorkflow?gid={quote(gid, safe='')}"
@@ -148,6 +189,7 @@ class AsyncWorkflowHandle(Generic[Result, Progress]):
             )
             note_sent(chosen)
             body |= {"name": f"{signal.name}#", "id": chosen}
+        await self._await_start(Deadline(_START_WAIT))
         with public_errors():
             state_in(await self._cluster.post("signalWorkflow", body))
 
@@ -173,7 +215,12 @@ class AsyncWorkflowHandle(Generic[Result, Progress]):
             return Cancellation.ACCEPTED
         return Cancellation.TOO_LATE if state == "too_late" else Cancellation.PENDING
 
+    async def _await_start(self, deadline: Deadline) -> None:
+        if self._start is not None:
+            await self._start.wait(deadline)
+
     async def _view(self) -> Object:
+        await self._await_start(Deadline(_START_WAIT))
         return self._checked(await self._cluster.get(self._query))
 
     def _checked(self, view: Object) -> Object:
@@ -192,6 +239,7 @@ class AsyncWorkflowHandle(Generic[Result, Progress]):
         )
         late = OutcomeUnknownError(f"workflow {self.gid} has not ended yet")
         view, interval = None, 0.0
+        await self._await_start(deadline)
         try:
             # This request does not wait, so that even a short wait finds an ended workflow.
             view = await self._view()
@@ -250,6 +298,7 @@ class WorkflowHandle(Generic[Result, Progress]):
 
     def __init__(self, inner: AsyncWorkflowHandle[Result, Progress]) -> None:
         self.gid = inner.gid
+        self.is_repeat = inner.is_repeat
         self._inner = inner
 
     def status(self) -> WorkflowStatus:

@@ -13,7 +13,15 @@ import httpx
 
 from . import _checks, _json
 from ._attempt import Attempt
-from ._barrier import AsyncBaseBarrier, BaseBarrier, Core, Local, Results, action_result
+from ._barrier import (
+    AsyncBaseBarrier,
+    BaseBarrier,
+    CompensatedError,
+    Core,
+    Local,
+    Results,
+    action_result,
+)
 from ._branch import MESSAGE, Branch
 from ._errors import (
     DuplicateTccError,
@@ -309,6 +317,8 @@ def _without_alias(annotation: Any) -> Any:
 
 
 async def _after(core: Core[Any] | None, error: Exception, branch: Branch) -> Response:
+    if isinstance(error, CompensatedError):
+        return Response.error(409, str(error)).with_receipt(True)
     if not _is_refusal(error):
         return failed(error, branch)
     try:

@@ -30,6 +30,8 @@ Target = Callable[..., object] | str
 
 _LISTS = (list, tuple)
 _THREAD_WAIT = 1.0
+_ID_CHARS_MAX = 85
+"""With a scenario's gid, an id then has at most 128 characters."""
 _INJECTED = "the test kit has failed this call before its commit"
 
 
@@ -128,7 +130,9 @@ async def _state_after(
     for call in calls.split():
         role, sent = call.rstrip("!"), set[str]()
         branch = Branch(gid, kind, "01", {"do": do, "undo": undo}.get(role, role))
-        new_attempt = partial(_Attempt, purpose=Purpose.CHECK, call=call, sent=sent, values=values)
+        new_attempt = partial(
+            _Attempt, purpose=Purpose.CHECK, gid=gid, call=call, sent=sent, values=values
+        )
         threads = set(threading.enumerate())
         if isinstance(target := targets[role], str):
             response = await _request(target, branch, body, new_attempt, options)
@@ -148,6 +152,7 @@ async def _state_after(
 
 @dataclass(eq=False, kw_only=True)
 class _Attempt(Attempt):
+    gid: str
     call: str
     sent: set[str]
     values: dict[str, object] = field(repr=False)
@@ -156,6 +161,9 @@ class _Attempt(Attempt):
     def before_commit(self) -> None:
         if self.call.endswith("!"):
             raise RuntimeError(_INJECTED)
+
+    def id_on_commit(self, given: str) -> str:
+        return given if given.startswith(self.gid) else f"{given[:_ID_CHARS_MAX]}-{self.gid}"
 
     def on_swallowed_refusal(self, message: str) -> None:
         raise AssertionError(message)

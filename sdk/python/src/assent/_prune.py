@@ -2,14 +2,14 @@
 
 A gid counts as unknown only if the expected cluster, with a quorum and outside a quarantine, has
 told a caller who may see every gid. The rows of a gid go together, or a reused gid could run an
-action and skip its compensation.
+action and skip its compensation. The rows of an id stay while the cluster needs the attempt that
+has committed.
 """
 
 import math
 import sys
 from dataclasses import dataclass
 from typing import Any
-from urllib.parse import quote
 
 from typing_extensions import Required, TypedDict
 
@@ -18,6 +18,7 @@ from ._barrier import Core
 from ._checks import Duration
 from ._cluster import Cluster, public_errors
 from ._errors import Reason, RejectedError, UsageError
+from ._outbox import Identity, attempt_gid_of
 
 _DAY = 86_400
 _BATCH_GIDS = 200
@@ -66,7 +67,12 @@ async def prune(cluster: Cluster, core: Core[Any], options: PruneOptions) -> Pru
                     {"after": after},
                 )
             old = [gid for gid, are_all_old in batch if are_all_old]
-            unneeded = [gid for gid in old if not await _is_needed(cluster, gid)]
+            needed = {
+                key for key, gid in await _attempts_of(core, old) if await _is_needed(cluster, gid)
+            }
+            unneeded = [
+                gid for gid in old if gid not in needed and not await _is_needed(cluster, gid)
+            ]
             kept += len(old) - len(unneeded)
             if unneeded:
                 await _check_cluster(cluster, cluster_id)
@@ -94,7 +100,7 @@ async def _check_cluster(cluster: Cluster, cluster_id: str) -> None:
 
 async def _is_needed(cluster: Cluster, gid: str) -> bool:
     """A remembered gid cannot run again. If it has left effects, its rows show which."""
-    found = (await cluster.get(f"query?gid={quote(gid, safe='')}")).get("transaction", {})
+    found = (await cluster.get(cluster.query_route(gid))).get("transaction", {})
     if found is not None:
         is_settled = found.get("status") == "succeed" or found.get("outcome") == "none"
         if not (found.get("expired") is True and is_settled):
@@ -102,6 +108,19 @@ async def _is_needed(cluster: Cluster, gid: str) -> bool:
     # A child's gid begins with its parent's, which could start it again.
     parent = gid.rpartition("~")[0]
     return parent != "" and await _is_needed(cluster, parent)
+
+
+async def _attempts_of(core: Core[Any], gids: list[str]) -> list[tuple[str, str]]:
+    """Return the ids among these gids, each with the gid of its attempt that has committed."""
+    if not gids:
+        return []
+    values = {f"gid{at}": gid for at, gid in enumerate(gids)}
+    names = ", ".join(f":{name}" for name in values)
+    identities = ", ".join(f"'{one.value}'" for one in Identity)
+    where = f"gid IN ({names}) AND barrier_id IN ({identities})"
+    async with core.database.begin() as sql:
+        found = await sql.fetch(f"SELECT gid, reason FROM {core.table} WHERE {where}", values)
+    return [(key, attempt_gid_of(key, token)) for key, token in found]
 
 
 async def _delete(core: Core[Any], gids: list[str], is_old: str) -> int:

@@ -1,16 +1,21 @@
 """Sagas."""
 
 from collections.abc import Sequence
+from typing import TypeVar
 
-from . import _checks, _coordinator, _json
+from . import _checks, _coordinator, _json, _start
 from ._checks import Duration, require
 from ._cluster import Cluster, ClusterError, public_errors
 from ._errors import OutcomeUnknownError, error_of
-from ._io import Deadline, pause
+from ._io import Deadline, pause, run_sync
 from ._json import Object
+from ._on_commit import LocalWork, checked_id
 from ._options import SagaOptions, body_of
 from ._records import BACKWARD, Record, State
-from ._steps import Step, wire_steps
+from ._start import Start
+from ._steps import Step, returned_steps, wire_steps
+
+S = TypeVar("S")
 
 _POLL, _POLL_MAX = 0.01, 1.0
 
@@ -36,7 +41,69 @@ async def run(
             found = await _coordinator.query(cluster, gid) if is_refused else None
             if found is None or found.state not in BACKWARD:
                 raise
-        end = await _await_end(cluster, gid, Deadline(wait))
+    await _await_success(cluster, gid, Deadline(wait))
+
+
+class AsyncSagaHandle:
+    """Reaches a saga that starts on commit."""
+
+    def __init__(self, cluster: Cluster, start: Start) -> None:
+        self.gid = start.gid
+        self.is_repeat = start.is_repeat
+        """An earlier call has committed, so the work of this call has not run."""
+        self._cluster = cluster
+        self._start = start
+
+    async def result(self, *, wait: Duration = 30) -> None:
+        """Wait for the start and the end, and return if the saga has succeeded.
+
+        Raises:
+            RolledBackError: The saga has failed, and is undone. The local commit stands.
+            GidTakenError: Another transaction has taken the gid. The local commit stands.
+            OutcomeUnknownError: It may have succeeded, may still after `wait`, or is not undone.
+        """
+        deadline = Deadline(_checks.seconds(wait, "wait"))
+        await self._start.wait(deadline)
+        await _await_success(self._cluster, self.gid, deadline)
+
+
+class SagaHandle:
+    """Is `AsyncSagaHandle` with a blocking call. It is thread-safe."""
+
+    def __init__(self, inner: AsyncSagaHandle) -> None:
+        self.gid = inner.gid
+        self.is_repeat = inner.is_repeat
+        self._inner = inner
+
+    def result(self, *, wait: Duration = 30) -> None:
+        run_sync(self._inner.result(wait=wait))
+
+
+async def on_commit(
+    cluster: Cluster,
+    gid: str,
+    local: LocalWork[S, Sequence[Step]],
+    check_back: str,
+    options: SagaOptions,
+) -> AsyncSagaHandle:
+    gid = checked_id(gid, options)
+    # An invalid option fails before the work.
+    body_of("saga", gid, options, SagaOptions)
+    start = await _start.on_commit(
+        cluster,
+        gid,
+        local,
+        check_back=check_back,
+        headers=options.get("headers", {}),
+        route="submit",
+        body_of_start=lambda steps: _body(gid, returned_steps(steps), options),
+    )
+    return AsyncSagaHandle(cluster, start)
+
+
+async def _await_success(cluster: Cluster, gid: str, deadline: Deadline) -> None:
+    with public_errors():
+        end = await _await_end(cluster, gid, deadline)
     if end.state is State.FAILED:
         raise error_of(end.failure(), is_undone=not end.has_effects)
 

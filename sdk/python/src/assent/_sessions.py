@@ -59,6 +59,10 @@ class Transaction(ABC, Generic[S]):
         self._others: list[Connection] = []
         self._is_rolled_back = self._is_closed = self._has_work = False
 
+    @property
+    def engine(self) -> Engine:
+        return self._connection.engine
+
     def begin(self) -> None:
         self._listen(self._connection, "before_cursor_execute", self._before_statement)
         self._listen(self._connection, "commit", self._before_commit)
@@ -95,6 +99,10 @@ class Transaction(ABC, Generic[S]):
         return list(
             await self._run(lambda: self._connection.execute(text(statement), values).all())
         )
+
+    async def open_savepoints(self) -> None:
+        if self._sync_session.in_nested_transaction():
+            await self._run(lambda: self._sync_session.connection({"bind": self._connection}))
 
     async def flush(self) -> None:
         self._check_open()

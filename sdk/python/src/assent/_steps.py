@@ -11,6 +11,7 @@ from typing import Final, Literal
 
 from . import _checks, _json
 from ._checks import Duration, require
+from ._errors import UsageError
 from ._json import Object
 
 _PLACEHOLDER = "{idempotency_key}"
@@ -105,6 +106,13 @@ class Step:
     compensate_outcome: OutcomeRule | None = None
     require_receipt: bool | None = None
     """Replaces the transaction's option, for the action and its compensation."""
+
+
+def returned_steps(steps: Sequence[Step]) -> list[Step]:
+    """Check what the work of a call on commit has returned."""
+    if not isinstance(steps, Sequence) or not steps or not all(isinstance(s, Step) for s in steps):
+        raise UsageError("the work must return a list of at least one Step. To send nothing, raise")
+    return list(steps)
 
 
 def wire_steps(steps: Sequence[Step]) -> Object:

@@ -1,13 +1,13 @@
 """The barrier's table, which all SDKs share (docs/internals/protocol.md §10.1)."""
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
+from contextlib import asynccontextmanager, contextmanager
 from typing import Any, Protocol
 
 from ._branch import Branch
 from ._checks import require
-from ._errors import BarrierError, UsageError
+from ._errors import BarrierError, OngoingError, UsageError
 
 DEFAULT_NAME = "dtm_barrier.barrier"
 DIALECTS = ("postgresql", "mysql", "mariadb")
@@ -17,6 +17,7 @@ INCOMPLETE = "incomplete"
 _KEY = "gid, branch_id, op, barrier_id"
 _WHERE = "WHERE gid = :gid AND branch_id = :branch_id AND op = :op AND barrier_id = :barrier_id"
 _CHARS_MAX = {"gid": 128, "branch_id": 128, "op": 45, "trans_type": 45}
+_LOCK_WAIT_SECONDS = 1
 _AUTOCOMMIT = "the barrier's connection is in autocommit mode. Use an engine without autocommit"
 
 
@@ -102,6 +103,30 @@ class Rows:
                     f"the {column} needs 1 to {chars_max} characters,"
                     " and on MySQL no space at its end"
                 )
+
+    def of(self, branch: Branch) -> "Rows":
+        """Return the rows of another branch in this transaction."""
+        return Rows(self._sql, self._name, branch)
+
+    @asynccontextmanager
+    async def waiting_briefly(self) -> AsyncIterator[None]:
+        """Raise `OngoingError` instead of holding a connection while a row stays locked."""
+        sql, before = self._sql, None
+        if sql.is_mysql:
+            [(before,)] = await sql.fetch("SELECT @@SESSION.innodb_lock_wait_timeout", {})
+            await sql.execute(f"SET SESSION innodb_lock_wait_timeout = {_LOCK_WAIT_SECONDS}", {})
+        else:
+            await sql.execute(f"SET LOCAL lock_timeout = '{_LOCK_WAIT_SECONDS}s'", {})
+        try:
+            yield
+        except Exception as error:
+            if code_of(error) not in ("55P03", 1205):
+                raise
+            raise OngoingError(f"the local transaction of {self.branch.gid} is open") from None
+        finally:
+            # MySQL has no setting for one transaction, and the connection returns to its pool.
+            if before is not None:
+                await sql.execute(f"SET SESSION innodb_lock_wait_timeout = {int(before)}", {})
 
     async def check_transaction(self) -> None:
         """Ask the server, because each driver has its own ways to turn autocommit on."""

@@ -1,5 +1,6 @@
 """Transactions whose branches this program tries, and the cluster then confirms or cancels."""
 
+import random
 import re
 import threading
 from collections.abc import AsyncIterator, Coroutine, Mapping
@@ -13,8 +14,8 @@ from typing_extensions import TypeVar
 
 from . import _checks, _coordinator, _json
 from ._cluster import Cluster, ClusterError, public_errors
-from ._errors import DuplicateTccError, OutcomeUnknownError, RefusalError, UsageError
-from ._io import Exchange, Io, LostError, Reply, run_sync
+from ._errors import DuplicateTccError, OutcomeUnknownError, Reason, RefusalError, UsageError
+from ._io import Deadline, Exchange, Io, LostError, Reply, pause, run_sync
 from ._options import TccOptions, body_of
 from ._signatures import HEADER, Signer
 
@@ -23,6 +24,11 @@ T = TypeVar("T", default=None)
 _BRANCHES_MAX = 99
 _RESPONSE_BYTES_MAX = 16 << 20
 _SHOWN_MAX = 1_024
+_BACKOFF, _BACKOFF_MAX = 0.1, 5.0
+_DEFAULT_TIMEOUT = 35
+"""The cluster's default."""
+_SUBMIT_MARGIN_MAX = 2.0
+_LOOK_SECONDS_MAX = 2.0
 _RECEIPT = re.compile(r"none|\d\d(\.\d\d){0,15}")
 
 
@@ -84,9 +90,15 @@ class AsyncTcc:
     """Makes the tries of one transaction. They may run concurrently."""
 
     def __init__(
-        self, cluster: Cluster, participants: Participants, gid: str, headers: Mapping[str, str]
+        self,
+        cluster: Cluster,
+        participants: Participants,
+        gid: str,
+        headers: Mapping[str, str],
+        retries_end: Deadline,
     ) -> None:
         self.gid = gid
+        self._retries_end = retries_end
         self._cluster = cluster
         self._participants = participants
         self._headers = headers
@@ -102,11 +114,13 @@ class AsyncTcc:
         confirm: str,
         cancel: str,
         returns: type[T] | None = None,
+        uses_barrier: bool = False,
     ) -> Coroutine[Any, Any, T]:
-        """Register a branch, so that it can be cancelled, and call its try once.
+        """Register a branch, so that it can be cancelled, and call its try.
 
         The payload goes to all three URLs. The response is validated as `returns`. It raises
-        `RefusalError` if the service has refused.
+        `RefusalError` if the service has refused. `uses_barrier` declares the try safe to retry: it
+        is then retried while its outcome is unknown, until shortly before the TCC's timeout.
         """
         # Not a coroutine function, so that a try that is never awaited counts as failed.
         with self._lock:
@@ -122,21 +136,53 @@ class AsyncTcc:
             "confirm": _checks.text(confirm, "confirm"),
             "cancel": _checks.text(cancel, "cancel"),
         }
-        return self._try(_checks.url(url, "the try's URL"), ids, branch, returns)
+        return self._try(_checks.url(url, "the try's URL"), ids, branch, returns, uses_barrier)
 
     async def _try(
-        self, url: httpx.URL, ids: dict[str, str], branch: dict[str, str], returns: object
+        self,
+        url: httpx.URL,
+        ids: dict[str, str],
+        branch: dict[str, str],
+        returns: object,
+        is_retried: bool,
     ) -> Any:
-        with public_errors():
-            if not await _coordinator.send_tcc(self._cluster, "registerBranch", ids | branch):
-                raise OutcomeUnknownError(f"another call has submitted TCC {self.gid}")
-        # A service with dtm's client registers nested branches at `dtm`.
-        ids |= {"op": "try", "dtm": self._cluster.endpoint}
-        text = await self._participants.call(url, ids, self._headers, branch["data"].encode())
+        await self._register(ids | branch)
+        participants, backoff = self._participants, _BACKOFF
+        while True:
+            # A service with dtm's client registers nested branches at `dtm`.
+            query = ids | {"op": "try", "dtm": self._cluster.endpoint}
+            try:
+                text = await participants.call(url, query, self._headers, branch["data"].encode())
+                break
+            except OutcomeUnknownError:
+                if not is_retried or not await self._await_retry(backoff):
+                    raise
+            await self._check_undecided(ids | branch)
+            backoff = min(2 * backoff, _BACKOFF_MAX)
+            left = max(_BACKOFF, self._retries_end.left)
+            participants = replace(participants, timeout=min(participants.timeout, left))
         result = None if returns is None else _json.decode(text, returns, is_result=True)
         with self._lock:
             self._succeeded += 1
         return result
+
+    async def _register(self, registration: _json.Object) -> None:
+        with public_errors():
+            if not await _coordinator.send_tcc(self._cluster, "registerBranch", registration):
+                raise OutcomeUnknownError(f"another call has submitted TCC {self.gid}")
+
+    async def _await_retry(self, backoff: float) -> bool:
+        seconds = random.uniform(backoff / 2, backoff)
+        has_time = await pause(self._cluster.io, seconds, within=self._retries_end.left)
+        return has_time and not self._is_closed
+
+    async def _check_undecided(self, registration: _json.Object) -> None:
+        """A registration fails once the TCC is decided. A cluster that is down stops no retry."""
+        try:
+            await self._cluster.briefly("registerBranch", registration, _LOOK_SECONDS_MAX)
+        except ClusterError as error:
+            if error.reason is Reason.WRONG_STATE:
+                await self._register(registration)
 
     def _close(self) -> bool:
         """Return whether every try has succeeded."""
@@ -160,10 +206,18 @@ class Tcc:
         confirm: str,
         cancel: str,
         returns: type[T] | None = None,
+        uses_barrier: bool = False,
     ) -> T:
         """See `AsyncTcc.call`."""
         return run_sync(
-            self._inner.call(url, payload, confirm=confirm, cancel=cancel, returns=returns)
+            self._inner.call(
+                url,
+                payload,
+                confirm=confirm,
+                cancel=cancel,
+                returns=returns,
+                uses_barrier=uses_barrier,
+            )
         )
 
 
@@ -177,11 +231,13 @@ async def transaction(
     cluster: Cluster, participants: Participants, gid: str, options: TccOptions
 ) -> AsyncIterator[AsyncTcc]:
     body = body_of("tcc", gid, options, TccOptions)
+    timeout = body.get("timeout_to_fail", _DEFAULT_TIMEOUT)
+    retries_end = Deadline(timeout - min(_SUBMIT_MARGIN_MAX, timeout / 10))
     with public_errors():
         if not await _coordinator.send_tcc(cluster, "prepare", _counted(body, 0)):
             raise DuplicateTccError(f"TCC {gid} was submitted before, so it is confirmed")
     participants = replace(participants, requires_receipt=options.get("require_receipt", False))
-    tries = AsyncTcc(cluster, participants, gid, dict(options.get("headers", {})))
+    tries = AsyncTcc(cluster, participants, gid, dict(options.get("headers", {})), retries_end)
     try:
         try:
             yield tries

@@ -42,7 +42,7 @@ class Views(ABC, Generic[R]):
         return self._view_of(function, None)
 
     def check_back(self) -> Callable[..., R]:
-        """Return the view for the `check_back` URL of this service's two-phase messages."""
+        """Return the view for the `check_back` URL of this service's messages and starts."""
         barrier = self._required_barrier()
         return self._view(lambda incoming, _: _handler.check_back(barrier, incoming))
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 from typing import Any
@@ -73,6 +73,18 @@ class _Database:
     def is_own_session(self, value: object) -> bool:
         return False
 
+    def is_database_of(self, local: object) -> bool:
+        return isinstance(local, _Local) and local.alias == self._alias
+
+    def session_of(self, session: object) -> object:
+        return session
+
+    def note_loaded(self) -> Callable[[], Awaitable[None]]:
+        async def reload() -> None:
+            """A rollback expires no model."""
+
+        return reload
+
     def in_session(self, session: object, purpose: Purpose) -> _Database:
         raise UsageError("Django's barrier cannot run in a session of SQLAlchemy")
 
@@ -109,6 +121,7 @@ class _Local:
             )
         self.is_mysql: bool = connection.vendor == "mysql"
         self.watch = Watch(is_mysql=self.is_mysql)
+        self.alias: str = connection.alias
         self._connection = connection
 
     def guard(
@@ -131,6 +144,9 @@ class _Local:
         with self._connection.cursor() as cursor:
             cursor.execute(_in_pyformat(statement), values or None)
             return list(cursor.fetchall())
+
+    async def open_savepoints(self) -> None:
+        """`atomic` sends its savepoint at once."""
 
     async def flush(self) -> None:
         # Django would roll back in silence.

@@ -83,7 +83,7 @@ class BranchRouter(APIRouter):
         return register
 
     def add_check_back(self, path: str) -> None:
-        """Serve the `check_back` URL of this service's two-phase messages."""
+        """Serve the `check_back` URL of this service's messages and starts on commit."""
         barrier = self._required_barrier()
         is_async = isinstance(barrier, AsyncBaseBarrier)
         self._add(

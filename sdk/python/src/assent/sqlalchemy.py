@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import AsyncExitStack, ExitStack, asynccontextmanager
 from copy import copy
 from typing import Any, TypeVar, cast
@@ -22,6 +22,7 @@ from ._attempt import Purpose, open_attempt
 from ._barrier import AsyncBaseBarrier, SyncBaseBarrier
 from ._errors import UsageError
 from ._io import despite_cancellation
+from ._loaded import Loaded
 from ._sessions import (
     FixtureTransaction,
     HostTransaction,
@@ -91,6 +92,10 @@ def _in_savepoint(session: Session) -> Connection:
         session.join_transaction_mode = mode
 
 
+def _address_of(engine: Engine | AsyncEngine) -> tuple[object, ...]:
+    return engine.url.host, engine.url.port, engine.url.database
+
+
 class _Source:
     def __init__(self, maker: Any, engine_type: type, session_type: type) -> None:
         self._session: Any = None
@@ -106,9 +111,30 @@ class _Source:
         if maker.kw["bind"].name in ("mysql", "mariadb"):
             track_locking_reads()
 
+    def session_of(self, session: object) -> object:
+        return session() if isinstance(session, scoped_session | async_scoped_session) else session
+
+    def is_database_of(self, local: object) -> bool:
+        return (
+            isinstance(local, Transaction)
+            and isinstance(local.session, self._session_type)
+            and _address_of(local.engine) == _address_of(self._engine)
+        )
+
+    def note_loaded(self) -> Callable[[], Awaitable[None]]:
+        session = self._session
+        loaded = session and Loaded(getattr(session, "sync_session", session))
+
+        async def reload() -> None:
+            if isinstance(session, AsyncSession):
+                await session.run_sync(lambda _: loaded.reload())
+            elif loaded:
+                loaded.reload()
+
+        return reload
+
     def in_session(self, session: object, purpose: Purpose) -> Self:
-        if isinstance(session, scoped_session | async_scoped_session):
-            session = session()
+        session = self.session_of(session)
         if not isinstance(session, self._session_type):
             name = self._session_type.__name__
             raise UsageError(f"this barrier runs in a {name}, not in a {type(session).__name__}")

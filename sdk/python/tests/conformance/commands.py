@@ -2,12 +2,14 @@
 
 import inspect
 import zlib
+from functools import partial
 from typing import Any
 
 from fastapi.concurrency import run_in_threadpool
 
 import assent
 from assent import Reason, Step
+from assent.sqlalchemy import AsyncBarrier
 
 WAIT = 120
 OPTIONS = {
@@ -102,8 +104,22 @@ async def call(method, *arguments, **options):
     return await run_in_threadpool(method, *arguments, **options)
 
 
+async def end_of(saga):
+    try:
+        await saga
+    except assent.RolledBackError as error:
+        why = error.failure
+        refusal = {"step": why.step, "status": why.response_status, "body": why.response_body}
+        return {"status": "rolled-back", "refusal": refusal}
+    return {"status": "succeeded"}
+
+
+def message_ids(gid):
+    return {"gid": gid, "trans_type": "msg", "branch_id": "00", "op": "msg"}
+
+
 class Commands:
-    def __init__(self, given, http, async_http, barrier, business):
+    def __init__(self, given, http, async_http, barrier, business, blocking_business):
         options = {"total_timeout": given.get("totalTimeoutMs", 30_000) / 1000}
         if "signingKeysFile" in given:
             options["signing_keys"] = assent.Keys.from_file(given["signingKeysFile"])
@@ -112,8 +128,14 @@ class Commands:
         self.definitions = {one["name"]: one for one in given["workflows"]}
         self.barrier = barrier
         self.business = business
+        self.blocking_business = blocking_business
 
     async def execute(self, command, given):
+        if command in ("sendOnCommit", "sagaOnCommit", "workflowOnCommit", "prune"):
+            is_async = isinstance(self.barrier, AsyncBarrier)
+            return await self.with_barrier(
+                self.client if is_async else self.blocking, command, given
+            )
         client = self.blocking if zlib.crc32(given["gid"].encode()) % 2 else self.client
         if command in ("saga", "tcc", "message"):
             return await getattr(self, command)(client, given["gid"], given)
@@ -124,23 +146,60 @@ class Commands:
         if not given.get("run"):
             return await call(client.submit_saga, gid, steps, **options_of(given))
         try:
-            await call(client.run_saga, gid, steps, wait=WAIT, **options_of(given))
-        except assent.RolledBackError as error:
-            why = error.failure
-            refusal = {"step": why.step, "status": why.response_status, "body": why.response_body}
-            return {"status": "rolled-back", "refusal": refusal}
+            return await end_of(call(client.run_saga, gid, steps, wait=WAIT, **options_of(given)))
         except assent.EffectsRemainError:
             return {"status": "stopped"}
-        return {"status": "succeeded"}
+
+    def work(self, ids, argument, content_of):
+        """Return the work of a call on commit, of the barrier's kind."""
+
+        async def asynchronous(session):
+            return content_of(await self.business(session, ids, argument))
+
+        def blocking(session):
+            return content_of(self.blocking_business(session, ids, argument))
+
+        return asynchronous if isinstance(self.barrier, AsyncBarrier) else blocking
+
+    async def with_barrier(self, client, command, given):
+        if command == "prune":
+            options = {"cluster_id": given["clusterId"], "older_than": 86_400}
+            await call(client.prune_barrier, self.barrier, **options)
+            return None
+        key = given.get("id") or given["gid"]
+        work = partial(self.work, message_ids(key), given["argument"])
+        options = options_of(self.definitions.get(given.get("workflow"), {}) | given)
+        options |= {"barrier": self.barrier, "check_back": given["checkBack"]}
+        if command == "sendOnCommit":
+            save = work(lambda payload: [Step(given["action"], payload)])
+            return "done" if await call(client.send_on_commit, key, save, **options) else "repeated"
+        if command == "sagaOnCommit":
+            save = work(
+                lambda payload: [step_of(one | {"payload": payload}) for one in given["steps"]]
+            )
+            saga = await call(client.start_saga_on_commit, key, save, **options)
+            return await end_of(call(saga.result, wait=WAIT)) if given.get("run") else None
+        options.pop("name", None)
+        workflow, save = assent.Workflow(given["workflow"]), work(lambda value: value)
+        handle = await call(
+            client.start_workflow_on_commit,
+            workflow,
+            key,
+            save,
+            callback=given["callback"],
+            **options,
+        )
+        return await call(handle.result, wait=WAIT) if given.get("run") else None
 
     async def tcc(self, _, gid, given):
         responses = []
         async with self.client.tcc(gid, **options_of(given)) as tcc:
             for one in given["branches"]:
-                urls = {"confirm": one["confirm"], "cancel": one["cancel"]}
+                options = {"confirm": one["confirm"], "cancel": one["cancel"]}
+                options["uses_barrier"] = one.get("barrier", False)
                 try:
                     responses.append(
-                        await tcc.call(one["try"], one["payload"], **urls, returns=Any)
+                        await tcc.call(one["try"], one["payload"], **options, returns=Any)
                     )
                 except assent.AssentError:
                     if not given.get("ignoresErrors"):
@@ -154,12 +213,17 @@ class Commands:
         if "checkBack" not in given:
             await call(client.send_message, gid, steps, **options_of(given))
             return
-        async with self.client.message_transaction(
-            gid, steps, barrier=self.barrier, check_back=given["checkBack"], **options_of(given)
-        ) as session:
-            await self.business(
-                session, {"gid": gid, "trans_type": "msg", "branch_id": "00", "op": "msg"}, None
-            )
+        options = options_of(given) | {"barrier": self.barrier, "check_back": given["checkBack"]}
+
+        def blocking():
+            with self.blocking.message_transaction(gid, steps, **options) as session:
+                self.blocking_business(session, message_ids(gid), None)
+
+        if not isinstance(self.barrier, AsyncBarrier):
+            await call(blocking)
+            return
+        async with self.client.message_transaction(gid, steps, **options) as session:
+            await self.business(session, message_ids(gid), None)
 
     async def workflow(self, client, command, given):
         workflow, gid = assent.Workflow(given["workflow"]), given["gid"]

@@ -24,7 +24,7 @@ from sqlalchemy import create_engine, make_url, text
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session
 
-from assent import UNVERIFIED, ActionResult, Call, Keys, OngoingError, RefusalError, Verifier
+from assent import UNVERIFIED, ActionResult, Call, Keys, OngoingError, RefusalError, Step, Verifier
 from assent.fastapi import BranchRouter
 from assent.sqlalchemy import AsyncBarrier, Barrier
 
@@ -82,7 +82,9 @@ class App:
     def __init__(self, name, given):
         self.handler_url = given["handlerUrl"]
         barrier = barrier_at(given["database"]) if "database" in given else None
-        self.commands = Commands(given, HTTP, ASYNC_HTTP, barrier, self.business)
+        self.commands = Commands(
+            given, HTTP, ASYNC_HTTP, barrier, self.business, self.blocking_business
+        )
         verifier = verifier_of(given["signature"]) if "signature" in given else UNVERIFIED
         self.router = BranchRouter(prefix=f"/apps/{name}", verifier=verifier, barrier=barrier)
 
@@ -110,7 +112,25 @@ class App:
         await session.execute(EFFECT, ids)
         return obey(await ASYNC_HTTP.send(self.report(ids, argument)))
 
+    def blocking_business(self, session, ids, argument):
+        session.execute(EFFECT, ids)
+        return obey(HTTP.send(self.report(ids, argument)))
+
+    def send_on_commit(self, client, payload, call):
+        return client.send_on_commit(
+            payload.get("id") or call.derive_gid("message"),
+            self.commands.work(
+                vars(call), payload, lambda result: [Step(payload["action"], result)]
+            ),
+            barrier=self.commands.barrier,
+            check_back=payload["checkBack"],
+        )
+
     def add_async(self):
+        @self.router.handler("/send-on-commit")
+        async def send(payload: dict, call: Call) -> None:
+            await self.send_on_commit(self.commands.client, payload, call)
+
         @self.router.handler("/call")
         async def once(payload: Any, call: Call, session: AsyncSession) -> None:
             await self.business(session, vars(call), payload)
@@ -125,8 +145,11 @@ class App:
 
     def add_blocking(self):
         def business(session, call, argument):
-            session.execute(EFFECT, vars(call))
-            return obey(HTTP.send(self.report(vars(call), argument)))
+            return self.blocking_business(session, vars(call), argument)
+
+        @self.router.handler("/send-on-commit")
+        def send(payload: dict, call: Call) -> None:
+            self.send_on_commit(self.commands.blocking, payload, call)
 
         @self.router.handler("/call")
         def once(payload: Any, call: Call, session: Session) -> None:

@@ -68,6 +68,31 @@ const BUGS: readonly Bug[] = [
     caughtBy: 'function: a handler refuses with a failed workflow only if nothing of it stands',
     symptom: /status: 500/,
   },
+  {
+    what: 'an action that was compensated counts as a success of a new saga',
+    file: `${SOURCE}/assent/_barrier.py`,
+    from: 'await _is_compensated(rows, branch.op, found)',
+    to: 'False',
+    caughtBy: 'retries: a late saga whose debit was compensated credits nothing',
+    symptom: /rolled-back/,
+  },
+  {
+    what: 'an id is pruned while the cluster needs its attempt',
+    file: `${SOURCE}/assent/_prune.py`,
+    from: 'gid not in needed and ',
+    to: '',
+    caughtBy: 'pruning: an id is kept while the cluster needs its attempt',
+    symptom: /'done' to be 'repeated'/,
+  },
+  {
+    what: "a saga's handle does not wait for its start",
+    file: `${SOURCE}/assent/_saga.py`,
+    from: 'await self._start.wait(deadline)',
+    to: 'pass',
+    caughtBy:
+      'on commit: a handle never reports the result of a saga that took its gid after the prepare',
+    symptom: /to have property "problem"/,
+  },
 ];
 
 export const PYTHON_ENTRY: SdkEntry = { isThin: true, build, bugs: BUGS };

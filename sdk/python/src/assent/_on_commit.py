@@ -1,0 +1,244 @@
+"""One attempt of a message with an id, or of a start (docs/internals/protocol.md §10.8).
+
+It claims the id, runs the application's code, prepares, commits and submits. The transaction
+commits only after the cluster has accepted the content. Only the barrier's answer aborts an
+attempt, and after the commit no failure of the cluster is an error: the check-back delivers.
+"""
+
+import logging
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from typing import Any, Generic, TypeVar, cast
+
+from . import _checks
+from ._attempt import Purpose, is_repeatable, open_attempt
+from ._barrier import Core
+from ._branch import MESSAGE, Branch
+from ._cluster import Cluster, ClusterError
+from ._errors import (
+    AssentError,
+    GidTakenError,
+    OutcomeUnknownError,
+    Reason,
+    RejectedError,
+    UsageError,
+)
+from ._json import Object
+from ._outbox import Claim, Identity, IdTakenError
+from ._records import State
+from ._scope import Scope, current_scope
+from ._table import Rows
+from ._watch import Watch
+
+S = TypeVar("S")
+T = TypeVar("T")
+
+_log = logging.getLogger("assent")
+
+_REQUEST_SECONDS_MAX = 5.0
+"""A prepare holds a connection and its locks."""
+_RESUBMIT_SECONDS_MAX = 1.0
+_REASON_MAX = 250
+
+
+@dataclass(frozen=True)
+class LocalWork(Generic[S, T]):
+    """The application's part."""
+
+    core: Core[S]
+    session: object
+    work: Callable[[S], Awaitable[T]]
+
+
+def checked_id(key: str, options: Any) -> str:
+    """Reject what cannot be known before the commit, and return the id."""
+    _checks.require(
+        options.get("on_conflict") != "refuse",
+        "on_conflict='refuse' cannot be used on commit, because the refusal would come after it",
+    )
+    _checks.require(
+        not options.get("wait_for_branches"),
+        "wait_for_branches cannot be used on commit, because the call succeeds with the commit",
+    )
+    attempt = open_attempt()
+    return attempt.id_on_commit(_checks.gid(key)) if attempt else _checks.gid(key)
+
+
+def bare_message(gid: str) -> Object:
+    return {"gid": gid, "trans_type": MESSAGE}
+
+
+class Sending(Generic[S, T]):
+    """`request_of` makes the request that prepares the work's result, without its gid."""
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        identity: Identity,
+        key: str,
+        local: LocalWork[S, T],
+        request_of: Callable[[T], Object],
+    ) -> None:
+        self._cluster = cluster
+        self._is_start = identity is Identity.START
+        self._claim = Claim(identity, key)
+        self._local = local
+        self._request_of = request_of
+        self._rows: Rows | None = None
+        self._prepared: Object | None = None
+        self._stands = True
+        self.attempt_gid = self._claim.gid
+        """After a repeat, that of the attempt that has committed."""
+        self.is_repeat = False
+        self.is_open = True
+        """Its transaction has not ended."""
+        self.has_committed: bool | None = None
+        """None while that is unknown."""
+
+    async def run(self) -> None:
+        if (scope := self._scope_to_join()) is not None:
+            await self._join(scope)
+            return
+        core = self._local.core.in_session(self._local.session, Purpose.MESSAGE)
+        core.check_outside_transaction()
+        reload = core.database.note_loaded()
+        try:
+            await self._transact(core)
+        except IdTakenError as taken:
+            self.is_repeat, self.is_open, self.has_committed = True, False, True
+            await reload()
+            if taken.attempt_gid is not None:
+                self.attempt_gid = taken.attempt_gid
+                await submit_if_prepared(self._cluster, taken.attempt_gid)
+        except Exception as error:
+            key = self._claim.key
+            if self._prepared is None or self.has_committed is False:
+                raise
+            if self.has_committed is None:
+                raise OutcomeUnknownError(
+                    f"the local transaction may have committed, and a retry with the id {key}"
+                    f" tells. This call got {error!r}"
+                ) from error
+            _log.warning("the transaction of %s has committed despite an error", key, exc_info=True)
+
+    def _scope_to_join(self) -> Scope[S] | None:
+        scope, session = current_scope.get(), self._local.session
+        if scope is None or not scope.local.watch.is_active:
+            return None
+        database = self._local.core.database
+        is_named = session is not None and database.session_of(session) is scope.local.session
+        if not is_named and not Watch.is_nested():
+            if session is not None:
+                return None
+            # The task may belong to that transaction, or may only have inherited its context.
+            raise UsageError(
+                "this task or thread was started in a barrier's transaction, which is still open."
+                " Make the call in the handler itself, or pass the session that you mean"
+            )
+        if session is not None and not is_named:
+            raise UsageError("a barrier's transaction is open, so session must be its session")
+        return cast(Scope[S], scope)
+
+    async def _transact(self, core: Core[S]) -> None:
+        branch = Branch.of_message(self._claim.gid)
+        async with core.begin(branch, self._claim.insert) as (scope, rows, _):
+            self._check_barrier(scope)
+            scope.members.append(self)
+            with scope.local.watch.running():
+                content = await self._local.work(scope.local.session)
+                await scope.local.flush()
+                request = self._request_of(content)
+            await self._prepare(request)
+            await self._claim.complete(rows)
+
+    async def _join(self, scope: Scope[S]) -> None:
+        self._check_barrier(scope)
+        await scope.local.open_savepoints()
+        self._rows = rows = scope.rows(Branch.of_message(self._claim.gid))
+        scope.members.append(self)
+        try:
+            await self._claim.insert(rows)
+        except IdTakenError:
+            # The code around this call has run, so skipping only a part would be no repeat.
+            scope.local.watch.fail(
+                f"another transaction has committed with the id {self._claim.key}, so this one"
+                " cannot. In a handler, use call.derive_gid(name)"
+            )
+        await self._prepare(self._request_of(await self._local.work(scope.local.session)))
+        await self._claim.complete(rows)
+
+    def _check_barrier(self, scope: Scope[S]) -> None:
+        core = self._local.core
+        if scope.table != core.table or not core.database.is_database_of(scope.local):
+            raise UsageError(
+                "the transaction has another database or table than the barrier, so the check-back"
+                " would not see its commit. Pass the barrier of that transaction"
+            )
+
+    async def _prepare(self, request: Object) -> None:
+        request = {**request, "gid": self._claim.gid}
+        route = "prepareStart" if self._is_start else "prepare"
+        try:
+            await _change(self._cluster, route, request, _REQUEST_SECONDS_MAX)
+        except ClusterError as error:
+            raise self._not_prepared(error) from None
+        self._prepared = request
+
+    def _not_prepared(self, error: ClusterError) -> AssentError:
+        """Whatever has become of the request, this transaction does not commit."""
+        key, why = self._claim.key, error.message
+        if error.is_taken or error.code.startswith("ALREADY_"):
+            message = f"nothing has committed, because the gid {key} is taken: {why}"
+            return GidTakenError(message, error.code)
+        if self._is_start and error.status == 404:
+            why = "a start on commit needs nodes of 1.0.0-rc.5 or later, but one responded with 404"
+        message = f"nothing has committed, and a retry with the id {key} is safe: {why}"
+        reason = Reason.UNAVAILABLE if error.is_unknown else error.reason
+        if is_repeatable(key):
+            # A retry of the handler may commit, so this attempt must not pay in another way.
+            is_unavailable = reason is Reason.UNAVAILABLE
+            return OutcomeUnknownError(message, error.code, is_unavailable=is_unavailable)
+        return RejectedError(message, reason, error.code)
+
+    async def before_commit(self) -> None:
+        if self._rows is not None:
+            self._stands = await self._claim.stands(self._rows)
+
+    async def after_end(self, error: Exception | None) -> None:
+        self.is_open, gid = False, self._claim.gid
+        if self._prepared is None:
+            self.has_committed = False
+            return
+        try:
+            # An exception does not settle it: a commit may have lost its response.
+            self.has_committed = await self._local.core.check_back(gid) if error else self._stands
+        except Exception as unsettled:
+            _log.warning("the cluster will check back whether %s has committed: %r", gid, unsettled)
+            return
+        if not self.has_committed:
+            why = repr(error) if error else "a savepoint was rolled back"
+            route, request = "abort", bare_message(gid) | {"rollback_reason": why[:_REASON_MAX]}
+        else:
+            route, request = "submit", bare_message(gid) if self._is_start else self._prepared
+        try:
+            await _change(self._cluster, route, request, _REQUEST_SECONDS_MAX)
+        except Exception as lost:
+            why = lost.message if isinstance(lost, ClusterError) else repr(lost)
+            _log.warning("the %s of %s has failed, so its check-back decides: %s", route, gid, why)
+
+
+async def submit_if_prepared(cluster: Cluster, gid: str) -> None:
+    """Spare an attempt that has committed the wait for its check-back."""
+    try:
+        # The submit of a gid that the cluster has forgotten would create an empty message.
+        found = await cluster.briefly(cluster.query_route(gid), None, _RESUBMIT_SECONDS_MAX)
+        if (found.get("transaction") or {}).get("status") == State.PREPARED.value:
+            await _change(cluster, "submit", bare_message(gid), _RESUBMIT_SECONDS_MAX)
+    except ClusterError as error:
+        _log.debug("the check-back of %s decides, if it is due: %s", gid, error.message)
+
+
+async def _change(cluster: Cluster, route: str, body: Object, seconds: float) -> None:
+    # Any server can respond with 200.
+    if (await cluster.briefly(route, body, seconds)).get("dtm_result") != "SUCCESS":
+        raise ClusterError.malformed("its dtm_result is not SUCCESS")

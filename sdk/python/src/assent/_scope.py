@@ -1,0 +1,37 @@
+"""A barrier's open transaction, which a message or a start on commit can join."""
+
+from __future__ import annotations
+
+from contextvars import ContextVar
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Generic, Protocol, TypeVar
+
+from ._branch import Branch
+from ._table import Rows
+
+if TYPE_CHECKING:
+    from ._barrier import Local
+
+S = TypeVar("S")
+
+current_scope: ContextVar[Scope[object] | None] = ContextVar("scope", default=None)
+
+
+class Member(Protocol):
+    async def before_commit(self) -> None:
+        """Raise if the transaction must not commit."""
+
+    async def after_end(self, error: Exception | None) -> None:
+        """Follow the commit, or an error, which may have come after the commit."""
+
+
+@dataclass
+class Scope(Generic[S]):
+    local: Local[S]
+    table: str
+    """The name that the barrier was given."""
+    qualified_table: str
+    members: list[Member] = field(default_factory=list)
+
+    def rows(self, branch: Branch) -> Rows:
+        return Rows(self.local, self.qualified_table, branch)
