@@ -1,0 +1,73 @@
+// The rule for endings, where a child's ending meets another ending, another run or a relative's pivot.
+
+import { expect, it } from 'vitest';
+import { createWorkflow, type Flow, typed } from '../../../../src/client/index.ts';
+import { problemsOf } from './endings.ts';
+import { bank, named, PIVOT } from './payouts.ts';
+import { undoable } from './world.ts';
+
+const TWICE = { retry: { maxAttempts: 2 } } as const;
+
+function safe(name: string, run: (flow: Flow, input: unknown) => Promise<unknown>) {
+  return createWorkflow({ name, input: typed<unknown>(), onTimeout: 'tryCancel', run });
+}
+
+function parentOf(child: ReturnType<typeof safe>) {
+  const run = (flow: Flow) => flow.executeChild('c', child, null);
+  return createWorkflow({ name: 'w', input: typed<unknown>(), timeout: '5m', run });
+}
+
+it("a parent's rollback ends a subscription when it continues as new", async () => {
+  const at = await bank();
+  at.respond(200);
+  const subscription = safe('subscription', async (flow, isRenewal) => {
+    if (isRenewal === true) await flow.sleep('month', '30d');
+    await flow.call('payout', PIVOT);
+    await flow.sleep('settlement', '1h');
+    await flow.call('book', undoable('book'));
+    return flow.continueAsNew(true);
+  });
+  await at.start(parentOf(subscription), subscription);
+  await at.cluster.skip('3h');
+  expect(['/payout', '/book', '/undo-book'].map(at.count)).toEqual([1, 1, 0]);
+  expect((await at.operator.read()).state.status).toBe('failed');
+});
+
+it("PV7: a parent's rollback outlasts the pending ending of a child whose pivot succeeds", async () => {
+  const at = await bank();
+  const subscription = safe('subscription', async (flow) => {
+    for (let month = 1; ; month += 1) {
+      await flow.call(`payout-${month}`, { ...PIVOT, ...TWICE });
+      await flow.call(`book-${month}`, undoable('book'));
+      await flow.commit();
+      await flow.sleep(`month-${month}`, '30d');
+    }
+  });
+  await at.start(parentOf(subscription), subscription);
+  await at.cluster.skip('10m');
+  at.respond(200);
+  await at.cluster.skip('3h');
+  expect([at.count('/book'), (await at.operator.read()).state.status]).toEqual([1, 'failed']);
+});
+
+it("PV8: a child that books its parent's payout is retried beyond its attempts", async () => {
+  const at = await bank();
+  at.respond(200);
+  at.respond(503, '/book');
+  const booking = safe('booking', (flow) => flow.call('book', { ...undoable('book'), ...TWICE }));
+  const root = safe('w', async (flow) => {
+    await flow.call('payout', PIVOT);
+    await flow.executeChild('c', booking, null);
+  });
+  await at.start(root, booking);
+  at.respond(200, '/book');
+  expect(await at.cluster.ended('g')).toMatchObject({ status: 'succeed' });
+  expect(at.count('/book')).toBeGreaterThan(2);
+});
+
+it('PV9: a force stop is listed while its pivot is in doubt', async () => {
+  const at = await bank();
+  await at.start(named('w', (flow) => flow.call('payout', PIVOT)));
+  await at.operator.repair('g', 'force-stop');
+  expect(await problemsOf(at)).toMatchObject([{ kind: 'workflow_interrupted', subject: 'g' }]);
+});
