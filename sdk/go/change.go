@@ -33,14 +33,14 @@ type acknowledgement struct {
 }
 
 func (c *Client) do(ctx context.Context, method, route string, body any) error {
-	_, err := c.doForOutcome(ctx, method, route, body)
+	_, err := c.doRequest(ctx, method, core.Request{Route: route, Body: body})
 	return err
 }
 
-// doForOutcome requires dtm_result, because any server can return 200.
-func (c *Client) doForOutcome(ctx context.Context, method, route string, body any) (outcome string, err error) {
+// doRequest requires dtm_result, because any server can return 200.
+func (c *Client) doRequest(ctx context.Context, method string, request core.Request) (outcome string, err error) {
 	var reply acknowledgement
-	if err := c.send(ctx, method, core.Request{Route: route, Body: body}, &reply); err != nil {
+	if err := c.send(ctx, method, request, &reply); err != nil {
 		return "", err
 	}
 	if reply.Result != "SUCCESS" {
@@ -73,7 +73,7 @@ func (c *Client) change(ctx context.Context, change string, body txBody) error {
 // fails, the cluster's timeout decides.
 func (c *Client) abortAfter(ctx context.Context, body txBody, cause error) error {
 	ctx, body.RollbackReason = context.WithoutCancel(ctx), cut(cause.Error(), reasonBytesMax)
-	outcome, err := c.doForOutcome(ctx, http.MethodPost, abort, body)
+	outcome, err := c.doRequest(ctx, http.MethodPost, core.Request{Route: abort, Body: body})
 	var refusal *Error
 	isRefused := errors.As(err, &refusal) && refusal.Status == http.StatusConflict
 	if isRefused && refusal.outcome == outcomeNone {
@@ -113,6 +113,10 @@ func meaningOf(e Error, change string, body txBody, found *record) error {
 	}
 	taken := func(format string, args ...any) error {
 		e.kind, e.unknown, e.Message = ErrGIDTaken, false, fmt.Sprintf(format, args...)
+		if mayBeReordered(body, found) {
+			e.unknown = true
+			e.Message += ". But the payloads have the same bytes in another order, so it may be this very transaction. Encode protobuf with grpcbranch.Marshal"
+		}
 		return &e
 	}
 	if e.kind == ErrGIDTaken {
@@ -175,6 +179,26 @@ func compare(body txBody, found *record) (differing string, isComplete bool) {
 		isComplete = isComplete && isShown
 	}
 	return "", isComplete
+}
+
+// mayBeReordered reports whether the work differs only in the order of the bytes of gRPC payloads. proto.Marshal
+// writes the entries of a map in a random order.
+func mayBeReordered(body txBody, found *record) (isReordered bool) {
+	if found == nil || body.Type != found.Type || !slices.EqualFunc(body.Steps, found.Steps, isSameStep) {
+		return false
+	}
+	sorted := func(payload string) []byte { return slices.Sorted(slices.Values([]byte(payload))) }
+	for at, sent := range body.Payloads {
+		shown, isShown := found.bytesOfStep(at)
+		if !isShown || shown == string(sent) {
+			continue
+		}
+		if isHTTP(body.Steps[at].Action) || !slices.Equal(sorted(shown), sorted(string(sent))) {
+			return false
+		}
+		isReordered = true
+	}
+	return isReordered
 }
 
 // bytesOfStep reads a payload from the step's branch, because the list of payloads shows only text exactly.

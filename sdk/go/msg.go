@@ -57,7 +57,7 @@ func (c *Client) SubmitMsg(ctx context.Context, gid string, msg Msg) error {
 }
 
 // PrepareMsg stores a message, which is sent after [Client.SubmitMsg] or a successful check-back. Most
-// senders want [Client.DoAndSubmit].
+// senders want SendOnCommit of a barrier's Outbox.
 func (c *Client) PrepareMsg(ctx context.Context, gid string, msg Msg) error {
 	body, err := msg.preparedBody(gid)
 	if err != nil {
@@ -79,7 +79,8 @@ func (c *Client) PrepareMsg(ctx context.Context, gid string, msg Msg) error {
 // Without Options.WaitResult, the result is also nil if fn has used no barrier of this module and
 // msg.CheckBack cannot be reached from here. The message is then left to the cluster's check-back.
 //
-// In a handler or a step, use [Client.DoAndSubmitWithin].
+// New code uses SendOnCommit of a barrier's Outbox, whose id no failed attempt uses up, and which also works in a
+// handler or a step.
 func (c *Client) DoAndSubmit(ctx context.Context, gid string, msg Msg, fn func(ctx context.Context) error) error {
 	err := c.doAndSubmit(ctx, gid, msg, fn)
 	if enclosing := core.ScopeFrom(ctx); enclosing != nil && err == nil {

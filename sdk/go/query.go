@@ -183,6 +183,8 @@ type record struct {
 	Payloads  []string                     `json:"payloads"`
 	Omitted   []string                     `json:"omitted"`
 	CheckBack string                       `json:"query_prepared"`
+	// IsStartRefused says that the gid which this message should start was taken after its prepare.
+	IsStartRefused bool `json:"start_refused"`
 }
 
 func (c *Client) query(ctx context.Context, gid string) (*record, error) {

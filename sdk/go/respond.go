@@ -11,7 +11,7 @@ import (
 // Respond writes a branch's response: 200 for nil, 409 for a failure (see [IsFailure]), 425 for
 // [ErrOngoing], and otherwise 500, which the cluster retries. The body has the error's text.
 //
-// It sends no receipt, so a handler with a barrier uses [RespondContext].
+// It sends no receipt, and does not know of a late retry, so a handler with a barrier uses [RespondContext].
 func Respond(w http.ResponseWriter, err error) {
 	switch {
 	case err == nil:
@@ -29,13 +29,22 @@ func Respond(w http.ResponseWriter, err error) {
 
 // RespondContext is [Respond] with the barrier's receipt, which [TxOptions].RequireReceipt demands, and without which
 // the cluster does not trust a pivot's refusal after a lost response. Ctx is the result of [WithBranch].
+// A success becomes the failure of [RefuseIfCompensated], if there is one.
 func RespondContext(ctx context.Context, w http.ResponseWriter, err error) {
+	if err == nil {
+		err = RefuseIfCompensated(ctx)
+	}
 	injectReceiptFor(ctx, w.Header(), err)
 	Respond(w, err)
 }
 
+// RefuseIfCompensated returns a failure if a barrier has skipped this action or try, and has its compensation on
+// record. The call may belong to a new transaction under a forgotten gid, and must not count as a success. Only a
+// handler that writes its own response needs this. Call it last, and pass its error to [RespondContext].
+func RefuseIfCompensated(ctx context.Context) error { return core.ScopeFrom(ctx).Compensated() }
+
 // InjectReceipt adds the receipt to a response that a handler writes itself, as one with a result. Call it after the
-// last barrier call. It adds nothing if the context has no branch.
+// last barrier call, and after [RefuseIfCompensated]. It adds nothing if the context has no branch.
 func InjectReceipt(ctx context.Context, header http.Header) {
 	if scope := core.ScopeFrom(ctx); scope != nil {
 		header.Set(core.ReceiptHeader, scope.OwnReceipt())

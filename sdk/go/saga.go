@@ -96,7 +96,11 @@ func (c *Client) RunSaga(ctx context.Context, gid string, saga Saga) error {
 		}
 		known = refusal.Transaction
 	}
-	// From here on, no error may say that nothing was done.
+	return c.waitForSaga(ctx, gid, known)
+}
+
+// waitForSaga follows the start, so none of its errors may say that nothing was done. Known may be nil.
+func (c *Client) waitForSaga(ctx context.Context, gid string, known *Transaction) error {
 	for pause := pollMin; known == nil || known.Status != StatusSucceeded && known.Status != StatusFailed; pause = min(2*pause, pollMax) {
 		sleep(ctx, pause)
 		latest, err := c.Query(ctx, gid)

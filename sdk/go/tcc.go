@@ -2,12 +2,15 @@ package assent
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"strconv"
 	"sync/atomic"
+	"time"
 
 	"assent.example/assent/internal/core"
 )
@@ -16,6 +19,13 @@ const (
 	// A branch's id is its parent's, followed by two digits (docs/internals/protocol.md §5.2).
 	childrenMax    = 99
 	parentBytesMax = 19
+
+	// tccTimeout is the default of a cluster, and of dtm.
+	tccTimeout    = 35 * time.Second
+	tryBackoffMin = 100 * time.Millisecond
+	tryBackoffMax = 2 * time.Second
+
+	cancelledAdvice = `. A handler or a step goes on under a new gid with a counter, such as DeriveGID(ctx, "booking-2"), once Query shows that this TCC has failed with the outcome none. See "Go on after a cancelled TCC" in the guide`
 )
 
 // A TCC is a transaction whose branches are tried by this program, and are then all confirmed or all
@@ -28,6 +38,8 @@ type TCC struct {
 	// protocol is empty for nested branches, because only the initiator knows it.
 	protocol string
 	scope    *core.Scope
+	// retriesEnd is the latest time at which the retry of a try begins.
+	retriesEnd time.Time
 
 	requiresReceipt atomic.Bool
 }
@@ -37,6 +49,14 @@ type TCCBranch struct {
 	Try, Confirm, Cancel string
 	// Payload goes to all three. A []byte is sent as it is, and anything else as JSON.
 	Payload any
+	// UsesBarrier declares that Try is safe to retry, as it is behind a barrier. It is then retried while its outcome
+	// is unknown, until shortly before the transaction's timeout. Otherwise it is sent once.
+	UsesBarrier bool
+}
+
+// endOfRetries leaves a tenth of the timeout for the submit.
+func endOfRetries(timeout time.Duration) time.Time {
+	return time.Now().Add(cmp.Or(timeout, tccTimeout) / 10 * 9)
 }
 
 // RunTCC prepares a transaction, and runs fn. If fn returns nil, the cluster confirms all branches. If it
@@ -54,10 +74,14 @@ func (c *Client) RunTCC(ctx context.Context, gid string, options TxOptions, fn f
 	}
 	// The cluster aborts if an earlier attempt with this gid has left other branches.
 	body.Extra = map[string]string{"branch_count": "0"}
+	retriesEnd := endOfRetries(time.Duration(body.TimeoutToFail) * time.Second)
 	if err := c.change(ctx, prepare, body); err != nil {
+		if e, ok := err.(*Error); ok && (e.Code == "ALREADY_ROLLED_BACK" || e.kind == ErrRefused && e.Transaction.rollsBack()) {
+			e.Message += cancelledAdvice
+		}
 		return err
 	}
-	tcc := &TCC{client: c, gid: gid, headers: options.Headers, protocol: body.Protocol, scope: new(core.Scope)}
+	tcc := &TCC{client: c, gid: gid, headers: options.Headers, protocol: body.Protocol, scope: new(core.Scope), retriesEnd: retriesEnd}
 	tcc.requiresReceipt.Store(options.RequireReceipt)
 	hasReturned := false
 	defer func() {
@@ -91,15 +115,15 @@ func (c *Client) JoinTCC(ctx context.Context) (*TCC, error) {
 	case len(branch.BranchID) > parentBytesMax:
 		return nil, usagef("branch %q is nested too deeply to have children", branch.BranchID)
 	}
-	return &TCC{client: c, gid: branch.GID, parent: branch.BranchID, scope: core.ScopeFrom(ctx)}, nil
+	return &TCC{client: c, gid: branch.GID, parent: branch.BranchID, scope: core.ScopeFrom(ctx), retriesEnd: endOfRetries(0)}, nil
 }
 
 // RequireReceipt applies that option of [TxOptions] to the later tries. It is for [Client.JoinTCC], which does not
 // know the transaction's options.
 func (t *TCC) RequireReceipt() { t.requiresReceipt.Store(true) }
 
-// Try registers a branch, so that it can be cancelled, and then calls its Try once. It decodes the JSON of
-// the response into reply, unless that is nil. A *[]byte gets the body as it is.
+// Try registers a branch, so that it can be cancelled, and then calls its Try, once unless it has UsesBarrier. It
+// decodes the JSON of the response into reply, unless that is nil. A *[]byte gets the body as it is.
 //
 // A refusal matches [ErrFailure]. After any error, the transaction can only be cancelled.
 func (t *TCC) Try(ctx context.Context, branch TCCBranch, reply any) error {
@@ -131,14 +155,11 @@ func (t *TCC) try(ctx context.Context, number int, branch TCCBranch, reply any) 
 	}
 	id := fmt.Sprintf("%s%02d", t.parent, number)
 	registration := map[string]any{"gid": t.gid, "trans_type": "tcc", "branch_id": id, "data": wirePayload(payload), "confirm": confirm, "cancel": cancel}
-	if err := t.client.do(ctx, http.MethodPost, "registerBranch", registration); err != nil || try == "" {
-		return err
-	}
-	body, err := t.client.callBranch(ctx, core.Call{
+	body, err := t.registerAndCall(ctx, registration, branch.UsesBarrier, core.Call{
 		Branch: Branch{GID: t.gid, TransType: "tcc", BranchID: id, Op: "try"},
 		URL:    try, Header: t.headers, Body: []byte(payload), RequireReceipt: t.requiresReceipt.Load(),
 	})
-	if err != nil || reply == nil {
+	if err != nil || reply == nil || try == "" {
 		return err
 	}
 	if raw, ok := reply.(*[]byte); ok {
@@ -147,4 +168,21 @@ func (t *TCC) try(ctx context.Context, number int, branch TCCBranch, reply any) 
 		return fmt.Errorf("assent: the response to the try of branch %s does not fit %T: %v", id, reply, err)
 	}
 	return nil
+}
+
+// registerAndCall registers the branch before each retry too, because that fails once the transaction is cancelled.
+func (t *TCC) registerAndCall(ctx context.Context, registration any, isSafeToRetry bool, call core.Call) ([]byte, error) {
+	for backoff := tryBackoffMin; ; backoff = min(2*backoff, tryBackoffMax) {
+		if err := t.client.do(ctx, http.MethodPost, "registerBranch", registration); err != nil && backoff > tryBackoffMin {
+			return nil, afterEffect(err)
+		} else if err != nil || call.URL == "" {
+			return nil, err
+		}
+		body, err := t.client.callBranch(ctx, call)
+		pause := backoff/2 + rand.N(backoff/2)
+		if !isSafeToRetry || !errors.Is(err, ErrOutcomeUnknown) || ctx.Err() != nil || time.Until(t.retriesEnd) <= pause {
+			return body, err
+		}
+		sleep(ctx, pause)
+	}
 }

@@ -72,14 +72,16 @@ type sqlSession struct {
 	tx           SQLTx
 	conn         SQLConn
 	insertedID   int64
-	isConfined   bool
 	hasCommitted bool
+	// restore is the statement that resets a variable of the connection, or is empty.
+	restore string
 }
 
 func (s *sqlSession) session(dialect Dialect) session {
 	result := session{exec: s.exec, text: s.text, commit: s.commit, end: s.end}
 	if dialect == DialectMySQL {
 		result.confine, result.insertedID = s.confine, func() int64 { return s.insertedID }
+		result.limitLockWait = s.limitLockWait
 	}
 	return result
 }
@@ -102,8 +104,14 @@ func (s *sqlSession) text(ctx context.Context, query string, args ...any) (value
 
 // confine turns autocommit off. After a deadlock, further statements then begin a transaction that is rolled back.
 func (s *sqlSession) confine(ctx context.Context) error {
-	s.isConfined = true
+	s.restore = "SET autocommit = @assent_autocommit"
 	_, err := s.tx.ExecContext(ctx, "SET @assent_autocommit = @@autocommit, autocommit = 0")
+	return err
+}
+
+func (s *sqlSession) limitLockWait(ctx context.Context) error {
+	s.restore = "SET innodb_lock_wait_timeout = @assent_lock_wait"
+	_, err := s.tx.ExecContext(ctx, "SET @assent_lock_wait = @@innodb_lock_wait_timeout, innodb_lock_wait_timeout = 1")
 	return err
 }
 
@@ -116,16 +124,16 @@ func (s *sqlSession) commit(context.Context) error {
 func (s *sqlSession) end(ctx context.Context, cause error) {
 	// After a cancellation, the rollback of database/sql may not have happened yet.
 	hasEnded := s.hasCommitted || s.tx.Rollback() == nil
-	if isReadOnly(cause) || s.isConfined && !(hasEnded && s.restoreAutocommit(ctx)) {
+	if isReadOnly(cause) || s.restore != "" && !(hasEnded && s.restoreVariable(ctx)) {
 		_ = s.conn.Raw(func(any) error { return driver.ErrBadConn }) // This discards it.
 	}
 	_ = s.conn.Close() // It may be closed.
 }
 
-// restoreAutocommit would commit an open transaction.
-func (s *sqlSession) restoreAutocommit(ctx context.Context) bool {
+// restoreVariable would commit an open transaction, if the variable is autocommit.
+func (s *sqlSession) restoreVariable(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
 	defer cancel()
-	_, err := s.conn.ExecContext(ctx, "SET autocommit = @assent_autocommit")
+	_, err := s.conn.ExecContext(ctx, s.restore)
 	return err == nil
 }

@@ -46,13 +46,15 @@ type Barrier[Tx any] struct {
 // After an error, Call can be tried again with the same context. An error that matches
 // assent.ErrOutcomeUnknown says that the transaction may have committed. A second transaction for the same
 // branch needs [Nth].
+//
+// If an action or a try is skipped after its compensation, the handler's success is sent as a refusal.
 func (b *Barrier[Tx]) Call(ctx context.Context, fn func(tx Tx) error) error {
-	return b.transact(ctx, func(tx Tx, entered entry) error {
+	return b.transact(ctx, job[Tx]{run: func(tx Tx, entered entry) error {
 		if entered.skips {
 			return nil
 		}
 		return fn(tx)
-	})
+	}})
 }
 
 type numberKey struct{}
@@ -81,7 +83,14 @@ type entry struct {
 	skips bool
 }
 
-func (b *Barrier[Tx]) transact(ctx context.Context, work func(Tx, entry) error) error {
+// A job is what a call does in its transaction.
+type job[Tx any] struct {
+	run func(Tx, entry) error
+	// attempt is nil unless the call sends or starts on commit.
+	attempt *attempt
+}
+
+func (b *Barrier[Tx]) transact(ctx context.Context, work job[Tx]) error {
 	scope, number := core.ScopeFrom(ctx), 1
 	// A number does not pass into a branch that is started under this one.
 	if given, ok := ctx.Value(numberKey{}).(numbered); ok && given.scope == scope {
@@ -97,7 +106,7 @@ func (b *Barrier[Tx]) transact(ctx context.Context, work func(Tx, entry) error) 
 		return err
 	}
 	defer func() { endMessage(committed) }()
-	end, err := scope.StartBarrier(number, func(ctx context.Context) error { return b.checkBack(ctx, own) })
+	end, err := scope.StartBarrier(number, func(ctx context.Context) error { return b.checkBack(ctx, own, false) })
 	if err != nil {
 		return usagef("%v", err)
 	}
@@ -118,21 +127,21 @@ func (b *Barrier[Tx]) transact(ctx context.Context, work func(Tx, entry) error) 
 }
 
 // run retries a deadlock, with which InnoDB ends some of the duplicates that wait for one row. It does not once work
-// has begun, which may have effects outside the transaction.
-func (b *Barrier[Tx]) run(ctx context.Context, own row, claim *row, work func(Tx, entry) error) error {
+// has begun, which may have effects outside the transaction. Own is zero for an attempt outside any branch.
+func (b *Barrier[Tx]) run(ctx context.Context, own row, claim *row, work job[Tx]) error {
 	hasBegun := false
 	for tries := 1; ; tries++ {
-		err := b.runOnce(ctx, own, claim, func(tx Tx, entered entry) error {
+		err := b.runOnce(ctx, own, claim, job[Tx]{attempt: work.attempt, run: func(tx Tx, entered entry) error {
 			hasBegun = true
-			return work(tx, entered)
-		})
+			return work.run(tx, entered)
+		}})
 		if err == nil || hasBegun || tries == deadlockTriesMax || !isDeadlock(err) {
 			return err
 		}
 	}
 }
 
-func (b *Barrier[Tx]) runOnce(ctx context.Context, own row, claim *row, work func(Tx, entry) error) (err error) {
+func (b *Barrier[Tx]) runOnce(ctx context.Context, own row, claim *row, work job[Tx]) (err error) {
 	tx, s, err := b.begin(ctx)
 	if err != nil {
 		return databaseError(err)
@@ -148,14 +157,23 @@ func (b *Barrier[Tx]) runOnce(ctx context.Context, own row, claim *row, work fun
 		}
 	}()
 	entered := entry{session: s, own: own}
-	if entered.skips, err = b.enter(ctx, s, own, claim); err != nil {
-		return err
+	hasBranch := own != row{}
+	if hasBranch {
+		if entered.skips, err = b.enter(ctx, s, own, claim); err != nil {
+			return err
+		}
 	}
+	isSending := work.attempt != nil && !entered.skips
 	marked, err := b.table.mark(ctx, s)
 	if err != nil {
 		return databaseError(err)
 	}
-	if !entered.skips {
+	if isSending {
+		if err := work.attempt.claim(ctx, b.table, s); err != nil {
+			return err
+		}
+	}
+	if !entered.skips && hasBranch {
 		id = marked
 		if err := b.insertMessage(ctx, s); err != nil {
 			return err
@@ -166,7 +184,7 @@ func (b *Barrier[Tx]) runOnce(ctx context.Context, own row, claim *row, work fun
 			return databaseError(err)
 		}
 	}
-	err = work(tx, entered)
+	err = work.run(tx, entered)
 	isError := err != nil && !assent.IsFailure(err)
 	if isError && id == 0 {
 		return err
@@ -181,10 +199,18 @@ func (b *Barrier[Tx]) runOnce(ctx context.Context, own row, claim *row, work fun
 		return err
 	case probe != nil:
 		// If a procedure has committed the row, no repeat would run the later statements.
-		isPartial = err != nil || id > 0 && b.table.isMySQL && b.table.hasID(ctx, s, own, id) && s.commit(ctx) != nil
+		isPartial = err != nil || isSending || id > 0 && b.table.isMySQL && b.table.hasID(ctx, s, own, id) && s.commit(ctx) != nil
 		return fmt.Errorf("%w: barrier: %v", assent.ErrOutcomeUnknown, errors.Join(probe, err))
 	}
+	if isSending {
+		if err := work.attempt.finish(ctx, b.table, s); err != nil {
+			return err
+		}
+	}
 	if err := core.ProbeFrom(ctx).Commit(func() error { return s.commit(ctx) }); err != nil {
+		if isSending {
+			work.attempt.commitErr = databaseError(err)
+		}
 		return fmt.Errorf("%w: the commit failed: %w", assent.ErrOutcomeUnknown, databaseError(err))
 	}
 	return nil
@@ -236,27 +262,37 @@ func (b *Barrier[Tx]) enter(ctx context.Context, s session, own row, claim *row)
 }
 
 // CheckBack answers the check-back of the message whose branch is in the context. It returns nil if the
-// local transaction has committed. Otherwise it keeps that from ever committing, and returns a failure.
+// local transaction has committed. Otherwise it keeps that from ever committing, and returns a failure. If that
+// transaction is still open after a second, the error matches assent.ErrOngoing, and the cluster asks again.
 func (b *Barrier[Tx]) CheckBack(ctx context.Context) error {
 	own, err := b.rowOf(ctx, 1)
 	if err != nil {
 		return err
 	}
-	return b.checkBack(ctx, own)
+	return b.checkBack(ctx, own, true)
 }
 
-// CheckBackHandler serves [Barrier.CheckBack], at the URL in assent.Msg.CheckBack.
+// CheckBackHandler serves [Barrier.CheckBack], at the URL that [Barrier.Outbox] gets. The cluster calls it by GET.
 func (b *Barrier[Tx]) CheckBackHandler(options ...assent.HandlerOption) http.Handler {
 	//lint:ignore SA1019 The caller puts a signature.Verifier in front.
 	return assent.VoidHandler(func(ctx context.Context, _ any) error { return b.CheckBack(ctx) }, options...)
 }
 
-func (b *Barrier[Tx]) checkBack(ctx context.Context, of row) error {
+// checkBack is brief for the cluster, whose check-backs of one long transaction could otherwise take the whole pool.
+func (b *Barrier[Tx]) checkBack(ctx context.Context, of row, isBrief bool) error {
 	r := row{transType: of.transType, gid: of.gid, branchID: "00", op: opMsg, barrierID: "01", reason: opRollback}
 	err := b.alone(ctx, func(s session) error {
+		if isBrief {
+			if err := s.shortenLockWait(ctx); err != nil {
+				return databaseError(err)
+			}
+		}
 		_, err := b.table.insert(ctx, s, r)
 		return err
 	})
+	if err != nil && isLockTimeout(err) {
+		return fmt.Errorf("%w: the local transaction is still open", assent.ErrOngoing)
+	}
 	if err != nil {
 		return err
 	}

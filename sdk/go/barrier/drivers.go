@@ -60,6 +60,8 @@ type session struct {
 	end func(ctx context.Context, cause error)
 	// confine keeps statements from taking effect if the server ends the transaction. It may be nil.
 	confine func(ctx context.Context) error
+	// limitLockWait lasts until end. It is nil on PostgreSQL.
+	limitLockWait func(ctx context.Context) error
 	// insertedID returns the id of the last row that exec has inserted on MySQL, or 0. It may be nil.
 	insertedID func() int64
 }
@@ -71,6 +73,14 @@ func (s session) run(ctx context.Context, statements ...string) error {
 		}
 	}
 	return nil
+}
+
+// shortenLockWait lets each statement of this transaction wait only a second for a lock.
+func (s session) shortenLockWait(ctx context.Context) error {
+	if s.limitLockWait != nil {
+		return s.limitLockWait(ctx)
+	}
+	return s.run(ctx, "SET LOCAL lock_timeout = '1s'")
 }
 
 // PGXPool is what [PGX] uses of a *pgxpool.Pool.
@@ -152,6 +162,10 @@ func hasSQLState(err error, state string) bool {
 	// Bun's pgdriver has only the fields of PostgreSQL's ErrorResponse.
 	var response interface{ Field(byte) string }
 	return errors.As(err, &response) && response.Field('C') == state
+}
+
+func isLockTimeout(err error) bool {
+	return hasSQLState(err, "55P03") || strings.Contains(err.Error(), "Error 1205")
 }
 
 // isDeadlock reads the text of MySQL's error, because this module does not import the driver.

@@ -17,6 +17,9 @@ func (b *Barrier[Tx]) insertMessage(ctx context.Context, s session) error {
 	if message == nil {
 		return nil
 	}
+	if message.HasEnded {
+		return fmt.Errorf("barrier: the gid %s belongs to a message that another call has sent", message.GID)
+	}
 	isFirst, err := b.table.insert(ctx, s, messageRow(message.GID))
 	if err == nil && !isFirst {
 		return fmt.Errorf("barrier: the message %s was aborted by its check-back, or committed by another call", message.GID)
@@ -26,20 +29,21 @@ func (b *Barrier[Tx]) insertMessage(ctx context.Context, s session) error {
 
 // takeMessage returns the function that ends the call. A call that has not returned nil leaves the message to the next.
 func (b *Barrier[Tx]) takeMessage(ctx context.Context) (end func(hasReturned bool), err error) {
-	message := core.MessageFrom(ctx)
-	if message == nil {
-		return func(bool) {}, nil
-	}
-	if err := message.Take(ctx); err != nil {
-		return nil, err
+	message, isWaiting := core.EnclosingMessage(ctx), core.MessageFrom(ctx) != nil
+	if isWaiting {
+		if err := message.Take(ctx); err != nil {
+			return nil, err
+		}
 	}
 	return func(hasReturned bool) {
-		defer message.Release()
-		if hasReturned && core.MessageFrom(ctx) != nil {
-			message.Keep(func(ctx context.Context) (bool, error) {
-				reason, err := b.readRow(ctx, messageRow(message.GID))
+		if hasReturned && message != nil {
+			message.Keep(func(ctx context.Context, gid string) (bool, error) {
+				reason, err := b.readRow(ctx, messageRow(gid))
 				return reason == opMsg, err
 			})
+		}
+		if isWaiting {
+			message.Release()
 		}
 	}, nil
 }

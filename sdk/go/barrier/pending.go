@@ -68,7 +68,7 @@ func repeatedRefusal(m *marker, generic error) refusal {
 }
 
 // runMarked returns a refusal only once it is marked as pending, or stored.
-func (b *Barrier[Tx]) runMarked(ctx context.Context, own row, key core.BarrierKey, work func(Tx, entry) error) refusal {
+func (b *Barrier[Tx]) runMarked(ctx context.Context, own row, key core.BarrierKey, work job[Tx]) refusal {
 	scope := core.ScopeFrom(ctx)
 	earlier := scope.Refusals(key)
 	// Only the end of a function releases a marker.
@@ -126,7 +126,7 @@ func (b *Barrier[Tx]) pending(r refusal, isFinal bool) *core.PendingRefusal {
 }
 
 // runUnlessPending returns a refusal with a marker if that has kept the call from running.
-func (b *Barrier[Tx]) runUnlessPending(ctx context.Context, s slot, work func(Tx, entry) error) refusal {
+func (b *Barrier[Tx]) runUnlessPending(ctx context.Context, s slot, work job[Tx]) refusal {
 	for range triesMax {
 		tried, claim := s, s.claim()
 		err := b.run(ctx, s.own, &claim, work)

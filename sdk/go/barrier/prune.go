@@ -82,6 +82,9 @@ func (b *Barrier[Tx]) Prune(ctx context.Context, client *assent.Client, options 
 
 func (b *Barrier[Tx]) pruneGIDs(ctx context.Context, c cluster, old []string, age time.Duration, done *Pruned) error {
 	unneeded, err := c.unneeded(ctx, old)
+	if err == nil && len(unneeded) > 0 {
+		unneeded, err = b.withoutOpenIDs(ctx, c, unneeded)
+	}
 	if err != nil {
 		return err
 	}
@@ -100,6 +103,28 @@ func (b *Barrier[Tx]) pruneGIDs(ctx context.Context, c cluster, old []string, ag
 		done.DeletedRows += count
 	}
 	return err
+}
+
+// withoutOpenIDs leaves out the ids whose committed attempt the cluster needs, and those that wait for a repair.
+func (b *Barrier[Tx]) withoutOpenIDs(ctx context.Context, c cluster, gids []string) ([]string, error) {
+	var identities []row
+	err := b.alone(ctx, func(s session) (err error) {
+		identities, err = b.table.readIdentities(ctx, s, gids)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, identity := range identities {
+		isNeeded, err := c.needs(ctx, attemptGID(identity.gid, identity.reason))
+		if err != nil {
+			return nil, err
+		}
+		if isNeeded || strings.HasPrefix(identity.reason, reasonIncomplete) {
+			gids = slices.DeleteFunc(gids, func(gid string) bool { return gid == identity.gid })
+		}
+	}
+	return gids, nil
 }
 
 type cluster struct {
@@ -176,11 +201,39 @@ func (c cluster) needs(ctx context.Context, gid string) (bool, error) {
 	return t != nil && !(t.Expired && (t.Status == "succeed" || t.Outcome == "none")), err
 }
 
-func (t table) hexGID() string {
+func (t table) hexOf(column string) string {
 	if t.isMySQL {
-		return "LOWER(HEX(CONVERT(gid USING utf8mb4)))"
+		return "LOWER(HEX(CONVERT(" + column + " USING utf8mb4)))"
 	}
-	return "encode(convert_to(gid, 'UTF8'), 'hex')"
+	return "encode(convert_to(" + column + ", 'UTF8'), 'hex')"
+}
+
+// readItems returns the column item of a query, in the order of its column gid. An item has no spaces.
+func (t table) readItems(ctx context.Context, s session, format string, values ...string) ([]string, error) {
+	// The drivers have only single rows in common.
+	join := "string_agg(item, ' ' ORDER BY gid)"
+	if t.isMySQL {
+		join = "GROUP_CONCAT(item ORDER BY gid SEPARATOR ' ')"
+		if err := s.run(ctx, "SET SESSION group_concat_max_len = CAST(GREATEST(@@group_concat_max_len, 1048576) AS UNSIGNED)"); err != nil {
+			return nil, databaseError(err)
+		}
+	}
+	query, args := t.bind("SELECT COALESCE("+join+", '') FROM ("+format+") AS batch", values...)
+	items, err := s.text(ctx, query, args...)
+	return strings.Fields(items), databaseError(err)
+}
+
+// readIdentities returns only the gid and the reason of each row.
+func (t table) readIdentities(ctx context.Context, s session, gids []string) (identities []row, err error) {
+	items, err := t.readItems(ctx, s, "SELECT gid, CONCAT("+t.hexOf("gid")+", '.', "+t.hexOf("reason")+") AS item FROM "+t.name+
+		" WHERE gid IN (%s"+strings.Repeat(",%s", len(gids)-1)+") AND barrier_id IN ('"+identitySent+"', '"+identityStarted+"')", gids...)
+	for _, item := range items {
+		hexGID, hexReason, _ := strings.Cut(item, ".")
+		gid, _ := hex.DecodeString(hexGID) // The server has encoded both.
+		reason, _ := hex.DecodeString(hexReason)
+		identities = append(identities, row{gid: string(gid), reason: string(reason)})
+	}
+	return identities, err
 }
 
 func isOlderThan(age time.Duration) string {
@@ -189,25 +242,15 @@ func isOlderThan(age time.Duration) string {
 
 // readGIDs walks the unique index, which begins with the gid, so a whole run reads each row once.
 func (t table) readGIDs(ctx context.Context, s session, after string, count int, age time.Duration) (all, old []string, err error) {
-	// The drivers have only single rows in common.
-	join := "string_agg(item, ' ' ORDER BY gid)"
-	if t.isMySQL {
-		join = "GROUP_CONCAT(item ORDER BY gid SEPARATOR ' ')"
-		err = s.run(ctx, "SET SESSION group_concat_max_len = CAST(GREATEST(@@group_concat_max_len, 1048576) AS UNSIGNED)")
-	}
-	query, args := t.bind("SELECT COALESCE("+join+", '') FROM (SELECT gid, CONCAT(MIN(CASE WHEN "+isOlderThan(age)+" THEN 1 ELSE 0 END), MIN("+
-		t.hexGID()+")) AS item FROM "+t.name+" WHERE gid > %s GROUP BY gid ORDER BY gid LIMIT "+fmt.Sprint(count)+") AS batch", after)
-	var rows string
-	if err == nil {
-		rows, err = s.text(ctx, query, args...)
-	}
-	for _, row := range strings.Fields(rows) {
+	rows, err := t.readItems(ctx, s, "SELECT gid, CONCAT(MIN(CASE WHEN "+isOlderThan(age)+" THEN 1 ELSE 0 END), MIN("+
+		t.hexOf("gid")+")) AS item FROM "+t.name+" WHERE gid > %s GROUP BY gid ORDER BY gid LIMIT "+fmt.Sprint(count), after)
+	for _, row := range rows {
 		gid, _ := hex.DecodeString(row[1:]) // The server has encoded it.
 		if all = append(all, string(gid)); row[0] == '1' {
 			old = append(old, string(gid))
 		}
 	}
-	return all, old, databaseError(err)
+	return all, old, err
 }
 
 // deleteGIDs also compares the bytes, because the collation may take a needed gid for one of these.
@@ -217,7 +260,7 @@ func (t table) deleteGIDs(ctx context.Context, s session, gids []string, age tim
 		marks, bytes = append(marks, "%s"), append(bytes, fmt.Sprintf("'%x'", gid))
 	}
 	query, args := t.bind("DELETE FROM "+t.name+" WHERE gid IN ("+strings.Join(marks, ",")+") AND "+
-		t.hexGID()+" IN ("+strings.Join(bytes, ",")+") AND "+isOlderThan(age), gids...)
+		t.hexOf("gid")+" IN ("+strings.Join(bytes, ",")+") AND "+isOlderThan(age), gids...)
 	count, err := s.exec(ctx, query, args...)
 	return count, databaseError(err)
 }

@@ -138,6 +138,9 @@ func undoneNote(action row) row { return slot{own: action}.note(noteUndone, note
 // action leaves a note.
 func (b *Barrier[Tx]) checkRefused(ctx context.Context, s session, own row) error {
 	reason, err := b.table.read(ctx, s, own, "reason")
+	if err == nil {
+		err = b.noteIfCompensated(ctx, s, own, reason)
+	}
 	if err == nil && reason == reasonRefused {
 		return assent.Fail("%s %w", own.name(), errRefusedBefore)
 	}

@@ -19,7 +19,7 @@ const resultBytesMax = 1 << 20
 // An action that comes after its compensation gets a failure. An empty compensation gets the zero value.
 func Remember[Tx, Result any](ctx context.Context, b *Barrier[Tx], fn func(tx Tx) (Result, error)) (Result, error) {
 	var result, zero Result
-	err := b.transact(ctx, func(tx Tx, entered entry) error {
+	err := b.transact(ctx, job[Tx]{run: func(tx Tx, entered entry) error {
 		if entered.skips {
 			return b.readResult(ctx, entered.session, entered.own, &result)
 		}
@@ -35,7 +35,7 @@ func Remember[Tx, Result any](ctx context.Context, b *Barrier[Tx], fn func(tx Tx
 			return err
 		}
 		return b.table.storeResult(ctx, entered.session, entered.own, text)
-	})
+	}})
 	if err != nil {
 		return zero, err
 	}
@@ -44,7 +44,7 @@ func Remember[Tx, Result any](ctx context.Context, b *Barrier[Tx], fn func(tx Tx
 
 // Undo is [Barrier.Call] for a compensation. Fn gets what [Remember] has stored for the action.
 func Undo[Tx, Result any](ctx context.Context, b *Barrier[Tx], fn func(tx Tx, result Result) error) error {
-	return b.transact(ctx, func(tx Tx, entered entry) error {
+	return b.transact(ctx, job[Tx]{run: func(tx Tx, entered entry) error {
 		action, undoes := entered.own.origin()
 		if !undoes {
 			return usagef("Undo serves the ops compensate, cancel and rollback, got %s", entered.own.op)
@@ -57,7 +57,7 @@ func Undo[Tx, Result any](ctx context.Context, b *Barrier[Tx], fn func(tx Tx, re
 			return err
 		}
 		return fn(tx, result)
-	})
+	}})
 }
 
 func (b *Barrier[Tx]) readResult(ctx context.Context, s session, r row, result any) error {

@@ -117,6 +117,10 @@ func (t table) checkComplete(r row, reason string) error {
 	if !strings.HasPrefix(reason, reasonIncomplete) {
 		return nil
 	}
+	if r.isIdentity() {
+		return usagef("a statement, such as COMMIT or a stored procedure, has committed a part of the transaction with the id %s, and nothing was sent. Undo that part, and delete the row in %s with that gid and the barrier_id %s",
+			r.gid, t.name, r.barrierID)
+	}
 	return usagef("a statement, such as COMMIT or a stored procedure, has committed a part of the %[1]s of branch %[2]s of %[3]s. Undo that part and delete its row in %[4]s, or complete it and set the row's reason to '%[1]s'",
 		r.op, r.branchID, r.gid, t.name)
 }
@@ -161,6 +165,15 @@ func (t table) readIfPresent(ctx context.Context, s session, r row) (string, err
 func (t table) remove(ctx context.Context, s session, r row) error {
 	query, args := t.bind("DELETE FROM "+t.name+whereKey+" AND reason = %s", r.gid, r.branchID, r.op, r.barrierID, r.reason)
 	_, err := s.exec(ctx, query, args...)
+	return databaseError(err)
+}
+
+func (t table) storeReason(ctx context.Context, s session, r row) error {
+	query, args := t.bind("UPDATE "+t.name+" SET reason = %s"+whereKey, r.reason, r.gid, r.branchID, r.op, r.barrierID)
+	count, err := s.exec(ctx, query, args...)
+	if err == nil && count != 1 {
+		err = errEnded
+	}
 	return databaseError(err)
 }
 

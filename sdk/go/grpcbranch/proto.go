@@ -5,6 +5,12 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
+// Marshal encodes the payload of a gRPC step, so that equal messages have equal bytes. proto.Marshal writes the
+// entries of a map in a random order, and the cluster would take a retry for another transaction.
+func Marshal(message proto.Message) ([]byte, error) {
+	return proto.MarshalOptions{Deterministic: true}.Marshal(message)
+}
+
 // Proto stores a message in protobuf's own JSON, as an input, a result or a signal of a workflow. A message with a
 // oneof needs it, because encoding/json cannot read that back.
 type Proto[M proto.Message] struct{ Message M }

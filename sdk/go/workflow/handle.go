@@ -40,6 +40,16 @@ type handle struct {
 	host Host
 	// run is the last one that this handle has begun in this process.
 	run atomic.Pointer[run]
+	// awaitStart is nil unless the workflow was started on commit.
+	awaitStart func(context.Context) error
+}
+
+// check precedes each request. Before a start on commit has happened, the gid may belong to another transaction.
+func (h *handle) check(ctx context.Context) error {
+	if err := cmp.Or(h.def.err, checkGID(h.gid)); err != nil || h.awaitStart == nil {
+		return err
+	}
+	return h.awaitStart(ctx)
 }
 
 func (h *handle) receiver() *handle { return h }
@@ -97,7 +107,7 @@ const (
 	CancelTooLate  Cancellation = "too_late" // A pivot has succeeded, so it and the steps before it stay.
 )
 
-// Status does not wait.
+// Status does not wait, except for a start on commit.
 func (h *Handle[Out]) Status(ctx context.Context) (Status, error) {
 	v, err := h.query(ctx, "")
 	if ended := (*assent.Error)(nil); errors.As(err, &ended) && errors.Is(ended, assent.ErrAlreadyEnded) {
@@ -241,7 +251,7 @@ func (h *handle) refreshLiveRun() {
 }
 
 func (h *handle) query(ctx context.Context, flag string) (*view, error) {
-	if err := cmp.Or(h.def.err, checkGID(h.gid)); err != nil {
+	if err := h.check(ctx); err != nil {
 		return nil, err
 	}
 	v, err := h.host.cluster().query(ctx, h.gid, flag)
@@ -264,7 +274,7 @@ func (h *handle) explained(err error) error {
 
 // signal resumes the workflow in this process if it can, which saves a callback.
 func (h *handle) signal(ctx context.Context, request signalRequest) error {
-	if err := cmp.Or(h.def.err, checkGID(h.gid)); err != nil {
+	if err := h.check(ctx); err != nil {
 		return err
 	}
 	send := func(r *run) (*view, error) {

@@ -28,8 +28,8 @@ export const BUGS: readonly Bug[] = [
   {
     what: 'an aborted message blocks the retries of its handler',
     file: 'sdk/go/msg_within.go',
-    from: 'const messageGIDsMax = 1000',
-    to: 'const messageGIDsMax = 1',
+    from: 'return gidAborted, nil',
+    to: 'return gidAborted, err',
     caughtBy: 'orders: with a two-phase message',
     symptom: /a healthy action gets 500/,
   },

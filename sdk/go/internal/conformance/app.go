@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"time"
 
 	_ "github.com/go-sql-driver/mysql"
 	_ "github.com/jackc/pgx/v5/stdlib"
@@ -21,6 +22,7 @@ import (
 // An app is one deployment: a client, a worker and the handlers.
 type app struct {
 	handlerURL string
+	callback   string
 	client     *assent.Client
 	program    *program
 	worker     *workflow.Worker
@@ -32,7 +34,7 @@ type app struct {
 }
 
 func newApp(d deployment) (a *app, err error) {
-	a = &app{handlerURL: d.HandlerURL, program: programOf(d.Workflows)}
+	a = &app{handlerURL: d.HandlerURL, callback: d.Callback, program: programOf(d.Workflows)}
 	options := assent.Options{Endpoints: d.Endpoints, TotalTimeout: d.TotalTimeoutMs.duration()}
 	if d.SigningKeysFile != "" {
 		options.SigningKeys = assent.SecretFile(d.SigningKeysFile)
@@ -119,6 +121,7 @@ func (a *app) handlers() http.Handler {
 		msg := assent.Msg{Steps: []assent.MsgStep{{Action: in.Action, Payload: object{}}}, CheckBack: in.CheckBack}
 		return a.client.DoAndSubmitWithin(ctx, gid, msg, func(ctx context.Context) error { return a.guarded(ctx, nil) })
 	}))
+	mux.Handle("/apps/{app}/send-on-commit", durable.VoidHandler(durable.Unsigned{}, a.sendInHandler))
 	mux.Handle("/apps/{app}/remember", assent.Handler(func(ctx context.Context, payload any) (any, error) {
 		return barrier.Remember(ctx, a.barrier, func(tx *sql.Tx) (any, error) { return a.business(ctx, tx, payload) })
 	}))
@@ -205,6 +208,14 @@ func (a *app) execute(ctx context.Context, name string, c command) (any, error) 
 		return a.tcc(ctx, c)
 	case "message":
 		return nil, a.message(ctx, c)
+	case "sendOnCommit":
+		return a.sendOnCommit(ctx, c)
+	case "sagaOnCommit":
+		return a.sagaOnCommit(ctx, c)
+	case "workflowOnCommit":
+		return a.workflowOnCommit(ctx, c)
+	case "prune":
+		return a.barrier.Prune(ctx, a.client, barrier.PruneOptions{ClusterID: c.ClusterID, OlderThan: 24 * time.Hour})
 	}
 	return nil, fmt.Errorf("unknown command %s", name)
 }

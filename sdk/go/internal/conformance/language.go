@@ -135,7 +135,11 @@ type command struct {
 	Branches                                   []struct {
 		Try, Confirm, Cancel string
 		Payload              any
+		Barrier              bool
 	}
+
+	Argument  any
+	ClusterID string
 }
 
 type step struct {

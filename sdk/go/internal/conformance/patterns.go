@@ -49,7 +49,10 @@ func (a *app) saga(ctx context.Context, c command) (any, error) {
 	if !c.Run {
 		return nil, a.client.SubmitSaga(ctx, c.GID, saga)
 	}
-	err := a.client.RunSaga(ctx, c.GID, saga)
+	return sagaEnd(a.client.RunSaga(ctx, c.GID, saga))
+}
+
+func sagaEnd(err error) (any, error) {
 	var end *assent.Error
 	if errors.Is(err, assent.ErrRefused) && errors.As(err, &end) && end.Transaction != nil && len(end.Transaction.Effects) > 0 {
 		return object{"status": "stopped"}, nil
@@ -67,7 +70,8 @@ func (a *app) saga(ctx context.Context, c command) (any, error) {
 func (a *app) tcc(ctx context.Context, c command) (any, error) {
 	var responses []json.RawMessage
 	err := a.client.RunTCC(ctx, c.GID, c.txOptions(), func(ctx context.Context, tcc *assent.TCC) error {
-		for _, branch := range c.Branches {
+		for _, b := range c.Branches {
+			branch := assent.TCCBranch{Try: b.Try, Confirm: b.Confirm, Cancel: b.Cancel, Payload: b.Payload, UsesBarrier: b.Barrier}
 			var response json.RawMessage
 			if err := tcc.Try(ctx, branch, &response); err != nil && !c.IgnoresErrors {
 				return err

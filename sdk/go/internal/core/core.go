@@ -28,6 +28,7 @@ var (
 
 // A Conn reaches the cluster and the services.
 type Conn interface {
+	Attempts
 	// Send fails over between the nodes, and decodes the JSON of a success into reply, unless that is
 	// nil. Its errors match those of package assent.
 	Send(ctx context.Context, request Request, reply any) error

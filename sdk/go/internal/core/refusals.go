@@ -108,6 +108,30 @@ func (s *Scope) Refusals(key BarrierKey) int {
 
 // Settle follows [Scope.End], and returns the error with which to respond.
 func (s *Scope) Settle(err error) error {
+	if err = s.settle(err); err != nil {
+		return err
+	}
+	return s.Compensated()
+}
+
+// NoteCompensated records that a barrier call has found its compensation, so that the function is no success.
+func (s *Scope) NoteCompensated(refusal error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.compensated = refusal
+}
+
+// Compensated returns what [Scope.NoteCompensated] has recorded. The scope may be nil.
+func (s *Scope) Compensated() error {
+	if s == nil {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.compensated
+}
+
+func (s *Scope) settle(err error) error {
 	verdict, failed := VerdictOf(err), s.Failed()
 	s.ids.end(verdict != Success && verdict != Failure)
 	if verdict != Success {

@@ -38,6 +38,8 @@ type Scope struct {
 	ids         ids
 	// hasOtherCommit is reset unless the function succeeds.
 	hasOtherCommit atomic.Bool
+	// compensated is the refusal that replaces the function's success.
+	compensated error
 }
 
 // A BarrierKey identifies a barrier call's row within a branch.

@@ -109,7 +109,8 @@ func TestASagaOverGRPC(t *testing.T) {
 	otherGID.Set("dtm-gid", "other")
 	unsigned.Delete("assent-signature")
 	signed.Set("traceparent", traceParent)
-	equal(t, call("Debit", five, signed), codes.OK)
+	// The debit has been compensated, so its repeat is no success.
+	equal(t, call("Debit", five, signed), codes.Aborted)
 	equal(t, trace.Load(), any(traceParent))
 	equal(t, call("Debit", wrapperspb.Int32(500), signed), codes.Unauthenticated)
 	equal(t, call("Refund", five, signed), codes.Unauthenticated)

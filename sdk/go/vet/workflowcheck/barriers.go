@@ -19,13 +19,25 @@ var statementless = []string{"BindNamed", "Config", "Driver", "DriverName", "Reb
 func isHandle(t types.Type) bool { return slices.Contains(handles, fullNameOf(t)) }
 
 func (c *checker) callsBarrier(call *ast.CallExpr) bool {
-	return c.calls(call, sdk+"/barrier", "Call", "Remember", "Undo")
+	return c.calls(call, sdk+"/barrier", "Call", "Remember", "Undo") || c.commitsToOutbox(call)
+}
+
+func (c *checker) commitsToOutbox(call *ast.CallExpr) bool {
+	return c.calls(call, sdk+"/barrier", "SendOnCommit", "StartOnCommit") || c.calls(call, durable, "StartOnCommit")
 }
 
 // checkBarrier looks for work that would stand although the barrier's transaction is rolled back. It follows no calls,
 // because a helper may choose between a transaction and the database.
 func (c *checker) checkBarrier(call *ast.CallExpr) {
-	body := c.bodyOf(call.Args[len(call.Args)-1])
+	// Only options, which are no functions, can follow the function.
+	at := slices.IndexFunc(call.Args, func(argument ast.Expr) bool {
+		_, isCode := c.TypesInfo.TypeOf(argument).Underlying().(*types.Signature)
+		return isCode
+	})
+	if at < 0 {
+		return
+	}
+	body := c.bodyOf(call.Args[at])
 	if body == nil {
 		return
 	}

@@ -20,7 +20,7 @@ export const SDKS: Readonly<Record<string, SdkEntry>> = {
 };
 
 /** The SDKs that take the cases of `SAFE_RETRIES`. */
-const WITH_SAFE_RETRIES: readonly string[] = ['typescript', 'java', 'python'];
+const WITH_SAFE_RETRIES: readonly string[] = ['typescript', 'go', 'java', 'python'];
 
 /** Any other name is the shell command of a test service. */
 export function sdkNamed(name: string): SdkEntry {

@@ -11,6 +11,7 @@ import (
 	"assent.example/assent"
 	"assent.example/assent/barrier"
 	"assent.example/assent/barrier/gormbarrier"
+	"assent.example/assent/durable"
 	"shop/config"
 )
 
@@ -90,4 +91,12 @@ func droppedBarriers(ctx context.Context, b *barrier.Barrier[*sql.Tx], work func
 	id, _ := barrier.Remember(ctx, b, func(*sql.Tx) (int, error) { return 1, nil }) // want "error of Remember is dropped"
 	_ = b.CreateTable(ctx)
 	return id
+}
+
+func onCommit(ctx context.Context, outbox *barrier.Outbox[*sql.Tx], db *sql.DB, w *durable.Workflow[int, int], host durable.Host) error {
+	_, _ = outbox.SendOnCommit(ctx, "id", func(*sql.Tx) (assent.Msg, error) { return assent.Msg{}, nil }) // want "error of SendOnCommit is dropped"
+	_, err := durable.StartOnCommit(ctx, outbox, w, host, "gid", func(tx *sql.Tx) (int, error) {
+		return 1, debit(db) // want "db is outside .*: use tx"
+	}, durable.ConcurrencyKey("key"))
+	return err
 }

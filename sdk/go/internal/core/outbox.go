@@ -1,0 +1,44 @@
+package core
+
+// What the packages share for messages and starts on commit (docs/internals/protocol.md §10.8).
+
+import "context"
+
+// Attempts is the cluster's side of a message or a start on commit. Each attempt is a message with a gid of its own.
+type Attempts interface {
+	// CheckOnCommit validates what is known before the local transaction.
+	CheckOnCommit(id, checkBack string) error
+	// PrepareAttempt takes an assent.Msg or a [Start]. Its errors say that nothing has committed.
+	PrepareAttempt(ctx context.Context, id, gid, checkBack string, content any) (end EndAttempt, err error)
+	// Resubmit spares an attempt that has committed the wait for its check-back, if the cluster is available.
+	Resubmit(ctx context.Context, gid string)
+	// AwaitStart returns a function that waits until the attempt has started gid. Until then, gid may belong to
+	// another transaction. The attempt is empty if none has committed.
+	AwaitStart(gid, attempt string) func(context.Context) error
+	// SagaHandle returns an *assent.SagaHandle.
+	SagaHandle(gid, attempt string) any
+}
+
+// EndAttempt submits or aborts. It only logs an error, because the check-back does the same.
+type EndAttempt func(ctx context.Context, hasCommitted bool)
+
+// A Start is the request that starts a transaction inside the cluster.
+type Start struct {
+	// Body is an assent.Saga, or else the request of the route startWorkflow, whose branch headers are in Headers.
+	Body    any
+	Headers map[string]string
+}
+
+var (
+	// StartOnCommit takes a *barrier.Outbox, and returns the gid of the attempt that has committed. Package barrier sets it.
+	StartOnCommit func(ctx context.Context, outbox any, conn Conn, gid string, fn func(tx any) (Start, error)) (attempt string, err error)
+	// StartWorkflowOnCommit takes a *workflow.Workflow and a WorkflowStart, and returns a *workflow.Handle. Package workflow sets it.
+	StartWorkflowOnCommit func(ctx context.Context, workflow any, start WorkflowStart) (handle any, err error)
+)
+
+// A WorkflowStart has the arguments of durable.StartOnCommit.
+type WorkflowStart struct {
+	Outbox, Host, Options any
+	GID                   string
+	Save                  func(tx any) (input any, err error)
+}
