@@ -259,8 +259,7 @@ export class WorkflowHandle<
         if (error instanceof AlreadyEndedError) throw error;
         // A failed query has no effect, but the caller asks about the workflow, which goes on. So
         // the error's outcome is `unknown`, unless the workflow was never found.
-        const isAbsent = error instanceof GidTakenError || error instanceof WorkflowNotFoundError;
-        throw isAbsent && last === undefined ? error : markOutcomeUnknown(error);
+        throw isAbsent(error) && last === undefined ? error : markOutcomeUnknown(error);
       });
       const wasLongPoll = clock.nowMs() - sentMs >= LONG_POLL_MS_MIN;
       backoffMs = wasLongPoll
@@ -277,12 +276,21 @@ export class WorkflowHandle<
   ): Promise<WorkflowView> {
     const { wire, workflow, start } = this.#deps;
     if (start !== undefined) await start.wait(options);
-    const view = await wire.query(this.gid, waits, options, progressAfter);
-    if (view.workflow === workflow.name) return view;
-    throw new GidTakenError(
-      `gid ${this.gid} belongs to the workflow ${view.workflow}, and not to ${workflow.name}`,
-    );
+    try {
+      const view = await wire.query(this.gid, waits, options, progressAfter);
+      if (view.workflow === workflow.name) return view;
+      throw new GidTakenError(
+        `gid ${this.gid} belongs to the workflow ${view.workflow}, and not to ${workflow.name}`,
+      );
+    } catch (error) {
+      // A workflow that has started on commit has run, even if the cluster has forgotten it.
+      throw start !== undefined && isAbsent(error) ? markOutcomeUnknown(error) : error;
+    }
   }
+}
+
+function isAbsent(error: unknown): boolean {
+  return error instanceof GidTakenError || error instanceof WorkflowNotFoundError;
 }
 
 function progressSchemaOf({ name, progress }: Workflow): Schema {

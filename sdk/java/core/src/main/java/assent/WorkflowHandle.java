@@ -245,8 +245,12 @@ public final class WorkflowHandle<R> {
   }
 
   /** A failed read must not be taken for a workflow that has done nothing. */
-  private static AssentException ofRead(ClusterError e, boolean wasFound) {
-    boolean isAbsent = !wasFound && (e.reason == Reason.NOT_FOUND || e.reason == Reason.GID_TAKEN);
+  private AssentException ofRead(ClusterError e, boolean wasFound) {
+    // A workflow that has started on commit has run, even if the cluster has forgotten it.
+    boolean isAbsent =
+        start == null
+            && !wasFound
+            && (e.reason == Reason.NOT_FOUND || e.reason == Reason.GID_TAKEN);
     return e.withUnknown(!isAbsent && !e.code.equals("ALREADY_ROLLED_BACK")).toException();
   }
 

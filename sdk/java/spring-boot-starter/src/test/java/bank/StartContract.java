@@ -93,6 +93,19 @@ abstract class StartContract extends OutboxContract {
     }
   }
 
+  @Test
+  void theHandleOfAForgottenWorkflowDoesNotSayThatNothingHappened() {
+    jdbc.update(
+        "INSERT INTO dtm_barrier.barrier (trans_type, gid, branch_id, op, barrier_id, reason)"
+            + " VALUES ('msg', ?, '00', 'msg', '01-started', 'forgotten')",
+        gid);
+    WorkflowHandle<Void> handle =
+        messages.startOnCommit(
+            assent.workflow(Handoffs.CART, gid).callback(url("/none")), () -> fail());
+    assertThrows(OutcomeUnknownException.class, () -> handle.result(WAIT));
+    assertThrows(OutcomeUnknownException.class, handle::status);
+  }
+
   private SagaHandle start(Saga saga, long cents) {
     return messages.startOnCommit(
         saga,
