@@ -9,7 +9,7 @@ import { isError } from '../core/realms.ts';
 import { type OpenCall, type ResultRows, TransactionalBarrier } from './barrier.ts';
 import { LOCK_WAIT_SECONDS, stillOpenError } from './check-back.ts';
 import { noteIfCompensated } from './late-calls.ts';
-import { claimId } from './outbox.ts';
+import { claimId, incompleteRow } from './outbox.ts';
 import { ClaimTakenError } from './pending.ts';
 import type { StoredRow } from './results.ts';
 import {
@@ -225,13 +225,18 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
       checkFoundRow(branch, own, found);
       const why = skipReason(branch.op, inserted, found);
       if (why === undefined && isTaken) throw new ClaimTakenError();
-      if (why === undefined && outbox)
+      const identity = why === undefined ? outbox?.identity : undefined;
+      if (identity) {
+        const claimed = { identity: incompleteRow(identity), fence: outbox?.fence };
         await runSteps(
-          claimId({ insert: (row) => this.#insert(row, session), readReason }, outbox),
+          claimId({ insert: (row) => this.#insert(row, session), readReason }, claimed),
         );
+      }
       if (why === undefined && message && !(await this.#insert(message, session)))
         throw messageDecidedError(message);
-      return await work({ origin, own, why, rows });
+      const value = await work({ origin, own, why, rows });
+      if (identity) await this.#complete(identity, session);
+      return value;
     } catch (error) {
       // Ending the session also aborts, and only the first error matters.
       const wasOpen = await session.abortTransaction().then(
@@ -241,6 +246,12 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
       // The driver refuses to abort a transaction that the handler has committed.
       throw !wasOpen && abortsMessage(branch, error) ? endedEarlyError(error) : error;
     }
+  }
+
+  /** Also compares the reason, because after an early abort the row may be another attempt's. */
+  async #complete(identity: BarrierRow, session: Session): Promise<void> {
+    const filter = { ...keyOf(identity), reason: incompleteRow(identity).reason };
+    await this.#collection.updateOne(filter, { $set: { reason: identity.reason } }, { session });
   }
 
   #rowsIn(session: Session): ResultRows<Session> {

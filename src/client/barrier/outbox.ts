@@ -6,9 +6,12 @@
 //        committed. So at most one attempt commits, and one that does not uses up nothing.
 //   OB2. Each attempt is a message with a gid of its own, and commits the row that a check-back reads.
 //   OB3. An id and the gid of a two-phase message exclude each other, through that message's row.
+//   OB4. A COMMIT within the application's code does not count as done, because nothing is prepared
+//        yet. Where no guard prevents it, the identity row is incomplete until the prepare.
 //
 // Source: docs/internals/protocol.md §10.8.
 
+import { UsageError } from '../core/errors.ts';
 import { utf8Prefix } from '../core/gid.ts';
 import {
   type BarrierRow,
@@ -49,6 +52,19 @@ export function attemptGidOf(id: string, token: string): string {
   return `${utf8Prefix(id, ID_BYTES_MAX)}.${token}`;
 }
 
+/** The identity row while the application's code runs (OB4). */
+export function incompleteRow(identity: BarrierRow): BarrierRow {
+  return { ...identity, reason: `incomplete:${identity.reason}` };
+}
+
+/** The attempt that the `reason` of an identity row names. Throws if it is incomplete (OB4). */
+export function committedGidOf(id: string, reason: string): string {
+  if (!/^incomplete\b/.test(reason)) return attemptGidOf(id, reason);
+  throw new UsageError(
+    `the code of an earlier attempt with the id ${id} has committed a part of its transaction itself, and may have sent nothing. Undo that part, and delete the barrier's rows with that gid`,
+  );
+}
+
 export function outboxRows(kind: keyof typeof IDENTITIES, id: string, token: string): OutboxRows {
   const row = messageRow(id);
   checkLengths(row);
@@ -61,8 +77,7 @@ export function outboxRows(kind: keyof typeof IDENTITIES, id: string, token: str
 /** Inserts the rows, or throws an IdTakenError. It waits for a concurrent attempt. */
 export function* claimId(rows: RowTransaction, { identity, fence }: OutboxRows): Steps<void> {
   if (!(yield* wait(rows.insert(identity)))) {
-    const token = yield* foundReason(rows, identity);
-    const gid = attemptGidOf(identity.gid, token);
+    const gid = committedGidOf(identity.gid, yield* foundReason(rows, identity));
     // A stored procedure may have committed a part of that attempt.
     yield* wait(rows.checkDuplicate?.(messageRow(gid)));
     throw new IdTakenError(identity.gid, gid);

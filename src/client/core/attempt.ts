@@ -130,6 +130,8 @@ export class Attempt {
   readonly rollbacks = new Map<string, Rollback>();
   /** An Attempt of 0.29 lacks it. */
   readonly canRelease?: boolean = true;
+  /** Whether the code is a barrier's function. The Attempt of an older copy lacks it. */
+  readonly isBarrier?: boolean | undefined;
   /** Absent for a workflow's function, and in the Attempt of an older copy. */
   readonly call?: { firstGid(): string; hasEnded(): boolean };
   /** Tells a handler or a step that the local transaction of a `doAndSubmit` has committed. */
@@ -154,6 +156,7 @@ export class Attempt {
     { problem, isBarrier, isWorkflow, onMessageCommit }: AttemptOptions = {},
   ) {
     this.onMessageCommit = onMessageCommit;
+    this.isBarrier = isBarrier;
     const outer = attempts.getStore();
     this.#outerRollbacks = outer?.rollbacks;
     this.#key = [outer?.firstGids.get(gid) ?? gid, ...rest];

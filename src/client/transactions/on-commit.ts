@@ -10,7 +10,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Barrier } from '../barrier/barrier.ts';
-import { attemptGidOf, IdTakenError, outboxRows } from '../barrier/outbox.ts';
+import { attemptGidOf, committedGidOf, IdTakenError, outboxRows } from '../barrier/outbox.ts';
 import {
   type BarrierResult,
   hasEndedEarly,
@@ -105,10 +105,16 @@ export async function onCommit<Connection, T, Content>(
       'the option barrier must be a barrier on a SQL database, an ORM or MongoDB. Redis has no transaction that could wait for the cluster',
     );
   const run = (): Promise<Sent<T>> => new OutboxAttempt(context, options, outgoing).run();
-  if (branch === undefined) {
-    if (currentAttempt()?.call?.hasEnded() !== false) return await run();
+  const attempt = currentAttempt();
+  const isInCall = attempt?.call?.hasEnded() === false;
+  if (isInCall && attempt.isBarrier === true)
     throw new UsageError(
-      "in a handler or a step, pass its branch as the option branch, and call this outside other barrier calls. Otherwise the branch's compensation would not undo the local transaction",
+      'a transaction on commit cannot be nested in a barrier call or in another transaction on commit, because it would commit even if the outer one rolled back. Move the outer work into its function',
+    );
+  if (branch === undefined) {
+    if (!isInCall) return await run();
+    throw new UsageError(
+      "in a handler or a step, pass its branch as the option branch. Otherwise the branch's compensation would not undo the local transaction",
     );
   }
   if (!(branch instanceof Branch)) throw invalidOption('branch', "a handler's branch", branch);
@@ -244,7 +250,7 @@ class OutboxAttempt<Connection, T, Content> {
   async #afterSkip(why: SkipReason): Promise<Sent<T>> {
     if (this.#prepared !== undefined) await this.#settle();
     const token = await this.#pending.store?.read(this.#rows.identity);
-    const gid = typeof token === 'string' ? attemptGidOf(this.#outgoing.id, token) : undefined;
+    const gid = typeof token === 'string' ? committedGidOf(this.#outgoing.id, token) : undefined;
     return await this.#repeated(why, gid);
   }
 

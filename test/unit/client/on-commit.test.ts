@@ -161,6 +161,66 @@ it('OC3: on SQLite, a workflow starts once with the option input, and its handle
   expect(await counts()).toEqual([1, 0]);
 });
 
+it('rejects a call in the function of a barrier, whose rollback would not take it back', async () => {
+  const { cluster, counts } = await shop();
+  const barrier = mongoBarrier(new MemoryMongo());
+  const send = (id: string, work: () => unknown, more = {}) =>
+    cluster.client
+      .msg()
+      .add(MAIL)
+      .sendOnCommit({ id, barrier, checkBack, ...more }, work);
+  const served = serveBranch(call('action'), (branch) =>
+    barrier.call(branch, async () => {
+      await send('receipt', () => 0, { branch });
+      throw new FailureError('no funds');
+    }),
+  );
+  expect((await cluster.run(served)).body).toContain('cannot be nested');
+  const nested = send('outer', () => send('inner', () => 0));
+  await expect(cluster.run(nested)).rejects.toThrow('cannot be nested');
+  expect(await counts()).toEqual([0, 0]);
+});
+
+it('OB4: a commit within the function does not count as done', async () => {
+  const { cluster } = await shop();
+  const barrier = mongoBarrier(new MemoryMongo());
+  const send = (id: string, more = {}) =>
+    cluster.client
+      .msg()
+      .add(MAIL)
+      .sendOnCommit({ id, barrier, checkBack, ...more }, async (session) => {
+        await session.commitTransaction();
+        throw new Error('later');
+      });
+  await expect(cluster.run(send('m'))).rejects.toThrow();
+  await expect(cluster.run(send('m'))).rejects.toThrow('has committed a part');
+  const deliver = () => cluster.run(serveBranch(call('action'), (branch) => send('n', { branch })));
+  await deliver();
+  expect((await deliver()).body).toContain('has committed a part');
+});
+
+it('OC3: once the cluster has forgotten a start, its handle says that the result is unknown', async () => {
+  const { cluster, barrier, save, counts } = await shop();
+  const order = createWorkflow({ name: 'order', input: typed<number>(), run: async () => 0 });
+  const worker = cluster.client.worker({ callback: 'http://app/callback', workflows: [order] });
+  cluster.serve('http://app', createRouter({ '/callback': worker }, { signature: false }).fetch);
+  const starts = [
+    () => worker.startOnCommit(order, { gid: 'w', barrier, checkBack, input: 1 }, save),
+    () =>
+      cluster.client
+        .saga({ gid: 's' })
+        .add({ ...MAIL, compensate: '' })
+        .startOnCommit({ barrier, checkBack }, save),
+  ];
+  for (const start of starts) {
+    const result = async (): Promise<unknown> => await (await start()).result();
+    await cluster.run(result());
+    await cluster.skip('30d');
+    await expect(cluster.run(result())).rejects.toMatchObject({ outcome: 'unknown' });
+  }
+  expect(await counts()).toEqual([2, 1]);
+});
+
 it('LC1: a late step in code is refused, and its code sees only a skip', async () => {
   const { cluster, barrier, save, counts } = await shop();
   for (const op of ['action', 'rollback'])
