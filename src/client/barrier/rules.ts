@@ -100,6 +100,8 @@ export interface BarrierRows {
   readonly claim?: BarrierRow | undefined;
   /** Inserted only if the call runs, which then commits that message (branch-message.ts). */
   readonly message?: BarrierRow | undefined;
+  /** Set if `message` was submitted with other content, so that only a repeat may succeed. */
+  readonly isMessageTaken?: boolean | undefined;
   /** Claimed only if the call runs, before `message` is inserted. */
   readonly outbox?: OutboxRows | undefined;
 }
@@ -112,7 +114,7 @@ export function messageRow(gid: string): BarrierRow {
 
 export function messageDecidedError({ gid }: BarrierRow): Error {
   return new Error(
-    `the message ${gid} was aborted by its check-back, or committed by another call`,
+    `the message ${gid} was aborted by its check-back, or its gid belongs to another call`,
   );
 }
 

@@ -69,6 +69,7 @@ interface Sequence {
 /** What the next barrier call of a branch commits along with its own rows (branch-message.ts, on-commit.ts). */
 export interface PendingMessage {
   readonly row: BarrierRow | undefined;
+  readonly isTaken?: boolean;
   readonly outbox?: OutboxRows;
   /** The store of the call that has taken the row, unless that call has failed. */
   store?: RowStore;
@@ -117,6 +118,7 @@ function* runWithMessage(
     return yield* run(branch, call, {
       ...barrierRows(branch),
       message: message.row,
+      isMessageTaken: message.isTaken,
       outbox: message.outbox,
     });
   } catch (error) {

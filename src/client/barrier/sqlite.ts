@@ -150,7 +150,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
   /** `own` is this call's barrier row. For a compensation, `origin` is the row of its action. */
   #inTransaction<T>(
     branch: Branch,
-    { origin, own, claim, message, outbox }: BarrierRows,
+    { origin, own, claim, message, isMessageTaken, outbox }: BarrierRows,
     work: Work<T>,
   ): T {
     this.#begin();
@@ -168,7 +168,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
       if (why === undefined && isTaken) throw new ClaimTakenError();
       if (why === undefined && outbox)
         void runSteps(claimId({ insert: (row) => this.#insert(row), readReason }, outbox));
-      if (why === undefined && message && !this.#insert(message))
+      if (why === undefined && message && (isMessageTaken === true || !this.#insert(message)))
         throw messageDecidedError(message);
       const result = asAttempt(attemptKeyOf(own), () => work(why, { origin, own }));
       if (why === undefined) announceCommit();

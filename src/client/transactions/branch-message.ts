@@ -6,6 +6,8 @@
 //   BW2. An aborted message therefore proves only that its own attempt has not committed, and a retry
 //        goes on with the next gid.
 //   BW3. A call whose committed message was aborted is no success, because that message is lost.
+//   BW4. Under a gid that was submitted with other content, a call can only be a repeat. If it ran,
+//        nothing would send its message.
 
 import { MSG_BRANCH, MSG_OP, messageRow } from '../barrier/rules.ts';
 import { type PendingMessage, pendingMessages } from '../barrier/sequence.ts';
@@ -28,8 +30,11 @@ import { outcomeOfRollback } from './transaction-record.ts';
 const NUMBERED_GIDS_MAX = 16;
 const WAS_SUBMITTED = /^current status '(succeed|submitted)', cannot prepare/;
 
-/** `other`: an earlier attempt has prepared the gid with other content, and may have committed. */
-type GidState = 'open' | 'ended' | 'aborted' | 'other';
+/**
+ * `other`: an earlier attempt has prepared the gid with other content, and may have committed.
+ * `taken`: that attempt, or an unrelated sender, has submitted the gid (BW4).
+ */
+type GidState = 'open' | 'ended' | 'aborted' | 'other' | 'taken';
 
 interface TriedGid {
   readonly request: TransactionRequest;
@@ -45,7 +50,10 @@ export async function doAndSubmitWithin<T>(
   if (branch.op === MSG_OP || pendingMessages.has(branch))
     throw new UsageError('doAndSubmitWithin cannot be nested in another message');
   const tried = await prepareOpenGid(context, first, options).catch(retried);
-  const message: PendingMessage = { row: messageRow(tried[0].request.gid) };
+  const message: PendingMessage = {
+    row: messageRow(tried[0].request.gid),
+    isTaken: tried[0].state === 'taken',
+  };
   const callsBefore = branch.barrierCount;
   pendingMessages.set(branch, message);
   let value: T;
@@ -60,7 +68,7 @@ export async function doAndSubmitWithin<T>(
     );
   // Without a commit, as after the compensation, the check-back aborts the message.
   for (const { request, state } of tried) {
-    if (state === 'ended') break;
+    if (state === 'ended' || state === 'taken') break;
     if ((await message.store?.read(messageRow(request.gid))) !== MSG_OP) continue;
     const { gid } = request;
     if (state !== 'aborted') {
@@ -97,7 +105,7 @@ async function prepareOpenGid(
         return context.coordinator.prepare(request, options);
       })
       .then((): GidState => 'open', stateAfter);
-    if (state === 'open' || state === 'ended') return [{ request, state }, ...earlier];
+    if (state !== 'aborted' && state !== 'other') return [{ request, state }, ...earlier];
     earlier.push({ request, state });
   }
   throw new Error(`a new gid for ${first.gid} was rejected`);
@@ -111,7 +119,7 @@ function stateAfter(error: unknown): GidState {
   const other = error instanceof GidTakenError ? error.transaction : undefined;
   if (other?.transactionType !== 'msg') throw error;
   if (other.status === 'prepared') return 'other';
-  if (other.status === 'submitted' || other.status === 'succeed') return 'ended';
+  if (other.status === 'submitted' || other.status === 'succeed') return 'taken';
   if (outcomeOfRollback(other) === 'none') return 'aborted';
   throw error;
 }

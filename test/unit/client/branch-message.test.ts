@@ -130,6 +130,29 @@ it('BW3: a call is no success if a check-back on another database has aborted it
   expect(end.lastResponse('/debit')).toContain('has committed, but was aborted');
 });
 
+it('BW4: a call does not commit if another sender has submitted its gid', async () => {
+  let attempts = 0;
+  const send: Send = async (message, branch, debit) => {
+    if (++attempts === 1) {
+      await message.submit();
+      throw new Error('the connection is lost');
+    }
+    await within(message.add({ action: 'http://mail/payout' }), branch, debit);
+  };
+  const end = await saga(send, 200);
+  expect(end).toMatchObject({ status: 'submitted', moves: [] });
+  expect(end.lastResponse('/debit')).toContain('belongs to another call');
+});
+
+it('BW4: a repeat with another payload succeeds once its message is submitted', async () => {
+  let attempts = 0;
+  const send: Send = async (message, branch, debit) => {
+    await within(message.add({ action: 'http://mail/time', payload: ++attempts }), branch, debit);
+    if (attempts === 1) throw new Error('the connection is lost');
+  };
+  expect(await saga(send, 200)).toMatchObject({ status: 'succeed', moves: [-30], receipts: 1 });
+});
+
 it('BW1: an action that comes after its compensation sends nothing', async () => {
   const send: Send = async (message, branch, debit) => {
     await debit(branchFromQuery('?gid=g&trans_type=saga&branch_id=01&op=compensate'));
