@@ -134,6 +134,20 @@ describe('a node', () => {
     await deny(null);
   });
 
+  it('rejects the prepare of a start on commit whose step is denied', async () => {
+    const { url, port } = await served(createServer((_request, response) => response.end()));
+    await node.v1('POST /v1/settings', { values: { 'egress.deny': 'localhost' } });
+    const steps = [{ action: `http://localhost:${port}` }];
+    const body = { gid: 'order', trans_type: 'saga', steps, payloads: ['{}'] };
+    const message = { gid: 'order.1', query_prepared: url, start: { route: 'submit', body } };
+    const response = await fetch(
+      `http://127.0.0.1:${node.config.listen.httpPort}/api/dtmsvr/prepareStart`,
+      { method: 'POST', body: JSON.stringify(message) },
+    );
+    await node.v1('POST /v1/settings', { values: { 'egress.deny': null } });
+    expect(await response.text()).toMatch(/start\.body: .*egress\.deny/);
+  });
+
   const post = async (route: string, body: object) => {
     const url = `http://127.0.0.1:${node.config.listen.httpPort}/api/dtmsvr/${route}`;
     expect((await fetch(url, { method: 'POST', body: JSON.stringify(body) })).status).toBe(200);
