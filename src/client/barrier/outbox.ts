@@ -2,11 +2,11 @@
 // unique key.
 //
 // Invariants
-//   OB1. The identity row commits with the local transaction, and names the attempt that has
+//   OI1. The identity row commits with the local transaction, and names the attempt that has
 //        committed. So at most one attempt commits, and one that does not uses up nothing.
-//   OB2. Each attempt is a message with a gid of its own, and commits the row that a check-back reads.
-//   OB3. An id and the gid of a two-phase message exclude each other, through that message's row.
-//   OB4. A COMMIT within the application's code does not count as done, because nothing is prepared
+//   OI2. Each attempt is a message with a gid of its own, and commits the row that a check-back reads.
+//   OI3. An id and the gid of a two-phase message exclude each other, through that message's row.
+//   OI4. A COMMIT within the application's code does not count as done, because nothing is prepared
 //        yet. Where no guard prevents it, the identity row is incomplete until the prepare.
 //
 // Source: docs/internals/protocol.md §10.8.
@@ -52,12 +52,12 @@ export function attemptGidOf(id: string, token: string): string {
   return `${utf8Prefix(id, ID_BYTES_MAX)}.${token}`;
 }
 
-/** The identity row while the application's code runs (OB4). */
+/** The identity row while the application's code runs (OI4). */
 export function incompleteRow(identity: BarrierRow): BarrierRow {
   return { ...identity, reason: `incomplete:${identity.reason}` };
 }
 
-/** The attempt that the `reason` of an identity row names. Throws if it is incomplete (OB4). */
+/** The attempt that the `reason` of an identity row names. Throws if it is incomplete (OI4). */
 export function committedGidOf(id: string, reason: string): string {
   if (!/^incomplete\b/.test(reason)) return attemptGidOf(id, reason);
   throw new UsageError(

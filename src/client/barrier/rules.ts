@@ -87,7 +87,7 @@ export function checkLengths({ gid, branchId, op, transactionType }: BarrierRow)
 export interface OutboxRows {
   /** Its reason is the attempt's token. */
   readonly identity: BarrierRow;
-  /** Only of a message (OB3). */
+  /** Only of a message (OI3). */
   readonly fence: BarrierRow | undefined;
 }
 

@@ -2,8 +2,8 @@
 // application's code, prepares, commits and submits. barrier/outbox.ts has the rows.
 //
 // Invariants
-//   OC1. The local transaction commits only after the cluster has accepted its content.
-//   OC2. Only the barrier's answer aborts an attempt, and no failure of the cluster is an error
+//   OM1. The local transaction commits only after the cluster has accepted its content.
+//   OM2. Only the barrier's answer aborts an attempt, and no failure of the cluster is an error
 //        after the commit, because the check-back delivers.
 //
 // Source: docs/internals/protocol.md §10.8.
@@ -231,7 +231,7 @@ class OutboxAttempt<Connection, T, Content> {
     this.#prepared = { content };
   }
 
-  /** Whatever has become of the request, the local transaction does not commit (OC1). */
+  /** Whatever has become of the request, the local transaction does not commit (OM1). */
   #notPrepared(cause: unknown): Error {
     const { id } = this.#outgoing;
     const message = `nothing has committed, and a retry with the id ${id} is safe: ${messageOf(cause)}`;
@@ -275,7 +275,7 @@ class OutboxAttempt<Connection, T, Content> {
     throw new UnavailableError(message, 'none', error.cause ?? error);
   }
 
-  /** Asks the barrier as the check-back does, and passes its answer on (OC2). Undefined: unknown. */
+  /** Asks the barrier as the check-back does, and passes its answer on (OM2). Undefined: unknown. */
   async #settle(): Promise<boolean | undefined> {
     const { gid } = this.#own;
     try {

@@ -1,7 +1,7 @@
 // A start on commit: a message whose one action starts a saga or a workflow inside the cluster.
 //
 // Invariant
-//   OC3. A handle acts on the caller's gid only after that message has succeeded. Until then, the
+//   OM3. A handle acts on the caller's gid only after that message has succeeded. Until then, the
 //        gid may belong to another transaction.
 //
 // Source: docs/reference/extensions.md §16.
@@ -98,7 +98,7 @@ export class PreparedStart {
     this.#attemptGid = attemptGid;
   }
 
-  /** Waits for the start (OC3). False if it has not happened at `untilMs`. */
+  /** Waits for the start (OM3). False if it has not happened at `untilMs`. */
   async wait({ signal }: CallOptions, untilMs = Number.POSITIVE_INFINITY): Promise<boolean> {
     const { clock } = this.context;
     for (let pauseMs = POLL_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {

@@ -62,7 +62,7 @@ it('a retry submits the attempt that has committed, but not one that the cluster
   expect(submitted).toHaveLength(2);
 });
 
-it('OC3: the handle of a start that an operator has stopped does not read its gid', async () => {
+it('OM3: the handle of a start that an operator has stopped does not read its gid', async () => {
   const { cluster, start, submitted, post } = await shop();
   const handle = await start();
   await post('forceStop', submitted[0]);

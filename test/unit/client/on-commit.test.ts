@@ -52,7 +52,7 @@ async function shop() {
   };
 }
 
-it('OB1, OC2: on SQLite, a failed attempt is aborted and uses up nothing', async () => {
+it('OI1, OM2: on SQLite, a failed attempt is aborted and uses up nothing', async () => {
   const { cluster, options, save, counts } = await shop();
   const send = (work: () => void) =>
     cluster.run(cluster.client.msg().add(MAIL).sendOnCommit(options, work));
@@ -69,7 +69,7 @@ it('OB1, OC2: on SQLite, a failed attempt is aborted and uses up nothing', async
   expect(cluster.calls.filter(({ url }) => url.startsWith(checkBack))).toEqual([]);
 });
 
-it('OB3: an id under which doAndSubmit has committed is done', async () => {
+it('OI3: an id under which doAndSubmit has committed is done', async () => {
   const { cluster, barrier, options, save, counts } = await shop();
   const old = cluster.client.msg({ gid: 'm' }).add(MAIL);
   await cluster.run(old.doAndSubmit(checkBack, async (branch) => barrier.call(branch, save)));
@@ -78,7 +78,7 @@ it('OB3: an id under which doAndSubmit has committed is done', async () => {
   expect(await counts()).toEqual([1, 1]);
 });
 
-it('OC1: nothing commits if the cluster rejects the message', async () => {
+it('OM1: nothing commits if the cluster rejects the message', async () => {
   const { cluster } = await shop();
   const options = { id: 'm', barrier: mongoBarrier(new MemoryMongo()), checkBack };
   const rejected = cluster.client.msg().sendOnCommit(options, (_, draft) => draft.addTopic('none'));
@@ -142,7 +142,7 @@ it('rejects what it could not send truthfully, and commits nothing', async () =>
   expect(await counts()).toEqual([0, 0]);
 });
 
-it('OC3: on SQLite, a workflow starts once with the option input, and its handle works', async () => {
+it('OM3: on SQLite, a workflow starts once with the option input, and its handle works', async () => {
   const { cluster, barrier, save, counts } = await shop();
   const order = createWorkflow({
     name: 'order',
@@ -181,7 +181,7 @@ it('rejects a call in the function of a barrier, whose rollback would not take i
   expect(await counts()).toEqual([0, 0]);
 });
 
-it('OB4: a commit within the function does not count as done', async () => {
+it('OI4: a commit within the function does not count as done', async () => {
   const { cluster } = await shop();
   const barrier = mongoBarrier(new MemoryMongo());
   const send = (id: string, more = {}) =>
@@ -199,7 +199,7 @@ it('OB4: a commit within the function does not count as done', async () => {
   expect((await deliver()).body).toContain('has committed a part');
 });
 
-it('OC3: once the cluster has forgotten a start, its handle says that the result is unknown', async () => {
+it('OM3: once the cluster has forgotten a start, its handle says that the result is unknown', async () => {
   const { cluster, barrier, save, counts } = await shop();
   const order = createWorkflow({ name: 'order', input: typed<number>(), run: async () => 0 });
   const worker = cluster.client.worker({ callback: 'http://app/callback', workflows: [order] });

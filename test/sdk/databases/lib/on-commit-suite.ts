@@ -34,7 +34,7 @@ async function shop<Connection>(barrier: Barrier<Connection>) {
 }
 
 export function testOnCommit<Connection>(accountOf: () => Account<Connection>): void {
-  it('OB1, OB2: sends the message and starts the saga of the one attempt that commits', async () => {
+  it('OI1, OI2: sends the message and starts the saga of the one attempt that commits', async () => {
     const account = accountOf();
     const { barrier } = account;
     const { cluster, received, id } = await shop(barrier);
