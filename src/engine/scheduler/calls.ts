@@ -221,7 +221,8 @@ export class Calls {
     if (run.throttledRoutes?.has(route) === true) return false;
     const { target } = route.target.record;
     if (!this.#isDeferred(run, target, route, nowMs)) {
-      const verdict = this.#throttle.admit(route, run.gid, run.stalledSinceMs, nowMs);
+      const { definition } = run.transaction;
+      const verdict = this.#throttle.admit(route, definition, run.stalledSinceMs, nowMs);
       if (verdict === 'start') return true;
       this.#deps.observer?.heldBack(run.gid, target);
       if (verdict === 'heldBack') {

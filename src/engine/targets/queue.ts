@@ -10,7 +10,6 @@
 // A transaction whose turn has come is woken, with capacity reserved for it (`reservations`). A
 // gate holds an operator's pause and limits for the target or a path prefix (gate.ts).
 
-import type { GidQueue } from '../../base/unique-queue.ts';
 import type { ReachabilityChange } from '../admin/index.ts';
 import type { TargetRecord } from '../execution/index.ts';
 import type { OwnCalls, StepUsage } from '../transaction/index.ts';
@@ -160,11 +159,12 @@ export class TargetQueue {
     return true;
   }
 
-  /** A transaction that is already queued keeps its position. */
-  enqueue(route: Route, gid: string, sinceMs: number, nowMs: number): void {
+  /** A transaction that is already queued keeps its position. `name` is its saga's or workflow's. */
+  enqueue(route: Route, gid: string, sinceMs: number, nowMs: number, name?: string): void {
     if (route.backlog.has(gid) || route.limitQueue.has(gid)) return;
     const isPaced = route.reservations.get(gid) === true || this.#isBacklog(route, sinceMs, nowMs);
-    (isPaced ? route.backlog : route.limitQueue).add(gid);
+    if (isPaced) route.backlog.add(gid);
+    else route.limitQueue.add(gid, name);
     if (route.held.has(gid)) return;
     route.held.set(gid, nowMs);
     this.#waitingCount += 1;
@@ -304,7 +304,7 @@ export class TargetQueue {
     );
   }
 
-  #wakeInMs(route: Route, queue: GidQueue, nowMs: number): number {
+  #wakeInMs(route: Route, queue: Route['backlog' | 'limitQueue'], nowMs: number): number {
     if (queue.size === 0 || this.routes.gate.reservedCount >= RESERVATIONS_MAX) return NEVER;
     return this.#waitMs(route, true, queue === route.backlog, nowMs);
   }

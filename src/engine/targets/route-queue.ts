@@ -13,6 +13,7 @@
 
 import { GidQueue } from '../../base/unique-queue.ts';
 import { AdaptiveLimit, type CallResult, LIMIT_MIN, type Permit } from './adaptive-limit.ts';
+import { FairQueue } from './fair-queue.ts';
 import type { Gate } from './gate.ts';
 
 /** The reasons for which a call can wait (docs/reference/targets.md). */
@@ -61,7 +62,7 @@ export class RouteQueue<Target> {
   /** The gids that built up during a pause or an outage. They drain at the release rate. */
   readonly backlog = new GidQueue();
   /** The gids that wait only for a rate or concurrency limit. */
-  readonly limitQueue = new GidQueue();
+  readonly limitQueue = new FairQueue();
   /** The woken transactions, which have a slot reserved. True if the release rate applies. */
   readonly reservations = new Map<string, boolean>();
   /** Since when each queued or woken transaction has waited, the oldest first. */
@@ -173,7 +174,7 @@ export class RouteQueue<Target> {
   }
 
   /** Takes the next gid to wake from one of the two queues, and reserves a slot for it. */
-  reserve(queue: GidQueue): string {
+  reserve(queue: GidQueue | FairQueue): string {
     const gid = queue.take() ?? '';
     if (!this.reservations.has(gid)) for (const gate of this.gates) gate.reservedCount += 1;
     this.reservations.set(gid, queue === this.backlog);

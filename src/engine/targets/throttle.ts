@@ -15,7 +15,12 @@
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { errorKindOf, isConnectFailure } from '../descriptions/index.ts';
 import { defaultTargetRecord, type TargetRecord } from '../execution/index.ts';
-import type { OwnCalls, StepUsage } from '../transaction/index.ts';
+import {
+  nameOfTransaction,
+  type OwnCalls,
+  type StepUsage,
+  type TransactionDefinition,
+} from '../transaction/index.ts';
 import type { CallOutcome } from './caller-port.ts';
 import { type TransactionWait, transactionWaitAt } from './live.ts';
 import { type QueueLimits, type Route, TargetQueue } from './queue.ts';
@@ -136,10 +141,11 @@ export class TargetThrottle {
   /** `noPlace`: the call must not start and cannot be queued, so the throttle will not wake it. */
   admit(
     route: Route,
-    gid: string,
+    definition: TransactionDefinition,
     sinceMs: number,
     nowMs: number,
   ): 'start' | 'heldBack' | 'noPlace' {
+    const { gid } = definition;
     const queue = route.target;
     if (queue.admit(route, gid, sinceMs, nowMs)) return 'start';
     const routes = this.#routesOfGid.get(gid) ?? [];
@@ -148,7 +154,7 @@ export class TargetThrottle {
       this.#routesOfGid.set(gid, routes.concat(route));
       this.#heldBackCount += 1;
     }
-    queue.enqueue(route, gid, sinceMs, nowMs);
+    queue.enqueue(route, gid, sinceMs, nowMs, nameOfTransaction(definition));
     return 'heldBack';
   }
 

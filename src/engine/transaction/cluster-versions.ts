@@ -69,6 +69,8 @@ export const SKIPPED_WORK_VERSION = 18;
 export const PREPARED_START_VERSION = 19;
 /** No automatic ending follows a pivot, and every workflow that fails after one is listed. */
 export const ENDING_RULE_VERSION = 19;
+/** Workflows queue for permits by their name. An older node would put them into another queue. */
+export const NAMED_PERMIT_QUEUES_VERSION = 19;
 
 /** For operators. The refusals that SDKs read are in frozen-texts.ts. */
 export function needsVersionText(subject: string, version: number): string {

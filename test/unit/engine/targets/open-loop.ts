@@ -214,7 +214,7 @@ export function simulate(scenario: Scenario, seed: number, adaptiveConcurrency =
     const { index, account, path, isOfBatch } = one;
     const beganMs = nowMs();
     const route = throttle.routeOf(TARGET, path, one.intervalMs > 0, beganMs);
-    if (throttle.admit(route, gid, one.dueMs, beganMs) !== 'start') {
+    if (throttle.admit(route, { gid, type: 'saga', options: {} }, one.dueMs, beganMs) !== 'start') {
       throttle.evaluated(gid, new Set([route]));
       return;
     }

@@ -12,6 +12,8 @@
 //        Nobody bypasses a queue, and a workflow that has been served goes to the back.
 //   PA4. A workflow's rows that have waited longest go first. So a row that the workflow function
 //        no longer reaches cannot starve the others.
+//   PA5. Each workflow name has its own queue, and the queues take turns. So a checkout does not
+//        wait behind a batch.
 
 import { pathOfRow, targetOfRow } from '../../../descriptions/index.ts';
 import {
@@ -21,7 +23,13 @@ import {
   leaseHolder,
 } from '../../../patterns/index.ts';
 import type { MutableState } from '../../../state/index.ts';
-import { awaitsPermit, type Throttle, type Transaction } from '../../../transaction/index.ts';
+import {
+  awaitsPermit,
+  NAMED_PERMIT_QUEUES_VERSION,
+  nameOfTransaction,
+  type Throttle,
+  type Transaction,
+} from '../../../transaction/index.ts';
 import { pauseOf, type TargetRecord } from '../../target-records.ts';
 import { type LogTime, WorkflowDraft } from '../draft.ts';
 import { gidAt, lengthOf, push, type Queue, shift } from './queue.ts';
@@ -41,6 +49,7 @@ interface AdmissionContext {
   readonly gid: string;
   readonly run: string;
   readonly untilMs: number;
+  readonly queuesByName: boolean;
 }
 
 /** A live run cannot be called back, so near the front of a queue it polls briefly instead. */
@@ -61,7 +70,7 @@ export function withLimitsApplied(
     runnable,
     withRules,
   }: { readonly runnable: readonly number[]; readonly withRules: readonly RowWithRules[] },
-  at: LogTime,
+  at: LogTime & { readonly clusterVersion?: number | undefined },
 ): Transaction {
   const rows = new Set<number>();
   for (const { row, record } of withRules)
@@ -82,6 +91,7 @@ export function withLimitsApplied(
       gid,
       run,
       untilMs,
+      queuesByName: (at.clusterVersion ?? 0) >= NAMED_PERMIT_QUEUES_VERSION,
     };
     context.limiter.release(gid);
     if (run !== '') context.limiter.endReservations(gid);
@@ -137,9 +147,24 @@ function admit(context: AdmissionContext, rows: readonly number[]): void {
   // The rows that have waited longest go first (PA4).
   const sinceMs = (row: number): number => throttleOf(draft, row)?.sinceMs ?? timeMs + 1;
   due.sort((a, b) => sinceMs(a) - sinceMs(b));
-  const worker = targetOfRow(transaction, CALLBACK_ROW) + pathOfRow(transaction, CALLBACK_ROW);
   for (const [key, same] of groupedBy(due, (row) => JSON.stringify(prefixesOf(context, row))))
-    grantOrEnqueue(context, limiter.queueOf(worker, JSON.parse(key) as readonly string[]), same);
+    grantOrEnqueue(context, queueFor(context, JSON.parse(key) as readonly string[], same), same);
+}
+
+/** The queue of the workflow's name (PA5). Rows that already wait keep their queue. */
+function queueFor(
+  { draft, limiter, queuesByName }: AdmissionContext,
+  prefixes: readonly string[],
+  rows: readonly number[],
+): Queue {
+  const { transaction } = draft;
+  const worker = targetOfRow(transaction, CALLBACK_ROW) + pathOfRow(transaction, CALLBACK_ROW);
+  const waitsIn = ({ id }: Queue): boolean =>
+    rows.some((row) => throttleOf(draft, row)?.queue === id);
+  const shared = limiter.queueOf(worker, prefixes);
+  if (!queuesByName || waitsIn(shared)) return shared;
+  const own = limiter.queueOf(worker, prefixes, nameOfTransaction(transaction.definition));
+  return waitsIn(own) || lengthOf(own) > 0 || limiter.hasRoomForName ? own : shared;
 }
 
 /**

@@ -5,8 +5,8 @@ import { assertThat } from '../../../../raft/index.ts';
 import { Catalog, type MutableState, type ReadableState } from '../../../state/index.ts';
 
 /**
- * The workflows of one worker (the process that runs them) that wait for the same limits. Their
- * sequence numbers are `first` to `next` - 1.
+ * The workflows of one name and worker (the process that runs them) that wait for the same limits.
+ * Their sequence numbers are `first` to `next` - 1.
  */
 export interface Queue {
   readonly id: string;

@@ -76,6 +76,8 @@ export const PERMIT_QUEUES = new Catalog<readonly Queue[]>('permit-queues', TARG
 const PERMIT_HOLDERS_MAX = 1_000;
 const RESERVATIONS_MAX = 64;
 const QUEUES_MAX = 64;
+/** Beyond this, names share their worker's queue, so that other workers still get one. */
+const NAMED_QUEUES_MAX = 32;
 /**
  * A workflow is woken this long before the rate limit allows its call, as the callback takes time.
  */
@@ -275,14 +277,22 @@ export class StepLimiter {
     this.#reservations = this.#reservations.filter((one) => one.gid !== gid);
   }
 
-  /** Finds or creates the worker's queue for these limits. An empty queue is not stored. */
-  queueOf(worker: string, prefixes: readonly string[]): Queue {
-    const id = hashPayload(encoder.encode(JSON.stringify([this.record.target, worker, prefixes])));
+  /**
+   * Finds or creates the queue of a worker's workflows with this name, for these limits. Without a
+   * name, it is the queue that they share. An empty queue is not stored.
+   */
+  queueOf(worker: string, prefixes: readonly string[], name?: string): Queue {
+    const key = [this.record.target, worker, prefixes, ...(name === undefined ? [] : [name])];
+    const id = hashPayload(encoder.encode(JSON.stringify(key)));
     const known = this.#queues.find((queue) => queue.id === id);
     if (known !== undefined) return known;
     const queue = { id, prefixes, first: 0, next: 0 };
     this.#queues = [...this.#queues, queue];
     return queue;
+  }
+
+  get hasRoomForName(): boolean {
+    return this.#nonEmptyQueues().length < NAMED_QUEUES_MAX;
   }
 
   /** Whether the queue could be stored with one more entry. */

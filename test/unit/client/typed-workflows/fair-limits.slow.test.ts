@@ -1,0 +1,59 @@
+// Under a target's limit, the names of workflows and sagas take turns (admission.ts PA5, fair-queue.ts).
+
+import { expect, it } from 'vitest';
+import { defineWorkflow } from '../../../../src/client/index.ts';
+import { operatorOf } from './operator.ts';
+import { S, world } from './world.ts';
+
+const URL = `${S}/pay`;
+
+async function limited(kind: 'workflow' | 'saga', names: readonly string[]) {
+  const at = await world();
+  const { cluster } = at;
+  await operatorOf(at).limit({ callsPerSecond: 10 });
+  const workflows = names.map((name) =>
+    defineWorkflow({ name, run: (flow) => flow.call('pay', { url: URL }) }),
+  );
+  const worker = at.deploy(...workflows);
+  const start = (name: string, gid: string) =>
+    cluster.run<unknown>(
+      kind === 'saga'
+        ? cluster.client.saga({ gid, name }).add({ action: URL, compensate: '' }).submit()
+        : worker.start(workflows[names.indexOf(name)]!, undefined, { gid }),
+    );
+  const calls = () => cluster.calls.filter(({ url }) => url === URL);
+  return { cluster, start, calls };
+}
+
+it.each(['workflow', 'saga'] as const)(
+  'a checkout does not wait behind a batch: %s',
+  async (kind) => {
+    const { cluster, start, calls } = await limited(kind, ['batch', 'checkout']);
+    const batch = Array.from({ length: 60 }, (_, one) => `batch-${one}`);
+    for (const gid of batch) await start('batch', gid);
+    await cluster.skip('1s');
+    const before = calls().length;
+    expect(before).toBeLessThan(30);
+    await start('checkout', 'checkout');
+    for (const gid of ['checkout', ...batch])
+      expect(await cluster.ended(gid, { within: '10m' })).toMatchObject({ status: 'succeed' });
+    const gids = calls().map(({ gid }) => gid);
+    expect(gids.indexOf('checkout') - before).toBeLessThan(6);
+    expect(gids).toHaveLength(61);
+  },
+);
+
+it.each(['workflow', 'saga'] as const)(
+  'more names than there are queues keep the limit busy: %s',
+  async (kind) => {
+    const names = Array.from({ length: 80 }, (_, one) => `name-${one}`);
+    const { cluster, start, calls } = await limited(kind, names);
+    for (const name of names) await start(name, name);
+    for (const name of names)
+      expect(await cluster.ended(name, { within: '10m' })).toMatchObject({ status: 'succeed' });
+    const order = calls().map(({ gid }) => names.indexOf(gid));
+    expect(order).toHaveLength(80);
+    // A workflow without a queue would poll, and lose its place.
+    for (const [place, started] of order.entries()) expect(place - started).toBeLessThan(8);
+  },
+);
