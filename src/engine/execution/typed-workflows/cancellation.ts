@@ -60,8 +60,7 @@ export function cancelAllOrNothing(
     const problem = `the failure of a child can end its parent after a pivot, so only a whole family can be cancelled all or nothing; cancel its parent ${lineage.parent.gid}`;
     return { result: error(problem) };
   }
-  const isPending = lineage?.pendingCancellation !== undefined;
-  if (isPending || status !== 'prepared' || hasPassedPivot(stored.state))
+  if (isCancellationPending(stored.state) || status !== 'prepared' || hasPassedPivot(stored.state))
     return { result: success(stored) };
   if (!isRunning(stored.state)) return { result: failure(returnedText(stored)) };
   if (mayLackPivot(context.state, stored)) return { result: error(RESTORED) };
@@ -75,9 +74,10 @@ export function cancellationResultOf(state: TransactionState): 'pending' | 'too_
   return isCancellationPending(state) ? 'pending' : 'too_late';
 }
 
-/** Whether the running workflow rolls back whole if its pivot is refused. */
+/** Whether the running workflow rolls back whole if its pivot is refused, whatever its steps do. */
 export function isCancellationPending(state: TransactionState): boolean {
-  return state.lineage?.pendingCancellation !== undefined && !hasPassedPivot(state);
+  const { pendingCancellation, pendingCause } = state.lineage ?? {};
+  return pendingCancellation !== undefined && pendingCause !== 'exhausted' && !hasPassedPivot(state);
 }
 
 export function timedOut(context: EndingContext, stored: Transaction, reason: string): Transaction {

@@ -10,7 +10,6 @@ import {
   causeForChildren,
   decideEnding,
   type EndingFacts,
-  hasChildPivot,
   isRunning,
   pivotStateOf,
   pivotsOf,
@@ -23,6 +22,7 @@ import type { ReadableState } from '../../state/index.ts';
 import {
   ENDING_RULE_VERSION,
   type EndingCause,
+  isRollback,
   REASON_BYTES_MAX,
   type Transaction,
   truncateText,
@@ -96,8 +96,8 @@ function withVerdict(
       return clusterVersion < ENDING_RULE_VERSION ? ended : withDetails(ended, { endedBy: cause });
     }
     case 'wait': {
-      // An earlier ending stays. But a parent's rollback goes ahead whenever any other would.
-      if (pendingEndingOf(workflow) !== undefined && cause !== 'parentRollback') return workflow;
+      const earlier = pendingEndingOf(workflow)?.cause;
+      if (earlier !== undefined && !outlasts(cause, earlier)) return workflow;
       return withDetails(withoutPending(workflow), {
         pendingCancellation: truncateText(reason, REASON_BYTES_MAX),
         pendingCause: cause === 'exhausted' || cause === 'parentRollback' ? cause : undefined,
@@ -111,6 +111,18 @@ function withVerdict(
       return draft.transaction;
     }
   }
+}
+
+/**
+ * Only one ending is pending. Exhausted attempts lapse when their step gets a result, and a parent's
+ * rollback goes ahead whenever any other ending would.
+ */
+function outlasts(cause: EndingCause, earlier: EndingCause): boolean {
+  return cause === 'parentRollback' || (earlier === 'exhausted' && cause !== 'exhausted');
+}
+
+export function isRetryingPastMaxAttempts({ state: { branches } }: Transaction): boolean {
+  return branches.some(({ status, details }) => status === 'prepared' && details?.isPastMaxAttempts);
 }
 
 function pendingEndingOf({ state: { lineage } }: Transaction): Ending | undefined {
@@ -138,8 +150,9 @@ export function withPendingEndingDecided(
   const known =
     pending.cause === 'parentRollback' ? facts : { ...facts, mayLackPivot: () => false };
   const verdict = decideEnding(pending.cause, known);
-  if (verdict === 'wait') return workflow;
-  return withVerdict(context, withoutPending(workflow), pending, verdict);
+  if (verdict !== 'wait') return withVerdict(context, withoutPending(workflow), pending, verdict);
+  const hasLapsed = pending.cause === 'exhausted' && !isRetryingPastMaxAttempts(workflow);
+  return hasLapsed ? withoutPending(workflow) : workflow;
 }
 
 /**
@@ -167,15 +180,20 @@ export function beforePivot(context: EndingContext, workflow: Transaction): Tran
   if (ended === undefined) return workflow;
   if (ended.state.forced !== undefined)
     return `no pivot begins, because ${ended.state.gid} was force-stopped`;
-  const cause = causeForChildren(ended);
+  // A deliberate act further up may not have reached the nearest rollback yet.
+  const cause =
+    ancestors
+      .filter((one) => one === ended || isRollback(one.state.status))
+      .map((one) => (one.state.forced === undefined ? causeForChildren(one) : 'parentAbort'))
+      .find((one) => one !== 'parentRollback') ?? 'parentRollback';
   const isAwaited = ancestors.slice(0, at).some((one) => verdictOn(context, one, cause) === 'wait');
   if (isAwaited) return workflow;
   return withEnding(context, workflow, { cause, reason: parentRollbackReason(workflow) });
 }
 
 /**
- * A plain cancellation or abort of a workflow that is rolling back already. If the rollback may be
- * waiting for children that have paid, they are notified again, and then end at once.
+ * A deliberate act on a workflow that is rolling back already. The rollback may be waiting for its
+ * running children, so they are notified again, and then end at once.
  */
 export function withRollbackEscalated(workflow: Transaction, cause: EndingCause): Transaction {
   if (causeForChildren(workflow) !== 'parentRollback') return workflow;
@@ -183,8 +201,7 @@ export function withRollbackEscalated(workflow: Transaction, cause: EndingCause)
   const awaited = new Set(
     stepsOf(workflow).flatMap(({ row, undo }) => {
       if (undo.kind !== 'child' || state.branches[row]?.details?.report !== undefined) return [];
-      const join = state.branches[undo.row];
-      return join?.status === 'prepared' && hasChildPivot(join) ? [undo.row] : [];
+      return state.branches[undo.row]?.status === 'prepared' ? [undo.row] : [];
     }),
   );
   if (awaited.size === 0) return workflow;

@@ -4,8 +4,9 @@
 // scheduled again.
 
 import { Journal, type MutableState } from '../../state/index.ts';
-import type { Transaction } from '../../transaction/index.ts';
+import { type Transaction, withDetails } from '../../transaction/index.ts';
 import type { Relatives } from './child-reports.ts';
+import { withRollbackEscalated } from './endings.ts';
 
 /** Stored as JSON. It does not depend on the parent's record, which retention may delete first. */
 interface PendingOrphans {
@@ -61,11 +62,13 @@ function orphanBatch({ table, state }: Context, pending: PendingOrphans): void {
       return;
     }
     const child = table.loadIfIntact(gid);
-    if (child?.state.status !== 'prepared') continue;
-    const { lineage, createTimeMs } = child.state;
+    if (child === undefined) continue;
+    const { status, lineage, createTimeMs } = child.state;
     // After their retention, both gids may belong to a new family.
     if (lineage?.parent?.gid !== pending.parent || createTimeMs > pending.stoppedMs) continue;
-    const marked = { ...child.state, lineage: { ...lineage, isOrphan: true as const } };
-    table.save(child, { definition: child.definition, state: marked });
+    if (status === 'prepared') table.save(child, withDetails(child, { isOrphan: true }));
+    // Its rollback goes on, but no longer waits for descendants that have paid.
+    const escalated = status === 'aborting' ? withRollbackEscalated(child, 'forceStop') : child;
+    if (escalated !== child) table.save(child, escalated);
   }
 }

@@ -16,7 +16,7 @@ import {
 } from '../../state/index.ts';
 import { ENDING_RULE_VERSION, type Transaction } from '../../transaction/index.ts';
 import { ancestorsOf } from './ancestors.ts';
-import type { EndingContext } from './endings.ts';
+import { type EndingContext, isRetryingPastMaxAttempts } from './endings.ts';
 import { isSlice } from './stalled-slices.ts';
 
 type Cause = WorkflowProblem['cause'] | undefined;
@@ -27,12 +27,13 @@ function causeOf(workflow: Transaction | undefined, clusterVersion: number): Cau
   return workflow.state.status === 'failed' ? interruptionOf(workflow, clusterVersion) : undefined;
 }
 
-function delayOf({ definition, state: { lineage, branches } }: Transaction): Cause {
+function delayOf(workflow: Transaction): Cause {
+  const { lineage } = workflow.state;
   if (lineage?.pendingCause === 'parentRollback') return 'awaited';
   if (lineage?.hasTimedOut === true) return 'overdue';
   const isRetrying =
-    definition.options.extensions?.isAllOrNothing === true &&
-    branches.some(({ status, details }) => status === 'prepared' && details?.isPastMaxAttempts);
+    workflow.definition.options.extensions?.isAllOrNothing === true &&
+    isRetryingPastMaxAttempts(workflow);
   return isRetrying ? 'retrying' : undefined;
 }
 

@@ -55,7 +55,7 @@ function problemOf({ gid, cause, sinceMs }: Entry, nowMs: number): Problem {
     const message = `The workflow ${gid} ${what} ${ago}, and runs on because a pivot has succeeded or may have.`;
     return { kind: 'workflow_overdue', severity: 'warning', message, ...about };
   }
-  const message = `${ENDING_TEXTS[cause]} ended the workflow ${gid} after a pivot ${ago}. Complete its remaining steps by hand, and then run "assent txn acknowledge".`;
+  const message = `${ENDING_TEXTS[cause]} ended the workflow ${gid} after a pivot ${ago}. Check which steps it and its children have skipped, complete those by hand, and then run "assent txn acknowledge".`;
   return { kind: 'workflow_interrupted', severity: 'problem', message, ...about };
 }
 
@@ -70,7 +70,7 @@ function waitingRollbacks(children: readonly Entry[], nowMs: number): readonly P
   return Array.from(byAncestor, ([gid, awaited]) => {
     const gids = awaited.map((one) => one.gid);
     const span = spanText(nowMs - (awaited[0]?.sinceMs ?? nowMs));
-    const message = `The rollback of the workflow ${gid} has waited ${span} for its descendant ${gids[0]}, which runs on because a pivot has succeeded or may have.`;
+    const message = `The rollback of the workflow ${gid} has waited ${span} for its descendant ${gids[0]}, which runs on because a pivot has succeeded or may have. A plain abort ends the wait.`;
     return {
       kind: 'workflow_overdue',
       severity: 'warning',

@@ -1,10 +1,10 @@
 // The rule for endings, where a child's ending meets another ending, another run or a relative's pivot.
 
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { createWorkflow, type Flow, typed } from '../../../../src/client/index.ts';
 import { problemsOf } from './endings.ts';
 import { bank, named, PIVOT } from './payouts.ts';
-import { undoable } from './world.ts';
+import { S, undoable } from './world.ts';
 
 const TWICE = { retry: { maxAttempts: 2 } } as const;
 
@@ -70,4 +70,59 @@ it('PV9: a force stop is listed while its pivot is in doubt', async () => {
   await at.start(named('w', (flow) => flow.call('payout', PIVOT)));
   await at.operator.repair('g', 'force-stop');
   expect(await problemsOf(at)).toMatchObject([{ kind: 'workflow_interrupted', subject: 'g' }]);
+});
+
+it('PV5: a force stop ends the descendants for which a rollback below it waits', async () => {
+  const at = await bank();
+  at.respond(200);
+  at.respond(402, '/declined');
+  const item = safe('item', async (flow, seller) => {
+    if (seller === 'declined') await flow.sleep('review', '5s');
+    await flow.call('payout', seller === 'declined' ? { ...PIVOT, url: `${S}/declined` } : PIVOT);
+    await flow.sleep('settlement', '1h');
+    await flow.call('ship', { ...PIVOT, url: `${S}/ship` });
+  });
+  const root = named('w', (flow) => flow.fanOut('pay', item, ['first', 'second', 'declined']));
+  await at.start(root, item);
+  await at.operator.repair('g', 'force-stop');
+  await at.cluster.skip('10m');
+  const kinds = (await problemsOf(at)).map(({ kind }) => kind);
+  expect(kinds).not.toContain('workflow_overdue');
+  await at.cluster.skip('2h');
+  expect(['/payout', '/ship'].map(at.count)).toEqual([2, 0]);
+});
+
+describe("exhausted attempts, while a child's pivot is in doubt,", () => {
+  async function exhausted() {
+    const at = await bank();
+    at.respond(503, '/check');
+    const lenient = named('lenient', (flow) => flow.call('payout', PIVOT).catch(() => null));
+    const root = safe('w', async (flow) => {
+      await Promise.all([
+        flow.executeChild('c', lenient, null),
+        flow.call('check', { url: `${S}/check`, readOnly: true, ...TWICE }),
+      ]);
+      await flow.call('book', undoable('book'));
+    });
+    const handle = await at.start(root, lenient);
+    const finish = async () => {
+      at.respond(200, '/check');
+      await at.cluster.skip('10m');
+      at.respond(402);
+      return (await at.cluster.ended('g')).status;
+    };
+    return { at, handle, finish };
+  }
+
+  it('lapse when the step gets a result', async () => {
+    const { at, handle, finish } = await exhausted();
+    expect((await at.cluster.run(handle.status())).cancellation).toBeUndefined();
+    expect(await finish()).toBe('succeed');
+  });
+
+  it('do not take a later tryCancel with them', async () => {
+    const { at, handle, finish } = await exhausted();
+    expect(await at.cluster.run(handle.tryCancel())).toMatchObject({ state: 'pending' });
+    expect([await finish(), at.count('/book')]).toEqual(['failed', 0]);
+  });
 });

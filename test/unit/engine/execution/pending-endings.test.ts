@@ -30,7 +30,7 @@ it.each([
   expect(node.get('g').state.status).toBe(status);
 });
 
-it("PV6: a parent's rollback waits for a child that may have paid in the old cluster", () => {
+it("PV6: a parent's rollback waits for a child that may have paid in the old cluster, until an abort", () => {
   const start = { gid: 'c', queryPrepared: undefined, customData: undefined, options: OPTIONS };
   const child: WorkflowEvent = { type: 'child', name: 'c', fingerprint: '', start };
   const node = new Workflows(child, SUSPEND);
@@ -47,4 +47,7 @@ it("PV6: a parent's rollback waits for a child that may have paid in the old clu
     status: 'prepared',
     lineage: { pendingCause: 'parentRollback' },
   });
+  propose(node, repairTransaction, { action: 'abort', gid: 'g' });
+  node.advance('g', 'aborting', []);
+  expect(node.get('c').state.status).toBe('aborting');
 });
