@@ -77,7 +77,9 @@ export function cancellationResultOf(state: TransactionState): 'pending' | 'too_
 /** Whether the running workflow rolls back whole if its pivot is refused, whatever its steps do. */
 export function isCancellationPending(state: TransactionState): boolean {
   const { pendingCancellation, pendingCause } = state.lineage ?? {};
-  return pendingCancellation !== undefined && pendingCause !== 'exhausted' && !hasPassedPivot(state);
+  return (
+    pendingCancellation !== undefined && pendingCause !== 'exhausted' && !hasPassedPivot(state)
+  );
 }
 
 export function timedOut(context: EndingContext, stored: Transaction, reason: string): Transaction {

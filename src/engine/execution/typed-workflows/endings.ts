@@ -122,7 +122,9 @@ function outlasts(cause: EndingCause, earlier: EndingCause): boolean {
 }
 
 export function isRetryingPastMaxAttempts({ state: { branches } }: Transaction): boolean {
-  return branches.some(({ status, details }) => status === 'prepared' && details?.isPastMaxAttempts);
+  return branches.some(
+    ({ status, details }) => status === 'prepared' && details?.isPastMaxAttempts,
+  );
 }
 
 function pendingEndingOf({ state: { lineage } }: Transaction): Ending | undefined {

@@ -28,7 +28,7 @@ function sequence(
     let isUndone = false;
     for (const op of ops) {
       const isUndoing = ['compensate', 'cancel', 'rollback'].includes(op);
-      const status = isUndone && !isUndoing && s.sdk.hasSafeRetries ? 409 : 200;
+      const status = isUndone && !isUndoing ? 409 : 200;
       expect(await send('call', op, { trans_type: type })).toMatchObject({ status });
       isUndone ||= isUndoing;
     }

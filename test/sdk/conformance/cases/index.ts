@@ -62,9 +62,6 @@ const GROUPS = {
   'receipts of workflows': WORKFLOW_RECEIPTS,
 };
 
-/** The titles of the cases that only the SDKs among `WITH_SAFE_RETRIES` take. */
-export const SAFE_RETRIES = /^(?:chaos:|on commit:|pruning:|retries:|orders: .*on commit)/;
-
 export const CASES: ReadonlyMap<string, Case> = new Map(
   Object.entries(GROUPS).flatMap(([group, cases]) =>
     Object.entries(cases).map(([title, run]) => [`${group}: ${title}`, run] as const),

@@ -17,7 +17,7 @@ import type { Case, Cases, Stage } from '../lib/stage.ts';
 
 const LENGTH = Number(process.env['CONFORMANCE_EVENTS'] ?? 2);
 /** Sends the messages on commit with `doAndSubmit` and its like, which promise less. */
-export const USES_RELEASED_FORMS = process.env['CONFORMANCE_RELEASED_FORMS'] === '1';
+const USES_RELEASED_FORMS = process.env['CONFORMANCE_RELEASED_FORMS'] === '1';
 const AT_ONCE = 4;
 const CRASH = instruct({ throw: 'crash' });
 
@@ -172,7 +172,7 @@ async function sendOutsideHandler(setup: Setup, run: Run): Promise<void> {
 }
 
 async function play(setup: Setup, run: Run, event: Event): Promise<number | undefined> {
-  const { s, app, route } = setup;
+  const { app, route } = setup;
   const { gid } = run;
   run.event = event;
   if (event === 'check-back') return await checkBack(setup, run).then(() => undefined);
@@ -186,8 +186,7 @@ async function play(setup: Setup, run: Run, event: Event): Promise<number | unde
   const { status } = await attempt(setup, run, (urls) =>
     callBranch(app, target, { gid }, JSON.stringify({ declare: true, ...urls })),
   );
-  if (run.isCompensated && s.sdk.hasSafeRetries)
-    run.check(status !== 200, 'an action succeeds after its compensation');
+  if (run.isCompensated) run.check(status !== 200, 'an action succeeds after its compensation');
   run.learn(status);
   return status;
 }

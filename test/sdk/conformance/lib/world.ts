@@ -13,8 +13,6 @@ import { type Command, Service } from './service.ts';
 
 export interface Sdk {
   readonly command: Command;
-  /** Whether it is among `WITH_SAFE_RETRIES`. */
-  readonly hasSafeRetries: boolean;
   /** For the cases that do not kill it. */
   readonly service: Service;
   /** For a thin SDK: the TypeScript service that runs the workflows of its apps. */
@@ -33,7 +31,7 @@ export class World {
   async sdk(entry: SdkEntry, edit?: Edit): Promise<Sdk> {
     const command = await entry.build(this.folder, edit);
     const service = await this.#startService(command);
-    const sdk = { command, service, hasSafeRetries: entry.hasSafeRetries === true };
+    const sdk = { command, service };
     if (!entry.isThin) return sdk;
     this.#worker ??= buildTypeScript(this.folder).then((built) => this.#startService(built));
     return { ...sdk, worker: await this.#worker };

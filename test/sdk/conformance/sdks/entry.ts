@@ -6,8 +6,6 @@ import type { Command } from '../lib/service.ts';
 export interface SdkEntry {
   /** It runs no workflows, so only the cases of cases/thin.ts apply. */
   readonly isThin: boolean;
-  /** Set by `sdkNamed`, for an SDK among `WITH_SAFE_RETRIES`. */
-  readonly hasSafeRetries?: boolean;
   /** The titles of further cases that apply to a thin SDK. */
   readonly moreCases?: readonly string[];
   /** Builds its test service in a new folder under `folder`. Only that build sees `edit`. */

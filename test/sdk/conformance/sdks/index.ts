@@ -1,8 +1,7 @@
 // The SDKs of this repository, by their names in CONFORMANCE_SDK.
 
 import { BUGS } from '../bugs.ts';
-import { CASES, SAFE_RETRIES } from '../cases/index.ts';
-import { USES_RELEASED_FORMS } from '../cases/orders.ts';
+import { CASES } from '../cases/index.ts';
 import { THIN_CASES } from '../cases/thin.ts';
 import { buildGo, buildTypeScript } from '../lib/sdks.ts';
 import type { Case } from '../lib/stage.ts';
@@ -19,16 +18,10 @@ export const SDKS: Readonly<Record<string, SdkEntry>> = {
   python: PYTHON_ENTRY,
 };
 
-/** The SDKs that take the cases of `SAFE_RETRIES`. */
-const WITH_SAFE_RETRIES: readonly string[] = ['typescript', 'go', 'java', 'python'];
-
 /** Any other name is the shell command of a test service. */
 export function sdkNamed(name: string): SdkEntry {
-  const entry = SDKS[name];
-  const hasSafeRetries = WITH_SAFE_RETRIES.includes(name) || USES_RELEASED_FORMS;
   return (
-    (entry && { ...entry, hasSafeRetries }) ?? {
-      hasSafeRetries: true,
+    SDKS[name] ?? {
       isThin: process.env['CONFORMANCE_THIN'] === '1',
       // With `exec`, signals reach the service itself.
       build: () => Promise.resolve(['sh', '-c', `exec ${name}`]),
@@ -38,8 +31,7 @@ export function sdkNamed(name: string): SdkEntry {
 }
 
 export function casesOf(entry: SdkEntry): ReadonlyMap<string, Case> {
-  const { isThin, moreCases = [], hasSafeRetries = false } = entry;
+  const { isThin, moreCases = [] } = entry;
   const more = moreCases.map((title) => [title, CASES.get(title)!] as const);
-  const all = isThin ? [...THIN_CASES, ...more] : [...CASES];
-  return new Map(all.filter(([title]) => hasSafeRetries || !SAFE_RETRIES.test(title)));
+  return isThin ? new Map([...THIN_CASES, ...more]) : CASES;
 }
