@@ -224,8 +224,15 @@ function* familyKeepsToPreview(facts: Facts, repair: Timed<Repair>): Violations 
     const status = observations.endOf(gid)?.status;
     if (promised === undefined || status === undefined) continue;
     count('checked.relative');
-    if (status !== promised) yield `${gid}, shown as "${effect}", has the status ${status}`;
+    if (effect === 'stopped' && status === 'succeed' && wasAboutToReturn(facts, gid, repair))
+      count('exempt.returnedBeforeStop');
+    else if (status !== promised) yield `${gid}, shown as "${effect}", has the status ${status}`;
   }
+}
+
+/** The preview says that a child continues until the stop reaches it, and succeeds if it has returned. */
+function wasAboutToReturn({ plans, ledger }: Facts, gid: string, { atMs }: Timed<Repair>): boolean {
+  return plans.stepsOf(gid).every((step) => ledger.of(step).calls.every((one) => one.atMs <= atMs));
 }
 
 function* callsKeepToPreview({ plans, ledger }: Facts, repair: Timed<Repair>): Violations {
