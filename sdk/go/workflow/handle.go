@@ -256,7 +256,11 @@ func (h *handle) query(ctx context.Context, flag string) (*view, error) {
 	}
 	v, err := h.host.cluster().query(ctx, h.gid, flag)
 	if err == nil && v.Workflow != h.def.name {
-		return nil, &classified{assent.ErrGIDTaken, fmt.Sprintf("gid %s belongs to the workflow %s, and not to %s", h.gid, v.Workflow, h.def.name)}
+		v, err = nil, &classified{assent.ErrGIDTaken, fmt.Sprintf("gid %s belongs to the workflow %s, and not to %s", h.gid, v.Workflow, h.def.name)}
+	}
+	// A workflow that has started on commit has run, even if the cluster has forgotten it.
+	if h.awaitStart != nil && (errors.Is(err, assent.ErrNotFound) || errors.Is(err, assent.ErrGIDTaken)) {
+		return nil, &classified{assent.ErrOutcomeUnknown, "the workflow " + h.gid + " has started on commit, but the cluster no longer has it"}
 	}
 	return v, h.explained(err)
 }

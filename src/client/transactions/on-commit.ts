@@ -98,7 +98,7 @@ export async function onCommit<Connection, T, Content>(
 ): Promise<Sent<T>> {
   const { barrier, checkBack, branch } = options;
   checkGid(outgoing.id);
-  checkUrl(checkBack, 'checkBack');
+  checkUrl(checkBack, 'checkBack', 'a URL');
   if (checkBack === '') throw invalidOption('checkBack', 'a URL', checkBack);
   if (typeof (barrier as Partial<typeof barrier> | undefined)?.call !== 'function')
     throw new UsageError(
@@ -118,6 +118,10 @@ export async function onCommit<Connection, T, Content>(
     );
   }
   if (!(branch instanceof Branch)) throw invalidOption('branch', "a handler's branch", branch);
+  if (branch.transactionType === 'xa')
+    throw new UsageError(
+      'an XA branch cannot send on commit, because its own transaction commits only later',
+    );
   if (branch.op === MSG_OP || pendingMessages.has(branch))
     throw new UsageError('a transaction on commit cannot be nested in a two-phase message');
   return await run();

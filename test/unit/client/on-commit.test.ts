@@ -267,3 +267,14 @@ it('LC1: a fallback that was compensated is no success of a late retry', async (
   for (const op of ['action', 'action', 'compensate', 'action']) statuses.push(await deliver(op));
   expect(statuses).toEqual([200, 200, 200, 409]);
 });
+
+it('an XA branch cannot send on commit', async () => {
+  const { cluster } = await shop();
+  const branch = branchFromQuery({ gid: 'x', trans_type: 'xa', branch_id: '01', op: 'action' });
+  const options = { id: 'm', barrier: mongoBarrier(new MemoryMongo()), checkBack, branch };
+  const sent = cluster.client
+    .msg()
+    .add(MAIL)
+    .sendOnCommit(options, () => 0);
+  await expect(cluster.run(sent)).rejects.toThrow('an XA branch');
+});

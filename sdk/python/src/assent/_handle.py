@@ -114,7 +114,7 @@ class AsyncWorkflowHandle(Generic[Result, Progress]):
             view = await self._view()
         except ClusterError as error:
             if not error.code.startswith("ALREADY_"):
-                raise _of_read(error, was_found=False) from None
+                raise self._of_read(error) from None
             return status_of(
                 State.SUCCEEDED if error.code == "ALREADY_SUCCEEDED" else State.FAILED, {}
             )
@@ -140,7 +140,7 @@ class AsyncWorkflowHandle(Generic[Result, Progress]):
         try:
             view = await self._view()
         except ClusterError as error:
-            raise _of_read(error, was_found=False) from None
+            raise self._of_read(error) from None
         return self._progress_in(view) if _version_in(view) else None
 
     async def watch_progress(self, *, wait: Duration = 30) -> AsyncGenerator[Progress, None]:
@@ -255,8 +255,15 @@ class AsyncWorkflowHandle(Generic[Result, Progress]):
         except ClusterError as error:
             if view is not None and error.reason is Reason.UNAVAILABLE and not deadline.left:
                 raise late from None
-            raise _of_read(error, was_found=view is not None or bool(version)) from None
+            raise self._of_read(error, was_found=view is not None or bool(version)) from None
         return view
+
+    def _of_read(self, error: ClusterError, *, was_found: bool = False) -> AssentError:
+        """A failed read must not be taken for a workflow that has done nothing."""
+        # A workflow that has started on commit has run, even if the cluster has forgotten it.
+        has_run = was_found or self._start is not None
+        is_absent = not has_run and (error.reason is Reason.NOT_FOUND or error.is_taken)
+        return error.with_unknown(not is_absent and error.code != "ALREADY_ROLLED_BACK").public()
 
     def _raise_failure(self, view: Object) -> None:
         if state_in(view) is not State.FAILED:
@@ -285,12 +292,6 @@ class AsyncWorkflowHandle(Generic[Result, Progress]):
 
 def _version_in(view: Object) -> int:
     return int(view.get("progress", {}).get("version", 0))
-
-
-def _of_read(error: ClusterError, *, was_found: bool) -> AssentError:
-    """A failed read must not be taken for a workflow that has done nothing."""
-    is_absent = not was_found and (error.reason is Reason.NOT_FOUND or error.is_taken)
-    return error.with_unknown(not is_absent and error.code != "ALREADY_ROLLED_BACK").public()
 
 
 class WorkflowHandle(Generic[Result, Progress]):
