@@ -28,11 +28,16 @@ func BranchFromRequest(r *http.Request) (*Branch, error) {
 	if b.GID == "" || b.TransType == "" || b.BranchID == "" || b.Op == "" {
 		return nil, usagef("the request has no branch: its query needs gid, trans_type, branch_id and op")
 	}
-	return core.Incoming(core.WithHints(b, query.Get)), nil
+	branch := core.Incoming(core.WithHints(b, query.Get))
+	// The handler may go on with a context that is not derived from the request's.
+	core.GuardScope(r.Context(), core.WithBranch(r.Context(), branch))
+	return branch, nil
 }
 
 // WithBranch returns a context in which a barrier finds the branch. It is for handlers that do not use
 // [Handler], and for tests.
 func WithBranch(ctx context.Context, branch *Branch) context.Context {
-	return core.WithBranch(ctx, branch)
+	inBranch := core.WithBranch(ctx, branch)
+	core.GuardScope(ctx, inBranch)
+	return inBranch
 }

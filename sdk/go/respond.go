@@ -11,13 +11,14 @@ import (
 // Respond writes a branch's response: 200 for nil, 409 for a failure (see [IsFailure]), 425 for
 // [ErrOngoing], and otherwise 500, which the cluster retries. The body has the error's text.
 //
-// It sends no receipt, and does not know of a late retry, so a handler with a barrier uses [RespondContext].
+// It sends no receipt, and only behind a signature.Verifier does it refuse a late retry. So a handler with a barrier
+// uses [RespondContext].
 func Respond(w http.ResponseWriter, err error) {
 	switch {
 	case err == nil:
 		core.WriteFields(w, http.StatusOK, map[string]string{"dtm_result": "SUCCESS"})
 	case IsFailure(err):
-		core.WriteFields(w, http.StatusConflict, map[string]string{"dtm_result": "FAILURE", "message": core.WithoutReservedWords(err.Error())})
+		core.WriteRefusal(w, err)
 	case errors.Is(err, ErrOngoing):
 		core.WriteFields(w, http.StatusTooEarly, map[string]string{"dtm_result": "ONGOING", "message": core.WithoutReservedWords(err.Error())})
 	case errors.Is(err, ErrFailure) && !errors.Is(err, ErrOutcomeUnknown):
@@ -40,13 +41,15 @@ func RespondContext(ctx context.Context, w http.ResponseWriter, err error) {
 
 // RefuseIfCompensated returns a failure if a barrier has skipped this action or try, and has its compensation on
 // record. The call may belong to a new transaction under a forgotten gid, and must not count as a success. Only a
-// handler that writes its own response needs this. Call it last, and pass its error to [RespondContext].
+// handler that writes its own response, and not to the writer of a signature.Verifier's middleware, needs this. Call
+// it last, and pass its error to [RespondContext].
 func RefuseIfCompensated(ctx context.Context) error { return core.ScopeFrom(ctx).Compensated() }
 
 // InjectReceipt adds the receipt to a response that a handler writes itself, as one with a result. Call it after the
-// last barrier call, and after [RefuseIfCompensated]. It adds nothing if the context has no branch.
+// last barrier call, and after [RefuseIfCompensated]. It adds nothing if the context has no branch, or if that
+// function returns a failure, so that a transaction which requires receipts does not count the response as a success.
 func InjectReceipt(ctx context.Context, header http.Header) {
-	if scope := core.ScopeFrom(ctx); scope != nil {
+	if scope := core.ScopeFrom(ctx); scope != nil && scope.Compensated() == nil {
 		header.Set(core.ReceiptHeader, scope.OwnReceipt())
 	}
 }
@@ -56,9 +59,9 @@ func InjectReceipt(ctx context.Context, header http.Header) {
 func injectReceiptFor(ctx context.Context, header http.Header, err error) {
 	if scope := core.ScopeFrom(ctx); scope != nil && err == nil {
 		header.Set(core.ReceiptHeader, scope.Receipt())
-		return
+	} else if scope != nil {
+		header.Set(core.ReceiptHeader, scope.OwnReceipt())
 	}
-	InjectReceipt(ctx, header)
 }
 
 func respondError(w http.ResponseWriter, status int, message string) {

@@ -116,11 +116,13 @@ func (b *Barrier[Tx]) withoutOpenIDs(ctx context.Context, c cluster, gids []stri
 		return nil, err
 	}
 	for _, identity := range identities {
-		isNeeded, err := c.needs(ctx, attemptGID(identity.gid, identity.reason))
-		if err != nil {
-			return nil, err
+		isNeeded := strings.HasPrefix(identity.reason, reasonIncomplete)
+		if !isNeeded {
+			if isNeeded, err = c.needs(ctx, attemptGID(identity.gid, identity.reason)); err != nil {
+				return nil, err
+			}
 		}
-		if isNeeded || strings.HasPrefix(identity.reason, reasonIncomplete) {
+		if isNeeded {
 			gids = slices.DeleteFunc(gids, func(gid string) bool { return gid == identity.gid })
 		}
 	}

@@ -125,6 +125,8 @@ func Callers(ctx context.Context) []string {
 //
 // The query that next gets names the signed branch, even for a step with an idempotency key, which sends none.
 // Put the middleware in front of anything that changes the body.
+//
+// If a barrier skips an action or a try after its compensation, a success that next writes is sent as a refusal.
 func (v *Verifier) Middleware(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// Before the body, so that a stranger cannot make the service buffer one.
@@ -152,7 +154,7 @@ func (v *Verifier) Middleware(next http.Handler) http.Handler {
 			reject(w, err)
 			return
 		}
-		next.ServeHTTP(w, verified)
+		core.ServeGuarded(next, w, verified, core.Branch{GID: claims.GID, BranchID: claims.BranchID, Op: claims.Op})
 	})
 }
 

@@ -14,6 +14,11 @@ var reservedWords = strings.NewReplacer("FAILURE", "failure", "ONGOING", "ongoin
 // WithoutReservedWords keeps the cluster from taking a message for a result (docs/internals/protocol.md §4.4).
 func WithoutReservedWords(text string) string { return reservedWords.Replace(text) }
 
+// WriteRefusal responds with a failure.
+func WriteRefusal(w http.ResponseWriter, refusal error) {
+	WriteFields(w, http.StatusConflict, map[string]string{"dtm_result": "FAILURE", "message": WithoutReservedWords(refusal.Error())})
+}
+
 // WriteFields responds with a JSON object.
 func WriteFields(w http.ResponseWriter, status int, fields map[string]string) {
 	body, _ := Marshal(fields) // Strings cannot fail.
