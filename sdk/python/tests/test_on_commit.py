@@ -9,12 +9,13 @@ import httpx
 import pytest
 from bank import Entry
 from fastapi.concurrency import run_in_threadpool
-from sqlalchemy import create_engine, text
+from sqlalchemy import create_engine, delete, text
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session, sessionmaker
 
 from assent import (
     AsyncClient,
+    BarrierError,
     Client,
     DuplicateMessageError,
     OutcomeUnknownError,
@@ -154,6 +155,34 @@ async def test_failures_use_up_nothing_and_a_repeat_runs_nothing(shop):
     assert await shop.send(fail) is False
     assert shop.observer.query(prepared["gid"]).state is State.RUNNING
     assert (shop.bank.amounts(), shop.routes()) == ([1], ["prepare", "submit"])
+
+
+async def test_a_hidden_commit_is_never_done_and_its_repair_frees_the_id(shop):
+    def commits(session):
+        shop.save(session)
+        session.connection().connection.commit()
+        fail()
+
+    with pytest.raises(RuntimeError):
+        await shop.send(commits)
+    with pytest.raises(BarrierError, match=r"nothing was sent.* the barrier_id 01-sent"):
+        await shop.send()
+    with shop.bank.observer.begin() as connection:
+        connection.execute(delete(Entry).where(Entry.gid == shop.bank.gid))
+        repair = "DELETE FROM dtm_barrier.barrier WHERE gid = :gid AND barrier_id = '01-sent'"
+        connection.execute(text(repair), {"gid": shop.bank.gid})
+    assert await shop.send() is True
+    assert (shop.bank.amounts(), shop.routes()) == ([1], ["prepare", "submit"])
+
+
+async def test_a_hidden_rollback_sends_nothing(shop):
+    def rolls_back(session):
+        session.connection().connection.rollback()
+        return shop.save(session)
+
+    with pytest.raises(BarrierError, match="rolled back before"):
+        await shop.send(rolls_back)
+    assert (shop.bank.amounts(), shop.routes()) == ([], [])
 
 
 @pytest.mark.parametrize(

@@ -74,6 +74,16 @@ def test_it_goes_on_in_any_collation_and_keeps_a_gids_rows_together(database, ta
     assert gids_in(engine, table) == ["z", "z"]
 
 
+def test_an_id_that_waits_for_a_repair_is_kept(database, table):
+    engine = database[1]
+    add_rows(engine, table, [("broken", 100), ("ended", 100)])
+    with engine.begin() as connection:
+        reason = "CASE gid WHEN 'broken' THEN 'incomplete:a' ELSE 'b' END"
+        connection.execute(text(f"UPDATE {table} SET barrier_id = '01-sent', reason = {reason}"))
+    client_of().prune_barrier(Barrier(engine, table=table), cluster_id="c")
+    assert gids_in(engine, table) == ["broken"]
+
+
 @pytest.mark.parametrize(
     "changed",
     [

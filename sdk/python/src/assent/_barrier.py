@@ -126,7 +126,7 @@ class Core(Generic[S]):
     ) -> str | None:
         """Return the JSON result of the call that has taken effect, if that has one."""
         self.check_outside_transaction()
-        reason = new_open_reason()
+        reason = _new_open_reason()
         async with self.begin(branch, lambda rows: _enter(rows, reason)) as (scope, rows, runs):
             local = scope.local
             if not runs:
@@ -135,7 +135,7 @@ class Core(Generic[S]):
                 await _check_try(rows, try_has_barrier)
             with local.watch.running(attempt):
                 result = await work(local, rows)
-            await complete(rows, reason, result)
+            await _complete(rows, reason, result)
             attempt.before_commit()
         return result
 
@@ -153,13 +153,13 @@ class Core(Generic[S]):
     @asynccontextmanager
     async def message(self, gid: str) -> AsyncIterator[S]:
         """Be the local transaction of a prepared message."""
-        reason = new_open_reason()
+        reason = _new_open_reason()
         branch = Branch.of_message(gid)
         async with self.begin(branch, lambda rows: _enter(rows, reason)) as (scope, rows, _):
             with scope.local.watch.running():
                 yield scope.local.session
                 await scope.local.flush()
-            await complete(rows, reason, None)
+            await _complete(rows, reason, None)
 
     async def check_back(self, gid: str, *, waits: bool = False) -> bool:
         """Return whether a message's local transaction has committed. If not, it never will.
@@ -255,7 +255,7 @@ class AsyncBaseBarrier(BaseBarrier[S]):
         return await self._core.once(key, work)
 
 
-def new_open_reason() -> str:
+def _new_open_reason() -> str:
     """The token tells this call's row from one that a repeat has inserted after a rollback."""
     return f"{INCOMPLETE}:{uuid.uuid4().hex}"
 
@@ -374,15 +374,11 @@ async def _settle_refusal(rows: Rows) -> bool:
     return found == _REFUSED
 
 
-async def complete(rows: Rows, open_reason: str, result: str | None) -> None:
+async def _complete(rows: Rows, open_reason: str, result: str | None) -> None:
     stored = None if result is None else f"{_RESULT_PREFIX}{_json.in_ascii(result)}}}"
     if stored and len(stored) > _RESULT_BYTES_MAX:
         raise BarrierError(f"a result has at most {_RESULT_BYTES_MAX} bytes, not {len(stored)}")
-    if not await rows.complete(ID, open_reason, stored):
-        raise BarrierError(
-            "the transaction was rolled back before its work had returned, as by a deadlock that"
-            " was swallowed"
-        )
+    await rows.complete(ID, open_reason, stored)
 
 
 async def _stored_result(rows: Rows, op: str) -> str | None:

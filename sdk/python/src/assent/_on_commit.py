@@ -148,8 +148,7 @@ class Sending(Generic[S, T]):
                 content = await self._local.work(scope.local.session)
                 await scope.local.flush()
                 request = self._request_of(content)
-            await self._prepare(request)
-            await self._claim.complete(rows)
+            await self._finish(rows, request)
 
     async def _join(self, scope: Scope[S]) -> None:
         self._check_barrier(scope)
@@ -164,8 +163,11 @@ class Sending(Generic[S, T]):
                 f"another transaction has committed with the id {self._claim.key}, so this one"
                 " cannot. In a handler, use call.derive_gid(name)"
             )
-        await self._prepare(self._request_of(await self._local.work(scope.local.session)))
+        await self._finish(rows, self._request_of(await self._local.work(scope.local.session)))
+
+    async def _finish(self, rows: Rows, request: Object) -> None:
         await self._claim.complete(rows)
+        await self._prepare(request)
 
     def _check_barrier(self, scope: Scope[S]) -> None:
         core = self._local.core
@@ -202,7 +204,8 @@ class Sending(Generic[S, T]):
 
     async def before_commit(self) -> None:
         if self._rows is not None:
-            self._stands = await self._claim.stands(self._rows)
+            is_prepared = self._prepared is not None
+            self._stands = await self._claim.stands(self._rows, is_prepared=is_prepared)
 
     async def after_end(self, error: Exception | None) -> None:
         self.is_open, gid = False, self._claim.gid

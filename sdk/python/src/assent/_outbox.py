@@ -3,16 +3,19 @@
 They do the work of an outbox's unique key. The identity row commits with the local transaction,
 and names the attempt that has committed. So at most one attempt commits, and an attempt that does
 not commit uses up nothing. Each attempt is a message with a gid of its own.
+
+The identity row is incomplete until the application's code has returned. So no SDK takes a COMMIT
+in that code for a message that was sent.
 """
 
 import secrets
 import string
 from enum import Enum
 
-from ._barrier import ID, ROLLBACK, complete, new_open_reason
+from ._barrier import ID, ROLLBACK
 from ._branch import MESSAGE, Branch
 from ._errors import BarrierError, UsageError
-from ._table import Rows
+from ._table import INCOMPLETE, SENT, STARTED, Rows
 
 _ID_BYTES_MAX = 96
 _TOKEN_CHARS = 22
@@ -22,8 +25,8 @@ _ALPHABET = string.ascii_letters + string.digits
 class Identity(Enum):
     """The barrier ids of identity rows."""
 
-    MESSAGE = "01-sent"
-    START = "01-started"
+    MESSAGE = SENT
+    START = STARTED
 
 
 class IdTakenError(Exception):
@@ -45,32 +48,34 @@ class Claim:
         self.key = key
         self._identity = identity
         self._token = "".join(secrets.choice(_ALPHABET) for _ in range(_TOKEN_CHARS))
-        self._open_reason = new_open_reason()
+        self._open_reason = f"{INCOMPLETE}:{self._token}"
         self.gid = attempt_gid_of(key, self._token)
 
     async def insert(self, rows: Rows) -> None:
         """Wait for a concurrent attempt, and raise `IdTakenError` if that has committed."""
         of_id = _of(rows, self.key)
-        if (token := await of_id.insert(MESSAGE, self._identity.value, self._token)) is not None:
-            gid = attempt_gid_of(self.key, token)
-            # It raises if a stored procedure has committed only a part of that attempt.
-            await _of(rows, gid).reason(MESSAGE, ID)
-            raise IdTakenError(gid)
+        token = await of_id.insert(MESSAGE, self._identity.value, self._open_reason)
+        if token is not None:
+            raise IdTakenError(attempt_gid_of(self.key, token))
         # With this row, an id and the gid of a `message_transaction` exclude each other.
         is_message = self._identity is Identity.MESSAGE
         if is_message and await of_id.insert(MESSAGE, ID, ROLLBACK) == MESSAGE:
             raise IdTakenError(None)
-        if await _of(rows, self.gid).insert(MESSAGE, ID, self._open_reason) is not None:
-            raise BarrierError(f"a check-back has aborted the attempt {self.gid}")
 
     async def complete(self, rows: Rows) -> None:
-        await complete(_of(rows, self.gid), self._open_reason, None)
+        """Follow the work, and precede the prepare. Raise if a rollback has undone the claim."""
+        of_id = _of(rows, self.key)
+        await of_id.complete(self._identity.value, self._open_reason, None, reason=self._token)
+        # This is the row that the check-back reads.
+        if await _of(rows, self.gid).insert(MESSAGE, ID, MESSAGE) is not None:
+            raise BarrierError(f"a check-back has aborted the attempt {self.gid}")
 
-    async def stands(self, rows: Rows) -> bool:
-        """Return False if a savepoint has undone the claim. Raise if the claim is incomplete."""
-        if await _of(rows, self.key).read("reason", MESSAGE, self._identity.value) != self._token:
+    async def stands(self, rows: Rows, *, is_prepared: bool) -> bool:
+        """Return False if a savepoint has undone the claim. Raise if the call has failed."""
+        reason = await _of(rows, self.key).read("reason", MESSAGE, self._identity.value)
+        if reason not in (self._open_reason, self._token):
             return False
-        if await _of(rows, self.gid).read("reason", MESSAGE, ID) != MESSAGE:
+        if reason == self._open_reason or not is_prepared:
             raise UsageError(
                 f"the call with the id {self.key} has failed, and the code went on. Let its"
                 " exception end the transaction, or put the call into a savepoint"

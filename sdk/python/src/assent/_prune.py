@@ -3,7 +3,7 @@
 A gid counts as unknown only if the expected cluster, with a quorum and outside a quarantine, has
 told a caller who may see every gid. The rows of a gid go together, or a reused gid could run an
 action and skip its compensation. The rows of an id stay while the cluster needs the attempt that
-has committed.
+has committed, and while the id waits for a repair.
 """
 
 import math
@@ -19,6 +19,7 @@ from ._checks import Duration
 from ._cluster import Cluster, public_errors
 from ._errors import Reason, RejectedError, UsageError
 from ._outbox import Identity, attempt_gid_of
+from ._table import INCOMPLETE
 
 _DAY = 86_400
 _BATCH_GIDS = 200
@@ -68,7 +69,10 @@ async def prune(cluster: Cluster, core: Core[Any], options: PruneOptions) -> Pru
                 )
             old = [gid for gid, are_all_old in batch if are_all_old]
             needed = {
-                key for key, gid in await _attempts_of(core, old) if await _is_needed(cluster, gid)
+                key
+                for key, token in await _identities_of(core, old)
+                if token.startswith(INCOMPLETE)
+                or await _is_needed(cluster, attempt_gid_of(key, token))
             }
             unneeded = [
                 gid for gid in old if gid not in needed and not await _is_needed(cluster, gid)
@@ -110,8 +114,8 @@ async def _is_needed(cluster: Cluster, gid: str) -> bool:
     return parent != "" and await _is_needed(cluster, parent)
 
 
-async def _attempts_of(core: Core[Any], gids: list[str]) -> list[tuple[str, str]]:
-    """Return the ids among these gids, each with the gid of its attempt that has committed."""
+async def _identities_of(core: Core[Any], gids: list[str]) -> list[tuple[str, str]]:
+    """Return the ids among these gids, each with the token of its attempt that has committed."""
     if not gids:
         return []
     values = {f"gid{at}": gid for at, gid in enumerate(gids)}
@@ -120,7 +124,7 @@ async def _attempts_of(core: Core[Any], gids: list[str]) -> list[tuple[str, str]
     where = f"gid IN ({names}) AND barrier_id IN ({identities})"
     async with core.database.begin() as sql:
         found = await sql.fetch(f"SELECT gid, reason FROM {core.table} WHERE {where}", values)
-    return [(key, attempt_gid_of(key, token)) for key, token in found]
+    return [(key, token) for key, token in found]
 
 
 async def _delete(core: Core[Any], gids: list[str], is_old: str) -> int:

@@ -11,6 +11,8 @@ from ._errors import BarrierError, OngoingError, UsageError
 
 DEFAULT_NAME = "dtm_barrier.barrier"
 DIALECTS = ("postgresql", "mysql", "mariadb")
+SENT, STARTED = "01-sent", "01-started"
+"""The barrier ids of identity rows."""
 INCOMPLETE = "incomplete"
 """Begins the reason of a row whose call has not ended. Every SDK fails if it finds one."""
 
@@ -165,13 +167,19 @@ class Rows:
 
     async def reason(self, op: str, barrier_id: str) -> str | None:
         reason = await self.read("reason", op, barrier_id)
-        if reason and reason.startswith(INCOMPLETE):
+        if not reason or not reason.startswith(INCOMPLETE):
+            return reason
+        if barrier_id in (SENT, STARTED):
             raise BarrierError(
-                f"a statement, such as COMMIT or DDL, has committed a part of the {op} of branch"
-                f" {self.branch.branch_id} of {self.branch.gid}. Undo that part and delete its row"
-                f" in {self._name}, or complete it and set the row's reason to '{op}'"
+                "a statement, such as COMMIT or DDL, has committed a part of the transaction with"
+                f" the id {self.branch.gid}, and nothing was sent. Undo that part, and delete the"
+                f" row in {self._name} with that gid and the barrier_id {barrier_id}"
             )
-        return reason
+        raise BarrierError(
+            f"a statement, such as COMMIT or DDL, has committed a part of the {op} of branch"
+            f" {self.branch.branch_id} of {self.branch.gid}. Undo that part and delete its row"
+            f" in {self._name}, or complete it and set the row's reason to '{op}'"
+        )
 
     async def read(self, column: str, op: str, barrier_id: str) -> str | None:
         # On MySQL a plain read would begin the snapshot, so the work would miss what it waits for.
@@ -190,10 +198,12 @@ class Rows:
             )
         return None if row[2] is None else str(row[2])
 
-    async def complete(self, barrier_id: str, open_reason: str, result: str | None) -> bool:
-        """Return False unless the row still has `open_reason`."""
+    async def complete(
+        self, barrier_id: str, open_reason: str, result: str | None, *, reason: str | None = None
+    ) -> None:
+        """Replace `open_reason`, by default with the op. Raise if the row is gone."""
         op = self.branch.op
-        values = self._key(op, barrier_id) | {"reason": op, "open": open_reason}
+        values = self._key(op, barrier_id) | {"reason": reason or op, "open": open_reason}
         changes = "reason = :reason"
         # dtm's table has no column for results.
         if result is not None:
@@ -201,7 +211,12 @@ class Rows:
             values["result"] = result
         statement = f"UPDATE {self._name} SET {changes} {_WHERE} AND reason = :open"
         with self._explained():
-            return await self._sql.execute(statement, values) == 1
+            count = await self._sql.execute(statement, values)
+        if count != 1:
+            raise BarrierError(
+                "the transaction was rolled back before its work had returned, as by a deadlock"
+                " that was swallowed"
+            )
 
     def _key(self, op: str, barrier_id: str) -> dict[str, str]:
         return {
