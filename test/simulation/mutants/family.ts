@@ -9,7 +9,6 @@ const REPORTS = 'engine/execution/typed-workflows/child-reports.ts';
 const CONTINUATION = 'engine/execution/typed-workflows/continuation.ts';
 const SLOTS = 'engine/execution/typed-workflows/signal-slots.ts';
 const JOINS = 'engine/patterns/typed-workflows/children.ts';
-const PATTERN = 'engine/patterns/typed-workflows/pattern.ts';
 const JOURNAL = 'engine/patterns/typed-workflows/journal.ts';
 const RUN = 'client/typed-workflows/worker/run.ts';
 const FLOW = 'client/typed-workflows/replay/flow.ts';

@@ -146,13 +146,16 @@ export const CHAOS: Cases = {
     await Promise.all(Array.from({ length: AT_ONCE }, work));
     await restarts;
     // The attempts first, because their ends start the others.
-    for (const gids of [[...attempts], orders.map(({ id }) => id)]) await s.until(async () => {
-      const records = await Promise.all(gids.map((gid) => s.node.query(gid)));
-      const open = gids.filter((_, at) => !/^(?:succeed|failed)$/.test(records[at]?.status ?? 'failed'));
-      // Skips the backoffs that the kills have caused.
-      await Promise.all(open.map((gid) => s.node.repair(gid, 'retry')));
-      return open.length === 0 || undefined;
-    });
+    for (const gids of [[...attempts], orders.map(({ id }) => id)])
+      await s.until(async () => {
+        const records = await Promise.all(gids.map((gid) => s.node.query(gid)));
+        const open = gids.filter(
+          (_, at) => !/^(?:succeed|failed)$/.test(records[at]?.status ?? 'failed'),
+        );
+        // Skips the backoffs that the kills have caused.
+        await Promise.all(open.map((gid) => s.node.repair(gid, 'retry')));
+        return open.length === 0 || undefined;
+      });
 
     const saved = s.services.reports('handler').map(({ argument }) => argument as Saved);
     for (const { id, faults, isAbandoned } of orders) {
