@@ -18,6 +18,7 @@ from assent import (
     BarrierError,
     Client,
     DuplicateMessageError,
+    EffectsRemainError,
     OutcomeUnknownError,
     RefusalError,
     RejectedError,
@@ -175,6 +176,18 @@ async def test_a_hidden_commit_is_never_done_and_its_repair_frees_the_id(shop):
     assert (shop.bank.amounts(), shop.routes()) == ([1], ["prepare", "submit"])
 
 
+async def test_an_unknown_commit_is_left_to_the_check_back(shop, monkeypatch):
+    dialect = shop.bank.engine.dialect
+    commit = dialect.do_commit
+    with monkeypatch.context() as patch:
+        patch.setattr(dialect, "do_commit", lambda connection: commit(connection) or fail())
+        with pytest.raises(OutcomeUnknownError, match="may have committed"):
+            await shop.send()
+    assert (shop.bank.amounts(), shop.routes()) == ([1], ["prepare"])
+    assert await shop.send(fail) is False
+    assert shop.routes() == ["prepare", "submit"]
+
+
 async def test_a_hidden_rollback_sends_nothing(shop):
     def rolls_back(session):
         session.connection().connection.rollback()
@@ -318,6 +331,19 @@ async def test_a_handle_waits_only_for_a_start_that_can_come(async_bank, assent_
     assert [(await start()).is_repeat for _ in range(2)] == [False, True]
     with pytest.raises(OutcomeUnknownError, match="has not ended yet"):
         await (await start()).result(wait=0.001)
+
+
+async def test_a_start_needs_a_receipt_and_its_handle_tells_of_an_abort(async_bank, assent_node):
+    shop = Shop(async_bank, assent_node)
+    shop.broken = {"submit"}
+    work = shop.work(lambda _: [Step(CLOSED, 1, compensate=CLOSED)])
+    handle = await shop.client.start_saga_on_commit(async_bank.gid, work, **shop.options)
+    [(_, prepared)] = shop.requests
+    assert "require_receipt" in prepared["branch_headers"]["Assent-Options"]
+    attempt = {"gid": prepared["gid"], "trans_type": "msg"}
+    shop._http.post(f"{assent_node.url}/api/dtmsvr/abort", json=attempt).raise_for_status()
+    with pytest.raises(EffectsRemainError, match="was not started"):
+        await handle.result()
 
 
 async def test_the_kit_checks_a_handler_with_a_fixed_id(async_bank, assent_node):

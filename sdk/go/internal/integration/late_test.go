@@ -2,6 +2,7 @@ package integration
 
 import (
 	"context"
+	"database/sql"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -77,4 +78,17 @@ func TestAHandlerWithItsOwnResponseRefusesALateRetry(t *testing.T) {
 		}
 		equal(t, [...]string{receiptOf("action"), receiptOf("action"), receiptOf("compensate"), receiptOf("action")}, [...]string{"01", "01", "01", ""})
 	})
+}
+
+func TestAFallbackThatWasCompensatedIsNoSuccess(t *testing.T) {
+	b := sqlBank(t, "pgx", "postgresql")
+	action, compensation := receiver{query: "trans_type=saga&op=action", isOldAPI: true}, receiver{query: "trans_type=saga&op=compensate", isOldAPI: true}
+	fallsBack := func(ctx context.Context) error {
+		is(t, b.Call(ctx, func(*sql.Tx) error { return errNoFunds }), assent.ErrFailure)
+		return nil
+	}
+	undoes := func(ctx context.Context) error { return b.Call(ctx, b.book(t.Name(), -5)) }
+	equal(t, [...]int{
+		action.serve(t.Name(), fallsBack), action.serve(t.Name(), fallsBack), compensation.serve(t.Name(), undoes), action.serve(t.Name(), fallsBack),
+	}, [...]int{200, 200, 200, 409})
 }

@@ -186,6 +186,35 @@ func testOutbox[Tx any](t *testing.T, node *assenttest.Node, b bank[Tx]) {
 	})
 }
 
+func TestOnlyTheBarrierSettlesAnUnknownCommit(t *testing.T) {
+	node := assenttest.Start(t)
+	s := newTill(t, node, sqlBank(t, "pgx", "postgresql"))
+	s.mux.HandleFunc("/login", func(http.ResponseWriter, *http.Request) {})
+	// start loses the database at the commit.
+	start := func(t *testing.T, checkBack string, commits bool) {
+		sender := sqlBank(t, "pgx", "postgresql")
+		ctx := core.WithProbe(t.Context(), commitProbe(func(commit func() error) error {
+			if commits {
+				is(t, commit(), nil)
+			}
+			return errors.Join(sender.db.Close(), io.EOF)
+		}))
+		is(t, errorOf(sender.Outbox(node.Client, s.url+checkBack).StartOnCommit(ctx, t.Name(), func(tx *sql.Tx) (assent.Saga, error) {
+			return assent.Saga{Steps: []assent.SagaStep{{Action: s.url + "/receive", Compensate: assent.NoCall, Payload: 5}}}, s.book(t.Name(), 5)(tx)
+		})), assent.ErrOutcomeUnknown)
+	}
+
+	t.Run("a committed order runs", func(t *testing.T) {
+		start(t, "/check-back", true)
+		s.expect(t, 5, 5)
+	})
+
+	t.Run("a stray 200 starts nothing", func(t *testing.T) {
+		start(t, "/login", false)
+		s.expect(t, 0, 0)
+	})
+}
+
 func TestACheckBackGivesUpAndLeavesItsConnectionUnchanged(t *testing.T) {
 	for _, c := range []struct{ driver, kind, setting string }{
 		{"pgx", "postgresql", "SHOW lock_timeout"}, {"postgres", "postgresql", "SHOW lock_timeout"},
