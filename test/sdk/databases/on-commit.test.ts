@@ -1,6 +1,6 @@
 // Messages and starts on commit on the drivers' barriers. The conformance suite has their faults.
 
-import { createConnection, type PoolConnection } from 'mysql2/promise';
+import { createPool } from 'mysql2/promise';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { Branch, mysqlBarrier, OngoingError } from '../../../src/client/index.ts';
 import { startCluster } from '../../../src/testing/index.ts';
@@ -52,10 +52,11 @@ describe.each(SERVERS)('on %s', (database, start) => {
 
   if (database !== 'PostgreSQL')
     it("restores the connection's lock timeout after a check-back", async () => {
-      const held = await createConnection(server.url);
-      onTestFinished(() => held.end());
+      const pool = createPool(server.url);
+      onTestFinished(() => pool.end());
+      const held = await pool.getConnection();
       await held.query('SET innodb_lock_wait_timeout = 77');
-      const barrier = mysqlBarrier(held as PoolConnection);
+      const barrier = mysqlBarrier(held);
       const ids = { gid: 'open', transactionType: 'msg', branchId: '00', op: 'msg' };
       const timeout = async () => (await held.query('SELECT @@innodb_lock_wait_timeout AS s'))[0];
       await ledger.barrier.call(new Branch(ids), async () => {

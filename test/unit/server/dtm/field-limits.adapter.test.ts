@@ -306,6 +306,7 @@ function reasonOf(request: OperationRequest): string | undefined {
       return request.reason;
     case 'deleteTopic':
     case 'prepare':
+    case 'prepareStart':
     case 'prepareWorkflow':
     case 'startWorkflow':
     case 'changeWorkflow':
