@@ -57,9 +57,13 @@ export function incompleteRow(identity: BarrierRow): BarrierRow {
   return { ...identity, reason: `incomplete:${identity.reason}` };
 }
 
+export function isIncomplete(reason: string): boolean {
+  return /^incomplete\b/.test(reason);
+}
+
 /** The attempt that the `reason` of an identity row names. Throws if it is incomplete (OI4). */
 export function committedGidOf(id: string, reason: string): string {
-  if (!/^incomplete\b/.test(reason)) return attemptGidOf(id, reason);
+  if (!isIncomplete(reason)) return attemptGidOf(id, reason);
   throw new UsageError(
     `the code of an earlier attempt with the id ${id} has committed a part of its transaction itself, and may have sent nothing. Undo that part, and delete the barrier's rows with that gid`,
   );

@@ -12,7 +12,7 @@ import { UsageError } from '../core/errors.ts';
 import { isJsonObject } from '../core/realms.ts';
 import type { Barrier } from './barrier.ts';
 import { literal, type PlainStatements } from './literals.ts';
-import { attemptGidOf, IDENTITIES } from './outbox.ts';
+import { attemptGidOf, IDENTITIES, isIncomplete } from './outbox.ts';
 import { SqlTableBarrier } from './sql-barrier.ts';
 
 export interface PruneOptions extends CallOptions {
@@ -40,6 +40,8 @@ type Get = (route: string) => Promise<Readonly<Record<string, unknown>>>;
 interface Attempt {
   readonly id: string;
   readonly gid: string;
+  /** Its row waits for a repair by hand. */
+  readonly isIncomplete: boolean;
 }
 
 const DAY_MS = 86_400_000;
@@ -108,8 +110,9 @@ async function unneededOf(
   const isFree = async (gid: string): Promise<boolean> => {
     // A child's gid begins with its parent's, which could start it again.
     const parents = [...gid.matchAll(/(?<=.)~/gs)].map(({ index }) => gid.slice(0, index));
-    const own = attempts.filter(({ id }) => id === gid).map((attempt) => attempt.gid);
-    for (const one of [...parents, gid, ...own]) {
+    const own = attempts.filter(({ id }) => id === gid);
+    if (own.some((attempt) => attempt.isIncomplete)) return false;
+    for (const one of [...parents, gid, ...own.map((attempt) => attempt.gid)]) {
       if (!responses.has(one)) responses.set(one, isNeeded(get, one));
       if (await responses.get(one)) return false;
     }
@@ -174,7 +177,7 @@ async function readAttempts(table: PlainStatements, gids: readonly string[]): Pr
   );
   return rows.map((row) => {
     const [id = '', token = ''] = row.split('.').map((hex) => Buffer.from(hex, 'hex').toString());
-    return { id, gid: attemptGidOf(id, token) };
+    return { id, gid: attemptGidOf(id, token), isIncomplete: isIncomplete(token) };
   });
 }
 

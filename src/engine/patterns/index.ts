@@ -57,7 +57,6 @@ export {
   allPivots,
   awaitsCommit,
   cancellationOf,
-  hasChildPivot,
   hasPassedPivot,
   isRollbackPending,
   isUndoable,

@@ -36,19 +36,21 @@ import { Previews, previewKey } from './previews.ts';
 
 const PREVIEWS_MAX = 1_000;
 
+const listRepairs: Handlers['GET /v1/transactions/{gid}/repairs'] = async ({ gid }, call) => {
+  const stored = await find(gid, call);
+  const editsHeaders = call.replica.admin.isAtLeast(PROVIDERS_VERSION);
+  return {
+    gid,
+    actions: possibleRepairs(stored, repairContextOf(call)).filter(
+      ({ action }) => editsHeaders || action !== 'edit-headers',
+    ),
+    repairs: repairViews(stored),
+  };
+};
+
 export const repairHandlers = (repair = repairHandler(new Previews<string>(PREVIEWS_MAX))) =>
   ({
-    'GET /v1/transactions/{gid}/repairs': async ({ gid }, call) => {
-      const stored = await find(gid, call);
-      const editsHeaders = call.replica.admin.isAtLeast(PROVIDERS_VERSION);
-      return {
-        gid,
-        actions: possibleRepairs(stored, repairContextOf(call)).filter(
-          ({ action }) => editsHeaders || action !== 'edit-headers',
-        ),
-        repairs: repairViews(stored),
-      };
-    },
+    'GET /v1/transactions/{gid}/repairs': listRepairs,
     'POST /v1/transactions/{gid}/discard': discard,
     'POST /v1/transactions/{gid}/retry': (input, call) =>
       repair({ ...input, action: 'retry' }, call),

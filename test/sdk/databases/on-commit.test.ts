@@ -48,6 +48,8 @@ describe.each(SERVERS)('on %s', (database, start) => {
     expect([await sendAfterPruning(), await sendAfterPruning()]).toEqual(['done', 'skipped']);
     fake.query = () => null;
     expect(await sendAfterPruning()).toBe('done');
+    await ledger.query("UPDATE dtm_barrier.barrier SET reason = 'incomplete:a' WHERE gid = 'kept'");
+    await expect(sendAfterPruning()).rejects.toThrow('has committed a part');
   });
 
   if (database !== 'PostgreSQL')

@@ -219,7 +219,12 @@ function* familyKeepsToPreview(facts: Facts, repair: Timed<Repair>): Violations 
     else if (repair.input.rollBackParent !== true)
       yield `it has rolled back ${gid} without the option`;
   }
-  for (const { gid, effect } of isOverruled(facts, repair) ? [] : members) {
+  if (!isOverruled(facts, repair)) yield* membersEndAsShown(facts, repair);
+}
+
+function* membersEndAsShown(facts: Facts, repair: Timed<Repair>): Violations {
+  const { observations, count } = facts;
+  for (const { gid, effect } of repair.preview.family?.members ?? []) {
     const promised = { 'rolled-back': 'failed', stopped: 'failed', succeeds: 'succeed' }[effect];
     const status = observations.endOf(gid)?.status;
     if (promised === undefined || status === undefined) continue;

@@ -174,7 +174,7 @@ export class Payouts {
   }
 
   async #violationOf({ gid, cause, calls, isDeclined }: Payout): Promise<string | undefined> {
-    const { world, api, observations } = this.#deps;
+    const { world, observations } = this.#deps;
     // The operator aborts all transactions with a job, and force-stops none of these.
     const mayBeAborted = (world.stats['job.abort'] ?? 0) > 0 || observations.losses.length > 0;
     const isStopped = cause === 'forceStop';
@@ -191,7 +191,11 @@ export class Payouts {
       mayBeAborted && (await this.#ended(gid))?.rollback_reason?.includes('aborted by');
     if (AUTOMATIC.includes(cause) && !isAborted && !(cause === 'parentRollback' && mayBeAborted))
       return 'has paid, and has ended unbooked';
-    if (cause === 'cancel' || cause === 'parentCancel') return undefined;
+    return cause === 'cancel' || cause === 'parentCancel' ? undefined : this.#unlisted(gid);
+  }
+
+  async #unlisted(gid: string): Promise<string | undefined> {
+    const { world, api } = this.#deps;
     const list = await api.demand<ResponseOf<'GET /v1/problems'>>(world, '/v1/problems');
     if (list?.areas.some(({ area }) => area === 'transactions') !== true) return undefined;
     world.count('checked.listedInterruption');

@@ -333,10 +333,7 @@ function renewOrReleaseLease(
   // Progress resets the callback's backoff. A failed attempt is not progress: another step may
   // still crash every run.
   if (events.some(({ type }) => type !== 'attempt')) draft.planCallback(undefined);
-  // This run was the replay that a rollback waits for, to learn of compensations that a deploy has
-  // added (patterns/typed-workflows/pattern.ts DW6).
-  if (last?.type === 'suspend' && last.unchecked !== true && awaitsReplay(transaction))
-    draft.change(CALLBACK_ROW, { isUndoRequired: false });
+  if (endsAwaitedReplay(transaction, last)) draft.change(CALLBACK_ROW, { isUndoRequired: false });
   if (isFinal(state.status)) state.lease = undefined;
   else if (state.status === 'prepared' && !isRunning(state)) lease(0);
   else if (isRunning(state) && events.some(({ type }) => type === 'fail')) {
@@ -354,6 +351,17 @@ function renewOrReleaseLease(
   // one lease at most.
   else lease(state.lease?.untilMs ?? 0);
   scheduleLostRunBackoff(draft);
+}
+
+/**
+ * Whether this run was the replay that a rollback waits for, to learn of compensations that a deploy
+ * has added (patterns/typed-workflows/pattern.ts DW6).
+ */
+function endsAwaitedReplay(
+  workflow: Transaction,
+  last: Checkpoint['events'][number] | undefined,
+): boolean {
+  return last?.type === 'suspend' && last.unchecked !== true && awaitsReplay(workflow);
 }
 
 /** A run is not suspended while the journal has something that it has not seen (CP4). */

@@ -42,6 +42,7 @@ const DEPTH_MAX = 10;
 const NOTIFY_BATCH_SIZE = 32;
 
 type ChildEvent = WorkflowEvent & { readonly type: 'child' };
+type Change = readonly [before: Transaction, after: Transaction];
 type Context = Pick<OperationContext, 'state' | 'table' | 'timeMs' | 'term' | 'clusterVersion'>;
 
 /**
@@ -173,30 +174,44 @@ export function notifyChildren(context: Context, stored: Transaction): void {
   const rows = dueJoins(stored, timeMs).slice(0, NOTIFY_BATCH_SIZE);
   if (rows.length === 0) return;
   const draft = new WorkflowDraft(stored, context);
-  const changes: (readonly [Transaction, Transaction])[] = [];
+  const changes: Change[] = [];
   for (const row of rows) {
-    const { isUndoRequired, details } = draft.progressOf(row) ?? {};
-    const child = table.load(details?.child ?? '');
-    // `isTold` records that the child has been notified.
-    draft.addDetails(row, { isTold: true });
-    // The child has ended, or an operator has discarded it.
-    if (child?.state.lineage?.parent?.gid !== stored.state.gid || isFinal(child.state.status))
-      closeUnreported(draft, row);
-    else if (child.state.status === 'prepared') {
-      const after = isUndoRequired ? cancelled(context, stored, child) : succeeded(context, child);
-      // Close the join now. Otherwise the child's report would close it, and write the parent
-      // again.
-      if (after.state.status === 'succeed' && !isUndoRequired) draft.close(row, 'succeed');
-      changes.push([child, after]);
-    } else if (child.state.status === 'aborting' && causeForChildren(stored) !== 'parentRollback') {
-      const after = isUndoRequired ? withRollbackEscalated(child, causeForChildren(stored)) : child;
-      if (after !== child) changes.push([child, after]);
-    }
+    const change = notifyChild(context, stored, draft, row);
+    if (change !== undefined) changes.push(change);
     if (table.isBudgetSpent) break;
   }
   // The parent is saved first, because a child that ends changes its parent again.
   table.save(stored, draft.transaction);
   for (const [child, after] of changes) table.save(child, withHoldKept(child, after, timeMs));
+}
+
+/** Changes the parent's join in `draft`, and returns the child's change, if it has one. */
+function notifyChild(
+  context: Context,
+  parent: Transaction,
+  draft: WorkflowDraft,
+  row: number,
+): Change | undefined {
+  const { isUndoRequired, details } = draft.progressOf(row) ?? {};
+  const child = context.table.load(details?.child ?? '');
+  // `isTold` records that the child has been notified.
+  draft.addDetails(row, { isTold: true });
+  // The child has ended, or an operator has discarded it.
+  if (child?.state.lineage?.parent?.gid !== parent.state.gid || isFinal(child.state.status)) {
+    closeUnreported(draft, row);
+    return undefined;
+  }
+  if (child.state.status === 'prepared') {
+    const after = isUndoRequired ? cancelled(context, parent, child) : succeeded(context, child);
+    // Close the join now. Otherwise the child's report would close it, and write the parent again.
+    if (after.state.status === 'succeed' && !isUndoRequired) draft.close(row, 'succeed');
+    return [child, after];
+  }
+  const cause = causeForChildren(parent);
+  if (!isUndoRequired || child.state.status !== 'aborting' || cause === 'parentRollback')
+    return undefined;
+  const after = withRollbackEscalated(child, cause);
+  return after === child ? undefined : [child, after];
 }
 
 /** Closes the join of a child that will send no report, so nothing is known to be undone. */

@@ -281,8 +281,9 @@ abstract class OutboxContract extends HandoffContract {
         assent.message(gid).delay(Duration.ofDays(999)), message -> pay("template", message, 5));
     jdbc.update(
         "INSERT INTO dtm_barrier.barrier (gid, branch_id, op, barrier_id, reason) VALUES (?, '00',"
-            + " 'msg', '01-sent', 'forgotten')",
-        gid + "-over");
+            + " 'msg', '01-sent', 'forgotten'), (?, '00', 'msg', '01-sent', 'incomplete:a')",
+        gid + "-over",
+        gid + "-part");
     jdbc.update(
         "UPDATE dtm_barrier.barrier SET create_time = '2020-01-01' WHERE gid LIKE ?", gid + "%");
     HttpRequest members = HttpRequest.newBuilder(URI.create(NODE.url() + "/v1/members")).build();
@@ -290,6 +291,7 @@ abstract class OutboxContract extends HandoffContract {
     assent.pruneBarrier(plain, Json.parse(body).get("clusterId").asText()).run();
     assertTrue(send(assent, gid).isRepeat());
     assertFalse(send(assent, gid + "-over").isRepeat());
+    assertThrows(BarrierException.class, () -> send(assent, gid + "-part"));
     // Another test counts the old gids.
     jdbc.update("UPDATE dtm_barrier.barrier SET create_time = now() WHERE gid LIKE ?", gid + "%");
   }

@@ -15,7 +15,7 @@ import java.util.stream.Stream;
 /** Reads and deletes a barrier's rows by gid, each time in a short transaction. */
 public record BarrierGids(Transactions transactions, String table) {
   /**
-   * It is old if all of its rows are.
+   * It is old if all of its rows are, and no identity row waits for a repair by hand.
    *
    * @param attempts the gids of the messages that its identity rows name
    */
@@ -36,12 +36,13 @@ public record BarrierGids(Transactions transactions, String table) {
             ResultSet rows = statement.executeQuery();
             while (rows.next()) {
               String gid = rows.getString(1);
+              List<String> tokens =
+                  Stream.of(rows.getString(3), rows.getString(4)).filter(Objects::nonNull).toList();
+              boolean isComplete =
+                  tokens.stream().noneMatch(token -> token.startsWith(BarrierTable.INCOMPLETE));
               List<String> attempts =
-                  Stream.of(rows.getString(3), rows.getString(4))
-                      .filter(Objects::nonNull)
-                      .map(token -> Names.attemptGid(gid, token))
-                      .toList();
-              gids.add(new Gid(gid, rows.getInt(2) == 1, attempts));
+                  tokens.stream().map(token -> Names.attemptGid(gid, token)).toList();
+              gids.add(new Gid(gid, isComplete && rows.getInt(2) == 1, attempts));
             }
             return gids;
           }
