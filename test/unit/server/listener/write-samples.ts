@@ -219,5 +219,5 @@ export const NOT_SAMPLED: Readonly<Record<string, RegExp>> = {
   'it needs a login': /\/v1\/(login|logout|logins)\b/,
   'it needs a dtm to migrate from': /\/v1\/migration\/(phase|id|router|transactions)$/,
   'it needs damage, dead letters, a listed problem, a running job or a kept key':
-    /\/(discard|redeliver)$|\{gid\}\/acknowledge$|\/jobs\/\{id\}\/stop$|\{key\}\/release$/,
+    /\/(discard|redeliver)$|(\{gid\}|problems)\/acknowledge$|\/jobs\/\{id\}\/stop$|\{key\}\/release$/,
 };

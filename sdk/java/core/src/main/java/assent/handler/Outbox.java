@@ -24,6 +24,11 @@ public final class Outbox<T> {
 
   private static final System.Logger LOG = System.getLogger("assent");
 
+  /** Whether the reason of an identity row says that its work has committed a part of itself. */
+  public static boolean isIncomplete(String reason) {
+    return reason.startsWith(BarrierTable.INCOMPLETE);
+  }
+
   /** The application's code, and the requests to the cluster. Each gid is that of an attempt. */
   public interface Sender<T> {
     T work(Connection connection) throws Exception;

@@ -38,8 +38,7 @@ public record BarrierGids(Transactions transactions, String table) {
               String gid = rows.getString(1);
               List<String> tokens =
                   Stream.of(rows.getString(3), rows.getString(4)).filter(Objects::nonNull).toList();
-              boolean isComplete =
-                  tokens.stream().noneMatch(token -> token.startsWith(BarrierTable.INCOMPLETE));
+              boolean isComplete = tokens.stream().noneMatch(Outbox::isIncomplete);
               List<String> attempts =
                   tokens.stream().map(token -> Names.attemptGid(gid, token)).toList();
               gids.add(new Gid(gid, isComplete && rows.getInt(2) == 1, attempts));
