@@ -12,7 +12,12 @@
 
 import type { ReachabilityChange } from '../admin/index.ts';
 import type { TargetRecord } from '../execution/index.ts';
-import type { OwnCalls, StepUsage } from '../transaction/index.ts';
+import {
+  nameOfTransaction,
+  type OwnCalls,
+  type StepUsage,
+  type TransactionDefinition,
+} from '../transaction/index.ts';
 import type { Gate } from './gate.ts';
 import { Health } from './health.ts';
 import type { RouteQueue, WaitLimit } from './route-queue.ts';
@@ -159,12 +164,13 @@ export class TargetQueue {
     return true;
   }
 
-  /** A transaction that is already queued keeps its position. `name` is its saga's or workflow's. */
-  enqueue(route: Route, gid: string, sinceMs: number, nowMs: number, name?: string): void {
+  /** A transaction that is already queued keeps its position. */
+  enqueue(route: Route, definition: TransactionDefinition, sinceMs: number, nowMs: number): void {
+    const { gid } = definition;
     if (route.backlog.has(gid) || route.limitQueue.has(gid)) return;
     const isPaced = route.reservations.get(gid) === true || this.#isBacklog(route, sinceMs, nowMs);
     if (isPaced) route.backlog.add(gid);
-    else route.limitQueue.add(gid, name);
+    else route.limitQueue.add(gid, nameOfTransaction(definition));
     if (route.held.has(gid)) return;
     route.held.set(gid, nowMs);
     this.#waitingCount += 1;

@@ -15,12 +15,7 @@
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { errorKindOf, isConnectFailure } from '../descriptions/index.ts';
 import { defaultTargetRecord, type TargetRecord } from '../execution/index.ts';
-import {
-  nameOfTransaction,
-  type OwnCalls,
-  type StepUsage,
-  type TransactionDefinition,
-} from '../transaction/index.ts';
+import type { OwnCalls, StepUsage, TransactionDefinition } from '../transaction/index.ts';
 import type { CallOutcome } from './caller-port.ts';
 import { type TransactionWait, transactionWaitAt } from './live.ts';
 import { type QueueLimits, type Route, TargetQueue } from './queue.ts';
@@ -154,7 +149,7 @@ export class TargetThrottle {
       this.#routesOfGid.set(gid, routes.concat(route));
       this.#heldBackCount += 1;
     }
-    queue.enqueue(route, gid, sinceMs, nowMs, nameOfTransaction(definition));
+    queue.enqueue(route, definition, sinceMs, nowMs);
     return 'heldBack';
   }
 

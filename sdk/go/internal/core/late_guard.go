@@ -5,6 +5,7 @@ package core
 import (
 	"bufio"
 	"context"
+	"io"
 	"net"
 	"net/http"
 	"slices"
@@ -105,6 +106,17 @@ func (g *lateGuard) FlushError() error {
 func (g *lateGuard) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return http.NewResponseController(g.ResponseWriter).Hijack()
 }
+
+// CloseNotify is there for gin, which asserts it without a check.
+func (g *lateGuard) CloseNotify() <-chan bool {
+	if notifier, ok := g.ResponseWriter.(interface{ CloseNotify() <-chan bool }); ok {
+		return notifier.CloseNotify()
+	}
+	return nil
+}
+
+// ReadFrom passes through Write, so that a replaced response stays replaced.
+func (g *lateGuard) ReadFrom(r io.Reader) (int64, error) { return io.Copy(struct{ io.Writer }{g}, r) }
 
 // Unwrap serves [http.ResponseController].
 func (g *lateGuard) Unwrap() http.ResponseWriter { return g.ResponseWriter }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"assent.example/assent"
@@ -28,6 +29,10 @@ func TestAHandlerWithItsOwnResponseRefusesALateRetry(t *testing.T) {
 		w.Header().Set("Content-Length", "2")
 		io.WriteString(w, "17")
 	}
+	streams := func(_ context.Context, w http.ResponseWriter) {
+		w.(interface{ CloseNotify() <-chan bool }).CloseNotify()
+		must(w.(io.ReaderFrom).ReadFrom(strings.NewReader("17")))
+	}
 	for name, c := range map[string]struct {
 		ctxOf           func(*http.Request) context.Context
 		respond         func(context.Context, http.ResponseWriter)
@@ -37,6 +42,7 @@ func TestAHandlerWithItsOwnResponseRefusesALateRetry(t *testing.T) {
 		"its own branch": {byHand, withResult, true},
 		"Respond":        {fromRequest, func(_ context.Context, w http.ResponseWriter) { assent.Respond(w, nil) }, false},
 		"a flush":        {fromRequest, func(_ context.Context, w http.ResponseWriter) { w.(http.Flusher).Flush() }, false},
+		"a stream":       {fromRequest, streams, false},
 		"nothing":        {fromRequest, func(context.Context, http.ResponseWriter) {}, false},
 	} {
 		t.Run(name, func(t *testing.T) {

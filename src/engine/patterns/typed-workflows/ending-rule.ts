@@ -67,6 +67,8 @@ export function decideEnding(cause: EndingCause, facts: EndingFacts): Verdict {
 
 /** The cause with which a rollback ends the workflow's children. */
 export function causeForChildren({ state: { lineage } }: Transaction): EndingCause {
+  // The parent's force stop has reached it, but its own rollback has begun before that took effect.
+  if (lineage?.isOrphan === true) return 'parentAbort';
   // A rollback from before cluster version 19 has no cause, and waits for no child.
   switch (lineage?.escalatedBy ?? lineage?.endedBy ?? 'cancel') {
     case 'cancel':

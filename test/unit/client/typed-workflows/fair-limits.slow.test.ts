@@ -22,7 +22,7 @@ async function limited(kind: 'workflow' | 'saga', names: readonly string[]) {
         : worker.start(workflows[names.indexOf(name)]!, undefined, { gid }),
     );
   const calls = () => cluster.calls.filter(({ url }) => url === URL);
-  return { cluster, start, calls };
+  return { at, cluster, start, calls };
 }
 
 it.each(['workflow', 'saga'] as const)(
@@ -57,3 +57,24 @@ it.each(['workflow', 'saga'] as const)(
     for (const [place, started] of order.entries()) expect(place - started).toBeLessThan(8);
   },
 );
+
+it('PL3: a program that is down blocks the others once, and not once for each name', async () => {
+  const names = Array.from({ length: 10 }, (_, one) => `name-${one}`);
+  const { at, cluster, start, calls } = await limited('workflow', names);
+  await operatorOf(at).limit({ callsPerSecond: 0.1 });
+  for (const name of names) for (const copy of [1, 2]) await start(name, `${name}-${copy}`);
+  await cluster.skip('5s');
+  at.crash();
+  const other = defineWorkflow({ name: 'other', run: (flow) => flow.call('pay', { url: URL }) });
+  const options = { callback: 'http://other/', workflows: [other], verifyCallback: false };
+  const worker = cluster.newClient().worker(options);
+  cluster.serve('http://other', async ({ url }) => {
+    const response = await worker.serveCallback(url);
+    return new Response(response.body, response);
+  });
+  await operatorOf(at).limit({ callsPerSecond: null, concurrency: 1 });
+  await cluster.run(worker.start(other, undefined, { gid: 'other' }));
+  // Small skips keep the engine's timers punctual.
+  for (let tick = 0; tick < 50; tick += 1) await cluster.skip(100);
+  expect(calls().map(({ gid }) => gid)).toContain('other');
+});

@@ -27,14 +27,16 @@ function inviting() {
     },
   );
   const route = queue.routes.find('/pay', false, 1_000);
-  for (const gid of ['a', 'b']) queue.enqueue(route, gid, 1_000, 1_000);
+  for (const gid of ['a', 'b']) queue.enqueue(route, saga(gid), 1_000, 1_000);
   expect(queue.reserve(1_000)).toEqual(['a']);
   return { queue, route };
 }
 
+const saga = (gid: string) => ({ gid, type: 'saga', options: {} });
+
 it('one that is invited and held back again counts once, and has waited since the first time', () => {
   const { queue, route } = inviting();
-  queue.enqueue(route, 'a', 1_000, 2_000);
+  queue.enqueue(route, saga('a'), 1_000, 2_000);
   queue.evaluated(route, 'a', true);
   expect([queue.waitingCount, route.held.get('a')]).toEqual([2, 1_000]);
 });

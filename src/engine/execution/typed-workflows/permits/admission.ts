@@ -163,7 +163,7 @@ function queueFor(
     rows.some((row) => throttleOf(draft, row)?.queue === id);
   const shared = limiter.queueOf(worker, prefixes);
   if (!queuesByName || waitsIn(shared)) return shared;
-  const own = limiter.queueOf(worker, prefixes, nameOfTransaction(transaction.definition));
+  const own = limiter.namedQueueOf(shared, nameOfTransaction(transaction.definition) ?? '');
   return waitsIn(own) || lengthOf(own) > 0 || limiter.hasRoomForName ? own : shared;
 }
 

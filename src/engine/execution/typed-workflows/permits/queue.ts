@@ -10,6 +10,8 @@ import { Catalog, type MutableState, type ReadableState } from '../../../state/i
  */
 export interface Queue {
   readonly id: string;
+  /** Only in the queue of a name: the id of the queue that its worker's workflows share. */
+  readonly sharedId?: string;
   /** The URL path prefixes whose limits they wait for. The empty one is the whole service. */
   readonly prefixes: readonly string[];
   first: number;

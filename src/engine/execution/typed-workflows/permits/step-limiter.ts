@@ -45,6 +45,7 @@ interface Allocation {
 }
 
 interface Reservation extends Allocation {
+  /** The worker's shared queue, so that a missed reservation affects all of its names (PL3). */
   readonly queue: string;
 }
 
@@ -156,7 +157,8 @@ export class StepLimiter {
       queues: JSON.stringify(this.#queues),
     };
     const missed = new Set(invitations.flatMap((one) => (isLive(one) ? [] : [one.queue])));
-    for (const queue of this.#queues) if (missed.has(queue.id)) queue.probeAtMs ??= timeMs;
+    for (const queue of this.#queues)
+      if (missed.has(queue.sharedId ?? queue.id)) queue.probeAtMs ??= timeMs;
     // After a rate limit is raised, the next call must not wait out the old, longer interval.
     for (const [prefix, atMs] of this.#arrivalTimes)
       this.#arrivalTimes.set(prefix, Math.min(atMs, timeMs + BURST_MS + this.#intervalMs(prefix)));
@@ -257,10 +259,13 @@ export class StepLimiter {
   }
 
   /** Reserves capacity for a workflow (PL2) that is expected in `inMs`. */
-  reserve(gid: string, { id, prefixes }: Queue, count: number, inMs = 0): void {
+  reserve(gid: string, { id, sharedId = id, prefixes }: Queue, count: number, inMs = 0): void {
     if (this.#reservations.length >= 2 * RESERVATIONS_MAX) return;
     const untilMs = this.#at.timeMs + inMs + RESERVATION_MS;
-    this.#reservations = [...this.#reservations, { gid, queue: id, prefixes, count, untilMs }];
+    this.#reservations = [
+      ...this.#reservations,
+      { gid, queue: sharedId, prefixes, count, untilMs },
+    ];
   }
 
   /**
@@ -277,18 +282,14 @@ export class StepLimiter {
     this.#reservations = this.#reservations.filter((one) => one.gid !== gid);
   }
 
-  /**
-   * Finds or creates the queue of a worker's workflows with this name, for these limits. Without a
-   * name, it is the queue that they share. An empty queue is not stored.
-   */
-  queueOf(worker: string, prefixes: readonly string[], name?: string): Queue {
-    const key = [this.record.target, worker, prefixes, ...(name === undefined ? [] : [name])];
-    const id = hashPayload(encoder.encode(JSON.stringify(key)));
-    const known = this.#queues.find((queue) => queue.id === id);
-    if (known !== undefined) return known;
-    const queue = { id, prefixes, first: 0, next: 0 };
-    this.#queues = [...this.#queues, queue];
-    return queue;
+  /** Finds or creates the worker's shared queue for these limits. An empty queue is not stored. */
+  queueOf(worker: string, prefixes: readonly string[]): Queue {
+    return this.#findOrCreate([this.record.target, worker, prefixes], { prefixes });
+  }
+
+  /** Finds or creates the queue of those workflows of a shared queue that have this name. */
+  namedQueueOf({ id: sharedId, prefixes }: Queue, name: string): Queue {
+    return this.#findOrCreate([sharedId, name], { sharedId, prefixes });
   }
 
   get hasRoomForName(): boolean {
@@ -357,6 +358,15 @@ export class StepLimiter {
     );
     if (evicted !== undefined) LIMITER_STATES.delete(state, evicted);
     LIMITER_STATES.put(state, target, limiterState);
+  }
+
+  #findOrCreate(key: readonly unknown[], fields: Pick<Queue, 'sharedId' | 'prefixes'>): Queue {
+    const id = hashPayload(encoder.encode(JSON.stringify(key)));
+    const known = this.#queues.find((queue) => queue.id === id);
+    if (known !== undefined) return known;
+    const queue = { id, ...fields, first: 0, next: 0 };
+    this.#queues = [...this.#queues, queue];
+    return queue;
   }
 
   #nonEmptyQueues(): readonly Queue[] {
