@@ -564,7 +564,7 @@ metadata:
     app.kubernetes.io/component: record
     app.kubernetes.io/instance: assent
     app.kubernetes.io/name: assent
-  name: assent-record-e5724651
+  name: assent-record-b0f0370f
   namespace: assent
 spec:
   backoffLimit: 20
