@@ -36,3 +36,10 @@ export function programsIn(todaysFolder: string): string {
   for (const name of ['src', 'node_modules']) symlinkSync(join(ROOT, name), join(copy, name));
   return join(copy, folder);
 }
+
+/** The release's pages that match the regular expression, as one text. */
+export function pagesInRelease(release: string, pattern: string): string {
+  const git = (...args: string[]) => execFileSync('git', args, { cwd: ROOT, encoding: 'utf8' });
+  const pages = git('grep', '-lE', pattern, commitOf(release), '--', '*.md');
+  return git('show', ...pages.trim().split('\n'));
+}

@@ -9,6 +9,7 @@ import { text } from 'node:stream/consumers';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { startMariaDb, startPostgreSql } from '../../../sdk/databases/index.ts';
 import { until } from '../../../support/local-cluster.ts';
+import { blocksIn } from '../../../support/manual.ts';
 import {
   blocksOf,
   EXAMPLES_PAGE,
@@ -16,7 +17,7 @@ import {
   ROOT,
   withoutPortsAndTimes,
 } from '../../../support/pattern-pages.ts';
-import { programsIn, RELEASE } from '../../../support/released-programs.ts';
+import { pagesInRelease, programsIn, RELEASE } from '../../../support/released-programs.ts';
 import { threeNodes } from '../lib/fixture.ts';
 
 const EXAMPLES = programsIn('examples');
@@ -97,8 +98,11 @@ it.runIf(RELEASE)(
   },
 );
 
+/** A release's example must print what that release's page shows. */
 function shownOutput(name: string): string {
-  const block = blocks.find(({ comment }) => comment === `output: examples/patterns/${name}`);
+  const marker = `output: examples/(patterns/)?${name}`;
+  const shown = RELEASE === undefined ? blocks : blocksIn('', pagesInRelease(RELEASE, marker));
+  const block = shown.find(({ comment }) => new RegExp(`^${marker}$`).test(comment));
   if (block === undefined) throw new Error(`no page shows the output of ${name}`);
   return block.text;
 }
