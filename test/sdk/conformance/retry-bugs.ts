@@ -48,7 +48,7 @@ export const RETRY_BUGS: readonly Bug[] = [
   {
     what: 'pruning ignores the attempt of an id',
     file: 'src/client/barrier/prune.ts',
-    from: '[...parents, gid, ...own]',
+    from: '[...parents, gid, ...own.map((attempt) => attempt.gid)]',
     to: '[...parents, gid]',
     caughtBy: 'pruning: an id is kept while the cluster needs its attempt',
     symptom: /'done' to be 'repeated'/,

@@ -289,7 +289,10 @@ describe('a typed workflow', () => {
     const cancelled = scenario(transaction, { ...only('cancel'), invariant });
     const { failures, story, seed } = await reportOf(explore(cancelled));
     expect(failures[0]?.text).toContain(`The workflow is cancelled ${words}`);
-    expect(story.at(-1)).toBe('The transaction is rolled back: cancelled: by the test');
+    // The step has no compensation, so it remains once it has begun.
+    const end =
+      words === 'while it waits' ? 'is rolled back' : 'has failed, and some of its steps remain';
+    expect(story.at(-1)).toBe(`The transaction ${end}: cancelled: by the test`);
     await expect(explore({ ...cancelled, seed })).rejects.toThrow(words);
   });
 
