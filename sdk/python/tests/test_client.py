@@ -158,6 +158,10 @@ ORDER = assent.Workflow("order", input=Hold)
             "g", [Step(URL, {})], deliver_at=datetime.fromisoformat("2030-01-01")
         ),
         lambda client: client.start_workflow(ORDER, "g", {"other": 1}, callback=URL),
+        lambda client: client.start_workflow(ORDER, "g", Hold(7)),
+        lambda client: client.start_workflow(ORDER, "g", Hold(7), queue="shop", callback=URL),
+        lambda client: client.start_workflow(ORDER, "g", Hold(7), queue="shop?barrier=db"),
+        lambda client: client.start_workflow(ORDER, "g", Hold(7), queue="8080"),
         lambda client: client.workflow(ORDER, "g").signal(assent.Signal("go"), 2**53 + 1),
     ],
 )
@@ -269,6 +273,24 @@ def test_a_message_continues_the_requests_session_on_its_one_connection(shop):
         request(shop.gid)
     assert shop.effects() == ([1, 2], ["/deliver"])
     engine.dispose()
+
+
+def test_a_workflow_is_due_in_its_queue(client, assent_node, gid):
+    client.start_workflow(ORDER, gid, Hold(7), queue="shop")
+    poll = {"queue": "shop", "worker": "w", "seq": 1, "workflows": [ORDER.name], "room": 1}
+    response = httpx.post(f"{assent_node.url}/api/dtmsvr/pollQueue", json=poll)
+    assert [item["gid"] for item in response.json()["work"]] == [gid]
+    client.workflow(ORDER, gid).cancel()
+
+
+def test_an_older_node_is_named_as_the_reason_for_a_rejected_queue():
+    message = 'query_prepared must be empty or an http:// or https:// URL, got "queue:shop"'
+    reply = httpx.Response(
+        500, headers={"Assent-Code": "INVALID_REQUEST"}, json={"message": message}
+    )
+    client = Client(URL, http=httpx.Client(transport=httpx.MockTransport(lambda _: reply)))
+    with pytest.raises(assent.RejectedError, match=r"queues need Assent 1\.0\.0-rc\.5"):
+        client.start_workflow(ORDER, "g", Hold(7), queue="shop")
 
 
 def test_skipped_time_ends_a_workflow(client, service, assent_node, gid):

@@ -1,6 +1,7 @@
 """Checks and conversions of arguments."""
 
 import math
+import re
 from datetime import timedelta
 
 import httpx
@@ -25,6 +26,19 @@ def gid(value: str) -> str:
     # The cluster strips these characters, so two gids would become one.
     require(not set(text(value, "a gid")) & set("\n\r;"), "a gid has no line break or semicolon")
     return value
+
+
+def workers(queue: str | None, callback: str | None) -> str:
+    """Return what a start has in `query_prepared`."""
+    require((queue is None) != (callback is None), "a workflow needs either a queue or a callback")
+    if queue is None:
+        return text(callback, "callback")
+    require(
+        re.fullmatch(r"(?!\d+$)[A-Za-z0-9][\w.:@-]{0,99}", queue, re.ASCII),
+        "a queue's name is a letter or a digit, then at most 99 letters, digits and _ . : @ -, "
+        "and not only digits",
+    )
+    return f"queue:{queue}"
 
 
 def seconds(duration: Duration, name: str) -> float:

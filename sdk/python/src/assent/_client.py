@@ -198,15 +198,17 @@ class Client(_BaseClient, OnCommit):
         gid: str,
         value: Input,
         *,
-        callback: str,
+        queue: str | None = None,
+        callback: str | None = None,
         **options: Unpack[WorkflowOptions],
     ) -> WorkflowHandle[Result, Progress]:
         """Return once the cluster has stored it. A repeat with an equal input starts nothing.
 
-        `callback` is the URL at which the cluster reaches the workers. The timeout and the headers
-        in their definition apply only to their own starts.
+        Pass the `queue` that the workers poll, or the `callback` URL at which the cluster reaches
+        them. The timeout and the headers in their definition apply only to their own starts.
         """
-        run_sync(_handle.start(self._cluster, workflow, gid, value, callback, options))
+        workers = _checks.workers(queue, callback)
+        run_sync(_handle.start(self._cluster, workflow, gid, value, workers, options))
         return self.workflow(workflow, gid)
 
     def workflow(
@@ -303,11 +305,13 @@ class AsyncClient(_BaseClient, AsyncOnCommit):
         gid: str,
         value: Input,
         *,
-        callback: str,
+        queue: str | None = None,
+        callback: str | None = None,
         **options: Unpack[WorkflowOptions],
     ) -> AsyncWorkflowHandle[Result, Progress]:
         """See `Client.start_workflow`."""
-        await _handle.start(self._cluster, workflow, gid, value, callback, options)
+        workers = _checks.workers(queue, callback)
+        await _handle.start(self._cluster, workflow, gid, value, workers, options)
         return self.workflow(workflow, gid)
 
     def workflow(

@@ -6,7 +6,7 @@ from typing import TypeVar
 
 from typing_extensions import Unpack
 
-from . import _handle, _message, _saga
+from . import _checks, _handle, _message, _saga
 from ._barrier import AsyncBaseBarrier, SyncBaseBarrier
 from ._cluster import Cluster
 from ._errors import UsageError
@@ -98,7 +98,8 @@ class OnCommit:
         gid: str,
         work: Callable[[S], Input],
         *,
-        callback: str,
+        queue: str | None = None,
+        callback: str | None = None,
         barrier: SyncBaseBarrier[S],
         check_back: str,
         session: object = None,
@@ -106,9 +107,8 @@ class OnCommit:
     ) -> WorkflowHandle[Result, Progress]:
         """Is `start_saga_on_commit` for a workflow, whose input `work` returns."""
         local = _blocking(barrier, session, work)
-        start = _handle.on_commit(
-            self._cluster, workflow, gid, local, callback, check_back, options
-        )
+        workers = _checks.workers(queue, callback)
+        start = _handle.on_commit(self._cluster, workflow, gid, local, workers, check_back, options)
         return WorkflowHandle(run_sync(start))
 
 
@@ -149,7 +149,8 @@ class AsyncOnCommit:
         gid: str,
         work: Callable[[S], Awaitable[Input]],
         *,
-        callback: str,
+        queue: str | None = None,
+        callback: str | None = None,
         barrier: AsyncBaseBarrier[S],
         check_back: str,
         session: object = None,
@@ -157,6 +158,7 @@ class AsyncOnCommit:
     ) -> AsyncWorkflowHandle[Result, Progress]:
         """See `Client.start_workflow_on_commit`."""
         local = _async(barrier, session, work)
+        workers = _checks.workers(queue, callback)
         return await _handle.on_commit(
-            self._cluster, workflow, gid, local, callback, check_back, options
+            self._cluster, workflow, gid, local, workers, check_back, options
         )

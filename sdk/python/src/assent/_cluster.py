@@ -77,6 +77,8 @@ class ClusterError(Exception):
             message = re.sub(r":?\s+FAILURE$", "", message)
         if fields.get("detail"):
             message += f" ({fields['detail']})"
+        if re.search(r'query_prepared must be empty or an http.*"queue:', message):
+            message = f"queues need Assent 1.0.0-rc.5 or later: {message}"
         if status in (408, 503):
             is_unknown = code not in _NOT_DONE
         elif status == 500:

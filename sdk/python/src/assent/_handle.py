@@ -44,10 +44,10 @@ async def start(
     workflow: Workflow[Any, Any, Any],
     gid: str,
     value: object,
-    callback: str,
+    workers: str,
     options: WorkflowOptions,
 ) -> None:
-    body = _input_of(workflow, value) | _head_of(gid, callback, options)
+    body = _input_of(workflow, value) | _head_of(gid, workers, options)
     note_sent(gid)
     try:
         state_in(await cluster.post("startWorkflow", body))
@@ -61,12 +61,12 @@ async def on_commit(
     workflow: Workflow[Input, Result, Progress],
     gid: str,
     local: LocalWork[S, Input],
-    callback: str,
+    workers: str,
     check_back: str,
     options: WorkflowOptions,
 ) -> "AsyncWorkflowHandle[Result, Progress]":
     gid = checked_id(gid, options)
-    head = _head_of(gid, callback, options)
+    head = _head_of(gid, workers, options)
     started = await _start.on_commit(
         cluster,
         gid,
@@ -79,9 +79,9 @@ async def on_commit(
     return AsyncWorkflowHandle(cluster, workflow, gid, started)
 
 
-def _head_of(gid: str, callback: str, options: WorkflowOptions) -> Object:
+def _head_of(gid: str, workers: str, options: WorkflowOptions) -> Object:
     body = body_of("workflow", gid, options, WorkflowOptions)
-    return body | {"query_prepared": _checks.text(callback, "callback")}
+    return body | {"query_prepared": workers}
 
 
 def _input_of(workflow: Workflow[Any, Any, Any], value: object) -> Object:

@@ -72,6 +72,9 @@ final class ClusterError extends Exception {
     if (fields.hasNonNull("detail")) {
       message += " (" + fields.get("detail").asText() + ")";
     }
+    if (message.matches("(?s).*query_prepared must be empty or an http.*\"queue:.*")) {
+      message = "queues need Assent 1.0.0-rc.5 or later: " + message;
+    }
     Reason reason = reasonOf(status, code, headerCode);
     boolean isUnknown =
         switch (status) {

@@ -9,6 +9,7 @@ import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
 import java.util.Base64;
+import java.util.regex.Pattern;
 
 /**
  * The start of a workflow. It sets the timeout, the retry interval and the headers: those in the
@@ -21,6 +22,9 @@ public final class WorkflowStart<I, R> extends TransactionBuilder<WorkflowStart<
     I run(Connection connection) throws E;
   }
 
+  private static final String QUEUE = "queue:";
+  private static final Pattern QUEUE_NAME = Pattern.compile("(?!\\d+$)[A-Za-z0-9][\\w.:@-]{0,99}");
+
   private final Workflow<I, R> workflow;
 
   WorkflowStart(AssentClient client, Workflow<I, R> workflow, String gid) {
@@ -28,9 +32,26 @@ public final class WorkflowStart<I, R> extends TransactionBuilder<WorkflowStart<
     this.workflow = workflow;
   }
 
-  /** Sets the URL at which the cluster reaches the workers. It is required. */
+  /** Names the queue that the workers poll. It needs cluster version 19. */
+  public WorkflowStart<I, R> queue(String name) {
+    Checks.require(
+        QUEUE_NAME.matcher(Checks.text(name, "a queue's name")).matches(),
+        "a queue's name is a letter or a digit, then at most 99 letters, digits and _ . : @ -,"
+            + " and not only digits");
+    return workers(QUEUE + name);
+  }
+
+  /** Sets the URL at which the cluster reaches workers that poll no {@link #queue}. */
   public WorkflowStart<I, R> callback(String url) {
-    fields.put("query_prepared", Checks.text(url, "the callback's URL"));
+    return workers(Checks.text(url, "the callback's URL"));
+  }
+
+  private WorkflowStart<I, R> workers(String address) {
+    Checks.require(
+        fields.path("query_prepared").asText(address).startsWith(QUEUE)
+            == address.startsWith(QUEUE),
+        "a workflow takes a queue or a callback, but not both");
+    fields.put("query_prepared", address);
     return this;
   }
 
@@ -110,7 +131,7 @@ public final class WorkflowStart<I, R> extends TransactionBuilder<WorkflowStart<
   }
 
   private ObjectNode bodyWith(I input) {
-    Checks.require(fields.has("query_prepared"), "a workflow needs callback(url)");
+    Checks.require(fields.has("query_prepared"), "a workflow needs queue(name) or callback(url)");
     Checks.require(
         !fields.has("name") && !fields.has("wait_result") && !options.has(RECEIPT),
         "a workflow takes no name, waitForBranches or requireReceipt");

@@ -31,6 +31,7 @@ class ResponsesTest {
 
   private final Map<String, String> responses = new ConcurrentHashMap<>();
   private volatile String trace;
+  private volatile String request;
   private HttpServer node;
   private AssentClient client;
 
@@ -41,6 +42,7 @@ class ResponsesTest {
         "/",
         exchange -> {
           trace = exchange.getRequestHeaders().getFirst("traceparent");
+          request = new String(exchange.getRequestBody().readAllBytes(), UTF_8);
           String route = exchange.getRequestURI().getPath().replaceFirst(".*/", "");
           String body =
               responses.getOrDefault(route, "{'dtm_result':'SUCCESS'}").replace('\'', '"');
@@ -63,6 +65,27 @@ class ResponsesTest {
     assertThrows(OutcomeUnknownException.class, saga()::submit);
     responses.put("submit", "{'dtm_result':'FAILURE','outcome':'none'}");
     assertThrows(RejectedException.class, saga()::submit);
+  }
+
+  @Test
+  void aStartNamesAQueueOrACallback() {
+    Workflow<String, Void> cart = new Workflow<>("cart", String.class, Void.class);
+    responses.put("startWorkflow", "{'status':'prepared'}");
+    client.workflow(cart, "g").queue("shop").start("ann");
+    assertTrue(request.contains("\"query_prepared\":\"queue:shop\""), request);
+    for (String name : List.of("8080", "shop?barrier=db", "")) {
+      assertThrows(IllegalArgumentException.class, () -> client.workflow(cart, "g").queue(name));
+    }
+    assertThrows(
+        IllegalArgumentException.class,
+        () -> client.workflow(cart, "g").queue("shop").callback("http://127.0.0.1:1"));
+  }
+
+  @Test
+  void anOlderNodeIsNamedAsTheReasonForARejectedQueue() {
+    String body =
+        "{\"message\":\"query_prepared must be empty or an http:// URL, got \\\"queue:shop\\\"\"}";
+    assertTrue(ClusterError.of(500, "INVALID_REQUEST", body).getMessage().contains("1.0.0-rc.5"));
   }
 
   @Test
