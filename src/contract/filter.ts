@@ -19,6 +19,7 @@ const ATTEMPT_ERROR_KINDS = [
   'tls',
   'egress_denied',
   'bad_answer',
+  'no_receipt',
   'invalid_call',
   'no_access_token',
   'exception',

@@ -100,10 +100,17 @@ const idempotentCallFields = {
 };
 /** Without a URL, the step or compensation is a function that the worker runs ("code"). */
 const url = z.string().optional().describe('Empty or absent: it is code.');
+const defaults = z
+  .literal('1.0')
+  .optional()
+  .describe('The defaults with which the workflow began.');
+const knowsDefaults = z.string().optional().describe('The newest defaults that the client knows.');
+const ownReceiptRule = flag.describe("It replaces the event's `require_receipt`.");
 const compensation = named(
   'Compensation',
   object({
     url,
+    require_receipt: ownReceiptRule,
     ...idempotentCallFields,
     idempotency: idempotency.optional(),
     inputs: stringMap.optional().describe("JSON Pointers into the action's result, by name."),
@@ -111,7 +118,7 @@ const compensation = named(
       url: z.string(),
       field: object({ path: z.string(), success: fieldValues, ongoing: fieldValues.optional() }),
     }).optional(),
-  }).describe('All but `url` and `payload` need `idempotency`.'),
+  }).describe('All but `url`, `payload` and `require_receipt` need `idempotency`.'),
 );
 
 const creation = {
@@ -192,7 +199,7 @@ const events = z
         }),
         event('cleanup', 'A rollback runs it last.', {
           name,
-          compensation: object({ url, payload: json.optional() }),
+          compensation: object({ url, payload: json.optional(), require_receipt: ownReceiptRule }),
           require_receipt: step.require_receipt,
         }),
         event('child', 'Starts a child workflow.', {
@@ -314,6 +321,7 @@ const runView = named(
   object({
     lease_ms: count,
     input: json.optional(),
+    defaults,
     start_ms: dateMs.optional(),
     accepted_ms: inputAcceptedMs,
     scheduled_ms: z.int().optional(),
@@ -395,6 +403,7 @@ export const WORKFLOW_VIEW = named(
     run: runView.optional(),
     history: object({
       input: json,
+      defaults,
       start_ms: dateMs,
       accepted_ms: inputAcceptedMs,
       scheduled_ms: z.int().optional(),
@@ -442,6 +451,7 @@ export const WORKFLOW_ROUTES = {
         generation: generation.optional(),
         unread,
         knows_generations: flag,
+        knows_defaults: knowsDefaults,
         workflow,
         // The callback URLs that this worker serves. One must be the workflow's.
         callbacks: z.array(z.string().max(8_192)).max(16).optional(),
@@ -458,6 +468,7 @@ export const WORKFLOW_ROUTES = {
         workflow,
         run: run.optional().describe('It gets the lease if the signal wakes the workflow.'),
         knows_generations: flag,
+        knows_defaults: knowsDefaults,
       }),
     ),
   },

@@ -66,6 +66,7 @@ const ERROR_KINDS: Pairs = {
   no_access_token: ['No access token', '未获得访问令牌'],
   exception: ['Exception in the program', '程序抛出异常'],
   nondeterminism: ['Code does not match the record', '代码与记录不一致'],
+  no_receipt: ['Success without a receipt', '成功响应缺少回执'],
   lease_lost: ['Worker crashed or blocked', '工作进程崩溃或阻塞'],
   bad_answer: ['Invalid response', '响应无效'],
   invalid_call: ['Invalid call', '调用无效'],
@@ -91,6 +92,11 @@ const ADVICE: readonly (readonly [english: string, chinese: string, kinds: RegEx
     'The call is not retried. Ask the service what happened, and record the outcome of the step.',
     '该调用不会重试。请向服务确认实际结果，并记录该步骤的结果。',
     /^outcome_unknown$/,
+  ],
+  [
+    'Let the gateway forward the header Assent-Barrier, and retry. For a service without an SDK, record the outcome, and list the service in withoutReceipts.',
+    '请让网关转发 Assent-Barrier 响应头，然后重试。如果服务未使用 SDK，请记录该步骤的结果，并将该服务列入 withoutReceipts。',
+    /^no_receipt$/,
   ],
   [
     'Check the certificate of the service, and the CAs that the nodes trust.',

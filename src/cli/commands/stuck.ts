@@ -99,6 +99,7 @@ function suggestedCommands(largest: OutputOf<'stuck'>['groups'][number]) {
   return {
     'Explain one': gid && `txn explain ${operand(gid)}`,
     'Resolve each one': errorKind === 'outcome_unknown' && 'txn resolve --help',
+    'If it has no SDK': errorKind === 'no_receipt' && 'txn resolve --help',
     'Pause the target':
       target !== null && isService && hold === null && `target pause ${operand(target)}`,
     'Resume the target':

@@ -160,6 +160,8 @@ function repairSuggestions(
     stepArguments.map(shellQuote).join(' ');
   if (blocker.errorKind === 'outcome_unknown')
     return { 'Record the outcome': `txn resolve --outcome OUTCOME --reason WHY ${step}` };
+  if (blocker.errorKind === 'no_receipt')
+    return { 'If it has no SDK': `txn resolve --reason WHY ${step}` };
   const result = {
     'Record its result':
       type === 'workflow' &&

@@ -6,11 +6,13 @@
 
 import type { AlertExample } from '../admin/index.ts';
 import { errorKindOf, isFailing } from '../descriptions/index.ts';
+import { isParkedCall } from '../patterns/index.ts';
 import {
   type BranchProgress,
   calledTargetOf,
   isFinal,
   lastAttempt,
+  NO_RECEIPT_KIND,
   type Transaction,
   truncateText,
   withoutUserInfo,
@@ -103,7 +105,10 @@ export class Tally {
     for (const cause of causesOf(transaction, this.#rule)) {
       const group = this.groupOf(cause);
       // A call whose outcome is unknown is not retried, so it never reaches the limit.
-      const awaitsOperator = parked !== undefined || cause.errorKind === 'outcome_unknown';
+      const awaitsOperator =
+        parked !== undefined ||
+        cause.errorKind === 'outcome_unknown' ||
+        (cause.errorKind === NO_RECEIPT_KIND && branches.some(isParkedCall));
       const isPersistent = awaitsOperator || cause.example.retryCount >= this.#rule.retryLimit;
       const { size } = isPersistent ? group.persistent : group.members;
       if (this.#groupsOfGid.size >= TRANSACTIONS_MAX && size >= MEMBERS_MIN) continue;

@@ -1,7 +1,7 @@
 // Which calls a transaction waits for, and whether it is stuck. Derived from committed state alone,
 // so all nodes agree and commands can use it. Terms: docs/reference/glossary.md.
 
-import { needsWorker } from '../patterns/index.ts';
+import { isParkedCall, needsWorker } from '../patterns/index.ts';
 import {
   awaitsOperator,
   awaitsPermit,
@@ -103,7 +103,10 @@ export function pathOfRow({ definition }: Transaction, row: number): string {
 /** Undefined if the call waits for a permit or for an operator, and not for a time. */
 export function nextTryOf(progress: BranchProgress): number | undefined {
   const last = lastAttempt(progress);
-  const isUnplanned = awaitsPermit(progress) || (last !== undefined && isLeftToOperator(last));
+  const isUnplanned =
+    awaitsPermit(progress) ||
+    isParkedCall(progress) ||
+    (last !== undefined && isLeftToOperator(last));
   return isUnplanned ? undefined : progress.retryAtMs;
 }
 

@@ -40,6 +40,9 @@ interface Table {
   loadIfIntact(gid: string): Transaction | undefined;
 }
 
+/** As long as clients have a workflow's gid remembered. */
+const ROLLBACK_RETENTION_MS = 90 * 86_400_000;
+
 /** Begins the message for a remembered gid. Subcodes are derived from it. */
 export const ENDING_TEXTS: Readonly<Record<RememberedGid['ending'], string>> = {
   succeeded: 'the transaction with this gid has succeeded',
@@ -116,7 +119,8 @@ export function writeTombstone(state: MutableState, table: Table, ended: Transac
   if (options.extensions === undefined && kind !== 'typedWorkflow') return;
   const { gidRetentionMs: exactMs, gidRetentionMsMin: minMs } = options.extensions ?? {};
   const hasDefault = exactMs === undefined && needsTombstone(ended);
-  const wantedMs = exactMs ?? minMs ?? 0;
+  const isRemembered = options.extensions?.remembersRollback && ended.state.status === 'failed';
+  const wantedMs = exactMs ?? Math.max(minMs ?? 0, isRemembered ? ROLLBACK_RETENTION_MS : 0);
   const retentionMs = wantedMs > recordMs ? wantedMs : undefined;
   if (retentionMs === undefined && !hasDefault) return;
   const hasSeenKeys = familyUsesKeys(table, ended);

@@ -35,6 +35,13 @@ import {
 import { isSamePresetPayload } from './preset-payloads.ts';
 
 const NO_BYTES = new Uint8Array();
+/** The extensions that a client's defaults decide. */
+const RULES: readonly string[] = [
+  'defaults',
+  'requiresReceipt',
+  'withoutReceipts',
+  'remembersRollback',
+] satisfies (keyof Extensions)[];
 
 /**
  * The first field in which the request's work differs, or undefined if it is the same work
@@ -165,9 +172,13 @@ function withExtensions(
   // With the setting `compat.strictResubmit` a submit may have other steps, which are ignored with
   // their options. The stored `keySeed` always stays, because idempotency keys derive from it.
   const isSameWork = differingWork(submit, definition) === undefined;
+  // In a rolling deploy, the prepare and the submit may come from programs with different defaults.
+  const keepsRules = (stored?.defaults ?? requested.defaults) !== undefined;
   const accepted = Object.entries(requested).filter(
     ([key]) =>
-      (isSameWork || key !== 'steps') && (key !== 'keySeed' || stored?.keySeed === undefined),
+      (isSameWork || key !== 'steps') &&
+      (key !== 'keySeed' || stored?.keySeed === undefined) &&
+      !(keepsRules && RULES.includes(key)),
   );
   const extensions: Extensions = { ...stored, ...Object.fromEntries(accepted) };
   if (extensions.steps === undefined) return { extensions, ...options };

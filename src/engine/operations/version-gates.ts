@@ -8,6 +8,7 @@ import {
   AUTHORING_VERSION,
   COMMIT_POINT_VERSION,
   CONCURRENCY_KEYS_VERSION,
+  DEFAULTS_VERSION,
   EVIDENCE_VERSION,
   FROZEN,
   isPivotEvent,
@@ -20,6 +21,7 @@ import {
   requiresAnyReceipt,
   SIGNAL_NUMBER_SEPARATOR,
   type TransactionInput,
+  usesDefaults,
   type WorkflowEvent,
 } from '../transaction/index.ts';
 
@@ -31,6 +33,11 @@ interface VersionGate {
 }
 
 export const VERSION_GATES: readonly VersionGate[] = [
+  {
+    version: DEFAULTS_VERSION,
+    feature: 'it uses the defaults of 1.0',
+    isUsedBy: (request) => startsOf(request).some(({ options }) => usesDefaults(options)),
+  },
   {
     version: PREPARED_START_VERSION,
     feature: 'it is a start on commit',

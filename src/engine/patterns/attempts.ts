@@ -13,6 +13,7 @@ import {
   type Transaction,
   truncateText,
 } from '../transaction/index.ts';
+import { isParkedCall } from './receipt-rule.ts';
 import type { Pattern, UncommittedProgress } from './types.ts';
 
 /** The row's final status after this outcome. Undefined: it stays open, and is called again. */
@@ -72,6 +73,8 @@ export function hasPlannedAttempt({ state }: Transaction, nowMs: number): boolea
   // A client's retry may resume a transaction that is parked after an internal error, but not one
   // that has reached its retry limit and waits for an operator.
   if (state.parked !== undefined) return !awaitsOperator(state);
+  // Nor does it send a parked call again (receipt-rule.ts NR1).
+  if (state.branches.some(isParkedCall)) return false;
   return state.branches.some(({ retryAtMs }) => retryAtMs !== undefined && retryAtMs > nowMs);
 }
 

@@ -13,6 +13,7 @@ import {
   actionRowOf,
   type BarrierHints,
   type BranchProgress,
+  defaultsOf,
   EMPTY_RECEIPT,
   lastAttempt,
   MESSAGE_RECEIPT,
@@ -20,6 +21,7 @@ import {
   stepOptionsOf,
   type Transaction,
 } from '../transaction/index.ts';
+import { requiresReceipt } from './receipt-rule.ts';
 import { isCompensation } from './row-kinds.ts';
 import { isPastPivot } from './saga-pivot.ts';
 
@@ -48,7 +50,7 @@ export function barrierHintsOf(
   const isRetried = mayRetryRefusal(transaction, row) && !rejectsHints(transaction, row, 0);
   if (records === undefined && !isPivot && !isRetried) return undefined;
   const { ids = '', sinceMs = nowMs } = records ?? {};
-  const oldMs = sinceMs + AGE_MS_MIN;
+  const oldMs = sinceMs + leastAgeMs(transaction, row);
   const isOld = nowMs >= oldMs && !rejectsHints(transaction, row, oldMs);
   const isReused = mayUndoEarlierWorkflow(transaction, row) && !rejectsHints(transaction, row, 0);
   const hints = {
@@ -59,6 +61,13 @@ export function barrierHintsOf(
     ...(isReused && { barrier_reused: '1' }),
   };
   return Object.keys(hints).length === 0 ? undefined : hints;
+}
+
+/** A handler validates the retry of an action as of that age, so that its payload cannot expire. */
+function leastAgeMs(transaction: Transaction, row: number): number {
+  const isAction = transaction.definition.branches[row]?.op === 'action';
+  const hasDefaults = defaultsOf(transaction) !== undefined;
+  return isAction && hasDefaults && requiresReceipt(transaction, row) ? 1 : AGE_MS_MIN;
 }
 
 /** Whether a 409 may not end this action of a saga, so that a barrier must not make it final. */

@@ -163,7 +163,12 @@ export function createPatterns(): Patterns {
     typedWorkflow: withQueueing(createTypedWorkflowPattern()),
   };
 }
-export { requiresReceipt } from './receipt-rule.ts';
+export {
+  delayUnlessParked,
+  isParkedCall,
+  isParkingAttempt,
+  requiresReceipt,
+} from './receipt-rule.ts';
 export {
   causeForChildren,
   decideEnding,

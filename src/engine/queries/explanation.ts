@@ -330,6 +330,12 @@ function failingWait(transaction: Transaction, call: string, blocker: Blocker): 
     };
   }
   const { what, fix } = errorTexts(errorKind, blocker.target);
+  if (errorKind === 'no_receipt' && nextTryMs === undefined)
+    return {
+      cause: 'failing',
+      waitsFor: `${call}, which is parked, because it ${what}`,
+      unblock: fix,
+    };
   if (errorKind === 'outcome_unknown')
     return { cause: 'failing', waitsFor: `${call}, which ${what}`, unblock: fix };
   return {

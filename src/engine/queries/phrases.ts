@@ -63,6 +63,10 @@ const ERRORS: Readonly<Record<string, readonly [string, string]>> = {
     'ended without a result, because its worker crashed or blocked',
     'a worker gets through it, or the workflow is aborted',
   ],
+  no_receipt: [
+    'reported a success without a receipt',
+    'its gateway forwards the header Assent-Barrier, and an operator retries it. If the service has no SDK of Assent, an operator records the success ("assent txn resolve"), and the program lists the service in withoutReceipts',
+  ],
   outcome_unknown: [
     'has an unknown outcome, and cannot be repeated safely',
     'an operator asks the provider, and records the outcome as succeeded, refused or not-done',

@@ -6,6 +6,7 @@ import { NO_RECEIPT } from '../../shared/responses/step-response.ts';
 import { errorKindOf } from '../descriptions/index.ts';
 import {
   backoffOf,
+  delayUnlessParked,
   finalRowStatus,
   mergeHeaders,
   nextAttempt,
@@ -22,10 +23,13 @@ import {
   type BranchProgress,
   type BranchResult,
   callTimeoutMs,
+  DENIED_SUCCESS,
   DETAIL_BYTES_MAX,
+  defaultsOf,
   headerOptionsOf,
   isAnnouncedIn,
   lastAttempt,
+  NO_RECEIPT_KIND,
   outcomeRuleOf,
   payloadBytes,
   type StepValues,
@@ -128,11 +132,22 @@ export type CallEnd = Exclude<CallOutcome, { kind: 'notSent' }> & {
   readonly values?: StepValues;
 };
 
-/** A success or a refusal without the receipt that the row requires has an unknown outcome. */
+/**
+ * Where the row requires a receipt, a success or a refusal without one has an unknown outcome. So
+ * has a success that the handler's verdict denies.
+ */
 export function withReceiptChecked(transaction: Transaction, row: number, end: CallEnd): CallEnd {
   const isResult = end.kind === 'success' || end.kind === 'failure';
-  if (!isResult || end.receipt !== undefined || !requiresReceipt(transaction, row)) return end;
-  return asBadAnswer(end, `sent an answer${NO_RECEIPT}`);
+  const isProven = end.receipt !== undefined && !(end.kind === 'success' && end.isSuccessDenied);
+  if (!isResult || isProven || !requiresReceipt(transaction, row)) return end;
+  if (end.receipt !== undefined) return asBadAnswer(end, `sent an answer${DENIED_SUCCESS}`);
+  const unproven = asBadAnswer(end, `sent an answer${NO_RECEIPT}`);
+  // A check-back has no effect, so it is never parked.
+  const mayHaveEffect =
+    end.kind === 'success' && transaction.definition.branches[row]?.op !== 'msg';
+  return mayHaveEffect && defaultsOf(transaction) !== undefined
+    ? { ...unproven, error: { kind: NO_RECEIPT_KIND, delivery: 'sent' } }
+    : unproven;
 }
 
 function asBadAnswer(end: CallEnd, reason: string): CallEnd {
@@ -248,8 +263,9 @@ export function resultOf(
         baseIntervalMs: definition.baseIntervalMs,
         ...backoff,
       });
-  const waitMs =
+  const askedMs =
     ends || end.retryAfter === undefined ? 0 : retryAfterMsOf(end.retryAfter, backoff.nowMs);
+  const waitMs = delayUnlessParked(transaction, call.row, end.error, askedMs);
   const result = {
     row: call.row,
     attempt: call.attempt,

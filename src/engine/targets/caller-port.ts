@@ -56,6 +56,8 @@ export type CallOutcome =
       readonly error?: AttemptError;
       /** The header Assent-Barrier, if it is valid. */
       readonly receipt?: string;
+      /** The status is 2xx or OK, but the header Assent-Verdict says that the handler gave no success. */
+      readonly isSuccessDenied?: true;
       /** The HTTP status of a failure, or of a response with `retryAfter`. */
       readonly status?: number;
       /** The header Retry-After, unless it is a success. */

@@ -71,6 +71,8 @@ export const PREPARED_START_VERSION = 19;
 export const ENDING_RULE_VERSION = 19;
 /** Workflows queue for permits by their name. An older node would put them into another queue. */
 export const NAMED_PERMIT_QUEUES_VERSION = 19;
+/** An older leader would neither park a call without a receipt, nor keep an old worker away. */
+export const DEFAULTS_VERSION = 19;
 
 /** For operators. The refusals that SDKs read are in frozen-texts.ts. */
 export function needsVersionText(subject: string, version: number): string {

@@ -35,6 +35,15 @@ export function requiresAnyReceipt({ extensions }: Partial<TransactionOptions>):
   return [extensions, ...(extensions?.steps ?? [])].some((one) => one?.requiresReceipt === true);
 }
 
+export function defaultsOf({ definition }: Transaction): Extensions['defaults'] {
+  return definition.options.extensions?.defaults;
+}
+
+/** Whether the options need `DEFAULTS_VERSION`. */
+export function usesDefaults({ extensions: given }: Partial<TransactionOptions>): boolean {
+  return (given?.defaults ?? given?.withoutReceipts ?? given?.remembersRollback) !== undefined;
+}
+
 export function publishedProgressOf({ definition }: Transaction): Extensions['progress'] {
   return definition.options.extensions?.progress;
 }

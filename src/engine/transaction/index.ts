@@ -1,6 +1,7 @@
 export * from '../../shared/json/json-pointer.ts';
 export * from '../../shared/json/json-scan.ts';
 export * from '../../shared/responses/body-rules.ts';
+export * from '../../shared/responses/receipts.ts';
 export * from './attempt-evidence.ts';
 export * from './calls.ts';
 export * from './cluster-versions.ts';

@@ -72,6 +72,9 @@ export interface TransactionOptions {
   readonly subscribedBy?: readonly (readonly [principal: string, rows: readonly number[]])[];
 }
 
+/** The release whose safe behaviours a client has chosen (docs/reference/defaults.md). */
+export type Defaults = '1.0';
+
 /**
  * Options that dtm's protocol lacks (docs/reference/extensions.md §13). Stored as JSON: never rename a field.
  */
@@ -99,6 +102,12 @@ export interface Extensions {
   readonly isAllOrNothing?: true;
   /** A response counts only with a receipt (patterns/receipt-rule.ts). Requires cluster version 18. */
   readonly requiresReceipt?: true;
+  /** The defaults with which it began. No later request changes them. These three require cluster version 19. */
+  readonly defaults?: Defaults;
+  /** The URL prefixes of the services that send no receipts. */
+  readonly withoutReceipts?: readonly string[];
+  /** If it fails, its gid is remembered as long as a workflow's. */
+  readonly remembersRollback?: true;
   /** What this message starts (prepared-start.ts). No request has it. Requires cluster version 19. */
   readonly start?: { readonly gid: string; readonly type: TransactionType };
 }

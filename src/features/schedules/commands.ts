@@ -19,6 +19,7 @@ import {
 } from '../../engine/state/index.ts';
 import {
   ALL_OR_NOTHING_TIMEOUT_VERSION,
+  DEFAULTS_VERSION,
   DERIVED_GIDS_VERSION,
   FROZEN,
   needsVersionText,
@@ -26,6 +27,7 @@ import {
   requiresAnyReceipt,
   SCHEDULE_LOSSES_VERSION,
   SCHEDULES_VERSION,
+  usesDefaults,
 } from '../../engine/transaction/index.ts';
 import { RESTORED } from './advance.ts';
 import { stateAt, withSpan } from './gaps.ts';
@@ -139,6 +141,11 @@ export const declareSchedule: ScheduleCommand<Declaration, Change> = {
   run(context, declaration) {
     const { state, actor, clusterVersion = 0 } = context;
     const { id, version, template } = declaration;
+    if (usesDefaults(template.options) && clusterVersion < DEFAULTS_VERSION)
+      return refuse(
+        'NOT_POSSIBLE',
+        needsVersionText('using the defaults of 1.0', DEFAULTS_VERSION),
+      );
     const isAllOrNothing = template.options.extensions?.isTimeoutAllOrNothing === true;
     if (isAllOrNothing && clusterVersion < ALL_OR_NOTHING_TIMEOUT_VERSION)
       return refuse(

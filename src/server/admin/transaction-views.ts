@@ -24,6 +24,7 @@ import {
 import { isHeld as awaitsRelease } from '../../engine/execution/index.ts';
 import {
   effectsOf,
+  isParkingAttempt,
   isPivot,
   isTimer,
   outcomeOf,
@@ -352,7 +353,7 @@ function progressView(progress: Progress, awaited: boolean, visibility: Visibili
           : (errorKindOf(one) ?? null),
       answer: visibility.texts ? one.detail : null,
       stack: visibility.texts ? stackOf(progress, one.attempt) : undefined,
-      nextTryMs: isLeftToOperator(one) ? null : (one.retryAtMs ?? null),
+      nextTryMs: isLeftToOperator(one) || isParkingAttempt(one) ? null : (one.retryAtMs ?? null),
     })),
   };
 }

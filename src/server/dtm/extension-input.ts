@@ -13,6 +13,8 @@ import {
   type StepOptions,
   type StepValues,
   type TransactionType,
+  WITHOUT_RECEIPTS_CHARS_MAX,
+  WITHOUT_RECEIPTS_MAX,
 } from '../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 import { checkBytes } from './input-limits.ts';
@@ -41,6 +43,9 @@ const OPTION_FIELDS = [
   'on_conflict',
   'on_timeout',
   'require_receipt',
+  'defaults',
+  'without_receipts',
+  'remember_rollback',
 ];
 
 const EXTENSIONS_BYTES_MAX = 128 * 1024;
@@ -116,6 +121,9 @@ export function extensionsOf(
     isTimeoutAllOrNothing: isTimeoutAllOrNothing(inHeader['on_timeout'], type),
     isAllOrNothing,
     requiresReceipt: requiresReceipt(inHeader['require_receipt'], type),
+    defaults: defaultsIn(inHeader['defaults']),
+    withoutReceipts: withoutReceiptsIn(inHeader['without_receipts'], type),
+    remembersRollback: flagOf(inHeader['remember_rollback'], `${OPTIONS_HEADER}.remember_rollback`),
   });
   if (Object.keys(extensions).length === 0) return undefined;
   const bytes = Buffer.byteLength(extensionsText(extensions));
@@ -193,6 +201,24 @@ function requiresReceipt(value: unknown, type: TransactionType): true | undefine
   if (isRequired && type === 'workflow')
     throw new InvalidRequestError(`${field} is not for a workflow, whose client calls the steps`);
   return isRequired;
+}
+
+/** Likewise only in the header. */
+function defaultsIn(value: unknown): Extensions['defaults'] {
+  if (value === undefined || value === '1.0') return value;
+  throw wrongType(`${OPTIONS_HEADER}.defaults`, '"1.0"', value);
+}
+
+function withoutReceiptsIn(value: unknown, type: TransactionType): Extensions['withoutReceipts'] {
+  const field = `${OPTIONS_HEADER}.without_receipts`;
+  if (value === undefined) return undefined;
+  if (type === 'workflow')
+    throw new InvalidRequestError(`${field} is not for a workflow, whose client calls the steps`);
+  const isPrefix = (one: unknown): one is string => typeof one === 'string' && one !== '';
+  if (!Array.isArray(value) || value.length > WITHOUT_RECEIPTS_MAX || !value.every(isPrefix))
+    throw wrongType(field, `an array of at most ${WITHOUT_RECEIPTS_MAX} URL prefixes`, value);
+  const prefixes = value.map((one) => checkShownText(one, field, WITHOUT_RECEIPTS_CHARS_MAX));
+  return prefixes.length === 0 ? undefined : prefixes;
 }
 
 function concurrencyOf({ options, prefix }: OptionSource): {

@@ -39,6 +39,7 @@ import {
 } from '../../patterns/index.ts';
 import {
   type Checkpoint,
+  defaultsOf,
   error,
   isFinal,
   isPivotEvent,
@@ -69,7 +70,7 @@ import { recordAttempt, recordStepResult } from './step-results.ts';
 import { fireTimers } from './timers.ts';
 
 const ERROR_BACKOFF_MS_MAX = 5 * 60_000;
-const OLD_CLIENT = 'this workflow has continued as new, which needs a client of 0.18 or later';
+
 /**
  * The result does not say whether the run got the lease: the caller reads that from the state.
  * Losing the race for the lease is not an error.
@@ -86,7 +87,8 @@ export function recordCheckpoint(
   const result = success(stored);
   if (isFinal(stored.state.status)) return { result };
   if (seq === 0) {
-    if (!mayRun(stored, checkpoint)) return { result: error(OLD_CLIENT) };
+    const outdated = whyTooOld(stored, checkpoint);
+    if (outdated !== undefined) return { result: error(outdated) };
     return { result, after: withLeaseGranted(stored, run, at) };
   }
   if (isStale(stored, checkpoint)) return { result };
@@ -128,14 +130,18 @@ function isStale(stored: Transaction, { run, seq, generation }: Checkpoint): boo
 }
 
 /**
- * Only a client that knows generations may run a workflow that has continued as new. An older one
- * would run a later generation's steps under the branch ids of the first.
+ * Why the client may not run the workflow, if it may not. An older client would run a later
+ * generation's steps under the branch ids of the first, or apply weaker rules than the workflow has.
  */
-export function mayRun(
-  { state }: Transaction,
-  client: Pick<Checkpoint, 'knowsGenerations'>,
-): boolean {
-  return state.lineage?.generation === undefined || client.knowsGenerations === true;
+export function whyTooOld(
+  workflow: Transaction,
+  client: Pick<Checkpoint, 'knowsGenerations' | 'knowsDefaults'>,
+): string | undefined {
+  if (workflow.state.lineage?.generation !== undefined && client.knowsGenerations !== true)
+    return 'this workflow has continued as new, which needs a client of 0.18 or later';
+  return defaultsOf(workflow) !== undefined && client.knowsDefaults !== true
+    ? 'this workflow has the defaults of 1.0, which need a client of 1.0.0-rc.5 or later'
+    : undefined;
 }
 
 /**

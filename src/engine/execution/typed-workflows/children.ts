@@ -114,7 +114,14 @@ function newChild(
     ...(gidRetentionMs !== undefined && { gidRetentionMs }),
     ...(scheduledMs !== undefined && { scheduledMs }),
   };
-  const extensions = { ...inherited, ...start.options.extensions, keySeed: keyTextOf(parent, row) };
+  // A family has one set of defaults.
+  const defaults = options.extensions?.defaults;
+  const extensions = {
+    ...inherited,
+    ...start.options.extensions,
+    ...(defaults && { defaults }),
+    keySeed: keyTextOf(parent, row),
+  };
   const input = {
     ...start,
     type: 'workflow',
@@ -127,7 +134,7 @@ function newChild(
     // Its calls join the parent's trace. It has no spans of its own, as a fan-out would flood that.
     ...(trace && { trace: { context: trace.context, anchor: undefined } }),
   } as const;
-  const defaults = {
+  const settings = {
     ...limits,
     retryIntervalMs: baseIntervalMs,
     timeoutToFailMs: 0,
@@ -136,7 +143,7 @@ function newChild(
   // Skips the backlog limit of target services. It must not fail the worker's checkpoint request,
   // which also carries the results of other steps.
   const unrestricted = { ...context, fullTargets: undefined, actor: undefined };
-  const created = buildTransaction(unrestricted, 'typedWorkflow', input, defaults, false);
+  const created = buildTransaction(unrestricted, 'typedWorkflow', input, settings, false);
   if ('kind' in created) return created;
   const draft = new WorkflowDraft(created, context);
   draft.planCallback(timeMs);

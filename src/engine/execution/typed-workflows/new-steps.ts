@@ -4,6 +4,7 @@
 import { CALLBACK_ROW, isPivot, stepsOf } from '../../patterns/index.ts';
 import {
   type Compensation,
+  defaultsOf,
   type ProviderCall,
   stepNameOf,
   type WorkflowEvent,
@@ -41,7 +42,7 @@ export function begin(draft: WorkflowDraft, event: Event<BeginEventType>): strin
   const data = provider === undefined ? fingerprint : `${fingerprint}\n${body}`;
   draft.add({ op: 'action', name, url: event.url || service, data, provider });
   if (event.isReadOnly) draft.addDetails(draft.rows.length - 1, { isReadOnly: true });
-  if (event.requiresReceipt && provider?.isPivot)
+  if (event.requiresReceipt && (provider?.isPivot || defaultsOf(draft.transaction) !== undefined))
     draft.addDetails(draft.rows.length - 1, { requiresReceipt: true });
   return undefined;
 }

@@ -26,7 +26,7 @@ import {
   success,
   type Transaction,
 } from '../../transaction/index.ts';
-import { mayRun, withLeaseGranted } from './checkpoint.ts';
+import { whyTooOld, withLeaseGranted } from './checkpoint.ts';
 import { type LogTime, WorkflowDraft } from './draft.ts';
 import {
   consumedDataHashOf,
@@ -106,7 +106,7 @@ function wakeWorkflow(draft: WorkflowDraft, stored: Transaction, signal: Signal)
   const { at } = draft;
   const wakes = leaseHolder(stored) === undefined;
   if (wakes && !isWorkerFailing(stored)) draft.planCallback(at.timeMs);
-  const run = wakes && mayRun(stored, signal) ? signal.run : undefined;
+  const run = wakes && whyTooOld(stored, signal) === undefined ? signal.run : undefined;
   return run === undefined ? draft.transaction : withLeaseGranted(draft.transaction, run, at);
 }
 

@@ -2,6 +2,7 @@
 // function returns why its event is invalid, or undefined.
 
 import {
+  delayUnlessParked,
   firstOnlyRefusalsOf,
   isRunning,
   isUnprovenRefusal,
@@ -59,7 +60,8 @@ export function recordAttempt(
   if (!draft.isOpen(row)) return undefined;
   if (event.type === 'compensated') recordCompensation(draft, row, event);
   else {
-    const { outcome, detail, durationMs, retryInMs: intervalMs } = event;
+    const { outcome, detail, durationMs, error, retryInMs } = event;
+    const intervalMs = delayUnlessParked(draft.transaction, row, error, retryInMs);
     const { key } = draft.progressOf(row) ?? {};
     // Resets the idempotency key to "never sent", except in a rollback, where the cluster may have
     // sent it too.

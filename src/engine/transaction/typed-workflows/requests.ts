@@ -151,6 +151,8 @@ export interface Checkpoint {
    * The client gives each generation's steps their own branch ids. Only such a client may run them.
    */
   readonly knowsGenerations?: true | undefined;
+  /** The client applies the defaults with which a workflow began. Only such a client may run it. */
+  readonly knowsDefaults?: true | undefined;
   /** The generation in the response that granted the lease. Undefined: the first. */
   readonly generation?: number | undefined;
   /** All waits whose signals the function has not read so far. Undefined: no change. */
@@ -169,6 +171,7 @@ export interface Signal {
    */
   readonly run?: string | undefined;
   readonly knowsGenerations?: true | undefined;
+  readonly knowsDefaults?: true | undefined;
   /** The id of a repeatable signal, whose name ends in `#`. A retried request has the same id. */
   readonly id?: string | undefined;
 }

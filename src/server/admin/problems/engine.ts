@@ -50,13 +50,16 @@ function isOfRefusedStarts({ target, errorKind }: Count['groups'][number]): bool
   return target === START_URL && errorKind === 'parked';
 }
 
+const NO_RECEIPT_ADVICE =
+  ' If the service uses an SDK of Assent, let its gateway forward the header Assent-Barrier, and run "assent txn retry". Otherwise list the service in the client\'s withoutReceipts, and run "assent txn resolve", which sends nothing.';
+
 function descriptionOf(group: Count['groups'][number]): Omit<Problem, 'kind' | 'severity'> {
   const { target, route, errorKind, count, samples } = group;
   return {
     subject: target || undefined,
     message: isOfRefusedStarts(group)
       ? `${countText(count, 'start on commit has', 'starts on commit have')} not happened, although the sender has committed. "assent txn explain" says why.`
-      : `${countText(count, 'transaction is', 'transactions are')} stuck${target && ` on ${target}${route}`} (${errorKind}).`,
+      : `${countText(count, 'transaction is', 'transactions are')} stuck${target && ` on ${target}${route}`} (${errorKind}).${errorKind === 'no_receipt' ? NO_RECEIPT_ADVICE : ''}`,
     gids: samples.map(({ gid }) => gid),
   };
 }
@@ -73,8 +76,10 @@ export function transactionProblems(patienceMs: number): ProblemSource {
         path,
         errorKind,
         sinceMs,
+        nextTryMs,
       }: Count['groups'][number]): boolean => {
         if (errorKind === 'outcome_unknown') return true;
+        if (errorKind === 'no_receipt' && nextTryMs === undefined) return true;
         // The end of a pause retries a call that has failed before, but not a parked one.
         const isPaused = errorKind !== 'parked' && holdOf(target, path)?.kind === 'paused';
         return errorKind !== 'ongoing' && !isPaused && ageOf(sinceMs) >= patienceMs;

@@ -154,9 +154,15 @@ export function checkpointOf(body: JsonFields, reader: WorkflowReader, gid: stri
     workflow: body.has('workflow') ? body.text('workflow', 1_024) : undefined,
     callbacks: body.has('callbacks') ? callbacksOf(body.list('callbacks')) : undefined,
     knowsGenerations: body.isTrue('knows_generations') || undefined,
+    knowsDefaults: knowsDefaults(body),
     generation,
     unread: body.has('unread') ? (unreadOf(body)?.unread ?? []) : undefined,
   };
+}
+
+/** The field names the newest defaults that the client knows. It knows the earlier ones too. */
+export function knowsDefaults(body: JsonFields): true | undefined {
+  return body.text('knows_defaults') !== '' || undefined;
 }
 
 function callbacksOf(list: readonly unknown[]): readonly string[] {
@@ -441,7 +447,11 @@ function idempotentStepOf(
 function cleanupOf(event: JsonFields, limits: InputLimits): Compensation {
   const call = event.nested('compensation');
   const payload = call.text('payload', limits.transactionBytesMax);
-  return { url: urlOf(call), payload, ...receiptRuleOf(event) };
+  return {
+    url: urlOf(call),
+    payload,
+    ...receiptRuleOf(call.has('require_receipt') ? call : event),
+  };
 }
 
 /** The event's `start` has the fields of `startWorkflow`. */
@@ -479,7 +489,7 @@ function compensationOf(event: JsonFields, limits: InputLimits): Compensation {
   const [url, payload] = [urlOf(undo), undo.text('payload', limits.transactionBytesMax)];
   if (!undo.has('idempotency')) {
     checkNeedsNoKey(Buffer.from(payload), undo.pathOf('payload'));
-    return { url, payload, ...receiptRuleOf(event) };
+    return { url, payload, ...receiptRuleOf(undo.has('require_receipt') ? undo : event) };
   }
   const provider = undo.read((raw, path) => workflowCompensationOf(raw, path, url));
   if (provider.encoding === 'form' || provider.inputs !== undefined)

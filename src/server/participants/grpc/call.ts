@@ -272,8 +272,10 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     this.isSettled = true;
     this.#owner.slotFreed(this, reachability);
     const receipt = this.#exchange?.receipt;
-    const isPlain = receipt === undefined || outcome.kind === 'notSent';
-    this.#owner.settled(this, isPlain ? outcome : { receipt, ...outcome });
+    if (receipt === undefined || outcome.kind === 'notSent') this.#owner.settled(this, outcome);
+    else if (this.#exchange?.isSuccessDenied === true && outcome.kind === 'success')
+      this.#owner.settled(this, { receipt, isSuccessDenied: true, ...outcome });
+    else this.#owner.settled(this, { receipt, ...outcome });
   }
 
   /** Ends a call that was never dispatched. */

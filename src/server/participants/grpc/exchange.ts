@@ -2,7 +2,12 @@
 // Invariant: `ended` is called once, or never after `cancel`. The stream is closed in either case.
 
 import { percentDecoded } from '../../../base/parse.ts';
-import { RECEIPT_HEADER, receiptIn } from '../../../engine/transaction/index.ts';
+import {
+  deniesSuccess,
+  RECEIPT_HEADER,
+  receiptIn,
+  VERDICT_HEADER,
+} from '../../../engine/transaction/index.ts';
 import {
   type ClientSession,
   ERROR,
@@ -39,6 +44,7 @@ const GATEWAY_STATUSES = [502, 503, 504];
 export class GrpcExchange implements StreamReader {
   /** The barrier calls that the service says it has recorded. */
   receipt: string | undefined;
+  isSuccessDenied = false;
   readonly #stream: Http2Stream;
   readonly #owner: ExchangeOwner;
   #ended: ((result: GrpcResult) => void) | undefined;
@@ -72,6 +78,7 @@ export class GrpcExchange implements StreamReader {
     this.#owner.headArrived();
     this.#httpStatus = Number(headers[':status']);
     this.receipt = receiptIn(headers[RECEIPT_HEADER]);
+    this.isSuccessDenied = deniesSuccess(headers[VERDICT_HEADER]);
     const type = headers['content-type'];
     // Abort if this is not gRPC, such as a gateway's error page: it says nothing about the outcome.
     if (type === undefined ? this.#httpStatus !== HTTP_OK : !/^application\/grpc/i.test(type)) {

@@ -11,6 +11,7 @@ import {
   NOT_SENT,
 } from '../../../engine/targets/index.ts';
 import {
+  deniesSuccess,
   type HttpMethod,
   lookupResult,
   READ_RESPONSE_LENGTH_MAX,
@@ -19,6 +20,7 @@ import {
   receiptIn,
   statusByRule,
   truncateText,
+  VERDICT_HEADER,
 } from '../../../engine/transaction/index.ts';
 import { isResponseToCall, type Redirection } from '../../../shared/responses/gateway-pages.ts';
 import { isSameRoute, isSignatureRejection } from '../../../shared/signature/token.ts';
@@ -114,6 +116,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
   #encoding = '';
   #retryAfter: string | undefined;
   #receipt: string | undefined;
+  #isSuccessDenied = false;
   #response: ResponseText | undefined;
   #responseBytes = 0;
   #redirection: Redirection | undefined;
@@ -288,6 +291,8 @@ export class HttpCall implements RoutedCall, QueuedCall {
     if (bare.kind === 'notSent') return bare;
     const retryAfter = this.#retryAfter;
     const outcome = this.#receipt === undefined ? bare : { receipt: this.#receipt, ...bare };
+    if (this.#isSuccessDenied && outcome.kind === 'success' && this.#status < 300)
+      return { isSuccessDenied: true, ...outcome };
     const isPlain = retryAfter === undefined || outcome.kind === 'success';
     return isPlain ? outcome : { ...outcome, status: this.#status, retryAfter };
   }
@@ -331,6 +336,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
       this.url = new URL(this.route.endpoint.url.origin + this.path);
     this.#encoding = String(headers['content-encoding'] ?? '');
     this.#receipt = receiptIn(headers[RECEIPT_HEADER]);
+    this.#isSuccessDenied = deniesSuccess(headers[VERDICT_HEADER]);
     const retryAfter = headers['retry-after'];
     this.#retryAfter = Array.isArray(retryAfter) ? retryAfter[0] : retryAfter;
   }

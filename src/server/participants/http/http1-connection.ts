@@ -364,10 +364,13 @@ export class Http1Connection implements RequestController {
   /** Only the headers that callers use. */
   #headers(): Readonly<Record<string, string>> {
     const { location, contentEncoding, retryAfter, challenge, receipt } = this.#reader;
-    if ((location ?? contentEncoding ?? retryAfter ?? challenge) === undefined)
+    // The usual verdict changes nothing.
+    const verdict = this.#reader.verdict === 'success' ? undefined : this.#reader.verdict;
+    if ((location ?? contentEncoding ?? retryAfter ?? challenge ?? verdict) === undefined)
       return receipt === undefined ? NO_HEADERS : { 'assent-barrier': receipt };
     return {
       ...(receipt === undefined ? {} : { 'assent-barrier': receipt }),
+      ...(verdict === undefined ? {} : { 'assent-verdict': verdict }),
       ...(location === undefined ? {} : { location }),
       ...(retryAfter === undefined ? {} : { 'retry-after': retryAfter }),
       ...(challenge === undefined ? {} : { 'www-authenticate': challenge }),

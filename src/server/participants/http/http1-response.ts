@@ -44,6 +44,7 @@ const LENGTH = /^0*\d{1,15}$/;
 const CHUNK_SIZE = /^0*([0-9a-f]{1,12})[ \t]*(?:;.*)?$/is;
 const FIELDS: ReadonlySet<string> = new Set([
   'assent-barrier',
+  'assent-verdict',
   'connection',
   'content-encoding',
   'content-length',
@@ -76,6 +77,7 @@ interface CachedHead {
   readonly retryAfter: string | undefined;
   readonly challenge: string | undefined;
   readonly receipt: string | undefined;
+  readonly verdict: string | undefined;
   readonly contentEncoding: string | undefined;
   readonly phase: Phase;
   readonly remainingBytes: number;
@@ -99,6 +101,7 @@ export class ResponseReader {
   /** The header WWW-Authenticate. */
   challenge: string | undefined;
   receipt: string | undefined;
+  verdict: string | undefined;
   /** The codings of the body that is returned, in the order in which they were applied. */
   contentEncoding: string | undefined;
   /** The connection may be used again when the response is complete. */
@@ -191,6 +194,7 @@ export class ResponseReader {
       this.retryAfter = known.retryAfter;
       this.challenge = known.challenge;
       this.receipt = known.receipt;
+      this.verdict = known.verdict;
       this.contentEncoding = known.contentEncoding;
       this.#phase = known.phase;
       this.#remainingBytes = known.remainingBytes;
@@ -207,6 +211,7 @@ export class ResponseReader {
       retryAfter: this.retryAfter,
       challenge: this.challenge,
       receipt: this.receipt,
+      verdict: this.verdict,
       contentEncoding: this.contentEncoding,
       phase: this.#phase,
       remainingBytes: this.#remainingBytes,
@@ -293,6 +298,7 @@ export class ResponseReader {
     this.retryAfter = undefined;
     this.challenge = undefined;
     this.receipt = undefined;
+    this.verdict = undefined;
     this.contentEncoding = undefined;
     this.keepAliveMs = Infinity;
     if (this.#fields.length > 0) this.#fields = [];
@@ -362,6 +368,7 @@ export class ResponseReader {
     this.retryAfter = firstOf(fields, 'retry-after');
     this.challenge = firstOf(fields, 'www-authenticate');
     this.receipt = firstOf(fields, 'assent-barrier');
+    this.verdict = firstOf(fields, 'assent-verdict');
     this.contentEncoding = allCodings.length === 0 ? undefined : allCodings.join(', ');
     this.keepAliveMs = Number(timeout ?? Infinity) * 1000;
     this.keepsAlive =

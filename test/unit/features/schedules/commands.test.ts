@@ -367,6 +367,12 @@ it('an all-or-nothing timeout cannot be declared while an older leader could ign
   expect(() => new ScheduledReplica().declare({ template })).toThrow('cluster version 18');
 });
 
+it('the defaults of 1.0 cannot be declared while an older leader could ignore them', () => {
+  const options = { extensions: { defaults: '1.0' } } as const;
+  const template = { ...declarationOf().template, options };
+  expect(() => new ScheduledReplica().declare({ template })).toThrow('cluster version 19');
+});
+
 it.each([{ requiresReceipt: true }, { steps: [{ requiresReceipt: true }] }] as const)(
   'a required receipt cannot be declared while an older leader could ignore it: %j',
   (extensions) => {

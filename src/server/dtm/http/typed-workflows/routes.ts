@@ -13,7 +13,7 @@ import type { Reply } from '../../../listener/reply.ts';
 import { subcodeOfWorkflow } from '../../../listener/subcodes.ts';
 import type { InputLimits } from '../../input-limits.ts';
 import { parseJson, wrongType } from '../../json-body.ts';
-import { checkpointOf, JsonFields, signalOf } from '../../typed-workflows/input.ts';
+import { checkpointOf, JsonFields, knowsDefaults, signalOf } from '../../typed-workflows/input.ts';
 import type { WorkflowRequests } from '../../typed-workflows/requests.ts';
 import { checkGid, checkRunId } from '../../validation.ts';
 import type { TransactionBodyReader } from '../transaction-body.ts';
@@ -76,7 +76,15 @@ export function workflowRoutes(
     const workflow = body.has('workflow') ? body.text('workflow', 1_024) : undefined;
     const gid = checkGid(body.text('gid'));
     const knowsGenerations = body.isTrue('knows_generations') || undefined;
-    const raw = { name, data, workflow, run, id, knowsGenerations };
+    const raw = {
+      name,
+      data,
+      workflow,
+      run,
+      id,
+      knowsGenerations,
+      knowsDefaults: knowsDefaults(body),
+    };
     const reply = await requests.signal(request.coordinator, gid, raw);
     return responseOf(request, reply, viewFor(run, 0));
   }

@@ -38,6 +38,7 @@ import {
   workerRunsNext,
 } from '../../../../engine/patterns/index.ts';
 import {
+  defaultsOf,
   isFinal,
   isKeySent,
   KEY_HEADER,
@@ -144,6 +145,7 @@ export function historyView(transaction: Transaction): View {
     ...view,
     history: {
       input: inputOf(transaction),
+      defaults: defaultsOf(transaction),
       start_ms: startMsOf(transaction),
       accepted_ms: acceptedMsOf(transaction),
       scheduled_ms: scheduleExtensionsOf(transaction).scheduledMs,
@@ -295,6 +297,7 @@ export function runView(
   view['run'] = {
     lease_ms: leaseMsOf(definition),
     input: known === 0 ? inputOf(transaction) : undefined,
+    defaults: known === 0 ? defaultsOf(transaction) : undefined,
     start_ms: known <= 1 ? startMsOf(transaction) : undefined,
     accepted_ms: known === 0 ? acceptedMsOf(transaction) : undefined,
     scheduled_ms: scheduleExtensionsOf(transaction).scheduledMs,

@@ -1,0 +1,37 @@
+// What the cluster and the client both decide about receipts (docs/internals/protocol.md §10.7). Pure.
+
+/** The response header in which a handler says what it gave itself, whatever a middleware made of that. */
+export const VERDICT_HEADER = 'assent-verdict';
+
+export type HandlerVerdict = 'success' | 'refusal' | 'ongoing' | 'error';
+
+/** Whether the header says that the handler gave no success. An unknown word says nothing. */
+export function deniesSuccess(verdict: unknown): boolean {
+  return verdict === 'refusal' || verdict === 'ongoing' || verdict === 'error';
+}
+
+/** Ends the description of a success that the verdict denies. */
+export const DENIED_SUCCESS =
+  ' as a success, although its handler gave none (the header Assent-Verdict). A middleware or a gateway has changed the response';
+
+/** The error kind of a success without a receipt, under the defaults of 1.0. */
+export const NO_RECEIPT_KIND = 'no_receipt';
+/** After this many, the call is not sent again, because a service without a barrier executes each. */
+export const NO_RECEIPT_ATTEMPTS_MAX = 3;
+
+export const NO_RECEIPT_FIXES =
+  "If the service uses an SDK of Assent, let its gateway forward the header Assent-Barrier. Otherwise list the service in the client's option withoutReceipts, or give the step requireReceipt: false";
+
+export const WITHOUT_RECEIPTS_MAX = 32;
+export const WITHOUT_RECEIPTS_CHARS_MAX = 256;
+
+/** Whether one of the prefixes covers the URL. `http://mail` does not cover `http://mailbox`. */
+export function isListedUrl(prefixes: readonly string[] | undefined, url: string): boolean {
+  return (
+    prefixes?.some(
+      (prefix) =>
+        url.startsWith(prefix) &&
+        (prefix.endsWith('/') || ['', '/', '?'].includes(url.charAt(prefix.length))),
+    ) === true
+  );
+}
