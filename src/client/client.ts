@@ -53,12 +53,18 @@ import {
   type SaveInput,
   startWorkflowOnCommit,
 } from './typed-workflows/start-on-commit.ts';
-import type {
-  RemoteSignalWithStartOptions,
-  RemoteStartOptions,
+import {
+  DESTINATION_OPTIONS,
+  type OnQueue,
+  type RemoteSignalWithStartOptions,
+  type RemoteStartOptions,
 } from './typed-workflows/start-request.ts';
 import { WorkflowWire } from './typed-workflows/wire.ts';
-import { Worker, type WorkerOptions } from './typed-workflows/worker/worker.ts';
+import {
+  type QueueWorkerOptions,
+  Worker,
+  type WorkerOptions,
+} from './typed-workflows/worker/worker.ts';
 import { xaLocal } from './xa/local.ts';
 import type { XaResource } from './xa/resource.ts';
 
@@ -221,7 +227,7 @@ export class DtmClient {
    *
    * @example
    * ```ts
-   * const options = { id: 'welcome-7', barrier, checkBack: 'http://accounts/check-back' };
+   * const options = { id: 'welcome-7', barrier, queue: 'accounts' };
    * await client.msg({ requireReceipt: true }).sendOnCommit(options, async (db, message) => {
    *   await db.query('INSERT INTO account (id) VALUES (7)');
    *   message.add({ action: 'http://mail/welcome', payload: { account: 7 } });
@@ -292,16 +298,16 @@ export class DtmClient {
   }
 
   /**
-   * Creates a worker, which runs workflows in this process. Serve the worker at its callback URL
-   * with `createRouter`.
+   * Creates a worker, which runs workflows in this process. With a `queue`, it polls the cluster
+   * and keeps the process alive until `close`. With a `callback`, serve it with `createRouter`.
    *
    * @example
    * ```ts
    * const order = createWorkflow({ name: 'order', run: (flow) => flow.sleep('pause', '1h') });
-   * const worker = client.worker({ callback: 'http://shop/internal/callback', workflows: [order] });
+   * const worker = client.worker({ queue: 'shop', workflows: [order] });
    * ```
    */
-  worker(options: WorkerOptions): Worker {
+  worker(options: QueueWorkerOptions | WorkerOptions): Worker {
     return new Worker(this.#context, options);
   }
 
@@ -320,12 +326,12 @@ export class DtmClient {
 
   /**
    * Like `worker.start`, for a process that does not run the workflow. The cluster immediately
-   * calls the workers at `options.callback`.
+   * hands it to a worker of `options.queue`, or at `options.callback`.
    */
   startWorkflow<Input, Result, Declared extends Signals, Progress = unknown>(
     workflow: Workflow<Input, Result, Declared, Progress>,
     input: NoInfer<Input>,
-    options: RemoteStartOptions,
+    options: OnQueue<RemoteStartOptions> | RemoteStartOptions,
   ): Promise<WorkflowHandle<Result, Declared, Progress>> {
     return startRemotely(this.#context, workflow, input, options);
   }
@@ -333,11 +339,13 @@ export class DtmClient {
   /** As `worker.startOnCommit`, for a process that does not run the workflow. */
   startOnCommit<Connection, Input, Result, Declared extends Signals, Progress = unknown>(
     workflow: Workflow<Input, Result, Declared, Progress>,
-    options: RemoteStartOnCommitOptions<Connection, NoInfer<Input>>,
+    options:
+      | OnQueue<RemoteStartOnCommitOptions<Connection, NoInfer<Input>>>
+      | RemoteStartOnCommitOptions<Connection, NoInfer<Input>>,
     save: SaveInput<NoInfer<Connection>, NoInfer<Input>>,
   ): Promise<WorkflowHandle<Result, Declared, Progress>> {
     return trackedBy(options, async () => {
-      checkStartOnCommit(options, { callback: true, serverless: true });
+      checkStartOnCommit(options, DESTINATION_OPTIONS);
       return await startWorkflowOnCommit({ context: this.#context }, workflow, options, save);
     });
   }
@@ -354,7 +362,7 @@ export class DtmClient {
     input: NoInfer<Input>,
     name: Name,
     data: InputOf<Declared[Name]>,
-    options: RemoteSignalWithStartOptions,
+    options: OnQueue<RemoteSignalWithStartOptions> | RemoteSignalWithStartOptions,
   ): Promise<WorkflowHandle<Result, Declared, Progress>> {
     await signalWithStart(this.#context, workflow, { input, name, data }, options);
     return this.workflow(workflow, options.gid);
@@ -364,7 +372,7 @@ export class DtmClient {
   scheduleWorkflow<Input>(
     workflow: Workflow<Input>,
     input: NoInfer<Input>,
-    options: RemoteScheduleOptions,
+    options: OnQueue<RemoteScheduleOptions> | RemoteScheduleOptions,
   ): Promise<ScheduleHandle> {
     return scheduleWorkflow(this.#context, workflow, input, options);
   }

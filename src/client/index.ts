@@ -3,7 +3,7 @@
 // drivers.
 
 export type { TargetCredentials } from '../shared/credentials/entry.ts';
-export type { Barrier } from './barrier/barrier.ts';
+export type { Barrier, BarrierOptions } from './barrier/barrier.ts';
 export { MongoBarrier, mongoBarrier } from './barrier/mongodb.ts';
 export { mysqlBarrier } from './barrier/mysql.ts';
 export type {
@@ -115,6 +115,7 @@ export {
   type VerifiedCall,
 } from './signature/verifier.ts';
 export { generateWorkerKeys } from './signature/worker-signer.ts';
+export type { QueuedCheckBack } from './transactions/check-back-target.ts';
 export type {
   CallKeyOptions,
   KeyOptions,
@@ -187,6 +188,7 @@ export type {
   StartOnCommitOptions,
 } from './typed-workflows/start-on-commit.ts';
 export type {
+  OnQueue,
   RemoteSignalWithStartOptions,
   RemoteStartOptions,
   SignalWithStartOptions,
@@ -194,7 +196,7 @@ export type {
 } from './typed-workflows/start-request.ts';
 export type { Cancellation, PendingWork, WorkflowStatus } from './typed-workflows/status.ts';
 export { stepName } from './typed-workflows/steps/step-name.ts';
-export type { Worker, WorkerOptions } from './typed-workflows/worker/worker.ts';
+export type { QueueWorkerOptions, Worker, WorkerOptions } from './typed-workflows/worker/worker.ts';
 export { mysqlXa } from './xa/mysql.ts';
 export { postgresXa } from './xa/postgres.ts';
 export type { XaBranchId, XaResource } from './xa/resource.ts';

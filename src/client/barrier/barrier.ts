@@ -3,6 +3,7 @@
 
 import type { Branch } from '../branches/branch.ts';
 import { Attempt, noteBarrierError } from '../core/attempt.ts';
+import { checkBarrierName } from '../queues/address.ts';
 import { announceCommit } from './commit-channel.ts';
 import { parseResult, resultText, rowToUndo, type StoredRow, storedResult } from './results.ts';
 import {
@@ -16,8 +17,20 @@ import {
 } from './rules.ts';
 import { runInSequence } from './sequence.ts';
 
+export interface BarrierOptions {
+  /** Default: `dtm_barrier.barrier`, and `barrier` on SQLite. */
+  readonly table?: string;
+  /**
+   * Identifies this table in this database, for check-backs through a queue. Barriers on different
+   * databases must have different names.
+   */
+  readonly name?: string;
+}
+
 /** A branch barrier: a deduplication table that makes a service's handlers idempotent. */
 export interface Barrier<Connection> {
+  /** The option `name`. */
+  readonly name?: string | undefined;
   /**
    * Runs `business` in a database transaction that also records the call. The barrier skips
    * `business` for a duplicate, for a compensation whose action never took effect, and for an
@@ -97,6 +110,12 @@ async function runHandler<Connection, T>(
 }
 
 export abstract class TransactionalBarrier<Connection> implements Barrier<Connection> {
+  readonly name: string | undefined;
+
+  constructor(name?: string) {
+    this.name = checkBarrierName(name);
+  }
+
   abstract queryPrepared(branch: Branch): Promise<void>;
 
   /** Commits if `work` returns, and rolls back if it throws. */
@@ -166,6 +185,7 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
           read: (row) => this.readRow(row),
           remove: (row) => this.removeRow(row),
           checkBack: () => this.queryPrepared(branch),
+          barrierName: this.name,
         }).catch((error: unknown) => {
           noteBarrierError(error);
           throw error;

@@ -6,7 +6,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Branch } from '../branches/branch.ts';
 import { CommitUnknownError, messageOf } from '../core/errors.ts';
 import { isError } from '../core/realms.ts';
-import { type OpenCall, type ResultRows, TransactionalBarrier } from './barrier.ts';
+import {
+  type BarrierOptions,
+  type OpenCall,
+  type ResultRows,
+  TransactionalBarrier,
+} from './barrier.ts';
 import { LOCK_WAIT_SECONDS, stillOpenError } from './check-back.ts';
 import { noteIfCompensated } from './late-calls.ts';
 import { claimId, incompleteRow } from './outbox.ts';
@@ -120,8 +125,8 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
   readonly #collection: MongoCollection;
   #indexed: Promise<void> | undefined;
 
-  constructor(client: MongoConnection<Session>, table: string) {
-    super();
+  constructor(client: MongoConnection<Session>, table: string, name?: string) {
+    super(name);
     const [database = '', collection = 'barrier'] = checkTable(table).split('.');
     this.#client = client;
     this.#collection = client.db(database).collection(collection);
@@ -295,7 +300,7 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
 
 export function mongoBarrier<Session extends MongoSession>(
   client: MongoConnection<Session>,
-  { table = DEFAULT_TABLE }: { readonly table?: string } = {},
+  { table = DEFAULT_TABLE, name }: BarrierOptions = {},
 ): MongoBarrier<Session> {
-  return new MongoBarrier(client, table);
+  return new MongoBarrier(client, table, name);
 }

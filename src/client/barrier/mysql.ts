@@ -2,7 +2,7 @@
 
 import { messageOf } from '../core/errors.ts';
 import { isError } from '../core/realms.ts';
-import type { Barrier } from './barrier.ts';
+import type { Barrier, BarrierOptions } from './barrier.ts';
 import { guardMysql } from './guard/drivers.ts';
 import { Guard } from './guard/guard.ts';
 import { borrow } from './held-connection.ts';
@@ -268,9 +268,11 @@ async function borrowSession<Connection extends MysqlConnection>(
  */
 export function mysqlBarrier<Connection extends MysqlConnection = MysqlConnection>(
   source: MysqlPool<NoInfer<Connection>> | NoInfer<Connection>,
-  { table = DEFAULT_TABLE }: { readonly table?: string } = {},
+  { table = DEFAULT_TABLE, name }: BarrierOptions = {},
 ): Barrier<Connection> {
-  return new SqlBarrier(() =>
-    'getConnection' in source ? openMysqlSession(source, table) : borrowSession(source, table),
+  return new SqlBarrier(
+    () =>
+      'getConnection' in source ? openMysqlSession(source, table) : borrowSession(source, table),
+    name,
   );
 }

@@ -2,7 +2,7 @@
 
 import { CommitUnknownError } from '../core/errors.ts';
 import { isError } from '../core/realms.ts';
-import type { Barrier } from './barrier.ts';
+import type { Barrier, BarrierOptions } from './barrier.ts';
 import { guardPostgres } from './guard/drivers.ts';
 import { Guard } from './guard/guard.ts';
 import { borrow } from './held-connection.ts';
@@ -194,13 +194,15 @@ export class PostgresSession<Connection extends PgConnection> implements SqlSess
  */
 export function postgresBarrier<Connection extends PgConnection = PgConnection>(
   source: PgPool<NoInfer<Connection>> | NoInfer<Connection>,
-  { table = DEFAULT_TABLE }: { readonly table?: string } = {},
+  { table = DEFAULT_TABLE, name }: BarrierOptions = {},
 ): Barrier<Connection> {
   ignoreErrorEvents(source);
   // A client has `connect` too.
-  return new SqlBarrier(() =>
-    'processID' in source
-      ? borrowSession(source as Connection, table)
-      : openPostgresSession(source as PgPool<Connection>, table),
+  return new SqlBarrier(
+    () =>
+      'processID' in source
+        ? borrowSession(source as Connection, table)
+        : openPostgresSession(source as PgPool<Connection>, table),
+    name,
   );
 }

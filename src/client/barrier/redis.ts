@@ -15,6 +15,8 @@
 
 import type { Branch } from '../branches/branch.ts';
 import { FailureError, messageOf, UsageError } from '../core/errors.ts';
+import { checkBarrierName } from '../queues/address.ts';
+import type { BarrierOptions } from './barrier.ts';
 import { noteIfCompensated } from './late-calls.ts';
 import { isMarker } from './markers.ts';
 import { ClaimTakenError } from './pending.ts';
@@ -56,7 +58,7 @@ export interface RedisClient {
   readonly options?: { readonly keyPrefix?: string | undefined };
 }
 
-export interface RedisBarrierOptions {
+export interface RedisBarrierOptions extends Pick<BarrierOptions, 'name'> {
   /**
    * How long a call stays on record. Default: 7 days. A later repeat or compensation fails, so make
    * it longer than any transaction.
@@ -107,6 +109,7 @@ function slotIn(value: unknown): number | undefined {
 }
 
 export class RedisBarrier {
+  readonly name: string | undefined;
   readonly #redis: RedisClient;
   readonly #expirySeconds: number;
   readonly #allowEviction: boolean;
@@ -123,6 +126,7 @@ export class RedisBarrier {
     if (!/^[1-9]\d{0,14}$/.test(String(expirySeconds))) {
       throw new UsageError(`expirySeconds must be a positive integer, not ${expirySeconds}`);
     }
+    this.name = checkBarrierName(options.name);
     this.#redis = redis;
     this.#expirySeconds = expirySeconds;
     this.#allowEviction = allowEviction;
@@ -252,6 +256,7 @@ export class RedisBarrier {
             await this.#eval(DELETE_IF_EQUAL, [this.#noteKeyOf(row, key)], [row.reason]);
           },
           checkBack: () => this.queryPrepared(branch),
+          barrierName: this.name,
         }),
     );
   }

@@ -18,6 +18,7 @@
 import type { Branch } from '../branches/branch.ts';
 import { FailureError, isRefusal, messageOf, UsageError } from '../core/errors.ts';
 import { isPromise } from '../core/realms.ts';
+import { checkAnsweringBarrier } from '../queues/address.ts';
 import { announceCommit, completedCommits } from './commit-channel.ts';
 import { blockFallback, requireNextCall, watchFallback, watchPivot } from './end-checks.ts';
 import type { RowStore } from './markers.ts';
@@ -50,6 +51,7 @@ import { type Awaitable, runSteps, type Steps, wait } from './steps.ts';
 export interface BarrierCall<T> extends RowStore {
   transact(rows: BarrierRows): T;
   checkBack(): unknown;
+  readonly barrierName?: string | undefined;
   /** Set if `transact` returns no promise, so that the call cannot wait. */
   readonly isSynchronous?: true;
 }
@@ -71,6 +73,8 @@ export interface PendingMessage {
   readonly row: BarrierRow | undefined;
   readonly isTaken?: boolean;
   readonly outbox?: OutboxRows;
+  /** The name of the barrier that answers a check-back through a queue. */
+  readonly barrierName?: string | undefined;
   /** The store of the call that has taken the row, unless that call has failed. */
   store?: RowStore;
 }
@@ -97,6 +101,7 @@ export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
     return branch.local.follow(
       () => call.transact(barrierRows(branch)),
       () => call.checkBack(),
+      call.barrierName,
     );
   }
   const { error } = sequenceOf(branch);
@@ -113,6 +118,7 @@ function* runWithMessage(
   call: BarrierCall<unknown>,
   message: PendingMessage,
 ): Steps<unknown> {
+  checkAnsweringBarrier(message.barrierName, call.barrierName);
   message.store = call;
   try {
     return yield* run(branch, call, {

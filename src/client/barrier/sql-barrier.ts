@@ -145,8 +145,8 @@ export abstract class SqlTableBarrier<Connection> extends TransactionalBarrier<C
 export class SqlBarrier<Connection> extends SqlTableBarrier<Connection> {
   readonly #connect: () => Promise<SqlSession<Connection>>;
 
-  constructor(connect: () => Promise<SqlSession<Connection>>) {
-    super();
+  constructor(connect: () => Promise<SqlSession<Connection>>, name?: string) {
+    super(name);
     this.#connect = connect;
   }
 

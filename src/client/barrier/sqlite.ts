@@ -5,6 +5,8 @@
 import type { Branch } from '../branches/branch.ts';
 import { asAttempt } from '../core/attempt.ts';
 import { UsageError } from '../core/errors.ts';
+import { checkBarrierName } from '../queues/address.ts';
+import type { BarrierOptions } from './barrier.ts';
 import { announceCommit } from './commit-channel.ts';
 import { noteIfCompensated } from './late-calls.ts';
 import { claimId } from './outbox.ts';
@@ -58,11 +60,13 @@ export interface SqliteStatement {
 type Work<T> = (why: SkipReason | undefined, rows: BarrierRows) => T;
 
 export class SqliteBarrier<Database extends SqliteDatabase> {
+  readonly name: string | undefined;
   readonly #database: Database;
   readonly #table: string;
   readonly #statements: BarrierStatements;
 
-  constructor(database: Database, table: string) {
+  constructor(database: Database, table: string, name?: string) {
+    this.name = checkBarrierName(name);
     this.#database = database;
     this.#table = table;
     this.#statements = barrierStatements('sqlite', table);
@@ -116,6 +120,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
       read: (row) => this.#readReason(row),
       remove: (row) => this.#remove(row),
       checkBack: () => this.queryPrepared(branch),
+      barrierName: this.name,
       isSynchronous: true,
     });
   }
@@ -256,7 +261,7 @@ function checkSynchronous<T>(value: T): T {
 
 export function sqliteBarrier<Database extends SqliteDatabase>(
   database: Database,
-  { table = defaultTable('sqlite') }: { readonly table?: string } = {},
+  { table = defaultTable('sqlite'), name }: BarrierOptions = {},
 ): SqliteBarrier<Database> {
-  return new SqliteBarrier(database, table);
+  return new SqliteBarrier(database, table, name);
 }

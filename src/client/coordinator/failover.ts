@@ -46,6 +46,8 @@ export class AttemptError extends Error {
   readonly outcome: Outcome;
   /** Whether the endpoint responded, for example that it has no leader. */
   readonly isResponse: boolean;
+  /** The wait that the response has asked for. Only a single attempt reports it. */
+  retryAfterMs = 0;
 
   constructor(message: string, outcome: Outcome, cause?: unknown, isResponse = false) {
     super(message, cause === undefined ? undefined : { cause });
@@ -83,6 +85,12 @@ export interface RunOptions {
    * neither listens to nor reads the signal afterwards.
    */
   readonly releasesSignal?: boolean | undefined;
+}
+
+export interface SingleAttemptOptions {
+  readonly signal: AbortSignal;
+  /** Replaces the client's timeouts. */
+  readonly timeoutMs: number;
 }
 
 export class Failover {
@@ -129,7 +137,7 @@ export class Failover {
       try {
         const result = await this.#runAttempt(attempt, {
           endpoint,
-          remainingMs,
+          timeoutMs: Math.min(this.#options.attemptTimeoutMs, remainingMs),
           outcome,
           signal,
           releasesSignal,
@@ -168,6 +176,22 @@ export class Failover {
     }
   }
 
+  /** One attempt with its own timeout. After any failure, the next request goes to the next endpoint. */
+  async once<T>(
+    attempt: (attempt: Attempt) => Promise<T>,
+    { signal, timeoutMs }: SingleAttemptOptions,
+  ): Promise<T> {
+    throwIfCancelled(signal, 'none');
+    const endpoint = this.current;
+    const context = { endpoint, timeoutMs, outcome: 'none', signal, releasesSignal: true } as const;
+    try {
+      return await this.#runAttempt(attempt, context);
+    } catch (error) {
+      if (this.current === endpoint && !signal.aborted) this.#current += 1;
+      throw error;
+    }
+  }
+
   /** False if the retry could not begin before `untilMs`. */
   async #waitForRetry(request: {
     readonly attemptCount: number;
@@ -191,14 +215,13 @@ export class Failover {
     attempt: (attempt: Attempt) => Promise<T>,
     context: {
       readonly endpoint: string;
-      readonly remainingMs: number;
+      readonly timeoutMs: number;
       readonly outcome: Outcome;
       readonly signal: AbortSignal | undefined;
       readonly releasesSignal: boolean;
     },
   ): Promise<T> {
-    const { endpoint, remainingMs, outcome, signal } = context;
-    const timeoutMs = Math.min(this.#options.attemptTimeoutMs, remainingMs);
+    const { endpoint, timeoutMs, outcome, signal } = context;
     const controller = this.#idleControllers.pop() ?? new AbortController();
     const stop = () => controller.abort(signal?.reason);
     const cancel = this.#deps.clock.after(

@@ -26,7 +26,13 @@ import {
   type Subscription,
   type WorkflowRecord,
 } from './coordinator.ts';
-import { Failover, type FailoverOptions } from './failover.ts';
+import {
+  type Attempt,
+  AttemptError,
+  Failover,
+  type FailoverOptions,
+  type SingleAttemptOptions,
+} from './failover.ts';
 import { registrationBody, transactionBody } from './http-body.ts';
 import { sendHttp, type Transport } from './http-request.ts';
 import { type HttpResponse, jsonOf, successText } from './http-response.ts';
@@ -157,6 +163,41 @@ export class HttpCoordinator extends Coordinator {
       signal,
       attemptTimeoutMs,
     });
+  }
+
+  /** Sends a request of a queue, without retries. */
+  async sendOnce(
+    route: string,
+    body: JsonObject,
+    options: SingleAttemptOptions,
+  ): Promise<JsonObject> {
+    const headers = withToken(this.#headers, this.#token);
+    const attempt = async ({ endpoint, signal }: Attempt): Promise<JsonObject> => {
+      const url = `${endpoint}/${route}`;
+      const response = await sendHttp(
+        {
+          method: 'POST',
+          url,
+          body: JSON.stringify(body),
+          headers,
+          agent: this.#agent,
+          avoidsFetch: true,
+          signal,
+        },
+        this.#transport,
+      );
+      try {
+        if (response.status !== 200) successText(response, `POST ${url}`, 'none');
+      } catch (error) {
+        if (error instanceof AttemptError)
+          error.retryAfterMs = Math.max(0, Number(response.retryAfter) || 0) * 1_000;
+        throw error;
+      }
+      const value = jsonOf(response.text);
+      if (value !== undefined) return value;
+      throw malformed(`no JSON object in the response to ${route}: ${response.text.slice(0, 200)}`);
+    };
+    return await this.failover.once(attempt, options);
   }
 
   close(): void {

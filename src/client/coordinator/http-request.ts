@@ -193,6 +193,7 @@ function sendWithNodeHttp({
           status: response.statusCode ?? 0,
           assentCode,
           outcome,
+          retryAfter: response.headers['retry-after'],
           receipt: response.headers['assent-barrier']?.toString(),
           bytes,
           text: bytes.toString(),

@@ -24,6 +24,8 @@ export interface HttpResponse {
   readonly outcome?: string | undefined;
   /** A service's header Assent-Barrier. */
   readonly receipt?: string | undefined;
+  /** The header Retry-After. Absent with fetch. */
+  readonly retryAfter?: string | undefined;
   readonly bytes: Uint8Array;
   readonly text: string;
   /** Set for a request with `rawBytesMax`. `text` is then empty. */
@@ -73,6 +75,9 @@ const ENDINGS: ReadonlyMap<unknown, AlreadyEndedError['ending']> = new Map([
   ['ALREADY_ROLLED_BACK', 'rolled-back'],
   ['ALREADY_FAILED', 'failed'],
 ]);
+
+/** How an older node rejects a queue. */
+const QUEUE_AS_URL = /query_prepared must be empty(?: or|,) an http.*, got \W?queue:/;
 
 /** The request is invalid or too large. */
 const INVALID_STATUSES: ReadonlySet<number> = new Set([400, 413, 431]);
@@ -163,7 +168,8 @@ export function successText(response: HttpResponse, request: string, earlier: Ou
   const ending = status === 500 ? ENDINGS.get(code) : undefined;
   if (ending !== undefined) throw new AlreadyEndedError(message, status, ending);
   if (INVALID_STATUSES.has(status) || code === 'INVALID_REQUEST') {
-    throw new InvalidRequestError(message, earlier);
+    const needs = QUEUE_AS_URL.test(message) ? 'queues need Assent 1.0.0-rc.5 or later: ' : '';
+    throw new InvalidRequestError(needs + message, earlier);
   }
   throw new CoordinatorError(
     message,

@@ -3,9 +3,9 @@
 /**
  * A timer's purpose. `timeout` only limits a request to the coordinator. `heartbeat` repeats in the
  * background, and does not keep the process alive. `poll` is a delay between polls, which may
- * safely run late. Without a kind, the caller needs exactly this delay.
+ * safely run late. `idle` is a worker's delay between polls, which nobody waits for. Without a kind, the caller needs exactly this delay.
  */
-export type TimerKind = 'timeout' | 'heartbeat' | 'poll';
+export type TimerKind = 'timeout' | 'heartbeat' | 'poll' | 'idle';
 
 /** Identifies a workflow step, or a compensation, that runs the application's code. */
 export interface CodeStep {
@@ -23,6 +23,8 @@ export interface Clock {
   after(delayMs: number, fire: () => void, kind?: TimerKind): () => void;
   /** Runs the application's code. The test kit's virtual clock pauses while that does real I/O. */
   working<T>(work: () => Promise<T>, step?: CodeStep): Promise<T>;
+  /** Starts background work, which the test kit does not count as a part of its caller. */
+  detached?<T>(work: () => T): T;
 }
 
 export const SYSTEM_CLOCK: Clock = {

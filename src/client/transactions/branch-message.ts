@@ -43,7 +43,7 @@ interface TriedGid {
 
 export async function doAndSubmitWithin<T>(
   context: Context,
-  [branch, first]: readonly [Branch, TransactionRequest],
+  [branch, first, barrierName]: readonly [Branch, TransactionRequest, string | undefined],
   business: () => Promise<T>,
   options: CallOptions,
 ): Promise<T> {
@@ -53,6 +53,7 @@ export async function doAndSubmitWithin<T>(
   const message: PendingMessage = {
     row: messageRow(tried[0].request.gid),
     isTaken: tried[0].state === 'taken',
+    barrierName,
   };
   const callsBefore = branch.barrierCount;
   pendingMessages.set(branch, message);

@@ -6,6 +6,7 @@
 
 import { FailureError } from '../core/errors.ts';
 import { isPromise } from '../core/realms.ts';
+import { checkAnsweringBarrier } from '../queues/address.ts';
 
 /**
  * `unseen`: no barrier of this library was called. `refused`: the barrier's handler threw a
@@ -19,6 +20,13 @@ export class LocalTransaction {
   #hasOtherCalls = false;
   #isFirstCall = false;
   #checkBack: (() => unknown) | undefined;
+
+  readonly #barrierName: string | undefined;
+
+  /** `barrierName`: of the barrier that answers a check-back through a queue. */
+  constructor(barrierName?: string) {
+    this.#barrierName = barrierName;
+  }
 
   get state(): LocalState {
     return this.#state;
@@ -60,11 +68,12 @@ export class LocalTransaction {
    * Runs a barrier call and tracks its outcome. `transact` must take its barrier id before it
    * yields. `checkBack` is the check-back of the same barrier.
    */
-  follow<T>(transact: () => T, checkBack: () => unknown): T {
+  follow<T>(transact: () => T, checkBack: () => unknown, barrierName?: string): T {
     if (this.#state === 'open' || this.#state === 'committed') {
       this.#hasOtherCalls = true;
       return transact();
     }
+    checkAnsweringBarrier(this.#barrierName, barrierName);
     const wasUnknown = this.#state === 'unknown';
     const commit = (): void => {
       this.#state = 'committed';

@@ -33,6 +33,12 @@ import type { Prepared } from '../legacy/restarts.ts';
 import { declareSchedule, type ScheduleOptions } from '../schedules/declare.ts';
 import type { ScheduleHandle } from '../schedules/handle.ts';
 import { doAndSubmitWithin } from './branch-message.ts';
+import {
+  type CheckBackTarget,
+  checkBackOnCommit,
+  checkBackTarget,
+  type QueuedCheckBack,
+} from './check-back-target.ts';
 import { Draft } from './draft.ts';
 import { LocalTransaction } from './local-transaction.ts';
 import {
@@ -127,13 +133,12 @@ export class Msg {
   }
 
   async prepare(queryPrepared: string, options: CallOptions = {}): Promise<void> {
-    await this.#prepare(queryPrepared, options);
+    await this.#prepare(checkBackTarget(queryPrepared).address, options);
     // Only the application sees whether its local transaction fails.
     this.#prepared?.noteRollback(false);
   }
 
   async #prepare(queryPrepared: string, options: CallOptions): Promise<void> {
-    checkUrl(queryPrepared, 'queryPrepared');
     const request = this.#request(queryPrepared);
     const wasPrepared = this.#isPrepared;
     this.#isPrepared = true;
@@ -188,7 +193,8 @@ export class Msg {
   ): Promise<BarrierResult<T>> {
     return trackedBy(options, async () => {
       checkFields(options, 'the options of sendOnCommit', { ...ON_COMMIT_OPTIONS, id: true });
-      const { id, checkBack } = options;
+      const { id } = options;
+      const checkBack = checkBackOnCommit(options);
       const own: MsgOptions = this.#spec.options;
       if (own.gid !== undefined)
         throw new UsageError('sendOnCommit takes the option id, so its message must have no gid');
@@ -221,6 +227,7 @@ export class Msg {
    * branch barrier of the branch that it gets. The message is submitted if that transaction has
    * committed and aborted if not, whatever `business` returns or throws. If that is unclear, a
    * check-back decides: a call to `queryPrepared`, made now or later by the coordinator.
+   * In place of that URL, `{ queue, barrier }` has a worker answer the check-back.
    *
    * Resolves if `business` returned and the message is submitted. Without `waitResult`, it also
    * resolves if `business` used no barrier of this client and the check-back gave no result. The
@@ -230,15 +237,16 @@ export class Msg {
    * must be `doAndSubmitWithin`.
    */
   async doAndSubmit<T>(
-    queryPrepared: string,
+    queryPrepared: string | QueuedCheckBack,
     business: (branch: Branch) => Promise<T>,
     options: CallOptions = {},
   ): Promise<T> {
     if (queryPrepared === '') warnOnce(NO_CHECK_BACK);
     const enclosing = currentAttempt();
-    await this.#prepare(queryPrepared, options);
+    const checkBack = checkBackTarget(queryPrepared);
+    await this.#prepare(checkBack.address, options);
     try {
-      const value = await this.#runAndSubmit(queryPrepared, business, options);
+      const value = await this.#runAndSubmit(checkBack, business, options);
       enclosing?.onMessageCommit?.();
       return value;
     } catch (error) {
@@ -254,49 +262,49 @@ export class Msg {
    */
   async doAndSubmitWithin<T>(
     branch: Branch,
-    queryPrepared: string,
+    queryPrepared: string | QueuedCheckBack,
     business: () => Promise<T>,
     options: CallOptions = {},
   ): Promise<T> {
-    checkUrl(queryPrepared, 'queryPrepared');
+    const { address, barrier } = checkBackTarget(queryPrepared);
     const { gid } = this.#spec.options as StartOptions;
     if (typeof gid !== 'string' || queryPrepared === '')
       throw new UsageError('doAndSubmitWithin needs a gid and a check-back URL');
-    const request = { ...this.#request(queryPrepared), gid };
+    const request = { ...this.#request(address), gid };
     return await branch.calls.start('doAndSubmitWithin', () =>
-      doAndSubmitWithin(this.#context, [branch, request], business, options),
+      doAndSubmitWithin(this.#context, [branch, request, barrier?.name], business, options),
     );
   }
 
   async #runAndSubmit<T>(
-    queryPrepared: string,
+    checkBack: CheckBackTarget,
     business: (branch: Branch) => Promise<T>,
     options: CallOptions,
   ): Promise<T> {
     const { gid, transactionType } = this.#transaction;
     const branch = new Branch({ gid, transactionType, ...LOCAL_BRANCH });
-    const local = new LocalTransaction();
+    const local = new LocalTransaction(checkBack.barrier?.name);
     branch.local = local;
     let value: T;
     try {
       const run = () => branch.calls.within(async () => await business(branch));
       value = await this.#context.clock.working(run);
     } catch (error) {
-      throw await this.#submitOrAbortAfterError(error, local, queryPrepared);
+      throw await this.#submitOrAbortAfterError(error, local, checkBack);
     }
     // `unseen`: `business` called no barrier of this client. If there is no check-back URL either,
     // its return is the only evidence of the commit.
-    const isOnlyEvidence = local.state === 'unseen' && queryPrepared === '';
-    const hasCommitted = isOnlyEvidence || (await this.#hasCommitted(local, queryPrepared));
+    const isOnlyEvidence = local.state === 'unseen' && checkBack.address === '';
+    const hasCommitted = isOnlyEvidence || (await this.#hasCommitted(local, checkBack));
     if (hasCommitted === undefined) {
       // Not an error for a sender with its own barrier implementation: only the coordinator has to
       // be able to reach the check-back URL.
       if (local.state === 'unseen' && this.#spec.options.waitResult !== true) return value;
       throw new CommitUnknownError(UNDECIDED);
     }
-    if (!hasCommitted) throw await this.#abort(new UsageError(NOT_COMMITTED), local, queryPrepared);
+    if (!hasCommitted) throw await this.#abort(new UsageError(NOT_COMMITTED), local, checkBack);
     try {
-      await this.#context.coordinator.submit(this.#preparedRequest(queryPrepared), options);
+      await this.#context.coordinator.submit(this.#preparedRequest(checkBack.address), options);
     } catch (error) {
       throw afterCommit(error);
     }
@@ -310,20 +318,20 @@ export class Msg {
   async #submitOrAbortAfterError(
     error: unknown,
     local: LocalTransaction,
-    queryPrepared: string,
+    checkBack: CheckBackTarget,
   ): Promise<unknown> {
     // A FailureError thrown without a barrier does not justify an abort: another call with this gid
     // may have committed, and its debit may even be the cause of the error.
     const isFailureWithoutBarrier = local.state === 'unseen' && error instanceof FailureError;
     // Without a check-back URL, abort anyway: the coordinator would deliver the message on timeout.
-    if (isFailureWithoutBarrier && queryPrepared === '')
-      return await this.#abort(error, local, queryPrepared);
-    const hasCommitted = await this.#hasCommitted(local, queryPrepared);
-    if (hasCommitted === false) return await this.#abort(error, local, queryPrepared);
+    if (isFailureWithoutBarrier && checkBack.address === '')
+      return await this.#abort(error, local, checkBack);
+    const hasCommitted = await this.#hasCommitted(local, checkBack);
+    if (hasCommitted === false) return await this.#abort(error, local, checkBack);
     // A barrier that was misused has not committed, and cannot keep the timeout from delivering.
     const isMisuse = local.state === 'unknown' && error instanceof UsageError;
-    if (hasCommitted === undefined && isMisuse && queryPrepared === '')
-      return markOutcomeUnknown(await this.#abort(error, local, queryPrepared));
+    if (hasCommitted === undefined && isMisuse && checkBack.address === '')
+      return markOutcomeUnknown(await this.#abort(error, local, checkBack));
     // The commit is unknown. Such a FailureError is still passed on, so that a sender that cannot
     // reach its check-back URL can report business failures.
     if (hasCommitted === undefined)
@@ -331,7 +339,7 @@ export class Msg {
         ? markOutcomeUnknown(error)
         : new CommitUnknownError(UNDECIDED, error);
     try {
-      await this.#context.coordinator.submit(this.#preparedRequest(queryPrepared));
+      await this.#context.coordinator.submit(this.#preparedRequest(checkBack.address));
     } catch (submitError) {
       this.#context.onHiddenError(submitError, `submit of ${this.gid}`);
     }
@@ -339,23 +347,29 @@ export class Msg {
   }
 
   /** Returns the error to throw. */
-  async #abort(error: unknown, local: LocalTransaction, queryPrepared: string): Promise<unknown> {
+  async #abort(
+    error: unknown,
+    local: LocalTransaction,
+    checkBack: CheckBackTarget,
+  ): Promise<unknown> {
     const { end, stated } = await abortAfter(this.#context, this.#transaction, messageOf(error));
     const mayBeDelivered =
-      stated === 'unknown' || end === 'submitted' || (end === 'unknown' && queryPrepared === '');
+      stated === 'unknown' ||
+      end === 'submitted' ||
+      (end === 'unknown' && checkBack.address === '');
     return local.hasOtherCalls || mayBeDelivered ? markOutcomeUnknown(error) : error;
   }
 
   /** Whether the local transaction has committed, or undefined if unknown. */
   async #hasCommitted(
     local: LocalTransaction,
-    queryPrepared: string,
+    checkBack: CheckBackTarget,
   ): Promise<boolean | undefined> {
     if (local.state === 'committed') return true;
     // Without a URL only the barrier can tell, and the timeout would deliver the message.
     const asksBarrier =
-      local.state === 'refused' || (local.state === 'unknown' && queryPrepared === '');
-    if (!asksBarrier) return await this.#checkBack(queryPrepared);
+      local.state === 'refused' || (local.state === 'unknown' && checkBack.address === '');
+    if (!asksBarrier) return await this.#checkBack(checkBack);
     return await local.hasOtherCommitted().catch((error: unknown) => {
       this.#context.onHiddenError(error, `check-back of ${this.gid}`);
       return undefined;
@@ -363,12 +377,18 @@ export class Msg {
   }
 
   /** Whether the local transaction has committed, or undefined if unknown. */
-  async #checkBack(queryPrepared: string): Promise<boolean | undefined> {
+  async #checkBack(checkBack: CheckBackTarget): Promise<boolean | undefined> {
     const { coordinator, caller, onHiddenError } = this.#context;
     const { gid, transactionType, options } = this.#transaction;
     try {
+      if (checkBack.barrier !== undefined) {
+        await checkBack.barrier.queryPrepared(
+          new Branch({ gid, transactionType, ...LOCAL_BRANCH }),
+        );
+        return true;
+      }
       await caller.call({
-        url: queryPrepared,
+        url: checkBack.address,
         gid,
         transactionType,
         ...LOCAL_BRANCH,
@@ -378,7 +398,7 @@ export class Msg {
         requireReceipt: options.requireReceipt,
       });
       // Without a URL there was no check-back.
-      return queryPrepared === '' ? undefined : true;
+      return checkBack.address === '' ? undefined : true;
     } catch (error) {
       if (error instanceof FailureError) return false;
       onHiddenError(error, `check-back of ${gid}`);

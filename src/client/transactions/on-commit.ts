@@ -25,7 +25,7 @@ import { Branch } from '../branches/branch.ts';
 import { type Context, gidOf } from '../context.ts';
 import type { AttemptOptions, CallOptions } from '../coordinator/coordinator.ts';
 import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
-import { checkUrl, type FieldsOf, invalidOption } from '../core/arguments.ts';
+import { type FieldsOf, invalidOption } from '../core/arguments.ts';
 import { currentAttempt } from '../core/attempt.ts';
 import {
   AlreadyEndedError,
@@ -46,14 +46,17 @@ import { checkGid, type TransactionOptions, type TransactionRequest } from './tr
 export interface OnCommitOptions<Connection> extends CallOptions {
   /** A barrier on a SQL database, an ORM or MongoDB. */
   readonly barrier: Barrier<Connection> | SqliteBarrier<Connection & SqliteDatabase>;
+  /** The queue of the workers that have the barrier, which needs a `name`. Give this or `checkBack`. */
+  readonly queue?: string;
   /** The URL of a route that serves `barrier.queryPrepared`. */
-  readonly checkBack: string;
+  readonly checkBack?: string;
   /** Required in a handler or a step. The call is then the next barrier call of this branch. */
   readonly branch?: Branch;
 }
 
 export const ON_COMMIT_OPTIONS: FieldsOf<OnCommitOptions<unknown>> = {
   barrier: true,
+  queue: true,
   checkBack: true,
   branch: true,
   signal: true,
@@ -96,10 +99,8 @@ export async function onCommit<Connection, T, Content>(
   options: OnCommitOptions<Connection>,
   outgoing: Outgoing<Connection, T, Content>,
 ): Promise<Sent<T>> {
-  const { barrier, checkBack, branch } = options;
+  const { barrier, branch } = options;
   checkGid(outgoing.id);
-  checkUrl(checkBack, 'checkBack', 'a URL');
-  if (checkBack === '') throw invalidOption('checkBack', 'a URL', checkBack);
   if (typeof (barrier as Partial<typeof barrier> | undefined)?.call !== 'function')
     throw new UsageError(
       'the option barrier must be a barrier on a SQL database, an ORM or MongoDB. Redis has no transaction that could wait for the cluster',

@@ -19,6 +19,7 @@ import {
   UsageError,
 } from '../core/errors.ts';
 import { isJsonObject } from '../core/realms.ts';
+import { checkBackOnCommit } from './check-back-target.ts';
 import { type OnCommitOptions, type Outgoing, onCommit } from './on-commit.ts';
 import { headersOnWire, type TransactionRequest } from './transaction.ts';
 
@@ -38,11 +39,11 @@ export async function startOnCommit<Connection, T>(
   const { coordinator } = context;
   if (!(coordinator instanceof HttpCoordinator))
     throw new UsageError('startOnCommit needs an HTTP client, and this one uses gRPC');
+  const checkBack = checkBackOnCommit(options);
   const { attemptGid } = await onCommit(context, options, {
     ...start,
     kind: 'start',
-    prepare: (gid, request, more) =>
-      prepareStart(coordinator, { gid, checkBack: options.checkBack }, request, more),
+    prepare: (gid, request, more) => prepareStart(coordinator, { gid, checkBack }, request, more),
   });
   return new PreparedStart({ ...context, coordinator }, start.id, attemptGid);
 }

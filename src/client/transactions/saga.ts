@@ -141,7 +141,7 @@ export class Saga {
    *
    * @example
    * ```ts
-   * const options = { barrier, checkBack: 'http://shop/check-back' };
+   * const options = { barrier, queue: 'shop' };
    * const handle = await client.saga({ gid: 'order-7' }).startOnCommit(options, async (db, saga) => {
    *   await db.query('INSERT INTO orders (id) VALUES (7)');
    *   saga.add({ action: 'http://pay/charge', compensate: 'http://pay/refund', payload: { order: 7 } });

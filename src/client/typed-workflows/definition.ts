@@ -223,7 +223,9 @@ export interface ChildOptions {
   /** Default: made of the parent's gid and the step's name. */
   readonly gid?: string;
   readonly labels?: Readonly<Record<string, string>>;
-  /** The callback URL of the workers that run the child. Default: the parent's. */
+  /** The queue of the workers that run the child. Default: the parent's queue or callback. */
+  readonly queue?: string;
+  /** In place of `queue`, the callback URL of the workers that run the child. */
   readonly callback?: string;
   /**
    * Lets you catch a failure after which steps of the child remain in effect. Otherwise that rolls

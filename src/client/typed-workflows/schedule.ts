@@ -7,7 +7,9 @@ import type { ScheduleHandle } from '../schedules/handle.ts';
 import { checkWorkflow, type Workflow } from './definition.ts';
 import { checkInput } from './start.ts';
 import {
-  checkCallback,
+  checkDestination,
+  DESTINATION_OPTIONS,
+  type Destination,
   type RemoteStartOptions,
   rootStartRequest,
   START_OPTIONS,
@@ -22,18 +24,18 @@ export interface WorkflowScheduleOptions
 
 export interface RemoteScheduleOptions extends ScheduleOptions, Omit<RemoteStartOptions, 'gid'> {}
 
-const ALL = { ...SCHEDULE_OPTIONS, ...START_OPTIONS, callback: true, serverless: true } as const;
+const ALL = { ...SCHEDULE_OPTIONS, ...START_OPTIONS, ...DESTINATION_OPTIONS } as const;
 const OPTIONS = Object.fromEntries(Object.entries(ALL).filter(([option]) => option !== 'gid'));
 
 export async function scheduleWorkflow(
   context: Context,
   workflow: Workflow,
   input: unknown,
-  options: RemoteScheduleOptions,
+  options: WorkflowScheduleOptions & Destination,
 ): Promise<ScheduleHandle> {
   checkFields(options, 'the options of a schedule', OPTIONS);
   checkWorkflow(workflow);
-  checkCallback(options.callback);
+  checkDestination(options);
   const json = canonical(toJson(input));
   await checkInput(workflow, json);
   const serverless = isServerless(options.serverless);

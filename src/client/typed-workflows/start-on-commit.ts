@@ -15,7 +15,8 @@ import { checkWorkflow, type Signals, type Workflow } from './definition.ts';
 import { type Host, WorkflowHandle } from './handle.ts';
 import { checkInput } from './start.ts';
 import {
-  checkCallback,
+  checkDestination,
+  type Destination,
   type RemoteStartOptions,
   rootStartRequest,
   START_OPTIONS,
@@ -25,7 +26,7 @@ import { canonical, toJson, WorkflowWire } from './wire.ts';
 import { isServerless } from './worker/serverless.ts';
 
 export interface StartOnCommitOptions<Connection, Input = unknown>
-  extends OnCommitOptions<Connection>,
+  extends Omit<OnCommitOptions<Connection>, 'queue'>,
     Omit<WorkflowStartOptions, 'onConflict'> {
   /** The idempotency key of the local transaction, and the workflow's gid. */
   readonly gid: string;
@@ -42,7 +43,8 @@ export type SaveInput<Connection, Input> = (
   connection: Connection,
 ) => Input | Promise<Input> | (Connection extends SqliteDatabase ? Awaited<Promise<void>> : never);
 
-const OPTIONS = { ...START_OPTIONS, ...ON_COMMIT_OPTIONS, input: true } as const;
+const ALL = { ...START_OPTIONS, ...ON_COMMIT_OPTIONS, input: true } as const;
+const OPTIONS = Object.fromEntries(Object.entries(ALL).filter(([option]) => option !== 'queue'));
 
 export function checkStartOnCommit(options: object, more: object = {}): void {
   checkFields(options, 'the options of startOnCommit', { ...OPTIONS, ...more });
@@ -51,11 +53,11 @@ export function checkStartOnCommit(options: object, more: object = {}): void {
 export async function startWorkflowOnCommit<Connection, Result, Declared extends Signals, Progress>(
   { context, host }: { readonly context: Context; readonly host?: Host },
   workflow: Workflow<unknown, Result, Declared, Progress>,
-  options: RemoteStartOnCommitOptions<Connection>,
+  options: StartOnCommitOptions<Connection> & Destination,
   save: (connection: Connection) => unknown,
 ): Promise<WorkflowHandle<Result, Declared, Progress>> {
   checkWorkflow(workflow);
-  checkCallback(options.callback);
+  checkDestination(options);
   checkOnCommit(concurrencyOptionsOf(options));
   const isSqlite = options.barrier instanceof SqliteBarrier;
   if (isSqlite !== 'input' in options)
@@ -65,7 +67,11 @@ export async function startWorkflowOnCommit<Connection, Result, Declared extends
         : 'the option input is only for SQLite. Return the input from the function',
     );
   const remote = { ...options, serverless: isServerless(options.serverless) };
-  const start = await startOnCommit(context, options, {
+  // Without a check-back URL, the workflow's queue also carries the check-back.
+  const { queue, ...byUrl } = options;
+  const local =
+    queue === undefined || options.checkBack !== undefined ? byUrl : { ...byUrl, queue };
+  const start = await startOnCommit(context, local, {
     id: options.gid,
     run: save,
     async content(ended = { value: options.input }) {

@@ -3,6 +3,8 @@
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { checkUrl, type FieldsOf, invalidOption } from '../core/arguments.ts';
 import { durationMs } from '../core/duration.ts';
+import { UsageError } from '../core/errors.ts';
+import { queueAddress } from '../queues/address.ts';
 import {
   type ConcurrencyOptions,
   concurrencyOptionsOf,
@@ -27,6 +29,25 @@ export interface RemoteStartOptions extends WorkflowStartOptions {
   readonly serverless?: boolean;
 }
 
+/** Options that name a queue in place of a callback URL. */
+export type OnQueue<Options> = Omit<Options, 'callback' | 'serverless'> & {
+  /** The queue of the workers that run the workflow. */
+  readonly queue: string;
+};
+
+/** Where the cluster finds the workers of a workflow. */
+export interface Destination {
+  readonly callback?: string | undefined;
+  readonly queue?: string | undefined;
+  readonly serverless?: boolean;
+}
+
+export const DESTINATION_OPTIONS: FieldsOf<Destination> = {
+  queue: true,
+  callback: true,
+  serverless: true,
+};
+
 export interface SignalWithStartOptions extends WorkflowStartOptions, SignalOptions {
   readonly gid: string;
 }
@@ -49,9 +70,20 @@ export const START_OPTIONS: FieldsOf<WorkflowStartOptions> = {
   signal: true,
 };
 
-export function checkCallback(callback: string): void {
-  checkUrl(callback, 'callback', 'the URL at which the cluster reaches this program');
-  if (!callback.includes('://')) throw invalidOption('callback', 'a URL', callback);
+export function checkDestination({ callback, queue, serverless }: Destination): void {
+  if (queue === undefined) {
+    checkUrl(
+      callback,
+      'callback',
+      'the URL at which the cluster reaches this program, unless there is the option queue',
+    );
+    if (callback?.includes('://') !== true) throw invalidOption('callback', 'a URL', callback);
+    return;
+  }
+  queueAddress(queue);
+  if (callback !== undefined) throw new UsageError('give callback or queue, but not both');
+  if (serverless === true)
+    throw new UsageError('a serverless worker cannot poll a queue, so it needs a callback');
 }
 
 /** For a workflow with a gid of its own. One that is derived is covered by its parent's. */
@@ -68,13 +100,14 @@ export function rootStartRequest(
 export function startRequest(
   workflow: Omit<Workflow, 'run'>,
   input: string,
-  options: Partial<RemoteStartOptions> & ChosenGid,
+  options: WorkflowStartOptions & Destination & ChosenGid,
 ): TransactionRequest {
+  const address = options.queue === undefined ? options.callback : queueAddress(options.queue);
   return {
     gid: options.gid,
     transactionType: 'workflow',
     options: transactionOptionsOf(workflow, options),
-    ...(options.callback === undefined ? {} : { queryPrepared: options.callback }),
+    ...(address === undefined ? {} : { queryPrepared: address }),
     ...(workflow.onTimeout === 'tryCancel' && { isAllOrNothing: true }),
     customData: JSON.stringify({
       data: Buffer.from(input).toString('base64'),
@@ -85,7 +118,7 @@ export function startRequest(
 
 function transactionOptionsOf(
   workflow: Omit<Workflow, 'run'>,
-  options: Partial<RemoteStartOptions>,
+  options: WorkflowStartOptions & Destination,
 ): TransactionOptions {
   const { labels, serverless } = options;
   const { timeout, retryInterval } = workflow;

@@ -10,23 +10,24 @@ import { WorkflowHandle } from './handle.ts';
 import { sendSignal } from './signal-request.ts';
 import {
   type ChosenGid,
-  checkCallback,
-  type RemoteSignalWithStartOptions,
-  type RemoteStartOptions,
+  checkDestination,
+  DESTINATION_OPTIONS,
+  type Destination,
   rootStartRequest,
+  type SignalWithStartOptions,
   START_OPTIONS,
+  type WorkflowStartOptions,
 } from './start-request.ts';
 import { validateTwice } from './validation.ts';
 import { canonical, fromJson, toJson, WorkflowWire } from './wire.ts';
 import { isServerless } from './worker/serverless.ts';
 
-const REMOTE_OPTIONS: FieldsOf<RemoteStartOptions> = {
+const REMOTE_OPTIONS: FieldsOf<WorkflowStartOptions & Destination> = {
   ...START_OPTIONS,
-  callback: true,
-  serverless: true,
+  ...DESTINATION_OPTIONS,
 };
 
-const SIGNAL_OPTIONS: FieldsOf<RemoteSignalWithStartOptions> = {
+const SIGNAL_OPTIONS: FieldsOf<SignalWithStartOptions & Destination> = {
   ...REMOTE_OPTIONS,
   key: true,
   id: true,
@@ -36,11 +37,11 @@ export async function startRemotely<Result, Declared extends Signals, Progress>(
   context: Context,
   workflow: Workflow<unknown, Result, Declared, Progress>,
   input: unknown,
-  options: RemoteStartOptions,
+  options: WorkflowStartOptions & Destination,
 ): Promise<WorkflowHandle<Result, Declared, Progress>> {
   checkFields(options, 'the options of startWorkflow', REMOTE_OPTIONS);
   checkWorkflow(workflow);
-  checkCallback(options.callback);
+  checkDestination(options);
   const { coordinator, newRunId } = context;
   const id = gidOf(context, options.gid);
   const serverless = isServerless(options.serverless);
@@ -62,11 +63,11 @@ export async function signalWithStart(
   { coordinator, newRunId, missingIds }: Context,
   workflow: Workflow,
   { input, name, data }: { readonly input: unknown; readonly name: string; readonly data: unknown },
-  options: RemoteSignalWithStartOptions,
+  options: SignalWithStartOptions & Destination,
 ): Promise<void> {
   checkFields(options, 'the options of signalWithStart', SIGNAL_OPTIONS);
   checkWorkflow(workflow);
-  checkCallback(options.callback);
+  checkDestination(options);
   const gid = checkGid(options.gid);
   const json = canonical(toJson(input));
   const serverless = isServerless(options.serverless);
@@ -87,7 +88,7 @@ export async function checkInput({ name, input }: Workflow, json: string): Promi
 }
 
 /**
- * Creates the workflow without running it. The cluster then calls a worker at the callback URL to
+ * Creates the workflow without running it. The cluster then has a worker
  * run it. `run` is the id of this execution, which only records the start.
  */
 export async function startSuspended(
@@ -95,7 +96,7 @@ export async function startSuspended(
   run: string,
   workflow: Workflow,
   json: string,
-  options: RemoteStartOptions & ChosenGid,
+  options: WorkflowStartOptions & Destination & ChosenGid,
 ): Promise<void> {
   await checkInput(workflow, json);
   // With nothing to wait for, the cluster calls a worker at once.

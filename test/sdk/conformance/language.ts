@@ -132,10 +132,11 @@ export interface CodeStatement extends Attempted {
 
 export interface ChildStatement extends Started {
   readonly do: 'child';
-  /** With `callback`, it is not among this app's workflows. */
+  /** With `queue` or `callback`, it is not among this app's workflows. */
   readonly workflow: string;
   readonly input?: Expression;
   readonly gid?: string;
+  readonly queue?: string;
   readonly callback?: string;
   readonly optional?: boolean;
 }
@@ -207,7 +208,13 @@ export type Statement =
 /** One client and one worker, whose workflows are strict. */
 export interface Deployment {
   readonly endpoints: readonly string[];
-  readonly callback: string;
+  /** The worker has a callback, a queue or both. */
+  readonly callback?: string;
+  readonly queue?: string;
+  /** The name of the app's barrier. A worker with a queue registers that barrier. */
+  readonly barrier?: string;
+  /** The worker's limit of concurrent runs. */
+  readonly runsMax?: number;
   readonly workflows: readonly Definition[];
   /** The URL of the handlers' code. */
   readonly handlerUrl: string;
@@ -274,7 +281,9 @@ export interface TccBranch {
  * `branch_id=00` and `op=msg`. The code's result is the payload of every step, or the input.
  */
 interface OnCommit {
-  readonly checkBack: string;
+  /** Without it, the check-back goes through `queue`, or the worker's, to the app's barrier. */
+  readonly checkBack?: string;
+  readonly queue?: string;
   /** Of the code. */
   readonly argument: unknown;
 }
@@ -292,8 +301,9 @@ export interface Commands {
   /** Shuts the worker down, and keeps the app. */
   readonly shutdown: object;
   readonly verify: object;
-  /** With `callback` the client starts it, and otherwise the worker. */
-  readonly start: Addressed & Concurrency & { input: unknown; labels?: Texts; callback?: string };
+  /** With `queue` or `callback` the client starts it, and otherwise the worker. */
+  readonly start: Addressed &
+    Concurrency & { input: unknown; labels?: Texts; queue?: string; callback?: string };
   /** This and the next three use the client's handle, or with `viaWorker` the worker's. */
   readonly signal: Addressed & {
     signal: string;
@@ -302,11 +312,11 @@ export interface Commands {
     id?: string;
     viaWorker?: boolean;
   };
-  /** Only of a safe workflow. With `callback` the client sends it, and otherwise the worker. */
+  /** Only of a safe workflow. With `queue` or `callback` the client sends it, and otherwise the worker. */
   readonly signalWithStart: Commands['start'] & { signal: string; data: unknown; id?: string };
   /** Its value is the latest progress, or null. With `equals`, it waits for that text. */
   readonly progress: Addressed & { equals?: string };
-  /** The worker declares a schedule for a safe workflow. */
+  /** Declares a schedule for a safe workflow. With `queue` the client does, and otherwise the worker. */
   readonly schedule: Concurrency & {
     id: string;
     workflow: string;
@@ -316,6 +326,7 @@ export interface Commands {
     everyMs?: number;
     overlap?: 'skip' | 'buffer_all';
     paused?: boolean;
+    queue?: string;
   };
   /**
    * The value of `trigger` is the run's gid, and that of `describe` a `ScheduleState`. `backfill`

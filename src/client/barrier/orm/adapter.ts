@@ -1,10 +1,10 @@
 // What a barrier needs of an ORM, or of any other library that has its own transactions.
 
+import type { BarrierOptions } from '../barrier.ts';
+
 export type IsolationLevel = 'read committed' | 'repeatable read' | 'serializable';
 
-export interface OrmBarrierOptions {
-  /** Default: `dtm_barrier.barrier`. */
-  readonly table?: string;
+export interface OrmBarrierOptions extends BarrierOptions {
   /** Default: that of the ORM or the database. */
   readonly isolationLevel?: IsolationLevel;
 }

@@ -2,7 +2,7 @@
 
 import type { Branch } from '../../branches/branch.ts';
 import { CommitUnknownError, UsageError } from '../../core/errors.ts';
-import type { Barrier } from '../barrier.ts';
+import type { Barrier, BarrierOptions } from '../barrier.ts';
 import { withShortLockWait } from '../check-back.ts';
 import { checkBackResult, checkBackRow } from '../rules.ts';
 import { SqlTableBarrier } from '../sql-barrier.ts';
@@ -15,8 +15,8 @@ export class OrmBarrier<Handle> extends SqlTableBarrier<Handle> {
   readonly #adapter: OrmAdapter<Handle>;
   readonly #table: string;
 
-  constructor(adapter: OrmAdapter<Handle>, { table = DEFAULT_TABLE }: OrmBarrierOptions) {
-    super();
+  constructor(adapter: OrmAdapter<Handle>, { table = DEFAULT_TABLE, name }: OrmBarrierOptions) {
+    super(name);
     this.#adapter = adapter;
     this.#table = checkTable(table);
   }
@@ -69,7 +69,7 @@ export class OrmBarrier<Handle> extends SqlTableBarrier<Handle> {
 /** A barrier for a library that has no adapter of its own. */
 export function ormBarrier<Handle>(
   adapter: OrmAdapter<Handle>,
-  options: Pick<OrmBarrierOptions, 'table'> = {},
+  options: BarrierOptions = {},
 ): Barrier<Handle> {
   if (!['postgres', 'mysql'].includes(adapter.dialect)) {
     throw new UsageError(`an adapter's dialect is postgres or mysql, got ${adapter.dialect}`);

@@ -6,10 +6,16 @@ import { transactionBody } from '../../coordinator/http-body.ts';
 import { checkFields, type FieldsOf, invalidOption } from '../../core/arguments.ts';
 import { checkGid } from '../../transactions/transaction.ts';
 import { type ChildOptions, checkWorkflow, type Workflow } from '../definition.ts';
-import { checkCallback, rootStartRequest, startRequest } from '../start-request.ts';
+import { checkDestination, rootStartRequest, startRequest } from '../start-request.ts';
 import { fingerprintOf, type Step } from './steps.ts';
 
-const OPTIONS: FieldsOf<ChildOptions> = { gid: true, labels: true, callback: true, optional: true };
+const OPTIONS: FieldsOf<ChildOptions> = {
+  gid: true,
+  labels: true,
+  queue: true,
+  callback: true,
+  optional: true,
+};
 /** The longest gid that the barrier's table holds. */
 const GID_CHARS_MAX = 128;
 const HASH_CHARS = 32;
@@ -32,7 +38,7 @@ export function childStep(
 ): Step {
   checkWorkflow(child);
   checkFields(options, 'its options', OPTIONS);
-  if (options.callback !== undefined) checkCallback(options.callback);
+  if (options.callback !== undefined || options.queue !== undefined) checkDestination(options);
   const { optional: isOptional = false } = options;
   if (typeof isOptional !== 'boolean') throw invalidOption('optional', 'true or false', isOptional);
   const gid = checkGid(options.gid ?? gidOfChild(parent, name));

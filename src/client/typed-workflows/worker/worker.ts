@@ -1,5 +1,5 @@
-// Runs typed workflows in this process: it starts them, and resumes them when the cluster calls
-// back. Any number of workers may serve one callback URL.
+// Runs typed workflows in this process: it starts them, and resumes them when its queue or a
+// callback says so. Any number of workers may serve one queue, or one callback URL.
 //
 // A run is one execution of a workflow's code, until it ends or suspends (run.ts). It needs the
 // workflow's lease, which the cluster grants to one run at a time.
@@ -12,6 +12,7 @@ import { checkFields, checkObject, type FieldsOf, invalidOption } from '../../co
 import { doubtIfRepeated } from '../../core/attempt.ts';
 import { OngoingError, UnavailableError, UsageError } from '../../core/errors.ts';
 import type { InputOf } from '../../core/schema.ts';
+import { queueAddress } from '../../queues/address.ts';
 import type { ScheduleHandle } from '../../schedules/handle.ts';
 import { trackedBy } from '../../transactions/on-commit.ts';
 import { type Signals, type Workflow, workflowsByName } from '../definition.ts';
@@ -26,7 +27,8 @@ import {
 } from '../start-on-commit.ts';
 import {
   type ChosenGid,
-  checkCallback,
+  checkDestination,
+  type Destination,
   rootStartRequest,
   type SignalWithStartOptions,
   START_OPTIONS,
@@ -34,6 +36,7 @@ import {
 } from '../start-request.ts';
 import { sliceWorkflows } from '../steps/slices.ts';
 import { canonical, toJson, type WorkflowView, WorkflowWire } from '../wire.ts';
+import { Polling, type PollingOptions } from './polling.ts';
 import { Run } from './run.ts';
 import { isServerless, SLICE_MS, warnOfServerlessHost } from './serverless.ts';
 import { PROBE_WORKFLOW, verifyCallback } from './verify.ts';
@@ -54,10 +57,10 @@ export interface WorkerOptions {
   readonly serverless?: boolean;
   /**
    * Whether the first `start` calls `verify`, and throws an `UnavailableError` if that fails.
-   * Default: true, unless `serverless`.
+   * Default: true, unless `serverless`. A start on a queue never calls it.
    */
   readonly verifyCallback?: boolean;
-  /** With this many runs in progress, a callback gets "retry later". Default: 1,000. */
+  /** With this many runs in progress, the worker takes no further workflow. Default: 1,000. */
   readonly runsMax?: number;
   /**
    * Receives the error that stopped a run. The workflow is resumed later. Default: the client's
@@ -66,7 +69,22 @@ export interface WorkerOptions {
   readonly onError?: (error: unknown, gid: string) => void;
 }
 
-const OPTIONS: FieldsOf<WorkerOptions> = {
+/** The options of a worker that polls a queue, and so needs no listening port. */
+export interface QueueWorkerOptions
+  extends PollingOptions,
+    Omit<WorkerOptions, 'callback' | 'workflows'> {
+  /** A worker that only answers check-backs has none. */
+  readonly workflows?: readonly Workflow[];
+  /** Lets the workflows finish that were started with this callback URL. New ones get the queue. */
+  readonly callback?: string;
+}
+
+type AnyOptions = Partial<QueueWorkerOptions>;
+
+const OPTIONS: FieldsOf<AnyOptions> = {
+  queue: true,
+  barriers: true,
+  log: true,
   callback: true,
   formerCallbacks: true,
   workflows: true,
@@ -77,10 +95,14 @@ const OPTIONS: FieldsOf<WorkerOptions> = {
 };
 const RUNS_MAX = 1_000;
 const FORMER_CALLBACKS_MAX = 15;
+const NO_CALLBACK = 'this worker has only a queue, and no option callback';
 
 export class Worker {
   readonly #context: Context;
-  readonly #options: WorkerOptions;
+  readonly #options: AnyOptions;
+  /** Of the workflows that this worker starts. */
+  readonly #destination: Destination;
+  readonly #polling: Polling | undefined;
   readonly #wire: WorkflowWire;
   readonly #workflows: ReadonlyMap<string, Workflow>;
   readonly #isServerless: boolean;
@@ -100,30 +122,19 @@ export class Worker {
   #state: 'open' | 'closed' | 'halted' = 'open';
 
   /** @internal */
-  constructor(context: Context, options: WorkerOptions) {
-    checkFields(options, 'the options of a worker', OPTIONS);
-    const { callback, formerCallbacks: former = [], workflows, runsMax = RUNS_MAX } = options;
-    checkCallback(callback);
-    const isList = Array.isArray(former) && former.every((url) => typeof url === 'string');
-    if (!isList || former.length > FORMER_CALLBACKS_MAX)
-      throw invalidOption(
-        'formerCallbacks',
-        `a list of at most ${FORMER_CALLBACKS_MAX} URLs`,
-        former,
-      );
-    if (!Array.isArray(workflows))
-      throw invalidOption('workflows', 'a list of workflows', workflows);
-    if (!(runsMax >= 1)) throw invalidOption('runsMax', 'a number from 1', runsMax);
+  constructor(context: Context, options: WorkerOptions | QueueWorkerOptions) {
+    checkOptions(options);
+    const { callback, queue, workflows = [] }: AnyOptions = options;
     this.#isServerless = isServerless(options.serverless);
+    this.#destination =
+      queue === undefined ? { callback, serverless: this.#isServerless } : { queue };
     if (options.serverless === undefined) warnOfServerlessHost();
     this.#context = context;
     this.#options = options;
     this.#wire = new WorkflowWire(context.coordinator);
-    this.#workflows = workflowsByName([
-      PROBE_WORKFLOW,
-      ...sliceWorkflows(options.workflows),
-      ...options.workflows,
-    ]);
+    this.#workflows = workflowsByName([PROBE_WORKFLOW, ...sliceWorkflows(workflows), ...workflows]);
+    if (queue !== undefined)
+      this.#polling = this.#poll({ ...options, queue }, workflows.length > 0);
   }
 
   /**
@@ -159,12 +170,13 @@ export class Worker {
   /**
    * Runs `save` in a database transaction, and starts the workflow if, and only if, that commits.
    * `save` returns the input. A retry with the same gid is always safe: after a commit, it skips
-   * `save`. The handle's methods first wait for the start.
+   * `save`. The handle's methods first wait for the start. The barrier must be among the worker's
+   * `barriers`, unless there is a `checkBack`.
    *
    * @example
    * ```ts
    * const greet = createWorkflow({ name: 'greet', input: z.string(), run: async (_, name) => `Hi ${name}` });
-   * const options = { gid: 'greet-ada', barrier, checkBack: 'http://shop/check-back' };
+   * const options = { gid: 'greet-ada', barrier };
    * const handle = await worker.startOnCommit(greet, options, async (db) => {
    *   await db.query("INSERT INTO guest (name) VALUES ('Ada')");
    *   return 'Ada';
@@ -179,8 +191,8 @@ export class Worker {
     return trackedBy(options, async () => {
       checkStartOnCommit(options);
       this.#checkRegistered(workflow);
-      const { callback } = this.#options;
-      const remote = { ...options, callback, serverless: this.#isServerless };
+      if (options.checkBack === undefined) this.#polling?.checkRegistered(options.barrier);
+      const remote = { ...options, ...this.#destination };
       return await startWorkflowOnCommit(this.#handleDeps, workflow, remote, save);
     });
   }
@@ -207,7 +219,7 @@ export class Worker {
     if (this.#state === 'halted')
       doubtIfRepeated(new UnavailableError('this worker has halted', 'none'));
     await this.#verifyOnce().catch(doubtIfRepeated);
-    const remote = { ...options, callback: this.#options.callback, serverless: this.#isServerless };
+    const remote = { ...options, ...this.#destination };
     await signalWithStart(this.#context, workflow, { input, name, data }, remote);
     this.#byGid.get(options.gid)?.refresh();
     return this.handle(workflow, options.gid);
@@ -229,7 +241,7 @@ export class Worker {
     options: WorkflowScheduleOptions,
   ): Promise<ScheduleHandle> {
     this.#checkRegistered(workflow);
-    const remote = { ...options, callback: this.#options.callback, serverless: this.#isServerless };
+    const remote = { ...options, ...this.#destination };
     return await scheduleWorkflow(this.#context, workflow, input, remote);
   }
 
@@ -251,10 +263,17 @@ export class Worker {
    */
   verify(): Promise<void> {
     const { coordinator, clock } = this.#context;
+    const { callback } = this.#options;
+    if (callback === undefined) return Promise.reject(new UsageError(NO_CALLBACK));
     const probe = async (): Promise<WorkflowHandle> =>
       // The cluster generates the gid, because the credentials may require a gid prefix.
-      this.#create(PROBE_WORKFLOW, '', { gid: await coordinator.newGid() });
-    const verified = verifyCallback(probe, clock, this.#options.callback);
+      this.#create(
+        PROBE_WORKFLOW,
+        '',
+        { gid: await coordinator.newGid() },
+        { callback, serverless: this.#isServerless },
+      );
+    const verified = verifyCallback(probe, clock, callback);
     this.#verified = verified;
     verified.catch(() => {
       if (this.#verified === verified) this.#verified = undefined;
@@ -277,26 +296,45 @@ export class Worker {
 
   async #answerCallback(query: QuerySource): Promise<BranchHttpAnswer> {
     try {
+      const { callback, formerCallbacks = [] } = this.#options;
+      if (callback === undefined) throw new UsageError(NO_CALLBACK);
       const { op: name, gid } = branchFromQuery(query);
-      if (!this.#workflows.has(name))
-        throw new UsageError(`this worker has no workflow named ${name}`);
-      let view: WorkflowView | undefined;
-      const resumed = await this.#resumeBy(gid, async (run) => {
-        if (run === undefined) throw new OngoingError('this worker is full or is shutting down');
-        const { callback, formerCallbacks = [] } = this.#options;
-        const callbacks = [callback, ...formerCallbacks];
-        const request = { run, seq: 0, known: 0, events: [], workflow: name, callbacks };
-        view = await this.#wire.checkpoint(gid, request, {});
-        return view;
-      });
-      if (this.#isServerless) await resumed?.ended;
-      const isOver = view?.status === 'succeed' || view?.status === 'failed';
-      return httpAnswerOf(
-        resumed !== undefined || isOver ? undefined : new OngoingError('another run is live'),
-      );
+      await this.#resume(gid, name, [callback, ...formerCallbacks]);
+      return httpAnswerOf();
     } catch (error) {
       return httpAnswerOf(error ?? new Error('rejected without a reason'));
     }
+  }
+
+  #poll(options: PollingOptions, hasWorkflows: boolean): Polling {
+    const callbacks = [queueAddress(options.queue)];
+    const names = [...this.#workflows.keys()].filter((name) => name !== PROBE_WORKFLOW.name);
+    return new Polling(this.#context, options, {
+      kind: 'workflows',
+      names: hasWorkflows ? names : [],
+      room: () => this.#room(),
+      serve: ({ gid, workflow = '' }) => this.#resume(gid, workflow, callbacks),
+    });
+  }
+
+  /** Takes the lease of a workflow that has one of `callbacks`. An OngoingError means "later". */
+  async #resume(gid: string, name: string, callbacks: readonly string[]): Promise<undefined> {
+    if (!this.#workflows.has(name))
+      throw new UsageError(`this worker has no workflow named ${name}`);
+    let view: WorkflowView | undefined;
+    const resumed = await this.#resumeBy(gid, async (run) => {
+      if (run === undefined) throw new OngoingError('this worker is full or is shutting down');
+      const request = { run, seq: 0, known: 0, events: [], workflow: name, callbacks };
+      view = await this.#wire.checkpoint(gid, request, {});
+      return view;
+    });
+    if (this.#isServerless) await resumed?.ended;
+    const isOver = view?.status === 'succeed' || view?.status === 'failed';
+    if (resumed === undefined && !isOver) throw new OngoingError('another run is live');
+  }
+
+  #room(): number {
+    return (this.#options.runsMax ?? RUNS_MAX) - this.#runs.size - this.#leaseRequests.size;
   }
 
   /**
@@ -306,6 +344,7 @@ export class Worker {
   async close(): Promise<void> {
     if (this.#state === 'open') this.#state = 'closed';
     for (const run of this.#runs.keys()) run.close();
+    if (this.#polling !== undefined) await this.#polling.close();
     while (this.#runs.size + this.#leaseRequests.size > 0)
       await Promise.allSettled([...this.#runs.values(), ...this.#leaseRequests]);
   }
@@ -313,6 +352,7 @@ export class Worker {
   /** Stops at once and records nothing more, as a crash does. The leases expire. */
   halt(): void {
     this.#state = 'halted';
+    this.#polling?.halt();
     for (const run of this.#runs.keys()) run.halt();
   }
 
@@ -321,6 +361,7 @@ export class Worker {
   }
 
   async #verifyOnce(): Promise<void> {
+    if (this.#polling !== undefined) return;
     // On a serverless host, every new instance would pay for the check.
     if (this.#state === 'open' && (this.#options.verifyCallback ?? !this.#isServerless))
       await (this.#verified ?? this.verify()).catch((error: unknown) => this.#probeFailed(error));
@@ -345,16 +386,16 @@ export class Worker {
     workflow: Workflow<unknown, Result, Declared, Progress>,
     input: string,
     options: WorkflowStartOptions & ChosenGid,
+    destination = this.#destination,
   ): Promise<WorkflowHandle<Result, Declared, Progress>> {
     if (this.#state === 'halted') throw new UnavailableError('this worker has halted', 'none');
     const { gid, signal } = options;
-    const { callback } = this.#options;
+    const remote = { ...options, ...destination };
     if (this.#isServerless || this.#state === 'closed') {
-      const remote = { ...options, callback, serverless: this.#isServerless };
       await startSuspended(this.#wire, this.#context.newRunId(), workflow, input, remote);
       return this.handle(workflow, gid);
     }
-    const request = rootStartRequest(workflow, input, { ...options, callback });
+    const request = rootStartRequest(workflow, input, remote);
     const run = this.#newRun(workflow, gid, this.#context.newRunId());
     const created = run.create(request, input, signal);
     const ended = this.#drive(gid, run, created);
@@ -384,8 +425,7 @@ export class Worker {
     send: Parameters<Host['resumeBy']>[1],
     { runsSteps } = { runsSteps: true },
   ): ReturnType<Host['resumeBy']> {
-    const hasCapacity =
-      this.#state === 'open' && this.#runs.size < (this.#options.runsMax ?? RUNS_MAX);
+    const hasCapacity = this.#state === 'open' && this.#room() > 0;
     const id = hasCapacity ? this.#context.newRunId() : undefined;
     const requestedMs = this.#context.clock.nowMs();
     const request = send(id);
@@ -428,8 +468,30 @@ export class Worker {
       .finally(() => {
         this.#runs.delete(run);
         if (this.#byGid.get(gid) === run) this.#byGid.delete(gid);
+        this.#polling?.roomChanged();
       });
     this.#runs.set(run, ended);
     return ended;
   }
+}
+
+function checkOptions(options: AnyOptions): void {
+  checkFields(options, 'the options of a worker', OPTIONS);
+  const { callback, queue, formerCallbacks: former = [], runsMax = RUNS_MAX } = options;
+  if (queue !== undefined) checkDestination({ queue, serverless: options.serverless === true });
+  if (queue === undefined || callback !== undefined) checkDestination({ callback });
+  const isList = Array.isArray(former) && former.every((url) => typeof url === 'string');
+  if (!isList || former.length > FORMER_CALLBACKS_MAX)
+    throw invalidOption(
+      'formerCallbacks',
+      `a list of at most ${FORMER_CALLBACKS_MAX} URLs`,
+      former,
+    );
+  if (callback === undefined && former.length > 0)
+    throw new UsageError('the option formerCallbacks needs the option callback');
+  if (queue === undefined && options.barriers !== undefined)
+    throw new UsageError('the option barriers needs the option queue');
+  const { workflows = options.barriers && [] } = options;
+  if (!Array.isArray(workflows)) throw invalidOption('workflows', 'a list of workflows', workflows);
+  if (!(runsMax >= 1)) throw invalidOption('runsMax', 'a number from 1', runsMax);
 }

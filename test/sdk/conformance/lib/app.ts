@@ -18,7 +18,10 @@ export type Route =
   | 'message'
   | 'send-on-commit'
   | 'check-back';
-export type Settings = Omit<Deployment, 'callback' | 'workflows'>;
+export interface Settings extends Omit<Deployment, 'callback' | 'workflows'> {
+  /** A worker with a queue also has its callback. */
+  readonly keepsCallback?: boolean;
+}
 
 const OF_WORKERS: readonly (keyof Commands)[] = ['shutdown', 'verify', 'replay'];
 
@@ -67,7 +70,9 @@ export class App {
   /** A new worker, which knows nothing of the runs of the last. Default: with the same workflows. */
   async deploy(workflows = this.#workflows): Promise<void> {
     this.#workflows = workflows;
-    await this.do('deploy', { ...this.settings, callback: this.url('callback'), workflows });
+    const { keepsCallback = this.settings.queue === undefined, ...settings } = this.settings;
+    const callback = keepsCallback ? { callback: this.url('callback') } : {};
+    await this.do('deploy', { ...settings, ...callback, workflows });
   }
 
   async try<Name extends keyof Commands>(
@@ -84,7 +89,7 @@ export class App {
       if (response.problem !== undefined) return response;
     }
     const isStart = name === 'start' || name === 'workflowOnCommit';
-    const defaults = isStart ? { callback: this.url('callback') } : {};
+    const defaults = isStart && !('queue' in given) ? { callback: this.url('callback') } : {};
     return this.#send(service, name, { ...defaults, ...given });
   }
 

@@ -38,6 +38,12 @@ function signatureOf(given: NonNullable<Deployment['signature']>): SignatureOpti
   };
 }
 
+/** Undefined: the worker sends the request. */
+function destinationOf({ queue, callback }: { queue?: string; callback?: string }) {
+  if (queue !== undefined) return { queue };
+  return callback === undefined ? undefined : { callback };
+}
+
 export class App {
   readonly routes: ExpressMiddleware;
   readonly #handlerUrl: string;
@@ -50,13 +56,14 @@ export class App {
     shutdown: () => this.#worker.close(),
     verify: () => this.#worker.verify(),
     start: async (given) => {
-      const { workflow: name, input, gid, labels, callback } = given;
+      const { workflow: name, input, gid, labels } = given;
+      const to = destinationOf(given);
       const [workflow, options] = [
         workflowNamed(name, this.#workflows),
         defined({ gid, labels, ...concurrencyOf(given) }),
       ];
-      if (callback === undefined) await this.#worker.start(workflow, input, options);
-      else await this.#client.startWorkflow(workflow, input, { ...options, callback });
+      if (to === undefined) await this.#worker.start(workflow, input, options);
+      else await this.#client.startWorkflow(workflow, input, { ...options, ...to });
     },
     signal: (given) =>
       this.#handle(given).signal(
@@ -65,13 +72,13 @@ export class App {
         defined({ key: given.key, id: given.id }),
       ),
     signalWithStart: async (given) => {
-      const { input, signal, data, gid, id, callback } = given;
+      const { input, signal, data, gid, id } = given;
+      const to = destinationOf(given);
       const workflow = workflowNamed(given.workflow, this.#workflows);
       const options = defined({ gid, id, ...concurrencyOf(given) });
-      if (callback === undefined)
+      if (to === undefined)
         await this.#worker.signalWithStart(workflow, input, signal, data, options);
-      else
-        await this.#client.signalWithStart(workflow, input, signal, data, { ...options, callback });
+      else await this.#client.signalWithStart(workflow, input, signal, data, { ...options, ...to });
     },
     progress: (given) =>
       given.equals === undefined
@@ -88,7 +95,9 @@ export class App {
         paused,
         ...concurrencyOf(given),
       });
-      await this.#worker.schedule(workflowNamed(given.workflow, this.#workflows), input, options);
+      const [workflow, to] = [workflowNamed(given.workflow, this.#workflows), destinationOf(given)];
+      if (to === undefined) await this.#worker.schedule(workflow, input, options);
+      else await this.#client.scheduleWorkflow(workflow, input, { ...options, ...to });
     },
     operateSchedule: (given) => operateSchedule(this.#client, given),
     tryCancel: async (given) => (await this.#handle(given).tryCancel(given.reason)).state,
@@ -137,8 +146,8 @@ export class App {
       message(this.#client, given, (branch) =>
         this.#database.barrier.call(branch, this.#business(branch, null)),
       ),
-    sendOnCommit: async ({ id, action, labels, checkBack, argument }) => {
-      const options = { id, checkBack, barrier: this.#database.barrier };
+    sendOnCommit: async ({ id, action, labels, checkBack, queue, argument }) => {
+      const options = defined({ id, checkBack, queue, barrier: this.#database.barrier });
       const result = await this.#client
         .msg(defined({ labels }))
         .sendOnCommit(options, async (connection, draft) => {
@@ -147,11 +156,11 @@ export class App {
       return result.kind === 'done' ? result.kind : result.why;
     },
     sagaOnCommit: async (given) => {
-      const { gid, labels, checkBack, argument } = given;
+      const { gid, labels, checkBack, queue, argument } = given;
       const handle = await this.#client
         .saga(defined({ gid, labels, ...concurrencyOf(given) }))
         .startOnCommit(
-          { checkBack, barrier: this.#database.barrier },
+          defined({ checkBack, queue, barrier: this.#database.barrier }),
           async (connection, draft) => {
             const payload = await this.#local(gid, argument)(connection);
             for (const step of given.steps) draft.add({ ...step, payload });
@@ -160,14 +169,15 @@ export class App {
       return given.run === true ? await handle.result({ waitMs: RUN_WAIT_MS }) : null;
     },
     workflowOnCommit: async (given) => {
-      const { gid, labels, checkBack, callback } = given;
+      const { gid, labels, checkBack } = given;
+      const to = destinationOf(given);
       const { barrier } = this.#database;
       const workflow = workflowNamed(given.workflow, this.#workflows);
       const options = defined({ gid, labels, checkBack, barrier, ...concurrencyOf(given) });
       const save = this.#local(gid, given.argument);
-      const handle = await (callback === undefined
+      const handle = await (to === undefined
         ? this.#worker.startOnCommit(workflow, options, save)
-        : this.#client.startOnCommit(workflow, { ...options, callback }, save));
+        : this.#client.startOnCommit(workflow, { ...options, ...to }, save));
       return given.run === true ? await handle.result() : null;
     },
     prune: ({ clusterId }) =>
@@ -175,18 +185,13 @@ export class App {
   };
 
   constructor(deployment: Deployment) {
-    const { endpoints, callback, totalTimeoutMs, signingKeysFile: file, signature } = deployment;
+    const { endpoints, totalTimeoutMs, signingKeysFile: file, signature } = deployment;
     const signingKeys = file === undefined ? undefined : { file };
     this.#handlerUrl = deployment.handlerUrl;
     this.#client = new DtmClient(defined({ endpoints, totalTimeoutMs, signingKeys }));
     this.#workflows = workflowsOf(deployment.workflows);
-    this.#worker = this.#client.worker({
-      callback,
-      workflows: [...this.#workflows.values()],
-      verifyCallback: false,
-      onError: (error, gid) => console.error(`${gid}: ${String(error)}`),
-    });
-    this.#database = openDatabase(deployment.database);
+    this.#database = openDatabase(deployment.database, defined({ name: deployment.barrier }));
+    this.#worker = this.#newWorker(deployment);
     const { barrier } = this.#database;
     const routes = {
       '/callback': this.#worker,
@@ -246,6 +251,18 @@ export class App {
   async close(): Promise<void> {
     await this.#worker.close();
     await this.#database.close();
+  }
+
+  #newWorker({ queue, callback, runsMax, barrier }: Deployment): Worker {
+    const options = {
+      ...defined({ callback, runsMax }),
+      workflows: [...this.#workflows.values()],
+      verifyCallback: false,
+      onError: (error: unknown, gid: string) => console.error(`${gid}: ${String(error)}`),
+    };
+    if (queue === undefined) return this.#client.worker({ ...options, callback: callback! });
+    const barriers = barrier === undefined ? [] : [this.#database.barrier];
+    return this.#client.worker({ ...options, queue, barriers });
   }
 
   #handle({

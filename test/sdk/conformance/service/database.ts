@@ -4,6 +4,7 @@ import mysql from 'mysql2/promise';
 import pg from 'pg';
 import {
   type Barrier,
+  type BarrierOptions,
   type Branch,
   mysqlBarrier,
   postgresBarrier,
@@ -24,18 +25,18 @@ function noting(values: string): Database['noteEffect'] {
     connection.query(`INSERT INTO effect (gid, op) VALUES (${values})`, [gid, op]);
 }
 
-export function openDatabase(url: string | undefined): Database {
+export function openDatabase(url: string | undefined, options: BarrierOptions): Database {
   if (url?.startsWith('mysql') === true) {
     const pool = mysql.createPool(url);
     return {
-      barrier: mysqlBarrier<mysql.PoolConnection>(pool),
+      barrier: mysqlBarrier<mysql.PoolConnection>(pool, options),
       noteEffect: noting('?, ?'),
       close: () => pool.end(),
     };
   }
   const pool = new pg.Pool({ connectionString: url });
   return {
-    barrier: postgresBarrier<pg.PoolClient>(pool),
+    barrier: postgresBarrier<pg.PoolClient>(pool, options),
     noteEffect: noting('$1, $2'),
     close: () => pool.end(),
   };

@@ -209,7 +209,12 @@ class Interpreter {
       case 'closeSignal':
         return flow.closeSignal(it.signal);
       case 'child': {
-        const options = defined({ gid: it.gid, callback: it.callback, optional: it.optional });
+        const options = defined({
+          gid: it.gid,
+          queue: it.queue,
+          callback: it.callback,
+          optional: it.optional,
+        });
         const child = workflowNamed(it.workflow, this.#workflows);
         return flow.executeChild(it.name, child, this.#valueOf(it.input), options);
       }

@@ -1,0 +1,56 @@
+// The names of queues and barriers, and how they stand in place of a URL. Pure.
+//
+// Source: docs/workflow-protocol.md, "Queues".
+
+import { invalidOption } from '../core/arguments.ts';
+import { UsageError } from '../core/errors.ts';
+
+const NAME = /^[A-Za-z0-9][\w.:@-]{0,99}$/;
+const NAME_RULE = 'at most 100 letters, digits and _.:@-, beginning with a letter or a digit';
+const QUEUED_CHECK_BACK = /^queue:[^/]*\?barrier=/;
+
+/** A barrier, as far as its check-backs through a queue are concerned. */
+export interface NamedBarrier {
+  readonly name?: string | undefined;
+}
+
+export function queueAddress(queue: unknown): string {
+  // `queue:80` would be a host and a port.
+  if (typeof queue === 'string' && NAME.test(queue) && !/^\d+$/.test(queue))
+    return `queue:${queue}`;
+  throw invalidOption('queue', `a name of ${NAME_RULE}, and not of digits only`, queue);
+}
+
+export function checkBarrierName(name: unknown): string | undefined {
+  if (name === undefined || (typeof name === 'string' && NAME.test(name))) return name;
+  throw invalidOption("a barrier's name", NAME_RULE, name);
+}
+
+export function nameOfBarrier(barrier: NamedBarrier | undefined): string {
+  const name = checkBarrierName(barrier?.name);
+  if (name !== undefined) return name;
+  throw new UsageError(
+    "a check-back through a queue needs a barrier with a name, which stands for its table and database. Add the option name, as in postgresBarrier(pool, { name: 'shop-db' })",
+  );
+}
+
+export function checkBackAddress(queue: unknown, barrier: NamedBarrier | undefined): string {
+  return `${queueAddress(queue)}?barrier=${nameOfBarrier(barrier)}`;
+}
+
+/** A handwritten address could name another barrier than the one that commits. */
+export function checkNotQueued(url: string, option: string): void {
+  if (QUEUED_CHECK_BACK.test(url))
+    throw invalidOption(option, 'a URL. For a queue, give the options queue and barrier', url);
+}
+
+/** "Not committed" is final, so the barrier that answers must be the one that commits. */
+export function checkAnsweringBarrier(
+  answering: string | undefined,
+  committing: string | undefined,
+): void {
+  if (answering === undefined || answering === committing) return;
+  throw new UsageError(
+    `the message's check-back goes to the barrier ${answering}, so its local transaction must use that barrier, and not ${committing ?? 'one without a name'}`,
+  );
+}

@@ -1,0 +1,54 @@
+// Where the check-back of a two-phase message goes: to a URL, or through a queue to a barrier. Pure.
+
+import { checkFields, checkUrl, invalidOption } from '../core/arguments.ts';
+import { UsageError } from '../core/errors.ts';
+import { isJsonObject } from '../core/realms.ts';
+import { checkBackAddress, checkNotQueued, type NamedBarrier } from '../queues/address.ts';
+import { type CheckBackBarrier, isBarrier } from '../queues/check-backs.ts';
+
+/** A worker of this queue answers the check-back, if it has a barrier with this barrier's name. */
+export interface QueuedCheckBack {
+  readonly queue: string;
+  readonly barrier: CheckBackBarrier;
+}
+
+export interface CheckBackTarget {
+  /** The value of `query_prepared`. Empty: there is no check-back. */
+  readonly address: string;
+  /** Only with a queue. */
+  readonly barrier?: CheckBackBarrier;
+}
+
+export function checkBackTarget(given: string | QueuedCheckBack): CheckBackTarget {
+  if (typeof given === 'string' || !isJsonObject(given) || !('queue' in given)) {
+    checkUrl(given, 'queryPrepared');
+    checkNotQueued(given as string, 'queryPrepared');
+    return { address: given as string };
+  }
+  checkFields(given, 'a check-back through a queue', { queue: true, barrier: true });
+  const { queue, barrier } = given;
+  if (!isBarrier(barrier)) throw new UsageError('a check-back through a queue needs its barrier');
+  return { address: checkBackAddress(queue, barrier), barrier };
+}
+
+/** The `query_prepared` of a transaction on commit. */
+export function checkBackOnCommit({
+  checkBack,
+  queue,
+  barrier,
+}: {
+  readonly checkBack?: string | undefined;
+  readonly queue?: string | undefined;
+  readonly barrier: NamedBarrier;
+}): string {
+  if (queue !== undefined) {
+    if (checkBack === undefined) return checkBackAddress(queue, barrier);
+    throw new UsageError('give checkBack or queue, but not both');
+  }
+  const allowed = 'a URL, unless there is the option queue';
+  checkUrl(checkBack, 'checkBack', allowed);
+  if (checkBack === undefined || checkBack === '')
+    throw invalidOption('checkBack', allowed, checkBack);
+  checkNotQueued(checkBack, 'checkBack');
+  return checkBack;
+}

@@ -1,0 +1,195 @@
+// Check-backs through a queue: which barrier a message names, and which barrier answers.
+
+import Database from 'libsql';
+import { expect, it } from 'vitest';
+import {
+  type Branch,
+  barrierSchema,
+  branchFromQuery,
+  createWorkflow,
+  mongoBarrier,
+  mysqlBarrier,
+  OngoingError,
+  ormBarrier,
+  postgresBarrier,
+  redisBarrier,
+  sqliteBarrier,
+} from '../../../../src/client/index.ts';
+import { MemoryMongo } from '../lib/memory-mongo.ts';
+import { ScriptedCluster } from './scripted-cluster.ts';
+
+const order = createWorkflow({ name: 'order', run: () => Promise.resolve() });
+const MAIL = { action: 'http://mail/send' };
+const SUCCESS = { dtm_result: 'SUCCESS' };
+
+function barrierNamed(name?: string) {
+  const database = new Database(':memory:');
+  database.exec(barrierSchema('sqlite').join(';'));
+  return sqliteBarrier(database, name === undefined ? {} : { name });
+}
+
+/** A cluster that accepts every request but a poll at once. */
+function acceptingCluster(): ScriptedCluster {
+  const cluster = new ScriptedCluster();
+  cluster.onRequest = (sent) => sent.route !== 'pollQueue' && sent.respond(SUCCESS);
+  return cluster;
+}
+
+it('PL4: only the barrier that a check-back names answers it', async () => {
+  const cluster = acceptingCluster();
+  const [orders, users] = [barrierNamed('orders'), barrierNamed('users')];
+  cluster.client.worker({ ...cluster.shop, barriers: [users, orders] });
+  await cluster.client
+    .msg()
+    .add(MAIL)
+    .sendOnCommit({ id: 'm', barrier: orders, queue: 'shop' }, () => undefined);
+  const { gid, query_prepared: address } = cluster.sent('prepare')[0]!.body;
+  expect(address).toBe('queue:shop?barrier=orders');
+  const poll = await cluster.poll('barriers');
+  expect(poll.body).toMatchObject({ barriers: ['users', 'orders'], workflows: [] });
+  await poll.respond({
+    work: [
+      { id: 'right', gid, barrier: 'orders' },
+      { id: 'unknown', gid, barrier: 'Orders' },
+      { id: 'unnamed', gid },
+      { id: 'never sent', gid: 'other', barrier: 'orders' },
+    ],
+  });
+  const answers = cluster.answers as { id: string; outcome: string }[];
+  expect(Object.fromEntries(answers.map(({ id, outcome }) => [id, outcome]))).toEqual({
+    right: 'committed',
+    unknown: 'error',
+    unnamed: 'error',
+    'never sent': 'not_committed',
+  });
+});
+
+it('PL4: a failure of the database, or an open transaction, is not "not committed"', async () => {
+  const cluster = acceptingCluster();
+  const seen: Branch[] = [];
+  const queryPrepared = (branch: Branch): never => {
+    seen.push(branch);
+    throw branch.gid === 'open' ? new OngoingError('locked') : new Error('connection refused');
+  };
+  cluster.client.worker({ ...cluster.shop, barriers: [{ name: 'db', queryPrepared }] });
+  const work = ['open', 'down'].map((gid) => ({ id: gid, gid, barrier: 'db', barrier_age: 7_200 }));
+  await (await cluster.poll('barriers')).respond({ work });
+  expect(cluster.answers).toMatchObject([
+    { id: 'open', outcome: 'busy' },
+    { id: 'down', outcome: 'error', detail: 'connection refused' },
+  ]);
+  expect(seen[0]).toMatchObject({ branchId: '00', op: 'msg', hints: { ageSeconds: 7_200 } });
+  expect(cluster.hidden).toHaveLength(1);
+});
+
+it('answers a few check-backs at a time, also while it has no room for workflows', async () => {
+  const cluster = new ScriptedCluster();
+  let running = 0;
+  const queryPrepared = (): Promise<void> => new Promise(() => (running += 1));
+  const barriers = [{ name: 'db', queryPrepared }];
+  cluster.client.worker({ ...cluster.shop, workflows: [order], barriers, runsMax: 1 });
+  await (await cluster.poll()).respond({ work: [{ id: 'w', gid: 'w', workflow: 'order' }] });
+  const poll = await cluster.poll('barriers');
+  expect(poll.body['room']).toBe(4);
+  await poll.respond({
+    work: ['a', 'b', 'c', 'd', 'e'].map((id) => ({ id, gid: id, barrier: 'db' })),
+  });
+  expect(running).toBe(4);
+  expect(cluster.answers).toMatchObject([{ id: 'e', outcome: 'busy' }]);
+});
+
+it('a two-phase message commits only through the barrier that gets its check-back', async () => {
+  const cluster = acceptingCluster();
+  const [orders, users] = [barrierNamed('orders'), barrierNamed('users')];
+  let commits = 0;
+  const send = (gid: string, used: typeof orders) =>
+    cluster.client
+      .msg({ gid })
+      .add(MAIL)
+      .doAndSubmit({ queue: 'shop', barrier: orders }, async (branch) =>
+        used.call(branch, () => ++commits),
+      );
+  await expect(send('wrong', users)).rejects.toThrow(/must use that barrier, and not users/);
+  await send('right', orders);
+  expect(commits).toBe(1);
+  expect(cluster.sent('abort')).toMatchObject([{ body: { gid: 'wrong' } }]);
+  expect(cluster.sent('submit')).toMatchObject([
+    { body: { gid: 'right', query_prepared: 'queue:shop?barrier=orders' } },
+  ]);
+});
+
+it('a message within a handler commits only through that barrier too', async () => {
+  const cluster = acceptingCluster();
+  const [orders, unnamed] = [barrierNamed('orders'), barrierNamed()];
+  let commits = 0;
+  const send = (used: typeof orders) => {
+    const branch = branchFromQuery('gid=g&trans_type=saga&branch_id=01&op=action');
+    return cluster.client
+      .msg({ gid: 'm' })
+      .add(MAIL)
+      .doAndSubmitWithin(branch, { queue: 'shop', barrier: orders }, async () =>
+        used.call(branch, () => ++commits),
+      );
+  };
+  await expect(send(unnamed)).rejects.toThrow(/not one without a name/);
+  await send(orders);
+  expect([commits, cluster.sent('submit').length]).toEqual([1, 1]);
+});
+
+it("a start on commit names its workflow's queue for the check-back, unless it has a URL", async () => {
+  const cluster = acceptingCluster();
+  const barrier = barrierNamed('orders');
+  const worker = cluster.client.worker({
+    ...cluster.shop,
+    workflows: [order],
+    barriers: [barrier],
+  });
+  const options = { barrier, input: undefined };
+  await worker.startOnCommit(order, { ...options, gid: 'a' }, () => undefined);
+  const byUrl = { ...options, gid: 'b', queue: 'billing', checkBack: 'http://shop/check' };
+  await cluster.client.startOnCommit(order, byUrl, () => undefined);
+  const start = (address: string) => ({ body: { query_prepared: address } });
+  expect(cluster.sent('prepareStart').map(({ body }) => body)).toMatchObject([
+    { query_prepared: 'queue:shop?barrier=orders', start: start('queue:shop') },
+    { query_prepared: 'http://shop/check', start: start('queue:billing') },
+  ]);
+  await expect(
+    worker.startOnCommit(
+      order,
+      { ...options, gid: 'c', barrier: barrierNamed('users') },
+      () => undefined,
+    ),
+  ).rejects.toThrow(/users is not among the barriers of this worker/);
+});
+
+it('rejects a check-back whose barrier is unnamed, ambiguous or written by hand', async () => {
+  const { client, shop } = new ScriptedCluster();
+  const barrier = barrierNamed('orders');
+  const send = (options: object) =>
+    client
+      .msg()
+      .add(MAIL)
+      .sendOnCommit({ id: 'm', barrier, ...options }, () => undefined);
+  await expect(send({ queue: 'shop', barrier: barrierNamed() })).rejects.toThrow(
+    /Add the option name/,
+  );
+  await expect(send({ queue: 'shop', checkBack: 'http://shop' })).rejects.toThrow(/not both/);
+  await expect(send({ checkBack: 'queue:shop?barrier=users' })).rejects.toThrow(/For a queue/);
+  await expect(send({})).rejects.toThrow(/unless there is the option queue/);
+  const barriers = [barrier, barrierNamed('orders')];
+  expect(() => client.worker({ ...shop, barriers })).toThrow('two barriers are named orders');
+  expect(() => client.worker({ ...shop, barriers: [barrierNamed()] })).toThrow(/option name/);
+  expect(() => barrierNamed('my db')).toThrow(/a barrier's name must be/);
+});
+
+it('a barrier of any kind has its name', () => {
+  const named = { name: 'db' };
+  const barriers = [
+    postgresBarrier({} as never, named),
+    mysqlBarrier({} as never, named),
+    mongoBarrier(new MemoryMongo(), named),
+    redisBarrier({} as never, named),
+    ormBarrier({ dialect: 'postgres' } as never, named),
+  ];
+  expect(barriers.map(({ name }) => name)).toEqual(barriers.map(() => 'db'));
+});
