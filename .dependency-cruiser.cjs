@@ -27,6 +27,7 @@ const ORDER = [
   'engine/store',
   'engine/operations',
   'engine/targets',
+  'engine/queues',
   'engine/queries',
   'engine/alerts',
   'engine/scheduler',

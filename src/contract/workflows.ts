@@ -126,7 +126,7 @@ const creation = {
   trans_type: z.literal('workflow'),
   protocol: z.literal('http').optional(),
   concurrent: flag.describe('Ignored.'),
-  query_prepared: z.string().describe('The callback URL.'),
+  query_prepared: z.string().describe('The callback URL, or `queue:NAME`.'),
   custom_data: z.string().describe('JSON text: {"data":"<base64 of the input>","name":"…"}'),
   timeout_to_fail: count.optional().describe('Seconds until it is rolled back. Default: never.'),
   all_or_nothing: flag.describe('Nothing automatic ends it once a pivot may have succeeded.'),

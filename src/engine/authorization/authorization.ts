@@ -11,7 +11,7 @@ import type {
   DtmOperation,
   OperationRequest,
 } from '../commands/index.ts';
-import { isAllowedGid, permissionDenial } from '../commands/index.ts';
+import { isAllowedGid, isAllowedQueue, permissionDenial, prefixDenial } from '../commands/index.ts';
 import { gidsOf, load, type OperationContext, runOperation } from '../execution/index.ts';
 import { restorePointOf } from '../state/index.ts';
 import { type OperationResult, redactedUrl } from '../transaction/index.ts';
@@ -63,9 +63,11 @@ export function denialOfOperation(request: OperationRequest, actor: Actor): stri
     request.requester?.isRescue === true ? 'cluster:admin' : OPERATION_PERMISSIONS[request.kind];
   // Anonymous requests pass, because each node's own settings decide whether it accepts them.
   if (actor.method === 'anonymous' && needed !== 'cluster:admin') return undefined;
-  if (gidsOf(request).every((gid) => isAllowedGid(actor, gid)))
-    return permissionDenial(actor, needed);
-  return `${actor.name} may only use gids that begin with ${JSON.stringify(actor.gidPrefix)}`;
+  if (!gidsOf(request).every((gid) => isAllowedGid(actor, gid))) return prefixDenial(actor, 'gids');
+  const hasOwnQueues =
+    (!('transaction' in request) || isAllowedQueue(actor, request.transaction.queryPrepared)) &&
+    (request.kind !== 'prepareStart' || isAllowedQueue(actor, request.start.queryPrepared));
+  return hasOwnQueues ? permissionDenial(actor, needed) : prefixDenial(actor, 'queues');
 }
 
 export function denialOfCommand(

@@ -4,6 +4,7 @@ export { denialOfOperation, runIfAllowed } from './authorization.ts';
 export {
   BOOTSTRAP_NAME,
   changeToken,
+  hasValidCredentials,
   LOGINS,
   type Login,
   logIn,

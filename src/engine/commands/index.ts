@@ -14,8 +14,10 @@ export {
 export {
   hasPermission,
   isAllowedGid,
+  isAllowedQueue,
   PERMISSIONS,
   permissionDenial,
+  prefixDenial,
   settingsDenial,
 } from './permissions.ts';
 export {

@@ -2,6 +2,7 @@
 // them.
 
 import type { Permission } from '../../contract/index.ts';
+import { queueAddressOf } from '../transaction/index.ts';
 import type { Actor, Role } from './admin.ts';
 
 const READERS = ['viewer', 'operator', 'admin'] as const;
@@ -42,6 +43,17 @@ export function permissionDenial(actor: Actor, permission: Permission): string |
 
 export function isAllowedGid({ gidPrefix = '' }: Actor, gid: string): boolean {
   return gid.startsWith(gidPrefix);
+}
+
+/** `what` is a plural, such as `gids`. */
+export function prefixDenial({ name, gidPrefix }: Actor, what: string): string {
+  return `${name} may only use ${what} that begin with ${JSON.stringify(gidPrefix)}`;
+}
+
+/** Whether the URL is no queue's address, or that of a queue with the actor's prefix. */
+export function isAllowedQueue(actor: Actor, url: string | undefined): boolean {
+  const address = queueAddressOf(url);
+  return address === undefined || isAllowedGid(actor, address.queue);
 }
 
 /**

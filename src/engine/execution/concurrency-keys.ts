@@ -11,7 +11,7 @@
 //   CK7. The record of a transaction that keeps its key does not expire before the release.
 
 import { assertThat } from '../../raft/index.ts';
-import { type Actor, isAllowedGid } from '../commands/index.ts';
+import { type Actor, isAllowedGid, prefixDenial } from '../commands/index.ts';
 import { effectsOf, hasOpenJoins } from '../patterns/index.ts';
 import {
   addWaiter,
@@ -57,8 +57,7 @@ export function refusalOfKey(
   const key = extensions?.concurrencyKey;
   if (key === undefined) return undefined;
   if (actor !== undefined && !isAllowedGid(actor, key)) {
-    const message = `${actor.name} may only use concurrency keys that begin with ${JSON.stringify(actor.gidPrefix)}`;
-    return { kind: 'error', code: 'FORBIDDEN', message };
+    return { kind: 'error', code: 'FORBIDDEN', message: prefixDenial(actor, 'concurrency keys') };
   }
   const lock = lockOf(state, key);
   if (lock === undefined) return undefined;

@@ -17,6 +17,8 @@ import {
   PROGRESS_VERSION,
   PROVIDERS_VERSION,
   type ProviderCall,
+  QUEUES_VERSION,
+  queueAddressOf,
   REQUIRED_RECEIPTS_VERSION,
   requiresAnyReceipt,
   SIGNAL_NUMBER_SEPARATOR,
@@ -37,6 +39,12 @@ export const VERSION_GATES: readonly VersionGate[] = [
     version: DEFAULTS_VERSION,
     feature: 'it uses the defaults of 1.0',
     isUsedBy: (request) => startsOf(request).some(({ options }) => usesDefaults(options)),
+  },
+  {
+    version: QUEUES_VERSION,
+    feature: 'it names a queue',
+    isUsedBy: (request) =>
+      startsOf(request).some(({ queryPrepared }) => queueAddressOf(queryPrepared) !== undefined),
   },
   {
     version: PREPARED_START_VERSION,
@@ -196,7 +204,9 @@ function usesProviderEvidence(request: OperationRequest): boolean {
 }
 
 /** The transaction that a request can create, and its children. */
-function startsOf(request: OperationRequest): readonly Pick<TransactionInput, 'options'>[] {
+function startsOf(
+  request: OperationRequest,
+): readonly Pick<TransactionInput, 'options' | 'queryPrepared'>[] {
   const children = eventsOf(request).flatMap((event) =>
     event.type === 'child' ? [event.start] : [],
   );

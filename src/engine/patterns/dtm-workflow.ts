@@ -16,7 +16,9 @@
 
 import {
   type Decision,
+  error,
   FROZEN,
+  queueAddressOf,
   type Transaction,
   type TransactionDefaults,
   type TransactionInput,
@@ -31,7 +33,10 @@ import { leasedUntilMs } from './workflow-lease.ts';
 
 export function createDtmWorkflowPattern(): Pattern {
   return {
-    validate: validateWorkflow,
+    validate: (input) =>
+      queueAddressOf(input.queryPrepared) === undefined
+        ? validateWorkflow(input)
+        : error('query_prepared names a queue, which only a typed workflow can have'),
     create: createWorkflow,
     next: nextWorkflow,
     // Its only call is the callback, which no response ends (WF1).

@@ -1,6 +1,6 @@
 // The dependencies and settings of a replica: one node's Raft log, state machine and scheduler.
 
-import type { Logger, Random } from '../../base/ports.ts';
+import type { Clock, Logger, Random } from '../../base/ports.ts';
 import type { NodeId, RaftNodeConfig, RaftObserver, Transport } from '../../raft/index.ts';
 import type { AlertSender, AlertsConfig } from '../alerts/index.ts';
 import type { AppliedEntry, CommandEntry } from '../commands/index.ts';
@@ -29,6 +29,8 @@ export interface EngineFeature extends MachineFeature {
 }
 
 export interface ReplicaDeps extends StorageDeps {
+  /** Times the polls of workers, if `clock` can jump ahead of the workers' clocks. */
+  readonly workerClock?: Clock;
   readonly features?: readonly EngineFeature[];
   /** Called after the observers of the features. */
   readonly observers?: readonly TransactionObserver[];

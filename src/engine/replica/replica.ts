@@ -35,6 +35,7 @@ import {
 } from '../operations/index.ts';
 import { createPatterns } from '../patterns/index.ts';
 import { Monitor, StateQueries } from '../queries/index.ts';
+import { Queues } from '../queues/index.ts';
 import {
   combineObservers,
   commitDelayShareAt,
@@ -89,6 +90,7 @@ export class LocalReplica {
   readonly scheduler: Scheduler;
   readonly rpc: PeerRpc;
   readonly targets: Targets;
+  readonly queues: Queues;
   readonly alerts: AlertManager | undefined;
   readonly coordinator: LocalCoordinator;
   readonly admin: Admin;
@@ -198,6 +200,7 @@ export class LocalReplica {
     this.targets = this.#makeTargets();
     this.alerts = this.#makeAlertManager();
     this.scheduler = this.#makeScheduler(source, forward);
+    this.queues = this.#makeQueues();
     const released = (): void => this.tasks.startWaiting();
     const isPending = (): boolean => this.#copies.isPending;
     this.quarantine = new Quarantine({ store, isPending, released, logger, fatal });
@@ -241,6 +244,7 @@ export class LocalReplica {
     this.#stopping ??= (async () => {
       const tasksStopped = this.tasks.close();
       this.coordinator.stop();
+      this.queues.stop();
       this.comparison.stop();
       this.vacuum.stop();
       this.startCheck.stop();
@@ -487,6 +491,20 @@ export class LocalReplica {
     });
   }
 
+  #makeQueues(): Queues {
+    const { admin, rpc, raft, scheduler } = this;
+    const { clock, workerClock } = this.#deps;
+    return new Queues({
+      clock: workerClock ?? clock,
+      nowMs: () => raft.logTimeNowMs(),
+      aheadOfWallMs: () => raft.aheadOfWallMs(),
+      admin,
+      raft,
+      rpc,
+      dispatcher: scheduler.dispatcher,
+    });
+  }
+
   #makeAlertManager(): AlertManager | undefined {
     const { clock, alerts: sender } = this.#deps;
     const { admin, rpc } = this;
@@ -498,11 +516,12 @@ export class LocalReplica {
   }
 
   #makeScheduler(source: TransactionSource, forward: ForwardTransport): Scheduler {
-    const { clock, random, caller } = this.#deps;
+    const { clock, workerClock, random, caller } = this.#deps;
     const logger = this.#loggerOf('txn');
     return new Scheduler(
       {
         clock,
+        workerClock,
         random,
         source,
         proposer: { propose: (command, done) => this.#propose(command, done) },
@@ -551,5 +570,6 @@ export class LocalReplica {
       this.#remoteWaits.clear();
     }
     this.coordinator.leadershipChanged();
+    this.queues.leadershipChanged();
   }
 }

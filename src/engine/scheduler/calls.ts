@@ -20,6 +20,8 @@
 //       (targets/throttle.ts). A call that is held back there does not count as an attempt.
 //   CL5. A call with an idempotency key gets its slot before the log records that it may be sent.
 //       So a change of leader puts no queued call in doubt.
+//   CL6. A callback or check-back that names a queue waits by gid until a worker has room for it
+//       (queues/dispatcher.ts). That does not count as an attempt either.
 
 import type { Cancel } from '../../base/ports.ts';
 import {
@@ -28,7 +30,14 @@ import {
   keyMayHaveExpired,
   type Pattern,
 } from '../patterns/index.ts';
-import type { BranchCall, CallOutcome, Route, TargetThrottle } from '../targets/index.ts';
+import type { QueueDispatcher } from '../queues/index.ts';
+import type {
+  BranchCall,
+  CallOutcome,
+  ParticipantCaller,
+  Route,
+  TargetThrottle,
+} from '../targets/index.ts';
 import type { BranchResult } from '../transaction/index.ts';
 import {
   branchCall,
@@ -46,6 +55,7 @@ import { CommitDelay } from './commit-delay.ts';
 import type { SchedulerConfig } from './config.ts';
 import { clockReadingsOf, keyedResult, verdictOf } from './keyed-calls.ts';
 import type { SchedulerDeps } from './ports.ts';
+import { audienceOfRow, isQueueCallOver } from './queue-calls.ts';
 import type { CallSlot, Run } from './run.ts';
 import { type Capacity, isLowLoadRoute, TargetSlots } from './target-slots.ts';
 
@@ -68,9 +78,16 @@ export interface CallEvents {
   wake(gid: string): void;
 }
 
+/** What holds calls back, and wakes their transactions. */
+export interface CallGates {
+  readonly throttle: TargetThrottle;
+  readonly dispatcher: QueueDispatcher;
+}
+
 /** The least delay before a retry, if the throttle's queue is too full to take the transaction. */
 const QUEUE_FULL_DELAY_MS = 1_000;
 
+type TransportCall = Parameters<ParticipantCaller['call']>;
 type NotSent = Extract<CallOutcome, { kind: 'notSent' }>;
 
 function isCallback({ transaction }: Run, row: number): boolean {
@@ -82,6 +99,7 @@ export class Calls {
   readonly #config: SchedulerConfig;
   readonly #events: CallEvents;
   readonly #throttle: TargetThrottle;
+  readonly #dispatcher: QueueDispatcher;
   #term = 0;
   /** Changes with leadership, to detect calls of an earlier term. */
   #leadershipId = 0;
@@ -93,13 +111,9 @@ export class Calls {
   #inflightCount = 0;
   #paused = false;
 
-  constructor(
-    deps: SchedulerDeps,
-    config: SchedulerConfig,
-    throttle: TargetThrottle,
-    events: CallEvents,
-  ) {
-    this.#throttle = throttle;
+  constructor(deps: SchedulerDeps, config: SchedulerConfig, gates: CallGates, events: CallEvents) {
+    this.#throttle = gates.throttle;
+    this.#dispatcher = gates.dispatcher;
     this.#deps = deps;
     this.#config = config;
     this.#events = events;
@@ -185,7 +199,7 @@ export class Calls {
       if (isValid) return reserved;
       this.#release(run, reserved);
     }
-    if (!this.#hasCapacity(run, target)) return undefined;
+    if (!this.#hasCapacity(run, target) || !this.#hasWorker(run, row, nowMs)) return undefined;
     const isRetry = followsOverload(run.transaction, row);
     const route = this.#throttle.routeOf(target, path, isRetry, nowMs);
     route.isForCallbacks = isCallback(run, row);
@@ -193,6 +207,27 @@ export class Calls {
     this.#charge(run, target);
     const url = run.transaction.definition.branches[row]?.url;
     return { route, url, permits: route.began(), rulesVersion: this.#throttle.rulesVersion };
+  }
+
+  /** A call through a queue needs a worker with room, before it counts against any limit (CL6). */
+  #hasWorker(run: Run, row: number, nowMs: number): boolean {
+    const audience = audienceOfRow(run.transaction, row);
+    if (audience === undefined) return true;
+    const sinceMs = Math.min(run.transaction.state.dueMs ?? nowMs, nowMs);
+    const verdict = this.#dispatcher.admit(run.gid, audience, sinceMs);
+    if (verdict === 'noPlace') this.#defer(run, run.destinationOf(row).target, QUEUE_FULL_DELAY_MS);
+    run.waitsForWorker = verdict === 'heldBack';
+    return verdict === 'start';
+  }
+
+  /** Hands the request to its queue, or to the transport of its service. */
+  #send(run: Run, call: StartedCall, ...[request, mayWrite, done]: TransportCall): void {
+    if (audienceOfRow(run.transaction, call.row) === undefined) {
+      this.#deps.caller.call(request, mayWrite, done);
+      return;
+    }
+    const isOver = (): boolean => isQueueCallOver(run.transaction, call);
+    this.#dispatcher.call({ request, mayWrite, isOver, done });
   }
 
   /** Whether the transaction may start one more call to the target (CL2). */
@@ -279,7 +314,7 @@ export class Calls {
     };
     try {
       this.#deps.observer?.callBegan(request);
-      this.#deps.caller.call(request, mayWrite, (outcome) => {
+      this.#send(run, call, request, mayWrite, (outcome) => {
         if (outcome.kind === 'notSent') this.#deps.observer?.callNotSent(request, outcome.reason);
         finish(outcome);
         const result = this.#events.guard(run, () =>

@@ -27,6 +27,7 @@ import {
   type Pattern,
   recordedResults,
 } from '../patterns/index.ts';
+import type { QueueDispatcher } from '../queues/index.ts';
 import type { TargetThrottle } from '../targets/index.ts';
 import {
   type BranchResult,
@@ -35,7 +36,7 @@ import {
   type Transaction,
 } from '../transaction/index.ts';
 import { emptyUrlResult } from './branch-call.ts';
-import { Calls } from './calls.ts';
+import { type CallGates, Calls } from './calls.ts';
 import type { SchedulerConfig } from './config.ts';
 import {
   type AdvanceCommand,
@@ -84,6 +85,7 @@ export class Driver {
   readonly #config: SchedulerConfig;
   readonly #events: DriverEvents;
   readonly #throttle: TargetThrottle;
+  readonly #dispatcher: QueueDispatcher;
   readonly #calls: Calls;
   readonly #wide: WidePacer<Run>;
 
@@ -98,15 +100,16 @@ export class Driver {
   constructor(
     deps: SchedulerDeps,
     config: SchedulerConfig,
-    throttle: TargetThrottle,
+    gates: CallGates,
     events: DriverEvents,
   ) {
-    this.#throttle = throttle;
+    this.#throttle = gates.throttle;
+    this.#dispatcher = gates.dispatcher;
     this.#deps = deps;
     this.#config = config;
     this.#events = events;
     this.#wide = new WidePacer(deps.clock, (run) => this.#evaluate(run));
-    this.#calls = new Calls(deps, config, throttle, {
+    this.#calls = new Calls(deps, config, gates, {
       ended: (run, result) => {
         if (result !== undefined) this.accept(run, result);
         this.drive(run);
@@ -190,10 +193,12 @@ export class Driver {
 
   #evaluate(run: Run): void {
     run.throttledRoutes = undefined;
+    run.waitsForWorker = false;
     run.isDeferred = false;
     if (run.isFinal && run.isIdle) {
       this.#calls.releaseUnused(run);
       this.#throttle.evaluated(run.gid);
+      this.#dispatcher.evaluated(run.gid, false);
       this.#events.idle(run, undefined);
       return;
     }
@@ -205,7 +210,10 @@ export class Driver {
     this.#calls.releaseUnused(run);
     // A run that waits for the dispatch lease keeps its reservation at the throttle. Otherwise all
     // queued transactions would be woken one by one.
-    if (!run.waitsForLease) this.#throttle.evaluated(run.gid, run.throttledRoutes, run.isDeferred);
+    if (!run.waitsForLease) {
+      this.#throttle.evaluated(run.gid, run.throttledRoutes, run.isDeferred);
+      this.#dispatcher.evaluated(run.gid, run.waitsForWorker);
+    }
     if (run.isIdle) {
       this.#postpone(run, wakeMs, nowMs);
     }
@@ -354,7 +362,7 @@ export class Driver {
    * full.
    */
   #postpone(run: Run, wakeMs: number | undefined, nowMs: number): void {
-    if (run.throttledRoutes !== undefined) return;
+    if (run.isHeldBack) return;
     const { status, dueMs } = run.transaction.state;
     const isOverdue = dueMs !== undefined && dueMs <= nowMs;
     if (

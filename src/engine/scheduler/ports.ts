@@ -52,6 +52,8 @@ export interface Proposer {
 
 export interface SchedulerDeps {
   readonly clock: Clock;
+  /** Times the polls of workers, if `clock` can jump ahead of the workers' clocks. */
+  readonly workerClock?: Clock | undefined;
   readonly random: Random;
   readonly source: TransactionSource;
   readonly proposer: Proposer;

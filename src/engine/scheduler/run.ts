@@ -80,6 +80,8 @@ export class Run implements UncommittedProgress {
    * last evaluation. The throttle wakes the run when its turn comes.
    */
   throttledRoutes: Set<Route> | undefined;
+  /** In the last evaluation, no worker of its queue had room. The dispatcher wakes the run. */
+  waitsForWorker = false;
   /** In the last evaluation, a call had to wait because its target is in `deferred`. */
   isDeferred = false;
   /**
@@ -140,6 +142,11 @@ export class Run implements UncommittedProgress {
       if (untilMs > nowMs) firstMs = Math.min(firstMs ?? untilMs, untilMs);
     }
     return firstMs;
+  }
+
+  /** Whether the throttle or the dispatcher of queues will wake the run. */
+  get isHeldBack(): boolean {
+    return this.throttledRoutes !== undefined || this.waitsForWorker;
   }
 
   get rowCount(): number {

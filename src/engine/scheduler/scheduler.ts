@@ -12,8 +12,8 @@
 //   1. The scheduler works only between `becomeLeader` and `stopLeading`.
 //   2. Every unfinished transaction is in exactly one of four states: being driven, being read from
 //      the state, queued to be driven, or idle. An idle one wakes at its due time (due-window.ts),
-//      when a command changes it, or when the throttle that delayed its call to a target service
-//      wakes it.
+//      when a command changes it, or when the throttle or the dispatcher of queues, which delayed
+//      its call, wakes it.
 //   3. Everything in memory is limited. When a limit is reached, a transaction waits for its due
 //      time.
 
@@ -22,6 +22,7 @@ import { SlotMap } from '../../base/slot-map.ts';
 import { GidQueue } from '../../base/unique-queue.ts';
 import type { AppliedEntry } from '../commands/index.ts';
 import { isHeldBack } from '../patterns/index.ts';
+import { QueueDispatcher } from '../queues/index.ts';
 import { IncompleteTransactionError } from '../state/index.ts';
 import { TargetBacklog, TargetThrottle } from '../targets/index.ts';
 import {
@@ -58,6 +59,7 @@ interface PendingLoad {
 
 export class Scheduler {
   readonly throttle: TargetThrottle;
+  readonly dispatcher: QueueDispatcher;
   readonly backlog: TargetBacklog;
   readonly #deps: SchedulerDeps;
   readonly #config: SchedulerConfig;
@@ -109,7 +111,12 @@ export class Scheduler {
       },
       config,
     );
-    this.#driver = new Driver(deps, config, this.throttle, {
+    const { workerClock: clock = deps.clock, random } = deps;
+    this.dispatcher = new QueueDispatcher(
+      { clock, random, wake: (gid) => this.#wake(gid) },
+      config,
+    );
+    this.#driver = new Driver(deps, config, this, {
       busy: (run, wakeMs) => this.#busy(run, wakeMs),
       idle: (run, wakeMs) => this.#idle(run, wakeMs),
       waitingCount: () => this.#window.idleCount,
@@ -157,6 +164,7 @@ export class Scheduler {
     const startedMs = this.#deps.clock.monotonicMs();
     this.#takeover = new Takeover(this.#deps.source, this.#config, startedMs);
     this.#driver.lead(term, nowMs + this.#config.timeoutGraceMs);
+    this.dispatcher.lead();
     this.#window.open(nowMs + this.#config.dueHorizonMs);
     this.#pump();
   }
@@ -196,6 +204,7 @@ export class Scheduler {
     this.#leading = false;
     this.#leadershipId += 1;
     this.#driver.stop();
+    this.dispatcher.stop();
     this.#window.close();
     this.backlog.clear();
     this.#cancelRamp?.();
@@ -246,6 +255,7 @@ export class Scheduler {
     for (const run of changed) {
       this.#driver.drive(run);
     }
+    for (const { gid } of entry.changes) this.dispatcher.changed(gid);
     this.#pump();
   }
 
@@ -332,6 +342,9 @@ export class Scheduler {
     // evaluation follows that would release it.
     if (after === undefined || isFinal(after) || after.state.status === 'prepared')
       this.throttle.evaluated(gid);
+    // Work that is still due keeps its place in its queue, and is evaluated again.
+    if ((after?.state.dueMs ?? Number.POSITIVE_INFINITY) > this.#deps.logTimeNowMs())
+      this.dispatcher.evaluated(gid, false);
     // Removes a typed workflow from its target's backlog: its worker may have recovered, and the
     // workflow may now sleep for days.
     if (after?.definition.kind === 'typedWorkflow') this.backlog.forget(gid);
@@ -576,7 +589,7 @@ export class Scheduler {
     this.#resumedCount -= run.resumed ? 1 : 0;
     if (run.isFinal) {
       this.#window.forget(run.gid);
-    } else if (run.throttledRoutes !== undefined) {
+    } else if (run.isHeldBack) {
       this.#window.markThrottled(run.gid, wakeMs);
     } else {
       this.#window.sleep(run.gid, wakeMs, run.transaction.state.dueMs);

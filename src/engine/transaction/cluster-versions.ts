@@ -73,6 +73,8 @@ export const ENDING_RULE_VERSION = 19;
 export const NAMED_PERMIT_QUEUES_VERSION = 19;
 /** An older leader would neither park a call without a receipt, nor keep an old worker away. */
 export const DEFAULTS_VERSION = 19;
+/** An older leader would call a queue's address as a URL. */
+export const QUEUES_VERSION = 19;
 
 /** For operators. The refusals that SDKs read are in frozen-texts.ts. */
 export function needsVersionText(subject: string, version: number): string {

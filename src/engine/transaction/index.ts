@@ -20,6 +20,7 @@ export * from './payloads.ts';
 export * from './prepared-start.ts';
 export * from './provider-calls.ts';
 export * from './provider-evidence.ts';
+export * from './queue-address.ts';
 export * from './routes.ts';
 export * from './service-url.ts';
 export * from './state-details.ts';

@@ -5,6 +5,7 @@
 // could bypass an operator's pause.
 
 import { unambiguousUrl } from './calls.ts';
+import { queueAddressOf } from './queue-address.ts';
 import { parseServiceUrl } from './service-url.ts';
 import { withoutPlainScheme } from './target-name.ts';
 import type { Protocol } from './types.ts';
@@ -37,6 +38,9 @@ export function calledPathOf(protocol: Protocol, url: string): string {
 }
 
 function rawPathOf(rawUrl: string): string {
+  const address = queueAddressOf(rawUrl);
+  // Check-backs get their own route, so that their timeouts do not limit the queue's workflows.
+  if (address !== undefined) return address.barrier === undefined ? '/workflows' : '/check-backs';
   const url = withoutPlainScheme(rawUrl);
   if (/^https?:\/\//i.test(url)) return pathnameOf(url);
   if (!/^\w+:\/\//.test(url)) return pathnameOf(`http://${url}`);

@@ -1,5 +1,6 @@
 // The name of the target service that a URL belongs to: `scheme://host:port` for HTTP, and
-// `host:port` for gRPC. service-url.ts names the targets that are found through a service registry.
+// `host:port` for gRPC. service-url.ts names the targets that are found through a service registry,
+// and queue-address.ts the queues.
 //
 // Invariant: URLs that lead to the same host and port have the same name, however they are spelled.
 // Otherwise a client could bypass an operator's pause of the target. A name has no user, password,
@@ -7,6 +8,7 @@
 
 import { unambiguousUrl } from './calls.ts';
 import { START_URL } from './prepared-start.ts';
+import { queueAddressOf, targetOfQueue } from './queue-address.ts';
 import { parseGrpcServiceUrl, parseServiceUrl } from './service-url.ts';
 import type { Protocol } from './types.ts';
 
@@ -57,6 +59,8 @@ export function withoutPlainScheme(url: string): string {
 
 function readName(url: string): string {
   if (url === START_URL) return url;
+  const queue = queueAddressOf(url)?.queue;
+  if (queue !== undefined) return targetOfQueue(queue);
   const isHttp = /^https?:\/\//i.test(url);
   // The default port of gRPC is that of HTTPS.
   const address = isHttp ? url : `https://${url}`;

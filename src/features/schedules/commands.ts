@@ -10,6 +10,8 @@ import {
   type Actor,
   type AdminOutcome,
   isAllowedGid,
+  isAllowedQueue,
+  prefixDenial,
   refuse,
 } from '../../engine/commands/index.ts';
 import {
@@ -23,6 +25,8 @@ import {
   DERIVED_GIDS_VERSION,
   FROZEN,
   needsVersionText,
+  QUEUES_VERSION,
+  queueAddressOf,
   REQUIRED_RECEIPTS_VERSION,
   requiresAnyReceipt,
   SCHEDULE_LOSSES_VERSION,
@@ -157,17 +161,15 @@ export const declareSchedule: ScheduleCommand<Declaration, Change> = {
         'NOT_POSSIBLE',
         needsVersionText('a required receipt', REQUIRED_RECEIPTS_VERSION),
       );
-    if (!isAllowedGid(actor, id)) return refuse('FORBIDDEN', prefixText(actor, 'ids'));
+    if (queueAddressOf(template.queryPrepared) !== undefined && clusterVersion < QUEUES_VERSION)
+      return refuse('NOT_POSSIBLE', needsVersionText('a queue', QUEUES_VERSION));
+    if (!isAllowedGid(actor, id)) return refuse('FORBIDDEN', prefixDenial(actor, 'ids'));
     if (isQuarantined(state)) return refuse('NOT_POSSIBLE', IN_QUARANTINE);
     const stored = scheduleOf(state, id);
     const owner = nextOwnerOf(state, stored, actor, wallMsOf(context));
     if (typeof owner === 'string') return refuse('FORBIDDEN', owner);
-    const key = template.options.extensions?.concurrencyKey;
-    const confined = [actor, owner.actor].find(
-      (one) => key !== undefined && !isAllowedGid(one, key),
-    );
-    if (confined !== undefined)
-      return refuse('FORBIDDEN', prefixText(confined, 'concurrency keys'));
+    const denial = denialOfTemplate(actor, template) ?? denialOfTemplate(owner.actor, template);
+    if (denial !== undefined) return refuse('FORBIDDEN', denial);
     if (stored === undefined && totalsOf(state).count >= SCHEDULES_MAX)
       return refuse('NOT_POSSIBLE', `there can be at most ${SCHEDULES_MAX} schedules`);
     if (stored === undefined || version >= stored.version)
@@ -181,8 +183,11 @@ export const declareSchedule: ScheduleCommand<Declaration, Change> = {
   },
 };
 
-function prefixText({ name, gidPrefix }: Actor, what: string): string {
-  return `${name} may only use ${what} that begin with ${JSON.stringify(gidPrefix)}`;
+function denialOfTemplate(actor: Actor, template: Declaration['template']): string | undefined {
+  const key = template.options.extensions?.concurrencyKey;
+  if (key !== undefined && !isAllowedGid(actor, key))
+    return prefixDenial(actor, 'concurrency keys');
+  return isAllowedQueue(actor, template.queryPrepared) ? undefined : prefixDenial(actor, 'queues');
 }
 
 function store(

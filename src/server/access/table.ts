@@ -74,6 +74,8 @@ export const RULES: Readonly<Record<string, Rule>> = {
   'POST /api/dtmsvr/signalWorkflow': anonymousOr('txn:write'),
   'POST /api/dtmsvr/tryCancelWorkflow': anonymousOr('txn:write'),
   'POST /api/dtmsvr/signalWithStartWorkflow': anonymousOr('txn:write'),
+  'POST /api/dtmsvr/pollQueue': anonymousOr('txn:write'),
+  'POST /api/dtmsvr/answerQueue': anonymousOr('txn:write'),
   // A workflow's result, progress and errors are payloads, which only its own clients may read.
   'GET /api/dtmsvr/queryWorkflow': anonymousOr('txn:write'),
   'GET /api/dtmsvr/all': anonymousOr('txn:read'),

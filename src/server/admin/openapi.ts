@@ -6,6 +6,7 @@ import {
   DEV_ENDPOINTS,
   ENDPOINTS,
   type Endpoint,
+  QUEUE_ROUTES,
   WORKFLOW_ROUTES,
   WORKFLOW_SCHEMAS,
   WORKFLOW_VIEW,
@@ -76,6 +77,7 @@ export function openApiDocument(): Json {
     add(name, operation(name, endpoint));
   for (const [name, route] of Object.entries(WORKFLOW_ROUTES))
     add(name, workflowOperation(name, route));
+  for (const [name, route] of Object.entries(QUEUE_ROUTES)) add(name, queueOperation(name, route));
   return {
     openapi: '3.1.0',
     info: {
@@ -123,6 +125,33 @@ function operation(name: string, { summary, input, response, stream }: Endpoint)
   };
 }
 
+function workerRouteOf(name: string, summary: string): Json {
+  return {
+    operationId: name.split('/').at(-1),
+    summary,
+    description: `See docs/workflow-protocol.md. ${ANONYMOUS_ROUTE_NOTE}`,
+    tags: ['workflows'],
+    'x-permission': RULES[name]?.needs,
+  };
+}
+
+function queueOperation(
+  name: string,
+  { summary, input, response }: (typeof QUEUE_ROUTES)[keyof typeof QUEUE_ROUTES],
+): Json {
+  const contentOf = (type: z.ZodType): Json => ({
+    [JSON_TYPE]: { schema: schemaOf(type, 'output') },
+  });
+  return {
+    ...workerRouteOf(name, summary),
+    requestBody: { required: true, content: contentOf(input) },
+    responses: {
+      200: { description: 'Done.', content: contentOf(response) },
+      default: { $ref: '#/components/responses/NotDone' },
+    },
+  };
+}
+
 function workflowOperation(
   name: string,
   { summary, input }: Pick<Endpoint, 'summary' | 'input'>,
@@ -131,11 +160,7 @@ function workflowOperation(
     [JSON_TYPE]: { schema: { $ref: referenceTo(WORKFLOW_SCHEMAS.get(type)?.id ?? '') } },
   });
   return {
-    operationId: name.split('/').at(-1),
-    summary,
-    description: `See docs/workflow-protocol.md. ${ANONYMOUS_ROUTE_NOTE}`,
-    tags: ['workflows'],
-    'x-permission': RULES[name]?.needs,
+    ...workerRouteOf(name, summary),
     ...(name.startsWith('GET')
       ? inputOf(name, input)
       : { requestBody: { required: true, content: contentOf(input) } }),

@@ -25,6 +25,8 @@ import {
   INTEGRITY_VERSION,
   needsVersionText,
   PROVIDERS_VERSION,
+  QUEUES_VERSION,
+  queueAddressOf,
   redactedUrl,
   type Transaction,
 } from '../../engine/transaction/index.ts';
@@ -96,9 +98,7 @@ export const repairHandlers = (repair = repairHandler(new Previews<string>(PREVI
     'POST /v1/transactions/{gid}/edit-branch': async (input, call) => {
       const stored = await find(input.gid, call);
       orBadRequest(() => checkCorrection(input, stored, inputLimits(call.deps.settings.current)));
-      const refusal =
-        input.url === undefined ? undefined : call.deps.egress.refusalOfUrl(input.url);
-      if (refusal !== undefined) throw new ApiError('BAD_REQUEST', `url ${refusal}`);
+      if (input.url !== undefined) await requireCallable(input.url, call);
       const result = await repair({ ...input, action: 'edit-branch' }, call);
       const old =
         stored.definition.branches.find(
@@ -110,6 +110,14 @@ export const repairHandlers = (repair = repairHandler(new Previews<string>(PREVI
       return { ...result, summary: `${result.summary} It calls ${to} in the place of ${from}.` };
     },
   }) satisfies Partial<Handlers>;
+
+async function requireCallable(url: string, call: Call): Promise<void> {
+  if (queueAddressOf(url) === undefined) {
+    const refusal = call.deps.egress.refusalOfUrl(url);
+    if (refusal !== undefined) throw new ApiError('BAD_REQUEST', `url ${refusal}`);
+  } else if (!(await call.read(() => call.replica.admin.isAtLeast(QUEUES_VERSION))))
+    throw new ApiError('NOT_POSSIBLE', needsVersionText('a queue', QUEUES_VERSION));
+}
 
 /** An older leader would ignore the option, and end the workflow after its pivot. */
 export async function requireAllOrNothing(subject: string, call: Call): Promise<void> {

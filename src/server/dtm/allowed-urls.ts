@@ -5,6 +5,7 @@ import { rememberedText } from '../../engine/execution/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import {
   type Protocol,
+  queueAddressOf,
   type Registration,
   type TransactionInput,
   unambiguousUrl,
@@ -40,7 +41,8 @@ export function forbiddenUrlOf(
     if (compensationRefusal !== undefined) return `steps[${at}].compensate ${compensationRefusal}`;
     at += 1;
   }
-  const refusal = type === 'msg' || type === 'workflow' ? refusalOf(queryPrepared) : undefined;
+  const isCalled = (type === 'msg' || type === 'workflow') && !queueAddressOf(queryPrepared);
+  const refusal = isCalled ? refusalOf(queryPrepared) : undefined;
   if (refusal === undefined) return undefined;
   return `${type === 'workflow' ? 'the callback URL in ' : ''}query_prepared ${refusal}`;
 }

@@ -13,14 +13,14 @@ import { InvalidRequestError } from '../listener/errors.ts';
 import { checkRegistrationAllowed } from './allowed-urls.ts';
 import { checkBytes, type InputLimits, mayBeJsonRpc, textOf } from './input-limits.ts';
 import { registrationInput } from './registration-input.ts';
-import { checkBranchHeaders, checkBranchUrl } from './validation.ts';
+import { checkBranchHeaders, checkBranchUrl, checkCallbackUrl } from './validation.ts';
 
 /** Lower than a transaction's limit, because admin commands get no backpressure for their size. */
 const PAYLOAD_BYTES_MAX = 1024 * 1024;
 
 /** @throws InvalidRequestError */
 export function checkCorrection(
-  { url, payloadBase64, branchId }: Correction,
+  { url, payloadBase64, branchId, op }: Correction,
   { definition }: Transaction,
   limits: InputLimits,
 ): void {
@@ -30,7 +30,7 @@ export function checkCorrection(
     throw new InvalidRequestError(
       'url must not be empty; to do without the call, resolve the branch',
     );
-  if (url !== undefined) checkBranchUrl(url, definition.protocol, 'url');
+  if (url !== undefined) checkNewUrl(url, op, definition);
   if (payloadBase64 === undefined) return;
   const payload = payloadOf(payloadBase64, limits);
   const isJsonRpc =
@@ -41,6 +41,12 @@ export function checkCorrection(
   if (excess !== undefined) throw new InvalidRequestError(`the payload has ${excess}`);
   if (!isJsonPayload(payload))
     throw new InvalidRequestError('the payload must be JSON to be sent by JSON-RPC');
+}
+
+/** A typed workflow's callback and a message's check-back may move to a queue. */
+function checkNewUrl(url: string, op: string, { protocol }: Transaction['definition']): void {
+  if (op !== 'resume' && op !== 'msg') checkBranchUrl(url, protocol, 'url');
+  else checkCallbackUrl(url, { type: op === 'msg' ? op : 'workflow', protocol }, 'url');
 }
 
 /** Null removes a header. Errors never quote a header's value. @throws InvalidRequestError */

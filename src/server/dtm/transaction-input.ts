@@ -22,6 +22,7 @@ import { checkNeedsNoKey, checkPivotRules, withPayloadsChecked } from './provide
 import {
   checkBranchHeaders,
   checkBranchUrl,
+  checkCallbackUrl,
   checkGid,
   checkPrintable,
   checkRunId,
@@ -120,7 +121,7 @@ export class TransactionInputs {
     const steps = this.#steps(raw, type, protocol ?? 'http');
     const payloads = this.#payloads(raw, type);
     if (type === 'msg' || type === 'workflow') {
-      checkBranchUrl(raw.queryPrepared, protocol ?? 'http', 'query_prepared');
+      checkCallbackUrl(raw.queryPrepared, { type, protocol: protocol ?? 'http' }, 'query_prepared');
     }
     const options = optionsOf(raw.options, protocol ?? 'http');
     const extensions = extensionsOf(raw, type, protocol ?? 'http', this.#limits);

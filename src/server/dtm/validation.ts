@@ -4,9 +4,12 @@
 import {
   isCallableByHttp,
   isHttpUrl,
+  isMeantAsQueue,
   isMetadataText,
   isOnlyHttp,
   type Protocol,
+  QUEUE_NAME_RULE,
+  queueAddressOf,
 } from '../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 import { parseGrpcUrl } from '../participants/grpc/request.ts';
@@ -145,6 +148,24 @@ export function checkBranchUrl(url: string, protocol: Protocol | undefined, fiel
     refuse('must be empty, an http:// or https:// URL, or host:port/package.Service/Method');
   }
   remember(knownGrpcUrls, url);
+}
+
+/** Checks the URL of a workflow's callback or of a message's check-back, which may name a queue. */
+export function checkCallbackUrl(
+  url: string,
+  { type, protocol }: { readonly type: 'msg' | 'workflow'; readonly protocol: Protocol },
+  field: string,
+): void {
+  if (!isMeantAsQueue(url)) {
+    checkBranchUrl(url, protocol, field);
+    return;
+  }
+  const address = queueAddressOf(url);
+  if (address !== undefined && (address.barrier !== undefined) === (type === 'msg')) return;
+  const form = type === 'msg' ? 'queue:NAME?barrier=NAME' : 'queue:NAME';
+  throw new InvalidRequestError(
+    `${field} must be like ${form}, where a name is ${QUEUE_NAME_RULE} (for a queue, not digits alone), got ${printable(url)}`,
+  );
 }
 
 function remember(known: Set<string>, url: string): void {

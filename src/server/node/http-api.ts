@@ -2,6 +2,7 @@
 
 import { systemClock } from '../../base/system.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
+import type { Queues } from '../../engine/queues/index.ts';
 import type { Feature } from '../admin/feature.ts';
 import { type V1Deps, v1Routes } from '../admin/index.ts';
 import type { Config } from '../config/index.ts';
@@ -33,11 +34,12 @@ export function createApiServer(config: Config, deps: HttpApiDeps): ApiServer {
   const { api } = config;
   const { health, metrics, status, skipper } = deps;
   const hasSkippedTime = (): boolean => (skipper?.clock.aheadMs ?? 0) > 0;
+  const queues = (): Queues | undefined => deps.replica()?.queues;
   const {
     routes: dtmApiRoutes,
     requests,
     topics,
-  } = dtmRoutes(config, { ...deps, hasSkippedTime }, skipper?.clock ?? systemClock);
+  } = dtmRoutes(config, { ...deps, hasSkippedTime, queues }, skipper?.clock ?? systemClock);
   const limits = inputLimits(config);
   const featureHandlers = deps.features.flatMap((feature) => feature.routes ?? []);
   const routes = [

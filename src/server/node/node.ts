@@ -300,6 +300,7 @@ export class Node {
     logger.debug({}, 'this node accepts no more requests, and drains those in flight');
     // New requests are refused from here on. Otherwise a node under load would never drain.
     this.#coordinator = undefined;
+    this.#replica.engine?.queues.stop();
     const apis = [this.#api, this.#grpc];
     const left = await Promise.all(apis.map((api) => api.drain(drainTimeoutMs)));
     const count = left.reduce((sum, one) => sum + one, 0);

@@ -156,6 +156,7 @@ class ProcessReplica implements Replica {
         isStaggered: true,
         merger: new MergeThread({ clock: systemClock, logger: logger.of('storage') }),
         clock,
+        workerClock: systemClock,
         random: systemRandom,
         fatal,
         logger: logger.of('storage'),

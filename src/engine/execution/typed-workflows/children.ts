@@ -7,7 +7,7 @@
 //   CS2. A gid that is taken is an error, because the parent would adopt another's transaction.
 //   CS3. A child's idempotency keys derive from its parent's, so they are the same after a restore.
 
-import { isAllowedGid } from '../../commands/index.ts';
+import { isAllowedGid, isAllowedQueue, prefixDenial } from '../../commands/index.ts';
 import {
   CALLBACK_ROW,
   causeForChildren,
@@ -80,8 +80,7 @@ function problemOf(
   gid: string,
 ): string | undefined {
   const { actor } = context;
-  if (actor !== undefined && !isAllowedGid(actor, gid))
-    return `${actor.name} may only use gids that begin with ${JSON.stringify(actor.gidPrefix)}`;
+  if (actor !== undefined && !isAllowedGid(actor, gid)) return prefixDenial(actor, 'gids');
   if (depthOf(parent) >= DEPTH_MAX) return `child workflows nest at most ${DEPTH_MAX} deep`;
   const isTaken = gid === parent.definition.gid || load(context, gid) !== undefined;
   return isTaken ? takenText(gid) : undefined;
@@ -107,7 +106,9 @@ function newChild(
     return error(
       'a child cannot have a concurrency key, because it ends only with its parent, which could deadlock. It runs under the key of its root',
     );
-  const { timeMs, aheadOfWallMs = 0 } = context;
+  const { actor, timeMs, aheadOfWallMs = 0 } = context;
+  if (actor !== undefined && !isAllowedQueue(actor, start.queryPrepared))
+    return error(prefixDenial(actor, 'queues'));
   const { gid, branches, options, baseIntervalMs, trace, ...limits } = parent.definition;
   const { gidRetentionMs, scheduledMs } = scheduleExtensionsOf(parent);
   const inherited = {

@@ -6,6 +6,7 @@ import type { Egress } from '../../egress/index.ts';
 import type { Route } from '../../http/route.ts';
 import { TopicRequests, TransactionRequests } from '../index.ts';
 import { inputLimits, requestsOptionsOf, responseBytesMax } from '../input-defaults.ts';
+import { type QueuesSource, queueRoutes } from './queue-routes.ts';
 import { type QueryRoutesOptions, queryRoutes } from './routes-queries.ts';
 import { topicRoutes } from './routes-topics.ts';
 import { transactionRoutes } from './routes-transactions.ts';
@@ -17,6 +18,7 @@ export interface DtmRoutesDeps {
   readonly egress: Egress;
   readonly authorizer: QueryRoutesOptions['authorizer'];
   readonly version: string;
+  readonly queues?: QueuesSource;
   /** Whether the node's time is ahead of the workers' clocks, because a test has skipped some. */
   readonly hasSkippedTime?: () => boolean;
 }
@@ -53,6 +55,7 @@ export function dtmRoutes(
       hasSkippedTime,
     }),
     ...queryRoutes({ ...responseLimits, viewOptions, timeoutToFailMs, requests, authorizer }),
+    ...queueRoutes(deps.queues ?? (() => undefined), inputLimits(config)),
     ...topicRoutes({ ...responseLimits, time, topics }),
   ];
   return { routes, requests, topics };

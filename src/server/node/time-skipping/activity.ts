@@ -1,6 +1,7 @@
 // Tracks the work in progress on a node, so that time skipping (for tests) waits for it.
 
 import type { AppliedEntry } from '../../../engine/commands/index.ts';
+import { hasWorkForWorkers } from '../../../engine/queues/index.ts';
 import type { LocalReplica } from '../../../engine/replica/index.ts';
 import type { EndedCall, TransactionObserver } from '../../../engine/scheduler/index.ts';
 import type { BranchCall } from '../../../engine/targets/index.ts';
@@ -51,6 +52,7 @@ export class Activity implements TransactionObserver {
         ? 'a call has not ended'
         : `the call of ${call.gid} (branch ${call.branchId}, op ${call.op}) has not ended`;
     }
+    if (hasWorkForWorkers(scheduler.dispatcher)) return 'a queue has work for its worker';
     const { queues, appliedIndex, lastIndex } = raft.status();
     const requestCount = coordinator.counts().operations + queues.reads;
     if (requestCount + queues.admission.commands + queues.progress.commands > 0)

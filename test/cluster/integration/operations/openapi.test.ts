@@ -1,7 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { Validator } from '@seriousme/openapi-schema-validator';
 import { describe, expect, it } from 'vitest';
-import { DEV_ENDPOINTS, ENDPOINTS, WORKFLOW_ROUTES } from '../../../../src/contract/index.ts';
+import {
+  DEV_ENDPOINTS,
+  ENDPOINTS,
+  QUEUE_ROUTES,
+  WORKFLOW_ROUTES,
+} from '../../../../src/contract/index.ts';
 import { openApiDocument } from '../../../../src/server/admin/openapi.ts';
 
 describe('docs/openapi.json', () => {
@@ -20,7 +25,12 @@ describe('docs/openapi.json', () => {
   });
 
   it('gives every endpoint a name of its own and a permission', () => {
-    const { length } = Object.keys({ ...ENDPOINTS, ...DEV_ENDPOINTS, ...WORKFLOW_ROUTES });
+    const { length } = Object.keys({
+      ...ENDPOINTS,
+      ...DEV_ENDPOINTS,
+      ...WORKFLOW_ROUTES,
+      ...QUEUE_ROUTES,
+    });
     expect(new Set(text.match(/"operationId": "\w+"/g)).size).toBe(length);
     expect(text.match(/"x-permission": "/g)).toHaveLength(length);
   });

@@ -134,6 +134,8 @@ export const OTHER_WRITES: readonly Scene[] = [
   (sample) => [post('prepareWorkflow', workflow(sample))],
   (sample) => [started(sample)],
   (sample) => [post('signalWithStartWorkflow', { ...workflow(sample), signal: approval })],
+  ({ id }) => [post('pollQueue', { queue: 'shop', worker: id, room: 0 })],
+  ({ id }) => [post('answerQueue', { queue: 'shop', answers: [{ id, gid: id, outcome: 'busy' }] })],
   ofSaga('POST /api/dtmsvr/forceStop'),
   ofSaga('POST /api/dtmsvr/resetNextCronTime'),
   (sample) => [

@@ -1,0 +1,354 @@
+// The leader's transport for callbacks and check-backs that name a queue. It matches due work with
+// the polls of workers. All of this is in memory: a new leader finds the due work in the state, and
+// the workers poll again.
+//
+// Invariants
+//   QU1. A worker gets only the workflows and barriers that its last poll names, only gids that its
+//        token may use, and no more than its room.
+//   QU2. An item for which no worker has room waits here by gid, and costs neither a command nor a
+//        read. It is woken, with room reserved, when its turn has come.
+//   QU3. A delivery proves nothing. A workflow's ends when a run has the lease, and is repeated
+//        otherwise. A check-back is decided only by an answer with the delivery's id.
+//   QU4. A queue may hold another item only while it holds fewer than remain free, of items and of
+//        wait lists.
+
+import type { Cancel, Clock, Random } from '../../base/ports.ts';
+import type { CallOutcome } from '../targets/index.ts';
+import { NOT_DELIVERED, outcomeOfAnswer, outcomeOfTimeout, outcomeWhenOver } from './outcomes.ts';
+import {
+  type Answer,
+  DELIVERY_TIMEOUT_MS,
+  type Poll,
+  type Poller,
+  WORK_PER_POLL_MAX,
+  type WorkItem,
+} from './types.ts';
+import type { Audience, Waiter } from './wait-list.ts';
+import { WorkQueue } from './work-queue.ts';
+import { type Delivery, type QueueCall, type Reservation, Worker } from './worker.ts';
+import { WorkerSlots } from './worker-slots.ts';
+
+const SWEEP_MS = 200;
+/** Between two polls, a worker's room counts for this long, so that work is ready for the next. */
+const NEXT_POLL_MS = 500;
+const WORKER_FORGOTTEN_MS = 10_000;
+/** Frees the room if the scheduler never evaluates a woken transaction, such as a damaged one. */
+const RESERVATION_MS = 5_000;
+/** The delay before a workflow that a worker has given back is delivered again. */
+const BUSY_MS = 200;
+const WAIT_LISTS_MAX = 20_000;
+
+interface DispatcherDeps {
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Makes the scheduler evaluate the transaction. A call of `evaluated` follows. */
+  readonly wake: (gid: string) => void;
+}
+
+export class QueueDispatcher {
+  readonly #deps: DispatcherDeps;
+  readonly #config: { readonly heldBackMax: number };
+  readonly #queues = new Map<string, WorkQueue>();
+  readonly #waiters = new Map<string, Waiter>();
+  readonly #reservations = new Map<string, Reservation>();
+  readonly #deliveries = new Map<string, Delivery>();
+  /** The workers that have got room or an outbox since the last flush. */
+  readonly #changed = new Set<Worker>();
+  readonly #slots = new WorkerSlots();
+  #listCount = 0;
+  #isLeading = false;
+  #cancelSweep: Cancel | undefined;
+
+  constructor(deps: DispatcherDeps, config: { readonly heldBackMax: number }) {
+    this.#deps = deps;
+    this.#config = config;
+  }
+
+  get isLeading(): boolean {
+    return this.#isLeading;
+  }
+
+  get queues(): ReadonlyMap<string, WorkQueue> {
+    return this.#queues;
+  }
+
+  /** The items that have a worker, which has not taken them yet. */
+  get assigned(): readonly Reservation[] {
+    const delivered = [...this.#deliveries.values()].map(({ reservation }) => reservation);
+    return [...this.#reservations.values(), ...delivered];
+  }
+
+  waiterOf(gid: string): Waiter | undefined {
+    return this.#waiters.get(gid);
+  }
+
+  lead(): void {
+    this.#isLeading = true;
+  }
+
+  stop(): void {
+    this.#isLeading = false;
+    this.#cancelSweep?.();
+    this.#cancelSweep = undefined;
+    for (const delivery of [...this.#deliveries.values()]) this.#end(delivery, NOT_DELIVERED);
+    for (const { workers } of this.#queues.values()) {
+      for (const worker of workers.values()) {
+        this.#respond(worker, []);
+        this.#slots.replace(worker.token, worker.poll, undefined);
+      }
+    }
+    for (const all of [this.#queues, this.#waiters, this.#reservations, this.#changed]) all.clear();
+    this.#listCount = 0;
+  }
+
+  // ------------------------------------------------------------------------------ the scheduler
+
+  /**
+   * `start`: a worker's room is reserved, for `call`. `noPlace`: the item must wait, and the
+   * dispatcher will not wake it.
+   */
+  admit(gid: string, audience: Audience, sinceMs: number): 'start' | 'heldBack' | 'noPlace' {
+    const reserved = this.#reservations.get(gid);
+    const waiter = this.#waiters.get(gid);
+    // An operator may have changed the address meanwhile.
+    if (reserved !== undefined && isSameAudience(reserved.audience, audience)) {
+      if (reserved.worker.free >= 0 && reserved.worker.mayTake(audience)) return 'start';
+    } else if (waiter !== undefined && isSameAudience(waiter.list.audience, audience)) {
+      return 'heldBack';
+    }
+    this.evaluated(gid, false);
+    const queue = this.#queues.get(audience.queue);
+    const worker = queue?.listOf(audience) === undefined ? queue?.workerFor(audience) : undefined;
+    if (worker === undefined) return this.#holdBack(gid, audience, sinceMs);
+    this.#reserve(gid, worker, audience, sinceMs);
+    return 'start';
+  }
+
+  /** Call after each evaluation. It frees an unused reservation. */
+  evaluated(gid: string, stillWaits: boolean): void {
+    if (this.#reservations.size > 0) this.#release(gid);
+    const waiter = stillWaits || this.#waiters.size === 0 ? undefined : this.#waiters.get(gid);
+    if (waiter !== undefined) this.#dequeue(waiter);
+  }
+
+  /** Starts the call that `admit` has allowed. Its `done` runs once, and never inside this call. */
+  call({ request, mayWrite, isOver, done }: QueueCall): void {
+    const reservation = this.#release(request.gid);
+    if (reservation === undefined) throw new Error(`${request.gid} has no room reserved`);
+    const endsAtMs = Number.POSITIVE_INFINITY;
+    const delivery = { request, mayWrite, isOver, done, reservation, sent: undefined, endsAtMs };
+    this.#deliveries.set(request.gid, delivery);
+    reservation.worker.outbox.add(delivery);
+  }
+
+  /** Call when a command has changed the transaction. */
+  changed(gid: string): void {
+    const delivery = this.#deliveries.size === 0 ? undefined : this.#deliveries.get(gid);
+    if (delivery?.isOver() === true) this.#end(delivery, outcomeWhenOver(delivery, this.#nowMs()));
+  }
+
+  // -------------------------------------------------------------------------------- the workers
+
+  /** Returns false if there are too many workers. Otherwise `respond` runs once. */
+  poll(
+    poll: Poll,
+    poller: Poller,
+    waitMs: number,
+    respond: (work: readonly WorkItem[]) => void,
+  ): boolean {
+    const key = `${poller.name} ${poller.gidPrefix ?? ''} ${poll.worker}`;
+    const known = this.#queues.get(poll.queue)?.workers.get(key);
+    if (known !== undefined && poll.seq < known.poll.seq) {
+      respond([]);
+      return true;
+    }
+    if (!this.#slots.replace(poller.name, known?.poll, poll)) return false;
+    const worker = known ?? new Worker(poll, poller);
+    if (known === undefined) this.#queueOf(poll.queue).workers.set(key, worker);
+    this.#respond(worker, []);
+    worker.update(poll);
+    worker.respond = respond;
+    worker.seenAtMs = this.#nowMs();
+    worker.pollEndsAtMs = worker.seenAtMs + waitMs;
+    if (worker.room === 0) this.#respond(worker, []);
+    this.#flushLater(worker);
+    this.#sweepLater();
+    return true;
+  }
+
+  answer(queue: string, answer: Answer): void {
+    const delivery = this.#deliveries.get(answer.gid);
+    if (delivery?.sent?.id !== answer.id || delivery.reservation.audience.queue !== queue) return;
+    const nowMs = this.#nowMs();
+    const outcome = outcomeOfAnswer(delivery, answer, nowMs - delivery.sent.atMs);
+    if (outcome === undefined) delivery.endsAtMs = Math.min(delivery.endsAtMs, nowMs + BUSY_MS);
+    else this.#end(delivery, outcome);
+  }
+
+  // ------------------------------------------------------------------------------------ waiting
+
+  #nowMs(): number {
+    return this.#deps.clock.monotonicMs();
+  }
+
+  #queueOf(name: string): WorkQueue {
+    const queue = this.#queues.get(name) ?? new WorkQueue(name);
+    this.#queues.set(name, queue);
+    return queue;
+  }
+
+  #forgetIfUnused({ name, workers, waitingCount }: WorkQueue): void {
+    if (workers.size + waitingCount === 0) this.#queues.delete(name);
+  }
+
+  #holdBack(gid: string, audience: Audience, sinceMs: number): 'heldBack' | 'noPlace' {
+    const queue = this.#queueOf(audience.queue);
+    const needsList = queue.listOf(audience) === undefined;
+    const isFull =
+      queue.waitingCount >= this.#config.heldBackMax - this.#waiters.size ||
+      (needsList && queue.listCount >= WAIT_LISTS_MAX - this.#listCount);
+    if (isFull) {
+      this.#forgetIfUnused(queue);
+      return 'noPlace';
+    }
+    this.#waiters.set(gid, queue.add(audience, gid, sinceMs));
+    if (needsList) this.#listCount += 1;
+    return 'heldBack';
+  }
+
+  #dequeue(waiter: Waiter): void {
+    const queue = this.#queueOf(waiter.list.audience.queue);
+    this.#waiters.delete(waiter.gid);
+    queue.delete(waiter);
+    if (waiter.list.size === 0) this.#listCount -= 1;
+    this.#forgetIfUnused(queue);
+  }
+
+  #reserve(gid: string, worker: Worker, audience: Audience, sinceMs: number): void {
+    const endsAtMs = this.#nowMs() + RESERVATION_MS;
+    this.#reservations.set(gid, { worker, audience, sinceMs, endsAtMs });
+    worker.reservedCount += 1;
+  }
+
+  #release(gid: string): Reservation | undefined {
+    const reservation = this.#reservations.get(gid);
+    if (reservation === undefined) return undefined;
+    this.#reservations.delete(gid);
+    reservation.worker.reservedCount -= 1;
+    this.#flushLater(reservation.worker);
+    return reservation;
+  }
+
+  // --------------------------------------------------------------------------------- delivering
+
+  /** Deferred, so that one response carries all that an entry has made due. */
+  #flushLater(worker: Worker): void {
+    if (this.#changed.size === 0) this.#deps.clock.defer(() => this.#flush());
+    this.#changed.add(worker);
+  }
+
+  #flush(): void {
+    const workers = [...this.#changed];
+    this.#changed.clear();
+    for (const worker of workers) {
+      this.#send(worker);
+      this.#wakeFor(worker);
+    }
+  }
+
+  #send(worker: Worker): void {
+    const work: WorkItem[] = [];
+    const unwanted: Delivery[] = [];
+    for (const delivery of worker.outbox) {
+      if (work.length >= worker.room || !worker.mayTake(delivery.reservation.audience)) {
+        unwanted.push(delivery);
+      } else if (worker.respond !== undefined && work.length < WORK_PER_POLL_MAX) {
+        if (delivery.mayWrite()) work.push(this.#itemOf(delivery));
+        else unwanted.push(delivery);
+      }
+    }
+    worker.room -= work.length;
+    if (work.length > 0) this.#respond(worker, work);
+    for (const delivery of unwanted) this.#end(delivery, NOT_DELIVERED);
+  }
+
+  /** Moves the delivery from its worker's outbox into a response. */
+  #itemOf(delivery: Delivery): WorkItem {
+    const { request, reservation } = delivery;
+    const { kind, name } = reservation.audience;
+    const id = Math.floor(this.#deps.random.next() * Number.MAX_SAFE_INTEGER).toString(36);
+    const atMs = this.#nowMs();
+    reservation.worker.outbox.delete(delivery);
+    delivery.sent = { id, atMs };
+    delivery.endsAtMs = atMs + (kind === 'workflow' ? DELIVERY_TIMEOUT_MS : request.timeoutMs);
+    const age = request.barrierHints?.['barrier_age'];
+    const barrierAgeSeconds = age === undefined ? undefined : Number(age);
+    return { id, gid: request.gid, kind, name, barrierAgeSeconds };
+  }
+
+  #wakeFor(worker: Worker): void {
+    const queue = this.#queues.get(worker.poll.queue);
+    if (queue === undefined || queue.waitingCount === 0 || worker.free <= 0) return;
+    const gids: string[] = [];
+    for (const waiter of queue.waitersFor(worker)) {
+      this.#dequeue(waiter);
+      this.#reserve(waiter.gid, worker, waiter.list.audience, waiter.sinceMs);
+      gids.push(waiter.gid);
+      if (worker.free <= 0) break;
+    }
+    for (const gid of gids) this.#deps.wake(gid);
+  }
+
+  #respond(worker: Worker, work: readonly WorkItem[]): void {
+    const { respond } = worker;
+    if (respond === undefined) return;
+    worker.respond = undefined;
+    worker.seenAtMs = this.#nowMs();
+    respond(work);
+  }
+
+  #end(delivery: Delivery, outcome: CallOutcome): void {
+    const { request, reservation } = delivery;
+    if (this.#deliveries.get(request.gid) !== delivery) return;
+    this.#deliveries.delete(request.gid);
+    if (reservation.worker.outbox.delete(delivery)) this.#flushLater(reservation.worker);
+    delivery.done(outcome);
+  }
+
+  // ----------------------------------------------------------------------------------- timeouts
+
+  #sweepLater(): void {
+    this.#cancelSweep ??= this.#deps.clock.after(SWEEP_MS, () => {
+      this.#cancelSweep = undefined;
+      const nowMs = this.#nowMs();
+      // Workers first, so that no item goes back to a poll that is as old as its lost delivery.
+      for (const queue of [...this.#queues.values()]) this.#sweepWorkers(queue, nowMs);
+      for (const [gid, { endsAtMs }] of this.#reservations)
+        if (endsAtMs <= nowMs) this.#release(gid);
+      for (const delivery of [...this.#deliveries.values()])
+        if (delivery.endsAtMs <= nowMs) this.#end(delivery, outcomeOfTimeout(delivery, nowMs));
+      if (this.#slots.count + this.#deliveries.size + this.#reservations.size > 0)
+        this.#sweepLater();
+    });
+  }
+
+  #sweepWorkers(queue: WorkQueue, nowMs: number): void {
+    for (const [key, worker] of queue.workers) {
+      if (worker.respond !== undefined) {
+        if (worker.pollEndsAtMs > nowMs) continue;
+        this.#respond(worker, []);
+        // An idle worker may have died during its poll, so only its next poll gets work.
+        worker.room = 0;
+      } else if (nowMs - worker.seenAtMs >= NEXT_POLL_MS) worker.room = 0;
+      if (worker.room === 0 && worker.outbox.size > 0) this.#flushLater(worker);
+      if (nowMs - worker.seenAtMs < WORKER_FORGOTTEN_MS) continue;
+      queue.workers.delete(key);
+      this.#slots.replace(worker.token, worker.poll, undefined);
+    }
+    this.#forgetIfUnused(queue);
+  }
+}
+
+function isSameAudience(one: Audience, other: Audience): boolean {
+  return one.queue === other.queue && one.kind === other.kind && one.name === other.name;
+}

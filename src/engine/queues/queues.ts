@@ -1,0 +1,170 @@
+// The API of queues, on any node. It relays the workers' polls and answers to the leader's
+// dispatcher, and follows the leader through a failover.
+
+import type { Clock } from '../../base/ports.ts';
+import { hasValidCredentials } from '../authorization/index.ts';
+import type { Actor } from '../commands/index.ts';
+import type { Admin, Consensus, PeerRpc } from '../operations/index.ts';
+import { needsVersionText, QUEUES_VERSION } from '../transaction/index.ts';
+import type { QueueDispatcher } from './dispatcher.ts';
+import { liveQueuesOf } from './live.ts';
+import { type Answer, type LiveQueue, POLL_WAIT_MS, type Poll, type WorkItem } from './types.ts';
+
+const LEADER_RETRY_MS = 50;
+/** How long after a poll's end the leader's response may arrive. */
+const RELAY_MS = 1_000;
+
+export interface QueueRefusal {
+  readonly kind: 'refused';
+  readonly code: 'NO_LEADER' | 'OVERLOADED' | 'UNAUTHENTICATED' | 'INVALID_REQUEST';
+  readonly message: string;
+}
+
+export type PollOutcome =
+  | { readonly kind: 'work'; readonly work: readonly WorkItem[] }
+  | QueueRefusal;
+
+/** `notServing`: the node does not lead yet or any more, or the cluster is in quarantine. */
+type LeaderResponse = PollOutcome | { readonly kind: 'notServing' };
+
+const refusal = (code: QueueRefusal['code'], message: string): QueueRefusal => ({
+  kind: 'refused',
+  code,
+  message,
+});
+const NO_WORK: PollOutcome = { kind: 'work', work: [] };
+const NOT_SERVING = { kind: 'notServing' } as const;
+const NO_LEADER = refusal('NO_LEADER', 'this node reaches no leader that serves queues');
+const REVOKED = refusal('UNAUTHENTICATED', 'the credentials have expired or were revoked');
+const TOO_MANY_WORKERS = refusal('OVERLOADED', 'the leader has too many workers of queues');
+const TOO_OLD = refusal('INVALID_REQUEST', needsVersionText('a queue', QUEUES_VERSION));
+
+interface QueuesDeps {
+  readonly clock: Clock;
+  /** Cluster time. */
+  readonly nowMs: () => number;
+  readonly aheadOfWallMs: () => number;
+  readonly admin: Pick<Admin, 'state' | 'isAtLeast'>;
+  readonly raft: Pick<Consensus, 'leadership'>;
+  readonly rpc: Pick<PeerRpc, 'handle' | 'handleAsLeader' | 'call' | 'callLeader'>;
+  readonly dispatcher: QueueDispatcher;
+}
+
+export class Queues {
+  readonly #deps: QueuesDeps;
+  /** Each ends one poll's wait for the current leader. */
+  readonly #interrupts = new Set<() => void>();
+  #isStopped = false;
+
+  constructor(deps: QueuesDeps) {
+    this.#deps = deps;
+    deps.rpc.handle('pollQueue', ({ poll, actor, waitMs }) =>
+      this.#servePoll(poll as Poll, actor as Actor, waitMs as number),
+    );
+    deps.rpc.handle('answerQueue', ({ queue, answers, actor }) =>
+      this.#serveAnswers(queue as string, answers as readonly Answer[], actor as Actor),
+    );
+    deps.rpc.handleAsLeader('queues', () => this.liveHere());
+  }
+
+  /** The caller has checked that the actor may use the queue. */
+  async poll(poll: Poll, actor: Actor, isGone: () => boolean): Promise<PollOutcome> {
+    const { clock } = this.#deps;
+    const endMs = clock.monotonicMs() + POLL_WAIT_MS;
+    for (let waitMs = POLL_WAIT_MS; waitMs > 0 && !isGone(); waitMs = endMs - clock.monotonicMs()) {
+      if (this.#isStopped) return NO_WORK;
+      const response = await this.#askLeader({ kind: 'pollQueue', poll, actor, waitMs }, waitMs);
+      if (response.kind === 'work' && response.work.length > 0 && isGone())
+        void this.#giveBack(poll, response.work, actor);
+      if (response.kind !== 'notServing') return response;
+      await new Promise<void>((resolve) => clock.after(LEADER_RETRY_MS, resolve));
+    }
+    return NO_LEADER;
+  }
+
+  /** The caller has checked that the actor may use the queue and the gids. */
+  async answer(
+    queue: string,
+    answers: readonly Answer[],
+    actor: Actor,
+  ): Promise<QueueRefusal | undefined> {
+    // An answer that reaches no leader is not needed: the next leader delivers the item again.
+    const response = await this.#askLeader({ kind: 'answerQueue', queue, answers, actor }, 0);
+    return response.kind === 'refused' ? response : undefined;
+  }
+
+  /** Undefined if no leader responds. */
+  async live(): Promise<readonly LiveQueue[] | undefined> {
+    return (await this.#deps.rpc.callLeader({ kind: 'queues' })) as LiveQueue[] | undefined;
+  }
+
+  /** A follower has none. */
+  liveHere(): readonly LiveQueue[] {
+    return liveQueuesOf(this.#deps.dispatcher, this.#deps.nowMs());
+  }
+
+  /** Moves the open polls to the new leader, because the old one may never respond. */
+  leadershipChanged(): void {
+    for (const interrupt of [...this.#interrupts]) interrupt();
+  }
+
+  /** Ends the open polls, so that their workers go to another node. */
+  stop(): void {
+    this.#isStopped = true;
+    this.leadershipChanged();
+  }
+
+  /** Spares the work of a disconnected worker the wait for its delivery's timeout. */
+  async #giveBack(poll: Poll, work: readonly WorkItem[], actor: Actor): Promise<void> {
+    const answers = work
+      .filter(({ kind }) => kind === 'workflow')
+      .map(({ id, gid }) => ({ id, gid, outcome: 'busy', detail: '' }) as const);
+    await this.answer(poll.queue, answers, actor);
+  }
+
+  #askLeader(request: Parameters<PeerRpc['call']>[1], waitMs: number): Promise<LeaderResponse> {
+    const { raft, rpc } = this.#deps;
+    const { leaderId } = raft.leadership();
+    if (leaderId === undefined) return Promise.resolve(NOT_SERVING);
+    return new Promise((resolve) => {
+      const interrupt = (): void => end(NOT_SERVING);
+      const end = (response: unknown): void => {
+        this.#interrupts.delete(interrupt);
+        resolve(leaderResponseOf(response));
+      };
+      this.#interrupts.add(interrupt);
+      void rpc.call(leaderId, request, waitMs + RELAY_MS).then(end);
+    });
+  }
+
+  #servePoll(poll: Poll, actor: Actor, waitMs: number): Promise<PollOutcome> | LeaderResponse {
+    const refused = this.#refusalOf(actor);
+    if (refused !== undefined) return refused;
+    return new Promise((resolve) => {
+      const respond = (work: readonly WorkItem[]): void => resolve({ kind: 'work', work });
+      if (!this.#deps.dispatcher.poll(poll, actor, waitMs, respond)) resolve(TOO_MANY_WORKERS);
+    });
+  }
+
+  #serveAnswers(queue: string, answers: readonly Answer[], actor: Actor): LeaderResponse {
+    const refused = this.#refusalOf(actor);
+    if (refused !== undefined) return refused;
+    for (const answer of answers) this.#deps.dispatcher.answer(queue, answer);
+    return NO_WORK;
+  }
+
+  /** The leader checks the credentials again, because the first node may have missed a revocation. */
+  #refusalOf(actor: Actor): LeaderResponse | undefined {
+    const { dispatcher, admin, nowMs, aheadOfWallMs } = this.#deps;
+    if (!dispatcher.isLeading) return NOT_SERVING;
+    if (!admin.isAtLeast(QUEUES_VERSION)) return TOO_OLD;
+    return hasValidCredentials(admin.state, actor, nowMs() - aheadOfWallMs()) ? undefined : REVOKED;
+  }
+}
+
+function leaderResponseOf(response: unknown): LeaderResponse {
+  if (response === undefined) return NOT_SERVING;
+  // A leader of an earlier release does not know the request.
+  const isUnknown = (response as { readonly code?: string }).code === 'CHANGE_REFUSED';
+  return isUnknown ? TOO_OLD : (response as LeaderResponse);
+}

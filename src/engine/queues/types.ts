@@ -1,0 +1,85 @@
+// What workers and the leader tell each other about a queue (docs/workflow-protocol.md), and the
+// limits of queues.
+
+/**
+ * The longest that a poll stays open. It is short, so that a worker soon notices a lost response, and
+ * the poll of a dead worker has ended before its work is delivered again.
+ */
+export const POLL_WAIT_MS = 3_000;
+/** A workflow that no run has taken by then is delivered again. */
+export const DELIVERY_TIMEOUT_MS = 3_000;
+export const WORK_PER_POLL_MAX = 256;
+export const WORKFLOWS_PER_WORKER_MAX = 1_000;
+export const BARRIERS_PER_WORKER_MAX = 100;
+
+export interface Poll {
+  readonly queue: string;
+  /** The random id of the worker's instance. */
+  readonly worker: string;
+  /** For operators, such as the host and the process id. */
+  readonly label: string;
+  /** Counts the worker's polls. */
+  readonly seq: number;
+  readonly workflows: readonly string[];
+  readonly barriers: readonly string[];
+  /** How many more items the worker can take. */
+  readonly room: number;
+  readonly isLeaving: boolean;
+}
+
+/** The token that polls. */
+export interface Poller {
+  readonly name: string;
+  /** The queue's name begins with it. */
+  readonly gidPrefix?: string | undefined;
+}
+
+/** What a worker must know to take an item: the workflow's name, or the check-back's barrier. */
+export interface WorkType {
+  readonly kind: 'workflow' | 'checkBack';
+  readonly name: string;
+}
+
+export interface WorkItem extends WorkType {
+  readonly id: string;
+  readonly gid: string;
+  /** The hint `barrier_age` of a check-back. */
+  readonly barrierAgeSeconds?: number | undefined;
+}
+
+export const ANSWER_OUTCOMES = ['committed', 'not_committed', 'busy', 'error'] as const;
+
+export interface Answer {
+  readonly id: string;
+  readonly gid: string;
+  readonly outcome: (typeof ANSWER_OUTCOMES)[number];
+  readonly detail: string;
+}
+
+/** The due work of one type. */
+export interface LiveWork extends WorkType {
+  readonly count: number;
+  readonly oldestWaitMs: number;
+  /** The workers that may take the oldest item. */
+  readonly workerCount: number;
+}
+
+export interface LiveWorker {
+  readonly id: string;
+  readonly label: string;
+  readonly token: string;
+  readonly room: number;
+  readonly workflowCount: number;
+  readonly barrierCount: number;
+}
+
+/** The leader's view of a queue. It is not replicated. */
+export interface LiveQueue {
+  readonly name: string;
+  readonly workerCount: number;
+  /** The due items that no worker has taken yet. */
+  readonly backlog: number;
+  readonly oldestWaitMs: number;
+  readonly work: readonly LiveWork[];
+  readonly workers: readonly LiveWorker[];
+}

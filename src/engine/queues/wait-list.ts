@@ -1,0 +1,73 @@
+// The gids that wait for a worker, oldest first: a doubly linked list, from which any gid can leave.
+
+import type { WorkType } from './types.ts';
+
+export interface Waiter {
+  readonly gid: string;
+  /** Since when the item is due, in cluster time. */
+  readonly sinceMs: number;
+  readonly list: WaitList;
+  previous: Waiter | undefined;
+  next: Waiter | undefined;
+}
+
+/** Who may take an item. */
+export interface Audience extends WorkType {
+  readonly queue: string;
+  /**
+   * How many leading characters the gid shares with the queue's name. A worker's gid prefix is a
+   * prefix of that name, so the worker may use the gid if its prefix is no longer than this.
+   */
+  readonly sharedLength: number;
+}
+
+export function audienceOf(queue: string, type: WorkType, gid: string): Audience {
+  let sharedLength = 0;
+  while (sharedLength < queue.length && gid[sharedLength] === queue[sharedLength])
+    sharedLength += 1;
+  return { queue, kind: type.kind, name: type.name, sharedLength };
+}
+
+/** The waiters with one audience, so that no poll has to skip an item that it may not take. */
+export class WaitList {
+  readonly audience: Audience;
+  #first: Waiter | undefined;
+  #last: Waiter | undefined;
+  #size = 0;
+
+  constructor(audience: Audience) {
+    this.audience = audience;
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  get first(): Waiter | undefined {
+    return this.#first;
+  }
+
+  /** An item that is older than the first goes to the front, as after a lost delivery. */
+  add(gid: string, sinceMs: number): Waiter {
+    const isOldest = this.#first !== undefined && sinceMs < this.#first.sinceMs;
+    const previous = isOldest ? undefined : this.#last;
+    const next = isOldest ? this.#first : undefined;
+    const waiter: Waiter = { gid, sinceMs, list: this, previous, next };
+    this.#link(previous, waiter);
+    this.#link(waiter, next);
+    this.#size += 1;
+    return waiter;
+  }
+
+  delete({ previous, next }: Waiter): void {
+    this.#link(previous, next);
+    this.#size -= 1;
+  }
+
+  #link(previous: Waiter | undefined, next: Waiter | undefined): void {
+    if (previous === undefined) this.#first = next;
+    else previous.next = next;
+    if (next === undefined) this.#last = previous;
+    else next.previous = previous;
+  }
+}

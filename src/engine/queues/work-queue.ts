@@ -1,0 +1,126 @@
+// One queue on the leader: its workers, and the items that wait for them. It decides which worker
+// gets an item, and which items a worker gets.
+
+import type { WorkType } from './types.ts';
+import { type Audience, type Waiter, WaitList } from './wait-list.ts';
+import type { Worker } from './worker.ts';
+
+/** The waiters of one workflow's name, or of one barrier. */
+interface WaitingType {
+  readonly lists: WaitList[];
+  /** When it was served last, as a count of the items that the queue has handed out. */
+  turn: number;
+}
+
+export class WorkQueue {
+  readonly name: string;
+  /** By token and id, in round-robin order. */
+  readonly workers = new Map<string, Worker>();
+  readonly #types: Readonly<Record<WorkType['kind'], Map<string, WaitingType>>> = {
+    workflow: new Map(),
+    checkBack: new Map(),
+  };
+  #waitingCount = 0;
+  #listCount = 0;
+  #turn = 0;
+
+  constructor(name: string) {
+    this.name = name;
+  }
+
+  get waitingCount(): number {
+    return this.#waitingCount;
+  }
+
+  get listCount(): number {
+    return this.#listCount;
+  }
+
+  get lists(): readonly WaitList[] {
+    const { workflow, checkBack } = this.#types;
+    return [...workflow.values(), ...checkBack.values()].flatMap(({ lists }) => lists);
+  }
+
+  listOf({ kind, name, sharedLength }: Audience): WaitList | undefined {
+    const type = this.#types[kind].get(name);
+    return type?.lists.find(({ audience }) => audience.sharedLength === sharedLength);
+  }
+
+  add(audience: Audience, gid: string, sinceMs: number): Waiter {
+    this.#waitingCount += 1;
+    return (this.listOf(audience) ?? this.#newList(audience)).add(gid, sinceMs);
+  }
+
+  delete(waiter: Waiter): void {
+    const { list } = waiter;
+    list.delete(waiter);
+    this.#waitingCount -= 1;
+    if (list.size > 0) return;
+    const types = this.#types[list.audience.kind];
+    const lists = types.get(list.audience.name)?.lists ?? [];
+    lists.splice(lists.indexOf(list), 1);
+    this.#listCount -= 1;
+    if (lists.length === 0) types.delete(list.audience.name);
+  }
+
+  /** Workers take turns. One that is between two polls gets an item only if no open poll can. */
+  workerFor(audience: Audience): Worker | undefined {
+    let betweenPolls: Worker | undefined;
+    for (const [key, worker] of this.workers) {
+      if (worker.free <= 0 || !worker.mayTake(audience)) continue;
+      if (worker.respond === undefined) {
+        betweenPolls ??= worker;
+        continue;
+      }
+      if (this.workers.size > 1 && this.workers.delete(key)) this.workers.set(key, worker);
+      return worker;
+    }
+    return betweenPolls;
+  }
+
+  /**
+   * The waiters that the worker may take. Their types take turns, so that a checkout does not wait
+   * behind a batch. The caller deletes each waiter before it asks for the next.
+   */
+  *waitersFor(worker: Worker): Generator<Waiter, void, undefined> {
+    if (this.#waitingCount === 0) return;
+    const { workflow, checkBack } = this.#types;
+    const { workflows, barriers } = worker.poll;
+    let types = [
+      ...barriers.flatMap((name) => checkBack.get(name) ?? []),
+      ...workflows.flatMap((name) => workflow.get(name) ?? []),
+    ].sort((one, other) => one.turn - other.turn);
+    while (types.length > 0) {
+      const served: WaitingType[] = [];
+      for (const type of types) {
+        const waiter = oldestFor(worker, type);
+        if (waiter === undefined) continue;
+        this.#turn += 1;
+        type.turn = this.#turn;
+        served.push(type);
+        yield waiter;
+      }
+      types = served;
+    }
+  }
+
+  #newList(audience: Audience): WaitList {
+    const types = this.#types[audience.kind];
+    // A new type goes last, or types that keep emptying would starve the others.
+    const type = types.get(audience.name) ?? { lists: [], turn: this.#turn + 0.5 };
+    const list = new WaitList(audience);
+    type.lists.push(list);
+    types.set(audience.name, type);
+    this.#listCount += 1;
+    return list;
+  }
+}
+
+function oldestFor(worker: Worker, { lists }: WaitingType): Waiter | undefined {
+  let oldest: Waiter | undefined;
+  for (const { first, audience } of lists) {
+    if (first === undefined || !worker.mayTake(audience)) continue;
+    if (oldest === undefined || first.sinceMs < oldest.sinceMs) oldest = first;
+  }
+  return oldest;
+}
