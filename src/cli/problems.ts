@@ -17,6 +17,7 @@ const NEXT_COMMANDS: Readonly<Record<Finding['name'], string>> = {
   transactions: 'stuck',
   workflows: 'stuck',
   targets: 'target list',
+  queues: 'queue list',
   keys: 'concurrency-key list',
   schedules: 'schedule list',
   archive: 'archive status',

@@ -16,6 +16,7 @@ import { MEMBERSHIP_ENDPOINTS } from './membership.ts';
 import { MIGRATION_ENDPOINTS } from './migration.ts';
 import { OVERVIEW_ENDPOINTS } from './overview.ts';
 import { PROBLEM_ENDPOINTS } from './problems.ts';
+import { QUEUE_ENDPOINTS } from './queues.ts';
 import { RECOVERY_ENDPOINTS } from './recovery.ts';
 import { REPAIR_ENDPOINTS } from './repairs.ts';
 import { SCHEDULE_ENDPOINTS } from './schedules.ts';
@@ -52,6 +53,7 @@ export const ENDPOINTS = {
   ...SETTINGS_ENDPOINTS,
   ...TARGET_ENDPOINTS,
   ...CONCURRENCY_KEY_ENDPOINTS,
+  ...QUEUE_ENDPOINTS,
   ...ERASURE_ENDPOINTS,
 } as const;
 

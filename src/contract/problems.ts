@@ -8,6 +8,7 @@ export const problemArea = z.enum([
   'transactions',
   'workflows',
   'targets',
+  'queues',
   'keys',
   'schedules',
   'archive',
@@ -20,7 +21,7 @@ const problem = z.object({
   area: problemArea,
   kind: z.string().describe('Such as key_kept. Later releases can add kinds and areas.'),
   severity: z.enum(['warning', 'problem']),
-  subject: z.string().nullable().describe('The workflow, target, key, schedule or webhook.'),
+  subject: z.string().nullable().describe('The workflow, target, queue, key, schedule or webhook.'),
   message: z.string(),
   gids: z.array(z.string()).describe('Up to five transactions to look at.'),
 });

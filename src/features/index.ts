@@ -7,6 +7,7 @@ export { discovery } from './discovery/index.ts';
 export { erasure } from './erasure/index.ts';
 export { jobs } from './jobs/index.ts';
 export { migration } from './migration/index.ts';
+export { queueMetrics } from './queue-metrics/index.ts';
 export { schedules } from './schedules/index.ts';
 export { tracing } from './tracing/index.ts';
 export { webhooks } from './webhooks/index.ts';

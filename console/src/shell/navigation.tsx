@@ -3,6 +3,7 @@ import {
   Bell,
   CalendarClock,
   Gauge,
+  Inbox,
   KeyRound,
   ListChecks,
   LockKeyhole,
@@ -31,6 +32,7 @@ const GROUPS = [
   ],
   [
     { name: 'targets', key: 'r', icon: Server },
+    { name: 'queues', key: 'q', icon: Inbox },
     { name: 'alerts', key: 'a', icon: Bell },
     { name: 'topics', key: 'p', icon: Radio },
     { name: 'webhooks', key: 'w', icon: Webhook },

@@ -70,7 +70,7 @@ const check = command({
   name: 'check',
   summary: 'Check the health of the cluster. Exits with code 5 on a problem.',
   details:
-    'Checks endpoints, members, transactions, workflows, targets, concurrency keys, schedules, the archive, scheduled backups, webhooks, certificates and peer ports. Warnings do not change the exit code.',
+    'Checks endpoints, members, transactions, workflows, targets, queues, concurrency keys, schedules, the archive, scheduled backups, webhooks, certificates and peer ports. Warnings do not change the exit code.',
   options: {
     patience: orElse(
       '5m',

@@ -20,6 +20,7 @@ import { JOB_COMMANDS } from './jobs.ts';
 import { MEMBER_COMMANDS } from './members.ts';
 import { MEMBERSHIP_COMMANDS } from './membership.ts';
 import { MIGRATION_COMMANDS } from './migration.ts';
+import { QUEUE_COMMANDS } from './queues.ts';
 import { RAFT_COMMANDS } from './raft.ts';
 import { RECOVERY_COMMANDS } from './recovery.ts';
 import { REPAIR_COMMANDS } from './repairs.ts';
@@ -38,6 +39,7 @@ export const GROUPS: Readonly<Record<string, string>> = {
   job: 'Watch and stop bulk repairs.',
   schedule: 'Manage schedules, and backfill missed occurrences.',
   target: 'Inspect, pause and rate-limit the services that are called.',
+  queue: 'Inspect the queues that workers poll.',
   'concurrency-key': 'Inspect and release concurrency keys.',
   alert: 'List alerts.',
   topic: 'Manage topics and subscribers.',
@@ -90,6 +92,7 @@ export const COMMANDS: readonly Definition[] = [
   ...JOB_COMMANDS,
   ...SCHEDULE_COMMANDS,
   ...TARGET_COMMANDS,
+  ...QUEUE_COMMANDS,
   ...CONCURRENCY_KEY_COMMANDS,
   ...TOPIC_COMMANDS,
   ...WEBHOOK_COMMANDS,

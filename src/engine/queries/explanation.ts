@@ -19,6 +19,7 @@ import {
 } from '../descriptions/index.ts';
 import { isUncertain } from '../execution/index.ts';
 import {
+  CALLBACK_ROW,
   committedSteps,
   effectsOf,
   isHeldBack,
@@ -27,6 +28,7 @@ import {
   plannerOf,
   sagaCancellationOf,
 } from '../patterns/index.ts';
+import type { LiveWork } from '../queues/index.ts';
 import type { KeyLock, RestorePoint } from '../state/index.ts';
 import { limitText, type TransactionWait } from '../targets/index.ts';
 import {
@@ -38,6 +40,7 @@ import {
   isStartRefused,
   nameOfTransaction,
   preparedStartOf,
+  queueAddressOf,
   stepOptionsOf,
   type Transaction,
   type TransactionKind,
@@ -68,6 +71,8 @@ export interface QueryContext {
   readonly prefixesOf?: (target: string) => readonly string[];
   /** The leader's queues in which the transaction's calls wait for a rate or concurrency limit. */
   readonly waits?: readonly TransactionWait[];
+  /** Set if its callback or check-back waits in a queue for a worker. */
+  readonly workerWait?: LiveWork | undefined;
   /** Who holds the transaction's concurrency key. */
   readonly lock?: KeyLock | undefined;
   /** During a quarantine, only this tells which transactions need a release of their own. */
@@ -169,8 +174,8 @@ function waitOf(transaction: Transaction, queryContext: QueryContext): Wait {
     };
   }
   const [blocker, ...others] = blockersOf(transaction, nowMs, isThrottled);
-  const ofStart = startWait(transaction, blocker);
-  if (ofStart !== undefined) return ofStart;
+  const special = startWait(transaction, blocker) ?? waitForWorker(transaction, queryContext);
+  if (special !== undefined) return special;
   if (blocker === undefined && isHeldBack(transaction))
     return withAlternatives(transaction, keyWait(transaction, queryContext));
   if (blocker === undefined)
@@ -207,6 +212,18 @@ function startWait(transaction: Transaction, blocker: Blocker | undefined): Wait
     event: 'the next attempt is due',
     unblock: 'fewer transactions wait for its targets and its concurrency key',
   };
+}
+
+function waitForWorker(transaction: Transaction, { workerWait }: QueryContext): Wait | undefined {
+  if (workerWait === undefined) return undefined;
+  const { kind, name, workerCount, oldestWaitMs } = workerWait;
+  const queue = queueAddressOf(transaction.definition.branches[CALLBACK_ROW]?.url)?.queue;
+  const known = `the ${kind === 'workflow' ? kind : 'barrier'}${quoted(name)}`;
+  return withAlternatives(transaction, {
+    cause: workerCount === 0 ? 'not_called' : 'running',
+    waitsFor: `a worker of the queue ${queue} that has ${known}, and has waited for ${spanText(oldestWaitMs)}`,
+    unblock: `${workerCount === 0 ? 'such a worker polls the queue' : 'such a worker has room'} ("assent queue show")`,
+  });
 }
 
 function keyWait(transaction: Transaction, { lock }: QueryContext): Wait {

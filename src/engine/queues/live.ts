@@ -1,12 +1,23 @@
 // What operators see of the leader's queues: workers, backlog and oldest wait.
 
+import { type TargetThrottle, waitsAt } from '../targets/index.ts';
+import { queueAddressOf, targetOfQueue } from '../transaction/index.ts';
 import type { QueueDispatcher } from './dispatcher.ts';
 import type { LiveQueue, LiveWork, LiveWorker } from './types.ts';
 import type { Audience } from './wait-list.ts';
 import type { Worker } from './worker.ts';
 
-export const QUEUES_SHOWN_MAX = 200;
+const QUEUES_SHOWN_MAX = 200;
 const ROWS_SHOWN_MAX = 20;
+
+/** Work that has had no worker for less time is normal, as while a worker restarts. */
+const NO_WORKER_MS = 10_000;
+
+export interface LiveSources {
+  readonly dispatcher: QueueDispatcher;
+  /** It holds the work of a queue that is paused or at its limit. */
+  readonly throttle: Pick<TargetThrottle, 'queues'>;
+}
 
 interface DueWork {
   count: number;
@@ -16,7 +27,11 @@ interface DueWork {
 }
 
 /** The queues with the oldest waits come first. `nowMs` is cluster time. */
-export function liveQueuesOf(dispatcher: QueueDispatcher, nowMs: number): readonly LiveQueue[] {
+export function liveQueuesOf(
+  { dispatcher, throttle }: LiveSources,
+  nowMs: number,
+  onlyName?: string,
+): readonly LiveQueue[] {
   const due = new Map<string, Map<string, DueWork>>();
   const count = (audience: Audience, size: number, sinceMs: number): void => {
     const types = due.get(audience.queue) ?? new Map<string, DueWork>();
@@ -32,7 +47,12 @@ export function liveQueuesOf(dispatcher: QueueDispatcher, nowMs: number): readon
       count(audience, size, first?.sinceMs ?? nowMs);
   }
   for (const { audience, sinceMs } of dispatcher.assigned) count(audience, 1, sinceMs);
+  for (const [target, { waitingCount }] of throttle.queues) {
+    const name = waitingCount === 0 ? undefined : queueAddressOf(target)?.queue;
+    if (name !== undefined && !due.has(name)) due.set(name, new Map());
+  }
   return [...due]
+    .filter(([name]) => name === (onlyName ?? name))
     .map(([name, types]) => ({ name, work: [...types.values()].sort(byAge) }))
     .sort((one, other) => byAge(one.work[0], other.work[0]) || (one.name < other.name ? -1 : 1))
     .slice(0, QUEUES_SHOWN_MAX)
@@ -40,15 +60,39 @@ export function liveQueuesOf(dispatcher: QueueDispatcher, nowMs: number): readon
       const all = [...(dispatcher.queues.get(name)?.workers.values() ?? [])];
       const workers = all.filter(({ poll }) => !poll.isLeaving);
       const shown = work.slice(0, ROWS_SHOWN_MAX).map((one) => liveWorkOf(one, workers, nowMs));
+      const target = throttle.queues.get(targetOfQueue(name));
+      const [longest] = target === undefined ? [] : waitsAt(target, nowMs);
+      const heldBack = target?.waitingCount ?? 0;
       return {
         name,
         workerCount: workers.length,
-        backlog: work.reduce((sum, one) => sum + one.count, 0),
-        oldestWaitMs: shown[0]?.oldestWaitMs ?? 0,
+        backlog: work.reduce((sum, one) => sum + one.count, heldBack),
+        oldestWaitMs: Math.max(
+          shown[0]?.oldestWaitMs ?? 0,
+          heldBack === 0 ? 0 : (longest?.longestMs ?? 0),
+        ),
+        heldBack,
         work: shown,
         workers: workers.sort(byId).slice(0, ROWS_SHOWN_MAX).map(liveWorkerOf),
       };
     });
+}
+
+/** Undefined: the transaction does not wait for a worker. */
+export function liveWaitOf(
+  dispatcher: QueueDispatcher,
+  gid: string,
+  nowMs: number,
+): LiveWork | undefined {
+  const waiter = dispatcher.waiterOf(gid);
+  if (waiter === undefined) return undefined;
+  const { audience, size } = waiter.list;
+  const workers = [...(dispatcher.queues.get(audience.queue)?.workers.values() ?? [])];
+  return liveWorkOf({ audience, count: size, sinceMs: waiter.sinceMs }, workers, nowMs);
+}
+
+export function lacksWorker({ workerCount, oldestWaitMs }: LiveWork): boolean {
+  return workerCount === 0 && oldestWaitMs >= NO_WORKER_MS;
 }
 
 /** Whether an item waits although a worker that may take it is connected. */

@@ -6,9 +6,15 @@ import { hasValidCredentials } from '../authorization/index.ts';
 import type { Actor } from '../commands/index.ts';
 import type { Admin, Consensus, PeerRpc } from '../operations/index.ts';
 import { needsVersionText, QUEUES_VERSION } from '../transaction/index.ts';
-import type { QueueDispatcher } from './dispatcher.ts';
-import { liveQueuesOf } from './live.ts';
-import { type Answer, type LiveQueue, POLL_WAIT_MS, type Poll, type WorkItem } from './types.ts';
+import { type LiveSources, liveQueuesOf, liveWaitOf } from './live.ts';
+import {
+  type Answer,
+  type LiveQueue,
+  type LiveWork,
+  POLL_WAIT_MS,
+  type Poll,
+  type WorkItem,
+} from './types.ts';
 
 const LEADER_RETRY_MS = 50;
 /** How long after a poll's end the leader's response may arrive. */
@@ -39,7 +45,7 @@ const REVOKED = refusal('UNAUTHENTICATED', 'the credentials have expired or were
 const TOO_MANY_WORKERS = refusal('OVERLOADED', 'the leader has too many workers of queues');
 const TOO_OLD = refusal('INVALID_REQUEST', needsVersionText('a queue', QUEUES_VERSION));
 
-interface QueuesDeps {
+interface QueuesDeps extends LiveSources {
   readonly clock: Clock;
   /** Cluster time. */
   readonly nowMs: () => number;
@@ -47,7 +53,6 @@ interface QueuesDeps {
   readonly admin: Pick<Admin, 'state' | 'isAtLeast'>;
   readonly raft: Pick<Consensus, 'leadership'>;
   readonly rpc: Pick<PeerRpc, 'handle' | 'handleAsLeader' | 'call' | 'callLeader'>;
-  readonly dispatcher: QueueDispatcher;
 }
 
 export class Queues {
@@ -64,7 +69,11 @@ export class Queues {
     deps.rpc.handle('answerQueue', ({ queue, answers, actor }) =>
       this.#serveAnswers(queue as string, answers as readonly Answer[], actor as Actor),
     );
-    deps.rpc.handleAsLeader('queues', () => this.liveHere());
+    deps.rpc.handleAsLeader('queues', ({ name }) => this.liveHere(name as string | undefined));
+    deps.rpc.handleAsLeader('queueWait', ({ gid }) => {
+      const wait = liveWaitOf(deps.dispatcher, String(gid), deps.nowMs());
+      return wait === undefined ? [] : [wait];
+    });
   }
 
   /** The caller has checked that the actor may use the queue. */
@@ -94,13 +103,21 @@ export class Queues {
   }
 
   /** Undefined if no leader responds. */
-  async live(): Promise<readonly LiveQueue[] | undefined> {
-    return (await this.#deps.rpc.callLeader({ kind: 'queues' })) as LiveQueue[] | undefined;
+  async live(name?: string): Promise<readonly LiveQueue[] | undefined> {
+    // A leader of an earlier release would not know the request.
+    if (!this.#deps.admin.isAtLeast(QUEUES_VERSION)) return [];
+    return (await this.#deps.rpc.callLeader({ kind: 'queues', name })) as LiveQueue[] | undefined;
+  }
+
+  /** Undefined if the transaction does not wait for a worker, or no leader responds. */
+  async waitOf(gid: string): Promise<LiveWork | undefined> {
+    const waits = await this.#deps.rpc.callLeader({ kind: 'queueWait', gid });
+    return waits?.[0] as LiveWork | undefined;
   }
 
   /** A follower has none. */
-  liveHere(): readonly LiveQueue[] {
-    return liveQueuesOf(this.#deps.dispatcher, this.#deps.nowMs());
+  liveHere(name?: string): readonly LiveQueue[] {
+    return liveQueuesOf(this.#deps, this.#deps.nowMs(), name);
   }
 
   /** Moves the open polls to the new leader, because the old one may never respond. */

@@ -80,6 +80,8 @@ export interface LiveQueue {
   /** The due items that no worker has taken yet. */
   readonly backlog: number;
   readonly oldestWaitMs: number;
+  /** The part of the backlog that waits for a pause or a limit. */
+  readonly heldBack: number;
   readonly work: readonly LiveWork[];
   readonly workers: readonly LiveWorker[];
 }

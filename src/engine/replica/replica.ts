@@ -502,6 +502,7 @@ export class LocalReplica {
       raft,
       rpc,
       dispatcher: scheduler.dispatcher,
+      throttle: scheduler.throttle,
     });
   }
 

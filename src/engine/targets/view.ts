@@ -3,7 +3,7 @@
 
 import type { Alert } from '../admin/index.ts';
 import { isInForce, type PathRules, type TargetRecord } from '../execution/index.ts';
-import { INVALID_TARGET, targetNameOf } from '../transaction/index.ts';
+import { INVALID_TARGET, queueAddressOf, targetNameOf } from '../transaction/index.ts';
 import { Health } from './health.ts';
 import type { LiveTarget } from './live.ts';
 import type { WaitLimit } from './route-queue.ts';
@@ -147,6 +147,8 @@ export function findTarget(
   if (name === INVALID_TARGET || name === '')
     return { name: undefined, found: known.filter((one) => one === text) };
   const hasScheme = name.includes('://');
+  if (queueAddressOf(name) !== undefined)
+    return { name, found: known.filter((one) => one === name) };
   const isComplete = hasScheme || /^[^/]*:\d+(?:\/|$)/.test(text.trim());
   if (isComplete && known.includes(name)) return { name, found: [name] };
   if (hasScheme) return { name, found: [] };

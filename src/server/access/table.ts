@@ -44,6 +44,7 @@ export const CONSOLE_PAGES = [
   '/webhooks',
   '/schedules',
   '/schedule',
+  '/queues',
   '/keys',
   '/cluster',
   '/settings',

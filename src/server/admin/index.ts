@@ -25,6 +25,7 @@ import { loginHandlers } from './logins.ts';
 import { membershipHandlers } from './membership.ts';
 import { openApiHandlers } from './openapi.ts';
 import { overviewHandlers } from './overview.ts';
+import { queueHandlers } from './queues.ts';
 import { recoveryHandlers } from './recovery.ts';
 import { repairHandlers } from './repairs.ts';
 import { settingsHandlers } from './settings.ts';
@@ -70,6 +71,7 @@ export function v1Routes(
     signalHandlers,
     settingsHandlers,
     targetHandlers,
+    queueHandlers,
     concurrencyKeyHandlers,
     ...featureHandlers,
   ];

@@ -29,6 +29,7 @@ import {
   PREFIX_FORM,
   prefixOf,
   START_URL,
+  targetOfQueue,
 } from '../../engine/transaction/index.ts';
 import { shownValue } from '../dtm/index.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
@@ -136,9 +137,14 @@ function readTargets(call: Call): Promise<TargetsSnapshot> {
   return call.read(() => snapshotOf(call.replica));
 }
 
-async function snapshotOf({ targets, alerts }: LocalReplica): Promise<TargetsSnapshot> {
-  const [stats, all = []] = await Promise.all([targets.live(), alerts?.list()]);
-  const names = [...new Set([...targets.records().keys(), ...(stats?.keys() ?? [])])].sort();
+async function snapshotOf({ targets, alerts, queues }: LocalReplica): Promise<TargetsSnapshot> {
+  const [stats, all = [], live = []] = await Promise.all([
+    targets.live(),
+    alerts?.list(),
+    queues.live(),
+  ]);
+  const called = [...(stats?.keys() ?? []), ...live.map(({ name }) => targetOfQueue(name))];
+  const names = [...new Set([...targets.records().keys(), ...called])].sort();
   return { names, stats, alerts: all.filter(({ endedMs }) => endedMs === null) };
 }
 
@@ -178,7 +184,7 @@ function nameOf(text: string, known: readonly string[], force?: boolean): string
   if (force === true) {
     throw new ApiError(
       'BAD_REQUEST',
-      `target must be a URL of HTTP, or host:port for gRPC, got ${shownValue(text)}`,
+      `target must be a URL of HTTP, host:port for gRPC, or queue:NAME, got ${shownValue(text)}`,
     );
   }
   const others = known.length === 0 ? '' : `; it knows ${some(known)}`;

@@ -9,7 +9,12 @@ import {
 } from '../../engine/queries/index.ts';
 import { lockOf, readRemembered, restorePointOf } from '../../engine/state/index.ts';
 import { readTransaction } from '../../engine/store/index.ts';
-import { concurrencyKeyOf, redactedUrl, type Transaction } from '../../engine/transaction/index.ts';
+import {
+  concurrencyKeyOf,
+  queueAddressOf,
+  redactedUrl,
+  type Transaction,
+} from '../../engine/transaction/index.ts';
 import { shownValue } from '../dtm/index.ts';
 import { ConcurrencyLimit, requestSlice } from '../http/pacing.ts';
 import { attemptsText } from './attempts.ts';
@@ -145,7 +150,7 @@ function childrenOf(
 }
 
 async function queryContextOf(transaction: Transaction, call: Call): Promise<QueryContext> {
-  const { monitor, targets, admin } = call.replica;
+  const { monitor, targets, queues, admin } = call.replica;
   const key = concurrencyKeyOf(transaction);
   const lock = key === undefined ? undefined : lockOf(admin.state, key);
   const queryContext = {
@@ -157,7 +162,10 @@ async function queryContextOf(transaction: Transaction, call: Call): Promise<Que
     targetOfRow(transaction, row),
   );
   if (called.length === 0) return queryContext;
-  return { ...queryContext, waits: await targets.waitsOf(transaction.definition.gid, called) };
+  const { gid } = transaction.definition;
+  const isQueued = called.some((target) => queueAddressOf(target) !== undefined);
+  const workerWait = isQueued ? await queues.waitOf(gid) : undefined;
+  return { ...queryContext, waits: await targets.waitsOf(gid, called), workerWait };
 }
 
 async function load({ replica }: Call, gid: string, withPayloads: boolean): Promise<Transaction> {

@@ -42,6 +42,7 @@ const PLANS: Readonly<Record<(typeof CONSOLE_PAGES)[number], Plan>> = {
   '/webhooks': { dialogs: ['Discard all'] },
   '/schedules': { dialogs: ['Trigger'] },
   '/schedule': { query: `id=${PREFIX}` },
+  '/queues': {},
   '/keys': { dialogs: ['Release the key'] },
   '/cluster': { dialogs: ['Add a node', 'Make leader', 'Replace', 'Download a backup'] },
   '/settings': { query: IS_THOROUGH ? '' : 'q=security', dialogs: [/^Edit /] },
@@ -71,6 +72,7 @@ beforeAll(async () => {
   await stage.v1('POST /v1/schedules/{id}', { id: name, cron: '0 0 29 2 *', transaction });
   await stage.v1('POST /v1/schedules/{id}/trigger', { id: name });
   await stage.seed.keptKey(name, shop.steps[1]!);
+  await stage.seed.queued(name);
   visited = await stage.visit('/');
   await settled(visited.page);
   await goTo(visited.page, '/nowhere');

@@ -105,6 +105,10 @@ function viewsOf(name: string, target: string): Record<(typeof PATHS)[number], V
         word((await v1('GET /v1/schedules/{id}', { id: `${name}yearly` })).state),
       ],
     },
+    '/queues': {
+      selector: 'table[aria-label="Queues"] tbody td:first-child',
+      truth: async () => (await v1('GET /v1/queues')).queues.map((queue) => queue.name),
+    },
     '/keys': {
       selector: 'tbody td:first-child',
       truth: async () => (await v1('GET /v1/concurrency-keys')).keys.map(({ key }) => key),
@@ -147,6 +151,7 @@ async function change(name: string, shop: Awaited<ReturnType<typeof seedShop>>):
   await declareSchedule(name, shop.steps[0]!);
   await v1('POST /v1/schedules/{id}/pause', { id: `${name}yearly` });
   await stage.seed.keptKey(name, shop.steps[1]!);
+  await stage.seed.queued(name);
   await v1('POST /v1/tokens', { name, role: 'viewer' });
   for (const value of [123_000, null])
     await v1('POST /v1/settings', { values: { [SETTING]: value } });

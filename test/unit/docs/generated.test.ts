@@ -84,7 +84,7 @@ const PERMISSION_MEANINGS: Readonly<Record<(typeof PERMISSIONS)[number], string>
 /** A metric goes into the first table whose pattern matches. */
 const METRIC_TABLES: Readonly<Record<string, RegExp>> = {
   dtm: /^dtm_/,
-  transactions: /^assent_(?:transactions|workflow|concurrency)_/,
+  transactions: /^assent_(?:transactions|workflow|queue|concurrency)_/,
   api: /^assent_(?:admission|api|grpc|build|event_loop|heap|node|log_lines)_/,
   raft: /^assent_raft_/,
   log: /^assent_log_/,

@@ -21,6 +21,7 @@ const ENTRIES_PER_AREA = 5;
 const PAGES: Readonly<Partial<Record<Area, string>>> = {
   cluster: '/cluster',
   targets: '/targets',
+  queues: '/queues',
   keys: '/keys',
   schedules: '/schedules',
   webhooks: '/webhooks',

@@ -116,6 +116,15 @@ export function seedsAt(base: string) {
       await saga(gid, [url], { fields: { concurrency_key: key } });
       await dtm('forceStop', { gid });
     },
+    /** A workflow in a queue that no worker polls. */
+    async queued(queue: string): Promise<void> {
+      await dtm('startWorkflow', {
+        gid: `queued-${queue}`,
+        trans_type: 'workflow',
+        query_prepared: `queue:${queue}`,
+        custom_data: '{"name":"order"}',
+      });
+    },
     async sagas(
       prefix: string,
       count: number,

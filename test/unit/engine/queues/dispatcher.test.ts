@@ -8,7 +8,7 @@ import { QueueLeader } from './leader.ts';
 
 const numbered = (prefix: string, count: number): string[] =>
   Array.from({ length: count }, (_, at) => `${prefix}${at}`);
-const liveOf = (node: QueueLeader) => liveQueuesOf(node.scheduler.dispatcher, node.clock.nowMs);
+const liveOf = (node: QueueLeader) => liveQueuesOf(node.scheduler, node.clock.nowMs);
 
 async function withBacklog(gids: readonly string[], name?: string): Promise<QueueLeader> {
   const node = new QueueLeader();
@@ -169,6 +169,7 @@ describe('a pause or a limit of the queue', () => {
     node.changeTarget('queue:shop', { kind: 'pause', forMs: null });
     node.start('b');
     expect(await node.take()).toEqual([]);
+    expect(liveOf(node)).toMatchObject([{ backlog: 2, heldBack: 2, work: [] }]);
     node.changeTarget('queue:shop', { kind: 'resume' });
     const first = node.poll();
     await node.clock.advance(100);

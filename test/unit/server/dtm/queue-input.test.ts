@@ -3,8 +3,8 @@
 import { describe, expect, it } from 'vitest';
 import { denialOfOperation } from '../../../../src/engine/authorization/index.ts';
 import type { Actor } from '../../../../src/engine/commands/index.ts';
+import { validateInput } from '../../../../src/engine/execution/index.ts';
 import { VERSION_GATES } from '../../../../src/engine/operations/version-gates.ts';
-import { validateInput } from '../../../../src/engine/patterns/index.ts';
 import { QUEUES_VERSION, targetNameOf } from '../../../../src/engine/transaction/index.ts';
 import { checkBranchUrl, checkCallbackUrl } from '../../../../src/server/dtm/validation.ts';
 import { bareInput, DEFAULTS } from '../../engine/machine/fixtures.ts';

@@ -134,8 +134,6 @@ export const OTHER_WRITES: readonly Scene[] = [
   (sample) => [post('prepareWorkflow', workflow(sample))],
   (sample) => [started(sample)],
   (sample) => [post('signalWithStartWorkflow', { ...workflow(sample), signal: approval })],
-  ({ id }) => [post('pollQueue', { queue: 'shop', worker: id, room: 0 })],
-  ({ id }) => [post('answerQueue', { queue: 'shop', answers: [{ id, gid: id, outcome: 'busy' }] })],
   ofSaga('POST /api/dtmsvr/forceStop'),
   ofSaga('POST /api/dtmsvr/resetNextCronTime'),
   (sample) => [
@@ -216,6 +214,7 @@ export const NOT_SAMPLED: Readonly<Record<string, RegExp>> = {
   'it writes nothing':
     /newGid$|^POST \/api\/json-rpc$|\/(lookup|test|reports)$|^(ANY|HEAD) |^gRPC \/grpc\./i,
   'it changes only the memory of a node': /\/v1\/(log\/levels|certificates\/reload)/,
+  "it changes only the leader's memory": /\/(poll|answer)Queue$/,
   'it needs more nodes': /\/v1\/(members|membership|raft\/transfer-leader|upgrade\/finalize)\b/,
   'it needs a restored cluster': /\/v1\/quarantine\/|\{gid\}\/(add-branch|reverse|release)$/,
   'it needs a login': /\/v1\/(login|logout|logins)\b/,
