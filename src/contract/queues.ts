@@ -1,4 +1,4 @@
-// The endpoint that shows the queues to operators (docs/operations/queues.md).
+// The endpoint that shows the queues to operators (docs/reference/queues.md).
 
 import { z } from 'zod';
 import { type Endpoints, text } from './endpoint.ts';

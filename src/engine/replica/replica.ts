@@ -18,7 +18,7 @@ import {
   type Term,
 } from '../../raft/index.ts';
 import { hasArchive } from '../admin/index.ts';
-import { AlertManager } from '../alerts/index.ts';
+import type { AlertManager } from '../alerts/index.ts';
 import type { Command } from '../commands/index.ts';
 import { aheadOfWallUntilMsOf } from '../execution/index.ts';
 import type { Identity, SegmentedLog } from '../log/index.ts';
@@ -34,8 +34,8 @@ import {
   RemoteWaits,
 } from '../operations/index.ts';
 import { createPatterns } from '../patterns/index.ts';
-import { Monitor, StateQueries } from '../queries/index.ts';
-import { Queues } from '../queues/index.ts';
+import { type Monitor, StateQueries } from '../queries/index.ts';
+import type { Queues } from '../queues/index.ts';
 import {
   combineObservers,
   commitDelayShareAt,
@@ -54,7 +54,7 @@ import {
   type Store,
   StoreError,
 } from '../store/index.ts';
-import { Targets } from '../targets/index.ts';
+import type { Targets } from '../targets/index.ts';
 import { COPY_QUARANTINE_VERSION, INTEGRITY_VERSION } from '../transaction/index.ts';
 import { sizeOfCommand } from '../wire/index.ts';
 import type { Copies } from './copies.ts';
@@ -72,6 +72,7 @@ import { REBUILD_MARKER, restartWith } from './markers.ts';
 import { membership } from './membership.ts';
 import { MigrationWatch } from './migration-watch.ts';
 import { openStorage } from './open-storage.ts';
+import { alertManagerOf, monitorOf, queuesOf, targetsOf } from './parts.ts';
 import type { ReplicaConfig, ReplicaDeps } from './ports.ts';
 import { Quarantine } from './quarantine.ts';
 import { ReplicatedMachine } from './replicated-machine.ts';
@@ -168,8 +169,7 @@ export class LocalReplica {
     const setup = { deps, config, fatal, forward };
     const checks = integrityChecks(this, setup, storage, this.#consensus());
     ({ start: this.startCheck, comparison: this.comparison } = checks);
-    this.#lostRecords = checks.lostRecords;
-    this.#copies = checks.copies;
+    ({ lostRecords: this.#lostRecords, copies: this.#copies } = checks);
     this.#historyPeers = checks.historyPeers;
     this.raft = new RaftNode<Command>({
       opened,
@@ -197,17 +197,17 @@ export class LocalReplica {
       timeoutMs: config.coordinator.waitLeaderMs,
     });
     const source = new StateTransactionSource(() => store.reader);
-    this.targets = this.#makeTargets();
-    this.alerts = this.#makeAlertManager();
+    this.targets = targetsOf(this, deps, () => this.#execution.state);
+    this.alerts = alertManagerOf(this, deps, config, this.#loggerOf('alerts'));
     this.scheduler = this.#makeScheduler(source, forward);
-    this.queues = this.#makeQueues();
+    this.queues = queuesOf(this, deps);
     const released = (): void => this.tasks.startWaiting();
     const isPending = (): boolean => this.#copies.isPending;
     this.quarantine = new Quarantine({ store, isPending, released, logger, fatal });
     this.migration = new MigrationWatch(store, logger);
     const { directory, vacuumMs } = config;
     this.vacuum = new Vacuum(this, { ...deps, fatal, directory }, vacuumMs);
-    this.monitor = this.#makeMonitor();
+    this.monitor = monitorOf(this, deps);
     const parts = membership(this, deps, config);
     ({ members: this.members, management: this.management, preference: this.preference } = parts);
     this.coordinator = this.#makeCoordinator(forward);
@@ -436,16 +436,6 @@ export class LocalReplica {
     );
   }
 
-  #makeMonitor(): Monitor {
-    return new Monitor({
-      store: this.store,
-      clock: this.#deps.clock,
-      nowMs: () => this.raft.logTimeNowMs(),
-      isQuarantined: () => this.quarantine.isActive,
-      recordOf: (target) => this.targets.recordOf(target),
-    });
-  }
-
   #makeExecution(): LeaderExecution {
     const { raft, outageConfirmationMs } = this.#config;
     return new LeaderExecution(
@@ -477,43 +467,6 @@ export class LocalReplica {
       raft: this.#consensus(),
       leaderTimeoutMs: this.#config.coordinator.readTimeoutMs,
     });
-  }
-
-  #makeTargets(): Targets {
-    return new Targets({
-      caller: this.#deps.caller,
-      clock: this.#deps.clock,
-      nowMs: () => this.raft.logTimeNowMs(),
-      admin: this.admin,
-      rpc: this.rpc,
-      throttle: () => this.scheduler.throttle,
-      executedState: () => this.#execution.state,
-    });
-  }
-
-  #makeQueues(): Queues {
-    const { admin, rpc, raft, scheduler } = this;
-    const { clock, workerClock } = this.#deps;
-    return new Queues({
-      clock: workerClock ?? clock,
-      nowMs: () => raft.logTimeNowMs(),
-      aheadOfWallMs: () => raft.aheadOfWallMs(),
-      admin,
-      raft,
-      rpc,
-      dispatcher: scheduler.dispatcher,
-      throttle: scheduler.throttle,
-    });
-  }
-
-  #makeAlertManager(): AlertManager | undefined {
-    const { clock, alerts: sender } = this.#deps;
-    const { admin, rpc } = this;
-    const nowMs = (): number => this.raft.logTimeNowMs();
-    const logger = this.#loggerOf('alerts');
-    const deps = { clock, nowMs, logger, sender, admin, rpc, scheduler: () => this.scheduler };
-    const { alerts } = this.#config;
-    return alerts === undefined ? undefined : new AlertManager(deps, alerts);
   }
 
   #makeScheduler(source: TransactionSource, forward: ForwardTransport): Scheduler {

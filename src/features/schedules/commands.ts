@@ -138,6 +138,34 @@ function done<Result>(
   return isOperator(actor) ? { kind: 'done', result, auditEvent } : { kind: 'done', result };
 }
 
+/** The features of a template that an older leader would ignore. */
+const TEMPLATE_GATES: readonly {
+  readonly version: number;
+  readonly feature: string;
+  readonly isUsedBy: (template: Declaration['template']) => boolean;
+}[] = [
+  {
+    version: DEFAULTS_VERSION,
+    feature: 'using the defaults of 1.0',
+    isUsedBy: ({ options }) => usesDefaults(options),
+  },
+  {
+    version: QUEUES_VERSION,
+    feature: 'a queue',
+    isUsedBy: ({ queryPrepared }) => queueAddressOf(queryPrepared) !== undefined,
+  },
+  {
+    version: ALL_OR_NOTHING_TIMEOUT_VERSION,
+    feature: 'an all-or-nothing timeout',
+    isUsedBy: ({ options }) => options.extensions?.isTimeoutAllOrNothing === true,
+  },
+  {
+    version: REQUIRED_RECEIPTS_VERSION,
+    feature: 'a required receipt',
+    isUsedBy: ({ options }) => requiresAnyReceipt(options),
+  },
+];
+
 export const declareSchedule: ScheduleCommand<Declaration, Change> = {
   name: 'declareSchedule',
   needs: 'txn:write',
@@ -145,24 +173,11 @@ export const declareSchedule: ScheduleCommand<Declaration, Change> = {
   run(context, declaration) {
     const { state, actor, clusterVersion = 0 } = context;
     const { id, version, template } = declaration;
-    if (usesDefaults(template.options) && clusterVersion < DEFAULTS_VERSION)
-      return refuse(
-        'NOT_POSSIBLE',
-        needsVersionText('using the defaults of 1.0', DEFAULTS_VERSION),
-      );
-    const isAllOrNothing = template.options.extensions?.isTimeoutAllOrNothing === true;
-    if (isAllOrNothing && clusterVersion < ALL_OR_NOTHING_TIMEOUT_VERSION)
-      return refuse(
-        'NOT_POSSIBLE',
-        needsVersionText('an all-or-nothing timeout', ALL_OR_NOTHING_TIMEOUT_VERSION),
-      );
-    if (requiresAnyReceipt(template.options) && clusterVersion < REQUIRED_RECEIPTS_VERSION)
-      return refuse(
-        'NOT_POSSIBLE',
-        needsVersionText('a required receipt', REQUIRED_RECEIPTS_VERSION),
-      );
-    if (queueAddressOf(template.queryPrepared) !== undefined && clusterVersion < QUEUES_VERSION)
-      return refuse('NOT_POSSIBLE', needsVersionText('a queue', QUEUES_VERSION));
+    const unsupported = TEMPLATE_GATES.find(
+      (gate) => clusterVersion < gate.version && gate.isUsedBy(template),
+    );
+    if (unsupported !== undefined)
+      return refuse('NOT_POSSIBLE', needsVersionText(unsupported.feature, unsupported.version));
     if (!isAllowedGid(actor, id)) return refuse('FORBIDDEN', prefixDenial(actor, 'ids'));
     if (isQuarantined(state)) return refuse('NOT_POSSIBLE', IN_QUARANTINE);
     const stored = scheduleOf(state, id);

@@ -43,8 +43,8 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/scheduler/driver.ts',
-        replace: 'import { Calls }',
-        by: `import { abortedBeforeDecision } ${CALLS_TOO_EARLY}import { Calls }`,
+        replace: 'import { type CallGates, Calls }',
+        by: `import { abortedBeforeDecision } ${CALLS_TOO_EARLY}import { type CallGates, Calls }`,
       },
       {
         file: 'engine/scheduler/driver.ts',
