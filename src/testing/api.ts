@@ -6,6 +6,7 @@ import type { Clock } from '../base/ports.ts';
 import type { Actor } from '../engine/commands/index.ts';
 import type { Coordinator } from '../engine/operations/index.ts';
 import { LiveSettings } from '../server/config/index.ts';
+import type { QueuesSource } from '../server/dtm/http/queue-routes.ts';
 import { dtmRoutes } from '../server/dtm/http/routes.ts';
 import { Parameters } from '../server/http/request-body.ts';
 import { type ApiResponse, errorResponse, invalidResponse } from '../server/http/response.ts';
@@ -14,6 +15,7 @@ import { InvalidRequestError } from '../server/listener/errors.ts';
 import { bodyText } from '../server/listener/text.ts';
 import { UNLIMITED } from '../server/listener/ticket.ts';
 import { type ReceivedResponse, type SentRequest, textResponse } from './messages.ts';
+import { isPoll } from './polls.ts';
 import type { Settings } from './settings.ts';
 
 const TEST: Actor = { method: 'local', name: 'test', roles: ['admin'], address: '' };
@@ -37,12 +39,14 @@ export class MemoryApi {
     { config, egress }: Settings,
     clock: Pick<Clock, 'wallMs'>,
     moreRoutes: readonly Route[] = [],
+    queues: QueuesSource = () => undefined,
   ) {
     const parts = {
       settings: new LiveSettings(config),
       egress,
       authorizer: { auditThrottle: { audit: ignore } },
       version: 'test',
+      queues,
     };
     this.#routes = [...dtmRoutes(config, parts, clock).routes, ...moreRoutes];
     this.#bodyBytesMax = config.api.bodyBytesMax;
@@ -86,7 +90,7 @@ export class MemoryApi {
         head: { socket: UNCONNECTED, headers: Object.fromEntries(headers) },
         ticket: UNLIMITED,
         shedEarly: () => undefined,
-        isGone: () => false,
+        isGone: () => isPoll(request) && request.sender?.hasCrashed() === true,
         reserveBytes: ignore,
       });
     } catch (error) {

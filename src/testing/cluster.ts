@@ -10,10 +10,11 @@ import {
 } from '../client/index.ts';
 import { MemoryApi } from './api.ts';
 import { memoryFeatures } from './features.ts';
-import { CLUSTER_URL } from './messages.ts';
+import { CLUSTER_URL, type ReceivedResponse } from './messages.ts';
 import { Network } from './network.ts';
 import { MemoryNode } from './node.ts';
 import { checkOptions } from './options.ts';
+import { isPoll, isQueueRequest, Polls } from './polls.ts';
 import { MemoryProvider } from './provider/provider.ts';
 import { Records } from './records.ts';
 import { settingsOf } from './settings.ts';
@@ -43,6 +44,7 @@ export class MemoryCluster implements TestCluster, ProcessDeps {
   readonly network: Network;
   readonly node: MemoryNode;
   readonly records: Records;
+  readonly polls: Polls;
   interceptStep: ProcessDeps['interceptStep'];
   client: AssentClient;
   readonly library: ClientLibrary;
@@ -55,11 +57,19 @@ export class MemoryCluster implements TestCluster, ProcessDeps {
     const stallTimeoutMs = durationMs(options.patience ?? STALL_TIMEOUT, 'patience');
     const time = new VirtualTime({ nextDueMs: () => this.node.nextDueMs, stallTimeoutMs });
     const { features, routes } = memoryFeatures(settings, time.work, () => this.node.replica);
-    const api = new MemoryApi(settings, { wallMs: () => time.wallMs }, routes);
+    const api = new MemoryApi(
+      settings,
+      { wallMs: () => time.wallMs },
+      routes,
+      () => this.node.replica?.queues,
+    );
     this.time = time;
+    this.polls = new Polls(time);
     this.network = new Network(time, (sent) => {
-      if (this.#isClosed) return Promise.resolve(CLOSED);
-      return this.node.serve((coordinator) => api.serve(sent, coordinator));
+      const forward = (): Promise<ReceivedResponse> =>
+        this.node.serve((coordinator) => api.serve(sent, coordinator), !isQueueRequest(sent));
+      if (isPoll(sent)) return this.polls.serve(sent, forward);
+      return this.#isClosed ? Promise.resolve(CLOSED) : forward();
     });
     for (const [url, service] of Object.entries(options.services ?? {})) this.serve(url, service);
     this.library = options.library ?? { AssentClient, DtmClient, FailureError, BranchError };
@@ -185,6 +195,7 @@ export class MemoryCluster implements TestCluster, ProcessDeps {
 
   close(): Promise<void> {
     this.#isClosed = true;
+    this.polls.close();
     this.#stopWatchingValues();
     this.node.stop();
     this.time.stop(new Error('the test cluster is closed'));

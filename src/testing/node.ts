@@ -99,9 +99,10 @@ export class MemoryNode {
   /**
    * Serves one request, and rejects if the node crashes first. A handler may yield in real time
    * while it writes a long response. So it runs as a tracked activity (work.ts), during which
-   * virtual time stands still, except while it waits for the engine.
+   * virtual time stands still, except while it waits for the engine. A queue's requests only wait,
+   * and are not tracked.
    */
-  serve<T>(handle: (coordinator: Coordinator) => Promise<T>): Promise<T> {
+  serve<T>(handle: (coordinator: Coordinator) => Promise<T>, isTracked = true): Promise<T> {
     const incarnation = this.#incarnation;
     const { work } = this.#time;
     const route = async (): Promise<T> => {
@@ -111,13 +112,11 @@ export class MemoryNode {
     return new Promise((resolve, reject) => {
       const reset = (): void => reject(connectionReset());
       incarnation.connections.add(reset);
-      void work
-        .run('a request to the cluster', route, {
-          isDetached: true,
-          hasCrashed: () => incarnation.isStopped,
-        })
-        .then(resolve, reject)
-        .finally(() => incarnation.connections.delete(reset));
+      const options = { isDetached: true, hasCrashed: () => incarnation.isStopped };
+      const served = isTracked
+        ? work.run('a request to the cluster', route, options)
+        : work.outside(route);
+      void served.then(resolve, reject).finally(() => incarnation.connections.delete(reset));
     });
   }
 

@@ -9,6 +9,7 @@ import type { ClientDeps } from '../client/deps.ts';
 import type { Sender } from './messages.ts';
 import type { Network } from './network.ts';
 import { NO_JITTER } from './node.ts';
+import { isPoll } from './polls.ts';
 import type { VirtualTime } from './time.ts';
 import { never } from './work.ts';
 
@@ -41,6 +42,7 @@ export class VirtualProcess implements ClientDeps {
       wallMs: () => deps.time.wallMs,
       after: (delayMs, fire, kind) => this.#after(delayMs, fire, kind),
       working: (work, step) => this.#runTracked(work, step),
+      detached: (work) => deps.time.work.outside(work),
     };
   }
 
@@ -65,17 +67,21 @@ export class VirtualProcess implements ClientDeps {
         headers: [...headersWith(request.headers)],
         body: body === undefined ? undefined : Buffer.from(body),
       } as const;
-      const endWait = this.#deps.time.beginWait();
+      const endWait = isPoll(sent) ? undefined : this.#deps.time.beginWait();
       const end = (): void => {
         this.#open.delete(end);
         signal?.removeEventListener('abort', aborted);
-        endWait();
+        endWait?.();
       };
       const failed = (error: unknown): void => {
         end();
         if (!hasCrashed()) reject(isError(error) ? error : new Error(String(error)));
       };
-      const aborted = (): void => failed(signal?.reason);
+      const aborted = (): void => {
+        // Only its worker ends a poll. Its timeout would fire whenever a skip has made it late.
+        const isByWorker = (signal?.reason as Error | undefined)?.name === 'AbortError';
+        if (isByWorker || !isPoll(sent)) failed(signal?.reason);
+      };
       this.#open.add(end);
       signal?.addEventListener('abort', aborted);
       this.#deps.network.send(sent).then(({ status, headers, body: bytes }) => {

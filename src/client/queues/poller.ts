@@ -112,7 +112,7 @@ export class Poller {
   async #leave(): Promise<void> {
     const { context, wire } = this.#deps;
     this.#stop();
-    const cancel = context.clock.after(LEAVE_TIMEOUT_MS, () => this.#polling.abort(), 'timeout');
+    const cancel = context.clock.after(LEAVE_TIMEOUT_MS, () => this.#polling.abort(), 'poll');
     const leaving = { ...this.#nextPoll(0), leaving: true } as const;
     await Promise.allSettled([wire.poll(leaving, this.#polling.signal), this.#ended]);
     cancel();

@@ -19,6 +19,7 @@ import {
   type InterceptedOperation,
   interceptCode,
   interceptRequest,
+  interceptWork,
   type ServedResponse,
 } from './intercepted.ts';
 import {
@@ -94,6 +95,8 @@ export class Injector {
         this.#add(interceptRequest(cluster, sent, operation, { resolve, reject })),
       );
     };
+    cluster.polls.intercept = (poll, item) =>
+      new Promise((decide) => this.#add(interceptWork(poll, item, decide)));
     cluster.interceptStep = ({ gid, branchId, op }, sender, work) =>
       new Promise((resolve, reject) =>
         this.#add(interceptCode(cluster, { gid, branchId, op, sender, work }, { resolve, reject })),
@@ -115,6 +118,7 @@ export class Injector {
   stop(): void {
     this.#cluster.time.onIdle = undefined;
     this.#cluster.network.intercept = undefined;
+    this.#cluster.polls.intercept = undefined;
     this.#cluster.interceptStep = undefined;
   }
 

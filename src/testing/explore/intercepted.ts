@@ -3,6 +3,7 @@
 import { EMPTY_RECEIPT, RECEIPT_HEADER } from '../../client/barrier/evidence.ts';
 import type { CodeStep } from '../../client/core/clock.ts';
 import { messageOf } from '../../client/core/errors.ts';
+import type { WorkItem } from '../../client/queues/wire.ts';
 import type { MemoryCluster } from '../cluster.ts';
 import {
   CLUSTER_URL,
@@ -12,7 +13,7 @@ import {
   type SentRequest,
   textResponse,
 } from '../messages.ts';
-import { type Operation, operationOfStep } from './point.ts';
+import { type Operation, operationOfStep, operationOfWork } from './point.ts';
 import { oneLine } from './words.ts';
 
 export interface ServedResponse {
@@ -68,6 +69,23 @@ export function interceptRequest(
     disconnect: () => reject(connectionReset()),
     refuse: () => resolve(REFUSAL),
     failAtGateway: () => resolve(textResponse(502, 'Bad Gateway')),
+  };
+}
+
+/** `decide` gets whether the item reaches its worker. */
+export function interceptWork(
+  poll: SentRequest,
+  item: WorkItem,
+  decide: (arrives: boolean) => void,
+): InterceptedOperation {
+  const lose = (): void => decide(false);
+  return {
+    operation: operationOfWork(poll, item),
+    sender: poll.sender,
+    serve: () => Promise.resolve({ text: '', respond: () => decide(true) }),
+    disconnect: lose,
+    failAtGateway: lose,
+    refuse: lose,
   };
 }
 

@@ -4,9 +4,11 @@
 
 import { jsonOf } from '../../client/coordinator/http-response.ts';
 import type { CodeStep } from '../../client/core/clock.ts';
+import type { WorkItem } from '../../client/queues/wire.ts';
 import type { WorkflowEvent } from '../../client/typed-workflows/wire.ts';
 import { branchRefOf, CLUSTER_URL, type SentRequest } from '../messages.ts';
 import type { ServedProvider } from '../network.ts';
+import { isQueueRequest } from '../polls.ts';
 import type { FailureKind } from '../types.ts';
 
 /** A call, workflow callback, code step or cluster request at which a failure can be injected. */
@@ -48,6 +50,18 @@ export function operationOfStep({ gid, branchId, op }: CodeStep): Operation {
   return { kind: 'step', from: 'program', url: '', gid, transactionType, branchId, op, body: '' };
 }
 
+/** A queue carries a callback or a check-back in the response to a poll. */
+export function operationOfWork(poll: SentRequest, { gid, workflow }: WorkItem): Operation {
+  const url = `queue:${String(jsonOf(String(poll.body))?.['queue'])}`;
+  const [transactionType, op] = workflow === undefined ? ['msg', 'msg'] : ['workflow', workflow];
+  const branchId = CALLBACK_BRANCH;
+  return { kind: 'callback', from: 'cluster', url, gid, transactionType, branchId, op, body: '' };
+}
+
+export function isQueued({ kind, url }: Operation): boolean {
+  return kind === 'callback' && url.startsWith('queue:');
+}
+
 /** Undefined for reads and heartbeats, whose failures change nothing for the application. */
 export function operationOf(
   sent: SentRequest,
@@ -71,7 +85,7 @@ export function operationOf(
   const isHeartbeat =
     (op === 'checkpointWorkflow' && Array.isArray(events) && events.length === 0) ||
     (op === 'registerBranch' && text('branch_id') === CALLBACK_BRANCH);
-  if (method !== 'POST' || isHeartbeat) return undefined;
+  if (method !== 'POST' || isHeartbeat || isQueueRequest(sent)) return undefined;
   const transactionType = text('trans_type');
   return { ...shared, kind: 'request', gid: text('gid'), transactionType, branchId: '', op };
 }

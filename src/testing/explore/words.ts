@@ -3,7 +3,7 @@
 import { jsonOf } from '../../client/coordinator/http-response.ts';
 import { durationText } from '../durations.ts';
 import type { FailureKind } from '../types.ts';
-import { hasEvent, type Operation } from './point.ts';
+import { hasEvent, isQueued, type Operation } from './point.ts';
 
 const SHOWN_CHARS_MAX = 160;
 
@@ -46,10 +46,15 @@ function purposeOf(operation: Operation): string {
   return REQUESTS[op] ?? op;
 }
 
+function workOf({ transactionType, op }: Operation): string {
+  return transactionType === 'msg' ? 'the check-back' : `the workflow ${op}`;
+}
+
 /** Names an operation, such as "the action http://bank/debit (step 01)". */
 export function nameOf(operation: Operation): string {
   const { kind, url, branchId, op } = operation;
   if (kind === 'request') return `the request to ${purposeOf(operation)}`;
+  if (isQueued(operation)) return `the poll of ${url} that has ${workOf(operation)}`;
   if (kind === 'callback') return `the callback ${url}`;
   const role = OPS[op] ?? (op === '' ? 'call' : op);
   if (kind === 'step') return `the ${op === 'action' ? 'code' : role} of step ${branchId}`;
@@ -60,6 +65,8 @@ export function operationText(operation: Operation, isRepeat: boolean): string {
   const { kind, from, body } = operation;
   const again = isRepeat ? ' again' : '';
   if (kind === 'request') return `The program asks the cluster to ${purposeOf(operation)}`;
+  if (isQueued(operation))
+    return `A worker gets ${workOf(operation)} from ${operation.url}${again}`;
   if (kind === 'step') return `The program runs ${nameOf(operation)}${again}`;
   const payload = body === '' || kind === 'callback' ? '' : ` with ${oneLine(body)}`;
   return `The ${from} calls ${nameOf(operation)}${again}${payload}`;
