@@ -16,6 +16,7 @@ import { ORDERS } from './orders.ts';
 import { PATTERNS } from './patterns.ts';
 import { PIVOTS } from './pivots.ts';
 import { PROGRESS } from './progress.ts';
+import { QUEUES } from './queues.ts';
 import { RECEIPTS, WORKFLOW_RECEIPTS } from './receipts.ts';
 import { REPLAY } from './replay.ts';
 import { RESPONSES } from './responses.ts';
@@ -31,6 +32,7 @@ import { WORKFLOWS } from './workflows.ts';
 /** Those that wait for leases come first, so that the others run meanwhile. */
 const GROUPS = {
   crashes: CRASHES,
+  queues: QUEUES,
   failover: FAILOVER,
   chaos: CHAOS,
   orders: ORDERS,

@@ -17,7 +17,7 @@ import {
 } from '../lib/stage.ts';
 
 const BROKEN = json({ message: 'broken' }, 500);
-const LOSES_SUBMITS: Interference = async ({ target }, forward) =>
+export const LOSES_SUBMITS: Interference = async ({ target }, forward) =>
   target.endsWith('/submit') ? BROKEN : forward();
 
 /** Code that returns its argument. */

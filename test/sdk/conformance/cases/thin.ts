@@ -21,6 +21,7 @@ export const APPLICABLE: readonly string[] = [
   'on commit: ',
   'pruning: ',
   'retries: ',
+  'queues: a start and a signal reach a worker',
   'signatures: ',
   'responses: a try that ',
   'responses: a handler that ',
