@@ -1,7 +1,7 @@
 // Answers the check-backs that a worker gets through its queue.
 //
 // Invariant
-//   PL4. Only the barrier with the check-back's name answers it, and only that barrier's refusal
+//   WP4. Only the barrier with the check-back's name answers it, and only that barrier's refusal
 //        is "not committed", which is final.
 
 import { MSG_BRANCH, MSG_OP } from '../barrier/rules.ts';

@@ -1,10 +1,10 @@
 // Long-polls a queue for one kind of work, until it is closed.
 //
 // Invariants
-//   PL1. No error ends the loop, and no poll is awaited for longer than its timeout.
-//   PL2. A poll asks for no more than the consumer has room for, counting the work that has
+//   WP1. No error ends the loop, and no poll is awaited for longer than its timeout.
+//   WP2. A poll asks for no more than the consumer has room for, counting the work that has
 //        arrived and has not begun.
-//   PL3. After `close`, no work begins. What a poll still returns is given back.
+//   WP3. After `close`, no work begins. What a poll still returns is given back.
 
 import { setMaxListeners } from 'node:events';
 import { hostname } from 'node:os';
@@ -137,7 +137,7 @@ export class Poller {
     return this.#isOpen ? await this.#poll(Math.max(0, this.#room())) : [];
   }
 
-  /** Never rejects (PL1). */
+  /** Never rejects (WP1). */
   async #poll(room: number): Promise<readonly WorkItem[]> {
     const { context, wire } = this.#deps;
     const sentMs = context.clock.nowMs();

@@ -35,7 +35,7 @@ function acceptingCluster(): ScriptedCluster {
   return cluster;
 }
 
-it('PL4: only the barrier that a check-back names answers it', async () => {
+it('WP4: only the barrier that a check-back names answers it', async () => {
   const cluster = acceptingCluster();
   const [orders, users] = [barrierNamed('orders'), barrierNamed('users')];
   cluster.client.worker({ ...cluster.shop, barriers: [users, orders] });
@@ -64,7 +64,7 @@ it('PL4: only the barrier that a check-back names answers it', async () => {
   });
 });
 
-it('PL4: a failure of the database, or an open transaction, is not "not committed"', async () => {
+it('WP4: a failure of the database, or an open transaction, is not "not committed"', async () => {
   const cluster = acceptingCluster();
   const seen: Branch[] = [];
   const queryPrepared = (branch: Branch): never => {

@@ -35,7 +35,7 @@ it('takes the lease of each workflow that a poll returns, and has polled again b
   expect(cluster.answers).toMatchObject([{ id: 'id-b', gid: 'b', outcome: 'busy' }]);
 });
 
-it("PL1: gives up a poll without a response after 5 s, whatever the client's timeouts, and asks the next node", async () => {
+it("WP1: gives up a poll without a response after 5 s, whatever the client's timeouts, and asks the next node", async () => {
   const cluster = new ScriptedCluster({ attemptTimeoutMs: 500, totalTimeoutMs: 1_000 });
   cluster.client.worker({ ...cluster.shop, workflows });
   await cluster.clock.advance(5_200);
@@ -54,7 +54,7 @@ it.each([
   [503, { code: 'NO_LEADER' }, /503/],
   [200, 'a login page', /no JSON object/],
   [200, { work: [{}] }, /no work/],
-])('PL1: keeps polling after %i %j, with backoff, and logs that', async (status, body, cause) => {
+])('WP1: keeps polling after %i %j, with backoff, and logs that', async (status, body, cause) => {
   const cluster = new ScriptedCluster();
   cluster.onRequest = (sent) => sent.respond(body, { status });
   cluster.client.worker({ ...cluster.shop, workflows });
@@ -71,7 +71,7 @@ it.each([
   expect(cluster.sent('checkpointWorkflow')).toHaveLength(1);
 });
 
-it('PL1: outlasts a token that throws, and a log that throws', async () => {
+it('WP1: outlasts a token that throws, and a log that throws', async () => {
   let isBroken = true;
   const fail = (): never => {
     throw new Error('broken');
@@ -100,7 +100,7 @@ it('does not spin on polls that return empty at once', async () => {
   expect(cluster.sent('pollQueue')).toHaveLength(7);
 });
 
-it('PL2: a full worker only says that it is alive, and polls as soon as it has room', async () => {
+it('WP2: a full worker only says that it is alive, and polls as soon as it has room', async () => {
   const cluster = new ScriptedCluster();
   cluster.client.worker({ ...cluster.shop, workflows, runsMax: 2 });
   await (await cluster.poll()).respond(work('a', 'b', 'surplus'));
@@ -132,7 +132,7 @@ it('answers with an error for work that it does not know', async () => {
   ]);
 });
 
-it('PL3: leaves at its shutdown, and gives back what its last poll returns', async () => {
+it('WP3: leaves at its shutdown, and gives back what its last poll returns', async () => {
   const cluster = new ScriptedCluster();
   const worker = cluster.client.worker({ ...cluster.shop, workflows });
   const open = await cluster.poll();
