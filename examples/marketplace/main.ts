@@ -15,8 +15,10 @@ import { Amount, Batch, Order, PORT, SELF, STRIPE } from './model.ts';
 import { db, wallet } from './wallet.ts';
 import { batch, checkout, payout } from './workflows.ts';
 
+const token = process.env['ASSENT_TOKEN'];
 const client = createClient({
   endpoints: (process.env['ASSENT_URLS'] ?? 'http://127.0.0.1:36789').split(','),
+  ...(token !== undefined && { token }),
   signingKeys: { file: 'shop-keys.json' },
   targets: [
     {
@@ -26,14 +28,10 @@ const client = createClient({
   ],
 });
 
-const worker = client.worker({
-  callback: `${SELF}/internal/callback`,
-  workflows: [checkout, payout, batch],
-});
+const worker = client.worker({ queue: 'shop', workflows: [checkout, payout, batch] });
 
 // Only the cluster and this program's workflows may call these routes.
-const internalRoutes = { ...wallet, '/callback': worker };
-const router = createRouter(internalRoutes, {
+const router = createRouter(wallet, {
   signature: {
     keys: { file: 'service-keys.json' },
     workerKeys: { shop: { file: 'shop-public.json' } },
@@ -111,5 +109,4 @@ async function shutDown(): Promise<void> {
 
 await app.listen({ host: '127.0.0.1', port: PORT });
 process.once('SIGTERM', () => void shutDown());
-await worker.verify();
 console.log(`ready at ${SELF}`);

@@ -8,6 +8,6 @@ export const Batch = z.array(Amount).max(1_000);
 export const Stage = z.enum(['charged', 'credited']);
 
 export const PORT = Number(process.env['PORT'] ?? 3000);
-export const SELF = `http://127.0.0.1:${PORT}`;
+export const SELF = process.env['SELF_URL'] ?? `http://127.0.0.1:${PORT}`;
 export const WALLET = process.env['WALLET_URL'] ?? `${SELF}/internal`;
 export const STRIPE = process.env['STRIPE_URL'] ?? stripe.url;

@@ -36,7 +36,7 @@ const booking = createWorkflow({
   name: 'booking',
   input: Booking,
   async run(flow, payload) {
-    // The workflow is suspended here, and the cluster's callback resumes it.
+    // The workflow is suspended here, and any worker of the queue resumes it.
     await flow.sleep('fraud-check', '1s');
     return flow.call('take', {
       url: `${INTERNAL}/take`,
@@ -62,7 +62,7 @@ class SeatService {
 @Injectable()
 class WorkflowService implements BeforeApplicationShutdown {
   readonly worker = createClient({ endpoints }).worker({
-    callback: `${INTERNAL}/callback`,
+    queue: 'bookings',
     workflows: [booking],
   });
 
@@ -92,10 +92,8 @@ class BookingController {
 class AppModule {}
 
 const app = await NestFactory.create(AppModule, { logger: ['error'] });
-const { worker } = app.get(WorkflowService);
-const routes = { '/take': app.get(SeatService).take, '/callback': worker };
+const routes = { '/take': app.get(SeatService).take };
 // It listens on loopback only. docs/tutorial.md shows how to verify signatures.
 app.use('/internal', createRouter(routes, { signature: false }).express);
 await app.enableShutdownHooks().listen(PORT, '127.0.0.1');
-await worker.verify();
 console.log(`ready at http://127.0.0.1:${PORT}`);

@@ -12,15 +12,14 @@ import {
 } from 'assent/client';
 import fastify from 'fastify';
 import type pg from 'pg';
-import { Approval, Order, SELF } from './model.ts';
+import { Approval, Order } from './model.ts';
 import { services } from './services.ts';
 import { order } from './workflow.ts';
 
 export function createApp(client: AssentClient, pool: pg.Pool, options: RouterOptions) {
   const app = fastify({ logger: { level: 'error' } });
-  const worker = client.worker({ callback: `${SELF}/internal/callback`, workflows: [order] });
-  const routes = { ...services(pool), '/callback': worker };
-  app.register(createRouter(routes, options).fastify, { prefix: '/internal' });
+  const worker = client.worker({ queue: 'orders', workflows: [order] });
+  app.register(createRouter(services(pool), options).fastify, { prefix: '/internal' });
   app.addHook('preClose', () => worker.close());
 
   app.put<{ Params: { id: string } }>('/orders/:id', async ({ params, body }, reply) => {

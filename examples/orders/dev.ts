@@ -11,9 +11,8 @@ const pool = new pg.Pool({ connectionString: process.env['DATABASE_URL'] });
 await createTables(pool);
 const cluster = process.env['ASSENT_URL'] ?? 'http://127.0.0.1:36789';
 const client = createClient({ endpoints: [cluster] });
-const { app, worker } = createApp(client, pool, { signature: false });
+const { app } = createApp(client, pool, { signature: false });
 await app.listen({ host: '127.0.0.1', port: PORT });
-await worker.verify();
 process.once('SIGTERM', () => void app.close().then(() => pool.end()));
 console.log(`ready at ${SELF}`);
 // excerpt end

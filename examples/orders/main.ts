@@ -14,7 +14,7 @@ const client = createClient({
   endpoints: [cluster],
   signingKeys: { file: 'orders-keys.json' },
 });
-const { app, worker } = createApp(client, pool, {
+const { app } = createApp(client, pool, {
   signature: {
     keys: { file: 'service-keys.json' },
     workerKeys: { orders: { file: 'orders-public.json' } },
@@ -23,7 +23,6 @@ const { app, worker } = createApp(client, pool, {
   },
 });
 await app.listen({ host: '127.0.0.1', port: PORT });
-await worker.verify();
 process.once('SIGTERM', () => void app.close().then(() => pool.end()));
 console.log(`ready at ${SELF}`);
 // excerpt end

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createRouter, type StrictFlow, type Workflow } from 'assent/client';
+import type { StrictFlow, Worker, Workflow } from 'assent/client';
 import { explore, startCluster, type TestCluster } from 'assent/testing';
 import { PROVIDER, SHOP, subscription } from './workflow.ts';
 
@@ -35,12 +35,10 @@ function setup(cluster: TestCluster) {
   });
   cluster.serve(`${SHOP}/mail`, () => Response.json({}, { status: state.isMailUp ? 200 : 503 }));
   cluster.serve(`${SHOP}/close`, () => Response.json(state.closed.add('ada').size));
-  const deploy = (workflow: Workflow) => {
-    const worker = cluster.client.worker({ callback: `${SHOP}/assent`, workflows: [workflow] });
-    cluster.serve(
-      `${SHOP}/assent`,
-      createRouter({ '/assent': worker }, { signature: false }).fetch,
-    );
+  let worker: Worker | undefined;
+  const deploy = (workflow: Workflow): Worker => {
+    void worker?.close();
+    worker = cluster.client.worker({ queue: 'shop', workflows: [workflow] });
     return worker;
   };
   return { state, deploy };

@@ -89,6 +89,8 @@ export async function until<T>(
 
 export class LocalCluster {
   readonly directory = mkdtempSync(join(tmpdir(), 'assent-cluster-'));
+  /** For `report`, under the strict profile. */
+  headers: Readonly<Record<string, string>> = {};
   readonly #options: LocalClusterOptions;
   readonly #main: string;
   /** Forgotten ones too: they may still run when the cluster is destroyed. */
@@ -208,6 +210,7 @@ export class LocalCluster {
 
   async report(id: number): Promise<NodeReport> {
     const response = await fetch(`${this.node(id).url}/v1/node`, {
+      headers: this.headers,
       signal: AbortSignal.timeout(1000),
     });
     return (await response.json()) as NodeReport;

@@ -28,8 +28,14 @@ const nightly = assent.createWorkflow({
 
 const endpoints = (process.env['ASSENT_URLS'] ?? 'http://127.0.0.1:36789').split(',');
 
+/** The options of a client with the token in this variable, if that is set. */
+function accessBy(variable: string) {
+  const token = process.env[variable];
+  return { endpoints, ...(token !== undefined && { token }) };
+}
+
 const client = assent.createClient({
-  endpoints,
+  ...accessBy('ASSENT_TOKEN'),
   signingKeys: { file: 'shop-keys.json' },
   targets: [
     { target: STRIPE, headers: { Authorization: { prefix: 'Bearer', env: 'STRIPE_KEY' } } },
@@ -37,22 +43,11 @@ const client = assent.createClient({
 });
 
 // Erasure needs the role `operator`, which cannot start transactions.
-const token = process.env['ASSENT_OPERATOR_TOKEN'];
-const operator = assent.createClient({ endpoints, ...(token !== undefined && { token }) });
+const operator = assent.createClient(accessBy('ASSENT_OPERATOR_TOKEN'));
 
-const worker = client.worker({
-  callback: `${OFFICE}/internal/callback`,
-  workflows: [nightly, batch, payout],
-});
-
-// The cluster signs its callbacks, and the router rejects all others.
-const router = assent.createRouter(
-  { '/callback': worker },
-  { signature: { keys: { file: 'office-keys.json' }, audience: OFFICE, callers: 'any' } },
-);
+const worker = client.worker({ queue: 'back-office', workflows: [nightly, batch, payout] });
 
 const app = fastify({ logger: { level: 'error' } });
-app.register(router.fastify, { prefix: '/internal' });
 
 app.delete('/sellers/:seller/history', async ({ params }, reply) => {
   const { data } = Amount.pick({ seller: true }).safeParse(params);
@@ -68,9 +63,6 @@ process.once('SIGTERM', () => {
     await db.$client.end();
   });
 });
-
-// Fails now, and not at night, if the cluster cannot reach the callback.
-await worker.verify();
 
 await worker.schedule(nightly, undefined, {
   id: 'nightly',

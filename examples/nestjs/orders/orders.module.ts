@@ -15,7 +15,6 @@ import {
   type Worker,
 } from 'assent/client';
 import { Pool } from 'pg';
-import { SELF } from './model';
 import { services } from './services';
 import { order } from './workflow';
 
@@ -28,7 +27,7 @@ export class Orders implements BeforeApplicationShutdown {
   readonly worker: Worker;
 
   constructor(client: AssentClient) {
-    this.worker = client.worker({ callback: `${SELF}/internal/callback`, workflows: [order] });
+    this.worker = client.worker({ queue: 'orders', workflows: [order] });
   }
 
   beforeApplicationShutdown(): Promise<void> {
@@ -47,7 +46,6 @@ export class OrdersModule {}
 
 /** Call it before `app.listen()`. */
 export function mountRoutes(app: INestApplication, options: RouterOptions): void {
-  const routes = { ...services(app.get(Pool)), '/callback': app.get(Orders).worker };
-  app.use('/internal', createRouter(routes, options).express);
+  app.use('/internal', createRouter(services(app.get(Pool)), options).express);
 }
 // excerpt end

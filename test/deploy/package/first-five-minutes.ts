@@ -11,11 +11,9 @@ const PAGE = 'docs/tutorial.md';
 
 /** Returns the URL of the node, which runs until the test ends. */
 export async function followFirstFiveMinutes(cwd: string, env = process.env): Promise<string> {
-  const [port, http, grpc, peer] = (await freePorts(4)).map(String);
+  const [http, grpc, peer] = (await freePorts(3)).map(String);
   const url = `http://127.0.0.1:${http}`;
-  const program = block(PAGE, 'first')
-    .replaceAll('3000', port!)
-    .replace('http://127.0.0.1:36789', url);
+  const program = block(PAGE, 'first').replace('http://127.0.0.1:36789', url);
   writeFileSync(join(cwd, 'order.mjs'), program);
   const [startNode, startProgram] = block(PAGE, 'first commands').split('\n');
   const settings = {
@@ -31,10 +29,12 @@ export async function followFirstFiveMinutes(cwd: string, env = process.env): Pr
 
   // The reader has forgotten the node.
   const first = inTerminal(startProgram);
-  await first.says(`No node answers at ${url}`);
+  await first.says(`cannot poll the queue orders for workflows, and keeps trying: POST ${url}`);
   await inTerminal(startNode).says('Ctrl+C');
   await expect.poll(view, { timeout: 60_000 }).toMatchObject({ activity: 'sleeping' });
-  expect(await first.says('Reserved')).toMatch(/^(No node .*\n)+Reserved the book\.\n$/);
+  expect(await first.says('Reserved')).toMatch(
+    /^(assent: .*\n)+Reserved the book\.\n(assent: .*\n)*$/,
+  );
   await first.stop('SIGINT');
 
   expect(await type(startProgram!, cwd, env)).toBe(block(PAGE, 'first output'));

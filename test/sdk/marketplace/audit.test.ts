@@ -1,18 +1,18 @@
-// examples/marketplace under kills, restarts, cancellations, declines and lost responses.
+// examples/marketplace under kills, rolling deploys, cancellations, declines and lost responses.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { DtmClient } from '../../../src/client/index.ts';
 import { Prng } from '../../simulation/prng.ts';
 import { until } from '../../support/local-cluster.ts';
 import { wrongBalances, wrongReports } from './lib/audit.ts';
 import { deploy, type Wallet } from './lib/deployment.ts';
+import { STATEMENT, writeNextVersion } from './lib/next-version.ts';
 import { createProject } from './lib/project.ts';
 import { MockStripe } from './lib/stripe.ts';
 import { Traffic } from './lib/traffic.ts';
 
-/** Each round kills the leader and every service, and then restarts every service gracefully. */
+/** Each round kills the leader and every service, and then restarts one service after the other. */
 const ROUNDS = Number(process.env['ASSENT_MARKETPLACE_ROUNDS'] ?? 3);
 const CLIENTS = 12;
 const ENDS_BETWEEN_FAULTS = ROUNDS > 1 ? 25 : 12;
@@ -28,10 +28,17 @@ async function open(project: string, wallet: Wallet) {
 }
 
 async function audit(wallet: Wallet): Promise<void> {
-  const { cluster, services, balances, explain, stripe, traffic } = await open(
-    await createProject(),
+  const project = await createProject();
+  const { cluster, clusterUrl, client, services, balances, explain, stripe, traffic } = await open(
+    project,
     wallet,
   );
+  const anonymous = await fetch(`${clusterUrl}/api/dtmsvr/pollQueue`, {
+    method: 'POST',
+    body: '{}',
+  });
+  expect(anonymous.status, 'a poll without a token').toBe(401);
+  const statement = await client.startWorkflow(STATEMENT, undefined, { queue: 'shop' });
   const { ends, rejections } = traffic;
   const running = traffic.run(CLIENTS, WORKFLOWS_MAX).catch(async (error: unknown) => {
     throw new Error(`${String(error)}\n${await explain().catch(String)}`);
@@ -48,9 +55,18 @@ async function audit(wallet: Wallet): Promise<void> {
     await progress();
     await Promise.all([cluster.start(id), ...services.map((one) => one.restart('SIGKILL'))]);
     await progress();
-    await Promise.all(services.map((one) => one.restart('SIGTERM')));
+    if (round === 0) {
+      // No instance knows the workflow yet, so none has failed on it.
+      expect(await statement.status()).toMatchObject({ status: 'running' });
+      expect((await statement.status()).error).toBeUndefined();
+      writeNextVersion(project);
+    }
+    for (const service of services) {
+      await service.restart('SIGTERM');
+      await progress();
+    }
   }
-  await progress();
+  expect(await statement.result()).toBe('sent');
   traffic.stop();
   await running;
 
@@ -96,7 +112,7 @@ it('keeps every balance with the wallet in TypeScript', { tags: 'smoke' }, () =>
 it('keeps every balance with the wallet in Go', () => audit('Go'));
 
 it('shows progress, pays out at night, and erases the history of a seller', async () => {
-  const { url, cluster, balances, stripe, startBackOffice } = await open(
+  const { url, client, balances, stripe, startBackOffice } = await open(
     await createProject(),
     'TypeScript',
   );
@@ -117,7 +133,6 @@ it('shows progress, pays out at night, and erases the history of a seller', asyn
     return status === 'succeed' ? { path, progress } : undefined;
   });
   expect(paid.progress).toBe('credited');
-  const client = new DtmClient({ endpoints: cluster.nodes.map((node) => node.url) });
   await until('a nightly payout', 60_000, async () => {
     const gid = await client.schedule('nightly').trigger();
     await until(

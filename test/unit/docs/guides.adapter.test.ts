@@ -47,10 +47,12 @@ function mount(url: string, route: assent.Routes[string]): void {
 
 /** A barrier whose connection looks like pg's, for which the page is written. */
 function recordingBarrier() {
-  const mongo = assent.mongoBarrier(new MemoryMongo());
+  const mongo = assent.mongoBarrier(new MemoryMongo(), { name: 'shop-db' });
   const inserted: unknown[] = [];
   const query = (_sql: string, values: unknown[]) => inserted.push(...values);
   const barrier = {
+    name: mongo.name,
+    queryPrepared: (branch: assent.Branch) => mongo.queryPrepared(branch),
     call: (branch: assent.Branch, work: (db: object) => Promise<unknown>) =>
       mongo.call(branch, () => work({ query })),
   };
@@ -63,15 +65,8 @@ const CASES: Readonly<Record<string, () => Promise<void>>> = {
     const routes = { 'POST /v1/payment_intents': () => Response.json({}, { status: 402 }) };
     cluster.provider(assent.stripe.url, { routes });
     const Order = z.object({ item: z.string(), cents: z.int(), card: z.string() });
-    const client = {
-      worker(options: assent.WorkerOptions): assent.Worker {
-        const worker = cluster.client.worker(options);
-        mount(options.callback, worker);
-        return worker;
-      },
-    };
     const approve = "worker.handle(order, 'order-7').signal('approval', { approved: true })";
-    await run('order', { Order, client }, approve);
+    await run('order', { Order }, approve);
     expect(await cluster.ended('order-7')).toMatchObject({ status: 'failed', outcome: 'none' });
     expect(calls).toEqual([
       ['http://stock/reserve', { item: 'book' }],
@@ -112,8 +107,8 @@ const CASES: Readonly<Record<string, () => Promise<void>>> = {
       input: assent.typed<typeof amount>(),
       run: (flow, payload) => flow.call('pay', { url: `${SHOP}/pay`, payload, compensate: false }),
     });
-    const given = { payout, SELF: 'http://shop', readPayableWallets: async () => [amount] };
-    mount(`${SHOP}/callback`, await run<assent.Worker>('nightly', given, 'worker'));
+    const given = { payout, readPayableWallets: async () => [amount] };
+    await run('nightly', given, 'undefined');
     await cluster.skip('3d');
     expect(calls).toEqual(Array(3).fill([`${SHOP}/pay`, amount]));
   },
@@ -140,7 +135,7 @@ const CASES: Readonly<Record<string, () => Promise<void>>> = {
   async message() {
     const calls = serve({ 'http://mail/welcome': null });
     const { barrier, inserted } = recordingBarrier();
-    await run('message', { barrier, accountId: 7 }, 'undefined');
+    await run('message', { postgresBarrier: () => barrier, pool: {}, accountId: 7 }, 'undefined');
     await cluster.skip('1s');
     expect(inserted).toEqual([7]);
     expect(calls).toEqual([['http://mail/welcome', { accountId: 7 }]]);
@@ -152,9 +147,12 @@ const CASES: Readonly<Record<string, () => Promise<void>>> = {
       input: assent.typed<{ id: string; cents: number }>(),
       run: async (_flow, input) => input,
     });
-    const worker = cluster.client.worker({ callback: `${SHOP}/callback`, workflows: [order] });
-    mount(`${SHOP}/callback`, worker);
     const { barrier, inserted } = recordingBarrier();
+    const worker = cluster.client.worker({
+      queue: 'shop',
+      workflows: [order],
+      barriers: [barrier],
+    });
     const given = { barrier, worker, order, id: '7', cents: 30 };
     expect(await run('workflowOnCommit', given, 'handle.result()')).toEqual({ id: '7', cents: 30 });
     expect(inserted).toEqual(['7', 30]);

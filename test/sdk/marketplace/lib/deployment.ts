@@ -1,21 +1,45 @@
-// The marketplace as docs/safe-transactions.md sets it up, on three real nodes and PostgreSQL.
+// The marketplace as docs/safe-transactions.md sets it up, on PostgreSQL and three real nodes that
+// require tokens. It has two instances, and nginx is in front of them and of the nodes.
 
+import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { onTestFinished, vi } from 'vitest';
+import { createClient } from '../../../../src/client/index.ts';
 import { freePorts } from '../../../support/free-ports.ts';
 import { LocalCluster } from '../../../support/local-cluster.ts';
 import { blocksOf } from '../../../support/pattern-pages.ts';
 import { Service } from '../../../support/service.ts';
 import { startPostgreSql } from '../../databases/index.ts';
+import { startBalancer } from './balancer.ts';
 import { inGoWallet, shell } from './project.ts';
 import { STRIPE_KEY } from './stripe.ts';
 
 export type Wallet = 'TypeScript' | 'Go';
 
-function setupOf(page: string, name = 'setup'): string {
-  const block = blocksOf(page).find(({ comment }) => comment === name);
+function setupOf(page: string): string {
+  const block = blocksOf(page).find(({ comment }) => comment === 'setup');
   if (block === undefined) throw new Error(`${page} has no setup`);
   return block.text;
+}
+
+function urlAt(port: number | undefined): string {
+  return `http://127.0.0.1:${port}`;
+}
+
+/** Returns the environment of an admin's CLI. */
+async function startCluster(cluster: LocalCluster, project: string): Promise<NodeJS.ProcessEnv> {
+  const adminToken = randomBytes(32).toString('hex');
+  vi.stubEnv('ASSENT_SECURITY__ADMIN_TOKEN', adminToken);
+  cluster.headers = { authorization: `Bearer ${adminToken}` };
+  for (const { settings } of cluster.nodes) {
+    settings['security.profile'] = 'strict';
+    settings['egress.allow'] = '127.0.0.1';
+    settings['participants.signingKeysFile'] = join(project, 'cluster-keys.json');
+    settings['participants.credentialsFile'] = join(project, 'credentials.yaml');
+  }
+  await cluster.startAll();
+  const endpoints = cluster.nodes.map(({ url }) => url).join();
+  return { ...process.env, ASSENT_ENDPOINTS: endpoints, ASSENT_TOKEN: adminToken };
 }
 
 export async function deploy(project: string, wallet: Wallet, stripeUrl: string) {
@@ -29,33 +53,42 @@ export async function deploy(project: string, wallet: Wallet, stripeUrl: string)
   // The nodes inherit it.
   vi.stubEnv('STRIPE_KEY', STRIPE_KEY);
   onTestFinished(() => void vi.unstubAllEnvs());
-  const [port, walletPort, officePort] = await freePorts(3);
-  const env = {
+  const [port, walletPort, officePort, clusterPort, ...instancePorts] = await freePorts(6);
+  const [url, clusterUrl] = [urlAt(port), urlAt(clusterPort)];
+  const env: NodeJS.ProcessEnv = {
     ...process.env,
     PORT: String(port),
+    SELF_URL: url,
     DATABASE_URL: database.url,
     STRIPE_URL: stripeUrl,
     OFFICE_PORT: String(officePort),
     // No test expects a nightly run, whenever it runs.
     PAYOUT_CRON: '0 0 29 2 *',
-    ASSENT_URLS: cluster.nodes.map(({ url }) => url).join(),
+    ASSENT_URLS: clusterUrl,
     ...(wallet === 'Go' && {
       WALLET_PORT: String(walletPort),
-      WALLET_URL: `http://127.0.0.1:${walletPort}`,
+      WALLET_URL: urlAt(walletPort),
     }),
   };
   await shell(setupOf('../safe-transactions.md'), project, env);
-  const services = [new Service([process.execPath, '--import', 'tsx', 'main.ts'], project, env)];
+  const admin = await startCluster(cluster, project);
+  await startBalancer(project, {
+    [clusterUrl]: cluster.nodes.map((node) => node.url),
+    [url]: instancePorts.map(urlAt),
+  });
+  const newToken = async (words: string): Promise<string> =>
+    (await shell(`npx assent token create ${words}`, project, admin)).trim();
+  const token = await newToken('shop --role service');
+  env['ASSENT_TOKEN'] = token;
+  const main = [process.execPath, '--import', 'tsx', 'main.ts'];
+  const services = instancePorts.map(
+    (own) => new Service(main, project, { ...env, PORT: String(own) }),
+  );
   if (wallet === 'Go') {
     await shell(setupOf('../../examples/marketplace/README.md'), project, env);
     await inGoWallet(`go build -o '${project}/go-wallet'`);
     services.push(new Service([join(project, 'go-wallet')], project, env));
   }
-  for (const { settings } of cluster.nodes) {
-    settings['participants.signingKeysFile'] = join(project, 'cluster-keys.json');
-    settings['participants.credentialsFile'] = join(project, 'credentials.yaml');
-  }
-  await cluster.startAll();
   for (const service of services) await service.start();
 
   async function balances(): Promise<ReadonlyMap<string, number>> {
@@ -65,16 +98,16 @@ export async function deploy(project: string, wallet: Wallet, stripeUrl: string)
 
   /** What the unfinished workflows wait for. */
   async function explain(): Promise<string> {
-    const endpoints = { ...env, ASSENT_ENDPOINTS: env.ASSENT_URLS };
     const script = 'npx assent txn list --status prepared,aborting; npx assent stuck || true';
-    return shell(script, project, endpoints);
+    return shell(script, project, admin);
   }
 
   async function startBackOffice(): Promise<string> {
-    await shell(setupOf('../../examples/marketplace/README.md', 'office setup'), project, env);
+    env['ASSENT_OPERATOR_TOKEN'] = await newToken('office --role operator');
     const words = [process.execPath, '--import', 'tsx', 'back-office/main.ts'];
     await new Service(words, project, env).start();
-    return `http://127.0.0.1:${officePort}`;
+    return urlAt(officePort);
   }
-  return { startBackOffice, explain, url: `http://127.0.0.1:${port}`, cluster, services, balances };
+  const client = createClient({ endpoints: [clusterUrl], token });
+  return { startBackOffice, explain, url, clusterUrl, client, cluster, services, balances };
 }
