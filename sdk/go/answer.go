@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"assent.example/assent/internal/core"
 )
 
 // dtm's prefix for a branch's response or error.
@@ -17,6 +19,7 @@ var (
 	// The codes whose outcome is none (docs/reference/errors.md). A response without one may be a proxy's.
 	notDoneCodes = []string{"RECEIVE_TIMEOUT", "NO_LEADER", "OVERLOADED", "NO_SPACE", "DRAINING", "STARTING", "RECOVERING", "QUARANTINED", "READ_TIMEOUT"}
 	endedCodes   = []string{"ALREADY_SUCCEEDED", "ALREADY_ROLLED_BACK", "ALREADY_FAILED"}
+	unknownQueue = regexp.MustCompile(`query_prepared must be empty or an http.*"queue:`)
 	unknownGID   = regexp.MustCompile(`(?s)^no TransGlobal with gid: .* found$`)
 	failureWord  = regexp.MustCompile(`(?:^|:?\s+)FAILURE($| \()`)
 )
@@ -34,6 +37,9 @@ func errorOf(status int, code string, body []byte) *Error {
 		e.Message = fields.Detail
 	default:
 		e.Message += " (" + fields.Detail + ")"
+	}
+	if unknownQueue.MatchString(e.Message) {
+		e.Message = core.QueuesNeed + e.Message
 	}
 	switch status {
 	case http.StatusTooEarly:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"assent.example/assent/internal/core"
 )
@@ -139,6 +140,8 @@ type Error struct {
 	outcome string
 	// wasSent says that a prepare has found the same message, prepared and submitted by an earlier call.
 	wasSent bool
+	// retryAfter is the response's header of that name, or 0.
+	retryAfter time.Duration
 }
 
 func (e *Error) Error() string {

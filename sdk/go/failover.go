@@ -14,6 +14,7 @@ import (
 
 	"assent.example/assent/internal/core"
 	"assent.example/assent/internal/exchange"
+	"assent.example/assent/internal/verdict"
 )
 
 const (
@@ -30,6 +31,23 @@ func (c conn) Send(ctx context.Context, request core.Request, reply any) error {
 		method = http.MethodGet
 	}
 	return c.send(ctx, method, request, reply)
+}
+
+func (c conn) SendOnce(ctx context.Context, route string, timeout time.Duration, body, reply any) (time.Duration, error) {
+	text, err := core.Marshal(body)
+	if err != nil {
+		return 0, usagef("the request cannot be sent as JSON: %v", err)
+	}
+	at := c.current.Load()
+	failed := c.attempt(ctx, timeout, http.MethodPost, addressOf(c.endpoints[at], route), text, reply)
+	if failed == nil {
+		return 0, nil
+	}
+	if ctx.Err() != context.Canceled {
+		c.current.CompareAndSwap(at, (at+1)%int64(len(c.endpoints)))
+	}
+	failed.Message = strings.TrimSuffix(c.endpoints[at], apiPrefix) + ": " + failed.Message
+	return failed.retryAfter, failed
 }
 
 // A miss is the last error of an endpoint.
@@ -147,6 +165,7 @@ func (c *Client) attempt(ctx context.Context, timeout time.Duration, method, add
 	case response.Status != http.StatusOK:
 		err := errorOf(response.Status, response.Header.Get("Assent-Code"), response.Body)
 		err.unknown = err.unknown || response.Repeated
+		err.retryAfter = verdict.RetryAfter(response.Header.Get("Retry-After"), time.Now())
 		return err
 	}
 	if ack, ok := reply.(*acknowledgement); ok {

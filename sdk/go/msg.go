@@ -190,6 +190,9 @@ func (m Msg) preparedBody(gid string) (txBody, error) {
 	if m.CheckBack == "" || m.CheckBack == NoCall {
 		return txBody{}, usagef("a message that is prepared needs a CheckBack URL")
 	}
+	if core.IsQueue(m.CheckBack) {
+		return txBody{}, usagef("CheckBack is a URL. For a check-back through a queue, use SendOnCommit of a barrier's QueueOutbox")
+	}
 	return m.body(gid)
 }
 

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"assent.example/assent/internal/core"
 )
 
 // A connection that cannot roll back in this time is closed, which rolls back as well.
@@ -17,6 +19,7 @@ const rollbackTimeout = 5 * time.Second
 type Option func(*options)
 
 type options struct {
+	name      string
 	table     string
 	isolation sql.IsolationLevel
 	isStrict  bool
@@ -24,6 +27,10 @@ type options struct {
 
 // WithTable names the table, with or without a schema. Default: dtm_barrier.barrier.
 func WithTable(name string) Option { return func(o *options) { o.table = name } }
+
+// WithName names the barrier for check-backs through a queue. The name stands for one table in one database, in all
+// programs that poll the queue. A barrier on another database would answer that a committed message has not committed.
+func WithName(name string) Option { return func(o *options) { o.name = name } }
 
 // WithIsolation sets the level of the transactions. Default: the database's.
 func WithIsolation(level sql.IsolationLevel) Option { return func(o *options) { o.isolation = level } }
@@ -34,6 +41,7 @@ func newBarrier[Tx any](database any, isMySQL bool, given []Option, begin func(c
 		option(&o)
 	}
 	b := &Barrier[Tx]{
+		name:  o.name,
 		table: table{o.table, isMySQL},
 		begin: func(ctx context.Context) (Tx, session, error) { return begin(ctx, o.isolation) },
 	}
@@ -44,6 +52,9 @@ func newBarrier[Tx any](database any, isMySQL bool, given []Option, begin func(c
 	// The name becomes a part of statements.
 	if !validTable.MatchString(o.table) {
 		b.invalid = usagef("%q is not a valid table name: letters, digits, _ and at most one dot", o.table)
+	}
+	if err := core.CheckName(o.name); o.name != "" && err != nil {
+		b.invalid = usagef("the name %v", err)
 	}
 	return b
 }

@@ -22,11 +22,29 @@ type Outbox[Tx any] struct {
 	barrier   *Barrier[Tx]
 	conn      core.Conn
 	checkBack string
+	// invalid is the error of an argument, which every call returns.
+	invalid error
+}
+
+// QueueOutbox has its check-backs answered by a worker of this queue that lists the barrier in its Barriers. The barrier
+// needs [WithName]. It sends no request, and needs cluster version 19.
+func (b *Barrier[Tx]) QueueOutbox(client *assent.Client, queue string) *Outbox[Tx] {
+	o := &Outbox[Tx]{barrier: b, conn: core.Of(client), checkBack: core.CheckBackAddress(queue, b.name)}
+	if err := core.CheckQueueName(queue); err != nil {
+		o.invalid = usagef("the queue's name %v", err)
+	} else if b.name == "" {
+		o.invalid = usagef(`a check-back through a queue names its barrier, so add an option such as barrier.WithName("shop-db")`)
+	}
+	return o
 }
 
 // Outbox takes the URL at which the cluster reaches this barrier's [Barrier.CheckBackHandler]. It sends no request.
 func (b *Barrier[Tx]) Outbox(client *assent.Client, checkBack string) *Outbox[Tx] {
-	return &Outbox[Tx]{b, core.Of(client), checkBack}
+	o := &Outbox[Tx]{barrier: b, conn: core.Of(client), checkBack: checkBack}
+	if core.IsQueue(checkBack) {
+		o.invalid = usagef("Outbox takes a URL. For a check-back through a queue, use QueueOutbox")
+	}
+	return o
 }
 
 // SendOnCommit runs fn in a local transaction, and sends the message that fn returns if, and only if, that commits.
@@ -78,7 +96,7 @@ func (o *Outbox[Tx]) start(ctx context.Context, conn core.Conn, gid string, fn f
 func (o *Outbox[Tx]) run(ctx context.Context, a *attempt, fn func(Tx) (any, error)) error {
 	b := o.barrier
 	branch, isInBranch := core.BranchFrom(ctx)
-	if err := errors.Join(b.invalid, a.conn.CheckOnCommit(a.identity.gid, a.checkBack), b.table.check(a.identity)); err != nil {
+	if err := errors.Join(b.invalid, o.invalid, a.conn.CheckOnCommit(a.identity.gid, a.checkBack), b.table.check(a.identity)); err != nil {
 		return err
 	}
 	if isInBranch && branch.Op == opMsg || core.MessageFrom(ctx) != nil {

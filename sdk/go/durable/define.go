@@ -43,7 +43,7 @@ func safeDefaults(function any) workflow.Option { return core.SafeDefaults(funct
 //
 // A worker that is shutting down still starts
 // the workflow, and the cluster calls another one to run it. A host that is no worker with this workflow needs the
-// option [Callback].
+// option [Queue] or [Callback].
 //
 // Only the context's trace reaches the steps. Put a tenant into the input, and see [WorkerOptions] for other values.
 func (w *Workflow[In, Out]) Start(ctx context.Context, host Host, gid string, input In, options ...StartOption) (*Handle[Out], error) {
@@ -64,7 +64,7 @@ func (w *Workflow[In, Out]) Handle(host Host, gid string) *Handle[Out] {
 // Name returns the name that the workflow was defined with.
 func (w *Workflow[In, Out]) Name() string { return w.definition.Name() }
 
-// Remote returns the host for a process without a worker. It starts workflows with the option [Callback].
+// Remote returns the host for a process without a worker. It starts workflows with the option [Queue] or [Callback].
 func Remote(client *assent.Client) Host { return workflow.Remote(client) }
 
 // Replay runs the functions of the running workflows against their records, to check code before it is deployed.

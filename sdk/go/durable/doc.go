@@ -1,7 +1,7 @@
 // Package durable runs workflows: functions whose steps the cluster records, so that they survive crashes and
 // deploys, sleep for months, and are rolled back as a whole. It also serves the calls that steps make.
 //
-// [Define] a workflow, serve a [Worker] at a URL that the cluster can reach, and call [Workflow.Start].
+// [Define] a workflow, create a [Worker] that polls a queue for it, and call [Workflow.Start].
 //
 // # Steps
 //

@@ -208,7 +208,16 @@ func RequireReceipt() CallOption { return option{workflow.RequireReceipt()} }
 // GID is the id of a child. By default it is made of the parent's gid and the step's name.
 func GID(gid string) ChildOption { return option{workflow.GID(gid)} }
 
-// Callback is the URL of the workers that run a workflow. For a child it defaults to the parent's.
+// Queue names the queue of the workers that run a workflow. A child defaults to its parent's queue or callback.
+// It needs cluster version 19.
+func Queue(name string) interface {
+	StartOption
+	ChildOption
+} {
+	return option{workflow.Queue(name)}
+}
+
+// Callback is the URL of the workers that run a workflow, if they poll no [Queue].
 func Callback(url string) interface {
 	StartOption
 	ChildOption

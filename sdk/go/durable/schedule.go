@@ -9,7 +9,7 @@ import (
 
 // Schedule creates or updates a schedule that starts the workflow with this input. Every worker may call it when it
 // starts. [assent.Client.Schedule] operates the schedule. A host that is no worker with this workflow needs the
-// option [Callback].
+// option [Queue] or [Callback].
 func (w *Workflow[In, Out]) Schedule(ctx context.Context, host Host, schedule assent.Schedule, input In, options ...StartOption) error {
 	return w.definition.Schedule(ctx, host, schedule, input, engineOptions(options)...)
 }

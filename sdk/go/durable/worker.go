@@ -10,15 +10,21 @@ import (
 
 // WorkerOptions configure [NewWorker].
 type WorkerOptions struct {
-	// Callback is the URL at which the cluster reaches the worker's handler. Any number of workers may serve it.
-	Callback string
-	// Verifier checks the signature of each callback. It is required.
-	Verifier Verifier
+	// Queue is the name of the queue that the worker polls. Any number of workers may poll it.
+	Queue string
 	// Workflows may also have those of package workflow, so that a program can move them one by one.
 	Workflows []Definition
-	// FormerCallbacks has up to 15 URLs that this program has had. It resumes only workflows with one of its URLs.
+	// Barriers answer the check-backs that come through Queue.
+	Barriers []Barrier
+	// Callback is the URL at which the cluster reaches the worker's handler, as on a serverless host. With a Queue too,
+	// new workflows name the queue, and the handler resumes the older ones.
+	Callback string
+	// Verifier checks the signature of each callback. A Callback requires it.
+	Verifier Verifier
+	// FormerCallbacks has up to 15 URLs that this program has had, or 14 with a Queue. It resumes only workflows with
+	// its queue or one of its URLs.
 	FormerCallbacks []string
-	// RunsMax is the number of live runs at which callbacks are deferred. Default: 1,000.
+	// RunsMax is the number of live runs at which the worker resumes no further workflow. Default: 1,000.
 	RunsMax int
 	// SkipProbe keeps the first Start from calling Verify, which checks that the cluster reaches Callback.
 	SkipProbe bool
@@ -27,24 +33,32 @@ type WorkerOptions struct {
 	StepContext func(context.Context) context.Context
 }
 
+// A Barrier answers check-backs. It is a *barrier.Barrier that has a name.
+type Barrier = workflow.Barrier
+
 type worker = workflow.Worker
 
-// A Worker runs workflows in this process. It is an [http.Handler] for the callback by which the cluster resumes them.
-// It is safe for concurrent use, and logs to the client's logger.
+// A Worker runs workflows in this process. It polls its queue for those that are due, or is an [http.Handler] for the
+// callback by which the cluster resumes them. It is safe for concurrent use, and logs to the client's logger.
 //
-// Call Verify once the server listens, and Shutdown before the server stops.
+// Call Shutdown before the program ends, and before its server stops.
 type Worker struct {
 	*worker
 	verified http.Handler
 }
 
-// NewWorker sends no request.
+// NewWorker begins to poll the Queue, if there is one, and does so through any outage until Shutdown or Close. So call
+// it when the workflows' steps can run.
 func NewWorker(client *assent.Client, options WorkerOptions) (*Worker, error) {
+	if options.Queue != "" && options.Callback == "" {
+		options.Verifier = Unsigned{} // The handler serves nothing.
+	}
 	if err := checkVerifier(options.Verifier); err != nil {
 		return nil, err
 	}
 	//lint:ignore SA1019 It is the engine of this package.
 	w, err := workflow.NewWorker(client, workflow.WorkerOptions{
+		Queue: options.Queue, Barriers: options.Barriers,
 		Callback: options.Callback, FormerCallbacks: options.FormerCallbacks, Workflows: options.Workflows,
 		RunsMax: options.RunsMax, SkipVerify: options.SkipProbe, StepContext: options.StepContext,
 	})
@@ -59,7 +73,9 @@ func (w *Worker) ServeHTTP(response http.ResponseWriter, request *http.Request) 
 	w.verified.ServeHTTP(response, request)
 }
 
-// Verify has the cluster call the callback URL, and returns an error if that does not reach a worker.
+// Verify returns nil once the worker has polled its queue, and the cluster has reached a worker at the callback URL.
+// Call it once the server listens. It tries until the context's deadline, because a balancer admits a new instance
+// only at its next health check. Without a deadline, it gives up after 8 seconds of errors.
 func (w *Worker) Verify(ctx context.Context) error { return w.worker.Verify(ctx) }
 
 // Shutdown lets the running attempts end, and hands the workflows to other workers. If the context ends first, it

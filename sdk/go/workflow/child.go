@@ -6,7 +6,7 @@ import "cmp"
 // workflow rolls the child back too, also if it has returned. If steps of a failed child stand, this workflow
 // is rolled back, unless the child is [Optional].
 //
-// Options: [GID], [Labels], [Callback], [Optional].
+// Options: [GID], [Labels], [Queue], [Callback], [Optional].
 func Child[In, Out any](flow *Flow, name string, child *Workflow[In, Out], input In, options ...Option) (Out, error) {
 	return ChildAsync(flow, name, child, input, options...).Get()
 }

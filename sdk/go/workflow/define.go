@@ -157,7 +157,7 @@ func (w *Workflow[In, Out]) definition() *definition { return w.def }
 // A worker that is shutting down still
 // starts the workflow, and the cluster calls another one to run it.
 //
-// Options: [Labels], and [Callback] unless the host is a worker that has this workflow.
+// Options: [Labels], and [Queue] or [Callback] unless the host is a worker that has this workflow.
 func (w *Workflow[In, Out]) Start(ctx context.Context, host Host, gid string, input In, options ...Option) (h *Handle[Out], err error) {
 	s, err := startSettingsOf(options)
 	if err != nil {
@@ -201,7 +201,7 @@ func (w *Workflow[In, Out]) start(ctx context.Context, host Host, gid string, in
 		}
 		err = worker.create(ctx, &h.handle, text, s)
 	} else if s.callback == "" {
-		err = usagef("this process has no worker with the workflow %s, so Start needs the option Callback", w.def.name)
+		err = usagef("this process has no worker with the workflow %s, so Start needs the option Queue or Callback", w.def.name)
 	} else {
 		_, err = host.cluster().start(ctx, newRootRequest(w.def, gid, text, s))
 	}

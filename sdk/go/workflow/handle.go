@@ -293,7 +293,7 @@ func (h *handle) signal(ctx context.Context, request signalRequest) error {
 		_, err := send(nil)
 		return err
 	}
-	_, resumed, err := worker.resumeBy(ctx, h.def, h.gid, send)
+	_, resumed, err := worker.resumeBy(worker.admit(ctx, h.def, h.gid, worker.runsMax), send)
 	if resumed != nil {
 		h.run.Store(resumed)
 	} else if live := worker.liveRun(h.gid); live != nil && err == nil {

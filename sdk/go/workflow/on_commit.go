@@ -33,7 +33,7 @@ func (w *Workflow[In, Out]) startOnCommit(ctx context.Context, start core.Workfl
 		return nil, usagef("StartOnCommit cannot have RefuseIfHeld, because the refusal would come after the commit")
 	case s.callback != "":
 	case worker == nil:
-		return nil, usagef("this process has no worker with the workflow %s, so StartOnCommit needs the option Callback", w.def.name)
+		return nil, usagef("this process has no worker with the workflow %s, so StartOnCommit needs the option Queue or Callback", w.def.name)
 	default:
 		s.callback, verify = worker.callbacks[0], worker.verifyOnce
 	}

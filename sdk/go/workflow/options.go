@@ -1,6 +1,7 @@
 package workflow
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -77,7 +78,8 @@ type settings struct {
 
 	requiresReceipt bool
 
-	gid      string
+	gid string
+	// callback is a URL, or the address of a queue.
 	callback string
 	labels   map[string]string
 	signalID string
@@ -386,13 +388,26 @@ func GID(gid string) Option {
 	}}
 }
 
-// Callback is the URL of the workers that run a workflow. For a child it defaults to the parent's.
+// Queue names the queue of the workers that run a workflow. A child defaults to its parent's queue or callback.
+// It needs cluster version 19.
+func Queue(name string) Option {
+	return option{"Queue", forStart | forChild, func(s *settings) error {
+		return cmp.Or(core.CheckQueueName(name), s.setCallback(core.QueueAddress(name)))
+	}}
+}
+
+// Callback is the URL of the workers that run a workflow, if they poll no [Queue].
 func Callback(url string) Option {
 	return option{"Callback", forStart | forChild, func(s *settings) error {
-		s.callback = url
 		_, err := parseHTTP(url)
-		return require(err == nil, "must be an HTTP URL")
+		return cmp.Or(require(err == nil, "must be an HTTP URL"), s.setCallback(url))
 	}}
+}
+
+func (s *settings) setCallback(address string) error {
+	isMixed := s.callback != "" && core.IsQueue(s.callback) != core.IsQueue(address)
+	s.callback = address
+	return require(!isMixed, "is one too many: a workflow has a Queue or a Callback, but not both")
 }
 
 // Labels lets operators search for a workflow.

@@ -23,7 +23,7 @@ func (w *Workflow[In, Out]) Schedule(ctx context.Context, host Host, schedule as
 	if s.callback == "" {
 		worker := host.workerOf(w.def)
 		if worker == nil {
-			return usagef("this process has no worker with the workflow %s, so Schedule needs the option Callback", w.def.name)
+			return usagef("this process has no worker with the workflow %s, so Schedule needs the option Queue or Callback", w.def.name)
 		}
 		s.callback = worker.callbacks[0]
 	}

@@ -37,7 +37,7 @@ func (w *Workflow[In, Out]) SignalWithStart(ctx context.Context, host Host, gid 
 	worker.valueWatcher().See("the signal", fields.Name, signal.data)
 	if s.callback == "" {
 		if worker == nil {
-			return nil, usagef("this process has no worker with the workflow %s, so SignalWithStart needs the option Callback", w.def.name)
+			return nil, usagef("this process has no worker with the workflow %s, so SignalWithStart needs the option Queue or Callback", w.def.name)
 		}
 		if err := worker.verifyOnce(ctx); err != nil {
 			return nil, err

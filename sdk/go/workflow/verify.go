@@ -27,9 +27,38 @@ var probe = Define(probeName, func(flow *Flow, _ Void) (Void, error) {
 	return Void{}, nil
 }, RetryInterval(time.Second), Timeout(time.Minute))
 
-// Verify has the cluster call the callback URL, and returns an error if that does not reach a worker. Call it once
-// the server listens, so that a wrong URL stops the program at its start.
-func (w *Worker) Verify(ctx context.Context) error { return w.verify(ctx, true) }
+// Verify returns nil once the worker has polled its queue, and the cluster has reached a worker at the callback URL.
+// Call it once the server listens. It tries until the context's deadline, because a balancer admits a new instance
+// only at its next health check. Without a deadline, it gives up after 8 seconds of errors.
+func (w *Worker) Verify(ctx context.Context) error {
+	_, hasDeadline := ctx.Deadline()
+	connecting := ctx
+	if !hasDeadline {
+		var cancel context.CancelFunc
+		connecting, cancel = context.WithTimeout(ctx, probeFailingMax)
+		defer cancel()
+	}
+	for _, p := range w.pollers {
+		if err := p.awaitConnection(connecting); err != nil {
+			return err
+		}
+	}
+	if w.callbackURL == "" {
+		return nil
+	}
+	err := w.verify(ctx, true)
+	// Each round has a new probe, whose backoff begins again.
+	for hasDeadline && errors.Is(err, errUnreached) && !w.hasClosed() {
+		next := w.verify(ctx, true)
+		if next != nil && ctx.Err() != nil {
+			break
+		}
+		err = next
+	}
+	return err
+}
+
+var errUnreached = errors.New("the cluster cannot resume workflows at the callback URL")
 
 // verifyOnce cannot tell a wrong URL from an outage, and neither is the fault of the request that waits for it.
 // A closed worker would fail the probe itself.
@@ -91,7 +120,7 @@ func (w *Worker) probe(ctx context.Context) error {
 		return err
 	}
 	h := probe.Handle(w, fresh.GID)
-	if err := w.create(ctx, &h.handle, "", &settings{}); err != nil {
+	if err := w.create(ctx, &h.handle, "", &settings{callback: w.callbackURL}); err != nil {
 		return err
 	}
 	started := time.Now()
@@ -108,8 +137,8 @@ func (w *Worker) probe(ctx context.Context) error {
 		if time.Since(started) >= limit {
 			// Its timeout ends it otherwise.
 			_ = h.Cancel(ctx, "the callback failed")
-			url, _, _ := strings.Cut(w.callbacks[0], "?")
-			return usagef("the cluster cannot resume workflows at the callback URL %s: %s", url, why)
+			url, _, _ := strings.Cut(w.callbackURL, "?")
+			return fmt.Errorf("%w: %w %s: %s", assent.ErrUsage, errUnreached, url, why)
 		}
 	}
 }

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	defaultRunsMax     = 1000
-	formerCallbacksMax = 15
+	defaultRunsMax = 1000
+	callbacksMax   = 16
 )
 
 // A Host starts and reaches workflows. It is a [*Worker], or the result of [Remote].
@@ -28,7 +28,7 @@ type Host interface {
 	workerOf(*definition) *Worker
 }
 
-// Remote returns the host for a process without a worker. It starts workflows with the option [Callback].
+// Remote returns the host for a process without a worker. It starts workflows with the option [Queue] or [Callback].
 func Remote(client *assent.Client) Host { return remote{wire{core.Of(client)}} }
 
 type remote struct{ wire wire }
@@ -38,12 +38,18 @@ func (remote) workerOf(*definition) *Worker { return nil }
 
 // WorkerOptions configure [NewWorker].
 type WorkerOptions struct {
-	// Callback is the URL at which the cluster reaches the worker's handler. Any number of workers may serve it.
+	// Queue is the name of the queue that the worker polls. Any number of workers may poll it.
+	Queue string
+	// Barriers answer the check-backs that come through Queue.
+	Barriers []Barrier
+	// Callback is the URL at which the cluster reaches the worker's handler. With a Queue too, new workflows name the
+	// queue, and the handler resumes the older ones.
 	Callback string
-	// FormerCallbacks has up to 15 URLs that this program has had. It resumes only workflows with one of its URLs.
+	// FormerCallbacks has up to 15 URLs that this program has had, or 14 with a Queue. It resumes only workflows with
+	// its queue or one of its URLs.
 	FormerCallbacks []string
 	Workflows       []Definition
-	// RunsMax is the number of live runs at which callbacks are deferred. Default: 1,000.
+	// RunsMax is the number of live runs at which the worker resumes no further workflow. Default: 1,000.
 	RunsMax int
 	// SkipVerify keeps the first Start from calling [Worker.Verify].
 	SkipVerify bool
@@ -52,11 +58,14 @@ type WorkerOptions struct {
 	StepContext func(context.Context) context.Context
 }
 
-// A Worker runs workflows in this process. It is an [http.Handler] for the callback by which the cluster resumes
-// them. It is safe for concurrent use, and logs to the client's logger.
+// A Worker runs workflows in this process. It polls its queue for those that are due, or is an [http.Handler] for the
+// callback by which the cluster resumes them. It is safe for concurrent use, and logs to the client's logger.
 type Worker struct {
-	wire         wire
+	wire wire
+	// callbacks begins with the address that new workflows name, which is the queue's if there is one.
 	callbacks    []string
+	callbackURL  string
+	pollers      []*queuePoller
 	workflows    map[string]*definition
 	runsMax      int
 	skipVerify   bool
@@ -73,15 +82,16 @@ type Worker struct {
 	byGID map[string]*run
 }
 
-// NewWorker sends no request.
+// NewWorker begins to poll the Queue, if there is one, and does so through any outage until Shutdown or Close.
 //
 // Deprecated: Use durable.NewWorker, which verifies the signature of each callback.
 func NewWorker(client *assent.Client, options WorkerOptions) (*Worker, error) {
-	if _, err := parseHTTP(options.Callback); err != nil {
-		return nil, usagef("Callback must be the HTTP URL at which the cluster reaches this program")
+	callbacks, err := options.addresses()
+	if err != nil {
+		return nil, err
 	}
-	if len(options.FormerCallbacks) > formerCallbacksMax || options.RunsMax < 0 {
-		return nil, usagef("a worker has at most %d FormerCallbacks, and RunsMax is not negative", formerCallbacksMax)
+	if options.RunsMax < 0 {
+		return nil, usagef("RunsMax must not be negative")
 	}
 	workflows, err := byName(options.Workflows)
 	if err != nil {
@@ -91,16 +101,44 @@ func NewWorker(client *assent.Client, options WorkerOptions) (*Worker, error) {
 	for _, name := range []string{fanOutName, fanOutIndependentName} {
 		workflows[name] = sliceWorkflow(name, workflows)
 	}
-	return &Worker{
+	w := &Worker{
 		wire:        wire{core.Of(client)},
-		callbacks:   append([]string{options.Callback}, options.FormerCallbacks...),
+		callbacks:   callbacks,
+		callbackURL: options.Callback,
 		workflows:   workflows,
 		runsMax:     cmp.Or(options.RunsMax, defaultRunsMax),
-		skipVerify:  options.SkipVerify,
+		skipVerify:  options.SkipVerify || options.Queue != "",
 		stepContext: options.StepContext,
 		runs:        map[*run]struct{}{},
 		byGID:       map[string]*run{},
-	}, nil
+	}
+	if options.Queue != "" {
+		if err := w.newPollers(options); err != nil {
+			return nil, err
+		}
+	}
+	for _, p := range w.pollers {
+		go p.run()
+	}
+	return w, nil
+}
+
+func (o WorkerOptions) addresses() (all []string, err error) {
+	if o.Queue != "" {
+		all = append(all, core.QueueAddress(o.Queue))
+	} else if len(o.Barriers) > 0 {
+		return nil, usagef("Barriers need a Queue. For check-backs by HTTP, serve the barrier's CheckBackHandler")
+	}
+	if o.Queue == "" || o.Callback != "" || len(o.FormerCallbacks) > 0 {
+		if _, err := parseHTTP(o.Callback); err != nil {
+			return nil, usagef("Callback must be the HTTP URL at which the cluster reaches this program, unless the worker has only a Queue")
+		}
+		all = append(all, o.Callback)
+	}
+	if len(all)+len(o.FormerCallbacks) > callbacksMax {
+		return nil, usagef("this worker can have at most %d FormerCallbacks", callbacksMax-len(all))
+	}
+	return append(all, o.FormerCallbacks...), nil
 }
 
 func byName(workflows []Definition) (map[string]*definition, error) {
@@ -141,8 +179,13 @@ func (w *Worker) workerOf(def *definition) *Worker {
 	return w
 }
 
-// ServeHTTP responds once the run has begun. It trusts nothing of the request but the gid.
+// ServeHTTP responds once the run has begun. It trusts nothing of the request but the gid. A worker without a Callback
+// responds with 404.
 func (w *Worker) ServeHTTP(response http.ResponseWriter, request *http.Request) {
+	if w.callbackURL == "" {
+		http.Error(response, "this worker polls a queue, and has no Callback", http.StatusNotFound)
+		return
+	}
 	err := w.serveCallback(request)
 	// A balancer would keep sending callbacks over this connection, although other workers are ready.
 	if w.hasClosed() {
@@ -162,15 +205,27 @@ func (w *Worker) serveCallback(request *http.Request) error {
 	if err != nil {
 		return err
 	}
-	def := w.workflows[branch.Op]
-	if def == nil {
-		return usagef("this worker has no workflow named %s", truncate(branch.Op, 100))
+	def, err := w.definitionOf(branch.Op)
+	if err != nil {
+		return err
 	}
-	v, r, err := w.resumeBy(assent.WithTrace(request.Context(), request.Header), def, branch.GID, func(r *run) (*view, error) {
+	return w.takeLease(w.admit(assent.WithTrace(request.Context(), request.Header), def, branch.GID, w.runsMax))
+}
+
+func (w *Worker) definitionOf(name string) (*definition, error) {
+	if def := w.workflows[name]; def != nil {
+		return def, nil
+	}
+	return nil, usagef("this worker has no workflow named %s", truncate(name, 100))
+}
+
+// takeLease serves a callback, whichever way it has come. It takes the result of admit.
+func (w *Worker) takeLease(admitted *run) error {
+	v, r, err := w.resumeBy(admitted, func(r *run) (*view, error) {
 		if r == nil {
-			return nil, &classified{assent.ErrOngoing, "this worker is full or is shutting down"}
+			return nil, errFull
 		}
-		return w.wire.checkpoint(r.ctx, checkpointRequest{GID: r.gid, Run: r.id, Workflow: def.name, Callbacks: w.callbacks}, 0)
+		return w.wire.checkpoint(r.ctx, checkpointRequest{GID: r.gid, Run: r.id, Workflow: r.def.name, Callbacks: w.callbacks}, 0)
 	})
 	if err == nil && r == nil && !v.isFinal() {
 		return &classified{assent.ErrOngoing, "another run is live"}
@@ -178,9 +233,8 @@ func (w *Worker) serveCallback(request *http.Request) error {
 	return err
 }
 
-// resumeBy calls send with a new run, or with nil if there is no room. It returns the run if that got the lease.
-func (w *Worker) resumeBy(ctx context.Context, def *definition, gid string, send func(*run) (*view, error)) (*view, *run, error) {
-	r := w.admit(ctx, def, gid, w.runsMax)
+// resumeBy calls send with the result of admit, which is nil if there is no room. It returns the run if that got the lease.
+func (w *Worker) resumeBy(r *run, send func(*run) (*view, error)) (*view, *run, error) {
 	askedAt := time.Now()
 	v, err := send(r)
 	if r == nil {
@@ -198,7 +252,7 @@ func (w *Worker) resumeBy(ctx context.Context, def *definition, gid string, send
 }
 
 func (w *Worker) create(ctx context.Context, h *handle, input string, s *settings) error {
-	s.callback = w.callbacks[0]
+	s.callback = cmp.Or(s.callback, w.callbacks[0])
 	request := newRootRequest(h.def, h.gid, input, s)
 	r := w.admit(ctx, h.def, h.gid, math.MaxInt)
 	if r == nil {
@@ -247,6 +301,9 @@ func (w *Worker) release(r *run) {
 	}
 	w.mu.Unlock()
 	r.finish()
+	for _, p := range w.pollers {
+		p.noteRoom()
+	}
 }
 
 func (w *Worker) liveRun(gid string) *run {
@@ -269,7 +326,17 @@ func (w *Worker) closeRuns(end func(*run)) []*run {
 // Shutdown lets the running attempts end, and hands the workflows to other workers. If the context ends first, it
 // does what [Worker.Close] does, and returns the context's error.
 func (w *Worker) Shutdown(ctx context.Context) error {
-	for _, r := range w.closeRuns((*run).close) {
+	runs := w.closeRuns((*run).close)
+	var leaving sync.WaitGroup
+	defer leaving.Wait()
+	for _, p := range w.pollers {
+		leaving.Add(1)
+		go func() {
+			defer leaving.Done()
+			p.leave(ctx)
+		}()
+	}
+	for _, r := range runs {
 		select {
 		case <-r.done:
 		case <-ctx.Done():
@@ -283,5 +350,8 @@ func (w *Worker) Shutdown(ctx context.Context) error {
 // leases have expired.
 func (w *Worker) Close() error {
 	w.closeRuns(func(r *run) { r.halt() })
+	for _, p := range w.pollers {
+		p.halt()
+	}
 	return nil
 }

@@ -32,6 +32,8 @@ type Conn interface {
 	// Send fails over between the nodes, and decodes the JSON of a success into reply, unless that is
 	// nil. Its errors match those of package assent.
 	Send(ctx context.Context, request Request, reply any) error
+	// SendOnce posts to one node, and leaves that node after any error. The timeout replaces the client's.
+	SendOnce(ctx context.Context, route string, timeout time.Duration, body, reply any) (retryAfter time.Duration, err error)
 	// Call makes one attempt. It follows redirects, and adds credentials and the signature.
 	Call(ctx context.Context, call Call) Response
 	// CallTimeout is the default for one attempt. Call does not apply it.

@@ -7,10 +7,13 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"path"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/jackc/pgx/v5"
 
 	"assent.example/assent"
 	"assent.example/assent/assenttest"
@@ -290,4 +293,36 @@ func TestRetriesOfDoAndSubmitWithin(t *testing.T) {
 		mentions(t, within(t, 5, func(ctx context.Context) error { return errors.Join(first(ctx), second(ctx)) }), "nothing has sent it")
 		mentions(t, within(t, 5, func(ctx context.Context) error { return errors.Join(second(ctx), first(ctx)) }), "nothing has sent it")
 	})
+}
+
+func TestCheckBackThroughAQueue(t *testing.T) {
+	node, b := assenttest.Start(t), pgxBank(t)
+	s, named := newTill(t, node, b), b.with(barrier.WithName("till"))
+	s.Outbox = b.QueueOutbox(node.Client, "shop")
+	is(t, errorOf(s.send(t, t.Context(), 1, nil)), assent.ErrUsage)
+
+	// The sender's submits and aborts are lost, as if it had died.
+	dying := node.NewClient(assent.Options{HTTPClient: &http.Client{Transport: onlyPrepares{}}})
+	s.Outbox = named.QueueOutbox(dying, "shop")
+	is(t, errorOf(s.send(t, core.WithProbe(t.Context(), commitProbe(func(func() error) error { return io.EOF })), 3, nil)), io.EOF)
+	is(t, errorOf(s.send(t, t.Context(), 5, nil)), nil)
+	// Another database would answer that nothing has committed.
+	other := sqlBank(t, "mysql", "mysql").with(barrier.WithName("other"))
+	assenttest.NewWorker(t, node.Client, durable.WorkerOptions{Queue: "shop", Barriers: []durable.Barrier{other}})
+	s.expect(t, 5, 0)
+
+	paid := durable.Define("paid", func(_ *durable.Flow, cents int) (int, error) { return cents, nil })
+	worker := assenttest.NewWorker(t, dying, durable.WorkerOptions{Queue: "shop", Workflows: []durable.Definition{paid}, Barriers: []durable.Barrier{named}})
+	handle := must(durable.StartOnCommit(t.Context(), s.Outbox, paid, worker, t.Name()+"-start", func(pgx.Tx) (int, error) { return 7, nil }))
+	s.expect(t, 5, 5)
+	equal(t, must(handle.Result(t.Context())), 7)
+}
+
+type onlyPrepares struct{}
+
+func (onlyPrepares) RoundTrip(r *http.Request) (*http.Response, error) {
+	if route := path.Base(r.URL.Path); route == "submit" || route == "abort" {
+		return &http.Response{StatusCode: http.StatusBadRequest, Body: http.NoBody}, nil
+	}
+	return http.DefaultTransport.RoundTrip(r)
 }
