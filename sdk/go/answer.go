@@ -17,11 +17,12 @@ const resultHint = "your http/grpc result should be specified as in:"
 
 var (
 	// The codes whose outcome is none (docs/reference/errors.md). A response without one may be a proxy's.
-	notDoneCodes = []string{"RECEIVE_TIMEOUT", "NO_LEADER", "OVERLOADED", "NO_SPACE", "DRAINING", "STARTING", "RECOVERING", "QUARANTINED", "READ_TIMEOUT"}
-	endedCodes   = []string{"ALREADY_SUCCEEDED", "ALREADY_ROLLED_BACK", "ALREADY_FAILED"}
-	unknownQueue = regexp.MustCompile(`query_prepared must be empty or an http.*"queue:`)
-	unknownGID   = regexp.MustCompile(`(?s)^no TransGlobal with gid: .* found$`)
-	failureWord  = regexp.MustCompile(`(?:^|:?\s+)FAILURE($| \()`)
+	notDoneCodes    = []string{"RECEIVE_TIMEOUT", "NO_LEADER", "OVERLOADED", "NO_SPACE", "DRAINING", "STARTING", "RECOVERING", "QUARANTINED", "READ_TIMEOUT"}
+	endedCodes      = []string{"ALREADY_SUCCEEDED", "ALREADY_ROLLED_BACK", "ALREADY_FAILED"}
+	unknownQueue    = regexp.MustCompile(`query_prepared must be empty or an http.*"queue:`)
+	unknownDefaults = regexp.MustCompile(`no field \W*(defaults|without_receipts|remember_rollback)`)
+	unknownGID      = regexp.MustCompile(`(?s)^no TransGlobal with gid: .* found$`)
+	failureWord     = regexp.MustCompile(`(?:^|:?\s+)FAILURE($| \()`)
 )
 
 // errorOf interprets a response of the cluster that is not 200 (docs/internals/protocol.md §1.2).
@@ -40,6 +41,9 @@ func errorOf(status int, code string, body []byte) *Error {
 	}
 	if unknownQueue.MatchString(e.Message) {
 		e.Message = core.QueuesNeed + e.Message
+	}
+	if unknownDefaults.MatchString(e.Message) {
+		e.Message = "the defaults of 1.0 need Assent 1.0.0-rc.5 or later on all nodes, and a finalized upgrade: " + e.Message
 	}
 	switch status {
 	case http.StatusTooEarly:

@@ -24,6 +24,7 @@ const (
 	serviceResponseBytesMax = 16 << 20
 
 	noReceipt = " without the required receipt (the header Assent-Barrier), so it may come from an error handler or a login page"
+	denied    = " as a success, although its handler gave none (the header Assent-Verdict). A middleware or a gateway has changed the response"
 )
 
 var redirects = []int{301, 302, 303, 307, 308}
@@ -53,10 +54,13 @@ func (c conn) Call(ctx context.Context, call core.Call) core.Response {
 		if answer.Status == http.StatusOK {
 			response.ErrorKind = "bad_answer"
 		}
-	} else if answer.lacksReceipt(call, response.Verdict) {
-		response.Verdict, response.Detail = core.Unknown, answered(answer.Response, noReceipt)
+	} else if doubt := answer.doubtOfReceipt(call, response.Verdict); doubt != "" {
 		// The service may have acted, whatever the status says.
 		response.ErrorKind, response.Indirect = "bad_answer", answer.Redirect != nil || answer.repeated
+		if call.HasDefaults && answer.isBareSuccess(response.Verdict) {
+			response.ErrorKind = "no_receipt"
+		}
+		response.Verdict, response.Detail = core.Unknown, answered(answer.Response, doubt)
 	}
 	return response
 }
@@ -79,8 +83,12 @@ func (c *Client) callBranch(ctx context.Context, call core.Call) ([]byte, error)
 		return nil, fmt.Errorf("%w: %s %s", ErrOutcomeUnknown, shown, lost.Reason)
 	}
 	result := verdict.OfBranch(answer.Response)
-	if answer.lacksReceipt(call, result) {
-		return nil, fmt.Errorf("%w: %s %s", ErrOutcomeUnknown, shown, answered(answer.Response, noReceipt))
+	if doubt := answer.doubtOfReceipt(call, result); doubt != "" {
+		err := fmt.Errorf("%w: %s %s", ErrOutcomeUnknown, shown, answered(answer.Response, doubt))
+		if answer.isBareSuccess(result) {
+			return nil, bareSuccess{err}
+		}
+		return nil, err
 	}
 	switch text := answered(answer.Response, ""); result {
 	case core.Success:
@@ -107,12 +115,32 @@ type serviceAnswer struct {
 	verdict.Response
 	retryAfter string
 	receipt    string
+	verdict    string
 	repeated   bool
 }
 
-func (a *serviceAnswer) lacksReceipt(call core.Call, result core.Verdict) bool {
-	return call.RequireReceipt && (result == core.Success || result == core.Failure) && !core.IsReceipt(a.receipt)
+// doubtOfReceipt says why the result does not count, or is empty.
+func (a *serviceAnswer) doubtOfReceipt(call core.Call, result core.Verdict) string {
+	switch {
+	case !call.RequireReceipt || result != core.Success && result != core.Failure:
+		return ""
+	case !core.IsReceipt(a.receipt):
+		return noReceipt
+	case result == core.Success && core.DeniesSuccess(a.verdict):
+		return denied
+	}
+	return ""
 }
+
+// isBareSuccess reports whether the service may have no barrier, and so may execute every retry.
+func (a *serviceAnswer) isBareSuccess(result core.Verdict) bool {
+	return result == core.Success && !core.IsReceipt(a.receipt)
+}
+
+// A bareSuccess is the error of a try that has got such a response.
+type bareSuccess struct{ error }
+
+func (b bareSuccess) Unwrap() error { return b.error }
 
 // call sends a request as the cluster would.
 func (c *Client) call(ctx context.Context, call core.Call, query url.Values, redirectsMax int) (*serviceAnswer, *exchange.Error) {
@@ -166,6 +194,7 @@ func (c *Client) call(ctx context.Context, call core.Call, query url.Values, red
 		if !ok || location == "" || count == redirectsMax || !slices.Contains(redirects, response.Status) {
 			answer.Status, answer.Text, answer.Unreadable = response.Status, grant.Redact(string(response.Body), response.Status < http.StatusMultipleChoices), response.Unreadable
 			answer.retryAfter, answer.receipt = response.Header.Get("Retry-After"), response.Header.Get(core.ReceiptHeader)
+			answer.verdict = response.Header.Get(core.VerdictHeader)
 			return answer, nil
 		}
 		leftOrigin = leftOrigin || exchange.Origin(next) != exchange.Origin(first)

@@ -54,9 +54,9 @@ func (c *Client) doRequest(ctx context.Context, method string, request core.Requ
 // tells what a refusal means.
 func (c *Client) change(ctx context.Context, change string, body txBody) error {
 	return conn{c}.WithOwnGID(ctx, func(isRemembered bool) error {
-		sent := body
+		sent := body.under(c.rules)
 		if isRemembered {
-			sent.BranchHeaders = core.Remembered(body.BranchHeaders)
+			sent.BranchHeaders = core.Remembered(sent.BranchHeaders)
 		}
 		err := c.do(ctx, http.MethodPost, change, sent)
 		var refusal *Error

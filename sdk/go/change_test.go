@@ -41,7 +41,7 @@ func TestAnAbortedTCCHasTheOutcomeOfTheCluster(t *testing.T) {
 			return tcc.Try(ctx, assent.TCCBranch{Try: no, Confirm: ok, Cancel: ok}, nil)
 		})
 	}
-	client := assenttest.Start(t).Client
+	client := assenttest.Start(t).NewClient(assent.Options{})
 	is(t, pay(client, ok), assent.ErrFailure)
 	onlyRead := pay(client, assent.NoCall)
 	is(t, onlyRead, assent.ErrFailure, assent.ErrOutcomeUnknown)

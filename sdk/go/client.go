@@ -21,10 +21,15 @@ import (
 
 const apiPrefix = "/api/dtmsvr"
 
-// Options configure a [Client]. Only Endpoints is required.
+// Options configure a [Client]. Endpoints is required, and every new program sets Defaults.
 type Options struct {
 	// Endpoints are the nodes of the cluster, ideally all of them, such as http://127.0.0.1:36789.
 	Endpoints []string
+	// Defaults should be [Defaults1_0]. Without it, each safe behaviour needs an option of its own.
+	Defaults Defaults
+	// WithoutReceipts lists up to 32 services that use no SDK of Assent, and so send no receipt. Each is the beginning
+	// of their URLs, such as https://mail.example.com or http://partner/api/.
+	WithoutReceipts []string
 	// Token is sent as a bearer token, and only to Endpoints.
 	Token Secret
 	// Header is added to each request to Endpoints.
@@ -55,8 +60,10 @@ type Options struct {
 
 	// RequireIDs rejects a workflow without a gid, and a repeatable signal without an id, in a handler or a step.
 	// It also has the cluster remember the gids that such code starts for 90 days.
-	// Without it, they get an id from their position in the call. NewClient of package durable always sets it.
+	// Without it, they get an id from their position in the call. Defaults and durable.NewClient turn it on.
 	RequireIDs bool
+	// OptionalIDs turns RequireIDs off.
+	OptionalIDs bool
 
 	// Logger gets the errors that no caller gets. Default: [slog.Default].
 	Logger *slog.Logger
@@ -64,7 +71,10 @@ type Options struct {
 
 // A Client reaches a cluster, and fails over between its nodes. It is safe for concurrent use.
 type Client struct {
-	options   Options
+	options Options
+	rules   core.Rules
+	// stopped is set by the test kit.
+	stopped   atomic.Pointer[string]
 	endpoints []string
 	// current is the index of the endpoint that responded last, or of the next one to try.
 	current  atomic.Int64
@@ -78,7 +88,7 @@ type Client struct {
 
 // NewClient checks the options and reads the secrets. It does not connect.
 //
-// Deprecated: Use durable.NewClient. Without RequireIDs, this one gives ids by position in a handler or a step.
+// Deprecated: Use durable.NewClient, with Options.Defaults.
 func NewClient(options Options) (*Client, error) {
 	if err := cmp.Or(
 		checkDuration("AttemptTimeout", options.AttemptTimeout), checkDuration("TotalTimeout", options.TotalTimeout),
@@ -97,6 +107,10 @@ func NewClient(options Options) (*Client, error) {
 
 	c := &Client{options: options, services: cmp.Or(options.HTTPClient, newHTTPClient())}
 	var err error
+	if c.rules, err = rulesOf(options); err != nil {
+		return nil, err
+	}
+	c.options.RequireIDs = core.SwitchOf(options.RequireIDs, options.OptionalIDs).Or(c.rules.HasDefaults())
 	if c.endpoints, err = endpointsOf(options); err != nil {
 		return nil, err
 	}
@@ -178,7 +192,9 @@ type conn struct{ *Client }
 
 func init() {
 	core.Of = func(client any) core.Conn { return conn{client.(*Client)} }
+	core.Stop = func(client any, why string) { client.(*Client).stopped.Store(&why) }
 }
 
 func (c conn) CallTimeout() time.Duration { return c.options.CallTimeout }
 func (c conn) Logger() *slog.Logger       { return c.options.Logger }
+func (c conn) Rules() core.Rules          { return c.rules }

@@ -1,10 +1,10 @@
 // Package assent is the Go SDK of Assent, a replicated transaction coordinator.
 //
-// A [Client] starts transactions, and fails over between the nodes of the cluster:
+// Make a [Client] with durable.NewClient and [Defaults1_0]. It starts transactions, and fails over between the nodes:
 //
 //   - [Client.RunSaga] and [Client.SubmitSaga]: steps with compensations.
 //   - [Client.RunTCC]: reserve first, then confirm or cancel all.
-//   - [Client.DoAndSubmit] and [Client.SubmitMsg]: calls that follow a local transaction.
+//   - [Client.SubmitMsg], and SendOnCommit of a barrier's Outbox: calls that follow a local transaction.
 //
 // Package durable serves their branches, and runs workflows: transactions that are written as code. The cluster
 // repeats a call until it gets a result, so a handler makes its effect through package barrier. Package signature

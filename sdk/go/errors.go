@@ -97,7 +97,7 @@ func IsFailure(err error) bool {
 		// As in fmt.Errorf("%w: %w", ErrFailure, cause).
 		isDeclared := slices.Contains(e.Unwrap(), ErrFailure)
 		isOpen := func(one error) bool {
-			return !IsFailure(one) && (!isDeclared || errors.Is(one, ErrOngoing))
+			return !IsFailure(one) && !core.IsNotBegun(one) && (!isDeclared || errors.Is(one, ErrOngoing))
 		}
 		return errors.Is(err, ErrFailure) && !slices.ContainsFunc(e.Unwrap(), isOpen)
 	case interface{ Unwrap() error }:

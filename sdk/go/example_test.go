@@ -24,6 +24,7 @@ func ExampleNewClient() {
 	client, err := durable.NewClient(assent.Options{
 		Endpoints: []string{"https://assent-1:36789", "https://assent-2:36789", "https://assent-3:36789"},
 		Token:     assent.SecretFile("/run/secrets/assent-token"),
+		Defaults:  assent.Defaults1_0,
 		// For the calls that this program makes itself.
 		SigningKeys: assent.SecretFile("/run/secrets/shop-keys.json"),
 		Targets: []assent.Target{{
@@ -84,13 +85,13 @@ func ExampleIdempotency() {
 	fmt.Println(err)
 }
 
-func ExampleRespond() {
+func ExampleRespondContext() {
 	ship := func(w http.ResponseWriter, r *http.Request) {
 		branch, err := assent.BranchFromRequest(r)
 		if err == nil {
 			err = fmt.Errorf("the parcel of %s is being packed: %w", branch.GID, assent.ErrOngoing)
 		}
-		assent.Respond(w, err)
+		assent.RespondContext(assent.WithBranch(r.Context(), branch), w, err)
 	}
 
 	w := httptest.NewRecorder()

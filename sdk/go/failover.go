@@ -144,6 +144,9 @@ func addressOf(endpoint, route string) string {
 
 // attempt returns an error of the kind ErrUnavailable if another endpoint may succeed.
 func (c *Client) attempt(ctx context.Context, timeout time.Duration, method, address string, body []byte, reply any) *Error {
+	if why := c.stopped.Load(); why != nil {
+		return &Error{Message: *why, kind: ErrUsage, unknown: true}
+	}
 	u, ok := exchange.ParseURL(nil, address)
 	if !ok {
 		return &Error{Message: "the route is invalid", kind: ErrUsage}

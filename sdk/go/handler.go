@@ -13,6 +13,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"assent.example/assent/internal/core"
@@ -45,7 +46,7 @@ var escapeWords = strings.NewReplacer("FAILURE", `\u0046AILURE`, "ONGOING", `\u0
 var errPanicked = errors.New("the handler has panicked")
 
 // Handler serves a branch. It decodes the JSON payload, puts the branch into the context, and sends the
-// result as JSON. An error is sent as by [Respond], so fn refuses with [Fail].
+// result as JSON. An error is sent as by [RespondContext], so fn refuses with [Fail].
 //
 // If In has a method Validate() error, it is called first. A payload that is invalid, or missing although In
 // cannot be nil, gets 400. That is no refusal: usually the two sides are of different versions, and the
@@ -73,7 +74,7 @@ func Handler[In, Out any](fn func(ctx context.Context, in In) (Out, error), opti
 		}
 		var in In
 		if err == nil {
-			err = decodePayload(body, &in, slices.Contains(secondPhase, branch.Op))
+			err = decodePayload(body, &in, slices.Contains(secondPhase, branch.Op), core.Age(branch))
 		}
 		if err != nil {
 			respondError(w, http.StatusBadRequest, "invalid payload: "+err.Error())
@@ -124,7 +125,7 @@ func VoidHandler[In any](fn func(ctx context.Context, in In) error, options ...H
 var secondPhase = []string{"compensate", "rollback", "cancel", "confirm"}
 
 // decodePayload does not quote the payload, which operators may not be allowed to see.
-func decodePayload[In any](body []byte, in *In, isSecondPhase bool) error {
+func decodePayload[In any](body []byte, in *In, isSecondPhase bool, age time.Duration) error {
 	body = bytes.TrimSpace(bytes.TrimPrefix(body, []byte("\ufeff")))
 	if t := reflect.TypeFor[In](); len(body) == 0 || string(body) == "null" {
 		switch t.Kind() {
@@ -148,6 +149,10 @@ func decodePayload[In any](body []byte, in *In, isSecondPhase bool) error {
 	for _, value := range []any{*in, in} {
 		if validator, ok := value.(interface{ Validate() error }); ok {
 			err := validator.Validate()
+			// The first attempt may have committed, and only the barrier can tell.
+			if dated, ok := value.(interface{ ValidateAsOf(time.Time) error }); ok && err != nil && age > 0 && dated.ValidateAsOf(time.Now().Add(-age)) == nil {
+				return nil
+			}
 			if err != nil && isSecondPhase && len(body) > 0 && string(body) != "null" && !core.IsMisread(body, *in) {
 				return nil
 			}

@@ -14,7 +14,7 @@ import (
 
 // The check-back reads only the first barrier, so the cluster will abort this message.
 func TestASenderThatSkipsTheFirstBarrierHasNotSucceeded(t *testing.T) {
-	client := assenttest.Start(t).Client
+	client := assenttest.Start(t).NewClient(assent.Options{})
 	msg := assent.Msg{Steps: []assent.MsgStep{{Action: assent.NoCall}}, CheckBack: serve(t, reply(500, ""))}
 	is(t, client.DoAndSubmit(t.Context(), "g", msg, func(ctx context.Context) error {
 		end, err := core.ScopeFrom(ctx).StartBarrier(2, nil)

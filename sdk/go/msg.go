@@ -79,7 +79,7 @@ func (c *Client) PrepareMsg(ctx context.Context, gid string, msg Msg) error {
 // Without Options.WaitResult, the result is also nil if fn has used no barrier of this module and
 // msg.CheckBack cannot be reached from here. The message is then left to the cluster's check-back.
 //
-// New code uses SendOnCommit of a barrier's Outbox, whose id no failed attempt uses up, and which also works in a
+// Deprecated: Use SendOnCommit of a barrier's Outbox, whose id no failed attempt uses up, and which also works in a
 // handler or a step.
 func (c *Client) DoAndSubmit(ctx context.Context, gid string, msg Msg, fn func(ctx context.Context) error) error {
 	err := c.doAndSubmit(ctx, gid, msg, fn)
@@ -109,7 +109,7 @@ func (c *Client) doAndSubmit(ctx context.Context, gid string, msg Msg, fn func(c
 	ctx = context.WithoutCancel(ctx)
 	local := scope.Local()
 	hasBarrier := local.CheckBack != nil || local.HasOthers
-	switch verdict := c.checkBack(ctx, local, core.Call{Branch: *branch, Method: http.MethodGet, URL: msg.CheckBack, Header: msg.Options.Headers, RequireReceipt: msg.Options.RequireReceipt}); {
+	switch verdict := c.checkBack(ctx, local, core.Call{Branch: *branch, Method: http.MethodGet, URL: msg.CheckBack, Header: msg.Options.Headers, RequireReceipt: c.rules.RequiresReceipt(msg.CheckBack, body.receipts)}); {
 	case verdict == nil:
 		return afterCommit(errors.Join(err, c.change(ctx, submit, body)))
 	case IsFailure(verdict):

@@ -39,7 +39,7 @@ type triedGID struct {
 // failed attempt was aborted, or has another payload, the retry sends under another gid with the same prefix. An action
 // that comes after its compensation sends nothing. Return any error, so that the branch is refused or retried.
 //
-// New code uses SendOnCommit of a barrier's Outbox.
+// Deprecated: Use SendOnCommit of a barrier's Outbox.
 func (c *Client) DoAndSubmitWithin(ctx context.Context, gid string, msg Msg, fn func(ctx context.Context) error) error {
 	if branch, ok := core.BranchFrom(ctx); !ok || branch.Op == "msg" || core.MessageFrom(ctx) != nil {
 		return usagef("DoAndSubmitWithin needs the context of a handler or a step, outside any other message")

@@ -53,7 +53,7 @@ func (conn) CheckOnCommit(id, checkBack string) error {
 }
 
 func (c conn) PrepareAttempt(ctx context.Context, id, gid, checkBack string, content any) (core.EndAttempt, error) {
-	route, body, err := attemptRequest(id, gid, checkBack, content)
+	route, body, err := c.attemptRequest(id, gid, checkBack, content)
 	if err != nil {
 		return nil, err
 	}
@@ -73,20 +73,20 @@ func (c conn) PrepareAttempt(ctx context.Context, id, gid, checkBack string, con
 	}, nil
 }
 
-func attemptRequest(id, gid, checkBack string, content any) (route string, body any, err error) {
+func (c conn) attemptRequest(id, gid, checkBack string, content any) (route string, body any, err error) {
 	if msg, isMessage := content.(Msg); isMessage {
 		if msg.CheckBack != "" && msg.CheckBack != checkBack {
 			return "", nil, usagef("a message on commit has the check-back of its outbox, so leave Msg.CheckBack empty")
 		}
 		msg.CheckBack = checkBack
-		body, err = msg.body(gid)
-		return prepare, body, errors.Join(err, msg.Options.checkOnCommit())
+		prepared, err := msg.body(gid)
+		return prepare, prepared.under(c.rules), errors.Join(err, msg.Options.checkOnCommit())
 	}
 	start, startRoute := content.(core.Start), "startWorkflow"
 	if saga, isSaga := start.Body.(Saga); isSaga {
 		startRoute, start.Headers = submit, saga.Options.Headers
-		start.Body, err = saga.body(id)
-		err = errors.Join(err, saga.Options.checkOnCommit())
+		submitted, problem := saga.body(id)
+		start.Body, err = submitted.under(c.rules), errors.Join(problem, saga.Options.checkOnCommit())
 	}
 	// The check-back gets the application's headers, but not the start's options.
 	headers := maps.Clone(start.Headers)
@@ -94,7 +94,7 @@ func attemptRequest(id, gid, checkBack string, content any) (route string, body 
 	return "prepareStart", map[string]any{
 		"gid": gid, "query_prepared": checkBack,
 		// A stray 200 must not start what has never committed.
-		"branch_headers": core.WithRequiredReceipt(headers),
+		"branch_headers": core.WithRequiredReceipt(c.rules.Mark(headers)),
 		"start":          map[string]any{"route": startRoute, "body": start.Body},
 	}, err
 }

@@ -18,7 +18,7 @@ import (
 func statusOf(t *testing.T, node *assenttest.Node, gid string) assent.Status {
 	t.Helper()
 	node.Skip(0)
-	found, err := node.Client.Query(t.Context(), gid)
+	found, err := node.NewClient(assent.Options{}).Query(t.Context(), gid)
 	is(t, err)
 	return found.Status
 }
@@ -38,7 +38,7 @@ func losingReplies(t *testing.T, node *assenttest.Node, route string) *assent.Cl
 
 func TestSaga(t *testing.T) {
 	node := assenttest.Start(t)
-	client := node.Client
+	client := node.NewClient(assent.Options{})
 	one := func(action string, payload any) assent.Saga {
 		return assent.Saga{Steps: []assent.SagaStep{{Action: action, Compensate: assent.NoCall, Payload: payload}}}
 	}
@@ -144,7 +144,7 @@ func TestSaga(t *testing.T) {
 func TestTCC(t *testing.T) {
 	node := assenttest.Start(t)
 	run := func(t *testing.T, fn func(context.Context, *assent.TCC) error) error {
-		return node.Client.RunTCC(t.Context(), t.Name(), assent.TxOptions{}, fn)
+		return node.NewClient(assent.Options{}).RunTCC(t.Context(), t.Name(), assent.TxOptions{}, fn)
 	}
 	at := func(s *service, try string) assent.TCCBranch {
 		return assent.TCCBranch{Try: s.url + try, Confirm: s.url + "/confirm", Cancel: s.url + "/cancel", Payload: 1}
@@ -194,7 +194,7 @@ func TestTCC(t *testing.T) {
 		s := newService(t, routes)
 		outer := at(s, "")
 		outer.Try = serve(t, assent.VoidHandler(func(ctx context.Context, _ int) error {
-			tcc, err := node.Client.JoinTCC(ctx)
+			tcc, err := node.NewClient(assent.Options{}).JoinTCC(ctx)
 			if err != nil {
 				return err
 			}
@@ -209,7 +209,7 @@ func TestTCC(t *testing.T) {
 // Senders with a barrier are tested in internal/integration.
 func TestMsg(t *testing.T) {
 	node := assenttest.Start(t)
-	client := node.Client
+	client := node.NewClient(assent.Options{})
 
 	t.Run("goes to a topic after its delay", func(t *testing.T) {
 		s := newService(t, nil)

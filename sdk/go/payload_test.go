@@ -25,23 +25,23 @@ func TestBytesThatAreNoText(t *testing.T) {
 			}
 		}})
 		for range 2 {
-			is(t, node.Client.RunSaga(t.Context(), "paid", saga(s.url+"/pay", amount)))
-			is(t, node.Client.RunSaga(t.Context(), "refused", saga(s.url+"/refuse", amount)), assent.ErrRolledBack)
+			is(t, node.NewClient(assent.Options{}).RunSaga(t.Context(), "paid", saga(s.url+"/pay", amount)))
+			is(t, node.NewClient(assent.Options{}).RunSaga(t.Context(), "refused", saga(s.url+"/refuse", amount)), assent.ErrRolledBack)
 		}
-		is(t, node.Client.RunSaga(t.Context(), "paid", saga(s.url+"/pay", other)), assent.ErrGIDTaken)
-		is(t, node.Client.RunSaga(t.Context(), "refused", saga(s.url+"/refuse", other)), assent.ErrGIDTaken)
+		is(t, node.NewClient(assent.Options{}).RunSaga(t.Context(), "paid", saga(s.url+"/pay", other)), assent.ErrGIDTaken)
+		is(t, node.NewClient(assent.Options{}).RunSaga(t.Context(), "refused", saga(s.url+"/refuse", other)), assent.ErrGIDTaken)
 		s.got(t, "/pay "+amount, "/refuse "+amount, "/refuse "+amount)
 	})
 
 	t.Run("reach a confirm", func(t *testing.T) {
 		s := newService(t, nil)
-		is(t, node.Client.RunTCC(t.Context(), "tcc", assent.TxOptions{WaitResult: true}, func(ctx context.Context, tcc *assent.TCC) error {
+		is(t, node.NewClient(assent.Options{}).RunTCC(t.Context(), "tcc", assent.TxOptions{WaitResult: true}, func(ctx context.Context, tcc *assent.TCC) error {
 			return tcc.Try(ctx, assent.TCCBranch{Try: s.url + "/try", Confirm: s.url + "/confirm", Cancel: assent.NoCall, Payload: []byte(amount)}, nil)
 		}))
 		s.got(t, "/try "+amount, "/confirm "+amount)
 	})
 
 	t.Run("are rejected by a schedule, which stores text", func(t *testing.T) {
-		says(t, node.Client.ScheduleSaga(t.Context(), assent.Schedule{ID: "daily", Every: 24 * time.Hour}, saga(down(), amount)), "must be UTF-8")
+		says(t, node.NewClient(assent.Options{}).ScheduleSaga(t.Context(), assent.Schedule{ID: "daily", Every: 24 * time.Hour}, saga(down(), amount)), "must be UTF-8")
 	})
 }

@@ -132,6 +132,9 @@ type BranchRecord struct {
 	ResponseBody   string `json:"response_body"`
 }
 
+// Message returns the text that the handler has passed to [Fail], or else the ResponseBody.
+func (b *BranchRecord) Message() string { return core.MessageIn(b.ResponseBody) }
+
 func (t *Transaction) goesForward() bool {
 	return t != nil && (t.Status == StatusSubmitted || t.Status == StatusSucceeded)
 }

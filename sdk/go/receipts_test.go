@@ -33,11 +33,11 @@ func TestRequireReceipt(t *testing.T) {
 
 	t.Run("a step follows its own option, or else the transaction's", func(t *testing.T) {
 		s := newService(t, map[string]http.HandlerFunc{"/a": once(409), "/b": once(200), "/c": once(200), "/d": once(200)})
-		is(t, node.Client.SubmitSaga(t.Context(), "saga", assent.Saga{Options: required, Steps: []assent.SagaStep{
+		is(t, node.NewClient(assent.Options{}).SubmitSaga(t.Context(), "saga", assent.Saga{Options: required, Steps: []assent.SagaStep{
 			{Action: s.url + "/a", Compensate: assent.NoCall}, {Action: s.url + "/b", Compensate: assent.NoCall, RequireReceipt: &no},
 		}}))
 		node.Skip(time.Minute)
-		is(t, node.Client.SubmitMsg(t.Context(), "msg", assent.Msg{Steps: []assent.MsgStep{{Action: s.url + "/c", RequireReceipt: &yes}, {Action: s.url + "/d"}}}))
+		is(t, node.NewClient(assent.Options{}).SubmitMsg(t.Context(), "msg", assent.Msg{Steps: []assent.MsgStep{{Action: s.url + "/c", RequireReceipt: &yes}, {Action: s.url + "/d"}}}))
 		node.Skip(time.Minute)
 		s.got(t, "/a null", "/a null", "/b null", "/c null", "/c null", "/d null")
 	})
@@ -47,7 +47,7 @@ func TestRequireReceipt(t *testing.T) {
 			s, isOwn := newService(t, map[string]http.HandlerFunc{"/try": once(status), "/cancel": once(200)}), at == 2
 			branch := assent.TCCBranch{Try: s.url + "/try", Confirm: s.url + "/confirm", Cancel: s.url + "/cancel"}
 			run := func(gid string) error {
-				return node.Client.RunTCC(t.Context(), gid, assent.TxOptions{RequireReceipt: !isOwn}, func(ctx context.Context, tcc *assent.TCC) error {
+				return node.NewClient(assent.Options{}).RunTCC(t.Context(), gid, assent.TxOptions{RequireReceipt: !isOwn}, func(ctx context.Context, tcc *assent.TCC) error {
 					if isOwn {
 						tcc.RequireReceipt()
 					}
@@ -70,7 +70,7 @@ func TestRequireReceipt(t *testing.T) {
 	t.Run("a check-back without one delivers nothing", func(t *testing.T) {
 		s := newService(t, nil)
 		msg := assent.Msg{Options: required, Steps: []assent.MsgStep{{Action: s.url + "/receive"}}, CheckBack: serve(t, reply(200, `{"code":500}`))}
-		is(t, node.Client.DoAndSubmit(t.Context(), "checked", msg, func(context.Context) error { return assent.ErrFailure }), assent.ErrFailure, assent.ErrOutcomeUnknown)
+		is(t, node.NewClient(assent.Options{}).DoAndSubmit(t.Context(), "checked", msg, func(context.Context) error { return assent.ErrFailure }), assent.ErrFailure, assent.ErrOutcomeUnknown)
 		node.Skip(time.Minute)
 		equal(t, statusOf(t, node, "checked"), assent.StatusPrepared)
 		s.got(t)

@@ -16,7 +16,7 @@ import (
 
 func TestARepeatedGID(t *testing.T) {
 	node := assenttest.Start(t)
-	client := node.Client
+	client := node.NewClient(assent.Options{})
 	msgOf := func(s *service, payload int) assent.Msg {
 		return assent.Msg{Steps: []assent.MsgStep{{Action: s.url + "/to", Payload: payload}}, CheckBack: s.url + "/check"}
 	}
@@ -135,7 +135,7 @@ func delivery(t *testing.T) context.Context {
 
 func TestInAHandlerAnotherAttemptMayPay(t *testing.T) {
 	commit := func(context.Context, *assent.TCC) error { return nil }
-	client := assenttest.Start(t).Client
+	client := assenttest.Start(t).NewClient(assent.Options{})
 	is(t, client.RunTCC(delivery(t), "tcc", assent.TxOptions{}, commit))
 	is(t, client.RunTCC(delivery(t), "tcc", assent.TxOptions{}, commit), assent.ErrGIDTaken, assent.ErrOutcomeUnknown)
 	is(t, client.RunTCC(t.Context(), "tcc", assent.TxOptions{}, commit), assent.ErrGIDTaken)

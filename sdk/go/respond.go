@@ -11,8 +11,8 @@ import (
 // Respond writes a branch's response: 200 for nil, 409 for a failure (see [IsFailure]), 425 for
 // [ErrOngoing], and otherwise 500, which the cluster retries. The body has the error's text.
 //
-// It sends no receipt, and only behind a signature.Verifier does it refuse a late retry. So a handler with a barrier
-// uses [RespondContext].
+// Deprecated: Use [RespondContext]. This function sends no receipt, and only behind a signature.Verifier does it refuse
+// a late retry.
 func Respond(w http.ResponseWriter, err error) {
 	switch {
 	case err == nil:
@@ -28,8 +28,9 @@ func Respond(w http.ResponseWriter, err error) {
 	}
 }
 
-// RespondContext is [Respond] with the barrier's receipt, which [TxOptions].RequireReceipt demands, and without which
-// the cluster does not trust a pivot's refusal after a lost response. Ctx is the result of [WithBranch].
+// RespondContext writes a branch's response: 200 for nil, 409 for a failure (see [IsFailure]), 425 for [ErrOngoing], and
+// otherwise 500, which the cluster retries. The response has the barrier's receipt and the verdict, so that no
+// middleware can turn an error into a success. Ctx is the result of [WithBranch].
 // A success becomes the failure of [RefuseIfCompensated], if there is one.
 func RespondContext(ctx context.Context, w http.ResponseWriter, err error) {
 	if err == nil {

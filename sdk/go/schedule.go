@@ -34,7 +34,7 @@ type Schedule struct {
 	Cron, TimeZone string
 	// Every is an interval of whole seconds, counted from 1970 in UTC. Offset shifts it.
 	Every, Offset time.Duration
-	// Overlap is OverlapSkip by default.
+	// Overlap is required under [Defaults1_0], and is otherwise OverlapSkip by default.
 	Overlap Overlap
 	// CatchupWindow is how late an occurrence may start, as after an outage. The default is a day.
 	CatchupWindow time.Duration
@@ -50,7 +50,7 @@ func (c *Client) ScheduleSaga(ctx context.Context, schedule Schedule, saga Saga)
 	if err != nil {
 		return err
 	}
-	return declareSchedule(ctx, conn{c}, schedule, body)
+	return declareSchedule(ctx, conn{c}, schedule, body.under(c.rules))
 }
 
 // ScheduleMsg creates or updates a schedule that submits the message.
@@ -59,7 +59,7 @@ func (c *Client) ScheduleMsg(ctx context.Context, schedule Schedule, msg Msg) er
 	if err != nil {
 		return err
 	}
-	return declareSchedule(ctx, conn{c}, schedule, body)
+	return declareSchedule(ctx, conn{c}, schedule, body.under(c.rules))
 }
 
 func init() {
@@ -69,6 +69,9 @@ func init() {
 }
 
 func declareSchedule(ctx context.Context, c core.Conn, s Schedule, transaction any) error {
+	if s.Overlap == "" && c.Rules().HasDefaults() {
+		return usagef("the schedule %s needs an Overlap. OverlapBufferAll runs every occurrence, one at a time, and OverlapSkip drops one that comes during a run", s.ID)
+	}
 	var fields map[string]json.RawMessage
 	text, err := core.Marshal(transaction)
 	if err == nil {

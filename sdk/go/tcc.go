@@ -24,6 +24,8 @@ const (
 	tccTimeout    = 35 * time.Second
 	tryBackoffMin = 100 * time.Millisecond
 	tryBackoffMax = 2 * time.Second
+	// A service without a barrier executes each of these.
+	bareSuccessesMax = 3
 
 	cancelledAdvice = `. A handler or a step goes on under a new gid with a counter, such as DeriveGID(ctx, "booking-2"), once Query shows that this TCC has failed with the outcome none. See "Go on after a cancelled TCC" in the guide`
 )
@@ -41,7 +43,8 @@ type TCC struct {
 	// retriesEnd is the latest time at which the retry of a try begins.
 	retriesEnd time.Time
 
-	requiresReceipt atomic.Bool
+	// receipts is a core.Switch.
+	receipts atomic.Int32
 }
 
 // A TCCBranch needs all three URLs. Use [NoCall] where there is nothing to do.
@@ -50,8 +53,11 @@ type TCCBranch struct {
 	// Payload goes to all three. A []byte is sent as it is, and anything else as JSON.
 	Payload any
 	// UsesBarrier declares that Try is safe to retry, as it is behind a barrier. It is then retried while its outcome
-	// is unknown, until shortly before the transaction's timeout. Otherwise it is sent once.
+	// is unknown, until shortly before the transaction's timeout. Under [Defaults1_0], so is every try that needs a
+	// receipt. Any other is sent once.
 	UsesBarrier bool
+	// SendOnce turns those retries off.
+	SendOnce bool
 }
 
 // endOfRetries leaves a tenth of the timeout for the submit.
@@ -82,7 +88,7 @@ func (c *Client) RunTCC(ctx context.Context, gid string, options TxOptions, fn f
 		return err
 	}
 	tcc := &TCC{client: c, gid: gid, headers: options.Headers, protocol: body.Protocol, scope: new(core.Scope), retriesEnd: retriesEnd}
-	tcc.requiresReceipt.Store(options.RequireReceipt)
+	tcc.receipts.Store(int32(body.receipts))
 	hasReturned := false
 	defer func() {
 		if !hasReturned {
@@ -120,9 +126,12 @@ func (c *Client) JoinTCC(ctx context.Context) (*TCC, error) {
 
 // RequireReceipt applies that option of [TxOptions] to the later tries. It is for [Client.JoinTCC], which does not
 // know the transaction's options.
-func (t *TCC) RequireReceipt() { t.requiresReceipt.Store(true) }
+func (t *TCC) RequireReceipt() { t.receipts.Store(int32(core.On)) }
 
-// Try registers a branch, so that it can be cancelled, and then calls its Try, once unless it has UsesBarrier. It
+// WithoutReceipts is the opposite of [TCC.RequireReceipt].
+func (t *TCC) WithoutReceipts() { t.receipts.Store(int32(core.Off)) }
+
+// Try registers a branch, so that it can be cancelled, and then calls its Try, which [TCCBranch] says when to retry. It
 // decodes the JSON of the response into reply, unless that is nil. A *[]byte gets the body as it is.
 //
 // A refusal matches [ErrFailure]. After any error, the transaction can only be cancelled.
@@ -155,9 +164,12 @@ func (t *TCC) try(ctx context.Context, number int, branch TCCBranch, reply any) 
 	}
 	id := fmt.Sprintf("%s%02d", t.parent, number)
 	registration := map[string]any{"gid": t.gid, "trans_type": "tcc", "branch_id": id, "data": wirePayload(payload), "confirm": confirm, "cancel": cancel}
-	body, err := t.registerAndCall(ctx, registration, branch.UsesBarrier, core.Call{
+	rules := t.client.rules
+	requiresReceipt := rules.RequiresReceipt(try, core.Switch(t.receipts.Load()))
+	isRetried := core.SwitchOf(branch.UsesBarrier, branch.SendOnce).Or(requiresReceipt && rules.HasDefaults())
+	body, err := t.registerAndCall(ctx, registration, isRetried, core.Call{
 		Branch: Branch{GID: t.gid, TransType: "tcc", BranchID: id, Op: "try"},
-		URL:    try, Header: t.headers, Body: []byte(payload), RequireReceipt: t.requiresReceipt.Load(),
+		URL:    try, Header: t.headers, Body: []byte(payload), RequireReceipt: requiresReceipt,
 	})
 	if err != nil || reply == nil || try == "" {
 		return err
@@ -172,6 +184,7 @@ func (t *TCC) try(ctx context.Context, number int, branch TCCBranch, reply any) 
 
 // registerAndCall registers the branch before each retry too, because that fails once the transaction is cancelled.
 func (t *TCC) registerAndCall(ctx context.Context, registration any, isSafeToRetry bool, call core.Call) ([]byte, error) {
+	bareSuccesses := 0
 	for backoff := tryBackoffMin; ; backoff = min(2*backoff, tryBackoffMax) {
 		if err := t.client.do(ctx, http.MethodPost, "registerBranch", registration); err != nil && backoff > tryBackoffMin {
 			return nil, afterEffect(err)
@@ -179,6 +192,11 @@ func (t *TCC) registerAndCall(ctx context.Context, registration any, isSafeToRet
 			return nil, err
 		}
 		body, err := t.client.callBranch(ctx, call)
+		if errors.As(err, new(bareSuccess)) && t.client.rules.HasDefaults() {
+			if bareSuccesses++; bareSuccesses == bareSuccessesMax {
+				return nil, fmt.Errorf("%w. %s", err, core.NoReceiptFixes)
+			}
+		}
 		pause := backoff/2 + rand.N(backoff/2)
 		if !isSafeToRetry || !errors.Is(err, ErrOutcomeUnknown) || ctx.Err() != nil || time.Until(t.retriesEnd) <= pause {
 			return body, err

@@ -29,8 +29,10 @@ type TxOptions struct {
 	Outcome *Outcome
 	// RequireReceipt makes a success or a refusal count only with the receipt that Assent's handlers send, so that a
 	// 200 from an error handler or a login page is retried. It covers all calls, also tries and the check-back,
-	// except those of steps with Idempotency. It needs cluster version 18.
+	// except those of steps with Idempotency. It needs cluster version 18. [Defaults1_0] turns it on.
 	RequireReceipt bool
+	// WithoutReceipts turns RequireReceipt off. To declare one service, use Options.WithoutReceipts.
+	WithoutReceipts bool
 	// Headers go with every call to a branch.
 	Headers map[string]string
 	// WaitResult makes a submit wait until the transaction has ended, or each branch was tried once. After an
@@ -79,6 +81,10 @@ type txBody struct {
 	Labels         map[string]string `json:"labels,omitempty"`
 	Outcome        *Outcome          `json:"outcome,omitempty"`
 	Extra          map[string]string `json:"req_extra,omitempty"`
+
+	// These are for [txBody.under].
+	receipts     core.Switch
+	hasRetention bool
 }
 
 func newTxBody(transType, gid string, o TxOptions) (txBody, error) {
@@ -97,6 +103,9 @@ func newTxBody(transType, gid string, o TxOptions) (txBody, error) {
 	if o.RefuseIfHeld && o.ConcurrencyKey == "" || !utf8.ValidString(o.ConcurrencyKey) {
 		return txBody{}, usagef("the ConcurrencyKey is empty or not UTF-8")
 	}
+	if o.RequireReceipt && o.WithoutReceipts {
+		return txBody{}, usagef("RequireReceipt and WithoutReceipts contradict each other")
+	}
 	// The protocol has no fields for these two (docs/reference/extensions.md §13.1).
 	headers := map[string]string{}
 	maps.Copy(headers, o.Headers)
@@ -114,13 +123,10 @@ func newTxBody(transType, gid string, o TxOptions) (txBody, error) {
 		headers["Assent-Step-Timeouts"] = strings.Join(timeouts, ",")
 	}
 	headers = core.WithConcurrencyKey(core.WithGIDRetention(headers, o.GIDRetention), o.ConcurrencyKey, o.RefuseIfHeld)
-	if o.RequireReceipt {
-		headers = core.WithRequiredReceipt(headers)
-	}
 	return txBody{
 		GID: gid, Type: transType, Protocol: cmp.Or(o.BranchProtocol, "http"),
 		Name: o.Name, Labels: o.Labels, Outcome: o.Outcome, BranchHeaders: headers,
-		WaitResult: o.WaitResult, RetryLimit: o.RetryLimit,
+		WaitResult: o.WaitResult, RetryLimit: o.RetryLimit, receipts: o.receipts(), hasRetention: o.GIDRetention != 0,
 		TimeoutToFail:  core.RoundUp(o.Timeout, time.Second),
 		RequestTimeout: core.RoundUp(o.CallTimeout, time.Second),
 		RetryInterval:  core.RoundUp(o.RetryInterval, time.Second),

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"assent.example/assent"
+	"assent.example/assent/barrier"
 	"assent.example/assent/barrier/gormbarrier"
 	"assent.example/assent/durable"
 	"assent.example/assent/signature"
@@ -67,8 +68,8 @@ func main() {
 	db := must(gorm.Open(postgres.Open(cmp.Or(os.Getenv("DATABASE_URL"), "postgres://localhost/marketplace"))))
 	// database/sql has no limit of its own, and PostgreSQL allows 100 connections.
 	must(db.DB()).SetMaxOpenConns(10)
-	barrier := gormbarrier.New(db)
-	check(barrier.CreateTable(ctx))
+	wallets := gormbarrier.New(db, barrier.WithDefaults(assent.Defaults1_0))
+	check(wallets.CreateTable(ctx))
 	verifier := must(signature.NewVerifier(signature.Options{
 		Keys:       signature.Keys{Secret: assent.SecretFile("wallet-keys.json")},
 		WorkerKeys: map[string]signature.Keys{"shop": {Secret: assent.SecretFile("shop-public.json")}},
@@ -77,7 +78,7 @@ func main() {
 	}))
 	once := func(change func(*gorm.DB, Amount) error) gin.HandlerFunc {
 		return gin.WrapH(durable.VoidHandler(verifier, func(ctx context.Context, a Amount) error {
-			return barrier.Call(ctx, func(tx *gorm.DB) error { return change(tx, a) })
+			return wallets.Call(ctx, func(tx *gorm.DB) error { return change(tx, a) })
 		}))
 	}
 

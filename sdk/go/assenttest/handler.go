@@ -38,7 +38,11 @@ type HandlerCheck struct {
 	// state keeps a trace, such as a fee or a list of refunds.
 	Restores bool
 	// RequireReceipt says that each success and refusal must have a receipt, as with that option of a transaction.
-	RequireReceipt bool
+	// It is on if the handler's barrier has barrier.WithDefaults, unless WithoutReceipt is set.
+	RequireReceipt, WithoutReceipt bool
+	// Concurrent also overlaps the calls of two gids, and accepts the State only if one of their serial orders gives
+	// it. It is on if the handler's barrier has barrier.WithDefaults, unless Sequential is set.
+	Concurrent, Sequential bool
 	// Confirmation is the path of a TCC's confirm. Action is then its try, and Compensation its cancel.
 	Confirmation string
 	// CompensationPayload defaults to Payload.
@@ -55,11 +59,21 @@ type HandlerCheck struct {
 // CheckHandler delivers each call twice, fails each of its barrier transactions before and after the commit, and sends
 // the compensation first. It returns an error if the status or the state then differs from that of a single delivery.
 // If the payload is refused, it also reports a fallback that changes the state without barrier.DeclareFallback.
+// Under barrier.WithDefaults, it also demands receipts, and finds lost updates.
 func CheckHandler(ctx context.Context, check HandlerCheck) error {
 	c, err := newChecker(ctx, check)
 	if err == nil {
-		err = c.checkOp(c.action)
+		err = c.checkRetries()
 	}
+	if err == nil && core.SwitchOf(c.Concurrent, c.Sequential).Or(c.hasDefaults) {
+		return c.checkOverlaps()
+	}
+	return err
+}
+
+func (c *checker) checkRetries() error {
+	check := c.HandlerCheck
+	err := c.checkOp(c.action)
 	// Nothing confirms a try that was refused.
 	if err == nil && check.Confirmation != "" && !c.isRefused {
 		err = c.checkOp(opConfirm)
@@ -95,6 +109,8 @@ type checker struct {
 	calls        map[string]call
 	gid          string
 	isRefused    bool
+	// hasDefaults says that a barrier of the handler has them.
+	hasDefaults bool
 }
 
 // A call is the request of one op.
@@ -151,11 +167,15 @@ func (c *checker) checkOp(op string) error {
 	c.begin(op)
 	once := c.deliver(op, 0)
 	want := c.State()
+	c.hasDefaults = c.hasDefaults || once.hasDefaults.Load()
 	if once.status != http.StatusOK && (once.status != http.StatusConflict || op != c.action) {
 		return fmt.Errorf("assenttest: the call (op %s) gets %d without any fault: %s", op, once.status, once.body)
 	}
 	c.isRefused = once.status == http.StatusConflict
-	if c.RequireReceipt && !core.IsReceipt(once.receipt) {
+	if once.isDenied() {
+		return fmt.Errorf("assenttest: the call (op %s) gets 200, although its handler's verdict is %q. Let no middleware change the status", op, once.verdict)
+	}
+	if c.requiresReceipt() && !core.IsReceipt(once.receipt) {
 		return fmt.Errorf("assenttest: the response to the call (op %s) has no receipt. Send it with assent.RespondContext, and let middleware keep the header %s", op, core.ReceiptHeader)
 	}
 	if once.status == http.StatusOK && once.hasUndeclaredRefusal() && !isSameState(once.stateAtRefusal, want) {
@@ -190,12 +210,20 @@ func (c *checker) compare(scenario string, want any) error {
 }
 
 func (c *checker) hasResult(d *delivery) bool {
-	return (d.status == http.StatusOK || d.status == http.StatusConflict) && (!c.RequireReceipt || core.IsReceipt(d.receipt))
+	return (d.status == http.StatusOK || d.status == http.StatusConflict) && (!c.requiresReceipt() || core.IsReceipt(d.receipt) && !d.isDenied())
+}
+
+func (c *checker) requiresReceipt() bool {
+	return core.SwitchOf(c.RequireReceipt, c.WithoutReceipt).Or(c.hasDefaults)
 }
 
 func (c *checker) deliver(op string, fault int32) *delivery {
-	call, branch := c.calls[op], url.Values{"gid": {c.gid}, "trans_type": {c.transType}, "branch_id": {"01"}, "op": {op}}
-	d, response := &delivery{fault: fault, state: c.State}, httptest.NewRecorder()
+	return c.serve(c.gid, op, &delivery{fault: fault, state: c.State})
+}
+
+func (c *checker) serve(gid, op string, d *delivery) *delivery {
+	call, branch := c.calls[op], url.Values{"gid": {gid}, "trans_type": {c.transType}, "branch_id": {"01"}, "op": {op}}
+	response := httptest.NewRecorder()
 	target := call.path
 	if !c.GRPC && strings.Contains(target, "?") {
 		target += "&" + branch.Encode()
@@ -211,7 +239,8 @@ func (c *checker) deliver(op string, fault int32) *delivery {
 		c.Handler.ServeHTTP(response, request)
 		d.status, d.body = response.Code, response.Body.String()
 	}
-	d.receipt = response.Result().Header.Get(core.ReceiptHeader)
+	header := response.Result().Header
+	d.receipt, d.verdict = header.Get(core.ReceiptHeader), header.Get(core.VerdictHeader)
 	return d
 }
 
@@ -220,10 +249,14 @@ type delivery struct {
 	// fault is 2n-1 to fail before commit n, 2n to fail after it, and 0 for neither.
 	fault   int32
 	commits atomic.Int32
-	state   func() any
-	status  int
-	body    string
-	receipt string
+	// beforeCommit and state may be nil.
+	beforeCommit func(n int32)
+	state        func() any
+	hasDefaults  atomic.Bool
+	verdict      string
+	status       int
+	body         string
+	receipt      string
 
 	mu             sync.Mutex
 	scope          *core.Scope
@@ -232,8 +265,16 @@ type delivery struct {
 
 var errInjected = errors.New("assenttest has injected this fault")
 
+func (d *delivery) isDenied() bool { return d.status == http.StatusOK && core.DeniesSuccess(d.verdict) }
+
+func (d *delivery) Begin(hasDefaults bool) { d.hasDefaults.CompareAndSwap(false, hasDefaults) }
+
 func (d *delivery) Commit(commit func() error) error {
-	switch n := d.commits.Add(1); d.fault {
+	n := d.commits.Add(1)
+	if d.beforeCommit != nil {
+		d.beforeCommit(n)
+	}
+	switch d.fault {
 	case 2*n - 1:
 		return errInjected
 	case 2 * n:
@@ -245,7 +286,9 @@ func (d *delivery) Commit(commit func() error) error {
 func (d *delivery) Refused(scope *core.Scope) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.scope, d.stateAtRefusal = scope, d.state()
+	if d.state != nil {
+		d.scope, d.stateAtRefusal = scope, d.state()
+	}
 }
 
 func (d *delivery) hasUndeclaredRefusal() bool {

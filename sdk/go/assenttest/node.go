@@ -32,10 +32,15 @@ var greeting = regexp.MustCompile(`HTTP API +(\S+)/api/dtmsvr\n`)
 type Node struct {
 	// URL is its endpoint, such as http://127.0.0.1:40123.
 	URL string
-	// Client is connected to it, with the default options.
+	// Client is connected to it, and has no options.
+	//
+	// Deprecated: Use [Node.NewClient], with the Defaults of your program.
 	Client *assent.Client
 
 	t testing.TB
+	// observer makes the kit's own requests.
+	observer   *assent.Client
+	reportOnce sync.Once
 }
 
 // Start starts a node, and waits until it is ready. Flags are passed to assent-node, such as
@@ -85,7 +90,7 @@ func Start(t testing.TB, flags ...string) *Node {
 	case <-time.After(startTimeout):
 		t.Fatalf("assenttest: the node was not ready after %v", startTimeout)
 	}
-	node.Client = node.NewClient(assent.Options{})
+	node.Client, node.observer = node.NewClient(assent.Options{}), node.NewClient(assent.Options{TotalTimeout: 5 * time.Second})
 	return node
 }
 
@@ -98,7 +103,8 @@ func kill(process *os.Process) {
 	_ = process.Kill()
 }
 
-// NewClient returns a client with further options, such as SigningKeys. It sets their Endpoints.
+// NewClient takes the options of your program's client, and sets their Endpoints. With Defaults, the test fails if a
+// call keeps succeeding without a receipt.
 func (n *Node) NewClient(options assent.Options) *assent.Client {
 	n.t.Helper()
 	options.Endpoints = []string{n.URL}
@@ -108,6 +114,9 @@ func (n *Node) NewClient(options assent.Options) *assent.Client {
 		n.t.Fatalf("assenttest: %v", err)
 	}
 	n.t.Cleanup(client.Close)
+	if options.Defaults != "" {
+		n.watchReceipts(client)
+	}
 	return client
 }
 

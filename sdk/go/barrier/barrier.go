@@ -6,8 +6,8 @@
 // the action that it undoes. The first insert wins. So a repeat is skipped, a compensation without an action
 // is empty, and an action that comes after its compensation is skipped.
 //
-// The branch comes from the context: that of an assent.Handler, of a workflow's step, or of the function in
-// DoAndSubmit.
+// The branch comes from the context: that of a durable.Handler, or of a workflow's step. Give each barrier
+// [WithDefaults].
 package barrier
 
 import (
@@ -34,8 +34,9 @@ type Barrier[Tx any] struct {
 	database any
 	begin    func(context.Context) (Tx, session, error)
 	// invalid is the error of an option, which every call returns.
-	invalid  error
-	isStrict bool
+	invalid     error
+	isStrict    bool
+	hasDefaults bool
 }
 
 // Name returns that of [WithName], or an empty string.
@@ -104,6 +105,7 @@ func (b *Barrier[Tx]) transact(ctx context.Context, work job[Tx]) error {
 	if err != nil {
 		return err
 	}
+	core.ProbeFrom(ctx).Begin(b.hasDefaults)
 	committed := false
 	endMessage, err := b.takeMessage(ctx)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"assent.example/assent"
 	"assent.example/assent/internal/core"
 )
 
@@ -22,7 +23,9 @@ type options struct {
 	name      string
 	table     string
 	isolation sql.IsolationLevel
-	isStrict  bool
+
+	defaults     assent.Defaults
+	strictErrors core.Switch
 }
 
 // WithTable names the table, with or without a schema. Default: dtm_barrier.barrier.
@@ -45,7 +48,8 @@ func newBarrier[Tx any](database any, isMySQL bool, given []Option, begin func(c
 		table: table{o.table, isMySQL},
 		begin: func(ctx context.Context) (Tx, session, error) { return begin(ctx, o.isolation) },
 	}
-	b.database, b.isStrict = b, o.isStrict
+	b.database = b
+	b.applyDefaults(o)
 	if reflect.ValueOf(database).Comparable() {
 		b.database = database
 	}

@@ -21,7 +21,7 @@ var (
 type Order struct{ Item string }
 
 func Example() {
-	b := barrier.Postgres(db)
+	b := barrier.Postgres(db, barrier.WithDefaults(assent.Defaults1_0))
 	if err := b.CreateTable(context.Background()); err != nil {
 		log.Fatal(err)
 	}
@@ -40,18 +40,17 @@ func Example() {
 }
 
 func Example_message() {
-	b := barrier.Postgres(db)
-	http.Handle("/check-back", verifier.Middleware(b.CheckBackHandler()))
-
-	msg := assent.Msg{
-		Steps:     []assent.MsgStep{{Action: "http://warehouse/ship", Payload: Order{"book"}}},
-		CheckBack: "http://shop/check-back",
+	b := barrier.Postgres(db, barrier.WithDefaults(assent.Defaults1_0), barrier.WithName("shop-db"))
+	worker, err := durable.NewWorker(client, durable.WorkerOptions{Queue: "shop", Barriers: []durable.Barrier{b}})
+	if err != nil {
+		log.Fatal(err)
 	}
-	err := client.DoAndSubmit(context.Background(), "order-17", msg, func(ctx context.Context) error {
-		return b.Call(ctx, func(tx *sql.Tx) error {
-			_, err := tx.ExecContext(ctx, "UPDATE orders SET paid = true WHERE id = 17")
-			return err
-		})
+	ctx := context.Background()
+	defer worker.Shutdown(ctx)
+
+	_, err = b.QueueOutbox(client, "shop").SendOnCommit(ctx, "order-17", func(tx *sql.Tx) (assent.Msg, error) {
+		_, err := tx.ExecContext(ctx, "UPDATE orders SET paid = true WHERE id = 17")
+		return assent.Msg{Steps: []assent.MsgStep{{Action: "http://warehouse/ship", Payload: Order{"book"}}}}, err
 	})
 	if err != nil {
 		log.Print(err)

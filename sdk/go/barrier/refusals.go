@@ -26,7 +26,7 @@ var (
 // do both a call and its fallback. A retry needs none of this: it has the same row.
 func settleFailed(ctx context.Context, scope *core.Scope, own core.BarrierKey) error {
 	if err := scope.CheckHandled(own); err != nil {
-		return usagef("%v", err)
+		return scope.NotBegun(usagef("%v", err))
 	}
 	failed := scope.Failed()
 	delete(failed, own)

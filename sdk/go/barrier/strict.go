@@ -11,10 +11,13 @@ import (
 // barrier call gets assent.ErrUsage, and so does a return of nil.
 //
 // The errors of such a barrier are wrapped, so test them with [errors.Is] and [errors.As].
-func WithStrictErrors() Option { return func(o *options) { o.isStrict = true } }
+func WithStrictErrors() Option { return func(o *options) { o.strictErrors = core.On } }
+
+// WithLenientErrors turns [WithStrictErrors] off under [WithDefaults].
+func WithLenientErrors() Option { return func(o *options) { o.strictErrors = core.Off } }
 
 // Handled says that the function goes on after this error of a barrier call on purpose, as after an optional
-// write. It is needed only with [WithStrictErrors].
+// write. It is needed only with [WithDefaults] or [WithStrictErrors].
 func Handled(err error) {
 	if strict := (*core.StrictError)(nil); errors.As(err, &strict) {
 		strict.IsHandled.Store(true)

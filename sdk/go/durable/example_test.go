@@ -5,14 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"net/http"
 	"net/http/httptest"
 	"strings"
 	"time"
 
 	"assent.example/assent"
 	"assent.example/assent/durable"
-	"assent.example/assent/signature"
 )
 
 type Order struct {
@@ -36,27 +34,15 @@ func Example() {
 		return durable.Call[Payment](flow, "charge", "http://bank/charge", o, durable.Pivot{UsesBarrier: true})
 	})
 
-	client, err := durable.NewClient(assent.Options{Endpoints: []string{"http://127.0.0.1:36789"}})
+	client, err := durable.NewClient(assent.Options{Endpoints: []string{"http://127.0.0.1:36789"}, Defaults: assent.Defaults1_0})
 	if err != nil {
 		log.Fatal(err)
 	}
-	verifier, err := signature.NewVerifier(signature.Options{
-		Keys:     signature.Keys{URLs: []string{"http://127.0.0.1:36789/v1/signing-keys"}},
-		Audience: []string{"http://127.0.0.1:3000"},
-		Callers:  []string{"orders"},
-	})
+	worker, err := durable.NewWorker(client, durable.WorkerOptions{Queue: "orders", Workflows: []durable.Definition{order}})
 	if err != nil {
 		log.Fatal(err)
 	}
-	worker, err := durable.NewWorker(client, durable.WorkerOptions{
-		Callback:  "http://127.0.0.1:3000/",
-		Verifier:  verifier,
-		Workflows: []durable.Definition{order},
-	})
-	if err != nil {
-		log.Fatal(err)
-	}
-	go func() { log.Fatal(http.ListenAndServe("127.0.0.1:3000", worker)) }()
+	defer worker.Shutdown(context.Background())
 
 	ctx := context.Background()
 	handle, err := order.Start(ctx, worker, "order-17", Order{Item: "book", Cents: 1200})

@@ -63,8 +63,8 @@ func (f *Flow) OnRollback(name string, code func(context.Context) error) {
 }
 
 // CallOnRollback is [Flow.OnRollback] for a call, which the cluster makes even while the program is down.
-func (f *Flow) CallOnRollback(name, url string, payload any) {
-	f.engine().CallOnRollback(name, url, payload)
+func (f *Flow) CallOnRollback(name, url string, payload any, options ...CleanupOption) {
+	f.engine().CallOnRollback(name, url, payload, engineOptions(options)...)
 }
 
 // ContinueAsNew returns an error for the function to return. That commits all steps, and starts the function again

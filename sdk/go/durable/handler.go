@@ -37,7 +37,8 @@ func checkVerifier(verifier Verifier) error {
 //
 // If In has a method Validate() error, it is called first. A payload that is invalid, or missing although In cannot be
 // nil, gets 400. That is no refusal: the cluster retries. A compensation or a confirmation must succeed, so it is
-// served although Validate fails, unless its payload is {} or a field seems to be renamed.
+// served although Validate fails, unless its payload is {} or a field seems to be renamed. Under the defaults of 1.0,
+// a retry is also served if the method ValidateAsOf(time.Time) error accepts the time of the first attempt.
 //
 // Like [http.Handle], it panics for a mistake in the program: a nil verifier.
 func Handler[In, Out any](verifier Verifier, fn func(ctx context.Context, in In) (Out, error), options ...assent.HandlerOption) http.Handler {

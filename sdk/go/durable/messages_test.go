@@ -1,3 +1,5 @@
+//lint:file-ignore SA1019 The deprecated form of a message must keep working.
+
 package durable_test
 
 import (

@@ -34,6 +34,10 @@ type (
 		anyOption
 		forChild()
 	}
+	CleanupOption interface {
+		anyOption
+		forCleanup()
+	}
 	SendOption interface {
 		anyOption
 		forSend()
@@ -54,6 +58,7 @@ func (option) forStep()                  {}
 func (option) forCall()                  {}
 func (option) forWait()                  {}
 func (option) forChild()                 {}
+func (option) forCleanup()               {}
 func (option) forSend()                  {}
 
 func engineOptions[O anyOption](options []O, all ...workflow.Option) []workflow.Option {
@@ -84,6 +89,9 @@ func Deadline(t time.Time) WaitOption { return option{workflow.Deadline(t)} }
 // skips the remaining steps of a workflow that has paid. Before cluster version 19, it covers only the timeout.
 func TryCancelOnTimeout() DefineOption { return option{workflow.TryCancelOnTimeout()} }
 
+// CancelOnTimeout turns [TryCancelOnTimeout] off under the defaults of 1.0.
+func CancelOnTimeout() DefineOption { return option{workflow.CancelOnTimeout()} }
+
 // RetryInterval is the first backoff of callbacks and of the cluster's compensations, in whole seconds.
 func RetryInterval(d time.Duration) DefineOption { return option{workflow.RetryInterval(d)} }
 
@@ -100,10 +108,16 @@ func ChangedSteps(names ...string) DefineOption { return option{workflow.Changed
 // point or a successful end instead, the workflow is rolled back with that error.
 func StrictErrors() DefineOption { return option{workflow.StrictErrors()} }
 
+// LenientErrors turns [StrictErrors] off under the defaults of 1.0.
+func LenientErrors() DefineOption { return option{workflow.LenientErrors()} }
+
 // StrictPatches keeps code from running a workflow that has taken a patch which the code lacks, as an earlier version
 // does during a rolling deploy. The workflow gets stuck instead, also in a rollback. It must be in the earlier version
 // already. To remove a patch from running workflows, list "patch:" and its id in [ChangedSteps].
 func StrictPatches() DefineOption { return option{workflow.StrictPatches()} }
+
+// LenientPatches turns [StrictPatches] off under the defaults of 1.0.
+func LenientPatches() DefineOption { return option{workflow.LenientPatches()} }
 
 // Header adds a header to a call, or to every call, compensation and callback of a workflow. Headers may be stored,
 // so put secrets into the client's credentials.
@@ -201,9 +215,20 @@ func Outcome(field assent.OutcomeField) CallOption { return option{workflow.Outc
 // TrustAnyPage lets an HTML page, or any response behind a redirect, decide a call. It may be a login page.
 func TrustAnyPage() CallOption { return option{workflow.TrustAnyPage()} }
 
-// RequireReceipt makes a success or a refusal of a call, and of its compensation, count only with the receipt that
-// Assent's handlers send. A 200 from an error handler or a login page is then retried. It needs cluster version 18.
-func RequireReceipt() CallOption { return option{workflow.RequireReceipt()} }
+// A ReceiptOption is for a call, for code that has [CompensateAt], and for [Flow.CallOnRollback].
+type ReceiptOption interface {
+	CallOption
+	StepOption
+	CleanupOption
+}
+
+// RequireReceipt makes a success or a refusal of a call, and of a compensation or a cleanup that is a call, count only
+// with the receipt that Assent's handlers send. A 200 from an error handler or a login page is then retried. It needs
+// cluster version 18.
+func RequireReceipt() ReceiptOption { return option{workflow.RequireReceipt()} }
+
+// WithoutReceipt turns [RequireReceipt] off under the defaults of 1.0, for a service that uses no SDK of Assent.
+func WithoutReceipt() ReceiptOption { return option{workflow.WithoutReceipt()} }
 
 // GID is the id of a child. By default it is made of the parent's gid and the step's name.
 func GID(gid string) ChildOption { return option{workflow.GID(gid)} }

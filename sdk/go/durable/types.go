@@ -101,6 +101,8 @@ type Awaitable = workflow.Awaitable
 //	Step   string
 //	Status int    // It is 0 if the step was code.
 //	Body   string // The service's response, or the text of the code's error.
+//
+//	func (e *RefusedError) Message() string // The text of assent.Fail, or else the Body.
 type RefusedError = workflow.RefusedError
 
 // An ExhaustedError is returned by an [Optional] step that has used up its attempts. It matches assent.ErrFailure.
@@ -150,9 +152,10 @@ type Finding = workflow.Finding
 // An UnreachedPatch is a patch that a running workflow has taken, and that the code does not come to. That is right if
 // the patch was removed with its old path, and wrong for code from before the patch.
 //
-//	GID      string
-//	Workflow string
-//	ID       string
+//	GID       string
+//	Workflow  string
+//	ID        string
+//	IsUntaken bool // Instead, ChangedSteps lists the patch, and the workflow may be on its old path.
 type UnreachedPatch = workflow.UnreachedPatch
 
 // The values of [State].

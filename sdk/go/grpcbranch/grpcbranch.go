@@ -73,12 +73,17 @@ func (i *interceptor) intercept(ctx context.Context, request any, info *grpc.Una
 	}
 	ctx = assent.WithBranch(assent.WithTrace(verified.Context(), verified.Header), branch)
 	scope := core.ScopeFrom(ctx)
-	// It fails only if the method has sent the header itself.
-	defer func() { _ = grpc.SetHeader(ctx, metadata.Pairs(core.ReceiptHeader, scope.Receipt())) }()
+	// It stands after a panic.
+	verdict := core.Unknown
+	defer func() {
+		// It fails only if the method has sent the header itself.
+		_ = grpc.SetHeader(ctx, metadata.Pairs(core.ReceiptHeader, scope.Receipt(), core.VerdictHeader, verdict.Word()))
+	}()
 	err = scope.Run(assent.ErrUsage, func() (err error) {
 		reply, err = handler(ctx, request)
 		return err
 	})
+	verdict = core.VerdictOf(err)
 	return reply, statusOf(err)
 }
 

@@ -62,7 +62,7 @@ func TestCallsOfANode(t *testing.T) {
 	node.Skip(72 * time.Hour)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	err := node.Client.RunSaga(ctx, "g é", assent.Saga{Steps: []assent.SagaStep{
+	err := node.NewClient(assent.Options{}).RunSaga(ctx, "g é", assent.Saga{Steps: []assent.SagaStep{
 		{Action: server.URL + "/bank/é%2Fx|y?a=b+c", Compensate: assent.NoCall, Payload: "é"},
 		{Action: server.URL + "/bank/keyed", Compensate: assent.NoCall, Payload: struct{}{}, Idempotency: &assent.Idempotency{}},
 	}})

@@ -200,7 +200,7 @@ func (a *attempt) runCode(ctx context.Context, ended chan<- outcome) {
 	case err == nil:
 		end = &outcome{Response: core.Response{Verdict: core.Success}, data: data}
 	// A compensation must succeed, so it is retried after a refusal too.
-	case a.op == opAction && assent.IsFailure(err) && !errors.Is(err, assent.ErrUsage):
+	case a.op == opAction && assent.IsFailure(err) && !isMisuse(err):
 		end = &outcome{Response: core.Response{Verdict: core.Failure, Body: err.Error()}}
 	case errors.Is(err, assent.ErrOngoing):
 		end = &outcome{Response: core.Response{Verdict: core.Ongoing, Body: err.Error()}}

@@ -100,7 +100,7 @@ func nounOf(op string) string {
 func (e *execution) unreached() []*row {
 	var rows []*row
 	for _, r := range e.journal.steps {
-		if (!r.isMarker() || e.def.hasStrictPatches) && e.isMissed(r) {
+		if (!r.isMarker() || e.hasStrictPatches()) && e.isMissed(r) {
 			rows = append(rows, r)
 		}
 	}
@@ -112,7 +112,7 @@ func (e *execution) isMissed(r *row) bool { return e.find(r.Name) == nil && !e.d
 // checkPatches fails if the function has missed a patch that is on record before this step, or with nil anywhere. Code
 // has no fingerprint, so its repeat or its compensation would otherwise run with the values of the other path.
 func (e *execution) checkPatches(before *row) error {
-	if !e.def.hasStrictPatches {
+	if !e.hasStrictPatches() {
 		return nil
 	}
 	for _, r := range e.journal.steps {

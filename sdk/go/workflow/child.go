@@ -14,7 +14,7 @@ func Child[In, Out any](flow *Flow, name string, child *Workflow[In, Out], input
 // ChildAsync starts a [Child], and does not wait for it.
 func ChildAsync[In, Out any](flow *Flow, name string, child *Workflow[In, Out], input In, options ...Option) *Future[Out] {
 	return begin[Out](flow, name, func() (*step, error) {
-		s, err := settingsOf(forChild, options)
+		s, err := flow.e.settingsOf(forChild, options)
 		text, problem := flow.e.childInput(name, child.def, input)
 		if err = cmp.Or(child.def.err, err, problem); err != nil {
 			return nil, err

@@ -28,6 +28,8 @@ type definition struct {
 	run func(flow *Flow, input string) *ending
 	// encodeInput also validates.
 	encodeInput func(input any) (string, error)
+	// reread decodes an input, and encodes it again.
+	reread func(text string) (string, error)
 	defineSettings
 	// err is reported by the first use, so that a workflow can be a package's variable.
 	err error
@@ -98,7 +100,12 @@ func continuation(next *continued, returned error) *ending {
 // automatic ends it: neither its [Timeout], nor exhausted attempts, nor its parent's rollback. Without it, each of those
 // skips the remaining steps of a workflow that has paid. Before cluster version 19, it covers only the timeout.
 func TryCancelOnTimeout() Option {
-	return plainOption("TryCancelOnTimeout", forDefine, func(s *settings) { s.triesCancelOnTimeout = true })
+	return plainOption("TryCancelOnTimeout", forDefine, func(s *settings) { s.allOrNothing = core.On })
+}
+
+// CancelOnTimeout turns [TryCancelOnTimeout] off under the defaults of 1.0.
+func CancelOnTimeout() Option {
+	return plainOption("CancelOnTimeout", forDefine, func(s *settings) { s.allOrNothing = core.Off })
 }
 
 // GIDRetention is how long after its end a workflow's gid and outcome are remembered. Children inherit it.
@@ -121,6 +128,13 @@ func Declare[In, Out any](name string, options ...Option) *Workflow[In, Out] {
 	}
 	def := &definition{name: name, defineSettings: s.defineSettings, err: cmp.Or(checkName(name, "the name of a workflow"), err)}
 	def.encodeInput = func(input any) (string, error) { return encodeInput[In](def, input) }
+	def.reread = func(text string) (string, error) {
+		input, err := decode[In](text)
+		if err != nil && !errors.As(err, new(*invalidValue)) {
+			return "", err
+		}
+		return encodeCanonical(input)
+	}
 	return &Workflow[In, Out]{def}
 }
 
@@ -159,7 +173,7 @@ func (w *Workflow[In, Out]) definition() *definition { return w.def }
 //
 // Options: [Labels], and [Queue] or [Callback] unless the host is a worker that has this workflow.
 func (w *Workflow[In, Out]) Start(ctx context.Context, host Host, gid string, input In, options ...Option) (h *Handle[Out], err error) {
-	s, err := startSettingsOf(options)
+	s, err := startSettingsOf(host, options)
 	if err != nil {
 		return nil, usagef("%v", err)
 	}
@@ -234,8 +248,9 @@ func (h *handle) startedWith(ctx context.Context, input any, s *settings, invali
 	return invalid
 }
 
-func startSettingsOf(options []Option) (*settings, error) {
+func startSettingsOf(host Host, options []Option) (*settings, error) {
 	s, err := settingsOf(forStart, options)
+	s.rules = host.cluster().Rules()
 	return s, cmp.Or(err, require(!s.refuseIfHeld || s.concurrencyKey != "", "the option RefuseIfHeld needs a ConcurrencyKey"))
 }
 

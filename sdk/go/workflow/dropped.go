@@ -9,17 +9,23 @@ import (
 	"strings"
 
 	"assent.example/assent"
+	"assent.example/assent/internal/core"
 )
 
 // StrictErrors keeps a dropped error from counting as a success. Once the function has got the error of a step or a
 // child that is not [Optional], it must return, or pass the error to [Flow.Handled]. If it comes to a new step, a commit
 // point or a successful end instead, the workflow is rolled back with that error.
 func StrictErrors() Option {
-	return plainOption("StrictErrors", forDefine, func(s *settings) { s.hasStrictErrors = true })
+	return plainOption("StrictErrors", forDefine, func(s *settings) { s.strictErrors = core.On })
+}
+
+// LenientErrors turns [StrictErrors] off under the defaults of 1.0.
+func LenientErrors() Option {
+	return plainOption("LenientErrors", forDefine, func(s *settings) { s.strictErrors = core.Off })
 }
 
 // Handled says that the function goes on after this error on purpose, as with a fallback. The error may be wrapped or
-// joined. It is needed only with [StrictErrors], and records nothing.
+// joined. It is needed only with the defaults of 1.0 or [StrictErrors], and records nothing.
 func (f *Flow) Handled(err error) {
 	var failed []*promise
 	f.inside("Handled", func(e *execution) {
@@ -39,7 +45,7 @@ func (f *Flow) Handled(err error) {
 
 // dropped returns an error that the function has got, and must not go on after.
 func (e *execution) dropped() error {
-	if !e.def.hasStrictErrors {
+	if !e.hasStrictErrors() {
 		return nil
 	}
 	for _, s := range e.steps {
@@ -64,7 +70,7 @@ func (e *execution) endingOfReturn(err error) *ending {
 				continue
 			}
 			// Without strict errors, this is the documented way to stop a workflow for an operator.
-			if e.def.hasStrictErrors && !p.isHandled {
+			if e.hasStrictErrors() && !p.isHandled {
 				end = endingBy(fmt.Errorf("%s: %w", strings.TrimSuffix(text, ": "+p.err.Error()), p.err))
 			} else {
 				end = &ending{err: fmt.Errorf("a step's error as text. To roll back, use %%w, not %%v, for that of step %s: %w", s.name, err)}

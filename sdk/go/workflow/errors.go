@@ -2,13 +2,14 @@ package workflow
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 
 	"assent.example/assent"
+	"assent.example/assent/internal/core"
 )
 
 var (
@@ -31,16 +32,11 @@ type RefusedError struct {
 	Body string
 }
 
+// Message returns the text that the handler or the code has passed to [assent.Fail], or else the Body.
+func (e *RefusedError) Message() string { return core.MessageIn(e.Body) }
+
 func (e *RefusedError) Error() string {
-	reason := e.Body
-	var stated struct {
-		Result  string  `json:"dtm_result"`
-		Message *string `json:"message"`
-	}
-	if json.Unmarshal([]byte(e.Body), &stated) == nil && stated.Result == "FAILURE" && stated.Message != nil {
-		reason = *stated.Message
-	}
-	return "step " + e.Step + " was refused" + afterColon(reason)
+	return "step " + e.Step + " was refused" + afterColon(e.Message())
 }
 
 func (e *RefusedError) Is(target error) bool { return target == assent.ErrFailure }
@@ -198,4 +194,18 @@ func invalidf(format string, args ...any) error {
 
 func usagef(format string, args ...any) error {
 	return &classified{assent.ErrUsage, fmt.Sprintf(format, args...)}
+}
+
+// isMisuse is errors.Is for ErrUsage, but passes over a barrier call that a refusal has kept from beginning.
+func isMisuse(err error) bool {
+	if core.IsNotBegun(err) || !errors.Is(err, assent.ErrUsage) {
+		return false
+	}
+	switch e := err.(type) {
+	case interface{ Unwrap() []error }:
+		return slices.ContainsFunc(e.Unwrap(), isMisuse)
+	case interface{ Unwrap() error }:
+		return !errors.Is(e.Unwrap(), assent.ErrUsage) || isMisuse(e.Unwrap())
+	}
+	return true
 }

@@ -69,6 +69,9 @@ type execution struct {
 	onStray func(error)
 	strays  strays
 
+	// withoutReceipts is the option of the worker's client.
+	withoutReceipts []string
+
 	logger  *slog.Logger
 	watcher core.ValueWatcher
 	// isSilent says that an earlier run has been where the function is, or that it is being unwound.

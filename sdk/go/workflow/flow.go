@@ -76,7 +76,7 @@ func Step[T any](flow *Flow, name string, code func(context.Context) (T, error),
 
 // StepAsync starts a [Step], and does not wait for it.
 func StepAsync[T any](flow *Flow, name string, code func(context.Context) (T, error), options ...Option) *Future[T] {
-	return begin[T](flow, name, func() (*step, error) { return codeStep(name, code, code, flow.e.watcher, options) })
+	return begin[T](flow, name, func() (*step, error) { return codeStep(flow.e, name, code, code, flow.e.watcher, options) })
 }
 
 // Step is [Step] for code without a result.
@@ -85,7 +85,7 @@ func (f *Flow) Step(name string, code func(context.Context) error, options ...Op
 		if code == nil {
 			return nil, errNoCode
 		}
-		return codeStep(name, func(ctx context.Context) (Void, error) { return Void{}, code(ctx) }, code, nil, options)
+		return codeStep(f.e, name, func(ctx context.Context) (Void, error) { return Void{}, code(ctx) }, code, nil, options)
 	}).Get()
 	return err
 }
@@ -102,7 +102,7 @@ func Call[T any](flow *Flow, name, url string, payload any, options ...Option) (
 
 // CallAsync starts a [Call], and does not wait for it.
 func CallAsync[T any](flow *Flow, name, url string, payload any, options ...Option) *Future[T] {
-	return begin[T](flow, name, func() (*step, error) { return callStep[T](flow.e.def, url, payload, options) })
+	return begin[T](flow, name, func() (*step, error) { return callStep[T](flow.e, url, payload, options) })
 }
 
 // Call is [Call] for a response whose body is not needed, and not recorded.
@@ -210,8 +210,10 @@ func (f *Flow) OnRollback(name string, code func(context.Context) error) {
 }
 
 // CallOnRollback is [Flow.OnRollback] for a call, which the cluster makes even while the program is down.
-func (f *Flow) CallOnRollback(name, url string, payload any) {
-	f.register(name, func() (*step, error) { return callCleanup(url, payload) })
+//
+// Options: [RequireReceipt], [WithoutReceipt].
+func (f *Flow) CallOnRollback(name, url string, payload any, options ...Option) {
+	f.register(name, func() (*step, error) { return callCleanup(f.e, url, payload, options) })
 }
 
 func (f *Flow) register(name string, build func() (*step, error)) {
@@ -229,6 +231,9 @@ func (f *Flow) ContinueAsNew(input any) error {
 	}
 	f.e.watcher.See("the input of workflow", f.e.def.name, input)
 	text, err := f.e.def.encodeInput(input)
+	if err == nil {
+		err = f.e.checkNextInput(text)
+	}
 	f.e.co.inside(func() {
 		if err != nil {
 			f.e.stop(err)

@@ -25,6 +25,9 @@ type journal struct {
 	cleanups       []string
 	stalled        []stalledSlice
 
+	// defaults are those with which the workflow began.
+	defaults string
+
 	isCreated     bool
 	isRollingBack bool
 	generation    int
@@ -49,6 +52,10 @@ func (j *journal) merge(v *view) {
 	j.isCreated = true
 	j.isRollingBack = v.Status != statusPrepared
 	j.generation = max(1, v.Generation)
+	// The function's goroutine reads it, and by then it does not change.
+	if j.defaults == "" && v.Run.Defaults != "" {
+		j.defaults = v.Run.Defaults
+	}
 	j.startMs = cmp.Or(j.startMs, v.Run.StartMs)
 	j.acceptedMs = cmp.Or(j.acceptedMs, v.Run.AcceptedMs, j.startMs)
 	if j.scheduledMs == 0 && v.Run.ScheduledMs != 0 {
@@ -125,6 +132,6 @@ func (j *journal) clone() *journal {
 		rows = append(rows, &r, &row{Op: opSignal, Name: r.Name, Status: statusSucceed, Data: j.signals[r.Name], AcceptedMs: j.signalsMs[r.Name]})
 	}
 	clone := newJournal()
-	clone.merge(&view{Status: statusPrepared, Generation: j.generation, Run: &runView{StartMs: j.startMs, AcceptedMs: j.acceptedMs, ScheduledMs: j.scheduledMs, Journal: rows}})
+	clone.merge(&view{Status: statusPrepared, Generation: j.generation, Run: &runView{Defaults: j.defaults, StartMs: j.startMs, AcceptedMs: j.acceptedMs, ScheduledMs: j.scheduledMs, Journal: rows}})
 	return clone
 }

@@ -20,7 +20,7 @@ func init() {
 // startOnCommit takes no lease, so the cluster begins the workflow with a callback.
 func (w *Workflow[In, Out]) startOnCommit(ctx context.Context, start core.WorkflowStart) (any, error) {
 	host := start.Host.(Host)
-	s, err := startSettingsOf(start.Options.([]Option))
+	s, err := startSettingsOf(host, start.Options.([]Option))
 	if err != nil {
 		return nil, usagef("%v", err)
 	}

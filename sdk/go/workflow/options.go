@@ -35,19 +35,20 @@ const (
 	forWait
 	forChild
 	forSend
+	forCleanup
 )
 
 // defineSettings are those that a definition keeps.
 type defineSettings struct {
-	timeout          time.Duration
-	retryInterval    time.Duration
-	gidRetention     time.Duration
-	header           map[string]string
-	changedSteps     []string
-	hasStrictErrors  bool
-	hasStrictPatches bool
+	timeout       time.Duration
+	retryInterval time.Duration
+	gidRetention  time.Duration
+	header        map[string]string
+	changedSteps  []string
+	strictErrors  core.Switch
+	strictPatches core.Switch
 
-	triesCancelOnTimeout bool
+	allOrNothing core.Switch
 	// isSafe says that package durable has defined it.
 	isSafe bool
 	source any
@@ -76,7 +77,9 @@ type settings struct {
 	outcome      *assent.OutcomeField
 	trustAnyPage bool
 
-	requiresReceipt bool
+	receipt core.Switch
+	// rules are the client's for a start, and otherwise those of the running workflow.
+	rules core.Rules
 
 	gid string
 	// callback is a URL, or the address of a queue.
@@ -173,7 +176,12 @@ func ChangedSteps(names ...string) Option {
 // does during a rolling deploy. The workflow gets stuck instead, also in a rollback. It must be in the earlier version
 // already. To remove a patch from running workflows, list "patch:" and its id in [ChangedSteps].
 func StrictPatches() Option {
-	return plainOption("StrictPatches", forDefine, func(s *settings) { s.hasStrictPatches = true })
+	return plainOption("StrictPatches", forDefine, func(s *settings) { s.strictPatches = core.On })
+}
+
+// LenientPatches turns [StrictPatches] off under the defaults of 1.0.
+func LenientPatches() Option {
+	return plainOption("LenientPatches", forDefine, func(s *settings) { s.strictPatches = core.Off })
 }
 
 // Header adds a header to a call, or to every call, compensation and callback of a workflow. Those of a
@@ -374,10 +382,16 @@ func TrustAnyPage() Option {
 	return plainOption("TrustAnyPage", forCall, func(s *settings) { s.trustAnyPage = true })
 }
 
-// RequireReceipt makes a success or a refusal of a call, and of its compensation, count only with the receipt that
-// Assent's handlers send. A 200 from an error handler or a login page is then retried. It needs cluster version 18.
+// RequireReceipt makes a success or a refusal of a call, and of a compensation or a cleanup that is a call, count only
+// with the receipt that Assent's handlers send. A 200 from an error handler or a login page is then retried. It needs
+// cluster version 18.
 func RequireReceipt() Option {
-	return plainOption("RequireReceipt", forCall, func(s *settings) { s.requiresReceipt = true })
+	return plainOption("RequireReceipt", forCall|forStep|forCleanup, func(s *settings) { s.receipt = core.On })
+}
+
+// WithoutReceipt turns [RequireReceipt] off under the defaults of 1.0, for a service that uses no SDK of Assent.
+func WithoutReceipt() Option {
+	return plainOption("WithoutReceipt", forCall|forStep|forCleanup, func(s *settings) { s.receipt = core.Off })
 }
 
 // GID is the id of a child. By default it is made of the parent's gid and the step's name.

@@ -55,7 +55,7 @@ func TestWhatCountsAsAFailure(t *testing.T) {
 			return errors.Join(p.pay(f, "card"), f.Commit(), assent.Fail("no such mailbox"))
 		}))
 		response := httptest.NewRecorder()
-		if assent.Respond(response, partly); response.Code != http.StatusInternalServerError {
+		if assent.RespondContext(t.Context(), response, partly); response.Code != http.StatusInternalServerError {
 			t.Errorf("a handler responds with %d", response.Code)
 		}
 		order := define(func(f flow) error {

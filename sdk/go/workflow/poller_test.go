@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"assent.example/assent"
+	"assent.example/assent/durable"
 	"assent.example/assent/workflow"
 )
 
@@ -60,7 +61,7 @@ func newScriptedQueue(t *testing.T) *scriptedQueue {
 		}
 	}))
 	t.Cleanup(node.Close)
-	client, err := assent.NewClient(assent.Options{Endpoints: []string{node.URL}, Logger: slog.New(slog.NewTextHandler(q, nil))})
+	client, err := durable.NewClient(assent.Options{Endpoints: []string{node.URL}, Logger: slog.New(slog.NewTextHandler(q, nil))})
 	must(t, err)
 	q.client = client
 	return q

@@ -37,6 +37,9 @@ type UnreachedPatch struct {
 	GID      string
 	Workflow string
 	ID       string
+	// IsUntaken says instead that ChangedSteps lists the patch, and that the workflow has not taken it. So it may be
+	// on the old path, unless it began after the removal or has not come that far. It needs the defaults of 1.0.
+	IsUntaken bool
 }
 
 // A Finding is a running workflow that a deploy would affect.
@@ -139,6 +142,9 @@ func replayOne(def *definition, gid string, v *view) (finding Finding, patches [
 		if r.isMarker() && e.isMissed(r) && (len(finding.NewSteps) == 0 || !e.wouldReach(r.Name)) {
 			patches = append(patches, UnreachedPatch{GID: gid, Workflow: def.name, ID: strings.TrimPrefix(r.Name, markerPrefix)})
 		}
+	}
+	for _, id := range e.untakenPatches() {
+		patches = append(patches, UnreachedPatch{GID: gid, Workflow: def.name, ID: id, IsUntaken: true})
 	}
 	if e.ending != nil {
 		end := e.conclusion()

@@ -133,7 +133,7 @@ func (r *run) newExecution() *execution {
 		r.wire.Logger().Error("workflow is misused", "gid", r.gid, "workflow", r.def.name, "error", err)
 		r.inbox.post(func() {})
 	})
-	e.logger, e.watcher = r.wire.Logger(), r.watcher
+	e.logger, e.watcher, e.withoutReceipts = r.wire.Logger(), r.watcher, r.wire.Rules().WithoutReceipts
 	return e
 }
 
@@ -149,7 +149,8 @@ func (r *run) signalled(name, data string) {
 func (r *run) close() { r.inbox.post(func() { r.isClosing = true }) }
 
 // create makes the workflow with its first steps.
-func (r *run) create(ctx context.Context, request *startRequest, input string) error {
+func (r *run) create(ctx context.Context, request *startRequest, input, defaults string) error {
+	r.execution.journal.defaults = defaults
 	r.execution.start(input)
 	events, _ := r.nextBatch()
 	if r.execution.ending.isBroken() {

@@ -16,6 +16,7 @@ func (w *Workflow[In, Out]) Schedule(ctx context.Context, host Host, schedule as
 	if err != nil {
 		return usagef("%v", err)
 	}
+	s.rules = host.cluster().Rules()
 	text, err := w.def.encodeInput(input)
 	if err = cmp.Or(w.def.err, err); err != nil {
 		return err

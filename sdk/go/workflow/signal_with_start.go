@@ -22,7 +22,7 @@ func (s Signal[T]) With(data T, options ...Option) SignalData {
 // SignalWithStart sends a signal to the workflow with this gid, and in the same commit starts that if it does not
 // exist. Otherwise the input is ignored. It has the options of [Workflow.Start], and also the errors of [Signal.Send].
 func (w *Workflow[In, Out]) SignalWithStart(ctx context.Context, host Host, gid string, input In, signal SignalData, options ...Option) (*Handle[Out], error) {
-	s, err := startSettingsOf(options)
+	s, err := startSettingsOf(host, options)
 	if err = cmp.Or(err, require(signal.fields != nil, "the signal must be the result of Signal.With")); err != nil {
 		return nil, usagef("%v", err)
 	}

@@ -15,6 +15,7 @@ import (
 	"unicode/utf16"
 
 	"assent.example/assent"
+	"assent.example/assent/internal/core"
 )
 
 const (
@@ -113,7 +114,7 @@ func (e *execution) sliceStep(part slice, concurrency int, recorded *row, decode
 		name = fanOutIndependentName
 	}
 	inherited := defineSettings{header: e.def.header, retryInterval: e.def.retryInterval}
-	s := childStep(&definition{name: name, defineSettings: inherited}, input, &settings{}, decode)
+	s := childStep(&definition{name: name, defineSettings: inherited}, input, &settings{rules: e.rules()}, decode)
 	s.begin.Fingerprint, s.hasOwnResult = part.fingerprint(part.Items), true
 	if recorded != nil && !strings.HasPrefix(recorded.Data, s.begin.Fingerprint) {
 		unsorted := make([]json.RawMessage, len(part.Items))
@@ -167,7 +168,7 @@ func (s *slice) run(flow *Flow, child *definition) (rawResult, error) {
 	for next, ended := 0, 0; ended < len(valid); ended++ {
 		for ; next < min(len(valid), ended+s.Concurrency); next++ {
 			at := valid[next]
-			futures[at] = begin[rawResult](flow, nameOf(at), func() (*step, error) { return s.itemStep(child, at) })
+			futures[at] = begin[rawResult](flow, nameOf(at), func() (*step, error) { return s.itemStep(child, at, flow.e.rules()) })
 			running[at] = futures[at]
 		}
 		at := Select(flow, running[:valid[next-1]+1]...)
@@ -197,10 +198,10 @@ func (s *slice) run(flow *Flow, child *definition) (rawResult, error) {
 	return rawResult(all), nil
 }
 
-func (s *slice) itemStep(child *definition, at int) (*step, error) {
+func (s *slice) itemStep(child *definition, at int, rules core.Rules) (*step, error) {
 	// In a slice from TypeScript, an item has its keys in their own order.
 	input, err := encodeCanonical(s.Items[at])
-	options := &settings{isOptional: s.isIndependent}
+	options := &settings{isOptional: s.isIndependent, rules: rules}
 	if at < len(s.Labels) {
 		options.labels = s.Labels[at]
 	}

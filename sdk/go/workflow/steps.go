@@ -91,11 +91,11 @@ func (s *settings) checkStep() error {
 	return nil
 }
 
-func codeStep[T any](name string, code func(context.Context) (T, error), source any, watcher core.ValueWatcher, options []Option) (*step, error) {
+func codeStep[T any](e *execution, name string, code func(context.Context) (T, error), source any, watcher core.ValueWatcher, options []Option) (*step, error) {
 	if code == nil {
 		return nil, errNoCode
 	}
-	s, err := settingsOf(forStep, options)
+	s, err := e.settingsOf(forStep, options)
 	if err = cmp.Or(err, s.checkStep()); err != nil {
 		return nil, err
 	}
@@ -115,6 +115,10 @@ func codeStep[T any](name string, code func(context.Context) (T, error), source 
 	} else if begin.Compensation, err = s.compensation.request("{}", nil); err != nil {
 		return nil, err
 	}
+	if s.receipt == core.On && s.compensation == nil {
+		return nil, errors.New("RequireReceipt is for a call, and neither the step nor its compensation is one")
+	}
+	s.markReceipts(begin)
 	run := func(ctx context.Context) (string, error) {
 		value, err := code(ctx)
 		if err != nil {
@@ -133,8 +137,8 @@ func codeStep[T any](name string, code func(context.Context) (T, error), source 
 // placeholderAsKey is as in the cluster, which does not see the payload of a call without a key.
 var placeholderAsKey = regexp.MustCompile(`(?i)(?:key|id|token|nonce|ref|reference|number|no)"\s*:\s*"[^"]*\{idempotency_key\}`)
 
-func callStep[T any](def *definition, target string, payload any, options []Option) (*step, error) {
-	s, err := settingsOf(forCall, options)
+func callStep[T any](e *execution, target string, payload any, options []Option) (*step, error) {
+	s, err := e.settingsOf(forCall, options)
 	if err = cmp.Or(err, s.checkStep(), s.checkCall()); err != nil {
 		return nil, err
 	}
@@ -157,7 +161,7 @@ func callStep[T any](def *definition, target string, payload any, options []Opti
 	method, hasResult := cmp.Or(s.method, http.MethodPost), !isVoid[T]()
 	// Without host and query, which differ between environments and hold credentials.
 	content := fmt.Sprintf("%s %s %t %s", method, parsed.EscapedPath(), hasResult, canonical)
-	begin := &event{Type: "step", request: request{URL: target}, Fingerprint: fingerprintOf("call", s.idempotency != nil, content), RequireReceipt: s.requiresReceipt}
+	begin := &event{Type: "step", request: request{URL: target}, Fingerprint: fingerprintOf("call", s.idempotency != nil, content)}
 	var keyed *request
 	if s.idempotency != nil {
 		s.idempotency.InBody = core.HasKeyPlaceholder(body)
@@ -173,10 +177,14 @@ func callStep[T any](def *definition, target string, payload any, options []Opti
 	if begin.Compensation, err = s.compensation.request(body, keyed); err != nil {
 		return nil, err
 	}
+	s.markReceipts(begin)
 	header := map[string]string{}
-	maps.Copy(header, def.header)
+	maps.Copy(header, e.def.header)
 	maps.Copy(header, s.header)
-	call := &core.Call{Method: method, URL: target, Header: header, Body: []byte(body), RefusedBy: s.refusedBy, TrustAnyPage: s.trustAnyPage, RequireReceipt: s.requiresReceipt}
+	call := &core.Call{
+		Method: method, URL: target, Header: header, Body: []byte(body), RefusedBy: s.refusedBy, TrustAnyPage: s.trustAnyPage,
+		RequireReceipt: begin.RequireReceipt, HasDefaults: s.rules.HasDefaults(),
+	}
 	keepsBody := hasResult || (s.compensation != nil && len(s.compensation.Inputs) > 0)
 	return &step{
 		op: opAction, begin: begin, decode: bodyDecoderOf[T](), isOptional: s.isOptional, values: []any{payload, s.compensation.payload()},
@@ -189,7 +197,7 @@ func (s *settings) checkCall() error {
 	switch {
 	case s.idempotency != nil && s.trustAnyPage:
 		return errors.New("TrustAnyPage is not for a step with Idempotency")
-	case s.idempotency != nil && s.requiresReceipt:
+	case s.idempotency != nil && s.receipt == core.On:
 		return errors.New("RequireReceipt is not for a step with Idempotency, because a provider sends no receipt")
 	case s.idempotency == nil && (s.encoding != "" || s.outcome != nil || slices.ContainsFunc(s.refusedBy, isRule)):
 		return errors.New("the options Form, Outcome and Refusals need Idempotency")
@@ -270,9 +278,12 @@ func codeCleanup(code func(context.Context) error) (*step, error) {
 	}, nil
 }
 
-func callCleanup(target string, payload any) (*step, error) {
-	call, err := (&Compensation{URL: target, Payload: payload}).request("{}", nil)
-	return &step{op: opCleanup, begin: &event{Type: opCleanup, Compensation: call}, values: []any{payload}}, err
+func callCleanup(e *execution, target string, payload any, options []Option) (*step, error) {
+	s, err := e.settingsOf(forCleanup, options)
+	call, problem := (&Compensation{URL: target, Payload: payload}).request("{}", nil)
+	begin := &event{Type: opCleanup, Compensation: call}
+	s.markReceipts(begin)
+	return &step{op: opCleanup, begin: begin, values: []any{payload}}, cmp.Or(err, problem)
 }
 
 // markerStep records a patch as a step that does nothing, and that the function does not wait for.

@@ -35,7 +35,7 @@ func TestWorkflowsOfEarlierReleasesFinish(t *testing.T) {
 				s, gid := newShop(t, node), assent.NewGID()
 				stop := s.run(c.binary)
 				s.startWorkflow(c.workflow, gid)
-				h := workflow.Declare[any, int](c.workflow).Handle(workflow.Remote(node.Client), gid)
+				h := workflow.Declare[any, int](c.workflow).Handle(workflow.Remote(node.NewClient(assent.Options{})), gid)
 				eventually(t, func() bool {
 					status, err := h.Status(t.Context())
 					return err == nil && status.Activity == workflow.ActivitySleeping
@@ -97,7 +97,7 @@ func newShop(t *testing.T, node *assenttest.Node) *shop {
 	s, mux := &shop{program: program{t: t, node: node}}, http.NewServeMux()
 	mux.Handle("/callback", &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(s.process.Load()) }})
 	mux.HandleFunc("/{gid}/{effect}", func(w http.ResponseWriter, r *http.Request) {
-		assent.Respond(w, s.note(r.PathValue("effect"))(r.Context()))
+		assent.RespondContext(r.Context(), w, s.note(r.PathValue("effect"))(r.Context()))
 	})
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)

@@ -101,6 +101,8 @@ type request struct {
 	RefusedBy5xx   string                 `json:"refused_by_5xx,omitempty"`
 	UnlistedErrors *assent.UnlistedErrors `json:"unlisted_errors,omitempty"`
 	UndoneIf       *assent.UndoneIf       `json:"undone_if,omitempty"`
+	// RequiresOwnReceipt is for a compensation whose rule is not that of its event, which hides this field.
+	RequiresOwnReceipt *bool `json:"require_receipt,omitempty"`
 }
 
 type idempotency struct {
@@ -177,6 +179,8 @@ type handedKey struct {
 // A runView is what the holder of the lease is told.
 type runView struct {
 	ScheduledMs int64 `json:"scheduled_ms"`
+	// Defaults come with the input.
+	Defaults string `json:"defaults"`
 
 	LeaseMs int64  `json:"lease_ms"`
 	Input   string `json:"input"`
@@ -261,7 +265,12 @@ type startRequest struct {
 
 func newStartRequest(def *definition, gid, input string, s *settings) *startRequest {
 	headers := core.WithGIDRetention(def.header, def.gidRetention)
-	if def.triesCancelOnTimeout && def.timeout > 0 {
+	// A child gets its parent's defaults from the cluster.
+	if s.use == forStart {
+		headers = s.rules.Mark(headers)
+	}
+	isAllOrNothing := def.allOrNothing.Or(s.rules.HasDefaults())
+	if isAllOrNothing && def.timeout > 0 {
 		headers = core.WithTryCancelOnTimeout(headers)
 	}
 	return &startRequest{
@@ -275,7 +284,7 @@ func newStartRequest(def *definition, gid, input string, s *settings) *startRequ
 		RetryInterval: core.RoundUp(def.retryInterval, time.Second),
 		BranchHeaders: headers,
 		Labels:        s.labels,
-		AllOrNothing:  def.triesCancelOnTimeout,
+		AllOrNothing:  isAllOrNothing,
 	}
 }
 
@@ -283,7 +292,7 @@ func newStartRequest(def *definition, gid, input string, s *settings) *startRequ
 func newRootRequest(def *definition, gid, input string, s *settings) *startRequest {
 	r := newStartRequest(def, gid, input, s)
 	// A call can be retried for longer than the cluster keeps a finished workflow.
-	if (def.isSafe || s.isGIDRemembered) && def.gidRetention == 0 {
+	if (def.isSafe || s.rules.HasDefaults() || s.isGIDRemembered) && def.gidRetention == 0 {
 		r.BranchHeaders = core.Remembered(r.BranchHeaders)
 	}
 	r.BranchHeaders = core.WithConcurrencyKey(r.BranchHeaders, s.concurrencyKey, s.refuseIfHeld)
@@ -303,6 +312,7 @@ type checkpointRequest struct {
 	Workflow         string    `json:"workflow,omitempty"`
 	Callbacks        []string  `json:"callbacks,omitempty"`
 	KnowsGenerations bool      `json:"knows_generations,omitempty"`
+	KnowsDefaults    string    `json:"knows_defaults,omitempty"`
 }
 
 type signalFields struct {
@@ -317,6 +327,7 @@ type signalRequest struct {
 	Workflow         string `json:"workflow"`
 	Run              string `json:"run,omitempty"`
 	KnowsGenerations bool   `json:"knows_generations"`
+	KnowsDefaults    string `json:"knows_defaults"`
 }
 
 type wire struct{ core.Conn }
@@ -343,13 +354,15 @@ func (w wire) signalWithStart(ctx context.Context, r *startRequest) error {
 }
 
 func (w wire) checkpoint(ctx context.Context, r checkpointRequest, timeout time.Duration) (*view, error) {
-	r.KnowsGenerations = r.Seq == 0
+	if r.Seq == 0 {
+		r.KnowsGenerations, r.KnowsDefaults = true, core.LatestDefaults
+	}
 	v, err := w.send(ctx, core.Request{Route: "checkpointWorkflow", Body: r, AttemptTimeout: timeout})
 	return v, inTermsOfStep(err, r.Events)
 }
 
 func (w wire) signal(ctx context.Context, r signalRequest) (*view, error) {
-	r.KnowsGenerations = true
+	r.KnowsGenerations, r.KnowsDefaults = true, core.LatestDefaults
 	return w.send(ctx, core.Request{Route: "signalWorkflow", Body: r})
 }
 

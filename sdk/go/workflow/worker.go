@@ -191,7 +191,7 @@ func (w *Worker) ServeHTTP(response http.ResponseWriter, request *http.Request) 
 	if w.hasClosed() {
 		response.Header().Set("Connection", "close")
 	}
-	assent.Respond(response, err)
+	assent.RespondContext(request.Context(), response, err)
 }
 
 func (w *Worker) hasClosed() bool {
@@ -260,7 +260,7 @@ func (w *Worker) create(ctx context.Context, h *handle, input string, s *setting
 		_, err := w.wire.start(ctx, request)
 		return err
 	}
-	if err := r.create(ctx, request, input); err != nil {
+	if err := r.create(ctx, request, input, s.rules.Defaults); err != nil {
 		w.release(r)
 		return err
 	}

@@ -30,6 +30,13 @@ type adapter struct{ db *gorm.DB }
 
 func (a adapter) Dialect() barrier.Dialect { return barrier.Dialect(a.db.Name()) }
 
+func (a adapter) Stats() sql.DBStats {
+	if pool, err := a.db.DB(); err == nil && pool != nil {
+		return pool.Stats()
+	}
+	return sql.DBStats{MaxOpenConnections: 1} // It is a held connection.
+}
+
 func (a adapter) Begin(ctx context.Context, options *sql.TxOptions) (result barrier.Transaction[*gorm.DB], err error) {
 	if _, isTransaction := a.db.Statement.ConnPool.(gorm.TxCommitter); isTransaction {
 		return result, fmt.Errorf("%w: gormbarrier: New takes the database, and no transaction", assent.ErrUsage)

@@ -23,6 +23,7 @@ import (
 type app struct {
 	handlerURL string
 	callback   string
+	queue      string
 	client     *assent.Client
 	program    *program
 	worker     *workflow.Worker
@@ -34,19 +35,22 @@ type app struct {
 }
 
 func newApp(d deployment) (a *app, err error) {
-	a = &app{handlerURL: d.HandlerURL, callback: d.Callback, program: programOf(d.Workflows)}
-	options := assent.Options{Endpoints: d.Endpoints, TotalTimeout: d.TotalTimeoutMs.duration()}
+	a = &app{handlerURL: d.HandlerURL, callback: d.Callback, queue: d.Queue, program: programOf(d.Workflows)}
+	options := assent.Options{Endpoints: d.Endpoints, Defaults: d.Defaults, WithoutReceipts: d.WithoutReceipts, TotalTimeout: d.TotalTimeoutMs.duration()}
 	if d.SigningKeysFile != "" {
 		options.SigningKeys = assent.SecretFile(d.SigningKeysFile)
 	}
 	if a.client, err = assent.NewClient(options); err != nil {
 		return nil, err
 	}
-	a.worker, err = workflow.NewWorker(a.client, workflow.WorkerOptions{Callback: d.Callback, Workflows: a.program.all, SkipVerify: true})
-	if err != nil {
+	if err := a.openDatabase(d.Database, barrier.WithName(d.Barrier)); err != nil {
 		return nil, err
 	}
-	if err := a.openDatabase(d.Database); err != nil {
+	workerOptions := workflow.WorkerOptions{Queue: d.Queue, Callback: d.Callback, Workflows: a.program.all, RunsMax: d.RunsMax, SkipVerify: true}
+	if d.Queue != "" && d.Barrier != "" {
+		workerOptions.Barriers = []workflow.Barrier{a.barrier}
+	}
+	if a.worker, err = workflow.NewWorker(a.client, workerOptions); err != nil {
 		return nil, err
 	}
 	a.routes = a.handlers()
@@ -68,7 +72,7 @@ func newApp(d deployment) (a *app, err error) {
 }
 
 // openDatabase connects at the first use.
-func (a *app) openDatabase(address string) error {
+func (a *app) openDatabase(address string, options ...barrier.Option) error {
 	u, err := url.Parse(address)
 	if err != nil {
 		return err
@@ -81,7 +85,8 @@ func (a *app) openDatabase(address string) error {
 	if a.db, err = sql.Open(driver, address); err != nil {
 		return err
 	}
-	a.barrier, a.noteEffect = newBarrier(a.db), "INSERT INTO effect (gid, op) VALUES ("+values+")"
+	a.db.SetMaxOpenConns(50)
+	a.barrier, a.noteEffect = newBarrier(a.db, options...), "INSERT INTO effect (gid, op) VALUES ("+values+")"
 	return nil
 }
 
@@ -152,7 +157,7 @@ func (a *app) business(ctx context.Context, tx *sql.Tx, argument any) (any, erro
 
 func (a *app) execute(ctx context.Context, name string, c command) (any, error) {
 	host := workflow.Remote(a.client)
-	if c.ViaWorker || ((name == "start" || name == "signalWithStart") && c.Callback == "") {
+	if c.ViaWorker || ((name == "start" || name == "signalWithStart") && c.Queue+c.Callback == "") {
 		host = a.worker
 	}
 	w := a.program.named(c.Workflow)
@@ -171,7 +176,7 @@ func (a *app) execute(ctx context.Context, name string, c command) (any, error) 
 			_, err := safe.Start(ctx, host, c.GID, checked{value: c.Input}, c.startOptions()...)
 			return nil, err
 		}
-		_, err := w.Start(ctx, host, c.GID, c.Input, workflow.Labels(c.Labels), when(c.Callback != "", workflow.Callback(c.Callback)))
+		_, err := w.Start(ctx, host, c.GID, c.Input, workflow.Labels(c.Labels), when(c.Queue != "", workflow.Queue(c.Queue)), when(c.Callback != "", workflow.Callback(c.Callback)))
 		return nil, err
 	case "signal":
 		signal := signalOf[any](a.program.definitions[c.Workflow], c.Signal, c.Key)
@@ -222,6 +227,9 @@ func (a *app) execute(ctx context.Context, name string, c command) (any, error) 
 
 func (c command) startOptions() []durable.StartOption {
 	options := []durable.StartOption{durable.Labels(c.Labels)}
+	if c.Queue != "" {
+		options = append(options, durable.Queue(c.Queue))
+	}
 	if c.Callback != "" {
 		options = append(options, durable.Callback(c.Callback))
 	}

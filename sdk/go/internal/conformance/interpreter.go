@@ -249,7 +249,8 @@ func (in *interpreter) start(s statement) future {
 		return erased(signalOf[any](in.definition, s.Signal, s.Key).WaitAsync(flow, timeout))
 	case "child":
 		return erased(workflow.ChildAsync(flow, s.Name, in.program.named(s.Workflow), in.value(s.Input),
-			when(s.GID != "", workflow.GID(s.GID)), when(s.Callback != "", workflow.Callback(s.Callback)), when(s.Optional, workflow.Optional())))
+			when(s.GID != "", workflow.GID(s.GID)), when(s.Queue != "", workflow.Queue(s.Queue)),
+			when(s.Callback != "", workflow.Callback(s.Callback)), when(s.Optional, workflow.Optional())))
 	}
 	panic("unknown statement " + s.Do)
 }
@@ -273,7 +274,8 @@ func (in *interpreter) stepOptions(s statement) []workflow.Option {
 		when(s.Pivot, workflow.Pivot()),
 		when(s.Barrier, workflow.UsesBarrier()),
 		when(s.ReadOnly, workflow.ReadOnly()),
-		when(s.RequireReceipt, workflow.RequireReceipt()),
+		when(is(s.RequireReceipt, true), workflow.RequireReceipt()),
+		when(is(s.RequireReceipt, false), workflow.WithoutReceipt()),
 		when(s.TrustAnyPage, workflow.TrustAnyPage()))
 	if key := s.Idempotency; key != nil {
 		options = append(options, workflow.Idempotency{Header: key.Header, Lifetime: key.LifetimeMs.duration(), LookupURL: key.Lookup.URL, LookupRule: key.Lookup.LookupRule})

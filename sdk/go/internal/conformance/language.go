@@ -46,18 +46,18 @@ type statement struct {
 	UsesKey     bool
 
 	Result, Unchecked, TrustAnyPage bool
-	RequireReceipt                  bool
+	RequireReceipt                  *bool
 	Method, Encoding                string
 	Headers                         map[string]string
 	RefusedBy                       []refusal
 	Field                           *assent.OutcomeField
 
-	Workflow, GID, Callback string
-	Input                   any
-	Items                   []checked
-	Concurrency             int
-	Independent             bool
-	Label                   string
+	Workflow, GID, Queue, Callback string
+	Input                          any
+	Items                          []checked
+	Concurrency                    int
+	Independent                    bool
+	Label                          string
 
 	Ms          millis
 	After       any
@@ -100,6 +100,10 @@ func (r *refusal) UnmarshalJSON(data []byte) error {
 type deployment struct {
 	Endpoints                                       []string
 	Callback, HandlerURL, Database, SigningKeysFile string
+	Queue, Barrier                                  string
+	RunsMax                                         int
+	Defaults                                        assent.Defaults
+	WithoutReceipts                                 []string
 	Workflows                                       []definition
 	TotalTimeoutMs                                  millis
 	Signature                                       *struct {
@@ -125,7 +129,8 @@ type command struct {
 	Paused                                  bool
 
 	Name, ConcurrencyKey                       string
-	RefusesIfHeld, RequireReceipt              bool
+	RefusesIfHeld                              bool
+	RequireReceipt                             *bool
 	Labels, Headers                            map[string]string
 	TimeoutMs, RetryIntervalMs, DelayMs        millis
 	WaitResult, Concurrent, Run, IgnoresErrors bool
@@ -153,6 +158,9 @@ type step struct {
 	RefusedBy                []refusal
 	RequireReceipt           *bool
 }
+
+// is reads an option that may be absent.
+func is(option *bool, value bool) bool { return option != nil && *option == value }
 
 // An object is JSON for the suite.
 type object = map[string]any

@@ -6,6 +6,7 @@ import (
 	"database/sql"
 
 	"assent.example/assent"
+	"assent.example/assent/barrier"
 	"assent.example/assent/durable"
 )
 
@@ -14,8 +15,15 @@ func (a *app) local(ctx context.Context, tx *sql.Tx, id string, c command) (any,
 	return a.business(assent.WithBranch(ctx, &assent.Branch{GID: id, TransType: "msg", BranchID: "00", Op: "msg"}), tx, c.Argument)
 }
 
+func (a *app) outbox(c command) *barrier.Outbox[*sql.Tx] {
+	if c.CheckBack != "" {
+		return a.barrier.Outbox(a.client, c.CheckBack)
+	}
+	return a.barrier.QueueOutbox(a.client, cmp.Or(c.Queue, a.queue))
+}
+
 func (a *app) sendOnCommit(ctx context.Context, c command) (any, error) {
-	isRepeat, err := a.barrier.Outbox(a.client, c.CheckBack).SendOnCommit(ctx, c.ID, func(tx *sql.Tx) (assent.Msg, error) {
+	isRepeat, err := a.outbox(c).SendOnCommit(ctx, c.ID, func(tx *sql.Tx) (assent.Msg, error) {
 		payload, err := a.local(ctx, tx, c.ID, c)
 		return assent.Msg{Steps: []assent.MsgStep{{Action: c.Action, Payload: payload}}, Options: c.txOptions()}, err
 	})
@@ -38,7 +46,7 @@ func (a *app) sendInHandler(ctx context.Context, in struct{ ID, Action, CheckBac
 }
 
 func (a *app) sagaOnCommit(ctx context.Context, c command) (any, error) {
-	handle, err := a.barrier.Outbox(a.client, c.CheckBack).StartOnCommit(ctx, c.GID, func(tx *sql.Tx) (assent.Saga, error) {
+	handle, err := a.outbox(c).StartOnCommit(ctx, c.GID, func(tx *sql.Tx) (assent.Saga, error) {
 		payload, err := a.local(ctx, tx, c.GID, c)
 		saga := assent.Saga{Options: c.txOptions()}
 		for _, s := range c.Steps {
@@ -57,9 +65,14 @@ func (a *app) workflowOnCommit(ctx context.Context, c command) (any, error) {
 	w := a.program.safe[c.Workflow]
 	// Package durable starts a workflow of package workflow as that of another program.
 	if w == nil {
-		w, c.Callback = durable.Declare[checked, any](c.Workflow), cmp.Or(c.Callback, a.callback)
+		w = durable.Declare[checked, any](c.Workflow)
+		if c.Queue+c.Callback == "" {
+			if c.Queue = a.queue; a.queue == "" {
+				c.Callback = a.callback
+			}
+		}
 	}
-	handle, err := durable.StartOnCommit(ctx, a.barrier.Outbox(a.client, c.CheckBack), w, a.worker, c.GID, func(tx *sql.Tx) (checked, error) {
+	handle, err := durable.StartOnCommit(ctx, a.outbox(c), w, a.worker, c.GID, func(tx *sql.Tx) (checked, error) {
 		input, err := a.local(ctx, tx, c.GID, c)
 		return checked{value: input}, err
 	}, c.startOptions()...)

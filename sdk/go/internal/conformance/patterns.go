@@ -13,7 +13,8 @@ import (
 func (c command) txOptions() assent.TxOptions {
 	return assent.TxOptions{
 		Name: c.Name, Labels: c.Labels, Headers: c.Headers, WaitResult: c.WaitResult, RetryLimit: c.RetryLimit,
-		ConcurrencyKey: c.ConcurrencyKey, RefuseIfHeld: c.RefusesIfHeld, RequireReceipt: c.RequireReceipt,
+		ConcurrencyKey: c.ConcurrencyKey, RefuseIfHeld: c.RefusesIfHeld,
+		RequireReceipt: is(c.RequireReceipt, true), WithoutReceipts: is(c.RequireReceipt, false),
 		Timeout: c.TimeoutMs.duration(), RetryInterval: c.RetryIntervalMs.duration(),
 	}
 }

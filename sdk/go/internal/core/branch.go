@@ -1,6 +1,9 @@
 package core
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // A Branch identifies one call of a transaction.
 type Branch struct {
@@ -16,6 +19,7 @@ type Branch struct {
 	isPivot     bool
 	isRetried   bool
 	isReused    bool
+	age         time.Duration
 }
 
 // Incoming returns the branch of one request.

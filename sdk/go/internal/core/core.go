@@ -44,6 +44,7 @@ type Conn interface {
 	// WithOwnGID sends a request that starts a transaction under a gid that the program has chosen.
 	WithOwnGID(ctx context.Context, send func(isRemembered bool) error) error
 	Logger() *slog.Logger
+	Rules() Rules
 	// Trace returns the trace context that a request with this context would carry.
 	Trace(ctx context.Context) Trace
 }
@@ -83,6 +84,8 @@ type Call struct {
 	Pivot        bool
 	// RequireReceipt makes a success or a refusal count only with a receipt.
 	RequireReceipt bool
+	// HasDefaults says that the cluster parks the call if it keeps succeeding without a receipt.
+	HasDefaults bool
 	// BarrierHints are the cluster's parameters for the service's barrier.
 	BarrierHints map[string]string
 }

@@ -10,7 +10,9 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 )
 
 // A receipt is a response header that lists the barrier calls which are on record.
@@ -25,12 +27,31 @@ var validReceipt = regexp.MustCompile(`^(?:none|\d\d(?:\.\d\d){0,15})$`)
 // IsReceipt reads the header's value as the cluster does.
 func IsReceipt(value string) bool { return validReceipt.MatchString(value) }
 
+// VerdictHeader goes with each receipt, and says what the handler gave, whatever a middleware has made of that.
+const VerdictHeader = "Assent-Verdict"
+
+var verdictWords = map[Verdict]string{Success: "success", Failure: "refusal", Ongoing: "ongoing", Unknown: "error"}
+
+// Word is the value of [VerdictHeader].
+func (v Verdict) Word() string { return verdictWords[v] }
+
+// DeniesSuccess reads that header. An unknown word says nothing.
+func DeniesSuccess(word string) bool {
+	return word == Failure.Word() || word == Ongoing.Word() || word == Unknown.Word()
+}
+
 // WithHints adds the cluster's hints, which parameter returns by name.
 func WithHints(branch Branch, parameter func(name string) string) Branch {
 	branch.recordedIDs, branch.isPivot = parameter("barrier_ids"), parameter("barrier_pivot") == "1"
 	branch.isRetried, branch.isReused = parameter("barrier_retried") == "1", parameter("barrier_reused") == "1"
+	if seconds, err := strconv.ParseUint(parameter("barrier_age"), 10, 31); err == nil {
+		branch.age = time.Duration(seconds) * time.Second
+	}
 	return branch
 }
+
+// Age is the time since the first attempt that may have taken effect, or 0 if the cluster has not told it.
+func Age(branch *Branch) time.Duration { return branch.age }
 
 // WasRecorded reports whether the action, or an earlier attempt of this call, has recorded the barrier call.
 func WasRecorded(branch *Branch, barrierID string) bool {

@@ -1,6 +1,6 @@
 package core
 
-// Refuses a late retry whose handler writes its own response (docs/internals/protocol.md §10.10).
+// For a handler that writes its own response: refuses a late retry, and adds the verdict (docs/internals/protocol.md §10.10).
 
 import (
 	"bufio"
@@ -26,12 +26,8 @@ type lateGuard struct {
 
 type lateGuardKey struct{}
 
-// ServeGuarded serves a call of the branch. Only the response to a compensated action or try is changed.
+// ServeGuarded serves a call of the branch. It replaces only the response to a compensated action or try.
 func ServeGuarded(next http.Handler, w http.ResponseWriter, r *http.Request, branch Branch) {
-	if branch.Op != "action" && branch.Op != "try" {
-		next.ServeHTTP(w, r)
-		return
-	}
 	guard := &lateGuard{ResponseWriter: w, branch: branch, encoding: w.Header()["Content-Encoding"]}
 	next.ServeHTTP(guard, r.WithContext(context.WithValue(r.Context(), lateGuardKey{}, guard)))
 	// A handler that writes nothing responds with 200.
@@ -69,16 +65,17 @@ func (g *lateGuard) begin(status int) bool {
 		return !g.isReplaced
 	}
 	g.hasBegun = true
-	scope := g.compensated()
-	if scope == nil {
-		return true
+	header, scope := g.Header(), g.compensated()
+	if scope != nil {
+		header.Set(ReceiptHeader, scope.OwnReceipt())
 	}
-	header := g.Header()
-	header.Set(ReceiptHeader, scope.OwnReceipt())
-	if g.isReplaced = status < http.StatusMultipleChoices; g.isReplaced {
+	if g.isReplaced = scope != nil && status < http.StatusMultipleChoices; g.isReplaced {
 		header.Del("Content-Length")
 		header["Content-Encoding"] = g.encoding
 		WriteRefusal(g.ResponseWriter, scope.Compensated())
+	} else if header.Get(VerdictHeader) == "" {
+		// An earlier verdict is the handler's, and this status may be a middleware's.
+		addVerdict(header, status)
 	}
 	return !g.isReplaced
 }

@@ -51,7 +51,7 @@ func withOption(headers map[string]string, name string, value any) map[string]st
 	if given, ok := headers[header]; ok && (json.Unmarshal([]byte(given), &options) != nil || options == nil) {
 		return headers // The cluster says what is wrong with it.
 	}
-	options[name], _ = Marshal(value) // It is a scalar.
+	options[name], _ = Marshal(value) // It has only scalars.
 	text, _ := Marshal(options)       // It has only valid JSON.
 	all := map[string]string{}
 	maps.Copy(all, headers)

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"encoding/json"
 	"net/http"
 	"strings"
 )
@@ -19,6 +20,18 @@ func WriteRefusal(w http.ResponseWriter, refusal error) {
 	WriteFields(w, http.StatusConflict, map[string]string{"dtm_result": "FAILURE", "message": WithoutReservedWords(refusal.Error())})
 }
 
+// MessageIn reads what [WriteRefusal] has written. It returns any other body as it is.
+func MessageIn(body string) string {
+	var stated struct {
+		Result  string  `json:"dtm_result"`
+		Message *string `json:"message"`
+	}
+	if json.Unmarshal([]byte(body), &stated) == nil && stated.Result == "FAILURE" && stated.Message != nil {
+		return *stated.Message
+	}
+	return body
+}
+
 // WriteFields responds with a JSON object.
 func WriteFields(w http.ResponseWriter, status int, fields map[string]string) {
 	body, _ := Marshal(fields) // Strings cannot fail.
@@ -28,6 +41,24 @@ func WriteFields(w http.ResponseWriter, status int, fields map[string]string) {
 // WriteJSON ignores a failed write, after which the caller retries.
 func WriteJSON(w http.ResponseWriter, status int, body []byte) {
 	w.Header().Set("Content-Type", "application/json; charset=utf-8")
+	addVerdict(w.Header(), status)
 	w.WriteHeader(status)
 	_, _ = w.Write(body)
+}
+
+// addVerdict binds a receipt to the status that the handler has chosen.
+func addVerdict(header http.Header, status int) {
+	if header.Get(ReceiptHeader) == "" {
+		return
+	}
+	verdict := Unknown
+	switch {
+	case status < http.StatusMultipleChoices:
+		verdict = Success
+	case status == http.StatusConflict:
+		verdict = Failure
+	case status == http.StatusTooEarly:
+		verdict = Ongoing
+	}
+	header.Set(VerdictHeader, verdict.Word())
 }

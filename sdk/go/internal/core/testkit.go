@@ -10,6 +10,10 @@ var ReplayAfterEveryStep func(worker any)
 // WatchValues takes a worker, and passes it the values that its workflows store. Package workflow sets it.
 var WatchValues func(worker any, watch ValueWatcher)
 
+// Stop takes an *assent.Client, and fails its later requests to the cluster, so that a test which has failed does not
+// go on waiting. Package assent sets it.
+var Stop func(client any, why string)
+
 // A ValueWatcher may be nil.
 type ValueWatcher func(what string, value any)
 
@@ -22,6 +26,8 @@ func (watch ValueWatcher) See(what, name string, value any) {
 
 // A Probe takes part in the barrier calls of one request.
 type Probe interface {
+	// Begin is called before each barrier call.
+	Begin(hasDefaults bool)
 	// Commit wraps the commit of a call, and may fail before or after it.
 	Commit(commit func() error) error
 	// Refused is called before the function sees a refusal.
@@ -45,5 +51,6 @@ func ProbeFrom(ctx context.Context) Probe {
 
 type noProbe struct{}
 
+func (noProbe) Begin(bool)                       {}
 func (noProbe) Commit(commit func() error) error { return commit() }
 func (noProbe) Refused(*Scope)                   {}

@@ -4,9 +4,11 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -177,6 +179,85 @@ func TestTheOptionsOfCheckHandler(t *testing.T) {
 		}
 		c.Reset = func() { must(b.db.Exec("DELETE FROM ledger WHERE gid = $1", account)) }
 		c.State = func() any { return b.balance(account) }
+		if err := assenttest.CheckHandler(t.Context(), c.check); (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%s gives %v, want %q", name, err, c.want)
+		}
+	}
+}
+
+func TestCheckHandlerFollowsTheBarriersDefaults(t *testing.T) {
+	bank := sqlBank(t, "pgx", "postgresql")
+	must(bank.db.Exec("CREATE TABLE kit_wallet AS SELECT 1000 AS cents"))
+	b := bank.with(barrier.WithDefaults(assent.Defaults1_0))
+	var lock sync.Mutex
+	add := func(tx *sql.Tx, cents int, suffix string) (err error) {
+		var before int
+		if err = tx.QueryRow("SELECT cents FROM kit_wallet" + suffix).Scan(&before); err == nil {
+			_, err = tx.Exec("UPDATE kit_wallet SET cents = $1", before+cents)
+		}
+		return err
+	}
+	serializable := bank.with(barrier.WithDefaults(assent.Defaults1_0), barrier.WithIsolation(sql.LevelSerializable))
+	mux := http.NewServeMux()
+	for path, fn := range map[string]func(context.Context, int) error{
+		"/row-lock": func(ctx context.Context, cents int) error {
+			return b.Call(ctx, func(tx *sql.Tx) error { return add(tx, cents, " FOR UPDATE") })
+		},
+		"/serializable": func(ctx context.Context, cents int) error {
+			return serializable.Call(ctx, func(tx *sql.Tx) error { return add(tx, cents, "") })
+		},
+		"/outer-mutex": func(ctx context.Context, cents int) error {
+			lock.Lock()
+			defer lock.Unlock()
+			return b.Call(ctx, func(tx *sql.Tx) error { return add(tx, cents, "") })
+		},
+		"/inner-mutex": func(ctx context.Context, cents int) error {
+			return b.Call(ctx, func(tx *sql.Tx) error {
+				lock.Lock()
+				defer lock.Unlock()
+				return add(tx, cents, "")
+			})
+		},
+		"/no-defaults": func(ctx context.Context, cents int) error {
+			return bank.Call(ctx, func(tx *sql.Tx) error { return add(tx, cents, "") })
+		},
+	} {
+		mux.Handle(path, durable.VoidHandler(durable.Unsigned{}, fn))
+	}
+	wrapped := func(keepsHeaders bool) http.HandlerFunc {
+		return func(w http.ResponseWriter, r *http.Request) {
+			inner := httptest.NewRecorder()
+			if mux.ServeHTTP(inner, r); keepsHeaders {
+				maps.Copy(w.Header(), inner.Header())
+			}
+		}
+	}
+
+	type check = assenttest.HandlerCheck
+	for name, c := range map[string]struct {
+		check
+		want string
+	}{
+		"a row lock":                        {check{Action: "/row-lock", Compensation: "/row-lock"}, ""},
+		"a conflict that is retried":        {check{Action: "/serializable"}, ""},
+		"a mutex around the barrier":        {check{Action: "/outer-mutex"}, ""},
+		"a mutex inside the barrier":        {check{Action: "/inner-mutex"}, "an update is lost"},
+		"a compensation without the lock":   {check{Action: "/row-lock", Compensation: "/inner-mutex"}, "an update is lost"},
+		"the option that turns it off":      {check{Action: "/inner-mutex", Sequential: true}, ""},
+		"a barrier without defaults":        {check{Action: "/no-defaults"}, ""},
+		"the option that turns it on":       {check{Action: "/no-defaults", Concurrent: true}, "an update is lost"},
+		"an envelope that keeps the header": {check{Action: "/row-lock", Handler: wrapped(true)}, ""},
+		"the same without receipts":         {check{Action: "/row-lock", Handler: wrapped(true), WithoutReceipt: true}, "before its commit 1"},
+		"an envelope that drops the header": {check{Action: "/row-lock", Handler: wrapped(false)}, "has no receipt"},
+	} {
+		if c.Payload = 300; c.Handler == nil {
+			c.Handler = mux
+		}
+		c.Reset = func() { must(bank.db.Exec("UPDATE kit_wallet SET cents = 1000")) }
+		c.State = func() (cents any) {
+			must(0, bank.db.QueryRow("SELECT cents FROM kit_wallet").Scan(&cents))
+			return cents
+		}
 		if err := assenttest.CheckHandler(t.Context(), c.check); (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s gives %v, want %q", name, err, c.want)
 		}

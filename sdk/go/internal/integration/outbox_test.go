@@ -76,6 +76,8 @@ func errorOf[T any](_ T, err error) error { return err }
 // commitProbe replaces the commit of a barrier call.
 type commitProbe func(commit func() error) error
 
+func (commitProbe) Begin(bool) {}
+
 func (p commitProbe) Commit(commit func() error) error { return p(commit) }
 func (commitProbe) Refused(*core.Scope)                {}
 

@@ -106,4 +106,37 @@ func TestAnOrdinaryApplicationUnderKillsAndRepeats(t *testing.T) {
 	await(db, "SELECT COUNT(*) FROM visit", "18")
 	await(audit, "SELECT COUNT(DISTINCT gid) FROM audit WHERE event = 'debit'", "18")
 	await(audit, "SELECT COUNT(DISTINCT event) FROM audit WHERE event IN ('quote', 'debit') AND trace = '"+traceID+"'", "2")
+
+	// A backlog meets pgx's default pool, while an ordinary route is in use.
+	const backlog = 1000
+	must(db.Exec("INSERT INTO shop_wallet VALUES ('c', $1)", backlog))
+	client := node.NewClient(assent.Options{Defaults: assent.Defaults1_0})
+	debit := assent.Msg{Steps: []assent.MsgStep{{Action: "http://" + listener.Addr().String() + "/debit?tenant=c", Payload: 1}}, DeliverAt: node.Now().Add(time.Hour)}
+	var submitting sync.WaitGroup
+	for first := range 20 {
+		submitting.Go(func() {
+			for n := first; n < backlog; n += 20 {
+				must(0, client.SubmitMsg(ctx, fmt.Sprint("backlog-", n), debit))
+			}
+		})
+	}
+	submitting.Wait()
+	var visits int
+	var slowest time.Duration
+	var visiting sync.WaitGroup
+	draining, drained := context.WithCancel(ctx)
+	visiting.Go(func() {
+		for ; draining.Err() == nil; visits++ {
+			asked := time.Now()
+			post("/visits?id=0")
+			slowest = max(slowest, time.Since(asked))
+		}
+	})
+	began := time.Now()
+	node.Skip(2 * time.Hour)
+	drained()
+	visiting.Wait()
+	await(db, "SELECT cents FROM shop_wallet WHERE owner = 'c'", "0")
+	t.Logf("the backlog took %v, and the slowest of %d visits meanwhile %v", time.Since(began), visits, slowest)
+	equal(t, visits > 1, true)
 }

@@ -3,7 +3,15 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -15,14 +23,15 @@ import type { Stops } from './fixtures.ts';
 const BLOCKS = blocksOf('../../sdk/go/README.md');
 const COMMAND_MS_MAX = 10 * 60_000;
 
-function block(comment: string): string {
-  const found = BLOCKS.find((one) => one.comment === comment);
+function blockIn(blocks: typeof BLOCKS, comment: string): string {
+  const found = blocks.find((one) => one.comment === comment);
   assert.ok(found, `the README has no block "${comment}"`);
   return found.text;
 }
 
-/** Returns the folder of the program, whose files are among `program`. */
+/** Returns the folder of the program. `program` has the blocks of this README, or of an earlier release's. */
 export async function followReadme(stops: Stops, program = BLOCKS): Promise<string> {
+  const block = (comment: string): string => blockIn(program, comment);
   const home = mkdtempSync(join(tmpdir(), 'assent-go-readme-'));
   stops.push(() => rmSync(home, { recursive: true }));
   const [cwd, bin] = [join(home, 'payouts'), join(home, 'bin')];
@@ -64,13 +73,15 @@ export async function followReadme(stops: Stops, program = BLOCKS): Promise<stri
     if (comment.startsWith('file: ')) writeFileSync(join(cwd, comment.slice(6)), text);
   assert.equal(shell('gofmt -d .'), '');
   const ports = `--listen.httpPort ${httpPort} --listen.grpcPort 0 --listen.peerPort 0`;
-  const keys = '--participants.signingKeysFile cluster-keys.json';
+  // Up to 1.0.0-rc.4, the program served signed calls.
+  const isSigned = existsSync(join(cwd, 'cluster-keys.json'));
+  const keys = isSigned ? '--participants.signingKeysFile cluster-keys.json' : '';
   await start(`exec assent-node --dev ${keys} ${ports} --node.dataDir ../data`, /HTTP API/);
   await start(block('start'), /^ready/);
   assert.equal(shell(block('run')), block('prints'));
   const forged = 'internal/credit?gid=payout-1&trans_type=workflow&branch_id=debit&op=rollback';
   const status = `curl -so /dev/null -w '%{http_code}' -d '{"cents":1}' "127.0.0.1:$PORT/${forged}"`;
-  assert.equal(shell(status), '401');
+  assert.equal(shell(status), isSigned ? '401' : '404');
   assert.match(shell(block('test')), /^PASS$/m);
   return cwd;
 }

@@ -43,7 +43,7 @@ func main() {
 
 	pool, workers := must(pgxpool.New(ctx, os.Getenv("DATABASE_URL"))), river.NewWorkers()
 	s := &shop{
-		url: "http://" + listener.Addr().String(), barrier: barrier.PGX(pool, barrier.WithStrictErrors()),
+		url: "http://" + listener.Addr().String(), barrier: barrier.PGX(pool, barrier.WithDefaults(assent.Defaults1_0)),
 		auditLog: must(sql.Open("mysql", os.Getenv("AUDIT_DSN"))), prices: must(lru.New[string, int](8)),
 	}
 	must(must(rivermigrate.New(riverpgxv5.New(pool), nil)).Migrate(ctx, rivermigrate.DirectionUp, nil))
@@ -56,10 +56,10 @@ func main() {
 		must(0, s.jobs.Start(ctx))
 	}
 
-	client := must(durable.NewClient(assent.Options{Endpoints: []string{os.Getenv("ASSENT_URL")}, InjectTrace: func(ctx context.Context, header http.Header) {
+	client := must(durable.NewClient(assent.Options{Endpoints: []string{os.Getenv("ASSENT_URL")}, Defaults: assent.Defaults1_0, InjectTrace: func(ctx context.Context, header http.Header) {
 		otel.GetTextMapPropagator().Inject(ctx, propagation.HeaderCarrier(header))
 	}}))
-	checkout := durable.Define("checkout", s.checkout, durable.StrictErrors(), durable.RetryInterval(time.Second))
+	checkout := durable.Define("checkout", s.checkout, durable.RetryInterval(time.Second))
 	worker := must(durable.NewWorker(client, durable.WorkerOptions{
 		Callback: s.url + "/callback", Verifier: durable.Unsigned{}, Workflows: []durable.Definition{checkout}, SkipProbe: true,
 		StepContext: func(ctx context.Context) context.Context {
@@ -75,11 +75,11 @@ func main() {
 	mux.Handle("/refund", twice(durable.VoidHandler(durable.Unsigned{}, s.refund)))
 	mux.HandleFunc("/orders", func(w http.ResponseWriter, r *http.Request) {
 		_, err := checkout.Start(r.Context(), worker, r.FormValue("id"), order{r.FormValue("tenant"), r.FormValue("item")})
-		assent.Respond(w, err)
+		assent.RespondContext(r.Context(), w, err)
 	})
 	mux.HandleFunc("/visits", func(w http.ResponseWriter, r *http.Request) {
 		_, err := pool.Exec(r.Context(), "INSERT INTO visit VALUES ($1) ON CONFLICT DO NOTHING", r.FormValue("id"))
-		assent.Respond(w, err)
+		assent.RespondContext(r.Context(), w, err)
 	})
 	tenants := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mux.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), tenantKey{}, r.URL.Query().Get("tenant"))))

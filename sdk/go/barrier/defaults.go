@@ -1,0 +1,18 @@
+package barrier
+
+import (
+	"assent.example/assent"
+	"assent.example/assent/internal/core"
+)
+
+// WithDefaults is the client's option Defaults for a barrier, which has no client. It turns on [WithStrictErrors], and
+// assenttest.CheckHandler then also demands receipts, and looks for lost updates.
+func WithDefaults(defaults assent.Defaults) Option { return func(o *options) { o.defaults = defaults } }
+
+func (b *Barrier[Tx]) applyDefaults(o options) {
+	b.hasDefaults = o.defaults != ""
+	b.isStrict = o.strictErrors.Or(b.hasDefaults)
+	if b.hasDefaults && o.defaults != core.LatestDefaults {
+		b.invalid = usagef("WithDefaults takes assent.Defaults1_0, got %q", o.defaults)
+	}
+}

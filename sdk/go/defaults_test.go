@@ -1,0 +1,109 @@
+package assent_test
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"assent.example/assent"
+	"assent.example/assent/assenttest"
+	"assent.example/assent/internal/core"
+)
+
+func TestDefaults(t *testing.T) {
+	node := assenttest.Start(t)
+	line := assent.Options{Defaults: assent.Defaults1_0, Endpoints: []string{node.URL}}
+	proven := reply(200, "{}", core.ReceiptHeader, core.EmptyReceipt)
+
+	t.Run("a repeat with or without them is the same saga", func(t *testing.T) {
+		s := newService(t, nil)
+		saga := assent.Saga{Steps: []assent.SagaStep{{Action: s.url + "/mail", Compensate: assent.NoCall}}}
+		is(t, node.NewClient(assent.Options{}).RunSaga(t.Context(), "repeated", saga))
+		is(t, newClient(t, line).RunSaga(t.Context(), "repeated", saga))
+		s.got(t, "/mail null")
+	})
+
+	t.Run("a prefix ends at a boundary, and SendOnce overrides the retries", func(t *testing.T) {
+		s, options := newService(t, map[string]http.HandlerFunc{"/mailbox/cancel": proven}), line
+		options.WithoutReceipts = []string{s.url + "/mail"}
+		err := newClient(t, options).RunTCC(t.Context(), "listed", assent.TxOptions{}, func(ctx context.Context, tcc *assent.TCC) error {
+			is(t, tcc.Try(ctx, assent.TCCBranch{Try: s.url + "/mail?a", Confirm: assent.NoCall, Cancel: assent.NoCall}, nil))
+			return tcc.Try(ctx, assent.TCCBranch{Try: s.url + "/mailbox", Confirm: assent.NoCall, Cancel: s.url + "/mailbox/cancel", SendOnce: true}, nil)
+		})
+		says(t, err, "without the required receipt")
+		node.Skip(0)
+		s.got(t, "/mail null", "/mailbox null", "/mailbox/cancel null")
+	})
+
+	t.Run("a schedule must choose its overlap", func(t *testing.T) {
+		msg, client := assent.Msg{Steps: []assent.MsgStep{{Action: serve(t, proven)}}}, newClient(t, line)
+		is(t, client.ScheduleMsg(t.Context(), assent.Schedule{ID: "daily", Every: 24 * time.Hour}, msg), assent.ErrUsage)
+		is(t, client.ScheduleMsg(t.Context(), assent.Schedule{ID: "daily", Every: 24 * time.Hour, Overlap: assent.OverlapSkip}, msg))
+	})
+
+	t.Run("invalid options are rejected", func(t *testing.T) {
+		for _, options := range []assent.Options{{Defaults: "2.0"}, {WithoutReceipts: []string{""}}, {RequireIDs: true, OptionalIDs: true}} {
+			options.Endpoints = line.Endpoints
+			_, err := assent.NewClient(options)
+			is(t, err, assent.ErrUsage)
+		}
+	})
+}
+
+type quote struct{ Until time.Time }
+
+func (q quote) Validate() error { return q.ValidateAsOf(time.Now()) }
+
+func (q quote) ValidateAsOf(now time.Time) error {
+	if q.Until.Before(now) {
+		return errors.New("it has expired")
+	}
+	return nil
+}
+
+func TestARetryIsValidatedAsOfItsFirstAttempt(t *testing.T) {
+	handler := assent.VoidHandler(func(context.Context, quote) error { return nil })
+	payload := `{"Until":"` + time.Now().Add(-time.Hour).Format(time.RFC3339) + `"}`
+	for hint, want := range map[string]string{"": "error", "&barrier_age=1800": "error", "&barrier_age=-7200": "error", "&barrier_age=7200": "success"} {
+		response := httptest.NewRecorder()
+		handler.ServeHTTP(response, httptest.NewRequest("POST", "/?gid=g&trans_type=saga&branch_id=01&op=action"+hint, strings.NewReader(payload)))
+		equal(t, response.Header().Get(core.VerdictHeader), want)
+	}
+}
+
+func TestAHandlerThatWritesItsOwnStatusGetsItsVerdict(t *testing.T) {
+	for status, want := range map[int]string{200: "success", 409: "refusal", 425: "ongoing", 500: "error"} {
+		branch, response := assent.Branch{GID: "g", TransType: "saga", BranchID: "01", Op: "compensate"}, httptest.NewRecorder()
+		core.ServeGuarded(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			assent.InjectReceipt(assent.WithBranch(r.Context(), &branch), w.Header())
+			w.WriteHeader(status)
+		}), response, httptest.NewRequest("POST", "/", nil), branch)
+		equal(t, response.Result().Header.Get(core.VerdictHeader), want)
+	}
+}
+
+// An envelope gives every response the status 200.
+type envelope struct{ http.ResponseWriter }
+
+func (e envelope) WriteHeader(int) { e.ResponseWriter.WriteHeader(http.StatusOK) }
+
+func TestAnEnvelopeCannotMakeASuccess(t *testing.T) {
+	var calls atomic.Int32
+	debit := assent.VoidHandler(func(context.Context, any) error {
+		if calls.Add(1) == 1 {
+			return io.EOF
+		}
+		return nil
+	})
+	url := serve(t, func(w http.ResponseWriter, r *http.Request) { debit.ServeHTTP(envelope{w}, r) })
+	node := assenttest.Start(t)
+	is(t, node.NewClient(assent.Options{Defaults: assent.Defaults1_0}).SubmitMsg(t.Context(), "g", assent.Msg{Steps: []assent.MsgStep{{Action: url}}}))
+	node.Skip(time.Minute)
+	equal(t, calls.Load(), 2)
+}

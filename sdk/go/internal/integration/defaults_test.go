@@ -1,0 +1,44 @@
+package integration
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"assent.example/assent"
+	"assent.example/assent/assenttest"
+	"assent.example/assent/barrier"
+	"assent.example/assent/durable"
+)
+
+func TestABarriersDefaults(t *testing.T) {
+	bank, line := pgxBank(t), barrier.WithDefaults(assent.Defaults1_0)
+	refuse := func(pgx.Tx) error { return errNoFunds }
+	// The second call is that of a goroutine which has begun late.
+	both := func(ctx context.Context, b *barrier.Barrier[pgx.Tx]) (first, second error) {
+		return b.Call(ctx, refuse), b.Call(barrier.Nth(ctx, 2), bank.book(t.Name(), 1))
+	}
+
+	first, second := both(deliveryOf(t, "defaults-strict", "action"), bank.with(line))
+	is(t, second, assent.ErrUsage)
+	equal(t, assent.IsFailure(second), false)
+	equal(t, assent.IsFailure(errors.Join(first, fmt.Errorf("fee: %w", second))), true)
+	equal(t, assent.IsFailure(errors.Join(first, second, errors.New("lost"))), false)
+
+	client := assenttest.Start(t).NewClient(assent.Options{Defaults: assent.Defaults1_0})
+	w := durable.Define("late", func(flow *durable.Flow, _ int) (int, error) {
+		return 0, flow.Step("both", func(ctx context.Context) error { return errors.Join(both(ctx, bank.with(line))) }, durable.NoCompensation{}, durable.Retry{MaxAttempts: 1})
+	})
+	worker := assenttest.NewWorker(t, client, durable.WorkerOptions{Queue: "late", Workflows: []durable.Definition{w}})
+	_, err := must(w.Start(t.Context(), worker, "defaults-step", 0)).Result(t.Context())
+	is(t, err, assent.ErrFailure)
+	equal(t, assent.IsFailure(err), true)
+	equal(t, bank.balance(t.Name()), 0)
+
+	_, second = both(deliveryOf(t, "defaults-lenient", "action"), bank.with(line, barrier.WithLenientErrors()))
+	is(t, second, nil)
+	is(t, bank.with(barrier.WithDefaults("2.0")).Call(delivery(t, "action"), refuse), assent.ErrUsage)
+}
