@@ -56,6 +56,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   },
   inFolder('payout', PROGRAMS, 'A payout to 100,000 sellers while leaders and workers are killed'),
   inFolder('production', PROGRAMS, 'Slow services, TLS, distant nodes, slow disks, a full store'),
+  benchmark('queues', PROGRAMS, 'What idle workers and a backlog without a worker cost the leader'),
   benchmark('release', PROGRAMS, 'The bulk release of sleeping workflows after a restore'),
   benchmark('restarts', PROGRAMS, 'What a leader kill and a rolling restart refuse under load'),
   benchmark('search', PROGRAMS, 'The search by name and label among millions of transactions'),
@@ -66,7 +67,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   benchmark('steady', EVERYTHING, 'Millions of stored sagas, while retention deletes old ones'),
   benchmark('testing', EVERYTHING, 'The test kit: its start, a time skip and an exploration'),
   benchmark('tombstones', NOTHING, 'The bytes that a remembered gid takes'),
-  inFolder('workflows', [...PROGRAMS, 'build:client'], 'Assent beside Restate and Temporal'),
+  inFolder('workflows', [...PROGRAMS, 'build:client'], 'Assent beside Restate, Temporal and DBOS'),
 ];
 
 export type Choice =

@@ -22,6 +22,8 @@ export interface Driven {
   /** From the start to the result, or from the signal if the workflow was asleep. */
   readonly p50Ms: number;
   readonly p99Ms: number;
+  /** From sending the signal to the next step's call. The Go application does not measure it. */
+  readonly stepP50Ms?: number;
   /** One line for each wrong outcome or count of calls. */
   readonly mistakes: readonly string[];
 }
@@ -39,12 +41,17 @@ interface Placed {
   readonly approved: boolean;
   readonly calls: Record<Effect, number>;
   onReserved?: () => void;
+  signalledAtMs?: number;
 }
 
 async function inParallel(clients: number, client: () => Promise<void>): Promise<number> {
   const startedAt = performance.now();
   await Promise.all(Array.from({ length: clients }, client));
   return performance.now() - startedAt;
+}
+
+function microsSince(atMs: number): number {
+  return Math.max(1, Math.round((performance.now() - atMs) * 1000));
 }
 
 function expectedCalls({ order, approved }: Placed): Record<Effect, number> {
@@ -55,6 +62,7 @@ function expectedCalls({ order, approved }: Placed): Record<Effect, number> {
 export class Driver {
   readonly #placed = new Map<string, Placed>();
   readonly #latency = createHistogram();
+  readonly #stepLatency = createHistogram();
   #mistakes: string[] = [];
   #count = 0;
 
@@ -66,10 +74,12 @@ export class Driver {
     }
     placed.calls[effect] += 1;
     if (effect === 'reserve') placed.onReserved?.();
+    if (effect === 'charge') this.#stepLatency.record(microsSince(placed.signalledAtMs ?? 0));
   }
 
   async run(start: StartOrder, load: Load): Promise<Driven> {
     this.#latency.reset();
+    this.#stepLatency.reset();
     const elapsedMs = await (load.signal === 'asleep'
       ? this.#signalAsleep(start, load)
       : this.#signalAtOnce(start, load));
@@ -79,6 +89,7 @@ export class Driver {
       perSecond: (workflows * 1000) / elapsedMs,
       p50Ms: this.#latency.percentile(50) / 1000,
       p99Ms: this.#latency.percentile(99) / 1000,
+      stepP50Ms: this.#stepLatency.percentile(50) / 1000,
       mistakes: this.#mistakes.splice(0),
     };
   }
@@ -129,9 +140,10 @@ export class Driver {
   }
 
   async #finish(placed: Placed, started: StartedOrder, sinceMs: number): Promise<void> {
+    placed.signalledAtMs = performance.now();
     await started.signal({ approved: placed.approved });
     const payment = await started.result();
-    this.#latency.record(Math.max(1, Math.round((performance.now() - sinceMs) * 1000)));
+    this.#latency.record(microsSince(sinceMs));
     const { id } = placed.order;
     this.#placed.delete(id);
     const calls = expectedCalls(placed);

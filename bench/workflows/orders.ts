@@ -1,4 +1,4 @@
-// What the three implementations of the order workflow have in common.
+// What the implementations of the order workflow have in common.
 
 export interface Order {
   readonly id: string;

@@ -1,8 +1,9 @@
-// The same order workflow in Assent, Restate and Temporal. docs/internals/benchmarks.md describes the method.
+// The same order workflow in Assent, Restate, Temporal and DBOS. docs/internals/benchmarks.md describes the method.
 //
 //   npm run bench -- workflows --install         only install the SDKs and build Temporal
 //   npm run bench -- workflows                   about twelve minutes after that
 //   npm run bench -- workflows --systems assent,restate --nodes 3 --clients 256 --rounds 5
+//   npm run bench -- workflows --systems assent-remote,callback-remote
 //   npm run bench -- workflows --systems assent --reference ../older-checkout
 //
 // The tables go to standard output, everything else to standard error.
@@ -28,7 +29,7 @@ import { buildTemporal } from './temporal.ts';
 
 const { values } = parseArgs({
   options: {
-    systems: { type: 'string', default: 'assent,restate,temporal,assent-go,restate-go' },
+    systems: { type: 'string', default: 'assent,restate,temporal,dbos,assent-go,restate-go' },
     nodes: { type: 'string', default: '1,3' },
     clients: { type: 'string', default: '16,64,256' },
     rounds: { type: 'string', default: '3' },
@@ -85,7 +86,7 @@ async function install(): Promise<void> {
   const isCurrent =
     existsSync(installed) &&
     statSync(installed).mtimeMs >= statSync(join(PEERS, 'package-lock.json')).mtimeMs;
-  if (!isCurrent && systems.some(({ name }) => /^(?:Restate|Temporal)/.test(name))) {
+  if (!isCurrent && systems.some(({ name }) => /^(?:Restate|Temporal|DBOS)/.test(name))) {
     say('installing the SDKs and Restate');
     execFileSync('npm', ['ci', '--ignore-scripts'], { cwd: PEERS, stdio: ['ignore', 2, 2] });
   }

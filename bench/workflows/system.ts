@@ -1,5 +1,6 @@
 // One system under load: its servers, and its application in a process of its own.
 
+import { startDbos } from './dbos.ts';
 import {
   type ChildProcess,
   execFileSync,
@@ -25,8 +26,10 @@ const HANGS_AFTER_MS = 60_000;
 export interface System {
   readonly name: string;
   readonly startServers: StartServers;
-  /** Holds the `workflowFiles`, and for TypeScript connect.ts. */
+  /** Holds the `workflowFiles`, and for TypeScript the `connectFile`. */
   readonly folder: string;
+  /** Exports `connect`. Default: connect.ts. */
+  readonly connectFile?: string;
   /** Its application is the Go program, with this argument. */
   readonly goSdk?: 'assent' | 'restate';
   readonly workflowFiles: readonly string[];
@@ -69,6 +72,21 @@ export const SYSTEMS: readonly System[] = [
     startServers: startTemporal,
     folder: 'peers/temporal',
     workflowFiles: ['order.ts', 'activities.ts'],
+  },
+  { name: 'DBOS', startServers: startDbos, folder: 'peers/dbos', workflowFiles: ['order.ts'] },
+  {
+    name: 'Assent-Remote',
+    startServers: assentServers(),
+    folder: 'assent',
+    connectFile: 'remote-queue.ts',
+    workflowFiles: ['order.ts'],
+  },
+  {
+    name: 'Callback-Remote',
+    startServers: assentServers(),
+    folder: 'assent',
+    connectFile: 'remote-callback.ts',
+    workflowFiles: ['order.ts'],
   },
   {
     name: 'Assent-Go',
@@ -116,7 +134,7 @@ export class RunningSystem {
   static async start(system: System, nodes: number, defer: Defer): Promise<RunningSystem> {
     const servers = await system.startServers(nodes, defer);
     const path = (...parts: string[]) => resolve(import.meta.dirname, ...parts);
-    const parameters = [path(system.folder, 'connect.ts'), ...servers.addresses];
+    const parameters = [path(system.folder, system.connectFile ?? 'connect.ts'), ...servers.addresses];
     // A reference's SDK resolves only from its own checkout.
     const applicationFolder = isAbsolute(system.folder) ? dirname(system.folder) : '.';
     const options: SpawnOptions = {

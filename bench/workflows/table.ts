@@ -29,7 +29,13 @@ export function codeTable(lines: ReadonlyMap<string, number>): string {
 const HEADINGS = [
   ...['nodes', 'signal', 'system', 'clients', 'per second', 'Assent is faster by'],
   ...['p50 ms', 'p99 ms', 'CPU µs: servers + application', '1 client: p50 ms', 'p99 ms'],
+  'signal to step, p50 ms: loaded, 1 client',
 ];
+
+function stepMedian(measurements: readonly Measurement[]): readonly string[] {
+  const values = measurements.flatMap(({ stepP50Ms }) => stepP50Ms ?? []);
+  return values.length === 0 ? [] : [short(spreadOf(values).median)];
+}
 
 export function resultTable(measurements: readonly Measurement[]): string {
   const keyOf = ({ nodes, signal, system }: Measurement) => `${nodes} ${signal} ${system}`;
@@ -57,6 +63,7 @@ export function resultTable(measurements: readonly Measurement[]): string {
       ...[median(loaded, 'p50Ms'), median(loaded, 'p99Ms')],
       `${median(loaded, 'serverMicros')} + ${median(loaded, 'applicationMicros')}`,
       ...[median(alone, 'p50Ms'), median(alone, 'p99Ms')],
+      [loaded, alone].flatMap(stepMedian).join(', '),
     ];
   });
   return table(HEADINGS, 3, rows);

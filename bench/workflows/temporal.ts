@@ -4,13 +4,12 @@
 import { readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import pg from 'pg';
-import { startPostgreSql, startStandby } from '../../test/sdk/databases/postgresql.ts';
 import { ServerProcess, temporaryFolder } from '../../test/sdk/databases/server-process.ts';
 import type { SqlServer } from '../../test/sdk/databases/types.ts';
 import { freePort } from '../../test/support/free-ports.ts';
 import { buildGo, goModule } from '../lib/go.ts';
-import type { Defer, StartServers } from './servers.ts';
+import { runSql, startDatabase } from './postgresql.ts';
+import type { StartServers } from './servers.ts';
 
 const MODULE = join(import.meta.dirname, 'peers/temporal');
 const SERVER = 'go.temporal.io/server';
@@ -18,14 +17,6 @@ const SERVER = 'go.temporal.io/server';
 const HISTORY_SHARDS = 16;
 const SERVICES = ['frontend', 'history', 'matching', 'worker'];
 const UNLIMITED = 1_000_000;
-
-const DATABASE_SETTINGS = [
-  'fsync=on',
-  'synchronous_commit=on',
-  'shared_buffers=512MB',
-  'max_wal_size=4GB',
-  'max_connections=500',
-];
 
 const DYNAMIC_CONFIG = {
   'frontend.enableServerVersionCheck': false,
@@ -47,49 +38,20 @@ export function buildTemporal(): Promise<string> {
   return buildGo(MODULE, `${SERVER}/cmd/server`, 'temporal-server');
 }
 
-async function run(server: SqlServer, database: string, ...statements: string[]): Promise<void> {
-  const { host, port, user, password } = server;
-  const client = new pg.Client({ host, port, user, password, database });
-  await client.connect();
-  try {
-    for (const statement of statements) await client.query(statement);
-  } finally {
-    await client.end();
-  }
-}
-
 /** The tables of Temporal's schema files, and the record of their version, which its server checks. */
 async function createDatabase(server: SqlServer, source: string, name: string): Promise<void> {
   const folder = join(source, 'schema/postgresql/v12');
   const constant = name === 'visibility' ? 'VisibilityVersion' : 'Version';
   const versions = readFileSync(join(folder, 'version.go'), 'utf8');
   const version = new RegExp(`const ${constant} = "([\\d.]+)"`).exec(versions)?.[1] ?? '';
-  await run(server, server.database, `CREATE DATABASE ${name}`);
-  await run(
+  await runSql(server, server.database, `CREATE DATABASE ${name}`);
+  await runSql(
     server,
     name,
     readFileSync(join(folder, name, 'schema.sql'), 'utf8'),
     `CREATE TABLE schema_version AS
      SELECT 0 AS version_partition, '${name}'::text AS db_name, '${version}'::text AS curr_version`,
   );
-}
-
-async function startDatabase(nodes: number, source: string, defer: Defer) {
-  const primary = await startPostgreSql(DATABASE_SETTINGS);
-  if (primary.kind === 'skipped') throw new Error(primary.reason);
-  defer(() => primary.stop());
-  for (const name of ['temporal', 'visibility']) await createDatabase(primary, source, name);
-  const processes = [primary.process];
-  while (processes.length < nodes) {
-    const standby = await startStandby(primary, DATABASE_SETTINGS);
-    defer(() => standby.stop());
-    processes.push(standby);
-  }
-  if (nodes > 1) {
-    const quorum = `ALTER SYSTEM SET synchronous_standby_names = 'ANY ${Math.floor(nodes / 2)} (*)'`;
-    await run(primary, primary.database, quorum, 'SELECT pg_reload_conf()');
-  }
-  return { primary, processes };
 }
 
 async function configuration(database: SqlServer) {
@@ -137,7 +99,8 @@ async function configuration(database: SqlServer) {
 export const startTemporal: StartServers = async (nodes, defer) => {
   const binary = await buildTemporal();
   const { folder, version } = await goModule(MODULE, SERVER);
-  const { primary, processes } = await startDatabase(nodes, folder, defer);
+  const { primary, processes } = await startDatabase(nodes, defer);
+  for (const name of ['temporal', 'visibility']) await createDatabase(primary, folder, name);
   const dynamic = Object.entries(DYNAMIC_CONFIG).map(([key, value]) => [key, [{ value }]]);
   const addresses: string[] = [];
   while (addresses.length < nodes) {
