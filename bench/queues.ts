@@ -48,7 +48,8 @@ async function idle(what: string): Promise<void> {
   const leaderId = (await cluster.leader()).id;
   const pid = pidOf(cluster.nodes.find(({ id }) => id === leaderId)?.child);
   const [startMs, startMicros] = [performance.now(), mainThreadCpuMicros(pid)];
-  const scrape = (url: string): Promise<string> => fetch(`${url}/metrics`).then((one) => one.text());
+  const scrape = (url: string): Promise<string> =>
+    fetch(`${url}/metrics`).then((one) => one.text());
   for (let atMs = 0; atMs < 1_000 * Number(values.seconds); atMs += SCRAPE_MS)
     await Promise.all([...endpoints.map(scrape), pause(SCRAPE_MS)]);
   const percent = (mainThreadCpuMicros(pid) - startMicros) / 10 / (performance.now() - startMs);

@@ -1,6 +1,5 @@
 // One system under load: its servers, and its application in a process of its own.
 
-import { startDbos } from './dbos.ts';
 import {
   type ChildProcess,
   execFileSync,
@@ -14,6 +13,7 @@ import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { freePort } from '../../test/support/free-ports.ts';
 import { cpuMicros, pidOf, treeCpuMicros } from '../../test/support/processes.ts';
 import { startAssent } from '../lib/systems.ts';
+import { startDbos } from './dbos.ts';
 import type { Driven, Load } from './driver.ts';
 import { startRestate } from './restate.ts';
 import type { Defer, Servers, StartServers } from './servers.ts';
@@ -134,7 +134,10 @@ export class RunningSystem {
   static async start(system: System, nodes: number, defer: Defer): Promise<RunningSystem> {
     const servers = await system.startServers(nodes, defer);
     const path = (...parts: string[]) => resolve(import.meta.dirname, ...parts);
-    const parameters = [path(system.folder, system.connectFile ?? 'connect.ts'), ...servers.addresses];
+    const parameters = [
+      path(system.folder, system.connectFile ?? 'connect.ts'),
+      ...servers.addresses,
+    ];
     // A reference's SDK resolves only from its own checkout.
     const applicationFolder = isAbsolute(system.folder) ? dirname(system.folder) : '.';
     const options: SpawnOptions = {

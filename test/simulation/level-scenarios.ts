@@ -8,6 +8,7 @@ import type { Level } from './run-result.ts';
 import type { Scenario, ScenarioWorld } from './scenario.ts';
 import { CopiedQuorum } from './scenarios/copies.ts';
 import { PreparedStarts } from './scenarios/prepared-starts.ts';
+import { QueuedWork } from './scenarios/queues.ts';
 import { SagaResults } from './scenarios/saga-results.ts';
 import { PreferredZones } from './scenarios/zones.ts';
 
@@ -15,6 +16,7 @@ export const OWN_SCENARIOS: Partial<
   Record<Level, new (world: ScenarioWorld, random: Prng) => Scenario>
 > = {
   durable: DurableWorkflows,
+  queues: QueuedWork,
   family: Families,
   copies: CopiedQuorum,
   results: SagaResults,

@@ -97,6 +97,12 @@ const DEFINITIONS: readonly LevelDefinition[] = [
     drawOptions: drawDurableOptions,
   },
   {
+    name: 'queues',
+    summary: 'whole nodes whose workflows and check-backs go through a queue',
+    ciSeeds: 10,
+    drawOptions: drawDurableOptions,
+  },
+  {
     name: 'family',
     summary: 'whole nodes with typed workflows that have children and continue as new',
     ciSeeds: 6,

@@ -8,6 +8,7 @@ export type Level =
   | 'repair'
   | 'results'
   | 'starts'
+  | 'queues'
   | 'payments'
   | 'integrity'
   | 'targets'

@@ -70,7 +70,7 @@ export class Fleet<Input> {
 
   #deploy(at: number): void {
     const random = this.#random.split(`program ${at} ${this.#world.time.nowMs}`);
-    this.#programs[at] = new Program(this.#world, random, this.#application);
+    this.#programs[at] = new Program(this.#world, random, this.#application, at);
   }
 }
 

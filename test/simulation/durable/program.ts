@@ -5,6 +5,8 @@ import type { HttpRequest } from '../../../src/client/coordinator/http-request.t
 import type { HttpResponse } from '../../../src/client/coordinator/http-response.ts';
 import { SYSTEM_CLOCK } from '../../../src/client/core/clock.ts';
 import { AssentClient, type Worker, type Workflow } from '../../../src/client/index.ts';
+import type { PollingOptions } from '../../../src/client/typed-workflows/worker/polling.ts';
+import { queueRoutes } from '../../../src/server/dtm/http/queue-routes.ts';
 import {
   type TransactionRoutesOptions,
   transactionRoutes,
@@ -37,16 +39,24 @@ export interface Reply {
   readonly code?: string | undefined;
 }
 
+export type Polling = Pick<PollingOptions, 'queue' | 'barriers'>;
+
 /** What a program runs, and the service that it calls. */
 export interface Application<Input> {
   readonly workflows: readonly Workflow<Input>[];
   readonly serviceUrl: string;
+  /** Without it, the worker has only a callback. */
+  readonly polling?: Polling | undefined;
   /** Rejects only with an error of the network. */
   send(request: HttpRequest): Promise<Reply>;
 }
 
-/** `awake` resolves when the process runs, and never after a crash. */
-export type Deploy<Input> = (awake: () => Promise<void>, random: Prng) => Application<Input>;
+/** `awake` resolves when the process runs, and never after a crash. `place` numbers the programs. */
+export type Deploy<Input> = (
+  awake: () => Promise<void>,
+  random: Prng,
+  place: number,
+) => Application<Input>;
 
 export class Program<Input> {
   readonly workflows: readonly Workflow<Input>[];
@@ -59,7 +69,7 @@ export class Program<Input> {
   #frozenUntilMs = 0;
   isDead = false;
 
-  constructor(world: ScenarioWorld, random: Prng, deploy: Deploy<Input>) {
+  constructor(world: ScenarioWorld, random: Prng, deploy: Deploy<Input>, place = 0) {
     this.#world = world;
     this.#random = random;
     const { time, hosts, client } = world;
@@ -74,7 +84,7 @@ export class Program<Input> {
         EGRESS,
       ),
     } as TransactionRoutesOptions);
-    this.#application = deploy(() => this.#awake(), random);
+    this.#application = deploy(() => this.#awake(), random, place);
     this.workflows = this.#application.workflows;
     const endpoints = random.shuffle(hosts).map(({ nodeId }) => `http://n${nodeId}`);
     const clock = {
@@ -101,6 +111,7 @@ export class Program<Input> {
       },
     );
     this.worker = this.client.worker({
+      ...(this.#application.polling && { ...this.#application.polling, log: () => undefined }),
       callback: 'http://program/assent',
       workflows: this.workflows,
       verifyCallback: false,
@@ -184,11 +195,11 @@ export class Program<Input> {
 
   async #handle({ url, body }: HttpRequest) {
     const { hostname, pathname, searchParams } = new URL(url);
-    const coordinator = this.#world.hosts
-      .find(({ nodeId }) => `n${nodeId}` === hostname)
-      ?.coordinator();
+    const host = this.#world.hosts.find(({ nodeId }) => `n${nodeId}` === hostname);
+    const coordinator = host?.coordinator();
     if (coordinator === undefined) return { status: 502, text: '', code: undefined };
-    const { handle } = this.#routes.find(({ path }) => path === pathname)!;
+    const routes = [...this.#routes, ...queueRoutes(() => host?.replica?.queues, LIMITS)];
+    const { handle } = routes.find(({ path }) => path === pathname)!;
     const parameters = new Query(Object.fromEntries(searchParams));
     const request: Partial<ApiRequest> = {
       coordinator,
@@ -197,6 +208,8 @@ export class Program<Input> {
       reserveBytes: () => undefined,
       shedEarly: () => undefined,
       ticket: UNLIMITED,
+      actor: { method: 'anonymous', name: '', roles: [], address: '' },
+      isGone: () => this.isDead,
     };
     const { status, body: text, code } = await handle(request as ApiRequest);
     return { status, text: text as string, code };

@@ -12,7 +12,7 @@ import { repeatWhileFaulty, type Scenario, type ScenarioWorld } from '../scenari
 import { InvariantViolated } from '../violation.ts';
 import { bankApplication } from './bank-application.ts';
 import { Fleet } from './fleet.ts';
-import type { Program } from './program.ts';
+import type { Polling, Program } from './program.ts';
 import { DurableWatch } from './watch.ts';
 
 const WAIT_MS_MAX = 3_000;
@@ -44,10 +44,17 @@ export class DurableWorkflows implements Scenario {
   };
   #made = 0;
 
-  constructor(world: ScenarioWorld, random: Prng) {
+  constructor(
+    world: ScenarioWorld,
+    random: Prng,
+    pollingOf?: (awake: () => Promise<void>, place: number) => Polling,
+  ) {
     this.#world = world;
     this.#random = random;
-    this.#fleet = new Fleet(world, random, (awake) => bankApplication(world.participants, awake));
+    this.#fleet = new Fleet(world, random, (awake, _random, place) => ({
+      ...bankApplication(world.participants, awake),
+      polling: pollingOf?.(awake, place),
+    }));
   }
 
   get stats(): Record<string, number> {

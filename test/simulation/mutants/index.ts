@@ -17,6 +17,7 @@ import { MEMBER_MUTANTS } from './members.ts';
 import { OPERATING_MUTANTS } from './operating.ts';
 import { PAYMENT_MUTANTS } from './payments.ts';
 import { PREPARED_START_MUTANTS } from './prepared-starts.ts';
+import { QUEUE_MUTANTS } from './queues.ts';
 import { REPAIR_MUTANTS } from './repairs.ts';
 import { RESULT_MUTANTS } from './results.ts';
 import { STORAGE_MUTANTS } from './storage.ts';
@@ -37,6 +38,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...REPAIR_MUTANTS,
   ...RESULT_MUTANTS,
   ...PREPARED_START_MUTANTS,
+  ...QUEUE_MUTANTS,
   ...PAYMENT_MUTANTS,
   ...INTEGRITY_MUTANTS,
   ...COPY_MUTANTS,

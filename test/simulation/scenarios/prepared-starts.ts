@@ -37,13 +37,15 @@ export class PreparedStarts implements Scenario {
   readonly stats = { 'starts.started': 0, 'starts.overloaded': 0, 'starts.refused': 0 };
   readonly #world: ScenarioWorld;
   readonly #random: Prng;
+  readonly #checkBack: string;
   readonly #started = new Set<string>();
   /** The orders whose local transaction has committed, and whose message has not ended. */
   readonly #owed = new Set<string>();
   readonly #refused = new Set<string>();
   #count = 0;
 
-  constructor(world: ScenarioWorld, random: Prng) {
+  constructor(world: ScenarioWorld, random: Prng, checkBack = QUERY_URL) {
+    this.#checkBack = checkBack;
     this.#world = world;
     this.#random = random;
     // The message moves no money. Its saga is judged like any other.
@@ -110,7 +112,7 @@ export class PreparedStarts implements Scenario {
     const gid = attemptOf(order);
     const send = (request: OperationRequest) => client.persist(request, random);
     const options = { retryIntervalS: 1, timeoutToFailS: 1 + random.int(3) };
-    const transaction = inputOf(gid, 'msg', { queryPrepared: QUERY_URL, options });
+    const transaction = inputOf(gid, 'msg', { queryPrepared: this.#checkBack, options });
     const start = this.#sagaOf(order, random);
     participants.local.begin(gid);
     const prepared = await client.persist(

@@ -4,6 +4,8 @@ import { DBOS } from '@dbos-inc/dbos-sdk';
 import type { Connect } from '../../orders.ts';
 import { order, Refusal } from './order.ts';
 
+const ignore = (): void => undefined;
+
 export const connect: Connect = async ([systemDatabaseUrl = '']) => {
   DBOS.setConfig({
     name: 'orders',
@@ -14,7 +16,7 @@ export const connect: Connect = async ([systemDatabaseUrl = '']) => {
     enableOTLP: false,
     tracingEnabled: false,
     // It would log each refusal.
-    logLevel: 'none',
+    logger: { debug: ignore, info: ignore, warn: ignore, error: ignore },
   });
   await DBOS.launch();
   return async (input) => {

@@ -151,9 +151,7 @@ it('operators see work without a worker, and can move, pause and schedule it', a
   const shop = { queue: 'shop', workflows: ['refund'], label: 'host\u001b[2J:1' };
   await poll({ ...shop, room: 0 });
   expect(await run('target pause queue:shop --yes')).toMatch(/^0 /);
-  expect(await run('txn edit lost 00 resume --url queue:shop --reason typo --yes')).toMatch(
-    /^0 /,
-  );
+  expect(await run('txn edit lost 00 resume --url queue:shop --reason typo --yes')).toMatch(/^0 /);
   expect(await poll(shop)).toEqual([]);
   expect(await run('queue show shop')).toMatch(/shop paused 1 1 .* host\[2J:1 /);
   const work = poll(shop);
