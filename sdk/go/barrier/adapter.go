@@ -20,8 +20,8 @@ const (
 )
 
 // An Adapter lets a barrier run in the transactions of a library that builds on database/sql. Tx is that
-// library's handle. Adapters of one pool should be equal. If one has the method Stats of its *sql.DB, the barrier warns
-// of a pool without a limit.
+// library's handle. Adapters of one pool should be equal. If one has the method Stats of its *sql.DB, the barrier knows
+// the pool's size.
 type Adapter[Tx any] interface {
 	Dialect() Dialect
 	// Begin reserves a connection, and begins a transaction on it. After an error it holds none.
@@ -54,7 +54,6 @@ type SQLConn interface {
 
 // New returns a barrier whose functions get the adapter's handle.
 func New[Tx any](adapter Adapter[Tx], options ...Option) *Barrier[Tx] {
-	checkPool(adapter)
 	dialect := adapter.Dialect()
 	b := newBarrier(adapter, dialect == DialectMySQL, options, func(ctx context.Context, level sql.IsolationLevel) (Tx, session, error) {
 		for attempt := 1; ; attempt++ {

@@ -5,8 +5,9 @@ import (
 	"assent.example/assent/internal/core"
 )
 
-// WithDefaults is the client's option Defaults for a barrier, which has no client. It turns on [WithStrictErrors], and
-// assenttest.CheckHandler then also demands receipts, and looks for lost updates.
+// WithDefaults is the client's option Defaults for a barrier, which has no client. It turns on [WithStrictErrors], and lets
+// calls beyond the pool's present size wait outside the pool. assenttest.CheckHandler then also demands receipts, and
+// looks for lost updates.
 func WithDefaults(defaults assent.Defaults) Option { return func(o *options) { o.defaults = defaults } }
 
 func (b *Barrier[Tx]) applyDefaults(o options) {

@@ -50,6 +50,7 @@ func newBarrier[Tx any](database any, isMySQL bool, given []Option, begin func(c
 	}
 	b.database = b
 	b.applyDefaults(o)
+	b.protectPool(database)
 	if reflect.ValueOf(database).Comparable() {
 		b.database = database
 	}

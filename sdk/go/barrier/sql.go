@@ -3,9 +3,7 @@ package barrier
 import (
 	"context"
 	"database/sql"
-	"log/slog"
 	"strings"
-	"sync"
 )
 
 // Postgres returns a barrier on PostgreSQL, with any driver of database/sql.
@@ -25,6 +23,8 @@ type sqlAdapter struct {
 	db      *sql.DB
 	dialect Dialect
 }
+
+func (a sqlAdapter) Stats() sql.DBStats { return a.db.Stats() }
 
 func (a sqlAdapter) Dialect() Dialect { return a.dialect }
 
@@ -76,6 +76,10 @@ func (a sqlxAdapter[Conn, Tx]) Dialect() Dialect {
 	}
 }
 
+func (a sqlxAdapter[Conn, Tx]) Stats() sql.DBStats {
+	return sql.DBStats{MaxOpenConnections: sizeOf(a.db)}
+}
+
 func (a sqlxAdapter[Conn, Tx]) Begin(ctx context.Context, options *sql.TxOptions) (Transaction[Tx], error) {
 	conn, err := a.db.Connx(ctx)
 	if err != nil {
@@ -83,31 +87,4 @@ func (a sqlxAdapter[Conn, Tx]) Begin(ctx context.Context, options *sql.TxOptions
 	}
 	tx, err := conn.BeginTxx(ctx, options)
 	return begun(conn, tx, err)
-}
-
-// An Adapter may have this method of its pool.
-type withStats interface{ Stats() sql.DBStats }
-
-func (a sqlAdapter) Stats() sql.DBStats            { return statsOf(a.db) }
-func (a sqlxAdapter[Conn, Tx]) Stats() sql.DBStats { return statsOf(a.db) }
-
-// statsOf takes a pool without statistics for a single connection, and so a nil pool, which a test may pass.
-func statsOf(pool any) (stats sql.DBStats) {
-	stats.MaxOpenConnections = 1
-	defer func() { _ = recover() }()
-	if known, ok := pool.(withStats); ok {
-		stats = known.Stats()
-	}
-	return stats
-}
-
-var warnOfPool sync.Once
-
-// checkPool warns of the default of database/sql.
-func checkPool(adapter any) {
-	if statsOf(adapter).MaxOpenConnections == 0 {
-		warnOfPool.Do(func() {
-			slog.Warn("assent: a barrier's sql.DB has no limit, so a backlog of calls can take all connections of the database. Call SetMaxOpenConns before you make the barrier")
-		})
-	}
 }

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 
 	"assent.example/assent"
 	"assent.example/assent/assenttest"
@@ -41,4 +43,19 @@ func TestABarriersDefaults(t *testing.T) {
 	_, second = both(deliveryOf(t, "defaults-lenient", "action"), bank.with(line, barrier.WithLenientErrors()))
 	is(t, second, nil)
 	is(t, bank.with(barrier.WithDefaults("2.0")).Call(delivery(t, "action"), refuse), assent.ErrUsage)
+}
+
+func TestABacklogWaitsOutsideThePool(t *testing.T) {
+	pgxBank(t)
+	pool := must(pgxpool.New(t.Context(), fixtures.Databases["postgresql"]+"?pool_max_conns=1"))
+	defer pool.Close()
+	b := barrier.PGX(pool, barrier.WithDefaults(assent.Defaults1_0))
+	is(t, b.Call(deliveryOf(t, "pool-first", "action"), func(pgx.Tx) error {
+		waiting, cancel := context.WithTimeout(deliveryOf(t, "pool-second", "action"), 50*time.Millisecond)
+		defer cancel()
+		is(t, b.Call(waiting, func(pgx.Tx) error { return nil }), context.DeadlineExceeded)
+		return nil
+	}), nil)
+	equal(t, pool.Stat().CanceledAcquireCount(), 0)
+	is(t, b.Call(deliveryOf(t, "pool-second", "action"), func(pgx.Tx) error { return nil }), nil)
 }

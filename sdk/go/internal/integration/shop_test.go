@@ -109,14 +109,14 @@ func TestAnOrdinaryApplicationUnderKillsAndRepeats(t *testing.T) {
 
 	// A backlog meets pgx's default pool, while an ordinary route is in use.
 	const backlog = 1000
-	must(db.Exec("INSERT INTO shop_wallet VALUES ('c', $1)", backlog))
+	must(db.Exec("INSERT INTO shop_wallet VALUES ('c', 0)"))
 	client := node.NewClient(assent.Options{Defaults: assent.Defaults1_0})
-	debit := assent.Msg{Steps: []assent.MsgStep{{Action: "http://" + listener.Addr().String() + "/debit?tenant=c", Payload: 1}}, DeliverAt: node.Now().Add(time.Hour)}
+	credit := assent.Msg{Steps: []assent.MsgStep{{Action: "http://" + listener.Addr().String() + "/refund?tenant=c", Payload: 1}}, DeliverAt: node.Now().Add(time.Hour)}
 	var submitting sync.WaitGroup
 	for first := range 20 {
 		submitting.Go(func() {
 			for n := first; n < backlog; n += 20 {
-				must(0, client.SubmitMsg(ctx, fmt.Sprint("backlog-", n), debit))
+				must(0, client.SubmitMsg(ctx, fmt.Sprint("backlog-", n), credit))
 			}
 		})
 	}
@@ -136,7 +136,7 @@ func TestAnOrdinaryApplicationUnderKillsAndRepeats(t *testing.T) {
 	node.Skip(2 * time.Hour)
 	drained()
 	visiting.Wait()
-	await(db, "SELECT cents FROM shop_wallet WHERE owner = 'c'", "0")
+	await(db, "SELECT cents FROM shop_wallet WHERE owner = 'c'", fmt.Sprint(backlog))
 	t.Logf("the backlog took %v, and the slowest of %d visits meanwhile %v", time.Since(began), visits, slowest)
 	equal(t, visits > 1, true)
 }
