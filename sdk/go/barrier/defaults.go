@@ -6,7 +6,7 @@ import (
 )
 
 // WithDefaults is the client's option Defaults for a barrier, which has no client. It turns on [WithStrictErrors], and lets
-// calls beyond the pool's present size wait outside the pool. assenttest.CheckHandler then also demands receipts, and
+// a backlog of calls wait outside the pool, whose size must be set by now. assenttest.CheckHandler then also demands receipts, and
 // looks for lost updates.
 func WithDefaults(defaults assent.Defaults) Option { return func(o *options) { o.defaults = defaults } }
 

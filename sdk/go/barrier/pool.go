@@ -41,12 +41,12 @@ func (b *Barrier[Tx]) protectPool(pool any) {
 			slog.Warn("assent: a barrier's sql.DB has no limit, so a backlog of calls can take all connections of the database. Call SetMaxOpenConns before you make the barrier")
 		})
 	case size > 0 && b.hasDefaults:
-		b.begin = admitting(size, b.begin)
+		// One connection stays free for a function that reads through the pool, but a nested call needs a second slot.
+		b.begin = admitting(max(size-1, min(size, 2)), b.begin)
 	}
 }
 
-// admitting lets calls beyond the pool's size wait outside the pool. They lose nothing by that, and an ordinary
-// request waits for one transaction instead of the whole backlog.
+// admitting lets further calls wait outside the pool, so that an ordinary request does not queue behind them.
 func admitting[Tx any](size int, begin func(context.Context) (Tx, session, error)) func(context.Context) (Tx, session, error) {
 	slots := make(chan struct{}, size)
 	return func(ctx context.Context) (tx Tx, s session, err error) {
