@@ -22,6 +22,7 @@ import { extendInstanceOf, rethrowCancelError, UsageError, warn } from './core/e
 import type { InputOf } from './core/schema.ts';
 import type { SecretSource } from './credentials/secret.ts';
 import { Targets } from './credentials/targets.ts';
+import { checkedRules, type Defaults } from './defaults.ts';
 import { type ClientDeps, SYSTEM_DEPS } from './deps.ts';
 import { WorkflowEngine, type WorkflowEngineOptions } from './dtm-workflows/engine.ts';
 import { type EraseOptions, type EraseResult, erase } from './erase.ts';
@@ -71,6 +72,17 @@ import type { XaResource } from './xa/resource.ts';
 export interface ClientOptions extends Partial<FailoverOptions> {
   /** Nodes of the cluster, ideally all: `http://host:36789`, or `host:36790` for gRPC. */
   readonly endpoints: readonly string[];
+  /**
+   * Chooses every safe behaviour of that release: workflows end all or nothing, calls need a receipt,
+   * patches are strict, and more (docs/reference/defaults.md). A transaction keeps the defaults with
+   * which it began, so you can add this option in a rolling deploy.
+   */
+  readonly defaults?: Defaults;
+  /**
+   * The URL prefixes of the services that use no SDK of Assent, and so send no receipts, such as
+   * `['https://mail.example.com']`. A step with an idempotency key, or a read-only step, needs no entry.
+   */
+  readonly withoutReceipts?: readonly string[];
   /** Default: http. */
   readonly protocol?: 'http' | 'grpc';
   /**
@@ -112,13 +124,15 @@ export interface ClientOptions extends Partial<FailoverOptions> {
    * In handlers, steps and workflow functions, a transaction without a `gid` and a repeatable
    * signal without an `id` throw a UsageError, and the cluster remembers the gids for 90 days.
    * With false, they get an id from their position, which is deprecated.
-   * Default: true in `createClient`, and false in `new AssentClient`. `new DtmClient` uses random ids.
+   * Default: true with `defaults` and in `createClient`, and otherwise false in `new AssentClient`. `new DtmClient` uses random ids.
    */
   readonly requireIds?: boolean;
 }
 
 const CLIENT_OPTIONS: FieldsOf<ClientOptions> = {
   endpoints: true,
+  defaults: true,
+  withoutReceipts: true,
   protocol: true,
   attemptTimeoutMs: true,
   totalTimeoutMs: true,
@@ -146,9 +160,16 @@ const FOREIGN_MAX = 16;
  * ```ts
  * const client = createClient({
  *   endpoints: ['http://10.0.0.1:36789', 'http://10.0.0.2:36789', 'http://10.0.0.3:36789'],
+ *   defaults: '1.0',
  * });
  * ```
  */
+export function createClient(
+  options: ClientOptions & { readonly defaults: Defaults },
+): AssentClient;
+/** @deprecated Add `defaults: '1.0'`. Without it, each safe behaviour needs an option of its own. */
+// eslint-disable-next-line @typescript-eslint/unified-signatures -- Only this signature is deprecated.
+export function createClient(options: ClientOptions): AssentClient;
 export function createClient(options: ClientOptions): AssentClient {
   checkClientOptions(options, CLIENT_OPTIONS);
   return new AssentClient({ ...options, requireIds: options.requireIds ?? true });
@@ -183,13 +204,23 @@ export class DtmClient {
     const coordinator = this.#ownCoordinator();
     const onHiddenError = options.onHiddenError ?? warn;
     const { clock, random, newRunId } = deps;
-    const isRequired = flagOf(options.requireIds, 'requireIds');
+    const rules = checkedRules(options);
+    const isRequired = flagOf(options.requireIds ?? rules.defaults !== undefined, 'requireIds');
     const missingIds = isRequired
       ? 'required'
       : options.requireIds === false
         ? 'position'
         : 'random';
-    this.#context = { coordinator, caller, clock, random, newRunId, missingIds, onHiddenError };
+    this.#context = {
+      coordinator,
+      caller,
+      clock,
+      random,
+      newRunId,
+      missingIds,
+      rules,
+      onHiddenError,
+    };
   }
 
   /**
@@ -200,7 +231,7 @@ export class DtmClient {
    * ```ts
    * const payload = { cents: 3000 };
    * const { status } = await client
-   *   .saga({ gid: 'transfer-7', requireReceipt: true })
+   *   .saga({ gid: 'transfer-7' })
    *   .add({ action: 'http://bank-a/debit', compensate: 'http://bank-a/undo-debit', payload })
    *   .add({ action: 'http://bank-b/credit', compensate: 'http://bank-b/undo-credit', payload })
    *   .run();
@@ -228,7 +259,7 @@ export class DtmClient {
    * @example
    * ```ts
    * const options = { id: 'welcome-7', barrier, queue: 'accounts' };
-   * await client.msg({ requireReceipt: true }).sendOnCommit(options, async (db, message) => {
+   * await client.msg().sendOnCommit(options, async (db, message) => {
    *   await db.query('INSERT INTO account (id) VALUES (7)');
    *   message.add({ action: 'http://mail/welcome', payload: { account: 7 } });
    * });
@@ -508,7 +539,7 @@ export class AssentClient extends DtmClient {
   /** @deprecated Use `createClient`. Here, a missing gid in a handler follows from its position. */
   constructor(options: ClientOptions, deps?: ClientDeps) {
     checkClientOptions(options, CLIENT_OPTIONS);
-    super({ ...options, requireIds: options.requireIds ?? false }, deps);
+    super({ ...options, requireIds: options.requireIds ?? options.defaults !== undefined }, deps);
   }
 }
 
@@ -523,7 +554,8 @@ function parentTransaction(
   { requireReceipt }: NestedOptions,
 ): TransactionSpec {
   if (branch.transactionType === transactionType) {
-    const options = { requireReceipt: flagOf(requireReceipt, 'requireReceipt') === true };
+    flagOf(requireReceipt, 'requireReceipt');
+    const options = requireReceipt === undefined ? {} : { requireReceipt };
     return { gid: branch.gid, transactionType, options };
   }
   throw new UsageError(

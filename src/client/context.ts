@@ -10,6 +10,7 @@ import type { Clock } from './core/clock.ts';
 import { type MissingIds, requestId } from './core/default-ids.ts';
 import { RefusedError, type Remains } from './core/errors.ts';
 import type { BranchIds } from './core/gid.ts';
+import { type RuleFields, type Rules, ruleFieldsOf } from './defaults.ts';
 import { claimOn } from './legacy/claim.ts';
 import type { Claim } from './legacy/positions.ts';
 import { type Prepared, prepareByPosition } from './legacy/restarts.ts';
@@ -42,6 +43,7 @@ export interface Context {
   /** Returns a unique id for one execution of a workflow. */
   readonly newRunId: () => string;
   readonly missingIds: MissingIds;
+  readonly rules: Rules;
   /** Receives an error that no caller gets, such as a failed abort after a failure. */
   readonly onHiddenError: (error: unknown, operation: string) => void;
 }
@@ -86,6 +88,7 @@ export interface TransactionSpec {
   readonly gid: string;
   readonly transactionType: TransactionType;
   readonly options: TransactionOptions;
+  readonly rules?: RuleFields | undefined;
 }
 
 /** The context in which the branches of a TCC or XA transaction are called. */
@@ -118,7 +121,13 @@ export function newTransaction(
   checkStartOptions(options, START_OPTIONS);
   concurrencyOptionsOf(options);
   const id = gidOf(context, options.gid, claimOn(context.coordinator));
-  return [{ transactionType, options: withOptionHeaders(options) }, id];
+  // A message's gid is used up by its barrier, and `sendOnCommit` goes on to another.
+  const remembersRollback =
+    typeof options.gid === 'string' && transactionType !== 'msg' && !options.gidRetention;
+  const rules = ruleFieldsOf(context.rules, remembersRollback);
+  const { requireReceipt = rules?.defaults !== undefined } = options;
+  const all = withOptionHeaders(requireReceipt ? { ...options, requireReceipt } : options);
+  return [{ transactionType, options: all, rules }, id];
 }
 
 /** Submits a transaction that was not prepared. */

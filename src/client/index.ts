@@ -70,6 +70,7 @@ export type { InexactNumbers } from './core/exact-json.ts';
 export { newGid, scheduledTimeOf } from './core/gid.ts';
 export type { Payload } from './core/payload.ts';
 export { type Schema, type Serialized, typed } from './core/schema.ts';
+export type { Defaults } from './defaults.ts';
 export type {
   WorkflowEngine,
   WorkflowEngineOptions,

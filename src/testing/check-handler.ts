@@ -3,6 +3,7 @@
 import { inspect, isDeepStrictEqual } from 'node:util';
 import { CLUSTER_OPTIONS, MemoryCluster } from './cluster.ts';
 import { HandlerCall, OPS, type Role } from './handler-call.ts';
+import { deliverPair, type Pair, pairsOf } from './lost-updates.ts';
 import { checkOptions } from './options.ts';
 import type { HandlerCheck, HandlerFixture } from './types.ts';
 
@@ -120,6 +121,31 @@ async function checkCompensation(check: HandlerCheck, initial: Run, done: Run): 
   if (check.restores === true) await checkRestoring(check, initial, done);
 }
 
+/** Accepts the state after two simultaneous calls only if some order of those calls gives it. */
+async function checkSerializable(check: HandlerCheck, roles: Pair): Promise<void> {
+  const when = `${NAMES[roles[0]]} of one gid and ${NAMES[roles[1]]} of another run at the same time`;
+  const serial: unknown[] = [];
+  for (const order of roles[0] === roles[1]
+    ? [[0, 1]]
+    : [
+        [0, 1],
+        [1, 0],
+      ]) {
+    const ended = await run(check, when, (call) => deliverPair(call, roles, order)).catch(
+      () => undefined,
+    );
+    // The handler takes this payload only once, as with a unique order id.
+    if (ended === undefined) return;
+    serial.push(ended.state);
+  }
+  const { state } = await run(check, when, (call) => deliverPair(call, roles));
+  if (serial.some((one) => isDeepStrictEqual(one, state))) return;
+  const [found, ...wanted] = [state, ...serial].map((one) => inspect(one, { depth: 8 }));
+  throw new Error(
+    `When ${when}, the state is ${found}, but one after the other they give ${[...new Set(wanted)].join(' or ')}. An update is lost. Change the row in one statement, or read it with a database lock (SELECT … FOR UPDATE) inside the barrier. Any other lock that is taken there ends before the commit.`,
+  );
+}
+
 function checkFixture({ pattern, restores }: HandlerCheck, fixture: HandlerFixture): void {
   if (fixture.confirm !== undefined && pattern !== 'tcc')
     throw new TypeError("a confirm needs the pattern 'tcc'");
@@ -146,4 +172,6 @@ export async function runHandlerCheck(check: HandlerCheck): Promise<void> {
   // A message's refusal is retried, so a fallback that is safe there is safe in every pattern.
   if (fixture.liftRefusal !== undefined) await checkFallback({ ...check, pattern: 'msg' });
   if (fixture.compensate !== undefined) await checkCompensation(check, initial, done);
+  if (check.defaults === undefined || isRefused) return;
+  for (const roles of pairsOf(fixture)) await checkSerializable(check, roles);
 }

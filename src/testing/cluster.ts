@@ -37,7 +37,15 @@ export const DEFAULT_TIME_LIMIT = '90d';
 /** The default of `patience`: how long, in real time, a handler may block time skipping. */
 const STALL_TIMEOUT = '20s';
 
-export const CLUSTER_OPTIONS = ['services', 'settings', 'library', 'patience', 'requireIds'];
+export const CLUSTER_OPTIONS = [
+  'services',
+  'settings',
+  'library',
+  'patience',
+  'defaults',
+  'withoutReceipts',
+  'requireIds',
+];
 
 export class MemoryCluster implements TestCluster, ProcessDeps {
   readonly time: VirtualTime;
@@ -73,8 +81,12 @@ export class MemoryCluster implements TestCluster, ProcessDeps {
     });
     for (const [url, service] of Object.entries(options.services ?? {})) this.serve(url, service);
     this.library = options.library ?? { AssentClient, DtmClient, FailureError, BranchError };
-    const { requireIds } = options;
-    this.#clientDefaults = requireIds === undefined ? {} : { requireIds };
+    const { defaults, withoutReceipts, requireIds } = options;
+    this.#clientDefaults = {
+      ...(defaults !== undefined && { defaults }),
+      ...(withoutReceipts !== undefined && { withoutReceipts }),
+      ...(requireIds !== undefined && { requireIds }),
+    };
     this.client = this.newClient();
     const reader = this.newClient();
     const retentionMs = settings.config.retention.finishedMs;

@@ -28,6 +28,8 @@ export class HandlerCall {
   moments: string[] = [];
   /** Of the last response to the action. */
   isRefused = false;
+  /** The commit waits for the promise that it returns. */
+  beforeCommit: (() => Promise<void> | undefined) | undefined;
   readonly #check: HandlerCheck;
   readonly #cluster: MemoryCluster;
   readonly #gid = newGid();
@@ -38,6 +40,10 @@ export class HandlerCall {
     this.fixture = fixture;
   }
 
+  withOtherGid(): HandlerCall {
+    return new HandlerCall(this.#check, this.#cluster, this.fixture);
+  }
+
   /** Delivers the call once. `failsAt` is an index into `moments`. */
   async send(role: Role, failsAt?: number): Promise<Answer> {
     const moments: string[] = [];
@@ -46,6 +52,7 @@ export class HandlerCall {
       onCommits(
         (commit, moment) => {
           commit.fails = moments.length === failsAt;
+          if (moment === 'before') commit.delay = this.beforeCommit?.();
           moments.push(moment);
         },
         () => this.#deliver(role),

@@ -45,7 +45,7 @@ export async function startCluster<Client = AssentClient>(
  * const debit = { action: 'http://bank/debit', compensate: 'http://bank/refund', payload: 30 };
  *
  * await explore({
- *   requireIds: true,
+ *   defaults: '1.0',
  *   setup(cluster) {
  *     const bank = openBank();
  *     cluster.serve('http://bank', bank);

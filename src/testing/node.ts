@@ -14,6 +14,7 @@ import { MemoryFiles, MemoryKv } from '../server/node/in-memory/storage.ts';
 import { memoryCaller } from './caller.ts';
 import { connectionReset } from './messages.ts';
 import type { Network } from './network.ts';
+import { missingReceiptIn } from './receipts.ts';
 import type { Records } from './records.ts';
 import { SEGMENT_BYTES, type Settings, SILENT } from './settings.ts';
 import type { VirtualTime } from './time.ts';
@@ -45,6 +46,8 @@ export class MemoryNode {
   readonly prepared = new Map<string, Transaction>();
   /** Is called with every version of a transaction that is stored. */
   onStored: ((transaction: Transaction) => void) | undefined;
+  /** A test of parking turns it off. */
+  failsWithoutReceipt = true;
   readonly #time: VirtualTime;
   readonly #network: Network;
   readonly #settings: Settings;
@@ -179,6 +182,7 @@ export class MemoryNode {
     for (const { gid, before, after } of changes) {
       this.#time.noteEvent();
       if (after !== undefined) this.onStored?.(after);
+      if (after !== undefined && this.failsWithoutReceipt) this.#checkReceipts(after);
       if (after?.state.status === 'prepared') this.prepared.set(gid, after);
       else this.prepared.delete(gid);
       this.#records.changed(gid, {
@@ -186,6 +190,11 @@ export class MemoryNode {
         hasEnded: after === undefined || isFinal(after.state.status),
       });
     }
+  }
+
+  #checkReceipts(transaction: Transaction): void {
+    const problem = missingReceiptIn(transaction);
+    if (problem !== undefined) this.#time.stop(new Error(problem));
   }
 
   #failed(incarnation: Incarnation, cause: unknown): void {

@@ -55,9 +55,13 @@ export interface ClusterOptions<Client = AssentClient> {
   /** How long, in real time, a handler or a step may block time skipping. Default: '20s'. */
   readonly patience?: Duration;
   /**
-   * Set this if the application uses `createClient`, so that the test's clients also require ids in
-   * handlers and steps.
+   * Give the same as to your application's client. The test then also fails for a step that keeps
+   * succeeding without a receipt, and `checkHandler` looks for lost updates.
    */
+  readonly defaults?: NonNullable<ClientOptions['defaults']>;
+  /** As for your application's client. */
+  readonly withoutReceipts?: readonly string[];
+  /** Whether the test's clients require ids in handlers and steps. Default: true with `defaults`. */
   readonly requireIds?: boolean;
 }
 

@@ -2,14 +2,10 @@
 // application knows whether the difference matters.
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
-import { isDeepStrictEqual, types } from 'node:util';
+import { types } from 'node:util';
+import { changedPath, isObject, jsonOf, transformedTwice } from '../client/core/changed-values.ts';
 import { outputAsOf } from '../client/core/past-validation.ts';
-import {
-  type ContinuedValue,
-  type ValidatedValue,
-  type ValueUse,
-  valueUses,
-} from '../client/core/value-channel.ts';
+import { type ValidatedValue, type ValueUse, valueUses } from '../client/core/value-channel.ts';
 
 /** A year, a month, a day and an hour, so that each part of a date differs. */
 const LATER_MS = (397 * 24 + 1) * 3_600_000;
@@ -39,10 +35,6 @@ function check(message: unknown): void {
   if (loss === undefined || reported.has(loss)) return;
   reported.add(loss);
   process.emitWarning(loss, 'DtmValueWarning');
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null;
 }
 
 /** What the value's type shows, and its JSON lacks. No getter is called, as one may load data. */
@@ -79,49 +71,4 @@ function driftOf({ schema, read }: ValidatedValue): string | undefined {
   return path === undefined
     ? undefined
     : `a schema gives another value${path} on a later day, so a replay would read that. Take the time and random values in a step`;
-}
-
-/** Only a value that is passed on unchanged counts, because the function may have converted it back. */
-function transformedTwice({ schema, current, json }: ContinuedValue): string | undefined {
-  const read = (): unknown => (json === '' ? undefined : JSON.parse(json));
-  const nowMs = Date.now();
-  const next = jsonOf(outputAsOf(schema, read, () => nowMs)?.value);
-  const shown = jsonOf(current);
-  const path = changedPath(read(), next, (keys, before, after) => {
-    const passed = keys.reduce((at, key) => (isObject(at) ? at[key] : undefined), shown);
-    return after !== undefined && passed === before;
-  });
-  return path === undefined
-    ? undefined
-    : `the input schema changes its own output (input${path}), so each run would transform that value again. Convert the value back, or move the transform out of the schema`;
-}
-
-/** Undefined for a value that JSON cannot hold. */
-function jsonOf(value: unknown): unknown {
-  try {
-    return JSON.parse(JSON.stringify(value));
-  } catch {
-    return undefined;
-  }
-}
-
-/** The path of the first leaf of `before` that differs in `after`, and that `counts`. */
-function changedPath(
-  before: unknown,
-  after: unknown,
-  counts: (keys: readonly string[], before: unknown, after: unknown) => boolean,
-  keys: readonly string[] = [],
-): string | undefined {
-  if (!isObject(before)) {
-    const isChanged = !isDeepStrictEqual(before, after) && counts(keys, before, after);
-    return isChanged ? keys.map((key) => `.${key}`).join('') : undefined;
-  }
-  for (const [key, part] of Object.entries(before)) {
-    const path = changedPath(part, isObject(after) ? after[key] : undefined, counts, [
-      ...keys,
-      key,
-    ]);
-    if (path !== undefined) return path;
-  }
-  return undefined;
 }

@@ -160,8 +160,10 @@ function repairSuggestions(
     stepArguments.map(shellQuote).join(' ');
   if (blocker.errorKind === 'outcome_unknown')
     return { 'Record the outcome': `txn resolve --outcome OUTCOME --reason WHY ${step}` };
-  if (blocker.errorKind === 'no_receipt')
-    return { 'If it has no SDK': `txn resolve --reason WHY ${step}` };
+  if (blocker.errorKind === 'no_receipt') {
+    const response = type === 'workflow' && blocker.op === 'action' ? '--response JSON ' : '';
+    return { 'If it has no SDK': `txn resolve ${response}--reason WHY ${step}` };
+  }
   const result = {
     'Record its result':
       type === 'workflow' &&

@@ -100,7 +100,8 @@ async function runHandler<Connection, T>(
     attempt.run(async () => await handler(connection));
   try {
     const value = await (rows.runGuarded?.(watched) ?? watched(rows.connection));
-    announceCommit();
+    const delay = announceCommit()?.delay;
+    if (delay !== undefined) await delay;
     attempt.end(false);
     return value;
   } catch (error) {

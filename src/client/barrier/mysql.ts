@@ -274,5 +274,6 @@ export function mysqlBarrier<Connection extends MysqlConnection = MysqlConnectio
     () =>
       'getConnection' in source ? openMysqlSession(source, table) : borrowSession(source, table),
     name,
+    source,
   );
 }

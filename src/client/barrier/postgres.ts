@@ -204,5 +204,6 @@ export function postgresBarrier<Connection extends PgConnection = PgConnection>(
         ? borrowSession(source as Connection, table)
         : openPostgresSession(source as PgPool<Connection>, table),
     name,
+    source,
   );
 }

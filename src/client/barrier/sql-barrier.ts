@@ -11,6 +11,7 @@ import { noteIfCompensated } from './late-calls.ts';
 import { literal, literalStatements, type PlainStatements } from './literals.ts';
 import { claimId } from './outbox.ts';
 import { ClaimTakenError } from './pending.ts';
+import { withinShareOf } from './pool-share.ts';
 import {
   abortsMessage,
   type BarrierRow,
@@ -57,6 +58,14 @@ export interface SqlSession<Connection> extends SqlRows<Connection> {
 }
 
 export abstract class SqlTableBarrier<Connection> extends TransactionalBarrier<Connection> {
+  /** The driver's pool, if the adapter can reach it. */
+  readonly #pool: (() => unknown) | undefined;
+
+  constructor(name: string | undefined, pool?: () => unknown) {
+    super(name);
+    this.#pool = pool;
+  }
+
   /** Commits `work`, or rolls back and rethrows its error. */
   protected abstract inTransaction<T>(work: (rows: SqlRows<Connection>) => Promise<T>): Promise<T>;
 
@@ -77,10 +86,12 @@ export abstract class SqlTableBarrier<Connection> extends TransactionalBarrier<C
     const progress = { hasBegun: false };
     for (let tries = 1; ; tries += 1) {
       try {
-        return await this.#transactOnce(branch, rows, (call) => {
-          progress.hasBegun = true;
-          return work(call);
-        });
+        return await withinShareOf(this.#pool?.(), () =>
+          this.#transactOnce(branch, rows, (call) => {
+            progress.hasBegun = true;
+            return work(call);
+          }),
+        );
       } catch (error) {
         if (progress.hasBegun || tries === DEADLOCK_TRIES_MAX || !isDeadlock(error)) throw error;
       }
@@ -145,8 +156,8 @@ export abstract class SqlTableBarrier<Connection> extends TransactionalBarrier<C
 export class SqlBarrier<Connection> extends SqlTableBarrier<Connection> {
   readonly #connect: () => Promise<SqlSession<Connection>>;
 
-  constructor(connect: () => Promise<SqlSession<Connection>>, name?: string) {
-    super(name);
+  constructor(connect: () => Promise<SqlSession<Connection>>, name?: string, pool?: unknown) {
+    super(name, () => pool);
     this.#connect = connect;
   }
 

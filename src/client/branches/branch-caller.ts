@@ -3,6 +3,11 @@
 //
 // Source: docs/internals/protocol.md §10.4 (parameters), §3.4 (metadata), §4.1 (which protocol).
 
+import {
+  DENIED_SUCCESS,
+  deniesSuccess,
+  NO_RECEIPT_FIXES,
+} from '../../shared/responses/receipts.ts';
 import { NO_RECEIPT } from '../../shared/responses/step-response.ts';
 import { isSameRoute } from '../../shared/signature/token.ts';
 import { isReceipt } from '../barrier/evidence.ts';
@@ -84,11 +89,22 @@ export function branchUrl(call: BranchCall): string {
   return `${call.url}${call.url.includes('?') ? '&' : '?'}${query.toString()}`;
 }
 
-/** Without a required receipt, neither a success nor a refusal counts. */
-function checkReceipt(call: BranchCall, receipt: string | undefined, error: unknown): void {
-  const isResult = error === undefined || error instanceof FailureError;
-  if (call.requireReceipt === true && isResult && !isReceipt(receipt))
-    throw new BranchError(`${call.url} answered${NO_RECEIPT}`);
+/** A success without the receipt that the call requires. */
+export class UnprovenSuccessError extends BranchError {}
+
+/** Without a required receipt, neither a success nor a refusal counts. Nor does a denied success. */
+function checkReceipt(
+  { url, requireReceipt }: BranchCall,
+  { receipt, verdict }: Pick<HttpResponse, 'receipt' | 'verdict'>,
+  error: unknown,
+): void {
+  if (requireReceipt !== true) return;
+  if (isReceipt(receipt)) {
+    if (error === undefined && deniesSuccess(verdict))
+      throw new BranchError(`${url} answered${DENIED_SUCCESS}`);
+  } else if (error === undefined)
+    throw new UnprovenSuccessError(`${url} answered${NO_RECEIPT}. ${NO_RECEIPT_FIXES}`);
+  else if (error instanceof FailureError) throw new BranchError(`${url} answered${NO_RECEIPT}`);
 }
 
 interface CallSecrets {
@@ -199,7 +215,7 @@ export class BranchCaller {
     });
     const errorOf = call.reading === 'status' ? httpStepError : httpBranchError;
     const error = errorOf(response, call.url);
-    checkReceipt(call, response.receipt, error);
+    checkReceipt(call, response, error);
     if (error !== undefined) throw error;
     return new BranchReply(response.bytes);
   }
@@ -221,7 +237,7 @@ export class BranchCaller {
     };
     const response = await (this.#targets?.sendGrpc(request, send) ?? send(request));
     const error = grpcBranchError(response);
-    checkReceipt(call, response.receipt, error);
+    checkReceipt(call, response, error);
     if (error !== undefined || response.kind !== 'ok')
       throw error ?? new BranchError('no response');
     return new BranchReply(response.message);

@@ -4,6 +4,7 @@
 // As in dtm, the coordinator treats these keywords in a body as the call's outcome
 // (docs/internals/protocol.md §4.4).
 
+import { type HandlerVerdict, VERDICT_HEADER } from '../../shared/responses/receipts.ts';
 import { RECEIPT_HEADER, receiptOf } from '../barrier/evidence.ts';
 import { GrpcStatus } from '../coordinator/grpc-status.ts';
 import {
@@ -31,6 +32,12 @@ export interface BranchGrpcStatus {
 const JSON_HEADERS = { 'content-type': 'application/json; charset=utf-8' } as const;
 const CHALLENGE_HEADERS = { ...JSON_HEADERS, 'www-authenticate': 'Assent-Signature' } as const;
 
+const VERDICTS: Readonly<Record<number, HandlerVerdict>> = {
+  200: 'success',
+  409: 'refusal',
+  425: 'ongoing',
+};
+
 function withoutResultKeywords(text: string): string {
   return text.replaceAll('FAILURE', 'failure').replaceAll('ONGOING', 'ongoing');
 }
@@ -46,7 +53,11 @@ export function httpAnswerOf(error?: unknown, branch?: Branch): BranchHttpAnswer
 }
 
 function withReceipt(answer: BranchHttpAnswer, recorded: readonly string[]): BranchHttpAnswer {
-  return { ...answer, headers: { [RECEIPT_HEADER]: receiptOf(recorded), ...answer.headers } };
+  const proof = {
+    [RECEIPT_HEADER]: receiptOf(recorded),
+    [VERDICT_HEADER]: VERDICTS[answer.status] ?? 'error',
+  };
+  return { ...answer, headers: { ...proof, ...answer.headers } };
 }
 
 function answerWithoutReceipt(error: unknown): BranchHttpAnswer {
@@ -147,11 +158,12 @@ interface GrpcServerCall {
 }
 
 /** The class comes from the request, because the server may have its own copy of grpc-js. */
-function sendReceipt(call: GrpcServerCall, { recorded }: Branch): void {
+function sendReceipt(call: GrpcServerCall, { recorded }: Branch, verdict: HandlerVerdict): void {
   if (call.sendMetadata === undefined || !('set' in call.metadata)) return;
   const Metadata = call.metadata.constructor as new () => { set(key: string, value: string): void };
   const metadata = new Metadata();
   metadata.set(RECEIPT_HEADER, receiptOf(recorded));
+  metadata.set(VERDICT_HEADER, verdict);
   call.sendMetadata(metadata);
 }
 
@@ -166,13 +178,16 @@ export function grpcBranchHandler<Request, Reply>(
   ): void => {
     const run = async () => {
       const branch = branchFromMetadata(call.metadata);
+      let verdict: HandlerVerdict = 'success';
       try {
         return await runHandler(branch, () => execute(branch, call.request));
       } catch (error) {
+        if (refusalIn(error) !== undefined) verdict = 'refusal';
+        else verdict = error instanceof OngoingError ? 'ongoing' : 'error';
         report(error, onError);
         throw error;
       } finally {
-        sendReceipt(call, branch);
+        sendReceipt(call, branch, verdict);
       }
     };
     run().then(

@@ -32,6 +32,7 @@ export type GrpcResponse =
       readonly outcome?: string | undefined;
       readonly remains?: string | undefined;
       readonly receipt?: string | undefined;
+      readonly verdict?: string | undefined;
     }
   | {
       readonly kind: 'status';
@@ -42,6 +43,7 @@ export type GrpcResponse =
       readonly subcode?: string | undefined;
       readonly outcome?: string | undefined;
       readonly receipt?: string | undefined;
+      readonly verdict?: string | undefined;
     };
 
 type GrpcLibrary = typeof import('@grpc/grpc-js');
@@ -194,6 +196,7 @@ function unary(client: Client, call: GrpcCall, metadata: Metadata): Promise<Grpc
   const { method, message, signal } = call;
   return new Promise((resolve) => {
     let receipt: string | undefined;
+    let verdict: string | undefined;
     const done = (error: ServiceError | null, reply?: Uint8Array) => {
       signal?.removeEventListener('abort', cancel);
       if (error !== null) resolve({ ...statusOf(error), receipt });
@@ -202,7 +205,14 @@ function unary(client: Client, call: GrpcCall, metadata: Metadata): Promise<Grpc
         running.once('status', ({ metadata: trailers }: { readonly metadata: Metadata }) => {
           const outcome = trailerOf(trailers, 'assent-outcome');
           const remains = trailerOf(trailers, 'assent-remains');
-          resolve({ kind: 'ok', message: reply ?? new Uint8Array(), outcome, remains, receipt });
+          resolve({
+            kind: 'ok',
+            message: reply ?? new Uint8Array(),
+            outcome,
+            remains,
+            receipt,
+            verdict,
+          });
         });
       }
     };
@@ -216,6 +226,7 @@ function unary(client: Client, call: GrpcCall, metadata: Metadata): Promise<Grpc
     );
     running.once('metadata', (headers: Metadata) => {
       receipt = trailerOf(headers, 'assent-barrier');
+      verdict = trailerOf(headers, 'assent-verdict');
     });
     const cancel = () => running.cancel();
     if (signal?.aborted === true) cancel();

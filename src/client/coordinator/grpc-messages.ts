@@ -7,19 +7,19 @@ import {
   type BranchRegistration,
   extensionFields,
   headersOnWire,
-  type TransactionOptions,
   type TransactionRequest,
 } from '../transactions/transaction.ts';
 import type { Subscription, WorkflowProgress, WorkflowRecord } from './coordinator.ts';
 import { ProtoWriter, readFields } from './protobuf.ts';
 
 /** Assent's own options go into a header, because dtm's messages have no fields for them. */
-function transactionOptions(options: TransactionOptions): Buffer {
+function transactionOptions({ options, rules }: TransactionRequest): Buffer {
+  const fields = extensionFields(options);
   return new ProtoWriter()
     .flag(1, options.waitResult)
     .count(2, options.timeoutToFailSeconds)
     .count(3, options.retryIntervalSeconds)
-    .textMap(5, headersOnWire(options, extensionFields(options)))
+    .textMap(5, headersOnWire(options, rules ? { ...fields, ...rules } : fields))
     .count(6, options.requestTimeoutSeconds)
     .count(7, options.retryLimit)
     .finish();
@@ -29,7 +29,7 @@ export function transactionMessage(request: TransactionRequest): Buffer {
   const writer = new ProtoWriter()
     .text(1, request.gid)
     .text(2, request.transactionType)
-    .bytes(3, transactionOptions(request.options))
+    .bytes(3, transactionOptions(request))
     .text(4, request.customData);
   for (const payload of request.payloads ?? []) writer.bytes(5, payload);
   return writer

@@ -7,7 +7,6 @@ import {
   type BranchRegistration,
   extensionFields,
   headersOnWire,
-  type TransactionOptions,
   type TransactionRequest,
 } from '../transactions/transaction.ts';
 
@@ -18,13 +17,13 @@ function withoutUndefined(fields: JsonObject): JsonObject {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 }
 
-function optionFields(options: TransactionOptions): JsonObject {
+function optionFields({ options, rules }: TransactionRequest): JsonObject {
   return {
     wait_result: options.waitResult === true ? true : undefined,
     timeout_to_fail: options.timeoutToFailSeconds,
     request_timeout: options.requestTimeoutSeconds,
     retry_interval: options.retryIntervalSeconds,
-    branch_headers: headersOnWire(options),
+    branch_headers: headersOnWire(options, rules),
     retry_limit: options.retryLimit,
   };
 }
@@ -43,7 +42,7 @@ export function transactionBody(request: TransactionRequest): JsonObject {
     protocol: options.branchProtocol ?? 'http',
     concurrent: request.concurrent ?? false,
     all_or_nothing: request.isAllOrNothing,
-    ...optionFields(options),
+    ...optionFields(request),
     ...extensionFields(options),
   });
 }

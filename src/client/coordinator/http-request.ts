@@ -195,6 +195,7 @@ function sendWithNodeHttp({
           outcome,
           retryAfter: response.headers['retry-after'],
           receipt: response.headers['assent-barrier']?.toString(),
+          verdict: response.headers['assent-verdict']?.toString(),
           bytes,
           text: bytes.toString(),
         });
@@ -246,7 +247,16 @@ export async function sendOverNetwork(request: HttpRequest): Promise<HttpRespons
   const assentCode = response.headers.get('assent-code') ?? undefined;
   const outcome = response.headers.get('assent-outcome') ?? undefined;
   const receipt = response.headers.get('assent-barrier') ?? undefined;
-  return { status: response.status, assentCode, outcome, receipt, bytes, text: bytes.toString() };
+  const verdict = response.headers.get('assent-verdict') ?? undefined;
+  return {
+    status: response.status,
+    assentCode,
+    outcome,
+    receipt,
+    verdict,
+    bytes,
+    text: bytes.toString(),
+  };
 }
 
 /** Throws an AttemptError unless a complete response arrives. */

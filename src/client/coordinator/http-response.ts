@@ -26,6 +26,8 @@ export interface HttpResponse {
   readonly receipt?: string | undefined;
   /** The header Retry-After. Absent with fetch. */
   readonly retryAfter?: string | undefined;
+  /** The header Assent-Verdict. */
+  readonly verdict?: string | undefined;
   readonly bytes: Uint8Array;
   readonly text: string;
   /** Set for a request with `rawBytesMax`. `text` is then empty. */
@@ -42,6 +44,8 @@ export interface RawParts {
   readonly challenge?: string | undefined;
   /** The header Assent-Barrier (barrier/evidence.ts). */
   readonly receipt?: string | undefined;
+  /** The header Assent-Verdict. */
+  readonly verdict?: string | undefined;
   /** The body exceeded `rawBytesMax`, and was dropped. */
   readonly isCut: boolean;
   /** Secrets that must be redacted from the decoded body. */
@@ -62,6 +66,7 @@ export function rawPartsOf(
     retryAfter,
     challenge: header('www-authenticate'),
     receipt,
+    verdict: header('assent-verdict'),
     isCut,
   };
 }

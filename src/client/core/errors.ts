@@ -250,7 +250,17 @@ export class GidTakenError extends DtmError {
 export class InvalidRequestError extends DtmError {
   override readonly name = 'InvalidRequestError';
   readonly code = 'INVALID_REQUEST';
+
+  constructor(message: string, outcome: Outcome, cause?: unknown) {
+    super(UNKNOWN_DEFAULTS.test(message) ? OLD_CLUSTER + message : message, outcome, cause);
+  }
 }
+
+/** How a node before 1.0.0-rc.5 rejects the defaults of 1.0. */
+const UNKNOWN_DEFAULTS =
+  /^(?!the defaults).*Assent-Options has no field \W*(?:defaults|without_receipts)\b/;
+const OLD_CLUSTER =
+  'the defaults of 1.0 need Assent 1.0.0-rc.5 or later on all nodes, and a finalized upgrade: ';
 
 /** Any other error response, or a malformed one. It is not retried at another node. */
 export class CoordinatorError extends DtmError {

@@ -1,5 +1,6 @@
 // A branch endpoint with a typed payload, independent of any framework.
 
+import { VERDICT_HEADER } from '../../shared/responses/receipts.ts';
 import type { Branch, QuerySource } from '../branches/branch.ts';
 import { type BranchHttpAnswer, httpAnswerOf, serveBranch } from '../branches/branch-response.ts';
 import { checkFields, flagOf } from '../core/arguments.ts';
@@ -93,7 +94,10 @@ export function branchHandler(...given: readonly unknown[]): BranchHandler {
       const response = await serveBranch(query, validateAndRun, onError);
       return invalid.length === 0
         ? response
-        : { ...badRequest(400, `invalid payload: ${invalid.join()}`), headers: response.headers };
+        : {
+            ...badRequest(400, `invalid payload: ${invalid.join()}`),
+            headers: { ...response.headers, [VERDICT_HEADER]: 'error' },
+          };
     },
   };
 }

@@ -5,7 +5,7 @@ import type { CallOptions } from '../coordinator/coordinator.ts';
 import { transactionBody } from '../coordinator/http-body.ts';
 import { checkStep, type FieldsOf } from '../core/arguments.ts';
 import { type Duration, durationMs } from '../core/duration.ts';
-import { messageOf } from '../core/errors.ts';
+import { messageOf, UsageError } from '../core/errors.ts';
 import type { NewTransaction } from '../transactions/transaction.ts';
 import { type ScheduleDescription, ScheduleHandle, sendToSchedule } from './handle.ts';
 
@@ -23,7 +23,10 @@ export interface ScheduleOptions extends CallOptions {
   readonly every?: Duration;
   /** Shifts the occurrences of `every`. */
   readonly offset?: Duration;
-  /** Default: `'skip'`. With `'buffer_all'`, every occurrence runs, one after the other. */
+  /**
+   * With `'buffer_all'`, every occurrence runs, one after the other. It is required with the client's
+   * `defaults`, and otherwise defaults to `'skip'`.
+   */
   readonly overlap?: OverlapPolicy;
   /** An occurrence that cannot start within this time, as in an outage, is missed. Default: 1 day. */
   readonly catchupWindow?: Duration;
@@ -53,6 +56,10 @@ export async function declareSchedule(
 ): Promise<ScheduleHandle> {
   checkStep(options, 'the options of a schedule', SCHEDULE_OPTIONS);
   const { id, cron, timeZone, overlap, paused, version, signal } = options;
+  if (overlap === undefined && context.rules.defaults !== undefined)
+    throw new UsageError(
+      "a schedule needs the option overlap, for an occurrence that comes while the last run has not ended. With 'buffer_all' it runs afterwards, and with 'skip' it never runs",
+    );
   const msOf = (option: 'every' | 'offset' | 'catchupWindow'): number | undefined => {
     const duration = options[option];
     return duration === undefined ? undefined : durationMs(duration, option);

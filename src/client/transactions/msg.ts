@@ -29,6 +29,7 @@ import {
   UsageError,
 } from '../core/errors.ts';
 import { type Payload, payloadBytes } from '../core/payload.ts';
+import { requiresReceipt } from '../defaults.ts';
 import type { Prepared } from '../legacy/restarts.ts';
 import { declareSchedule, type ScheduleOptions } from '../schedules/declare.ts';
 import type { ScheduleHandle } from '../schedules/handle.ts';
@@ -233,8 +234,7 @@ export class Msg {
    * resolves if `business` used no barrier of this client and the check-back gave no result. The
    * coordinator's check-back then decides.
    *
-   * A failed attempt uses up the gid, so prefer `sendOnCommit`. In a handler or a step, this method
-   * must be `doAndSubmitWithin`.
+   * @deprecated Use `sendOnCommit`. Here, a failed attempt uses up the gid.
    */
   async doAndSubmit<T>(
     queryPrepared: string | QueuedCheckBack,
@@ -258,7 +258,8 @@ export class Msg {
    * `doAndSubmit` for a handler or a step. The message commits with the first barrier call that
    * `business` makes with `branch`, so the branch's compensation undoes that call, and a retry of the
    * branch goes on after a failed attempt. The message needs a gid such as `branch.deriveGid(name)`.
-   * Prefer `sendOnCommit`.
+   *
+   * @deprecated Use `sendOnCommit` with the option `branch`.
    */
   async doAndSubmitWithin<T>(
     branch: Branch,
@@ -395,7 +396,11 @@ export class Msg {
         dtm: coordinator.address,
         method: 'GET',
         headers: options.branchHeaders,
-        requireReceipt: options.requireReceipt,
+        requireReceipt: requiresReceipt(
+          this.#context.rules,
+          checkBack.address,
+          options.requireReceipt,
+        ),
       });
       // Without a URL there was no check-back.
       return checkBack.address === '' ? undefined : true;

@@ -58,6 +58,7 @@ async function prepareStart(
   const headers = Object.entries(request.options.branchHeaders ?? {}).filter(
     ([name]) => !/^assent-/i.test(name),
   );
+  const defaults = request.rules?.defaults;
   const route = request.transactionType === 'saga' ? 'submit' : 'startWorkflow';
   try {
     await coordinator.prepareStart(
@@ -65,10 +66,10 @@ async function prepareStart(
         gid,
         query_prepared: checkBack,
         // A stray 200 must not start what has never committed.
-        branch_headers: headersOnWire({
-          branchHeaders: Object.fromEntries(headers),
-          requireReceipt: true,
-        }),
+        branch_headers: headersOnWire(
+          { branchHeaders: Object.fromEntries(headers), requireReceipt: true },
+          defaults && { defaults },
+        ),
         start: { route, body: transactionBody(request) },
       },
       options,

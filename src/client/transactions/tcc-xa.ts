@@ -15,6 +15,7 @@ import {
 } from '../core/arguments.ts';
 import { BranchIds } from '../core/gid.ts';
 import { type Payload, payloadBytes } from '../core/payload.ts';
+import { requiresReceipt } from '../defaults.ts';
 import { retryPeriodMs, retryTry } from './try-retries.ts';
 
 export interface TccBranch extends CallOptions {
@@ -23,7 +24,8 @@ export interface TccBranch extends CallOptions {
   readonly cancel: string;
   /**
    * The try uses a barrier, so it is safe to retry. It is then retried while its outcome is unknown,
-   * within the transaction's timeout. Default: it is sent once.
+   * within the transaction's timeout. Default: true if the client has `defaults` and the try needs a
+   * receipt. Otherwise it is sent once.
    */
   readonly barrier?: boolean;
   readonly payload?: Payload;
@@ -69,11 +71,12 @@ abstract class TwoPhase {
     return this.#transaction.gid;
   }
 
-  protected nextCall(branch: TccBranch | XaBranch) {
+  protected nextCall(branch: TccBranch | XaBranch, url: string) {
     const { gid, transactionType, options } = this.#transaction;
     const [branchId, payload] = [this.#ids.next(), payloadBytes(branch)];
     const signal = branch.signal ?? this.branches.signal;
-    const { branchHeaders: headers, requireReceipt } = options;
+    const { branchHeaders: headers } = options;
+    const requireReceipt = requiresReceipt(this.context.rules, url, options.requireReceipt);
     return { gid, transactionType, branchId, payload, headers, requireReceipt, signal };
   }
 }
@@ -92,7 +95,7 @@ export class Tcc extends TwoPhase {
     for (const op of ['confirm', 'cancel'] as const)
       checkHttpBranchUrl(branch[op], op, this.protocol);
     const { coordinator, caller } = this.context;
-    const call = this.nextCall(branch);
+    const call = this.nextCall(branch, branch.try);
     const fields = { confirm: branch.confirm, cancel: branch.cancel };
     const { signal } = call;
     // A repeated registration changes nothing, but fails once the TCC is cancelled.
@@ -101,7 +104,8 @@ export class Tcc extends TwoPhase {
       if (branch.cancel === '') this.branches.withoutCancel?.add(call.branchId);
       return await caller.call({ ...call, url: branch.try, op: 'try', dtm: coordinator.address });
     };
-    if (flagOf(branch.barrier, 'barrier') !== true) return await attempt();
+    const byDefault = call.requireReceipt && this.context.rules.defaults !== undefined;
+    if (flagOf(branch.barrier ?? byDefault, 'barrier') !== true) return await attempt();
     return await retryTry(this.context, { untilMs: this.untilMs, signal }, attempt);
   }
 }
@@ -118,7 +122,7 @@ export class Xa extends TwoPhase {
     checkUrl(url, 'url');
     checkHttpBranchUrl(url, 'url', this.protocol);
     const { coordinator, caller } = this.context;
-    const call = { ...this.nextCall(branch), url, phase2Url: url };
+    const call = { ...this.nextCall(branch, url), url, phase2Url: url };
     return await caller.call({ ...call, op: 'action', dtm: coordinator.address });
   }
 }

@@ -7,6 +7,7 @@ import { checkString } from '../core/arguments.ts';
 import { type Duration, durationMs } from '../core/duration.ts';
 import { UsageError } from '../core/errors.ts';
 import { asciiJson } from '../core/payload.ts';
+import type { RuleFields } from '../defaults.ts';
 import { type OutcomeRule, outcomeOnWire } from './outcome-rule.ts';
 import type { TransactionType } from './transaction-record.ts';
 
@@ -29,7 +30,7 @@ export interface TransactionOptions extends ConcurrencyOptions {
   /**
    * Assent only: a success or a refusal counts only with the receipt that Assent's handlers send,
    * and an error envelope or a login page does not. It covers all calls except those to providers,
-   * and a message's check-back.
+   * and a message's check-back. Default: true with the client's `defaults`.
    */
   readonly requireReceipt?: boolean;
   /** Assent only: how long after its end the gid and the outcome are remembered, such as '400d'. */
@@ -74,6 +75,7 @@ export interface TransactionRequest {
   readonly payloads?: readonly Uint8Array[];
   /** JSON text. */
   readonly customData?: string;
+  readonly rules?: RuleFields | undefined;
   /** Nothing automatic ends this typed workflow after a pivot. */
   readonly isAllOrNothing?: true;
   readonly queryPrepared?: string;
@@ -129,7 +131,7 @@ export function concurrencyOptionsOf(options: ConcurrencyOptions): ConcurrencyOp
 
 /**
  * The branch headers of a request, with `fields` in Assent-Options (docs/reference/extensions.md §13.5). The gid
- * retention, the concurrency key and `requireReceipt` always travel there, because an older node
+ * retention, the concurrency key, `requireReceipt` and the defaults always travel there, because an older node
  * then rejects them instead of ignoring them.
  */
 export function headersOnWire(

@@ -2,6 +2,8 @@
 //
 // Source: docs/internals/protocol.md §10.9.
 
+import { NO_RECEIPT_ATTEMPTS_MAX } from '../../shared/responses/receipts.ts';
+import { UnprovenSuccessError } from '../branches/branch-caller.ts';
 import type { Context } from '../context.ts';
 import { pause } from '../core/clock.ts';
 import { BranchError, OngoingError } from '../core/errors.ts';
@@ -20,15 +22,19 @@ export function retryPeriodMs({ timeoutToFailSeconds = 0 }: TransactionOptions):
 }
 
 export async function retryTry<T>(
-  { clock, random }: Context,
+  { clock, random, rules }: Context,
   { untilMs, signal }: { readonly untilMs: number; readonly signal: AbortSignal | undefined },
   attempt: () => Promise<T>,
 ): Promise<T> {
+  let unprovenCount = 0;
   for (let backoffMs = BACKOFF_MS_MIN; ; backoffMs = Math.min(2 * backoffMs, BACKOFF_MS_MAX)) {
     const pauseMs = (backoffMs * (1 + random())) / 2;
     try {
       return await attempt();
     } catch (error) {
+      // A service without a barrier has executed each of these.
+      if (error instanceof UnprovenSuccessError && rules.defaults !== undefined) unprovenCount += 1;
+      if (unprovenCount === NO_RECEIPT_ATTEMPTS_MAX) throw error;
       const isUnknown = error instanceof BranchError || error instanceof OngoingError;
       if (!isUnknown || clock.nowMs() + pauseMs >= untilMs) throw error;
     }

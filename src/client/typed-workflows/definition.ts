@@ -54,6 +54,8 @@ export interface CompensationCall extends ProviderRequestOptions {
   readonly url: string;
   /** Default: the step's. */
   readonly payload?: Payload;
+  /** Replaces the step's `requireReceipt`. */
+  readonly requireReceipt?: boolean;
   /** Fields that are added to the payload, from the action's response: `{ charge: '/id' }`. */
   readonly inputs?: Readonly<Record<string, JsonPointer>>;
   /** The errors that count as its success, in the form of `refusedBy`. */
@@ -110,7 +112,8 @@ export interface CallStep extends ProviderRequestOptions, EffectOptions {
   readonly trustAnyPage?: boolean;
   /**
    * A success or a refusal of the step and of its compensation counts only with the receipt that
-   * Assent's handlers send, and an error envelope does not.
+   * Assent's handlers send, and an error envelope does not. Default: true under the defaults of 1.0,
+   * unless the step is read-only or has an idempotency key, or `withoutReceipts` lists its URL.
    */
   readonly requireReceipt?: boolean;
   /**
@@ -163,7 +166,7 @@ export interface StepOptions<Result> extends EffectOptions {
    * waits. Its `result` is undefined if none was recorded, although the step may have taken effect.
    */
   readonly compensate?:
-    | { readonly url: string; readonly payload?: Payload }
+    | { readonly url: string; readonly payload?: Payload; readonly requireReceipt?: boolean }
     | ((branch: Branch, result: Result | undefined, context: StepContext) => unknown);
   /**
    * For code that passes `context.idempotencyKey` to a provider, such as a payment API. A rollback
@@ -405,8 +408,8 @@ interface Settings {
   readonly timeout?: Duration;
   /**
    * With `'tryCancel'`, nothing automatic ends the workflow once a pivot of its family may have
-   * succeeded: neither its timeout, nor exhausted attempts, nor its parent's rollback. With the
-   * default, `'cancel'`, each of those skips the remaining steps of a workflow that has paid.
+   * succeeded: neither its timeout, nor exhausted attempts, nor its parent's rollback. That is
+   * the default of 1.0. With `'cancel'`, each of those skips the remaining steps of a workflow that has paid.
    * Before cluster version 19, `'tryCancel'` covers only the timeout.
    */
   readonly onTimeout?: 'cancel' | 'tryCancel';
@@ -445,7 +448,7 @@ interface Settings {
   /**
    * If true, a workflow gets stuck if it has taken a patch that this code lacks, as the earlier
    * code does in a rolling deploy. To remove a patch, list `patch:<id>` in `changedSteps`. Default:
-   * false.
+   * true under the defaults of 1.0.
    */
   readonly strictPatches?: boolean;
 }

@@ -13,6 +13,7 @@ import { startOnCommit } from '../transactions/prepared-start.ts';
 import { concurrencyOptionsOf } from '../transactions/transaction.ts';
 import { checkWorkflow, type Signals, type Workflow } from './definition.ts';
 import { type Host, WorkflowHandle } from './handle.ts';
+import { underRules } from './rules.ts';
 import { checkInput } from './start.ts';
 import {
   checkDestination,
@@ -77,7 +78,7 @@ export async function startWorkflowOnCommit<Connection, Result, Declared extends
     async content(ended = { value: options.input }) {
       const json = canonical(toJson(ended.value));
       await checkInput(workflow, json);
-      return rootStartRequest(workflow, json, remote);
+      return rootStartRequest(underRules(workflow, context.rules), json, remote);
     },
   });
   const wire = new WorkflowWire(context.coordinator);

@@ -14,6 +14,7 @@ import {
   withHeaderOptions,
 } from '../transactions/transaction.ts';
 import type { SignalOptions, Workflow } from './definition.ts';
+import { rulesOf } from './rules.ts';
 import { CALLBACK_TIMEOUT_SECONDS } from './worker/serverless.ts';
 
 export interface WorkflowStartOptions extends CallOptions, ConcurrencyOptions {
@@ -90,7 +91,8 @@ export function checkDestination({ callback, queue, serverless }: Destination): 
 export function rootStartRequest(
   ...[workflow, input, options]: Parameters<typeof startRequest>
 ): TransactionRequest {
-  const isRemembered = workflow.hasSafeDefaults === true || options.isRemembered === true;
+  const hasDefaults = workflow.hasSafeDefaults === true || rulesOf(workflow).defaults !== undefined;
+  const isRemembered = hasDefaults || options.isRemembered === true;
   if (!isRemembered || workflow.gidRetention !== undefined)
     return startRequest(workflow, input, options);
   const headers = withGidRetentionMin(workflow.headers);
@@ -103,8 +105,10 @@ export function startRequest(
   options: WorkflowStartOptions & Destination & ChosenGid,
 ): TransactionRequest {
   const address = options.queue === undefined ? options.callback : queueAddress(options.queue);
+  const { defaults } = rulesOf(workflow);
   return {
     gid: options.gid,
+    rules: defaults && { defaults },
     transactionType: 'workflow',
     options: transactionOptionsOf(workflow, options),
     ...(address === undefined ? {} : { queryPrepared: address }),

@@ -7,6 +7,7 @@ import { UsageError } from '../core/errors.ts';
 import { checkGid } from '../transactions/transaction.ts';
 import { checkWorkflow, type Signals, type Workflow } from './definition.ts';
 import { WorkflowHandle } from './handle.ts';
+import { underRules } from './rules.ts';
 import { sendSignal } from './signal-request.ts';
 import {
   type ChosenGid,
@@ -48,7 +49,7 @@ export async function startRemotely<Result, Declared extends Signals, Progress>(
   const wire = new WorkflowWire(coordinator);
   const json = canonical(toJson(input));
   await id.send((isRemembered, gid) =>
-    startSuspended(wire, newRunId(), workflow, json, {
+    startSuspended(wire, newRunId(), underRules(workflow, context.rules), json, {
       ...options,
       gid,
       isRemembered,
@@ -60,7 +61,7 @@ export async function startRemotely<Result, Declared extends Signals, Progress>(
 
 /** The cluster calls a worker back if the workflow is new, or the signal wakes it. */
 export async function signalWithStart(
-  { coordinator, newRunId, missingIds }: Context,
+  { coordinator, newRunId, missingIds, rules }: Context,
   workflow: Workflow,
   { input, name, data }: { readonly input: unknown; readonly name: string; readonly data: unknown },
   options: SignalWithStartOptions & Destination,
@@ -72,7 +73,12 @@ export async function signalWithStart(
   const json = canonical(toJson(input));
   const serverless = isServerless(options.serverless);
   const isRemembered = missingIds === 'required' && isInAttempt();
-  const request = rootStartRequest(workflow, json, { ...options, gid, serverless, isRemembered });
+  const request = rootStartRequest(underRules(workflow, rules), json, {
+    ...options,
+    gid,
+    serverless,
+    isRemembered,
+  });
   const ids = { newRunId, missingIds };
   await sendSignal({ workflow, gid, name, data }, options, ids, async (signal) => {
     await checkInput(workflow, json);

@@ -4,11 +4,13 @@
 // replay validates the recorded JSON again, and would get another value, such as another
 // idempotency key.
 
+import { transformedTwice } from '../core/changed-values.ts';
 import { messageOf, UsageError } from '../core/errors.ts';
 import { validateAsOf } from '../core/past-validation.ts';
 import { type Schema, validate, validateSync } from '../core/schema.ts';
 import { announceValue, type ContinuedValue } from '../core/value-channel.ts';
 import type { Workflow } from './definition.ts';
+import { rulesOf } from './rules.ts';
 import { fromJson } from './wire.ts';
 
 /** When the cluster accepted a value, and when the workflow took it, as far as those are known. */
@@ -78,16 +80,14 @@ export function checkInputSync({ name, input }: Workflow, json: string, what = '
 }
 
 /**
- * Lets the test kit reject the input of a continue-as-new. `current` is the schema's output in this
- * run. @throws UsageError
+ * Rejects the input of a continue-as-new that its schema would transform again. Without the defaults
+ * of 1.0, only the test kit does. `current` is the schema's output in this run. @throws UsageError
  */
-export function announceNextInput(
-  { input: schema }: Workflow,
-  current: unknown,
-  json: string,
-): void {
+export function checkNextInput(workflow: Workflow, current: unknown, json: string): void {
+  const { input: schema } = workflow;
   if (schema === undefined) return;
   const use: ContinuedValue = { kind: 'continued', schema, current, json };
-  announceValue(use);
+  if (rulesOf(workflow).defaults === undefined) announceValue(use);
+  else use.problem = transformedTwice(use);
   if (use.problem !== undefined) throw new UsageError(use.problem);
 }

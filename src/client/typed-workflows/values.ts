@@ -8,7 +8,7 @@ import { parseExactJson } from '../core/exact-json.ts';
 import { guardRedacted, redactionProblemOf } from '../core/guarded-values.ts';
 import type { Workflow } from './definition.ts';
 
-const warned = new WeakSet<Workflow>();
+const warned = new WeakSet<Workflow['run']>();
 
 /** @throws SyntaxError, or UsageError if the whole text is a number that must not be rounded. */
 export function readValue(workflow: Workflow, what: string, json = ''): unknown {
@@ -19,11 +19,11 @@ export function readValue(workflow: Workflow, what: string, json = ''): unknown 
   // Workflows in flight may have a schema that reads such a number, and never use it.
   const rounded: unknown = JSON.parse(json);
   if (
-    !warned.has(workflow) &&
+    !warned.has(workflow.run) &&
     /\d[\d.]{15}/.test(json) &&
     !isDeepStrictEqual(rounded, parseExactJson(json, what, 'string'))
   ) {
-    warned.add(workflow);
+    warned.add(workflow.run);
     const message = `workflow ${name}: a number in ${what} was rounded. Set the option inexactNumbers, or use createWorkflow`;
     process.emitWarning(message, 'DtmWarning');
   }

@@ -16,6 +16,7 @@ import {
 } from '../core/errors.ts';
 import { payloadBytes, payloadText } from '../core/payload.ts';
 import { isUint8Array } from '../core/realms.ts';
+import { type Defaults, NEWEST_DEFAULTS } from '../defaults.ts';
 import type {
   IdempotencyOnWire,
   ProviderOutcome,
@@ -32,6 +33,8 @@ import type { TraceFields } from './worker/stack-trace.ts';
 const UNKNOWN_GID = /^no TransGlobal with gid: (.*) found$/s;
 const OTHER_TRANSACTION = /^current status '\w+', cannot prepare/;
 const SIGNAL_WITH_START = 'signalWithStartWorkflow';
+/** The cluster grants no lease on a workflow that needs more. */
+const KNOWN_FEATURES = { knows_generations: true, knows_defaults: NEWEST_DEFAULTS };
 const TRY_CANCEL = 'tryCancelWorkflow';
 /** What a 404 means on the routes that came later than typed workflows. */
 const NEEDED_RELEASES: Readonly<Record<string, string>> = {
@@ -42,6 +45,8 @@ const NEEDED_RELEASES: Readonly<Record<string, string>> = {
 /** A compensation with an empty URL is a function that the worker runs. */
 export interface Compensation extends IdempotentCallFields {
   readonly url: string;
+  /** Replaces the event's. */
+  readonly require_receipt?: boolean;
   readonly inputs?: Headers | undefined;
   readonly undone_if?: UndoneIf | undefined;
 }
@@ -222,6 +227,8 @@ export interface IssuedIdempotencyKey {
 export interface RunView {
   readonly lease_ms: number;
   readonly input?: string;
+  /** The defaults with which the workflow began. They come with `input`. */
+  readonly defaults?: Defaults;
   readonly start_ms?: number;
   /** When the cluster accepted the input, if that was before `start_ms`. */
   readonly accepted_ms?: number;
@@ -294,6 +301,7 @@ export interface SignalOnWire {
 }
 
 export interface History {
+  readonly defaults?: Defaults;
   readonly input: string;
   readonly start_ms?: number;
   readonly accepted_ms?: number;
@@ -404,7 +412,7 @@ export class WorkflowWire {
 
   checkpoint(gid: string, checkpoint: Checkpoint, options: AttemptOptions): Promise<WorkflowView> {
     const { events } = checkpoint;
-    const knows = checkpoint.seq === 0 ? { knows_generations: true } : undefined;
+    const knows = checkpoint.seq === 0 ? KNOWN_FEATURES : undefined;
     const body = { gid, ...checkpoint, ...knows, events: events.map(eventOnWire) };
     return this.#send('checkpointWorkflow', body, options).catch((error: unknown) => {
       throw toStepError(error, events);
@@ -419,7 +427,7 @@ export class WorkflowWire {
     },
     options: AttemptOptions,
   ): Promise<WorkflowView> {
-    return this.#send('signalWorkflow', { ...signal, knows_generations: true }, options);
+    return this.#send('signalWorkflow', { ...signal, ...KNOWN_FEATURES }, options);
   }
 
   query(

@@ -20,7 +20,7 @@ export const NO_RECEIPT_KIND = 'no_receipt';
 export const NO_RECEIPT_ATTEMPTS_MAX = 3;
 
 export const NO_RECEIPT_FIXES =
-  "If the service uses an SDK of Assent, let its gateway forward the header Assent-Barrier. Otherwise list the service in the client's option withoutReceipts, or give the step requireReceipt: false";
+  "If the service uses an SDK of Assent, let its gateway forward the header Assent-Barrier. Otherwise list the service in the client's option withoutReceipts";
 
 export const WITHOUT_RECEIPTS_MAX = 32;
 export const WITHOUT_RECEIPTS_CHARS_MAX = 256;

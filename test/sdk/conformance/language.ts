@@ -218,6 +218,9 @@ export interface Deployment {
   readonly workflows: readonly Definition[];
   /** The URL of the handlers' code. */
   readonly handlerUrl: string;
+  /** Options of the client, which the worker follows too. */
+  readonly defaults?: '1.0';
+  readonly withoutReceipts?: readonly string[];
   /** The deadline of a request to the cluster, with its retries. */
   readonly totalTimeoutMs?: number;
   /** A URL that begins with `postgres` or `mysql`. */
@@ -242,7 +245,7 @@ interface Concurrency {
 interface Transaction extends Concurrency {
   readonly gid: string;
   readonly waitResult?: boolean;
-  readonly requireReceipt?: true;
+  readonly requireReceipt?: boolean;
   readonly headers?: Texts;
   readonly name?: string;
   readonly labels?: Texts;

@@ -56,7 +56,7 @@ export const RETRY_BUGS: readonly Bug[] = [
   {
     what: 'a try is retried without a declaration',
     file: 'src/client/transactions/tcc-xa.ts',
-    from: "flagOf(branch.barrier, 'barrier') !== true",
+    from: "flagOf(branch.barrier ?? byDefault, 'barrier') !== true",
     to: 'false',
     caughtBy: 'retries: a try that is not declared is sent once',
     symptom: /the response to tcc/,

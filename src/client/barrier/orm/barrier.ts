@@ -15,8 +15,12 @@ export class OrmBarrier<Handle> extends SqlTableBarrier<Handle> {
   readonly #adapter: OrmAdapter<Handle>;
   readonly #table: string;
 
-  constructor(adapter: OrmAdapter<Handle>, { table = DEFAULT_TABLE, name }: OrmBarrierOptions) {
-    super(name);
+  constructor(
+    adapter: OrmAdapter<Handle>,
+    { table = DEFAULT_TABLE, name }: OrmBarrierOptions,
+    pool?: () => unknown,
+  ) {
+    super(name, pool);
     this.#adapter = adapter;
     this.#table = checkTable(table);
   }

@@ -62,5 +62,5 @@ export function drizzleBarrier<Transaction>(
         });
       }, isolationLevel && { isolationLevel }),
   };
-  return new OrmBarrier(adapter, options);
+  return new OrmBarrier(adapter, options, () => pool);
 }

@@ -46,5 +46,7 @@ export function typeormBarrier<Manager>(
         });
       }),
   };
-  return new OrmBarrier(adapter, options);
+  // The driver has its pool only once it is initialized.
+  const pool = () => member(dataSource.driver, 'master') ?? member(dataSource.driver, 'pool');
+  return new OrmBarrier(adapter, options, pool);
 }

@@ -21,7 +21,7 @@ import {
   type WaitOptions,
   waitStep,
 } from '../steps/steps.ts';
-import { announceNextInput, checkInputSync } from '../validation.ts';
+import { checkInputSync, checkNextInput } from '../validation.ts';
 import { canonical, toJson } from '../wire.ts';
 import { allBranchesOf } from './commit-points.ts';
 import { fanOut } from './fan-out.ts';
@@ -55,7 +55,8 @@ export function flowOf(host: FlowHost): Flow {
     patched: (id) => host.patched(id),
     setProgress: (value) => host.setProgress(value),
     commit: (options) => host.commit(options),
-    onRollback: (name, cleanup) => void requestStep(name, () => cleanupStep(name, cleanup)),
+    onRollback: (name, cleanup) =>
+      void requestStep(name, () => cleanupStep(workflow, name, cleanup)),
     executeChild: (name, child, input, options = {}) =>
       requestStep(name, () => {
         const json = canonical(toJson(input));
@@ -73,7 +74,7 @@ export function flowOf(host: FlowHost): Flow {
       const next = host.guarded('continueAsNew', () => {
         const nextInput = canonical(toJson(input));
         checkInputSync(workflow, nextInput);
-        if (host.isLive()) announceNextInput(workflow, host.input, nextInput);
+        if (host.isLive()) checkNextInput(workflow, host.input, nextInput);
         return { nextInput, allBranches: allBranchesOf(options, 'its options') };
       });
       const error = next.allBranches ? undefined : host.abandonedBranch();

@@ -6,6 +6,7 @@ import { messageOf, RefusedError } from '../../core/errors.ts';
 import { checkGid } from '../../transactions/transaction.ts';
 import { type Workflow, workflowsByName } from '../definition.ts';
 import { WorkflowNotFoundError } from '../errors.ts';
+import { rulesOf, underRules } from '../rules.ts';
 import { PATCH } from '../steps/steps.ts';
 import type { BeginEvent, History, WorkflowEvent, WorkflowWire } from '../wire.ts';
 import { Batch, EVENTS_MAX } from './batch.ts';
@@ -34,7 +35,8 @@ export interface ReplayReport {
   readonly omittedCount: number;
   /**
    * The first 1,000 patches that a workflow has taken, and that the code does not reach. They are no
-   * findings, because the code may have kept their new paths.
+   * findings, because the code may have kept their new paths. Under the defaults of 1.0, also those
+   * that `changedSteps` lists and a workflow has not taken, so that it may be on their old path.
    */
   readonly unreachedPatches: readonly {
     readonly gid: string;
@@ -78,7 +80,8 @@ export async function replayWorkflows(
     const workflow = byName.get(view?.workflow ?? '');
     if (view?.history === undefined || workflow === undefined) return undefined;
     counts.replayedCount += 1;
-    return replay(workflow, gid, view.history, view.generation);
+    const { defaults } = view.history;
+    return replay(underRules(workflow, { defaults }), gid, view.history, view.generation);
   }
 
   for await (const page of gids === undefined ? wire.running({ signal }) : [gids.map(checkGid)]) {
@@ -124,11 +127,22 @@ async function replay(
     const { name } = workflow;
     return {
       finding: isFinding ? { gid, workflow: name, error, newSteps } : undefined,
-      patches: execution.unreachedPatches().map((id) => ({ gid, workflow: name, id })),
+      patches: [...execution.unreachedPatches(), ...untakenPatches(workflow, journal)].map(
+        (id) => ({ gid, workflow: name, id }),
+      ),
     };
   } finally {
     execution.close();
   }
+}
+
+/** The patches that this code has removed, and whose old path the workflow may be on. */
+function untakenPatches(workflow: Workflow, journal: History['journal']): readonly string[] {
+  if (rulesOf(workflow).defaults === undefined || journal.every(({ op }) => op === 'signal'))
+    return [];
+  return (workflow.changedSteps ?? [])
+    .filter((name) => name.startsWith('patch:') && journal.every((row) => row.name !== name))
+    .map((name) => name.slice('patch:'.length));
 }
 
 function errorOf(ending: Ending | undefined): string | undefined {

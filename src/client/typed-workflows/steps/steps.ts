@@ -2,13 +2,7 @@
 
 import { createHash } from 'node:crypto';
 import type { Branch } from '../../branches/branch.ts';
-import {
-  checkFields,
-  checkStringMap,
-  type FieldsOf,
-  flagOf,
-  invalidOption,
-} from '../../core/arguments.ts';
+import { checkFields, checkStringMap, type FieldsOf, invalidOption } from '../../core/arguments.ts';
 import { type Duration, durationMs } from '../../core/duration.ts';
 import { UsageError } from '../../core/errors.ts';
 import { fingerprintedPayload } from '../../core/payload.ts';
@@ -26,6 +20,7 @@ import {
   signalOf,
   type Workflow,
 } from '../definition.ts';
+import { needsReceipt, rulesOf } from '../rules.ts';
 import { type BeginEvent, type Compensation, canonical, toJson } from '../wire.ts';
 import type { ResponseRule } from '../worker/response.ts';
 import { effectFields, effectFieldsOfCall, withEffectChecked } from './pivots.ts';
@@ -42,6 +37,8 @@ export interface HttpCall extends ResponseRule {
   readonly url: string;
   readonly method: string;
   readonly body: string;
+  /** The cluster then parks a call that keeps succeeding without a receipt. */
+  readonly hasDefaults?: boolean;
   readonly headers: Readonly<Record<string, string>> | undefined;
 }
 
@@ -120,6 +117,7 @@ const COMPENSATION_FIELDS: FieldsOf<CompensationOptions> = {
   inputs: true,
   alreadyUndone: true,
   undoneIf: true,
+  requireReceipt: true,
   outcome: true,
 };
 const RETRY_FIELDS: FieldsOf<RetryPolicy> = {
@@ -162,6 +160,8 @@ export function callStep(
   );
   const compensation =
     compensate === undefined ? undefined : compensationOf(compensate, body, keyed);
+  const requireReceipt = keyed === undefined && needsReceipt(workflow, url, options);
+  const ofCompensation = compensate?.requireReceipt ?? options.requireReceipt;
   const all = (workflow.headers ?? headers) && { ...workflow.headers, ...headers };
   return {
     name,
@@ -170,10 +170,9 @@ export function callStep(
       name,
       url,
       fingerprint,
-      compensation,
+      ...withReceiptFields(workflow, compensation, ofCompensation, requireReceipt),
       ...(keyed && { keyed }),
       ...effectFieldsOfCall(options, body),
-      ...receiptFieldOf(options.requireReceipt),
     },
     schema: result,
     work: {
@@ -184,7 +183,8 @@ export function callStep(
         headers: all,
         refusedBy,
         trustAnyPage: options.trustAnyPage === true,
-        requireReceipt: options.requireReceipt === true,
+        requireReceipt,
+        hasDefaults: rulesOf(workflow).defaults !== undefined,
       },
       compensate: undefined,
       retries: options.retry === undefined ? DEFAULT_RETRIES : retriesOf(options.retry),
@@ -194,8 +194,24 @@ export function callStep(
   };
 }
 
-function receiptFieldOf(requireReceipt: unknown): { readonly require_receipt: true } | undefined {
-  return flagOf(requireReceipt, 'requireReceipt') && { require_receipt: true };
+/**
+ * An older node reads only the event's field, so that is set if either call needs a receipt.
+ * `option` is the compensation's own, or else its step's.
+ */
+function withReceiptFields<Undo extends Compensation | undefined>(
+  workflow: Workflow,
+  compensation: Undo,
+  option: boolean | undefined,
+  forAction = false,
+): { readonly compensation: Undo; readonly require_receipt?: true } {
+  const isCall = compensation !== undefined && compensation.url !== '' && !compensation.idempotency;
+  const forUndo = isCall && needsReceipt(workflow, compensation.url, { requireReceipt: option });
+  if (!forAction && !forUndo) return { compensation };
+  const isExempt = isCall && !forUndo;
+  return {
+    compensation: isExempt ? { ...compensation, require_receipt: false } : compensation,
+    require_receipt: true,
+  };
 }
 
 function isOptional({ optional = false, retry }: Pick<CallStep, 'optional' | 'retry'>): boolean {
@@ -287,7 +303,7 @@ export function codeStep(
       name,
       url: '',
       fingerprint,
-      compensation,
+      ...withReceiptFields(workflow, compensation, isCode ? undefined : compensate?.requireReceipt),
       service,
       ...effectFields(options),
       ...(keyed && { keyed }),
@@ -319,14 +335,18 @@ function dateMs(date: Date, what: string): number {
   throw invalidOption(what, 'a valid Date', date);
 }
 
-export function cleanupStep(name: string, cleanup: Cleanup): Step {
+export function cleanupStep(workflow: Workflow, name: string, cleanup: Cleanup): Step {
   if (typeof cleanup !== 'function') {
     checkFields(cleanup, 'its cleanup', { url: true, payload: true, requireReceipt: true });
     const { requireReceipt, ...call } = cleanup;
     const compensation = compensationOf(call, '{}', undefined);
     return {
       name,
-      begin: { type: 'cleanup', name, compensation, ...receiptFieldOf(requireReceipt) },
+      begin: {
+        type: 'cleanup',
+        name,
+        ...withReceiptFields(workflow, compensation, requireReceipt),
+      },
     };
   }
   return {
@@ -416,6 +436,8 @@ function compensationOf(
       "method, encoding, inputs and outcome of compensate need a call with idempotency: 'key'",
     );
   }
+  if (compensate.requireReceipt === true)
+    throw new UsageError('requireReceipt is not for a step with idempotency');
   checkStringMap(inputs, 'compensate.inputs');
   const idempotency = {
     ...keyed.idempotency,
@@ -486,13 +508,13 @@ export function fingerprintOf(
   return `${kind}:${hash}${isNamedIn(workflow, name) ? ':named' : ''}`;
 }
 
-const literals = new WeakMap<Workflow, ReadonlySet<string>>();
+const literals = new WeakMap<Workflow['run'], ReadonlySet<string>>();
 
 export function isNamedIn(workflow: Workflow, name: string): boolean {
-  let names = literals.get(workflow);
+  let names = literals.get(workflow.run);
   if (names === undefined) {
     names = new Set(String(workflow.run).match(/(?<=['"`])[\w.:-]+(?=['"`])/g));
-    literals.set(workflow, names);
+    literals.set(workflow.run, names);
   }
   return names.has(name);
 }

@@ -2,6 +2,7 @@
 // the outcome is returned as an event for the cluster.
 
 import { createHash } from 'node:crypto';
+import { DENIED_SUCCESS, NO_RECEIPT_KIND } from '../../../shared/responses/receipts.ts';
 import { retryAfterMsOf } from '../../../shared/responses/retry-after.ts';
 import { AMBIGUOUS_REFUSAL, NO_RECEIPT } from '../../../shared/responses/step-response.ts';
 import { EMPTY_RECEIPT, hintsFrom, receiptOf } from '../../barrier/evidence.ts';
@@ -16,7 +17,13 @@ import { recordOfBody, recordOfValue } from '../steps/results.ts';
 import type { Code, HttpCall, Retries, Work } from '../steps/steps.ts';
 import { type AttemptEvent, type IssuedIdempotencyKey, type ResultEvent, toJson } from '../wire.ts';
 import { exchange } from './exchange.ts';
-import { lacksReceipt, type ServiceResponse, verdictOf } from './response.ts';
+import {
+  isSuccessDenied,
+  isUnprovenSuccess,
+  lacksReceipt,
+  type ServiceResponse,
+  verdictOf,
+} from './response.ts';
 import { type TraceFields, traceOf } from './stack-trace.ts';
 
 /** The event that reports the outcome of one attempt to the cluster. */
@@ -349,7 +356,7 @@ function outcomeOf(response: ServiceResponse, http: HttpCall, keepsBody: boolean
       return {
         kind: 'unknown',
         detail: `answered ${status}${whyInconclusive(response, http)}${body}`,
-        errorKind: status === 200 ? 'bad_answer' : `http_${status}`,
+        errorKind: errorKindOf(response, http),
         delivery: response.redirection === undefined ? 'sent' : 'indirect',
         retryAfter,
       };
@@ -357,11 +364,18 @@ function outcomeOf(response: ServiceResponse, http: HttpCall, keepsBody: boolean
   }
 }
 
+function errorKindOf(response: ServiceResponse, http: HttpCall): string {
+  if (http.hasDefaults === true && isUnprovenSuccess(response, http)) return NO_RECEIPT_KIND;
+  const { status } = response;
+  return status === 200 || isSuccessDenied(response, http) ? 'bad_answer' : `http_${status}`;
+}
+
 /** Explains why a status that looks like a result does not count as one. */
 function whyInconclusive(response: ServiceResponse, http: HttpCall): string {
   const { status, text, redirection } = response;
   const { field, firstAttemptOnly, isPivot } = http;
   if (status < 500 && lacksReceipt(response, http)) return NO_RECEIPT;
+  if (isSuccessDenied(response, http)) return DENIED_SUCCESS;
   if (text === undefined) return ' with a body that is too large or cannot be decompressed';
   if (redirection !== undefined) return ' after a redirect';
   if (status >= 300) return firstAttemptOnly?.includes(status) === true ? ONLY_FIRST_ATTEMPT : '';

@@ -45,6 +45,7 @@ export async function exchange(
         text: await textOf(response),
         retryAfter: raw?.retryAfter,
         receipt: raw?.receipt,
+        verdict: raw?.verdict,
         redirection,
       };
     redirectedFrom.push(url);

@@ -12,6 +12,7 @@ import {
   isResponseToCall,
   type Redirection,
 } from '../../../shared/responses/gateway-pages.ts';
+import { deniesSuccess } from '../../../shared/responses/receipts.ts';
 import {
   explicitResultIn,
   readStepResponse,
@@ -29,6 +30,8 @@ export interface ServiceResponse {
   readonly retryAfter: string | undefined;
   /** The barrier calls that the service says it has recorded. */
   readonly receipt?: string | undefined;
+  /** What the handler says that it gave. */
+  readonly verdict?: string | undefined;
   readonly redirection: Redirection | undefined;
 }
 
@@ -59,11 +62,21 @@ export function verdictOf(response: ServiceResponse, rule: ResponseRule): Verdic
   if (rule.isProvider === true) return verdictOfProvider(response, rule);
   const isRejected = isSignatureRejection(response.status, response.text?.trim() ?? '');
   const verdict = isRejected ? 'unknown' : verdictOfService(response, rule);
+  if (verdict === 'success' && isSuccessDenied(response, rule)) return 'unknown';
   return verdict !== 'ongoing' && lacksReceipt(response, rule) ? 'unknown' : verdict;
 }
 
 export function lacksReceipt({ receipt }: ServiceResponse, rule: ResponseRule): boolean {
   return rule.requireReceipt === true && !isReceipt(receipt);
+}
+
+export function isSuccessDenied({ status, verdict }: ServiceResponse, rule: ResponseRule): boolean {
+  return rule.requireReceipt === true && status < 300 && deniesSuccess(verdict);
+}
+
+/** Whether only the missing receipt keeps the response from being a success. */
+export function isUnprovenSuccess(response: ServiceResponse, rule: ResponseRule): boolean {
+  return lacksReceipt(response, rule) && verdictOfService(response, rule) === 'success';
 }
 
 function verdictOfService(response: ServiceResponse, rule: ResponseRule): Verdict {

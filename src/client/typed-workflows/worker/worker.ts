@@ -17,6 +17,7 @@ import type { ScheduleHandle } from '../../schedules/handle.ts';
 import { trackedBy } from '../../transactions/on-commit.ts';
 import { type Signals, type Workflow, workflowsByName } from '../definition.ts';
 import { type Host, type LocalRun, WorkflowHandle } from '../handle.ts';
+import { underRules } from '../rules.ts';
 import { scheduleWorkflow, type WorkflowScheduleOptions } from '../schedule.ts';
 import { signalWithStart, startSuspended } from '../start.ts';
 import {
@@ -390,13 +391,16 @@ export class Worker {
   ): Promise<WorkflowHandle<Result, Declared, Progress>> {
     if (this.#state === 'halted') throw new UnavailableError('this worker has halted', 'none');
     const { gid, signal } = options;
+    // The probe may reach an instance of an earlier release, which could not run it with defaults.
+    const ruled =
+      workflow.name === PROBE_WORKFLOW.name ? workflow : underRules(workflow, this.#context.rules);
     const remote = { ...options, ...destination };
     if (this.#isServerless || this.#state === 'closed') {
-      await startSuspended(this.#wire, this.#context.newRunId(), workflow, input, remote);
+      await startSuspended(this.#wire, this.#context.newRunId(), ruled, input, remote);
       return this.handle(workflow, gid);
     }
-    const request = rootStartRequest(workflow, input, remote);
-    const run = this.#newRun(workflow, gid, this.#context.newRunId());
+    const request = rootStartRequest(ruled, input, remote);
+    const run = this.#newRun(ruled, gid, this.#context.newRunId());
     const created = run.create(request, input, signal);
     const ended = this.#drive(gid, run, created);
     await created;
@@ -438,7 +442,9 @@ export class Worker {
     }
     const workflow = this.#workflows.get(view.workflow ?? '');
     if (id === undefined || view.run === undefined || workflow === undefined) return undefined;
-    const run = this.#newRun(workflow, gid, id);
+    // See defaults.ts DF1.
+    const rules = { ...this.#context.rules, defaults: view.run.defaults };
+    const run = this.#newRun(underRules(workflow, rules), gid, id);
     if (!runsSteps) run.close();
     return { ended: this.#drive(gid, run, run.resume(view, requestedMs)) };
   }

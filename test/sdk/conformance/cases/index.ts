@@ -4,6 +4,7 @@ import { CHAOS } from './chaos.ts';
 import { CHILDREN } from './children.ts';
 import { CONCURRENCY_KEYS } from './concurrency-keys.ts';
 import { CRASHES } from './crashes.ts';
+import { DEFAULTS, VERDICTS, WORKFLOW_DEFAULTS } from './defaults.ts';
 import { DEPLOYS } from './deploys.ts';
 import { ENDINGS } from './endings.ts';
 import { FAILOVER } from './failover.ts';
@@ -62,6 +63,9 @@ const GROUPS = {
   responses: RESPONSES,
   receipts: RECEIPTS,
   'receipts of workflows': WORKFLOW_RECEIPTS,
+  verdicts: VERDICTS,
+  defaults: DEFAULTS,
+  'defaults of workflows': WORKFLOW_DEFAULTS,
 };
 
 export const CASES: ReadonlyMap<string, Case> = new Map(

@@ -15,6 +15,8 @@ export const APPLICABLE: readonly string[] = [
   'concurrency keys: ',
   'barriers: ',
   'receipts: ',
+  'verdicts: ',
+  'defaults: ',
   'orders: of one barrier call',
   'orders: of a message on commit',
   'chaos: ',

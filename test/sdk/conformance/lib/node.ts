@@ -14,6 +14,10 @@ export interface TransactionRecord {
   readonly labels?: Readonly<Record<string, string>>;
 }
 
+interface Explanation {
+  readonly obstacle?: { readonly errorKind: string; readonly nextTryMs: number | null } | null;
+}
+
 export class DevNode {
   readonly origin: string;
   readonly #args: readonly string[];
@@ -73,10 +77,15 @@ export class DevNode {
     );
   }
 
+  async explain(gid: string): Promise<Explanation> {
+    const target = `/v1/transactions/${encodeURIComponent(gid)}/explanation`;
+    return JSON.parse((await exchange(this.origin, { method: 'GET', target })).body) as Explanation;
+  }
+
   /** As an operator. Resolves with whether the node has accepted it. */
   async repair(
     gid: string,
-    action: 'retry' | 'abort' | 'force-stop' | 'signal',
+    action: 'retry' | 'abort' | 'force-stop' | 'signal' | 'resolve-branch',
     body: object = {},
   ): Promise<boolean> {
     const target = `/v1/transactions/${encodeURIComponent(gid)}/${action}`;

@@ -188,7 +188,10 @@ export class App {
     const { endpoints, totalTimeoutMs, signingKeysFile: file, signature } = deployment;
     const signingKeys = file === undefined ? undefined : { file };
     this.#handlerUrl = deployment.handlerUrl;
-    this.#client = new DtmClient(defined({ endpoints, totalTimeoutMs, signingKeys }));
+    const { defaults, withoutReceipts } = deployment;
+    this.#client = new DtmClient(
+      defined({ endpoints, defaults, withoutReceipts, totalTimeoutMs, signingKeys }),
+    );
     this.#workflows = workflowsOf(deployment.workflows);
     this.#database = openDatabase(deployment.database, defined({ name: deployment.barrier }));
     this.#worker = this.#newWorker(deployment);

@@ -8,7 +8,7 @@ import { LRUCache } from 'lru-cache';
 import pg from 'pg';
 
 export const tenants = new AsyncLocalStorage<string>();
-export const db = drizzle(new pg.Pool({ connectionString: process.env['DATABASE_URL'], max: 40 }));
+export const db = drizzle(new pg.Pool({ connectionString: process.env['DATABASE_URL'] }));
 export const jobs = fastq.promise(async (job: () => PromiseLike<unknown>) => await job(), 1);
 
 export const prices = new LRUCache<string, number>({

@@ -15,6 +15,7 @@ function options(fields: object, gid = 'g') {
 
 async function start(respond: (url: URL, count: number) => ResponseInit = () => ({})) {
   const cluster = await startMemoryCluster();
+  cluster.node.failsWithoutReceipt = false;
   onTestFinished(() => cluster.close());
   const urls: URL[] = [];
   const callsOf = (path: string) => urls.filter(({ pathname }) => pathname === path);

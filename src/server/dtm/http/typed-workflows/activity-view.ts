@@ -5,6 +5,7 @@ import { activityOf, isFailing, rowError } from '../../../../engine/descriptions
 import {
   awaitsReplay,
   CALLBACK_ROW,
+  isParkedCall,
   isRunning,
   isStep,
   isTimer,
@@ -98,7 +99,7 @@ function rowView({ definition, state }: Transaction, row: number): Pending | und
   return {
     kind,
     name: isWorker ? (nameOfTransaction(definition) ?? '') : name,
-    until_ms: awaitsPermit(progress) ? undefined : progress.retryAtMs,
+    until_ms: awaitsPermit(progress) || isParkedCall(progress) ? undefined : progress.retryAtMs,
     attempts: isWorker ? progress.unknownCount + progress.ongoingCount : progress.attemptCount,
     error: rowError(branch, progress),
   };

@@ -1,0 +1,360 @@
+// The rule of `defaults`: each safe behaviour is on exactly if its single option says so, or else if
+// the client has the line.
+
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { z } from 'zod';
+import {
+  type AssentClient,
+  branchHandler,
+  createClient,
+  createRouter,
+  createWorkflow,
+  FailureError,
+  type Workflow,
+} from '../../../src/client/index.ts';
+import { type MemoryCluster, startMemoryCluster } from '../../../src/testing/cluster.ts';
+import type { TestClientOptions } from '../../../src/testing/index.ts';
+
+const LINE = { defaults: '1.0' } as const;
+const RECEIPT = { 'assent-barrier': 'none' };
+
+/** `http://bank/late…` sends a receipt from its second response on, and `/flaky…` fails twice. */
+class World {
+  readonly cluster: MemoryCluster;
+  readonly #options: TestClientOptions;
+  readonly client: AssentClient;
+
+  constructor(cluster: MemoryCluster, options: TestClientOptions) {
+    this.cluster = cluster;
+    this.#options = options;
+    this.client = this.newClient();
+    cluster.serve('http://bank', ({ url }) => {
+      const { pathname } = new URL(url);
+      const count = this.calls(pathname);
+      if (pathname.startsWith('/flaky') && count <= 2) return new Response('', { status: 503 });
+      const isBare = pathname.startsWith('/bare') || (pathname.startsWith('/late') && count === 1);
+      return Response.json(
+        {},
+        { status: pathname === '/no' ? 409 : 200, headers: isBare ? {} : RECEIPT },
+      );
+    });
+  }
+
+  static async start(options: TestClientOptions): Promise<World> {
+    const cluster = await startMemoryCluster();
+    onTestFinished(() => cluster.close());
+    return new World(cluster, options);
+  }
+
+  newClient(more: TestClientOptions = {}): AssentClient {
+    return this.cluster.newClient({ ...this.#options, ...more, onHiddenError: () => undefined });
+  }
+
+  calls(path: string): number {
+    return this.cluster.calls.filter(({ url }) => url === `http://bank${path}`).length;
+  }
+
+  deploy(workflows: readonly Workflow[], client = this.client) {
+    const worker = client.worker({ callback: 'http://app/callback', workflows });
+    this.cluster.serve(
+      'http://app',
+      createRouter({ '/callback': worker }, { signature: false }).fetch,
+    );
+    return worker;
+  }
+
+  /** Gives everything an hour, and returns the status of `g`. */
+  async after(work: PromiseLike<unknown>): Promise<string | undefined> {
+    await this.cluster.run(Promise.resolve(work).catch(() => undefined));
+    await this.cluster.skip('1h');
+    return await this.cluster.run(this.client.queryStatus('g'));
+  }
+
+  run(workflow: Workflow<undefined>, ...others: readonly Workflow[]): Promise<string | undefined> {
+    return this.after(this.deploy([workflow, ...others]).start(workflow, undefined, { gid: 'g' }));
+  }
+
+  async needsReceipt(work: PromiseLike<unknown>): Promise<boolean> {
+    await this.after(work);
+    return this.calls('/late') > 1;
+  }
+}
+
+const LATE = 'http://bank/late';
+const FINE = 'http://bank/fine';
+const NO = { action: 'http://bank/no', compensate: '' };
+
+function option<Name extends string, Value>(name: Name, value: Value | undefined) {
+  return (value === undefined ? {} : { [name]: value }) as Partial<Record<Name, Value>>;
+}
+
+const receipt = (override: boolean | undefined) => option('requireReceipt', override);
+
+type Body = Parameters<typeof createWorkflow<unknown>>[0]['run'];
+
+async function workflowNeedsReceipt(world: World, run: Body): Promise<boolean> {
+  await world.run(createWorkflow({ name: 'w', run }));
+  return world.calls('/late') > 1;
+}
+
+function payer(override: boolean | undefined) {
+  const onTimeout = override === undefined ? undefined : override ? 'tryCancel' : 'cancel';
+  return createWorkflow({
+    name: 'payer',
+    ...option('onTimeout', onTimeout),
+    async run(flow) {
+      await flow.call('pay', { url: FINE, pivot: true, barrier: true });
+      await flow.call('book', {
+        url: 'http://bank/flaky',
+        compensate: false,
+        retry: { maxAttempts: 1 },
+      });
+    },
+  });
+}
+
+/** Whether the safe behaviour shows. `override` is the value of its single option. */
+type Probe = (world: World, override: boolean | undefined) => Promise<boolean>;
+
+const WITH_OPTION: Readonly<Record<string, Probe>> = {
+  "a saga's action needs a receipt": (world, override) =>
+    world.needsReceipt(
+      world.client
+        .saga({ gid: 'g', ...receipt(override) })
+        .add({ action: LATE, compensate: '' })
+        .submit(),
+    ),
+  "a saga's compensation needs a receipt": (world, override) =>
+    world.needsReceipt(
+      world.client
+        .saga({ gid: 'g' })
+        .add({ action: FINE, compensate: LATE, ...receipt(override) })
+        .add(NO)
+        .submit(),
+    ),
+  "a message's receiver needs a receipt": (world, override) =>
+    world.needsReceipt(
+      world.client
+        .msg({ gid: 'g', ...receipt(override) })
+        .add({ action: LATE })
+        .submit(),
+    ),
+  'a check-back needs a receipt': (world, override) =>
+    world.needsReceipt(
+      world.client
+        .msg({ gid: 'g', ...receipt(override) })
+        .add({ action: FINE })
+        .prepare(LATE),
+    ),
+  'a confirm needs a receipt': (world, override) =>
+    world.needsReceipt(
+      world.client.tcc((tcc) => tcc.callBranch({ try: FINE, confirm: LATE, cancel: FINE }), {
+        gid: 'g',
+        ...receipt(override),
+      }),
+    ),
+  'a try needs a receipt': (world, override) =>
+    world.needsReceipt(
+      world.client.tcc(
+        (tcc) => tcc.callBranch({ try: LATE, confirm: FINE, cancel: FINE, barrier: true }),
+        { gid: 'g', ...receipt(override) },
+      ),
+    ),
+  'an XA action needs a receipt': async (world, override) =>
+    (await world.after(
+      world.client.xa((xa) => xa.callBranch({ url: LATE }), { gid: 'g', ...receipt(override) }),
+    )) === 'failed',
+  "a scheduled saga's action needs a receipt": async (world, override) => {
+    const saga = world.client.saga(receipt(override)).add({ action: LATE, compensate: '' });
+    const declared = saga.schedule({ id: 's', every: '365d', overlap: 'skip' });
+    return await world.needsReceipt(declared.then((schedule) => schedule.trigger()));
+  },
+  "a workflow's call needs a receipt": (world, override) =>
+    workflowNeedsReceipt(world, (flow) =>
+      flow.call('a', { url: LATE, compensate: false, ...receipt(override) }),
+    ),
+  "a call's compensation needs a receipt": (world, override) =>
+    workflowNeedsReceipt(world, async (flow) => {
+      await flow.call('a', { url: FINE, compensate: { url: LATE, ...receipt(override) } });
+      throw new FailureError('no');
+    }),
+  'the URL that compensates code needs a receipt': (world, override) =>
+    workflowNeedsReceipt(world, async (flow) => {
+      await flow.step('a', () => 1, {
+        compensate: { url: LATE, payload: {}, ...receipt(override) },
+      });
+      throw new FailureError('no');
+    }),
+  'a cleanup needs a receipt': (world, override) =>
+    workflowNeedsReceipt(world, async (flow) => {
+      flow.onRollback('a', { url: LATE, ...receipt(override) });
+      throw new FailureError('no');
+    }),
+  'a try is retried': async (world, override) => {
+    const branch = {
+      try: 'http://bank/flaky',
+      confirm: FINE,
+      cancel: FINE,
+      ...option('barrier', override),
+    };
+    return (
+      (await world.after(world.client.tcc((tcc) => tcc.callBranch(branch), { gid: 'g' }))) ===
+      'succeed'
+    );
+  },
+  'a workflow ends all or nothing': async (world, override) =>
+    (await world.run(payer(override))) === 'succeed',
+  'an item of a fan-out ends all or nothing': async (world, override) => {
+    const item = payer(override);
+    const parent = createWorkflow({
+      name: 'w',
+      run: (flow) => flow.fanOut('all', item, [null as never]),
+    });
+    return (await world.run(parent, item)) === 'succeed';
+  },
+  'patches are strict': async (world, override) => {
+    const version = (isPatched: boolean) =>
+      createWorkflow({
+        name: 'w',
+        ...option('strictPatches', override),
+        async run(flow) {
+          if (isPatched) flow.patched('fee');
+          await flow.sleep('wait', '90m');
+        },
+      });
+    await world.run(version(true));
+    world.deploy([version(false)]);
+    return (await world.after(Promise.resolve())) === 'prepared';
+  },
+  'a handler must give ids': async (world, override) => {
+    const client = world.newClient(option('requireIds', override));
+    const handler = branchHandler(() => client.msg().add({ action: FINE }).submit());
+    const query = { gid: 'g', trans_type: 'saga', branch_id: '01', op: 'action' };
+    return (await world.cluster.run(() => handler.serve(query, null))).status === 500;
+  },
+};
+
+const WITHOUT_OPTION: Readonly<Record<string, Probe>> = {
+  'a schedule must choose its overlap': (world) =>
+    world.cluster
+      .run(world.client.saga().add(NO).schedule({ id: 's', every: '1d', paused: true }))
+      .then(
+        () => false,
+        (error: unknown) => String(error).includes('overlap'),
+      ),
+  'a rolled-back gid is remembered': async (world) => {
+    const submit = () => world.client.saga({ gid: 'g' }).add(NO).submit();
+    await world.after(submit());
+    await world.cluster.skip('89d');
+    await world.after(submit());
+    return world.calls('/no') === 1;
+  },
+  'the check before a deploy lists a workflow that may be on the old path of a removed patch':
+    async (world) => {
+      const version = (changedSteps: readonly string[]) =>
+        createWorkflow({ name: 'w', changedSteps, run: (flow) => flow.sleep('wait', '1d') });
+      await world.run(version([]));
+      const report = await world.cluster.run(
+        world.client.replayWorkflows([version(['patch:fee'])]),
+      );
+      return report.unreachedPatches.length > 0;
+    },
+};
+
+describe.each([false, true])('with the line: %s', (hasLine) => {
+  const cases = [
+    ...Object.entries(WITH_OPTION).flatMap(([what, probe]) =>
+      [undefined, true, false].map((override) => ({ what, probe, override })),
+    ),
+    ...Object.entries(WITHOUT_OPTION).map(([what, probe]) => ({
+      what,
+      probe,
+      override: undefined,
+    })),
+  ];
+  it.each(cases)('$what, with the option $override', async ({ probe, override }) => {
+    const world = await World.start(hasLine ? LINE : {});
+    expect(await probe(world, override)).toBe(override ?? hasLine);
+  });
+});
+
+it.each([
+  [{}, LINE, 1],
+  [LINE, {}, 2],
+])(
+  'DF1: a workflow from %j keeps its rules on a worker with %j, also in its next run',
+  async (before, after, calls) => {
+    const world = await World.start({});
+    const workflow = createWorkflow({
+      name: 'w',
+      input: z.boolean(),
+      async run(flow, isFirst) {
+        await flow.sleep('wait', '1m');
+        if (isFirst) await flow.continueAsNew(false);
+        await flow.call('a', { url: LATE, compensate: false });
+      },
+    });
+    world.deploy([workflow], world.newClient(after));
+    const options = { gid: 'g', callback: 'http://app/callback' };
+    expect(await world.after(world.newClient(before).startWorkflow(workflow, true, options))).toBe(
+      'succeed',
+    );
+    expect(world.calls('/late')).toBe(calls);
+  },
+);
+
+it('a worker of an earlier release gets no lease on a workflow with the defaults', async () => {
+  const world = await World.start(LINE);
+  const { network } = world.cluster;
+  network.intercept = (sent) =>
+    network.deliver({
+      ...sent,
+      body: sent.body && Buffer.from(sent.body.toString().replace(',"knows_defaults":"1.0"', '')),
+    });
+  const workflow = createWorkflow({ name: 'w', run: (flow) => flow.sleep('wait', '1m') });
+  expect(await world.run(workflow)).toBe('prepared');
+  const { error } = await world.cluster.run(world.client.workflow(workflow, 'g').status());
+  expect(error).toContain('need a client of 1.0.0-rc.5 or later');
+  network.intercept = undefined;
+  expect(await world.after(Promise.resolve())).toBe('succeed');
+});
+
+it.each<[string, Body]>([
+  ['call', (flow) => flow.call('a', { url: 'http://bank/bare', compensate: false })],
+  ['pivot', (flow) => flow.call('a', { url: 'http://bank/bare', pivot: true })],
+])('the kit fails a %s whose service sends no receipt, and names both fixes', async (_, run) => {
+  const world = await World.start(LINE);
+  await expect(world.run(createWorkflow({ name: 'w', run }))).rejects.toThrow(
+    /http:\/\/bank\/bare has reported a success without a receipt.*Assent-Barrier.*withoutReceipts/,
+  );
+});
+
+it("a worker's call is parked after three attempts, and its timeout still rolls it back", async () => {
+  const world = await World.start(LINE);
+  world.cluster.node.failsWithoutReceipt = false;
+  const call = { url: 'http://bank/bare', compensate: { url: FINE } };
+  const workflow = createWorkflow({
+    name: 'w',
+    timeout: '30d',
+    run: (flow) => flow.call('a', call),
+  });
+  await world.run(workflow);
+  expect((await world.cluster.ended('g')).status).toBe('failed');
+  expect([world.calls('/bare'), world.calls('/fine')]).toEqual([3, 1]);
+});
+
+it('an invalid payload has the verdict of an error', async () => {
+  const query = { gid: 'g', trans_type: 'saga', branch_id: '01', op: 'action' };
+  const { status, headers } = await branchHandler(z.number(), () => 1).serve(query, 'text');
+  expect([status, headers['assent-verdict']]).toEqual([400, 'error']);
+});
+
+it.each([
+  [{ defaults: '2.0' }, "defaults must be '1.0'"],
+  [{ withoutReceipts: 'http://mail' }, 'withoutReceipts must be a list'],
+  [{ withoutReceipts: [''] }, 'withoutReceipts must be a list'],
+])('rejects %j', (options, message) => {
+  expect(() => createClient({ endpoints: ['http://127.0.0.1:1'], ...(options as object) })).toThrow(
+    message,
+  );
+});
