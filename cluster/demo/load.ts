@@ -70,6 +70,7 @@ async function send(
 async function runClient(number: number, end: AbortSignal): Promise<void> {
   const client = createClient({
     endpoints: number % 2 === 0 ? endpoints : endpoints.toReversed(),
+    defaults: '1.0',
   });
   const anyAccount = () => `a${1 + randomInt(ACCOUNTS)}`;
   for (let i = 0; !end.aborted; i += 1) {

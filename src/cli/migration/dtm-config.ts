@@ -98,14 +98,18 @@ export function readDtmConfig(
  */
 function fileOf(path: string | undefined): (key: string) => string {
   if (path === undefined) return () => '';
-  const document = parseDocument(readYamlText(path), {
+  const yaml = readYamlText(path);
+  const document = parseDocument(yaml, {
     schema: 'failsafe',
     merge: true,
     prettyErrors: false,
   });
   const [error] = document.errors;
-  // Reports only the error's code, because its message could quote the password.
-  if (error !== undefined) throw fileFailure(path, `it is not valid YAML (${error.code})`);
+  if (error !== undefined) {
+    // Reports only the error's code and line, because its message could quote the password.
+    const line = yaml.slice(0, error.pos[0]).split('\n').length;
+    throw fileFailure(path, `it is not valid YAML (${error.code}) in line ${line}`);
+  }
   let all: unknown;
   try {
     all = document.toJS() ?? {};

@@ -1,6 +1,7 @@
 // Sends one HTTP request and buffers the response. It uses fetch, or node:http for typed workflows,
 // for a raw body, and with custom certificates, which fetch does not accept.
 
+import { type PrivateCa, privateCa } from './private-ca.ts';
 import { type ClientRequest, request as requestHttp } from 'node:http';
 import { type Agent, type RequestOptions, request as requestHttps } from 'node:https';
 import { messageOf, type Outcome } from '../core/errors.ts';
@@ -57,6 +58,14 @@ const LENIENT_PARSING = { insecureHTTPParser: true, maxHeaderSize: 10 * 1024 * 1
  */
 export type Transport = (request: HttpRequest) => Promise<HttpResponse>;
 
+const UNKNOWN_CA: readonly string[] = [
+  'DEPTH_ZERO_SELF_SIGNED_CERT',
+  'SELF_SIGNED_CERT_IN_CHAIN',
+  'UNABLE_TO_GET_ISSUER_CERT',
+  'UNABLE_TO_GET_ISSUER_CERT_LOCALLY',
+  'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
+];
+
 /** Errors that prove the request was never sent. */
 const NOT_SENT = new Set([
   'ECONNREFUSED',
@@ -71,11 +80,8 @@ const NOT_SENT = new Set([
   // The server's certificate was not accepted.
   'CERT_HAS_EXPIRED',
   'CERT_NOT_YET_VALID',
-  'DEPTH_ZERO_SELF_SIGNED_CERT',
   'ERR_TLS_CERT_ALTNAME_INVALID',
-  'SELF_SIGNED_CERT_IN_CHAIN',
-  'UNABLE_TO_GET_ISSUER_CERT_LOCALLY',
-  'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
+  ...UNKNOWN_CA,
 ]);
 
 /** Hints for errors whose own message is unhelpful. */
@@ -224,7 +230,34 @@ function isCompressed(coding: string): boolean {
  */
 const NOT_CACHED = { next: { revalidate: 0 } };
 
-export async function sendOverNetwork(request: HttpRequest): Promise<HttpResponse> {
+export function sendOverNetwork(request: HttpRequest): Promise<HttpResponse> {
+  const { branch, agent, url } = request;
+  const isToService = branch !== undefined && agent === undefined && url.startsWith('https:');
+  const ca = isToService ? privateCa() : undefined;
+  return ca === undefined ? sendOnce(request) : sendWithPrivateCa(request, ca);
+}
+
+/** A rejected certificate ends the handshake, so the second attempt repeats no request. */
+async function sendWithPrivateCa(request: HttpRequest, ca: PrivateCa): Promise<HttpResponse> {
+  const { url } = request;
+  const isUnknownCa = (error: unknown): boolean =>
+    outcomeOf(error) === 'none' && codesOf(error).some((code) => UNKNOWN_CA.includes(code));
+  try {
+    if (!ca.hasVerified(url)) return await sendOnce(request);
+  } catch (error) {
+    if (!isUnknownCa(error)) throw error;
+  }
+  try {
+    const response = await sendOnce({ ...request, agent: ca.agent });
+    ca.note(url, true);
+    return response;
+  } catch (error) {
+    if (isUnknownCa(error)) ca.note(url, false);
+    throw error;
+  }
+}
+
+async function sendOnce(request: HttpRequest): Promise<HttpResponse> {
   const { agent, avoidsFetch, rawBytesMax } = request;
   if (agent !== undefined || avoidsFetch === true || rawBytesMax !== undefined)
     return await sendWithNodeHttp(request);

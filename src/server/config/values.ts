@@ -252,7 +252,7 @@ export function parseSetting(value: unknown, setting: Setting): Parsed<SettingVa
         : bad(
             setting.isSecret === true
               ? 'must be a string'
-              : `must be a string, not ${valueExcerpt(value)}`,
+              : `must be a string, not ${valueExcerpt(value)}${Array.isArray(value) ? '. Separate several values by commas' : ''}`,
           );
   }
 }

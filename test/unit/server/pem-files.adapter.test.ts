@@ -1,6 +1,7 @@
 // PM1: however a PEM file was saved, each reader gives OpenSSL the certificates that it has accepted.
 // The judge is a real handshake. PROPERTY_SEED chooses the forms of the files.
 
+import { sendOverNetwork } from '../../../src/client/coordinator/http-request.ts';
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -9,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ConnectionOptions, connect, createServer } from 'node:tls';
 import fc from 'fast-check';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { credentialsOf } from '../../../src/cli/wire.ts';
 import { secureContextOf } from '../../../src/client/coordinator/identity.ts';
 import { guardedRequest } from '../../../src/server/egress/index.ts';
@@ -183,6 +184,17 @@ describe('an intermediate CA without its root', () => {
     const [own, sibling] = [await serverOf('issuing'), await serverOf('sibling')];
     expect(await isClientTrusted(own.port, { secureContext })).toBe(true);
     await expect(isClientTrusted(sibling.port, { secureContext })).rejects.toThrow('certificate');
+  });
+
+  it("verifies a service for a program's own calls, if SSL_CERT_FILE names it", async () => {
+    const branch = { gid: 'g', transactionType: 'tcc', branchId: '01', op: 'try' };
+    const send = (url: string) => sendOverNetwork({ method: 'POST', url, branch });
+    const [own, sibling] = [await serviceOf('issuing'), await serviceOf('sibling')];
+    vi.stubEnv('SSL_CERT_FILE', path('issuing.pem'));
+    onTestFinished(() => void vi.unstubAllEnvs());
+    expect([await send(own), await send(own)]).toMatchObject([{ status: 200 }, { status: 200 }]);
+    await expect(send(sibling)).rejects.toThrow('certificate');
+    await expect(sendOverNetwork({ method: 'POST', url: own })).rejects.toThrow('fetch failed');
   });
 
   it('admits neither a client nor a peer', async () => {
