@@ -101,7 +101,10 @@ export function bankServer(bank: Bank, pauseMs?: () => number): Server {
     void bodyOf(request).then(async (text) => {
       const answer = bank.handle(new URL(request.url ?? '/', 'http://bank'), text);
       if (pauseMs !== undefined) await delay(pauseMs());
-      response.writeHead(answer.status, { 'content-type': 'application/json', 'assent-barrier': 'none' });
+      response.writeHead(answer.status, {
+        'content-type': 'application/json',
+        'assent-barrier': 'none',
+      });
       response.end(JSON.stringify(answer.body));
     });
   });

@@ -35,7 +35,7 @@ const { values } = given(() =>
     options: { url: { type: 'string', multiple: true, default: httpUrls() } },
   }),
 );
-const client = given(() => createClient({ endpoints: values.url }));
+const client = given(() => createClient({ endpoints: values.url, defaults: '1.0' }));
 await expectCluster(client, values.url);
 
 function openAccount(balance: number) {

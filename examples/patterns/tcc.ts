@@ -29,7 +29,9 @@ const { values } = given(() =>
   }),
 );
 // A slower try times out, and is retried.
-const client = given(() => createClient({ endpoints: values.url, branchTimeoutMs: 1_000 }));
+const client = given(() =>
+  createClient({ endpoints: values.url, defaults: '1.0', branchTimeoutMs: 1_000 }),
+);
 await expectCluster(client, values.url);
 
 // excerpt: statements
@@ -114,7 +116,6 @@ async function transfer(amount: number): Promise<void> {
     try: `${url}/try`,
     confirm: `${url}/confirm`,
     cancel: `${url}/cancel`,
-    barrier: true,
     payload,
   });
   // Returns once all are confirmed. An error inside cancels the branches, and is rethrown.

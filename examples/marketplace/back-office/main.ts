@@ -31,7 +31,7 @@ const endpoints = (process.env['ASSENT_URLS'] ?? 'http://127.0.0.1:36789').split
 /** The options of a client with the token in this variable, if that is set. */
 function accessBy(variable: string) {
   const token = process.env[variable];
-  return { endpoints, ...(token !== undefined && { token }) };
+  return { endpoints, defaults: '1.0', ...(token !== undefined && { token }) } as const;
 }
 
 const client = assent.createClient({
@@ -68,5 +68,6 @@ await worker.schedule(nightly, undefined, {
   id: 'nightly',
   cron: process.env['PAYOUT_CRON'] ?? '30 2 * * *',
   timeZone: 'Europe/Berlin',
+  overlap: 'skip',
 });
 console.log(`ready at ${OFFICE}`);

@@ -1,13 +1,13 @@
 // Sends one HTTP request and buffers the response. It uses fetch, or node:http for typed workflows,
 // for a raw body, and with custom certificates, which fetch does not accept.
 
-import { type PrivateCa, privateCa } from './private-ca.ts';
 import { type ClientRequest, request as requestHttp } from 'node:http';
 import { type Agent, type RequestOptions, request as requestHttps } from 'node:https';
 import { messageOf, type Outcome } from '../core/errors.ts';
 import { isAggregateError, isError } from '../core/realms.ts';
 import { AttemptError } from './failover.ts';
 import { type HttpResponse, rawPartsOf } from './http-response.ts';
+import { type PrivateCa, privateCa } from './private-ca.ts';
 
 export interface HttpRequest {
   readonly method: string;

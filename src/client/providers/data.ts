@@ -192,13 +192,33 @@ const stripe: ProviderRules = {
 
 /** The codes are those of invalid cards, amounts and missing fields. */
 /** The merchant has no acquirer for such a payment, as for its brand or its currency. */
-const ADYEN_UNSUPPORTED = ['905', '905_1', '905_2', '905_3', '905_4', '905_5', '905_6', '907'] as const;
+const ADYEN_UNSUPPORTED = [
+  '905',
+  '905_1',
+  '905_2',
+  '905_3',
+  '905_4',
+  '905_5',
+  '905_6',
+  '907',
+] as const;
 const ADYEN_REFUSALS = [
   400,
   {
     status: 422,
     path: '/errorCode',
-    values: ['100', '101', '102', '103', '129', '130', '137', '138', '14_030', ...ADYEN_UNSUPPORTED],
+    values: [
+      '100',
+      '101',
+      '102',
+      '103',
+      '129',
+      '130',
+      '137',
+      '138',
+      '14_030',
+      ...ADYEN_UNSUPPORTED,
+    ],
   },
   { status: 500, path: '/errorCode', values: ADYEN_UNSUPPORTED },
 ] as const;

@@ -14,7 +14,7 @@ const SHOP = 'http://shop/internal';
 
 let cluster: TestCluster;
 beforeEach(async () => {
-  cluster = await startCluster({ requireIds: true });
+  cluster = await startCluster({ defaults: '1.0' });
   onTestFinished(() => cluster.close());
 });
 

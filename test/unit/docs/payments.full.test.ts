@@ -64,7 +64,7 @@ it('shows the code that is tested, in under 50 lines', () => {
 
 it('ignores the webhook of a payment that no workflow has made', async () => {
   const event = { type: 'payment_intent.succeeded', data: { object: { metadata: {} } } };
-  const cluster = await startCluster();
+  const cluster = await startCluster({ defaults: '1.0' });
   onTestFinished(() => cluster.close());
   const { payment, onWebhook } = payments();
   const worker = cluster.client.worker({ callback: 'http://shop/resume', workflows: [payment] });
@@ -74,7 +74,7 @@ it('ignores the webhook of a payment that no workflow has made', async () => {
 it.each(COURSES)(
   'with the cards %j and a webhook (%s) ends as %s',
   async (cards, isConfirmed, status) => {
-    const cluster = await startCluster();
+    const cluster = await startCluster({ defaults: '1.0' });
     onTestFinished(() => cluster.close());
     const charges = chargesOn(cluster);
     await pay(cluster, [...cards], isConfirmed);

@@ -1,7 +1,6 @@
 // PM1: however a PEM file was saved, each reader gives OpenSSL the certificates that it has accepted.
 // The judge is a real handshake. PROPERTY_SEED chooses the forms of the files.
 
-import { sendOverNetwork } from '../../../src/client/coordinator/http-request.ts';
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -12,6 +11,7 @@ import { type ConnectionOptions, connect, createServer } from 'node:tls';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { credentialsOf } from '../../../src/cli/wire.ts';
+import { sendOverNetwork } from '../../../src/client/coordinator/http-request.ts';
 import { secureContextOf } from '../../../src/client/coordinator/identity.ts';
 import { guardedRequest } from '../../../src/server/egress/index.ts';
 import { readCredential } from '../../../src/server/participants/credentials/credential.ts';

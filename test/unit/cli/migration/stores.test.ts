@@ -106,7 +106,9 @@ describe("dtm's settings", () => {
     expect(() => read('Store: { Driver: sqlserver }')).toThrow('must be one of');
     expect(() => read('RetryInterval: 10s')).toThrow('RetryInterval must be a whole number');
     expect(() => read('Store: { Password: *secret }')).toThrow(/^(?!.*secret).*not valid YAML/);
-    expect(() => read('Store: { Password: "secret')).toThrow(/^(?!.*secret).*not valid YAML.* in line 1/);
+    expect(() => read('Store: { Password: "secret')).toThrow(
+      /^(?!.*secret).*not valid YAML.* in line 1/,
+    );
   });
 });
 

@@ -49,7 +49,15 @@ const intent = (status: string): ErrorCases => ({
 
 const adyen = (status: number, errorCode: string): Response => [status, { status, errorCode }];
 const ADYEN = {
-  declines: [adyen(500, '905'), adyen(500, '905_1'), adyen(500, '905_3'), adyen(500, '907'), adyen(422, '905_2'), adyen(422, '14_030'), adyen(422, '137')],
+  declines: [
+    adyen(500, '905'),
+    adyen(500, '905_1'),
+    adyen(500, '905_3'),
+    adyen(500, '907'),
+    adyen(422, '905_2'),
+    adyen(422, '14_030'),
+    adyen(422, '137'),
+  ],
   firstOnly: [adyen(400, '702'), adyen(403, '901')],
   inDoubt: [
     ...[adyen(401, '000'), adyen(500, '000'), adyen(500, '903'), adyen(503, '703')],

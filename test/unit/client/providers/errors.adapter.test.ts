@@ -95,7 +95,8 @@ it('a node of 1.0.0-rc.3, which rejects a 5xx in refused_by, gets it as text tha
   const step = sdk.adyen.saga.refund(ERROR_CASES['adyen.refund']?.options as never);
   expect(stepOptionsOnWire(step, {})).toMatchObject({
     refused_by: [400, { status: 422 }],
-    refused_by_5xx: '[{"status":500,"path":"/errorCode","values":["905","905_1","905_2","905_3","905_4","905_5","905_6","907"]}]',
+    refused_by_5xx:
+      '[{"status":500,"path":"/errorCode","values":["905","905_1","905_2","905_3","905_4","905_5","905_6","907"]}]',
   });
 });
 
