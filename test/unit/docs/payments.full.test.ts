@@ -91,6 +91,7 @@ it.each([true, false])(
   { timeout: 300_000 },
   async (isConfirmed) => {
     const exploration = await explore({
+      defaults: '1.0',
       setup: chargesOn,
       transaction: (cluster) => pay(cluster, ['declined', 'good'], isConfirmed),
       invariant: (charges, { status }) => expect(balanceOf(charges)).toEqual(dueAfter(status)),

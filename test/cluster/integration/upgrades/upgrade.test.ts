@@ -85,6 +85,15 @@ it('names, labels and options of steps are refused until the upgrade is finalize
   expect((await client.post('submit', { ...plain, name: 'checkout' })).status).toBe(200);
 });
 
+it('the defaults of 1.0 are refused until the upgrade is finalized', async () => {
+  const { node } = await openRecorded('1.0.0-rc.4');
+  const client = new DtmClient({ endpoints: [node.node(1).url], defaults: '1.0' });
+  const submit = () => client.msg().add({ action: '' }).submit();
+  await expect(submit()).rejects.toThrow(/defaults of 1\.0.*cluster version 19/);
+  await v1At(node.node(1).url)('POST /v1/upgrade/finalize');
+  await submit();
+});
+
 it('a concurrency key is refused until the upgrade is finalized', async () => {
   const { node } = await openRecorded('0.23.0');
   const client = new DtmClient({ endpoints: [node.node(1).url] });
