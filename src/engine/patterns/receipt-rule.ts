@@ -17,7 +17,9 @@ import {
   stepOptionsOf,
   type Transaction,
 } from '../transaction/index.ts';
-import { UNTIL_RESOLVED_MS } from './keyed-steps.ts';
+
+/** Ten years, which in practice only an operator ends. */
+const PARKED_MS = 3_650 * 86_400_000;
 
 export function requiresReceipt(transaction: Transaction, row: number): boolean {
   const { definition, state } = transaction;
@@ -43,7 +45,7 @@ export function delayUnlessParked(
   if (error?.kind !== NO_RECEIPT_KIND || defaultsOf(transaction) === undefined) return plannedMs;
   const { firstAttempts = [], lastAttempts = [] } = transaction.state.branches[row] ?? {};
   const earlier = [...firstAttempts, ...lastAttempts].filter(lacksReceipt);
-  return earlier.length + 1 >= NO_RECEIPT_ATTEMPTS_MAX ? UNTIL_RESOLVED_MS : plannedMs;
+  return earlier.length + 1 >= NO_RECEIPT_ATTEMPTS_MAX ? PARKED_MS : plannedMs;
 }
 
 function lacksReceipt({ error }: Attempt): boolean {
@@ -52,7 +54,7 @@ function lacksReceipt({ error }: Attempt): boolean {
 
 /** Whether the call was parked after this attempt. No backoff comes near that delay. */
 export function isParkingAttempt(attempt: Attempt): boolean {
-  return lacksReceipt(attempt) && (attempt.retryAtMs ?? 0) - attempt.atMs > UNTIL_RESOLVED_MS / 2;
+  return lacksReceipt(attempt) && (attempt.retryAtMs ?? 0) - attempt.atMs > PARKED_MS / 2;
 }
 
 export function isParkedCall(progress: BranchProgress): boolean {
