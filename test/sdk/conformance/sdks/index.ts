@@ -32,8 +32,6 @@ export function sdkNamed(name: string): SdkEntry {
 
 /** The SDKs that do not have the defaults of 1.0 and verdicts yet, one on each line. */
 const WITHOUT_DEFAULTS = [
-  // Go
-  SDKS['go'],
   // Java
   JAVA,
   // Python
