@@ -12,7 +12,7 @@ import { LocalCluster } from '../../support/local-cluster.ts';
 import { ROOT } from '../../support/pattern-pages.ts';
 import { stopProcess } from '../../support/processes.ts';
 
-it('the NestJS example compiles, serves its branch, and is called back', async () => {
+it('the NestJS example compiles, serves its branch, and resumes its workflow', async () => {
   const cwd = await temporaryFolder('nestjs');
   onTestFinished(() => rmSync(cwd, { recursive: true }));
   cpSync(join(ROOT, 'examples/nestjs'), cwd, { recursive: true });

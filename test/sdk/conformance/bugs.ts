@@ -18,6 +18,14 @@ export const BUGS: readonly Bug[] = [
   ...COORDINATION_BUGS,
   ...RETRY_BUGS,
   {
+    what: 'a poll asks for work whatever room its worker has',
+    file: `${CLIENT}/queues/poller.ts`,
+    from: 'const room = this.#room() - work.length;',
+    to: 'const room = this.#seq === 0 ? ROOM_MAX : this.#room() - work.length;',
+    caughtBy: 'queues: a worker takes no more than it has room for, and the rest when it has room again',
+    symptom: /the room/,
+  },
+  {
     what: 'a late action takes its fallback after the compensation',
     file: `${CLIENT}/barrier/end-checks.ts`,
     from: 'return call.storeRefusal(undoneOf(action));',
