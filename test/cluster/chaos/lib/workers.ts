@@ -1,7 +1,8 @@
-// The workers behind one callback URL. With Go, a process of sdk/go/internal/chaosworker takes most
+// The workers of one queue and one callback URL, each of which has half of the workflows. With Go, a process of sdk/go/internal/chaosworker takes most
 // callbacks, so workflows also move between the two SDKs in mid-flight.
 
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -20,6 +21,7 @@ export const LANGUAGES = ['TypeScript', 'Go'] as const;
 
 export type Starter = Pick<Worker, 'start' | 'handle'>;
 
+const QUEUE = 'chaos';
 const MODULE = join(import.meta.dirname, '../../../../sdk/go');
 /** Of so many callbacks, TypeScript takes one. */
 const TYPESCRIPT_ONE_IN = 5;
@@ -51,7 +53,10 @@ export class Workers {
 
   static async start(language: (typeof LANGUAGES)[number], options: Options): Promise<Workers> {
     const workers = new Workers(options, language === 'Go' ? await build() : undefined);
-    onTestFinished(() => void workers.#go?.process.kill('SIGKILL'));
+    onTestFinished(() => {
+      workers.#worker.halt();
+      workers.#go?.process.kill('SIGKILL');
+    });
     await workers.#spawn();
     return workers;
   }
@@ -59,11 +64,20 @@ export class Workers {
   /** With Go it has no worker, which would keep the first steps and the signals to itself. */
   get starter(): Starter {
     const { client, origin } = this.#options;
-    if (this.#binary === undefined) return this.#worker;
+    const worker = this.#binary === undefined ? this.#worker : undefined;
     return {
-      start: (workflow, input, options) =>
-        client.startWorkflow(workflow, input, { ...options, callback: `${origin}/assent` }),
-      handle: (workflow, gid) => client.workflow(workflow, gid),
+      start(workflow, input, options) {
+        // By the gid, so that a retry starts the workflow in the same way.
+        const way =
+          createHash('sha256')
+            .update(options?.gid ?? '')
+            .digest()
+            .readUInt8() % 4;
+        if (way === 0 && worker !== undefined) return worker.start(workflow, input, options);
+        const destination = way < 2 ? { queue: QUEUE } : { callback: `${origin}/assent` };
+        return client.startWorkflow(workflow, input, { ...options, ...destination });
+      },
+      handle: (workflow, gid) => worker?.handle(workflow, gid) ?? client.workflow(workflow, gid),
     };
   }
 
@@ -91,9 +105,10 @@ export class Workers {
   #newWorker(): Worker {
     const { client, origin, workflows } = this.#options;
     return client.worker({
+      queue: QUEUE,
       callback: `${origin}/assent`,
       workflows,
-      verifyCallback: false,
+      log: () => undefined,
       onError: (error) => error instanceof UnavailableError || this.errors.push(error),
     });
   }
