@@ -22,7 +22,8 @@ export const BUGS: readonly Bug[] = [
     file: `${CLIENT}/queues/poller.ts`,
     from: 'const room = this.#room() - work.length;',
     to: 'const room = this.#seq === 0 ? ROOM_MAX : this.#room() - work.length;',
-    caughtBy: 'queues: a worker takes no more than it has room for, and the rest when it has room again',
+    caughtBy:
+      'queues: a worker takes no more than it has room for, and the rest when it has room again',
     symptom: /the room/,
   },
   {

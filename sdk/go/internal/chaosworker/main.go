@@ -36,6 +36,7 @@ func main() {
 		log.Fatal(err)
 	}
 	worker, err := workflow.NewWorker(client, workflow.WorkerOptions{
+		Queue:     "chaos",
 		Callback:  origin + "/assent",
 		Workflows: append(append(families(), payouts()...), planned, order),
 	})

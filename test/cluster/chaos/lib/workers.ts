@@ -1,5 +1,6 @@
-// The workers of one queue and one callback URL, each of which has half of the workflows. With Go, a process of sdk/go/internal/chaosworker takes most
-// callbacks, so workflows also move between the two SDKs in mid-flight.
+// The workers of one queue and one callback URL, each of which has half of the workflows. With Go, a
+// process of sdk/go/internal/chaosworker polls the queue alone, and takes most callbacks, so
+// workflows also move between the two SDKs in mid-flight.
 
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -37,7 +38,7 @@ interface Options {
 export class Workers {
   /** What has stopped a run, apart from outages. */
   readonly errors: unknown[] = [];
-  /** Runs that Go has begun. */
+  /** Runs that Go has begun for a callback, and workflows that only Go can run. */
   goRuns = 0;
   readonly #options: Options;
   readonly #binary: string | undefined;
@@ -66,7 +67,7 @@ export class Workers {
     const { client, origin } = this.#options;
     const worker = this.#binary === undefined ? this.#worker : undefined;
     return {
-      start(workflow, input, options) {
+      start: async (workflow, input, options) => {
         // By the gid, so that a retry starts the workflow in the same way.
         const way =
           createHash('sha256')
@@ -75,7 +76,9 @@ export class Workers {
             .readUInt8() % 4;
         if (way === 0 && worker !== undefined) return worker.start(workflow, input, options);
         const destination = way < 2 ? { queue: QUEUE } : { callback: `${origin}/assent` };
-        return client.startWorkflow(workflow, input, { ...options, ...destination });
+        const handle = await client.startWorkflow(workflow, input, { ...options, ...destination });
+        if (way < 2 && worker === undefined) this.goRuns += 1;
+        return handle;
       },
       handle: (workflow, gid) => worker?.handle(workflow, gid) ?? client.workflow(workflow, gid),
     };
@@ -105,7 +108,7 @@ export class Workers {
   #newWorker(): Worker {
     const { client, origin, workflows } = this.#options;
     return client.worker({
-      queue: QUEUE,
+      ...(this.#binary === undefined && { queue: QUEUE }),
       callback: `${origin}/assent`,
       workflows,
       log: () => undefined,
@@ -118,7 +121,7 @@ export class Workers {
     const process = spawn(this.#binary, [this.#options.origin, ...this.#options.endpoints]);
     createInterface(process.stderr).on(
       'line',
-      (line) => line.includes('outage=true') || this.errors.push(line),
+      (line) => /outage=true|polls? its queue/.test(line) || this.errors.push(line),
     );
     const [url] = (await once(createInterface(process.stdout), 'line')) as [string];
     this.#go = { process, url };
