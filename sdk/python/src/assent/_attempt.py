@@ -46,6 +46,9 @@ class Attempt:
     def before_commit(self) -> None:
         """The test kit overrides it, to fail a call."""
 
+    async def delay_commit(self, *, is_async: bool) -> None:
+        """The test kit overrides it, to let the call of another gid overtake."""
+
     def on_read(self, role: str, value: object) -> None:
         """The test kit overrides it, to compare a payload or a result with what was sent."""
 

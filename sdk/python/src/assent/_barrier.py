@@ -64,6 +64,9 @@ class Database(Protocol[S_co]):
 
     def is_in_transaction(self) -> bool: ...
 
+    def connections_max(self) -> float:
+        """How many connections its pool gives out at once. Infinity if that has no known limit."""
+
     def is_database_of(self, local: Local[object]) -> bool:
         """Whether a check-back would see what that transaction commits."""
 

@@ -5,16 +5,17 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, contextmanager
 from os import PathLike
 from pathlib import Path
-from typing import TypedDict, TypeVar
+from typing import TypedDict, TypeVar, overload
 
 import httpx
-from typing_extensions import Self, Unpack
+from typing_extensions import Self, Unpack, deprecated
 
 from . import _checks, _coordinator, _handle, _message, _saga, _tcc
 from ._barrier import AsyncBaseBarrier, SyncBaseBarrier
 from ._checks import Duration
 from ._client_on_commit import AsyncOnCommit, OnCommit
 from ._cluster import Cluster, public_errors
+from ._defaults import Defaults, Version
 from ._handle import AsyncWorkflowHandle, WorkflowHandle
 from ._io import LIMITS, AsyncIo, BlockingIo, Io, SyncContext, run_sync
 from ._keys import Keys, Reloading
@@ -38,6 +39,8 @@ class ClientOptions(TypedDict, total=False):
     """A file with the token. It is read again when it changes."""
     signing_keys: Keys | None
     """The keys of `assent signing-key create --worker NAME`, which sign TCC tries."""
+    without_receipts: Sequence[str]
+    """The URL prefixes of the services that have no SDK of Assent, and so send no receipts."""
     attempt_timeout: Duration
     """Bounds a request to one node. Default: 12 s."""
     total_timeout: Duration
@@ -48,7 +51,12 @@ class ClientOptions(TypedDict, total=False):
 
 class _BaseClient:
     def __init__(
-        self, endpoints: str | Sequence[str], io: Io, cluster_io: Io, options: ClientOptions
+        self,
+        endpoints: str | Sequence[str],
+        io: Io,
+        cluster_io: Io,
+        defaults: Version | None,
+        options: ClientOptions,
     ) -> None:
         if unknown := options.keys() - ClientOptions.__annotations__.keys():
             raise TypeError(f"a client has no option {min(unknown)!r}")
@@ -60,6 +68,7 @@ class _BaseClient:
             _token_of(options),
             attempt_timeout=_checks.seconds(options.get("attempt_timeout", 12), "attempt_timeout"),
             total_timeout=_checks.seconds(options.get("total_timeout", 30), "total_timeout"),
+            defaults=Defaults.of(defaults, options.get("without_receipts", ())),
         )
         keys = options.get("signing_keys")
         timeout = _checks.seconds(options.get("try_timeout", 10), "try_timeout")
@@ -101,14 +110,37 @@ class Client(_BaseClient, OnCommit):
 
     Args:
         endpoints: The URLs of the nodes, ideally of all, as a list or separated by commas.
+        defaults: `"1.0"` turns on every safe behaviour, such as required receipts.
         http: Replaces the HTTP client, as for a proxy or a CA. It is yours to close.
         cluster_http: Replaces it only for the nodes, so that no service sees its certificate.
     """
 
+    @overload
     def __init__(
         self,
         endpoints: str | Sequence[str],
         *,
+        defaults: Version,
+        http: httpx.Client | None = None,
+        cluster_http: httpx.Client | None = None,
+        **options: Unpack[ClientOptions],
+    ) -> None: ...
+    @overload
+    @deprecated('Pass defaults="1.0", which turns on every safe behaviour.')
+    def __init__(
+        self,
+        endpoints: str | Sequence[str],
+        *,
+        defaults: Version | None = None,
+        http: httpx.Client | None = None,
+        cluster_http: httpx.Client | None = None,
+        **options: Unpack[ClientOptions],
+    ) -> None: ...
+    def __init__(
+        self,
+        endpoints: str | Sequence[str],
+        *,
+        defaults: Version | None = None,
         http: httpx.Client | None = None,
         cluster_http: httpx.Client | None = None,
         **options: Unpack[ClientOptions],
@@ -116,7 +148,7 @@ class Client(_BaseClient, OnCommit):
         self._owns_http = http is None
         self._io = BlockingIo(http or httpx.Client(limits=LIMITS))
         cluster_io = BlockingIo(cluster_http) if cluster_http else self._io
-        super().__init__(endpoints, self._io, cluster_io, options)
+        super().__init__(endpoints, self._io, cluster_io, defaults, options)
 
     def run_saga(
         self,
@@ -162,8 +194,9 @@ class Client(_BaseClient, OnCommit):
         self, gid: str, steps: Sequence[Step], **options: Unpack[MessageOptions]
     ) -> None:
         """Send a message that depends on no local transaction."""
-        run_sync(_message.send(self._cluster, _message.body(gid, steps, options)))
+        run_sync(_message.send(self._cluster, _message.body(self._cluster, gid, steps, options)))
 
+    @deprecated("Use send_on_commit, which can be retried with the same id.", category=None)
     def message_transaction(
         self,
         gid: str,
@@ -189,7 +222,7 @@ class Client(_BaseClient, OnCommit):
         """
         if not isinstance(barrier, SyncBaseBarrier):
             raise TypeError("a Client needs a Barrier. For an AsyncBarrier, use an AsyncClient")
-        body = _message.body(gid, steps, options)
+        body = _message.body(self._cluster, gid, steps, options)
         return SyncContext(_message.transaction(self._cluster, body, barrier, check_back, session))
 
     def start_workflow(
@@ -243,10 +276,32 @@ class Client(_BaseClient, OnCommit):
 class AsyncClient(_BaseClient, AsyncOnCommit):
     """Is `Client` for one asyncio event loop. A cancelled call has an unknown outcome."""
 
+    @overload
     def __init__(
         self,
         endpoints: str | Sequence[str],
         *,
+        defaults: Version,
+        http: httpx.AsyncClient | None = None,
+        cluster_http: httpx.AsyncClient | None = None,
+        **options: Unpack[ClientOptions],
+    ) -> None: ...
+    @overload
+    @deprecated('Pass defaults="1.0", which turns on every safe behaviour.')
+    def __init__(
+        self,
+        endpoints: str | Sequence[str],
+        *,
+        defaults: Version | None = None,
+        http: httpx.AsyncClient | None = None,
+        cluster_http: httpx.AsyncClient | None = None,
+        **options: Unpack[ClientOptions],
+    ) -> None: ...
+    def __init__(
+        self,
+        endpoints: str | Sequence[str],
+        *,
+        defaults: Version | None = None,
         http: httpx.AsyncClient | None = None,
         cluster_http: httpx.AsyncClient | None = None,
         **options: Unpack[ClientOptions],
@@ -254,7 +309,7 @@ class AsyncClient(_BaseClient, AsyncOnCommit):
         self._owns_http = http is None
         self._io = AsyncIo(http or httpx.AsyncClient(limits=LIMITS))
         cluster_io = AsyncIo(cluster_http) if cluster_http else self._io
-        super().__init__(endpoints, self._io, cluster_io, options)
+        super().__init__(endpoints, self._io, cluster_io, defaults, options)
 
     async def run_saga(
         self,
@@ -281,8 +336,9 @@ class AsyncClient(_BaseClient, AsyncOnCommit):
         self, gid: str, steps: Sequence[Step], **options: Unpack[MessageOptions]
     ) -> None:
         """See `Client.send_message`."""
-        await _message.send(self._cluster, _message.body(gid, steps, options))
+        await _message.send(self._cluster, _message.body(self._cluster, gid, steps, options))
 
+    @deprecated("Use send_on_commit, which can be retried with the same id.", category=None)
     def message_transaction(
         self,
         gid: str,
@@ -296,7 +352,7 @@ class AsyncClient(_BaseClient, AsyncOnCommit):
         """See `Client.message_transaction`."""
         if not isinstance(barrier, AsyncBaseBarrier):
             raise TypeError("an AsyncClient needs an AsyncBarrier. For a Barrier, use a Client")
-        body = _message.body(gid, steps, options)
+        body = _message.body(self._cluster, gid, steps, options)
         return _message.transaction(self._cluster, body, barrier, check_back, session)
 
     async def start_workflow(

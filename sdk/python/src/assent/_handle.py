@@ -47,7 +47,7 @@ async def start(
     workers: str,
     options: WorkflowOptions,
 ) -> None:
-    body = _input_of(workflow, value) | _head_of(gid, workers, options)
+    body = _input_of(workflow, value) | _head_of(cluster, gid, workers, options)
     note_sent(gid)
     try:
         state_in(await cluster.post("startWorkflow", body))
@@ -66,7 +66,7 @@ async def on_commit(
     options: WorkflowOptions,
 ) -> "AsyncWorkflowHandle[Result, Progress]":
     gid = checked_id(gid, options)
-    head = _head_of(gid, workers, options)
+    head = _head_of(cluster, gid, workers, options)
     started = await _start.on_commit(
         cluster,
         gid,
@@ -79,8 +79,8 @@ async def on_commit(
     return AsyncWorkflowHandle(cluster, workflow, gid, started)
 
 
-def _head_of(gid: str, workers: str, options: WorkflowOptions) -> Object:
-    body = body_of("workflow", gid, options, WorkflowOptions)
+def _head_of(cluster: Cluster, gid: str, workers: str, options: WorkflowOptions) -> Object:
+    body = body_of("workflow", gid, options, WorkflowOptions, cluster.defaults)
     return body | {"query_prepared": workers}
 
 

@@ -223,6 +223,7 @@ class Handler:
             result = await self._call(incoming, attempt, injected, values)
             # An ORM's object may get its id only now.
             await local.flush()
+            await attempt.delay_commit(is_async=self.is_async)
             return self._encode(result, attempt)
 
         if branch.op == MESSAGE:

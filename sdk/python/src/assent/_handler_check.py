@@ -17,19 +17,22 @@ import httpx
 from pydantic import BaseModel
 from typing_extensions import Required, TypedDict, Unpack
 
-from . import _json
+from . import _json, _lost_updates
 from ._attempt import Attempt, Purpose
 from ._barrier import BaseBarrier
 from ._branch import Branch
+from ._defaults import Defaults, Version
 from ._handler import Handler
 from ._http import Check, Incoming, Response
 from ._io import Deadline, run_sync
+from ._lost_updates import CommitGate
 
 Target = Callable[..., object] | str
 """A handler, or with `app` its path."""
 
 _LISTS = (list, tuple)
 _THREAD_WAIT = 1.0
+_ROLE_NAMES = {"do": "an action", "undo": "a compensation", "confirm": "a confirm"}
 _ID_CHARS_MAX = 85
 """With a scenario's gid, an id then has at most 128 characters."""
 _INJECTED = "the test kit has failed this call before its commit"
@@ -40,6 +43,10 @@ class CheckOptions(TypedDict, total=False):
     """Restores the data before each scenario."""
     state: Required[Callable[[], object]]
     """Reads what must change only once, such as balances. It waits for the handler's jobs."""
+    defaults: Version
+    """`"1.0"` also looks for lost updates, and for middleware that turns an error into a 200."""
+    lost_updates: bool
+    """Overrides `defaults`. The check runs two calls at once, so each needs its own connection."""
     compensation: Target
     confirm: Target
     """With it, the action is a TCC's try, and the compensation its cancel."""
@@ -81,6 +88,7 @@ async def check_async_handler(
         raise TypeError("the check needs barrier, which may be None, or app")
     if options.get("restores") and "undo" not in given:
         raise TypeError("restores needs a compensation")
+    has_defaults = Defaults.of(options.get("defaults")).are_on
     state_after = partial(_state_after, given, payload, options)
 
     with warnings.catch_warnings(record=True) as caught:
@@ -96,6 +104,8 @@ async def check_async_handler(
             if given.keys() >= set(calls.replace("!", "").split()):
                 expected = await state_after(equivalent)
                 _compare(what, await state_after(calls), expected)
+        if options.get("lost_updates", has_defaults):
+            await _check_lost_updates(given, payload, options)
         gc.collect()
     for warning in caught:
         if str(warning.message).endswith("was never awaited"):
@@ -121,33 +131,114 @@ async def _state_after(
     targets: Mapping[str, Target], payload: object, options: CheckOptions, calls: str
 ) -> object:
     await _value_of(options["reset"])
-    gid, body = f"check-{uuid.uuid4()}", _json.encode(payload).encode()
-    kind, do, undo = ("saga", "action", "compensate")
-    if "confirm" in targets:
-        kind, do, undo = ("tcc", "try", "cancel")
-    gids: dict[str, set[str]] = {}
-    values = {"payload": payload}
+    transaction = _Transaction(targets, payload, options)
     for call in calls.split():
-        role, sent = call.rstrip("!"), set[str]()
-        branch = Branch(gid, kind, "01", {"do": do, "undo": undo}.get(role, role))
-        new_attempt = partial(
-            _Attempt, purpose=Purpose.CHECK, gid=gid, call=call, sent=sent, values=values
-        )
-        threads = set(threading.enumerate())
-        if isinstance(target := targets[role], str):
-            response = await _request(target, branch, body, new_attempt, options)
-        else:
-            response = await _call(target, branch, body, new_attempt, options)
-        deadline = Deadline(_THREAD_WAIT)
-        for thread in set(threading.enumerate()) - threads:
-            if thread.is_alive():
-                thread.join(deadline.left)
-        is_refusal = response.status == 409 and role == "do"
-        if response.status != 200 and not is_refusal and _INJECTED not in response.body:
-            raise AssertionError(f"{branch} got {response.status}: {response.body}")
-        if new := sent - gids.setdefault(role, sent):
-            raise AssertionError(f"a retry has sent the new gid {min(new)}. Use derive_gid")
+        await transaction.deliver(call)
     return deepcopy(await _value_of(options["state"]))
+
+
+async def _check_lost_updates(
+    targets: Mapping[str, Target], payload: object, options: CheckOptions
+) -> None:
+    if "session" in options or getattr(targets["do"], "assent_session", None) is not None:
+        raise TypeError("two calls cannot share a session. Pass app, or lost_updates=False")
+    app = options.get("app")
+    is_async = _is_asgi(app) if app else inspect.iscoroutinefunction(targets["do"])
+
+    async def state_after(roles: tuple[str, str], order: tuple[int, int] | None) -> object:
+        await _value_of(options["reset"])
+        pair = [_Transaction(targets, payload, options) for _ in roles]
+        for transaction, role in zip(pair, roles, strict=True):
+            if role != "do":
+                await transaction.deliver("do")
+        # A refused try is not confirmed.
+        due = [at for at in order or (0, 1) if roles[at] != "confirm" or not pair[at].is_refused]
+        if order is None and due:
+            gate = CommitGate()
+            deliveries = [partial(pair[at].compete, roles[at], gate) for at in due]
+            await _lost_updates.together(deliveries, is_async=is_async)
+        for at in due:
+            if order is not None or pair[at].needs_retry:
+                await pair[at].deliver(roles[at])
+        return deepcopy(await _value_of(options["state"]))
+
+    for roles in (pair for pair in _lost_updates.PAIRS if targets.keys() >= set(pair)):
+        try:
+            serial = [await state_after(roles, order) for order in ((0, 1), (1, 0))]
+        except _FailedCallError:
+            # The payload is for one transaction only, as when it has a unique id.
+            continue
+        if (found := await state_after(roles, None)) not in serial:
+            names = " and ".join(_ROLE_NAMES[role] for role in roles)
+            raise AssertionError(
+                f"a lost update: after {names} of two gids at once, the state is {found!r}."
+                f" One after the other, they give {' or '.join(sorted(set(map(repr, serial))))}."
+                " Change a row in one UPDATE, or read it with a lock that lasts until the commit"
+            )
+
+
+class _FailedCallError(AssertionError):
+    """A call got a response after which the cluster would retry it."""
+
+
+class _Transaction:
+    """Delivers the calls of one gid."""
+
+    def __init__(
+        self, targets: Mapping[str, Target], payload: object, options: CheckOptions
+    ) -> None:
+        self.is_refused = self.needs_retry = False
+        self._targets = targets
+        self._options = options
+        self._gid = f"check-{uuid.uuid4()}"
+        self._body = _json.encode(payload).encode()
+        self._gids: dict[str, set[str]] = {}
+        self._values = {"payload": payload}
+
+    async def deliver(self, call: str) -> None:
+        threads = set(threading.enumerate())
+        try:
+            await self._send(call, None)
+        finally:
+            deadline = Deadline(_THREAD_WAIT)
+            for thread in set(threading.enumerate()) - threads:
+                if thread.is_alive():
+                    thread.join(deadline.left)
+
+    async def compete(self, role: str, gate: CommitGate) -> None:
+        """A deadlock or a serialization failure is correct, because the cluster retries."""
+        try:
+            await self._send(role, gate)
+        except _FailedCallError:
+            self.needs_retry = True
+        finally:
+            gate.open()
+
+    async def _send(self, call: str, gate: CommitGate | None) -> None:
+        kind, do, undo = ("saga", "action", "compensate")
+        if "confirm" in self._targets:
+            kind, do, undo = ("tcc", "try", "cancel")
+        role, sent = call.rstrip("!"), set[str]()
+        branch = Branch(self._gid, kind, "01", {"do": do, "undo": undo}.get(role, role))
+        new_attempt = partial(
+            _Attempt,
+            purpose=Purpose.CHECK,
+            gid=self._gid,
+            call=call,
+            sent=sent,
+            gate=gate,
+            values=self._values,
+        )
+        if isinstance(target := self._targets[role], str):
+            response = await _request(target, branch, self._body, new_attempt, self._options)
+        else:
+            response = await _call(target, branch, self._body, new_attempt, self._options)
+        is_refusal = response.status == 409 and role == "do"
+        self.is_refused |= is_refusal
+        if response.status != 200 and not is_refusal and _INJECTED not in response.body:
+            raise _FailedCallError(f"{branch} got {response.status}: {response.body}")
+        if new := sent - self._gids.setdefault(role, sent):
+            raise AssertionError(f"a retry has sent the new gid {min(new)}. Use derive_gid")
 
 
 @dataclass(eq=False, kw_only=True)
@@ -155,12 +246,17 @@ class _Attempt(Attempt):
     gid: str
     call: str
     sent: set[str]
+    gate: CommitGate | None
     values: dict[str, object] = field(repr=False)
     """The payload that was sent, and what the action has returned."""
 
     def before_commit(self) -> None:
         if self.call.endswith("!"):
             raise RuntimeError(_INJECTED)
+
+    async def delay_commit(self, *, is_async: bool) -> None:
+        if self.gate:
+            await self.gate.arrive(is_async=is_async)
 
     def id_on_commit(self, given: str) -> str:
         return given if given.startswith(self.gid) else f"{given[:_ID_CHARS_MAX]}-{self.gid}"
@@ -280,4 +376,10 @@ async def _request(
         response.read()
     if "Assent-Barrier" not in response.headers:
         raise AssertionError(f"no handler has answered at {path}, but {response.status_code}")
+    is_denied = response.headers.get("Assent-Verdict") != "success" and response.is_success
+    if is_denied and "defaults" in options:
+        raise AssertionError(
+            f"the handler at {path} gave no success, but a middleware has made its response a"
+            f" {response.status_code}. Exempt the handlers' paths from that middleware"
+        )
     return Response(response.status_code, response.text)

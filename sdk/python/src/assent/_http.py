@@ -26,6 +26,7 @@ BODY_BYTES_MAX = 4 << 20
 """The cluster's default limit for a transaction."""
 
 _MESSAGE_CHARS_MAX = 2_000
+_VERDICTS = {200: "success", 409: "refusal", 425: "ongoing"}
 _MARKS = {
     401: {"code": "SIGNATURE_REJECTED"},
     409: {"dtm_result": "FAILURE"},
@@ -55,9 +56,12 @@ class Response:
         return cls(status, body, {"WWW-Authenticate": HEADER} if status == 401 else {})
 
     def with_receipt(self, is_on_record: bool) -> Response:
-        return replace(
-            self, headers={**self.headers, "Assent-Barrier": ID if is_on_record else "none"}
-        )
+        """The verdict outlasts a middleware that changes the status."""
+        proof = {
+            "Assent-Barrier": ID if is_on_record else "none",
+            "Assent-Verdict": _VERDICTS.get(self.status, "error"),
+        }
+        return replace(self, headers={**self.headers, **proof})
 
 
 class NotAcceptedError(Exception):

@@ -59,7 +59,7 @@ def decode(
 ) -> Any:
     """Validate JSON with Pydantic. A number that a float would round arrives as a `Decimal`.
 
-    A handler's result is also read by the aliases that it is written by. What was accepted before
+    A field is also read by the alias that it is written by. What was accepted before
     need not meet its constraints again, since a date may have passed.
     """
     needs_python = "\\ud" in text.lower()  # Pydantic's parser rejects lone surrogates.
@@ -80,7 +80,7 @@ def decode(
 
     def read(*, checks: bool) -> Any:
         own = adapter(annotation)
-        other = _other_validator(own, is_result, checks) if is_result or not checks else None
+        other = _other_validator(own, is_result, checks)
         if needs_python:
             return (other or own).validate_python(value, strict=False)
         return other.validate_json(text, strict=False) if other else own.validate_json(text)

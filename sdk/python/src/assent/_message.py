@@ -18,8 +18,8 @@ from ._steps import Step, returned_steps, wire_steps
 S = TypeVar("S")
 
 
-def body(gid: str, steps: Sequence[Step], options: MessageOptions) -> Object:
-    return body_of("msg", gid, options, MessageOptions) | _wire(list(steps))
+def body(cluster: Cluster, gid: str, steps: Sequence[Step], options: MessageOptions) -> Object:
+    return body_of("msg", gid, options, MessageOptions, cluster.defaults) | _wire(list(steps))
 
 
 def _wire(steps: list[Step]) -> Object:
@@ -43,7 +43,7 @@ async def on_commit(
     options: MessageOptions,
 ) -> bool:
     key = checked_id(message_id, options)
-    head = body_of("msg", key, options, MessageOptions)
+    head = body_of("msg", key, options, MessageOptions, cluster.defaults)
     head["query_prepared"] = _checks.text(check_back, "check_back")
     sending = Sending(
         cluster, Identity.MESSAGE, key, local, lambda steps: head | _wire(returned_steps(steps))

@@ -7,6 +7,7 @@ from typing import Any, Literal, TypedDict
 
 from . import _checks
 from ._checks import Duration, require
+from ._defaults import Defaults
 from ._json import Object
 
 _OPTIONS_HEADER = "Assent-Options"
@@ -32,11 +33,16 @@ class _Common(TypedDict, total=False):
     """How long after its end the cluster remembers the gid, so that a repeat runs nothing."""
 
 
-class WorkflowOptions(_Common, total=False):
+class _Keyed(_Common, total=False):
     concurrency_key: str
     """The sagas, messages and workflows with this key run one at a time, in their order."""
     on_conflict: Literal["wait", "refuse"]
     """`refuse` asks for `Reason.KEY_HELD` instead of a wait for the key."""
+
+
+class WorkflowOptions(_Keyed, total=False):
+    on_timeout: Literal["try_cancel", "cancel"]
+    """With `try_cancel`, the default of 1.0, nothing automatic ends it after a pivot."""
 
 
 class TccOptions(_Common, total=False):
@@ -48,20 +54,22 @@ class TccOptions(_Common, total=False):
     """A result counts only with the receipt that Assent's handlers and check-backs send."""
 
 
-class SagaOptions(WorkflowOptions, TccOptions, total=False):
+class SagaOptions(_Keyed, TccOptions, total=False):
     concurrent: bool
     """Each step starts as soon as those in its `after` have succeeded."""
     retry_limit: int
     """It is rolled back after this many retries."""
 
 
-class MessageOptions(WorkflowOptions, TccOptions, total=False):
+class MessageOptions(_Keyed, TccOptions, total=False):
     concurrent: bool
     delay: Duration
     deliver_at: datetime
 
 
-def body_of(trans_type: str, gid: str, options: Mapping[str, Any], allowed: type) -> Object:
+def body_of(
+    trans_type: str, gid: str, options: Mapping[str, Any], allowed: type, defaults: Defaults
+) -> Object:
     for name, value in options.items():
         if name not in allowed.__annotations__:
             raise TypeError(f"a {trans_type} has no option {name!r}")
@@ -88,7 +96,10 @@ def body_of(trans_type: str, gid: str, options: Mapping[str, Any], allowed: type
     require(
         _OPTIONS_HEADER.lower() not in map(str.lower, headers), f"the options set {_OPTIONS_HEADER}"
     )
-    if strict := _strict_options_of(trans_type, options):
+    strict = _strict_options_of(trans_type, options) | _rules_of(trans_type, options, defaults)
+    if trans_type == "workflow" and _is_all_or_nothing(options, defaults):
+        body["all_or_nothing"] = True
+    if strict:
         headers[_OPTIONS_HEADER] = json.dumps(strict, separators=(",", ":"))
     if headers:
         body["branch_headers"] = headers
@@ -116,6 +127,32 @@ def _hold_of(options: Mapping[str, Any]) -> Object:
     return {}
 
 
+def requires_receipts(options: Mapping[str, Any], defaults: Defaults) -> bool:
+    return bool(options.get("require_receipt", defaults.are_on))
+
+
+def _is_all_or_nothing(options: Mapping[str, Any], defaults: Defaults) -> bool:
+    chosen = options.get("on_timeout", "try_cancel" if defaults.are_on else "cancel")
+    require(chosen in ("try_cancel", "cancel"), "on_timeout is 'try_cancel' or 'cancel'")
+    return bool(chosen == "try_cancel")
+
+
+def _rules_of(trans_type: str, options: Mapping[str, Any], defaults: Defaults) -> Object:
+    """The cluster stores these, so a transaction keeps the rules with which it began."""
+    rules: Object = {"defaults": defaults.version} if defaults.are_on else {}
+    if trans_type == "workflow":
+        if "timeout" in options and _is_all_or_nothing(options, defaults):
+            rules["on_timeout"] = "try_cancel"
+        return rules
+    if requires_receipts(options, defaults):
+        rules["require_receipt"] = True
+    if defaults.without_receipts:
+        rules["without_receipts"] = list(defaults.without_receipts)
+    if defaults.are_on and trans_type != "msg" and "gid_retention" not in options:
+        rules["remember_rollback"] = True
+    return rules
+
+
 def _strict_options_of(trans_type: str, options: Mapping[str, Any]) -> Object:
     """These travel in a header, where an older node rejects them. It would ignore a field."""
     strict: Object = {}
@@ -123,8 +160,6 @@ def _strict_options_of(trans_type: str, options: Mapping[str, Any]) -> Object:
         strict["gid_retention_ms"] = _checks.milliseconds(options["gid_retention"], "gid_retention")
     elif trans_type == "workflow":
         strict["gid_retention_ms_min"] = _GID_RETENTION_MS_MIN
-    if options.get("require_receipt"):
-        strict["require_receipt"] = True
     if "concurrency_key" in options:
         strict["concurrency_key"] = _checks.text(options["concurrency_key"], "concurrency_key")
     if "on_conflict" in options:

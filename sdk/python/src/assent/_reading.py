@@ -25,7 +25,7 @@ _CONSTRAINTS = (
 def validator(schema: Any, *, is_result: bool, checks: bool) -> SchemaValidator | None:
     """Return None if the type's own validator does the same.
 
-    A result was written by its serialization aliases. Without `checks`, constraints are dropped.
+    A value was written by its serialization aliases. Without `checks`, constraints are dropped.
     Validator functions always run, because they may also convert, as from euros to cents.
     """
     has_renamed = False
@@ -39,8 +39,7 @@ def validator(schema: Any, *, is_result: bool, checks: bool) -> SchemaValidator 
         if not isinstance(node.get("type"), str):
             return {name: copy(child) for name, child in node.items()}
         node = {key: copy(value) if key in _CHILDREN else value for key, value in node.items()}
-        if is_result:
-            has_renamed |= _read_written_names(node)
+        has_renamed |= _read_written_names(node)
         if not checks:
             _drop_constraints(node)
             if is_result:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import Enum
 
+from . import _json
 from ._branch import ORIGINS
 from ._cluster import ClusterError
 from ._json import Object
@@ -68,6 +69,12 @@ class Failure:
     committed: tuple[str, ...] = ()
     """A workflow's steps that a commit point or a pivot has made final."""
     effects: tuple[Effect, ...] = ()
+
+    @property
+    def message(self) -> str:
+        """The text of the handler's `RefusalError`, or else `reason`."""
+        text = _json.object_in(self.response_body).get("message")
+        return text if isinstance(text, str) else self.reason
 
 
 @dataclass(frozen=True, kw_only=True)

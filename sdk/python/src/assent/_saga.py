@@ -22,14 +22,14 @@ _POLL, _POLL_MAX = 0.01, 1.0
 
 async def submit(cluster: Cluster, gid: str, steps: Sequence[Step], options: SagaOptions) -> None:
     with public_errors():
-        await _coordinator.send(cluster, "submit", _body(gid, list(steps), options))
+        await _coordinator.send(cluster, "submit", _body(cluster, gid, list(steps), options))
 
 
 async def run(
     cluster: Cluster, gid: str, steps: Sequence[Step], wait: Duration, options: SagaOptions
 ) -> None:
     wait = _checks.seconds(wait, "wait")
-    body = _body(gid, list(steps), options)
+    body = _body(cluster, gid, list(steps), options)
     # A submit that waits cannot tell a slow service from a cluster that is down.
     body.pop("wait_result", None)
     with public_errors():
@@ -88,7 +88,7 @@ async def on_commit(
 ) -> AsyncSagaHandle:
     gid = checked_id(gid, options)
     # An invalid option fails before the work.
-    body_of("saga", gid, options, SagaOptions)
+    body_of("saga", gid, options, SagaOptions, cluster.defaults)
     start = await _start.on_commit(
         cluster,
         gid,
@@ -96,7 +96,7 @@ async def on_commit(
         check_back=check_back,
         headers=options.get("headers", {}),
         route="submit",
-        body_of_start=lambda steps: _body(gid, returned_steps(steps), options),
+        body_of_start=lambda steps: _body(cluster, gid, returned_steps(steps), options),
     )
     return AsyncSagaHandle(cluster, start)
 
@@ -123,8 +123,8 @@ async def _await_end(cluster: Cluster, gid: str, deadline: Deadline) -> Record:
     raise OutcomeUnknownError(f"saga {gid} was submitted, but its record is gone")
 
 
-def _body(gid: str, steps: list[Step], options: SagaOptions) -> Object:
-    body = body_of("saga", gid, options, SagaOptions) | wire_steps(steps)
+def _body(cluster: Cluster, gid: str, steps: list[Step], options: SagaOptions) -> Object:
+    body = body_of("saga", gid, options, SagaOptions, cluster.defaults) | wire_steps(steps)
     orders = {}
     for at, step in enumerate(steps):
         require(

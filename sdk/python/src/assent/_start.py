@@ -5,6 +5,7 @@ from typing import Any, TypeVar
 
 from . import _checks, _coordinator
 from ._cluster import Cluster, public_errors
+from ._defaults import Defaults
 from ._errors import (
     EffectsRemainError,
     GidTakenError,
@@ -84,9 +85,10 @@ async def on_commit(
             name: value for name, value in headers.items() if not name.lower().startswith("assent-")
         },
     }
+    head = body_of("msg", gid, options, MessageOptions, Defaults(cluster.defaults.version))
     message = {
         "query_prepared": _checks.text(check_back, "check_back"),
-        "branch_headers": body_of("msg", gid, options, MessageOptions)["branch_headers"],
+        "branch_headers": head["branch_headers"],
     }
 
     def request_of(content: T) -> Object:

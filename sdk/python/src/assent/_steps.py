@@ -9,6 +9,9 @@ from dataclasses import KW_ONLY, dataclass, field
 from enum import Enum
 from typing import Final, Literal
 
+from pydantic import BaseModel
+from pydantic_core import to_jsonable_python
+
 from . import _checks, _json
 from ._checks import Duration, require
 from ._errors import UsageError
@@ -117,8 +120,22 @@ def returned_steps(steps: Sequence[Step]) -> list[Step]:
 
 def wire_steps(steps: Sequence[Step]) -> Object:
     require(steps, "a transaction needs a step")
-    payloads = [_json.encode(step.payload) for step in steps]
+    payloads = [_json.encode(_payload_of(step)) for step in steps]
     return {"steps": list(map(_wire_step, steps, payloads)), "payloads": payloads}
+
+
+def _payload_of(step: Step) -> object:
+    """Leave out a model's defaults for the fields that the cluster fills in."""
+    filled = set(step.inputs)
+    if step.idempotency is None or step.idempotency.compensate_payload is None:
+        filled |= step.compensate_inputs.keys()
+    if not filled or not isinstance(step.payload, BaseModel):
+        return step.payload
+    fields = to_jsonable_python(step.payload, by_alias=True)
+    if not isinstance(fields, dict):
+        return step.payload
+    filled -= step.payload.model_dump(by_alias=True, exclude_unset=True).keys()
+    return {name: value for name, value in fields.items() if name not in filled}
 
 
 def _given(**fields: object) -> Object:

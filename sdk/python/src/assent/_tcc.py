@@ -14,9 +14,10 @@ from typing_extensions import TypeVar
 
 from . import _checks, _coordinator, _json
 from ._cluster import Cluster, ClusterError, public_errors
+from ._defaults import NO_RECEIPT_FIXES
 from ._errors import DuplicateTccError, OutcomeUnknownError, Reason, RefusalError, UsageError
 from ._io import Deadline, Exchange, Io, LostError, Reply, pause, run_sync
-from ._options import TccOptions, body_of
+from ._options import TccOptions, body_of, requires_receipts
 from ._signatures import HEADER, Signer
 
 T = TypeVar("T", default=None)
@@ -29,7 +30,14 @@ _DEFAULT_TIMEOUT = 35
 """The cluster's default."""
 _SUBMIT_MARGIN_MAX = 2.0
 _LOOK_SECONDS_MAX = 2.0
+_NO_RECEIPT_ATTEMPTS_MAX = 3
+"""A service without a barrier executes each attempt."""
+_DENIALS = ("refusal", "ongoing", "error")
 _RECEIPT = re.compile(r"none|\d\d(\.\d\d){0,15}")
+
+
+class _NoReceiptError(OutcomeUnknownError):
+    """A try has reported a success without the required receipt."""
 
 
 @dataclass(frozen=True)
@@ -58,14 +66,22 @@ class Participants:
             )
         except LostError as lost:
             raise OutcomeUnknownError(f"{name} {lost}") from None
-        if self.requires_receipt and not _RECEIPT.fullmatch(
-            reply.headers.get("Assent-Barrier", "")
-        ):
-            raise OutcomeUnknownError(
-                f"{name} responded with {reply.status}, without the required receipt (the header"
-                f" Assent-Barrier): {reply.text.strip()[:_SHOWN_MAX]}"
-            )
+        if self.requires_receipt:
+            _check_receipt(name, reply)
         return _judge(name, reply)
+
+
+def _check_receipt(name: str, reply: Reply) -> None:
+    responded, text = f"{name} responded with {reply.status}", reply.text.strip()[:_SHOWN_MAX]
+    is_success = reply.status == 200 and not re.search("FAILURE|ONGOING", reply.text)
+    if not _RECEIPT.fullmatch(reply.headers.get("Assent-Barrier", "")):
+        kind = _NoReceiptError if is_success else OutcomeUnknownError
+        raise kind(f"{responded}, without the required receipt (the header Assent-Barrier): {text}")
+    if is_success and reply.headers.get("Assent-Verdict") in _DENIALS:
+        raise OutcomeUnknownError(
+            f"{responded}, although its handler gave no success (the header Assent-Verdict)."
+            f" A middleware or a gateway has changed the response: {text}"
+        )
 
 
 def _judge(name: str, reply: Reply) -> str:
@@ -114,13 +130,14 @@ class AsyncTcc:
         confirm: str,
         cancel: str,
         returns: type[T] | None = None,
-        uses_barrier: bool = False,
+        uses_barrier: bool | None = None,
     ) -> Coroutine[Any, Any, T]:
         """Register a branch, so that it can be cancelled, and call its try.
 
         The payload goes to all three URLs. The response is validated as `returns`. It raises
         `RefusalError` if the service has refused. `uses_barrier` declares the try safe to retry: it
-        is then retried while its outcome is unknown, until shortly before the TCC's timeout.
+        is then retried while its outcome is unknown, until shortly before the TCC's timeout. Under
+        the defaults of 1.0, that holds for every try that needs a receipt.
         """
         # Not a coroutine function, so that a try that is never awaited counts as failed.
         with self._lock:
@@ -136,10 +153,15 @@ class AsyncTcc:
             "confirm": _checks.text(confirm, "confirm"),
             "cancel": _checks.text(cancel, "cancel"),
         }
-        return self._try(_checks.url(url, "the try's URL"), ids, branch, returns, uses_barrier)
+        target, defaults = _checks.url(url, "the try's URL"), self._cluster.defaults
+        needs_receipt = self._participants.requires_receipt and not defaults.is_listed(str(url))
+        is_retried = defaults.are_on and needs_receipt if uses_barrier is None else uses_barrier
+        participants = replace(self._participants, requires_receipt=needs_receipt)
+        return self._try(participants, target, ids, branch, returns, is_retried)
 
     async def _try(
         self,
+        participants: Participants,
         url: httpx.URL,
         ids: dict[str, str],
         branch: dict[str, str],
@@ -147,14 +169,17 @@ class AsyncTcc:
         is_retried: bool,
     ) -> Any:
         await self._register(ids | branch)
-        participants, backoff = self._participants, _BACKOFF
+        backoff, unproven_count = _BACKOFF, 0
         while True:
             # A service with dtm's client registers nested branches at `dtm`.
             query = ids | {"op": "try", "dtm": self._cluster.endpoint}
             try:
                 text = await participants.call(url, query, self._headers, branch["data"].encode())
                 break
-            except OutcomeUnknownError:
+            except OutcomeUnknownError as error:
+                unproven_count += isinstance(error, _NoReceiptError)
+                if self._cluster.defaults.are_on and unproven_count == _NO_RECEIPT_ATTEMPTS_MAX:
+                    raise OutcomeUnknownError(f"{error.args[0]}. {NO_RECEIPT_FIXES}") from None
                 if not is_retried or not await self._await_retry(backoff):
                     raise
             await self._check_undecided(ids | branch)
@@ -206,7 +231,7 @@ class Tcc:
         confirm: str,
         cancel: str,
         returns: type[T] | None = None,
-        uses_barrier: bool = False,
+        uses_barrier: bool | None = None,
     ) -> T:
         """See `AsyncTcc.call`."""
         return run_sync(
@@ -230,13 +255,15 @@ def _counted(body: _json.Object, count: int) -> _json.Object:
 async def transaction(
     cluster: Cluster, participants: Participants, gid: str, options: TccOptions
 ) -> AsyncIterator[AsyncTcc]:
-    body = body_of("tcc", gid, options, TccOptions)
+    body = body_of("tcc", gid, options, TccOptions, cluster.defaults)
     timeout = body.get("timeout_to_fail", _DEFAULT_TIMEOUT)
     retries_end = Deadline(timeout - min(_SUBMIT_MARGIN_MAX, timeout / 10))
     with public_errors():
         if not await _coordinator.send_tcc(cluster, "prepare", _counted(body, 0)):
             raise DuplicateTccError(f"TCC {gid} was submitted before, so it is confirmed")
-    participants = replace(participants, requires_receipt=options.get("require_receipt", False))
+    participants = replace(
+        participants, requires_receipt=requires_receipts(options, cluster.defaults)
+    )
     tries = AsyncTcc(cluster, participants, gid, dict(options.get("headers", {})), retries_end)
     try:
         try:

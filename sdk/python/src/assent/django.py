@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
@@ -69,6 +70,9 @@ class _Database:
 
     def is_session(self, annotation: object) -> bool:
         return False
+
+    def connections_max(self) -> float:
+        return math.inf
 
     def is_own_session(self, value: object) -> bool:
         return False

@@ -15,7 +15,7 @@ from starlette import background
 from starlette.exceptions import HTTPException
 from starlette.types import Message, Receive, Scope, Send
 
-from . import _handler, _http
+from . import _admission, _handler, _http
 from ._attempt import Attempt
 from ._barrier import AsyncBaseBarrier, BaseBarrier
 from ._errors import UsageError
@@ -142,7 +142,9 @@ class BranchRouter(APIRouter):
             name=name,
             methods=list(METHODS),
             include_in_schema=False,
-            route_class_override=_route_class(self._gate, self._barrier if has_barrier else None),
+            route_class_override=_route_class(
+                self._gate, self._barrier if has_barrier else None, is_async=is_async
+            ),
         )
 
 
@@ -200,7 +202,7 @@ class _NotCommittedError(Exception):
     """Tells the dependencies with `yield` that no handler has committed, so that they roll back."""
 
 
-def _route_class(gate: Gate, barrier: object) -> type[APIRoute]:
+def _route_class(gate: Gate, barrier: BaseBarrier[Any] | None, *, is_async: bool) -> type[APIRoute]:
     has_barrier = barrier is not None
 
     class BranchRoute(APIRoute):
@@ -227,11 +229,18 @@ def _route_class(gate: Gate, barrier: object) -> type[APIRoute]:
             own_gate, new_attempt = gate.for_request(scope)
             try:
                 incoming = await _accept(own_gate, Request(scope, receive))
+                turn = await _admission.admit(barrier, is_async=is_async)
             except NotAcceptedError as error:
                 await _sent(error.response)(scope, receive, send)
                 return
             attempt = new_attempt(incoming.headers, scope.get("path_params", {}), barrier=barrier)
-            served = _Served(incoming, attempt, lambda response: response(scope, receive, send))
+
+            async def respond(response: Response) -> None:
+                # Background tasks follow, which must not keep other calls waiting.
+                turn.close()
+                await response(scope, receive, send)
+
+            served = _Served(incoming, attempt, respond)
             scope[_SERVED] = served
             unread: list[Message] = [{"type": "http.request", "body": incoming.body}]
 
@@ -242,7 +251,7 @@ def _route_class(gate: Gate, barrier: object) -> type[APIRoute]:
                 pass
 
             try:
-                with attempt.running():
+                with turn, attempt.running():
                     await super().handle(scope, replay, discard)
                 if not served.is_complete and (served.response is None or attempt.has_committed):
                     raise UsageError("a dependency has failed, and an exception handler has run")

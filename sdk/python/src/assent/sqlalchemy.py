@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import AsyncExitStack, ExitStack, asynccontextmanager
 from copy import copy
 from typing import Any, TypeVar, cast
 
-from sqlalchemy import Connection, Engine, table, update
+from sqlalchemy import Connection, Engine, QueuePool, table, update
 from sqlalchemy.exc import InvalidRequestError, UnboundExecutionError
 from sqlalchemy.ext.asyncio import (
     AsyncEngine,
@@ -176,6 +177,13 @@ class _Source:
 
     def is_in_transaction(self) -> bool:
         return False
+
+    def connections_max(self) -> float:
+        pool = self._engine.pool
+        # SQLAlchemy has no public getter for the overflow.
+        overflow: int = getattr(pool, "_max_overflow", -1)
+        is_limited = isinstance(pool, QueuePool) and pool.size() > 0 and overflow >= 0
+        return pool.size() + overflow if is_limited else math.inf
 
     def is_own_session(self, value: object) -> bool:
         return isinstance(value, self._session_type) and cast(Any, value).bind is self._engine

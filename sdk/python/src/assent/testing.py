@@ -20,6 +20,7 @@ from typing_extensions import Self
 
 from . import _checks
 from ._checks import Duration
+from ._defaults import NO_RECEIPT_FIXES
 from ._handler_check import check_async_handler, check_handler
 from ._keys import Keys
 from ._signatures import Verifier
@@ -35,7 +36,8 @@ class Node:
     """A cluster of one node that signs its calls, on free loopback ports and a temporary folder.
 
     It runs the program that `$ASSENT_NODE` names, or else `assent-node` from the path, with these
-    flags, such as `--transactions.requestTimeoutMs=30000`.
+    flags, such as `--transactions.requestTimeoutMs=30000`. Its `with` block fails if it leaves a
+    call that has succeeded without a required receipt.
     """
 
     def __init__(self, *flags: str) -> None:
@@ -92,8 +94,24 @@ class Node:
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, *_: object) -> None:
-        self.close()
+    def __exit__(self, error_type: object, *_: object) -> None:
+        try:
+            if error_type is None:
+                self._check_receipts()
+        finally:
+            self.close()
+
+    def _check_receipts(self) -> None:
+        """Only a transaction under the defaults of 1.0 can have this error."""
+        try:
+            groups = httpx.get(f"{self.url}/v1/stuck", timeout=_TIMEOUT).json().get("groups", ())
+        except (httpx.HTTPError, ValueError):
+            # The test may have stopped the node, or demanded a token.
+            return
+        for group in groups:
+            if group["errorKind"] == "no_receipt":
+                url = f"{group['target']}{group.get('route', '')}"
+                raise AssertionError(f"{url} has succeeded without a receipt. {NO_RECEIPT_FIXES}")
 
     def _read_log(self, ready: Future[str]) -> None:
         assert self._process.stdout is not None

@@ -123,6 +123,9 @@ class Commands:
         options = {"total_timeout": given.get("totalTimeoutMs", 30_000) / 1000}
         if "signingKeysFile" in given:
             options["signing_keys"] = assent.Keys.from_file(given["signingKeysFile"])
+        if "defaults" in given:
+            options["defaults"] = given["defaults"]
+        options["without_receipts"] = given.get("withoutReceipts", ())
         self.blocking = assent.Client(given["endpoints"], http=http, **options)
         self.client = assent.AsyncClient(given["endpoints"], http=async_http, **options)
         self.definitions = {one["name"]: one for one in given["workflows"]}
@@ -196,7 +199,7 @@ class Commands:
         async with self.client.tcc(gid, **options_of(given)) as tcc:
             for one in given["branches"]:
                 options = {"confirm": one["confirm"], "cancel": one["cancel"]}
-                options["uses_barrier"] = one.get("barrier", False)
+                options["uses_barrier"] = one.get("barrier")
                 try:
                     responses.append(
                         await tcc.call(one["try"], one["payload"], **options, returns=Any)

@@ -34,8 +34,6 @@ export function sdkNamed(name: string): SdkEntry {
 const WITHOUT_DEFAULTS = [
   // Java
   JAVA,
-  // Python
-  PYTHON_ENTRY,
 ];
 
 export function casesOf(entry: SdkEntry): ReadonlyMap<string, Case> {

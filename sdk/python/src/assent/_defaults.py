@@ -1,0 +1,46 @@
+"""The client's option `defaults`, and which calls need a receipt (docs/reference/defaults.md)."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Literal
+
+from ._checks import require
+
+Version = Literal["1.0"]
+
+NO_RECEIPT_FIXES = (
+    "If the service uses an SDK of Assent, let its gateway forward the header Assent-Barrier."
+    " Otherwise list the service in the client's option without_receipts"
+)
+
+_PREFIXES_MAX, _PREFIX_CHARS_MAX = 32, 256
+
+
+@dataclass(frozen=True)
+class Defaults:
+    version: Version | None = None
+    without_receipts: tuple[str, ...] = ()
+
+    @classmethod
+    def of(cls, version: Version | None, without_receipts: Sequence[str] = ()) -> "Defaults":
+        require(version in (None, "1.0"), f"defaults must be '1.0', not {version!r}")
+        rule = (
+            f"without_receipts must be a list of at most {_PREFIXES_MAX} URL prefixes, each of 1 to"
+            f" {_PREFIX_CHARS_MAX} characters"
+        )
+        require(not isinstance(without_receipts, str), rule)
+        prefixes = tuple(without_receipts)
+        are_valid = all(type(one) is str and 0 < len(one) <= _PREFIX_CHARS_MAX for one in prefixes)
+        require(are_valid and len(prefixes) <= _PREFIXES_MAX, rule)
+        return cls(version, prefixes)
+
+    @property
+    def are_on(self) -> bool:
+        return self.version is not None
+
+    def is_listed(self, url: str) -> bool:
+        """A prefix ends at a boundary, so `http://mail` does not cover `http://mailbox`."""
+        return any(
+            url.startswith(one) and (one.endswith("/") or url[len(one) :][:1] in ("", "/", "?"))
+            for one in self.without_receipts
+        )
