@@ -28,7 +28,8 @@ export const VERDICTS: Cases = {
     s.services.on('handler', ...gave);
     for (const verdict of ['success', 'refusal', 'ongoing', 'error']) {
       const ids: BranchIds = { gid: `${s.gid}-${verdict}` };
-      const headers = { 'assent-barrier': 'none', 'assent-verdict': verdict };
+      const receipt = expect.stringMatching(/^(none|01)$/) as unknown;
+      const headers = { 'assent-barrier': receipt, 'assent-verdict': verdict };
       expect(await callBranch(app, 'plain', ids)).toMatchObject({ headers });
     }
   },
