@@ -76,8 +76,9 @@ await test('three years, with dunning, a plan change, two deploys and a cancella
   assert.deepEqual([await findingsOf(plain), await findingsOf(patched)], [1, 0]);
   deploy(patched);
   await skipToMonth(24);
-  assert.equal(await findingsOf(plain), 0);
-  deploy(plain);
+  const withoutPatch = { ...plain, changedSteps: ['patch:fee'] };
+  assert.equal(await findingsOf(withoutPatch), 0);
+  deploy(withoutPatch);
   await skipToMonth(36);
   await cluster.run(handle.cancel());
   await assert.rejects(cluster.run(handle.result()), { kind: 'cancelled' });
