@@ -101,8 +101,9 @@ func TestASagaOverGRPC(t *testing.T) {
 
 	conn := must(grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials())))
 	defer conn.Close()
+	var header metadata.MD
 	call := func(name string, amount *wrapperspb.Int32Value, md metadata.MD) codes.Code {
-		return status.Code(conn.Invoke(metadata.NewOutgoingContext(t.Context(), md), "/bank.Bank/"+name, amount, new(emptypb.Empty)))
+		return status.Code(conn.Invoke(metadata.NewOutgoingContext(t.Context(), md), "/bank.Bank/"+name, amount, new(emptypb.Empty), grpc.Header(&header)))
 	}
 	five, signed := wrapperspb.Int32(5), *debit.Load()
 	otherGID, unsigned := signed.Copy(), signed.Copy()
@@ -111,6 +112,7 @@ func TestASagaOverGRPC(t *testing.T) {
 	signed.Set("traceparent", traceParent)
 	// The debit has been compensated, so its repeat is no success.
 	equal(t, call("Debit", five, signed), codes.Aborted)
+	equal(t, header.Get("assent-verdict")[0], "refusal")
 	equal(t, trace.Load(), any(traceParent))
 	equal(t, call("Debit", wrapperspb.Int32(500), signed), codes.Unauthenticated)
 	equal(t, call("Refund", five, signed), codes.Unauthenticated)
@@ -123,4 +125,5 @@ func TestASagaOverGRPC(t *testing.T) {
 	raw := new(wrapperspb.Int32Value)
 	raw.ProtoReflect().SetUnknown([]byte(twice))
 	equal(t, call("Credit", raw, *refusal.Load()), codes.Unknown)
+	equal(t, header.Get("assent-verdict")[0], "error")
 }
