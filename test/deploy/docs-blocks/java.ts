@@ -30,7 +30,7 @@ const IMPORTS = [
   ...['assent.*', 'assent.handler.*', 'assent.junit.*', 'assent.signature.*', 'assent.spring.*'],
   ...['java.nio.file.Path', 'java.time.*', 'java.util.*', 'jakarta.validation.Valid'],
   'org.springframework.transaction.annotation.Transactional',
-  'org.springframework.security.concurrent.DelegatingSecurityContextRunnable',
+  'org.springframework.security.core.context.SecurityContextHolder',
   'org.springframework.security.core.authority.AuthorityUtils',
   'org.springframework.security.core.context.SecurityContextImpl',
   'org.springframework.security.web.authentication.preauth.PreAuthenticatedAuthenticationToken',

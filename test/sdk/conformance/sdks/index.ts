@@ -30,19 +30,7 @@ export function sdkNamed(name: string): SdkEntry {
   );
 }
 
-/** The SDKs that do not have the defaults of 1.0 and verdicts yet, one on each line. */
-const WITHOUT_DEFAULTS = [
-  // Java
-  JAVA,
-];
-
 export function casesOf(entry: SdkEntry): ReadonlyMap<string, Case> {
-  const all = applicableCases(entry);
-  if (!WITHOUT_DEFAULTS.includes(entry)) return all;
-  return new Map([...all].filter(([title]) => !/^(defaults|verdicts)/.test(title)));
-}
-
-function applicableCases(entry: SdkEntry): ReadonlyMap<string, Case> {
   const { isThin, moreCases = [] } = entry;
   const more = moreCases.map((title) => [title, CASES.get(title)!] as const);
   return isThin ? new Map([...THIN_CASES, ...more]) : CASES;

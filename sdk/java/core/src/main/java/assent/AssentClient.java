@@ -3,6 +3,7 @@ package assent;
 import assent.handler.Barrier;
 import assent.internal.Checks;
 import assent.internal.Http;
+import assent.internal.Receipts;
 import assent.internal.Reloading;
 import assent.signature.Keys;
 import assent.signature.Signer;
@@ -28,6 +29,10 @@ public final class AssentClient {
   final Participants participants;
   final JsonCodec codec;
   final boolean requiresReceipt;
+  final List<String> withoutReceipts;
+
+  /** It is null for a client without them. */
+  final Defaults defaults;
 
   private AssentClient(Builder builder) {
     HttpClient http = builder.http == null ? Http.newClient() : builder.http;
@@ -45,14 +50,36 @@ public final class AssentClient {
             new Transport(http, builder.observer), builder.signer, builder.callTimeout);
     codec = builder.codec;
     requiresReceipt = builder.requiresReceipt;
+    withoutReceipts = builder.withoutReceipts;
+    defaults = builder.defaults;
   }
 
   /** Takes the URLs of the nodes, ideally of all, such as {@code http://127.0.0.1:36789}. */
-  public static Builder builder(List<String> endpoints) {
-    return new Builder(endpoints);
+  public static Builder builder(Defaults defaults, List<String> endpoints) {
+    return new Builder(Objects.requireNonNull(defaults), endpoints);
   }
 
   /** Takes the URLs of the nodes, ideally of all. */
+  public static Builder builder(Defaults defaults, String... endpoints) {
+    return builder(defaults, List.of(endpoints));
+  }
+
+  /**
+   * Describes a client that needs an option for each safe behaviour.
+   *
+   * @deprecated Use {@link #builder(Defaults, List)} with {@link Defaults#V1_0}.
+   */
+  @Deprecated
+  public static Builder builder(List<String> endpoints) {
+    return new Builder(null, endpoints);
+  }
+
+  /**
+   * Describes a client that needs an option for each safe behaviour.
+   *
+   * @deprecated Use {@link #builder(Defaults, String...)} with {@link Defaults#V1_0}.
+   */
+  @Deprecated
   public static Builder builder(String... endpoints) {
     return builder(List.of(endpoints));
   }
@@ -111,7 +138,9 @@ public final class AssentClient {
   public static final class Builder {
     private static final String API = "/api/dtmsvr";
 
+    private final Defaults defaults;
     private final List<String> endpoints;
+    private List<String> withoutReceipts = List.of();
     private Supplier<String> token;
     private Signer signer;
     private boolean requiresReceipt;
@@ -123,7 +152,9 @@ public final class AssentClient {
     private Duration totalTimeout = Duration.ofSeconds(30);
     private Duration callTimeout = Duration.ofSeconds(10);
 
-    private Builder(List<String> given) {
+    private Builder(Defaults defaults, List<String> given) {
+      this.defaults = defaults;
+      requiresReceipt = defaults != null;
       Checks.require(
           !given.isEmpty(), "a client needs an endpoint, such as http://127.0.0.1:36789");
       endpoints = given.stream().map(Builder::apiOf).toList();
@@ -176,6 +207,15 @@ public final class AssentClient {
     /** Sets {@link TransactionBuilder#requireReceipt} for all sagas, TCCs and messages. */
     public Builder requireReceipt(boolean isRequired) {
       requiresReceipt = isRequired;
+      return this;
+    }
+
+    /**
+     * Lists up to 32 services that have no SDK of Assent, and so send no receipt, by a prefix of
+     * their URLs such as {@code https://mail.example.com}.
+     */
+    public Builder withoutReceipts(List<String> prefixes) {
+      withoutReceipts = Receipts.checkPrefixes(prefixes);
       return this;
     }
 

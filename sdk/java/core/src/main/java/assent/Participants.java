@@ -31,7 +31,7 @@ final class Participants {
 
   /**
    * Returns the response's body. A service with dtm's client registers nested branches at {@code
-   * endpoint}.
+   * endpoint}. {@code onUnproven} runs for a success without the required receipt.
    */
   String callTry(
       URI url,
@@ -41,6 +41,7 @@ final class Participants {
       Map<String, String> headers,
       String endpoint,
       boolean requiresReceipt,
+      Runnable onUnproven,
       Duration timeoutMax) {
     String query =
         "branch_id="
@@ -71,15 +72,33 @@ final class Participants {
     try {
       HttpResponse<String> response =
           http.send("try", request, Deadline.min(timeout, timeoutMax), RESPONSE_BYTES_MAX);
-      if (requiresReceipt
-          && !String.join(",", response.headers().allValues(Response.RECEIPT)).matches(RECEIPT)) {
-        throw new OutcomeUnknownException(
-            name + " responded with " + response.statusCode() + ", but without a handler's receipt",
-            null);
+      if (requiresReceipt) {
+        checkReceipt(name, response, onUnproven);
       }
       return judge(name, response);
     } catch (Http.Lost e) {
       throw new OutcomeUnknownException(name + " " + e.getMessage(), null);
+    }
+  }
+
+  private static void checkReceipt(
+      String name, HttpResponse<String> response, Runnable onUnproven) {
+    String responded = name + " responded with " + response.statusCode();
+    boolean isSuccess =
+        response.statusCode() == 200 && !response.body().matches("(?s).*(FAILURE|ONGOING).*");
+    if (!String.join(",", response.headers().allValues(Response.RECEIPT)).matches(RECEIPT)) {
+      if (isSuccess) {
+        onUnproven.run();
+      }
+      throw new OutcomeUnknownException(responded + ", but without a handler's receipt", null);
+    }
+    String verdict = String.join(",", response.headers().allValues(Response.VERDICT));
+    if (isSuccess && verdict.matches("refusal|ongoing|error")) {
+      throw new OutcomeUnknownException(
+          responded
+              + ", although its handler gave no success (the header Assent-Verdict). A filter or a"
+              + " gateway has changed the response",
+          null);
     }
   }
 

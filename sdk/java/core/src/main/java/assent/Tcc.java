@@ -4,12 +4,14 @@ import assent.internal.Checks;
 import assent.internal.Deadline;
 import assent.internal.Http;
 import assent.internal.Json;
+import assent.internal.Receipts;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.net.URI;
 import java.time.Duration;
 import java.util.Locale;
 import java.util.Optional;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 
 /** A transaction whose branches this program tries, and the cluster then confirms or cancels. */
@@ -26,6 +28,10 @@ public final class Tcc extends TransactionBuilder<Tcc> {
   private static final Duration SUBMIT_MARGIN_MAX = Duration.ofSeconds(2);
   private static final Duration QUERY_TIMEOUT = Duration.ofSeconds(1);
   private static final Duration LAST_TRY_MIN = Duration.ofMillis(100);
+
+  /** A service without a barrier executes each attempt. */
+  private static final int UNPROVEN_MAX = 3;
+
   private static final long BACKOFF_MS = 100;
   private static final long BACKOFF_MS_MAX = 2_000;
 
@@ -46,8 +52,20 @@ public final class Tcc extends TransactionBuilder<Tcc> {
   /** A branch whose try is retried while its outcome is unknown. */
   public record RetriedBranch(Branch branch) {}
 
+  private boolean retriesTries;
+
   Tcc(AssentClient client, String gid) {
     super(client, "tcc", gid);
+    retriesTries = client.defaults != null;
+  }
+
+  /**
+   * Sets whether every try that needs a receipt is retried, as with {@link Branch#usesBarrier}.
+   * That is the default of 1.0.
+   */
+  public Tcc retryTries(boolean isOn) {
+    retriesTries = isOn;
+    return this;
   }
 
   /**
@@ -95,7 +113,8 @@ public final class Tcc extends TransactionBuilder<Tcc> {
     }
 
     /**
-     * Registers a branch, so that it can be cancelled, and calls its try once.
+     * Registers a branch, so that it can be cancelled, and calls its try. Under the defaults of
+     * 1.0, a try that needs a receipt is retried as by {@link #call(RetriedBranch)}.
      *
      * @throws RefusalException if the service has refused
      */
@@ -125,7 +144,7 @@ public final class Tcc extends TransactionBuilder<Tcc> {
     }
 
     @SuppressWarnings("unchecked")
-    private <T> T call(Branch branch, Class<T> responseType, boolean isRetried) {
+    private <T> T call(Branch branch, Class<T> responseType, boolean usesBarrier) {
       String id = String.format(Locale.ROOT, "%02d", start());
       URI url = Http.url(branch.tryUrl(), "tryUrl");
       String payload = client.codec.encode(branch.payload());
@@ -142,6 +161,9 @@ public final class Tcc extends TransactionBuilder<Tcc> {
       } catch (ClusterError e) {
         throw e.toException();
       }
+      boolean needsReceipt =
+          options.has(RECEIPT) && !Receipts.isListed(client.withoutReceipts, branch.tryUrl());
+      AtomicInteger unproven = new AtomicInteger();
       Function<Duration, String> send =
           timeout ->
               client.participants.callTry(
@@ -151,21 +173,26 @@ public final class Tcc extends TransactionBuilder<Tcc> {
                   payload,
                   headers,
                   client.cluster.currentEndpoint(),
-                  options.has(RECEIPT),
+                  needsReceipt,
+                  unproven::incrementAndGet,
                   timeout);
-      String response = isRetried ? retry(send) : send.apply(client.participants.timeout);
+      boolean isRetried = usesBarrier || retriesTries && needsReceipt;
+      String response = isRetried ? retry(send, unproven) : send.apply(client.participants.timeout);
       T result =
           responseType == Void.class ? null : (T) client.codec.decode(response, responseType);
       succeed();
       return result;
     }
 
-    private String retry(Function<Duration, String> send) {
+    private String retry(Function<Duration, String> send, AtomicInteger unproven) {
       Duration timeout = client.participants.timeout;
       for (long backoff = BACKOFF_MS; ; backoff = Math.min(2 * backoff, BACKOFF_MS_MAX)) {
         try {
           return send.apply(timeout);
         } catch (OutcomeUnknownException e) {
+          if ((client.defaults != null || retriesTries) && unproven.get() == UNPROVEN_MAX) {
+            throw new OutcomeUnknownException(e.getMessage() + ". " + Receipts.FIXES, null);
+          }
           long pause = backoff / 2 + ThreadLocalRandom.current().nextLong(backoff / 2 + 1);
           if (!retriesEnd.pause(pause) || !mayStillCommit()) {
             throw e;

@@ -19,6 +19,7 @@ public abstract sealed class TransactionBuilder<B extends TransactionBuilder<B>>
     permits Saga, Tcc, Message, WorkflowStart {
   static final String RECEIPT = "require_receipt";
   private static final String OPTIONS_HEADER = "Assent-Options";
+  private static final String DEFAULTS = "defaults";
   private static final String RETENTION_MIN = "gid_retention_ms_min";
   private static final Duration GID_RETENTION_MIN = Duration.ofDays(90);
 
@@ -42,6 +43,9 @@ public abstract sealed class TransactionBuilder<B extends TransactionBuilder<B>>
     fields = Json.object().put("gid", gid).put("trans_type", type).put("protocol", "http");
     if (client.requiresReceipt && !type.equals("workflow")) {
       options.put(RECEIPT, true);
+    }
+    if (!client.withoutReceipts.isEmpty() && !type.equals("workflow")) {
+      options.set("without_receipts", Json.tree(client.withoutReceipts));
     }
   }
 
@@ -150,7 +154,18 @@ public abstract sealed class TransactionBuilder<B extends TransactionBuilder<B>>
     if (isRemembered() && !sent.has("gid_retention_ms")) {
       sent.put(RETENTION_MIN, GID_RETENTION_MIN.toMillis());
     }
+    if (client.defaults != null) {
+      sent.put(DEFAULTS, client.defaults.toString());
+    }
+    addRules(sent);
     return withOptions(body, sent);
+  }
+
+  /** Adds the options that follow from others. The cluster stores them with the transaction. */
+  void addRules(ObjectNode sent) {
+    if (client.defaults != null && !(this instanceof Message) && !sent.has("gid_retention_ms")) {
+      sent.put("remember_rollback", true);
+    }
   }
 
   /**
@@ -165,7 +180,11 @@ public abstract sealed class TransactionBuilder<B extends TransactionBuilder<B>>
             body.withObjectProperty("branch_headers").put(name, value);
           }
         });
-    return withOptions(body, Json.object().put(RECEIPT, true));
+    ObjectNode sent = Json.object().put(RECEIPT, true);
+    if (client.defaults != null) {
+      sent.put(DEFAULTS, client.defaults.toString());
+    }
+    return withOptions(body, sent);
   }
 
   /** Returns what takes all later changes back. */

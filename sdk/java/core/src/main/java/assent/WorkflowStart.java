@@ -22,6 +22,7 @@ public final class WorkflowStart<I, R> extends TransactionBuilder<WorkflowStart<
     I run(Connection connection) throws E;
   }
 
+  private static final String ALL_OR_NOTHING = "all_or_nothing";
   private static final String QUEUE = "queue:";
   private static final Pattern QUEUE_NAME = Pattern.compile("(?!\\d+$)[A-Za-z0-9][\\w.:@-]{0,99}");
 
@@ -30,6 +31,20 @@ public final class WorkflowStart<I, R> extends TransactionBuilder<WorkflowStart<
   WorkflowStart(AssentClient client, Workflow<I, R> workflow, String gid) {
     super(client, "workflow", gid);
     this.workflow = workflow;
+    allOrNothing(client.defaults != null);
+  }
+
+  /**
+   * Sets whether nothing automatic, such as the timeout, ends the workflow once it has passed a
+   * pivot. That is the default of 1.0.
+   */
+  public WorkflowStart<I, R> allOrNothing(boolean isOn) {
+    if (isOn) {
+      fields.put(ALL_OR_NOTHING, true);
+    } else {
+      fields.remove(ALL_OR_NOTHING);
+    }
+    return this;
   }
 
   /** Names the queue that the workers poll. It needs cluster version 19. */
@@ -117,6 +132,13 @@ public final class WorkflowStart<I, R> extends TransactionBuilder<WorkflowStart<
         throw new ClusterError(e.status, e.code, e.reason, e.isUnknown, why).toException();
       }
       throw (e.reason == Reason.GID_TAKEN ? e.asTaken(gid, e.getMessage()) : e).toException();
+    }
+  }
+
+  @Override
+  void addRules(ObjectNode sent) {
+    if (fields.has(ALL_OR_NOTHING) && fields.has("timeout_to_fail")) {
+      sent.put("on_timeout", "try_cancel");
     }
   }
 

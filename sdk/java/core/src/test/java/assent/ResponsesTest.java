@@ -10,6 +10,8 @@ import assent.handler.Handlers;
 import assent.handler.Request;
 import assent.handler.Transactions;
 import assent.internal.BarrierGids;
+import assent.internal.Json;
+import assent.internal.Receipts;
 import com.sun.net.httpserver.HttpServer;
 import java.io.IOException;
 import java.io.InputStream;
@@ -86,6 +88,61 @@ class ResponsesTest {
     String body =
         "{\"message\":\"query_prepared must be empty or an http:// URL, got \\\"queue:shop\\\"\"}";
     assertTrue(ClusterError.of(500, "INVALID_REQUEST", body).getMessage().contains("1.0.0-rc.5"));
+  }
+
+  @Test
+  void theDefaultsTravelWithEachTransactionAndEachOptionOverridesThem() {
+    AssentClient safe =
+        AssentClient.builder(Defaults.V1_0, "http://127.0.0.1:" + node.getAddress().getPort())
+            .withoutReceipts(List.of("http://mail"))
+            .build();
+    safe.saga("g").add("http://a", "http://b", 1).submit();
+    assertEquals("require_receipt without_receipts defaults remember_rollback", optionsSent());
+    safe.saga("g")
+        .add("http://a", "http://b", 1)
+        .requireReceipt(false)
+        .gidRetention(Duration.ofDays(1))
+        .submit();
+    assertEquals("without_receipts gid_retention_ms defaults", optionsSent());
+    safe.message("g").add("http://a", 1).submit();
+    assertEquals("require_receipt without_receipts defaults", optionsSent());
+
+    responses.put("startWorkflow", "{'status':'prepared'}");
+    var start = safe.workflow(new Workflow<>("w", String.class, Void.class), "g").queue("shop");
+    start.timeout(Duration.ofDays(1)).start("ann");
+    assertEquals("gid_retention_ms_min defaults on_timeout", optionsSent());
+    assertTrue(Json.parse(request).path("all_or_nothing").asBoolean());
+    start.allOrNothing(false).start("ann");
+    assertEquals("gid_retention_ms_min defaults", optionsSent());
+    assertTrue(Json.parse(request).path("all_or_nothing").isMissingNode());
+  }
+
+  private String optionsSent() {
+    String options = Json.parse(request).path("branch_headers").path("Assent-Options").asText();
+    return String.join(
+        " ",
+        () ->
+            Json.parse(options).properties().stream()
+                .<CharSequence>map(Map.Entry::getKey)
+                .iterator());
+  }
+
+  @Test
+  void anOlderNodeIsNamedAsTheReasonForRejectedDefaults() {
+    String body = "{\"message\":\"Assent-Options has no field \\\"defaults\\\"\"}";
+    assertTrue(ClusterError.of(400, "", body).getMessage().startsWith("the defaults of 1.0 need"));
+  }
+
+  @ParameterizedTest
+  @CsvSource({
+    "http://mail,true",
+    "http://mail/a,true",
+    "http://mail?a,true",
+    "http://mailbox,false",
+    "http://mail:81,false"
+  })
+  void aDeclaredPrefixEndsAtABoundary(String url, boolean isListed) {
+    assertEquals(isListed, Receipts.isListed(List.of("http://mail"), url));
   }
 
   @Test

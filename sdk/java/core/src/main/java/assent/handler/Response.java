@@ -16,6 +16,9 @@ public record Response(int status, Map<String, String> headers, String body) {
   /** The receipt of a handler that has put nothing on a barrier's record. */
   public static final String NO_BARRIER = "none";
 
+  /** The header that says what the handler gave, whatever a filter makes of the response. */
+  public static final String VERDICT = "Assent-Verdict";
+
   private static final Map<String, String> JSON =
       Map.of("Content-Type", "application/json; charset=utf-8");
 
@@ -58,6 +61,13 @@ public record Response(int status, Map<String, String> headers, String body) {
   }
 
   Response withReceipt(boolean isOnRecord) {
-    return withHeader(RECEIPT, isOnRecord ? Barrier.ID : NO_BARRIER);
+    String verdict =
+        switch (status) {
+          case 200 -> "success";
+          case 409 -> "refusal";
+          case 425 -> "ongoing";
+          default -> "error";
+        };
+    return withHeader(RECEIPT, isOnRecord ? Barrier.ID : NO_BARRIER).withHeader(VERDICT, verdict);
   }
 }

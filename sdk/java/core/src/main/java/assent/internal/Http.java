@@ -42,10 +42,13 @@ public final class Http {
   }
 
   public static HttpClient newClient() {
+    return newBuilder().build();
+  }
+
+  public static HttpClient.Builder newBuilder() {
     return HttpClient.newBuilder()
         .version(HttpClient.Version.HTTP_1_1)
-        .connectTimeout(CONNECT_TIMEOUT)
-        .build();
+        .connectTimeout(CONNECT_TIMEOUT);
   }
 
   public static URI url(String text, String name) {

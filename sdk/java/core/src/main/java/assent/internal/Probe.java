@@ -21,6 +21,9 @@ public final class Probe implements AutoCloseable {
   public volatile Object result;
   public volatile Object actionResult;
 
+  /** It runs before the commit, which it may delay. */
+  public volatile Runnable gate;
+
   private final String gid;
   private final boolean failsBeforeCommit;
 
@@ -48,6 +51,9 @@ public final class Probe implements AutoCloseable {
   public void beforeCommit(Object returned) {
     wasReached = true;
     result = returned;
+    if (gate != null) {
+      gate.run();
+    }
     if (failsBeforeCommit) {
       // It rolls back like any other exception, but is not logged.
       throw new OngoingException("an injected fault");

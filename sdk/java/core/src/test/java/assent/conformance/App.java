@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import assent.AssentClient;
 import assent.Databases;
+import assent.Defaults;
 import assent.JsonCodec;
 import assent.Message;
 import assent.OngoingException;
@@ -50,9 +51,15 @@ final class App {
   }
 
   App(JsonNode deployment) throws SQLException {
+    String[] endpoints = Main.JSON.convertValue(deployment.get("endpoints"), String[].class);
     AssentClient.Builder builder =
-        AssentClient.builder(
-            List.of(Main.JSON.convertValue(deployment.get("endpoints"), String[].class)));
+        deployment.has("defaults")
+            ? AssentClient.builder(Defaults.of(deployment.get("defaults").asText()), endpoints)
+            : AssentClient.builder(endpoints);
+    Patterns.ifPresent(
+        deployment,
+        "withoutReceipts",
+        list -> builder.withoutReceipts(List.of(Main.JSON.convertValue(list, String[].class))));
     Patterns.ifPresent(
         deployment, "totalTimeoutMs", ms -> builder.totalTimeout(Duration.ofMillis(ms.asLong())));
     Patterns.ifPresent(deployment, "signingKeysFile", file -> builder.signingKeys(keysIn(file)));

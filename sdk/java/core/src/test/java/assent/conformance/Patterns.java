@@ -38,7 +38,9 @@ final class Patterns {
 
   static <B extends TransactionBuilder<B>> B withOptions(B builder, JsonNode given) {
     ifPresent(given, "name", name -> builder.name(name.asText()));
-    ifPresent(given, "requireReceipt", yes -> builder.requireReceipt(true));
+    if (given.has("requireReceipt")) {
+      builder.requireReceipt(given.get("requireReceipt").asBoolean());
+    }
     ifPresent(given, "waitResult", yes -> builder.waitForBranches());
     ifPresent(given, "concurrencyKey", key -> builder.concurrencyKey(key.asText()));
     ifPresent(given, "refusesIfHeld", yes -> builder.rejectIfKeyHeld());

@@ -1,13 +1,18 @@
 package assent.junit;
 
 import assent.AssentClient;
+import assent.Defaults;
 import assent.internal.Http;
+import assent.internal.Json;
+import assent.internal.Receipts;
 import assent.signature.Keys;
 import assent.signature.Verifier;
+import com.fasterxml.jackson.databind.JsonNode;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.URI;
+import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.nio.charset.StandardCharsets;
@@ -31,6 +36,7 @@ import org.jose4j.jwk.OctetKeyPairJsonWebKey;
 import org.jose4j.jwk.OkpJwkGenerator;
 import org.jose4j.lang.JoseException;
 import org.junit.jupiter.api.extension.AfterAllCallback;
+import org.junit.jupiter.api.extension.AfterEachCallback;
 import org.junit.jupiter.api.extension.BeforeAllCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
 import org.junit.jupiter.api.extension.TestWatcher;
@@ -45,17 +51,22 @@ import org.junit.jupiter.api.extension.TestWatcher;
  *
  * <p>It starts at its first use, and ends with the test class. A later class that shares the field
  * gets an empty node with the same URL and keys, because Spring keeps both in its cached context. A
- * failed test prints the node's log.
+ * failed test prints the node's log. A test fails if it leaves a call that has succeeded without
+ * the receipt that the defaults of 1.0 require.
  */
 public final class AssentNode
-    implements BeforeAllCallback, AfterAllCallback, TestWatcher, AutoCloseable {
+    implements BeforeAllCallback, AfterAllCallback, AfterEachCallback, TestWatcher, AutoCloseable {
   private static final Duration TIMEOUT = Duration.ofMinutes(1);
+  private static final Duration CHECK_TIMEOUT = Duration.ofSeconds(5);
+  private static final HttpClient HTTP = Http.newClient();
+  private static final int STUCK_BYTES_MAX = 16 << 20;
   private static final int LOG_CHARS_MAX = 64 << 10;
   private static final Pattern GREETING = Pattern.compile("HTTP API +(\\S+)/api/dtmsvr$");
 
   private final List<String> flags;
   private final StringBuffer log = new StringBuffer();
   private final Set<String> runningClasses = new HashSet<>();
+  private final Set<String> unprovenRoutes = new HashSet<>();
   private Path folder;
   private Process process;
   private Thread killer;
@@ -89,7 +100,17 @@ public final class AssentNode
     return url() + "/v1/signing-keys";
   }
 
-  /** Returns a new client with the default options. */
+  /** Returns a new client without further options. */
+  public AssentClient client(Defaults defaults) {
+    return AssentClient.builder(defaults, url()).build();
+  }
+
+  /**
+   * Returns a new client without the defaults of 1.0.
+   *
+   * @deprecated Use {@link #client(Defaults)}.
+   */
+  @Deprecated
   public AssentClient client() {
     return AssentClient.builder(url()).build();
   }
@@ -111,7 +132,7 @@ public final class AssentNode
             .POST(HttpRequest.BodyPublishers.ofString("{\"skipMs\":" + duration.toMillis() + "}"))
             .build();
     try {
-      HttpResponse<String> response = Http.send(Http.newClient(), request, TIMEOUT, LOG_CHARS_MAX);
+      HttpResponse<String> response = Http.send(HTTP, request, TIMEOUT, LOG_CHARS_MAX);
       if (response.statusCode() != 200) {
         throw new IllegalStateException("time was not skipped: " + response.body());
       }
@@ -126,6 +147,31 @@ public final class AssentNode
     // A cached context does not ask for the URL again.
     if (lastPort != 0) {
       url();
+    }
+  }
+
+  @Override
+  public synchronized void afterEach(ExtensionContext context) {
+    for (JsonNode group : stuckGroups()) {
+      String route = group.path("target").asText() + group.path("route").asText();
+      // The call stays listed, and must not fail the later tests too.
+      if (group.path("errorKind").asText().equals("no_receipt") && unprovenRoutes.add(route)) {
+        throw new AssertionError(route + " has succeeded without a receipt. " + Receipts.FIXES);
+      }
+    }
+  }
+
+  /** The test may have stopped the node, or demanded a token. */
+  private Iterable<JsonNode> stuckGroups() {
+    if (url == null) {
+      return List.of();
+    }
+    HttpRequest request = HttpRequest.newBuilder(URI.create(url + "/v1/stuck")).build();
+    try {
+      return Json.parse(Http.send(HTTP, request, CHECK_TIMEOUT, STUCK_BYTES_MAX).body())
+          .path("groups");
+    } catch (Http.Lost e) {
+      return List.of();
     }
   }
 
@@ -146,6 +192,7 @@ public final class AssentNode
   @Override
   public synchronized void close() {
     url = null;
+    unprovenRoutes.clear();
     if (process != null) {
       kill(process);
       Runtime.getRuntime().removeShutdownHook(killer);

@@ -1,9 +1,11 @@
 package assent.junit;
 
+import assent.Defaults;
 import assent.handler.Barrier;
 import assent.handler.Handlers;
 import assent.handler.Request;
 import java.io.InputStream;
+import java.util.Objects;
 import java.util.function.Supplier;
 
 /**
@@ -20,24 +22,44 @@ public final class HandlerCheck {
   private final Barrier barrier;
   private final Runnable reset;
   private final Supplier<?> state;
+  private final Supplier<?> restored;
+  private final boolean findsLostUpdates;
   private final Scenarios scenarios;
 
   /**
-   * Does not connect.
+   * Does not connect. The check also runs calls of two gids at the same time, and accepts the state
+   * only if a serial order of the calls gives it.
    *
    * @param reset restores the initial state before each scenario
    * @param state returns a copy of all that must happen once, such as balances, for {@code equals}.
    *     It must first wait for work that the handler has left running.
    */
-  public HandlerCheck(Barrier barrier, Runnable reset, Supplier<?> state) {
-    this(barrier, reset, state, null);
+  public HandlerCheck(Defaults defaults, Barrier barrier, Runnable reset, Supplier<?> state) {
+    this(barrier, reset, state, null, Objects.requireNonNull(defaults) == Defaults.V1_0);
   }
 
-  private HandlerCheck(Barrier barrier, Runnable reset, Supplier<?> state, Supplier<?> restored) {
+  /**
+   * Does not look for lost updates.
+   *
+   * @deprecated Use {@link #HandlerCheck(Defaults, Barrier, Runnable, Supplier)}.
+   */
+  @Deprecated
+  public HandlerCheck(Barrier barrier, Runnable reset, Supplier<?> state) {
+    this(barrier, reset, state, null, false);
+  }
+
+  private HandlerCheck(
+      Barrier barrier,
+      Runnable reset,
+      Supplier<?> state,
+      Supplier<?> restored,
+      boolean findsLostUpdates) {
+    this.restored = restored;
+    this.findsLostUpdates = findsLostUpdates;
     this.barrier = barrier;
     this.reset = reset;
     this.state = state;
-    scenarios = new Scenarios(reset, state, restored);
+    scenarios = new Scenarios(reset, state, restored, findsLostUpdates);
   }
 
   /** Returns a check in which a compensation or a cancel must also restore the first state. */
@@ -47,7 +69,12 @@ public final class HandlerCheck {
 
   /** Is {@link #restoring()} for a part of the state, such as balances without their history. */
   public HandlerCheck restoring(Supplier<?> part) {
-    return new HandlerCheck(barrier, reset, state, part);
+    return new HandlerCheck(barrier, reset, state, part, findsLostUpdates);
+  }
+
+  /** Overrides whether the check runs calls of two gids at the same time. */
+  public HandlerCheck lostUpdates(boolean isOn) {
+    return new HandlerCheck(barrier, reset, state, restored, isOn);
   }
 
   /**

@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import assent.JsonCodec;
 import assent.handler.Response;
 import assent.internal.Probe;
+import assent.junit.LostUpdates.Role;
 import java.util.HashSet;
 import java.util.Objects;
 import java.util.Set;
@@ -17,8 +18,8 @@ import java.util.function.Supplier;
 /** The orders and faults in which a check delivers its calls. */
 final class Scenarios {
   static final String BRANCH_ID = "01";
-  private static final int SUCCESS = 200;
-  private static final int REFUSAL = 409;
+  static final int SUCCESS = 200;
+  static final int REFUSAL = 409;
   private static final int INJECTED = 425;
 
   /** A handler that can be called. */
@@ -29,10 +30,12 @@ final class Scenarios {
   private final Runnable reset;
   private final Supplier<?> state;
   private final Supplier<?> restored;
+  private final LostUpdates lostUpdates;
   private String gid;
 
   /** {@code restored} is null if a compensation may leave any state. */
-  Scenarios(Runnable reset, Supplier<?> state, Supplier<?> restored) {
+  Scenarios(Runnable reset, Supplier<?> state, Supplier<?> restored, boolean findsLostUpdates) {
+    lostUpdates = findsLostUpdates ? new LostUpdates(reset, state) : null;
     this.reset = reset;
     this.state = state;
     this.restored = restored;
@@ -42,6 +45,10 @@ final class Scenarios {
     return "gid=" + gid + "&trans_type=" + type + "&branch_id=" + BRANCH_ID + "&op=" + op;
   }
 
+  static String typeOf(String op) {
+    return op.matches("action|compensate") ? "saga" : "tcc";
+  }
+
   void checkAction(String op, Target action) {
     Object initial = begin();
     deliver(op, action, SUCCESS);
@@ -49,6 +56,8 @@ final class Scenarios {
     begin();
     deliverWithFaults(op, action, done);
     assertNotEquals(initial, done, "the state must show the action's effect");
+    Role role = new Role(op, action, null);
+    checkTogether(role, role);
   }
 
   void checkCompensation(String op, Target action, String undoOp, Target undo) {
@@ -76,6 +85,10 @@ final class Scenarios {
     deliver(op, action, INJECTED);
     deliver(undoOp, undo, SUCCESS);
     assertEquals(initial, state.get(), "the action failed before its commit, and was compensated");
+
+    Role undoing = new Role(undoOp, undo, new Role(op, action, null));
+    checkTogether(undoing.earlier(), undoing);
+    checkTogether(undoing, undoing);
   }
 
   void checkTcc(Target attempt, Target confirm, Target cancel) {
@@ -91,6 +104,9 @@ final class Scenarios {
     deliverWithFaults("confirm", confirm, confirmed);
     deliver("try", attempt, SUCCESS);
     assertEquals(confirmed, state.get(), "a late try came after the confirm");
+
+    Role confirming = new Role("confirm", confirm, new Role("try", attempt, null));
+    checkTogether(confirming, confirming);
   }
 
   void checkRefusal(Target action) {
@@ -98,6 +114,12 @@ final class Scenarios {
     deliver("action", action, REFUSAL);
     deliver("action", action, REFUSAL);
     assertEquals(initial, state.get(), "the refusal has left an effect");
+  }
+
+  private void checkTogether(Role one, Role other) {
+    if (lostUpdates != null) {
+      lostUpdates.check(one, other);
+    }
   }
 
   private Object begin() {
@@ -121,9 +143,8 @@ final class Scenarios {
   }
 
   private Probe deliver(String op, Target target, int status, int otherStatus) {
-    String type = op.matches("action|compensate") ? "saga" : "tcc";
     try (Probe probe = Probe.open(gid, status == INJECTED)) {
-      Response response = assertDoesNotThrow(() -> target.call(gid, type, op));
+      Response response = assertDoesNotThrow(() -> target.call(gid, typeOf(op), op));
       assertTrue(
           status != INJECTED || response.status() != SUCCESS || probe.wasReached,
           op + ": only a handler with a barrier in this JVM can be checked: " + response.body());

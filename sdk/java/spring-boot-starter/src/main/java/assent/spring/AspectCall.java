@@ -97,7 +97,7 @@ final class AspectCall {
       failure = hasEntered ? failure : e;
       throw e;
     }
-    return hasEntered || failure != null ? result : enter(call -> handler.checked(result));
+    return hasEntered || failure != null ? result : enter(call -> handler.checked(chain, result));
   }
 
   private Object aroundHandler(MethodInvocation next) throws Exception {
@@ -106,7 +106,7 @@ final class AspectCall {
         call -> {
           handler.complete(call, arguments, next.getArguments());
           try {
-            return handler.checked(next.proceed());
+            return handler.checked(chain, next.proceed());
           } catch (Throwable e) {
             ReflectionUtils.rethrowException(e);
             throw new IllegalStateException(e);

@@ -1,14 +1,18 @@
 package assent.spring;
 
 import assent.AssentClient;
+import assent.Defaults;
 import assent.JsonCodec;
 import assent.handler.Barrier;
 import assent.handler.Handlers;
+import assent.internal.Http;
 import assent.signature.Keys;
 import assent.signature.Verifier;
 import com.fasterxml.jackson.databind.ObjectMapper;
+import java.net.http.HttpClient;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import org.springframework.aop.Advisor;
 import org.springframework.beans.factory.BeanFactory;
@@ -20,6 +24,7 @@ import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplication;
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
+import org.springframework.boot.ssl.SslBundles;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.context.annotation.Import;
@@ -29,6 +34,7 @@ import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.transaction.TransactionDefinition;
 import org.springframework.util.Assert;
 import org.springframework.util.ClassUtils;
+import org.springframework.web.HttpRequestHandler;
 import org.springframework.web.servlet.HandlerInterceptor;
 import org.springframework.web.servlet.handler.SimpleUrlHandlerMapping;
 
@@ -58,6 +64,7 @@ public class AssentAutoConfiguration {
   @Bean
   @Lazy
   @ConditionalOnMissingBean
+  @SuppressWarnings("deprecation")
   AssentClient assentClient(AssentProperties properties, JsonCodec codec, BeanFactory beans) {
     Assert.state(
         !properties.endpoints().isEmpty(), "set assent.endpoints to the URLs of the nodes");
@@ -65,10 +72,15 @@ public class AssentAutoConfiguration {
         properties.token() == null || properties.tokenFile() == null,
         "set either assent.token or assent.token-file");
     AssentClient.Builder client =
-        AssentClient.builder(properties.endpoints())
-            .codec(codec)
-            .requireReceipt(properties.requireReceipt())
-            .observer(Observations.ofClient(beans));
+        properties.defaults() == null
+            ? AssentClient.builder(properties.endpoints())
+            : AssentClient.builder(Defaults.of(properties.defaults()), properties.endpoints());
+    client
+        .codec(codec)
+        .withoutReceipts(properties.withoutReceipts())
+        .observer(Observations.ofClient(beans));
+    Optional.ofNullable(properties.requireReceipt()).ifPresent(client::requireReceipt);
+    clusterHttpOf(properties, beans).ifPresent(client::clusterHttpClient);
     Optional.ofNullable(properties.token()).ifPresent(client::token);
     Optional.ofNullable(properties.tokenFile()).map(Path::of).ifPresent(client::tokenFile);
     Optional.ofNullable(properties.signingKeysFile())
@@ -81,10 +93,17 @@ public class AssentAutoConfiguration {
     return client.build();
   }
 
+  private static Optional<HttpClient> clusterHttpOf(
+      AssentProperties properties, BeanFactory beans) {
+    return Optional.ofNullable(properties.sslBundle())
+        .map(name -> beans.getBean(SslBundles.class).getBundle(name).createSslContext())
+        .map(tls -> Http.newBuilder().sslContext(tls).build());
+  }
+
   @Bean
   @Lazy
   @ConditionalOnMissingBean
-  Handlers assentHandlers(AssentProperties properties, JsonCodec codec) {
+  Handlers assentHandlers(AssentProperties properties, JsonCodec codec, BeanFactory beans) {
     AssentProperties.Signature signature = properties.signature();
     if (!signature.verify()) {
       return Handlers.unverified().withCodec(codec);
@@ -100,7 +119,9 @@ public class AssentAutoConfiguration {
         .map(Keys::file)
         .ifPresent(verifier::clusterKeys);
     if (!signature.keysUrls().isEmpty()) {
-      verifier.clusterKeys(Keys.urls(signature.keysUrls()));
+      verifier.clusterKeys(
+          Keys.urls(
+              signature.keysUrls(), clusterHttpOf(properties, beans).orElseGet(Http::newClient)));
     }
     if (signature.anyCaller()) {
       verifier.anyCaller();
@@ -166,7 +187,11 @@ public class AssentAutoConfiguration {
     @Lazy(false)
     SimpleUrlHandlerMapping assentHandlerMapping(
         ConfigurableListableBeanFactory beans, AssentProperties properties) {
-      return new SimpleUrlHandlerMapping(new Routes(beans, properties).find(), -1) {
+      Map<String, HttpRequestHandler> routes = new Routes(beans, properties).find();
+      for (String warning : StartupWarnings.of(beans, properties, !routes.isEmpty())) {
+        System.getLogger("assent").log(System.Logger.Level.WARNING, warning);
+      }
+      return new SimpleUrlHandlerMapping(routes, -1) {
         /** Each {@link Route} runs the interceptors itself. */
         @Override
         protected void detectMappedInterceptors(List<HandlerInterceptor> found) {}

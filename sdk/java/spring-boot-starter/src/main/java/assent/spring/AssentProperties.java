@@ -1,5 +1,6 @@
 package assent.spring;
 
+import assent.Defaults;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -12,7 +13,10 @@ import org.springframework.boot.context.properties.bind.DefaultValue;
  */
 @ConfigurationProperties(prefix = "assent", ignoreUnknownFields = false)
 record AssentProperties(
+    String defaults,
+    @DefaultValue List<String> withoutReceipts,
     @DefaultValue List<String> endpoints,
+    String sslBundle,
     String token,
     String tokenFile,
     String signingKeysFile,
@@ -20,10 +24,16 @@ record AssentProperties(
     Duration totalTimeout,
     Duration callTimeout,
     String checkBackUrl,
-    boolean requireReceipt,
+    Boolean requireReceipt,
     @DefaultValue List<String> unguardedDataSources,
     @DefaultValue Signature signature,
     @DefaultValue Table barrier) {
+
+  AssentProperties {
+    if (defaults != null) {
+      Defaults.of(defaults);
+    }
+  }
 
   record Signature(
       @DefaultValue("true") boolean verify,

@@ -40,6 +40,7 @@ final class BarrierWiring implements Handlers.Wiring {
     try (ProxyChain chain =
         handler.chainFor(
             passage.call(), TransactionInterceptor.class::isInstance, transactionOrder)) {
+      chain.moveCacheOutside();
       while (true) {
         List<Object> joining =
             chain.outer.subList(Math.min(outerMax.get(), chain.outer.size()), chain.outer.size());

@@ -35,4 +35,10 @@ public @interface BranchHandler {
    * False runs it for every call, without a transaction. That is only for what is safe to repeat.
    */
   boolean barrier() default true;
+
+  /**
+   * Under the defaults of 1.0, a call succeeds only if the method itself returns. True also accepts
+   * what an aspect returns in its place, such as a circuit breaker's fallback.
+   */
+  boolean acceptsFallback() default false;
 }

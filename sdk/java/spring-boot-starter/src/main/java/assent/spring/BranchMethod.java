@@ -41,12 +41,15 @@ final class BranchMethod {
   private final String bean;
   private final Method method;
   private final Type resultType;
+  private final boolean acceptsFallback;
   private final List<Function<Call, Object>> early = new ArrayList<>();
   private final Map<Integer, Type> actionResults = new HashMap<>();
   private BiConsumer<Call, Object[]> validation = (call, arguments) -> {};
   private boolean hasPayload;
 
-  BranchMethod(BeanFactory beans, String bean, Class<?> type, Method method) {
+  BranchMethod(
+      BeanFactory beans, String bean, Class<?> type, Method method, boolean acceptsFallback) {
+    this.acceptsFallback = acceptsFallback;
     this.beans = beans;
     this.bean = bean;
     this.method = method;
@@ -91,6 +94,7 @@ final class BranchMethod {
   /** Calls a handler that has no barrier. */
   Object invoke(Call call) throws Exception {
     try (ProxyChain chain = chainFor(call, one -> false, Ordered.HIGHEST_PRECEDENCE)) {
+      chain.acceptCachedResult();
       return invoke(chain, call);
     }
   }
@@ -98,7 +102,7 @@ final class BranchMethod {
   Object invoke(ProxyChain chain, Call call) throws Exception {
     Object[] arguments = earlyArguments(call);
     complete(call, arguments, arguments);
-    return checked(chain.invoke(arguments));
+    return checked(chain, chain.invoke(arguments));
   }
 
   /** Returns the arguments that need no transaction, with null for an action's result. */
@@ -120,7 +124,11 @@ final class BranchMethod {
         });
   }
 
-  Object checked(Object result) {
+  Object checked(ProxyChain chain, Object result) {
+    check(
+        chain.takeReturn() || acceptsFallback,
+        "has not returned, so the result of an aspect, such as a circuit breaker's fallback, is no"
+            + " success. If it is one, set acceptsFallback = true");
     if (result != null) {
       checkResult(result.getClass());
     }

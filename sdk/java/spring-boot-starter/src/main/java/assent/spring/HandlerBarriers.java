@@ -14,11 +14,8 @@ import org.springframework.util.StringUtils;
 final class HandlerBarriers {
   private HandlerBarriers() {}
 
-  static Barrier of(
-      ConfigurableListableBeanFactory beans,
-      AssentProperties properties,
-      Class<?> type,
-      Method method) {
+  static SpringTransactions transactionsOf(
+      ConfigurableListableBeanFactory beans, Class<?> type, Method method) {
     TransactionAttribute attribute =
         JoiningAdvisor.ATTRIBUTES.getTransactionAttribute(method, type);
     if (attribute == null) {
@@ -30,16 +27,18 @@ final class HandlerBarriers {
     Assert.state(
         !attribute.isReadOnly(),
         method + " is read-only, but its barrier writes. If it only reads, set barrier = false");
-    AssentProperties.Table table = properties.barrier();
     boolean isQualified = StringUtils.hasText(attribute.getQualifier());
     PlatformTransactionManager manager =
         isQualified
             ? BeanFactoryAnnotationUtils.qualifiedBeanOfType(
                 beans, PlatformTransactionManager.class, attribute.getQualifier())
             : beans.getBean(PlatformTransactionManager.class);
-    Barrier barrier =
-        Barrier.of(new SpringTransactions(manager, attribute)).withTable(table.table());
-    if (isQualified && table.createTable()) {
+    return new SpringTransactions(manager, attribute);
+  }
+
+  static Barrier of(SpringTransactions transactions, AssentProperties.Table table) {
+    Barrier barrier = Barrier.of(transactions).withTable(table.table());
+    if (!transactions.qualifier.isBlank() && table.createTable()) {
       barrier.createTable();
     }
     return barrier;

@@ -4,7 +4,9 @@ import java.lang.reflect.Method;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Predicate;
+import org.aopalliance.intercept.MethodInterceptor;
 import org.springframework.aop.Advisor;
 import org.springframework.aop.TargetSource;
 import org.springframework.aop.framework.Advised;
@@ -13,6 +15,7 @@ import org.springframework.aop.framework.AopContext;
 import org.springframework.aop.framework.DefaultAdvisorChainFactory;
 import org.springframework.aop.framework.ReflectiveMethodInvocation;
 import org.springframework.aop.support.AopUtils;
+import org.springframework.cache.interceptor.CacheInterceptor;
 import org.springframework.core.Ordered;
 import org.springframework.util.ReflectionUtils;
 import org.springframework.validation.beanvalidation.MethodValidationInterceptor;
@@ -36,6 +39,13 @@ final class ProxyChain implements AutoCloseable {
   final List<Object> inner = new ArrayList<>();
 
   private final List<Loan> loans = new ArrayList<>();
+  private final AtomicBoolean hasReturned = new AtomicBoolean();
+  private final MethodInterceptor noteReturn =
+      next -> {
+        Object result = next.proceed();
+        hasReturned.set(true);
+        return result;
+      };
   private final Method method;
   private Object target;
   private Object proxy;
@@ -78,6 +88,28 @@ final class ProxyChain implements AutoCloseable {
         (at < position && !isValidation ? outer : inner).add(one);
       }
     }
+    inner.add(noteReturn);
+  }
+
+  /** A cache that is filled before the commit would answer the retry of a failed commit. */
+  void moveCacheOutside() {
+    inner.stream().filter(CacheInterceptor.class::isInstance).forEach(outer::add);
+    inner.removeIf(CacheInterceptor.class::isInstance);
+  }
+
+  /** Counts a cache hit as a return of the method, which is right only without a barrier. */
+  void acceptCachedResult() {
+    for (List<Object> part : List.of(outer, inner)) {
+      part.stream()
+          .filter(CacheInterceptor.class::isInstance)
+          .findFirst()
+          .ifPresent(cache -> part.add(part.indexOf(cache), noteReturn));
+    }
+  }
+
+  /** Returns whether the method itself has returned since the last call. */
+  boolean takeReturn() {
+    return hasReturned.getAndSet(false);
   }
 
   private List<Object> interceptorsOf(Advised advised) {

@@ -24,6 +24,7 @@ import org.springframework.web.method.HandlerMethod;
 final class Routes {
   private final ConfigurableListableBeanFactory beans;
   private final AssentProperties properties;
+  private final Admission admission = new Admission();
   private final Map<String, HttpRequestHandler> routes = new HashMap<>();
 
   Routes(ConfigurableListableBeanFactory beans, AssentProperties properties) {
@@ -59,7 +60,9 @@ final class Routes {
   }
 
   private void add(String bean, Class<?> type, Method method, BranchHandler annotation) {
-    BranchMethod handler = new BranchMethod(beans, bean, type, method);
+    boolean hasDefaults = properties.defaults() != null;
+    BranchMethod handler =
+        new BranchMethod(beans, bean, type, method, !hasDefaults || annotation.acceptsFallback());
     Handlers handlers = handlers();
     HandlerMethod target = new HandlerMethod(bean, beans, method);
     String path = beans.resolveEmbeddedValue(annotation.value());
@@ -67,11 +70,13 @@ final class Routes {
       add(path, target, handlers.handleWithoutBarrier(handler::invoke));
       return;
     }
-    Barrier barrier = HandlerBarriers.of(beans, properties, type, method);
-    add(
-        path,
-        target,
-        handlers.handleWithin(barrier, handler.hasResult(), new BarrierWiring(beans, handler)));
+    SpringTransactions transactions = HandlerBarriers.transactionsOf(beans, type, method);
+    Barrier barrier = HandlerBarriers.of(transactions, properties.barrier());
+    Handlers.Wiring wiring = new BarrierWiring(beans, handler);
+    if (hasDefaults) {
+      wiring = admission.limit(transactions.dataSource, wiring);
+    }
+    add(path, target, handlers.handleWithin(barrier, handler.hasResult(), wiring));
   }
 
   private void add(String path, HandlerMethod target, Endpoint endpoint) {

@@ -32,7 +32,7 @@ final class SpringTransactions implements Transactions {
 
   final PlatformTransactionManager manager;
   final String qualifier;
-  private final DataSource dataSource;
+  final DataSource dataSource;
   private final DefaultTransactionDefinition definition;
 
   SpringTransactions(PlatformTransactionManager manager, TransactionDefinition given) {

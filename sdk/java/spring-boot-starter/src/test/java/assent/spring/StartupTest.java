@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import assent.AssentClient;
 import assent.internal.Json;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -11,6 +12,7 @@ import java.nio.file.Path;
 import java.util.Locale;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -130,6 +132,34 @@ class StartupTest {
         Reads.class,
         Map.of("assent.signature.verify", "false", "assent.barier.table", "b"),
         "assent.barier.table");
+  }
+
+  @Test
+  void unknownDefaultsAreNotIgnored() {
+    expectFailure(Reads.class, Map.of("assent.defaults", "1"), "defaults must be 1.0");
+  }
+
+  @Test
+  void settingsThatWorkAgainstTheStarterGetAWarning() {
+    try (AnnotationConfigApplicationContext context = new AnnotationConfigApplicationContext()) {
+      Map<String, Object> properties =
+          Map.of("assent.defaults", "1.0", "assent.endpoints", "http://127.0.0.1:1");
+      context
+          .getEnvironment()
+          .getPropertySources()
+          .addFirst(new MapPropertySource("test", properties));
+      context.register(AssentAutoConfiguration.class);
+      context.refresh();
+      Supplier<String> warnings =
+          () ->
+              StartupWarnings.of(
+                      context.getBeanFactory(), context.getBean(AssentProperties.class), true)
+                  .toString();
+      assertEquals("[]", warnings.get());
+      context.registerBean("openEntityManagerInViewInterceptor", Object.class);
+      context.registerBean("own", AssentClient.class);
+      assertTrue(warnings.get().matches(".*open-in-view=false.*your own AssentClient.*"));
+    }
   }
 
   private static void expectFailure(
