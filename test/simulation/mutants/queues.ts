@@ -7,7 +7,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: 'lostCheckBackCommits',
     level: 'queues',
     what: 'a check-back without an answer counts as committed',
-    knownSeed: 1,
+    knownSeed: 10,
     edits: [
       {
         file: 'engine/queues/outcomes.ts',
