@@ -135,6 +135,34 @@ it.each(versionsFrom('1.0.0-rc.5'))(
   },
 );
 
+it('a queue is refused until the upgrade is finalized', async () => {
+  const { node, client } = await openRecorded('1.0.0-rc.4');
+  const v1 = v1At(node.node(1).url);
+  const transaction = { trans_type: 'workflow', query_prepared: 'queue:shop', custom_data: '{}' };
+  const requests = [
+    ['startWorkflow', { gid: 'order', ...transaction }],
+    ['prepare', { gid: 'mail', trans_type: 'msg', query_prepared: 'queue:shop?barrier=db' }],
+    ['pollQueue', { queue: 'shop', worker: 'w' }],
+  ] as const;
+  const declare = () => v1('POST /v1/schedules/{id}', { id: 's', cron: '0 0 29 2 *', transaction });
+  for (const [route, body] of requests)
+    expect((await client.post(route, body)).text).toContain('cluster version 19');
+  await expect(declare()).rejects.toThrow('cluster version 19');
+  expect(await v1('GET /v1/queues')).toEqual({ queues: [] });
+  await v1('POST /v1/upgrade/finalize');
+  for (const [route, body] of requests) expect((await client.post(route, body)).status).toBe(200);
+  await declare();
+});
+
+it.each(versionsFrom('1.0.0-rc.5'))('the queue of version %s has its work', async (version) => {
+  const { node } = await openRecorded(version);
+  const waiting = async (): Promise<readonly string[]> => {
+    const { queues } = await v1At(node.node(1).url)('GET /v1/queues', { name: 'shop' });
+    return queues.flatMap(({ work }) => work.map(({ kind, name }) => `${kind} ${name}`)).sort();
+  };
+  await expect.poll(waiting, { timeout: 30_000 }).toEqual(['checkBack db', 'workflow order']);
+});
+
 it('erasure is refused until the upgrade is finalized', async () => {
   const { node } = await openRecorded('0.27.0');
   const erase = () => v1At(node.node(1).url)('POST /v1/erasures', { gids: ['told-1'] });
