@@ -29,13 +29,8 @@ const job = createWorkflow({
   name: 'job',
   input: typed<number>(),
   async run(flow) {
-    await flow.step('first', { run: () => undefined, readOnly: true });
-    await flow.step('second', {
-      run: () => {
-        doneCount += 1;
-      },
-      readOnly: true,
-    });
+    await flow.step('first', () => 0, { readOnly: true });
+    await flow.step('second', () => ++doneCount, { readOnly: true });
   },
 });
 
