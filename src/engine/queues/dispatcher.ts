@@ -11,10 +11,13 @@
 //        otherwise. A check-back is decided only by an answer with the delivery's id.
 //   QU4. A queue may hold another item only while it holds fewer than remain free, of items and of
 //        wait lists.
+//   QU5. While items wait at the throttle, the waiters with their audience are not woken. So under a
+//        limit, a delivery costs a few reads, whatever the size of the backlog.
 
 import type { Cancel, Clock, Random } from '../../base/ports.ts';
 import type { CallOutcome } from '../targets/index.ts';
 import { NOT_DELIVERED, outcomeOfAnswer, outcomeOfTimeout, outcomeWhenOver } from './outcomes.ts';
+import { ThrottledWork } from './throttled-work.ts';
 import {
   type Answer,
   DELIVERY_TIMEOUT_MS,
@@ -52,6 +55,7 @@ export class QueueDispatcher {
   readonly #waiters = new Map<string, Waiter>();
   readonly #reservations = new Map<string, Reservation>();
   readonly #deliveries = new Map<string, Delivery>();
+  readonly #throttled = new ThrottledWork();
   /** The workers that have got room or an outbox since the last flush. */
   readonly #changed = new Set<Worker>();
   readonly #slots = new WorkerSlots();
@@ -82,6 +86,11 @@ export class QueueDispatcher {
     return this.#waiters.get(gid);
   }
 
+  /** Whether the waiters with this audience wait for a pause or a limit (QU5). */
+  isThrottled(audience: Audience): boolean {
+    return this.#throttled.blocks(audience, this.#nowMs());
+  }
+
   lead(): void {
     this.#isLeading = true;
   }
@@ -98,6 +107,7 @@ export class QueueDispatcher {
       }
     }
     for (const all of [this.#queues, this.#waiters, this.#reservations, this.#changed]) all.clear();
+    this.#throttled.clear();
     this.#listCount = 0;
   }
 
@@ -116,18 +126,23 @@ export class QueueDispatcher {
     } else if (waiter !== undefined && isSameAudience(waiter.list.audience, audience)) {
       return 'heldBack';
     }
-    this.evaluated(gid, false);
     const queue = this.#queues.get(audience.queue);
-    const worker = queue?.listOf(audience) === undefined ? queue?.workerFor(audience) : undefined;
+    const isNext = this.#throttled.has(gid) || queue?.listOf(audience) === undefined;
+    this.evaluated(gid, undefined);
+    const worker = isNext ? queue?.workerFor(audience) : undefined;
     if (worker === undefined) return this.#holdBack(gid, audience, sinceMs);
     this.#reserve(gid, worker, audience, sinceMs);
     return 'start';
   }
 
   /** Call after each evaluation. It frees an unused reservation. */
-  evaluated(gid: string, stillWaits: boolean): void {
-    if (this.#reservations.size > 0) this.#release(gid);
-    const waiter = stillWaits || this.#waiters.size === 0 ? undefined : this.#waiters.get(gid);
+  evaluated(gid: string, waitsFor: 'worker' | 'throttle' | undefined): void {
+    const unused = this.#reservations.size === 0 ? undefined : this.#release(gid);
+    if (waitsFor === 'throttle' && unused !== undefined)
+      this.#throttled.add(gid, unused.audience, this.#nowMs());
+    else this.#leaveThrottle(gid);
+    const staysListed = waitsFor === 'worker' || this.#waiters.size === 0;
+    const waiter = staysListed ? undefined : this.#waiters.get(gid);
     if (waiter !== undefined) this.#dequeue(waiter);
   }
 
@@ -224,6 +239,14 @@ export class QueueDispatcher {
     this.#forgetIfUnused(queue);
   }
 
+  #leaveThrottle(gid: string): void {
+    const audience = this.#throttled.delete(gid);
+    if (audience === undefined) return;
+    const queue = this.#queues.get(audience.queue);
+    if (queue?.listOf(audience) === undefined) return;
+    for (const worker of queue.workers.values()) if (worker.free > 0) this.#flushLater(worker);
+  }
+
   #reserve(gid: string, worker: Worker, audience: Audience, sinceMs: number): void {
     const endsAtMs = this.#nowMs() + RESERVATION_MS;
     this.#reservations.set(gid, { worker, audience, sinceMs, endsAtMs });
@@ -290,7 +313,7 @@ export class QueueDispatcher {
     const queue = this.#queues.get(worker.poll.queue);
     if (queue === undefined || queue.waitingCount === 0 || worker.free <= 0) return;
     const gids: string[] = [];
-    for (const waiter of queue.waitersFor(worker)) {
+    for (const waiter of queue.waitersFor(worker, (one) => this.isThrottled(one))) {
       this.#dequeue(waiter);
       this.#reserve(waiter.gid, worker, waiter.list.audience, waiter.sinceMs);
       gids.push(waiter.gid);

@@ -95,10 +95,14 @@ export function lacksWorker({ workerCount, oldestWaitMs }: LiveWork): boolean {
   return workerCount === 0 && oldestWaitMs >= NO_WORKER_MS;
 }
 
-/** Whether an item waits although a worker that may take it is connected. */
-export function hasWorkForWorkers({ queues }: QueueDispatcher): boolean {
-  return [...queues.values()].some(({ lists, workers }) =>
-    lists.some(({ audience }) => [...workers.values()].some((one) => one.mayTake(audience))),
+/** Whether an item waits although a worker that may take it is connected, and no limit applies. */
+export function hasWorkForWorkers(dispatcher: QueueDispatcher): boolean {
+  return [...dispatcher.queues.values()].some(({ lists, workers }) =>
+    lists.some(
+      ({ audience }) =>
+        !dispatcher.isThrottled(audience) &&
+        [...workers.values()].some((one) => one.mayTake(audience)),
+    ),
   );
 }
 

@@ -33,6 +33,8 @@ export class WaitList {
   readonly audience: Audience;
   #first: Waiter | undefined;
   #last: Waiter | undefined;
+  /** The first of those that were added at the end. Any before it have come back. */
+  #firstAppended: Waiter | undefined;
   #size = 0;
 
   constructor(audience: Audience) {
@@ -47,19 +49,22 @@ export class WaitList {
     return this.#first;
   }
 
-  /** An item that is older than the first goes to the front, as after a lost delivery. */
+  /** Items that come back, as after a lost response, go before the newer ones that have waited. */
   add(gid: string, sinceMs: number): Waiter {
-    const isOldest = this.#first !== undefined && sinceMs < this.#first.sinceMs;
-    const previous = isOldest ? undefined : this.#last;
-    const next = isOldest ? this.#first : undefined;
+    const newer = this.#firstAppended;
+    const next = newer !== undefined && sinceMs < newer.sinceMs ? newer : undefined;
+    const previous = next === undefined ? this.#last : next.previous;
     const waiter: Waiter = { gid, sinceMs, list: this, previous, next };
     this.#link(previous, waiter);
     this.#link(waiter, next);
+    this.#firstAppended ??= waiter;
     this.#size += 1;
     return waiter;
   }
 
-  delete({ previous, next }: Waiter): void {
+  delete(waiter: Waiter): void {
+    const { previous, next } = waiter;
+    if (waiter === this.#firstAppended) this.#firstAppended = next;
     this.#link(previous, next);
     this.#size -= 1;
   }

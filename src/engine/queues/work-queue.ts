@@ -12,6 +12,8 @@ interface WaitingType {
   turn: number;
 }
 
+type AudienceTest = (audience: Audience) => boolean;
+
 export class WorkQueue {
   readonly name: string;
   /** By token and id, in round-robin order. */
@@ -82,7 +84,7 @@ export class WorkQueue {
    * The waiters that the worker may take. Their types take turns, so that a checkout does not wait
    * behind a batch. The caller deletes each waiter before it asks for the next.
    */
-  *waitersFor(worker: Worker): Generator<Waiter, void, undefined> {
+  *waitersFor(worker: Worker, isThrottled: AudienceTest): Generator<Waiter, void, undefined> {
     if (this.#waitingCount === 0) return;
     const { workflow, checkBack } = this.#types;
     const { workflows, barriers } = worker.poll;
@@ -93,7 +95,7 @@ export class WorkQueue {
     while (types.length > 0) {
       const served: WaitingType[] = [];
       for (const type of types) {
-        const waiter = oldestFor(worker, type);
+        const waiter = oldestFor(worker, type, isThrottled);
         if (waiter === undefined) continue;
         this.#turn += 1;
         type.turn = this.#turn;
@@ -116,10 +118,14 @@ export class WorkQueue {
   }
 }
 
-function oldestFor(worker: Worker, { lists }: WaitingType): Waiter | undefined {
+function oldestFor(
+  worker: Worker,
+  { lists }: WaitingType,
+  isThrottled: AudienceTest,
+): Waiter | undefined {
   let oldest: Waiter | undefined;
   for (const { first, audience } of lists) {
-    if (first === undefined || !worker.mayTake(audience)) continue;
+    if (first === undefined || !worker.mayTake(audience) || isThrottled(audience)) continue;
     if (oldest === undefined || first.sinceMs < oldest.sinceMs) oldest = first;
   }
   return oldest;

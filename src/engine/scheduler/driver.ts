@@ -198,7 +198,7 @@ export class Driver {
     if (run.isFinal && run.isIdle) {
       this.#calls.releaseUnused(run);
       this.#throttle.evaluated(run.gid);
-      this.#dispatcher.evaluated(run.gid, false);
+      this.#dispatcher.evaluated(run.gid, undefined);
       this.#events.idle(run, undefined);
       return;
     }
@@ -212,7 +212,7 @@ export class Driver {
     // queued transactions would be woken one by one.
     if (!run.waitsForLease) {
       this.#throttle.evaluated(run.gid, run.throttledRoutes, run.isDeferred);
-      this.#dispatcher.evaluated(run.gid, run.waitsForWorker);
+      this.#dispatcher.evaluated(run.gid, run.waitsFor);
     }
     if (run.isIdle) {
       this.#postpone(run, wakeMs, nowMs);

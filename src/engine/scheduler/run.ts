@@ -146,7 +146,12 @@ export class Run implements UncommittedProgress {
 
   /** Whether the throttle or the dispatcher of queues will wake the run. */
   get isHeldBack(): boolean {
-    return this.throttledRoutes !== undefined || this.waitsForWorker;
+    return this.waitsFor !== undefined;
+  }
+
+  get waitsFor(): 'worker' | 'throttle' | undefined {
+    if (this.waitsForWorker) return 'worker';
+    return this.throttledRoutes === undefined ? undefined : 'throttle';
   }
 
   get rowCount(): number {

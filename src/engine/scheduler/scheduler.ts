@@ -344,7 +344,7 @@ export class Scheduler {
       this.throttle.evaluated(gid);
     // Work that is still due keeps its place in its queue, and is evaluated again.
     if ((after?.state.dueMs ?? Number.POSITIVE_INFINITY) > this.#deps.logTimeNowMs())
-      this.dispatcher.evaluated(gid, false);
+      this.dispatcher.evaluated(gid, undefined);
     // Removes a typed workflow from its target's backlog: its worker may have recovered, and the
     // workflow may now sleep for days.
     if (after?.definition.kind === 'typedWorkflow') this.backlog.forget(gid);

@@ -33,6 +33,6 @@ function problemsOf(queue: string, work: LiveWork): readonly Problem[] {
       { kind: 'no_worker', severity: isLong ? 'problem' : 'warning', subject: queue, message },
     ];
   }
-  const message = `${waits}. Its workers are full, or do not take the work that they get.`;
+  const message = `${waits}. Its workers are full or do not take the work that they get, or the queue is paused or at its limit.`;
   return isLong ? [{ kind: 'queue_backlog', severity: 'warning', subject: queue, message }] : [];
 }

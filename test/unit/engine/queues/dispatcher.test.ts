@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import type { Answer } from '../../../../src/engine/queues/index.ts';
-import { liveQueuesOf } from '../../../../src/engine/queues/live.ts';
+import { hasWorkForWorkers, liveQueuesOf } from '../../../../src/engine/queues/live.ts';
 import { WORKER_SLOTS_MAX } from '../../../../src/engine/queues/worker-slots.ts';
 import { QueueLeader } from './leader.ts';
 
@@ -91,6 +91,13 @@ describe('workflows', () => {
     expect(dead.flatMap(({ work }) => work ?? [])).toHaveLength(1);
     expect(live.work).toMatchObject([{ gid: 'g' }]);
     expect(node.committed).toHaveLength(commands);
+  });
+
+  it('keep their place in a backlog, if the response that carried them is lost', async () => {
+    const node = await withBacklog(numbered('g', 20));
+    expect(await node.take({ worker: 'dead', room: 3 })).toEqual(['g0', 'g1', 'g2']);
+    await node.clock.advance(3_300);
+    expect(await node.take({ room: 4 })).toEqual(['g0', 'g1', 'g2', 'g3']);
   });
 
   it('QU3: are not delivered again while a run has the lease, but when it expires', async () => {
@@ -188,6 +195,67 @@ describe('a pause or a limit of the queue', () => {
     }
     expect(count).toBeGreaterThanOrEqual(25);
     expect(count).toBeLessThanOrEqual(41);
+  });
+
+  /** A worker takes `room` workflows, as fast as it gets them. */
+  async function fill(node: QueueLeader, room: number, workflows = ['order']): Promise<string[]> {
+    const gids: string[] = [];
+    while (gids.length < room) {
+      const response = node.poll({ room: room - gids.length, workflows });
+      while (response.work === undefined) await node.clock.advance(10);
+      expect(response.work).not.toEqual([]);
+      await node.clock.advance(10);
+      for (const { gid } of response.work) node.run(gid);
+      gids.push(...response.work.map(({ gid }) => gid));
+    }
+    return gids;
+  }
+
+  it.each([{ callsPerSecond: 10 }, { concurrency: 2 }])(
+    'QU5: does not read the backlog again whenever the worker is full, with %o',
+    async (limits) => {
+      const node = await withBacklog(numbered('g', 200));
+      node.changeTarget('queue:shop', { kind: 'limits', limits });
+      const [loads, startMs] = [node.loadCount, node.clock.nowMs];
+      const gids: string[] = [];
+      for (let round = 0; round < 10; round += 1) {
+        gids.push(...(await fill(node, 5)));
+        await node.clock.advance(300);
+      }
+      expect(node.loadCount - loads).toBeLessThan(5 * gids.length);
+      expect(gids).toEqual(numbered('g', 50));
+      expect(node.clock.nowMs - startMs).toBeLessThan(8_000);
+    },
+  );
+
+  it('QU5: serves a backlog that exceeds the room at the limit, and a checkout in turn', async () => {
+    const node = await withBacklog(numbered('g', 200));
+    node.changeTarget('queue:shop', { kind: 'limits', limits: { callsPerSecond: 10 } });
+    const worker = { workflows: ['order', 'checkout'], room: 10 };
+    const gids: string[] = [];
+    let response = node.poll(worker);
+    for (let round = 0; round < 200; round += 1) {
+      if (round === 100) node.start('checkout', 'checkout');
+      if (round === 120) expect(gids).toContain('checkout');
+      await node.clock.advance(20);
+      if (response.work === undefined) continue;
+      for (const { gid } of response.work) node.run(gid);
+      gids.push(...response.work.map(({ gid }) => gid));
+      response = node.poll(worker);
+    }
+    expect(gids.length).toBeGreaterThanOrEqual(39);
+  });
+
+  it('QU5: lets the backlog follow when the items at the throttle have ended there', async () => {
+    const node = await withBacklog(['a', 'b']);
+    node.changeTarget('queue:shop', { kind: 'pause', forMs: null });
+    expect(await node.take({ room: 1 })).toEqual([]);
+    expect(hasWorkForWorkers(node.scheduler.dispatcher)).toBe(false);
+    node.run('a');
+    node.changeTarget('queue:shop', { kind: 'resume' });
+    const response = node.poll({ room: 1 });
+    await node.clock.advance(100);
+    expect(response.work).toMatchObject([{ gid: 'b' }]);
   });
 });
 
