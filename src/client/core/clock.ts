@@ -1,7 +1,7 @@
 // The client's view of time, which the test kit replaces.
 
 /**
- * A timer's purpose. `timeout` only limits a request to the coordinator. `heartbeat` repeats in the
+ * A timer's purpose. `timeout` only limits a request or a query. `heartbeat` repeats in the
  * background, and does not keep the process alive. `poll` is a delay between polls, which may
  * safely run late. `idle` is a worker's delay between polls, which nobody waits for. Without a kind, the caller needs exactly this delay.
  */

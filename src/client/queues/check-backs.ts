@@ -15,6 +15,8 @@ import type { Reply, WorkItem } from './wire.ts';
 
 /** Each holds a connection of the application's pool, for up to a second. */
 const CONCURRENCY = 4;
+/** A query on a dead connection may never end, and would take its room for ever. */
+const TIMEOUT_MS = 30_000;
 const BARRIERS_MAX = 100;
 
 /** A barrier of any kind that has the option `name`. */
@@ -63,7 +65,7 @@ export class CheckBacks implements Consumer {
     const branch = branchFromQuery({ ...query, barrier_age: String(age) });
     this.#runningCount += 1;
     try {
-      await this.#context.clock.working(async () => await barrier.queryPrepared(branch));
+      await this.#ask(barrier, branch);
       return { outcome: 'committed' };
     } catch (error) {
       if (refusalIn(error) !== undefined) return { outcome: 'not_committed' };
@@ -73,5 +75,17 @@ export class CheckBacks implements Consumer {
     } finally {
       this.#runningCount -= 1;
     }
+  }
+
+  #ask(barrier: CheckBackBarrier, branch: Branch): Promise<void> {
+    const { clock } = this.#context;
+    return new Promise((resolve, reject) => {
+      const silence = `the barrier ${nameOfBarrier(barrier)} has not answered within ${TIMEOUT_MS / 1_000} s`;
+      const cancel = clock.after(TIMEOUT_MS, () => reject(new Error(silence)), 'timeout');
+      void clock
+        .working(async () => await barrier.queryPrepared(branch))
+        .then(resolve, reject)
+        .finally(cancel);
+    });
   }
 }

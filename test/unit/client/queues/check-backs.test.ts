@@ -98,6 +98,21 @@ it('answers a few check-backs at a time, also while it has no room for workflows
   expect(cluster.answers).toMatchObject([{ id: 'e', outcome: 'busy' }]);
 });
 
+it('gets its room back from check-backs that fail, or whose database never responds', async () => {
+  const cluster = acceptingCluster();
+  const queryPrepared = ({ gid }: Branch): Promise<void> =>
+    gid === 'down' ? Promise.reject(new Error('connection refused')) : new Promise(() => undefined);
+  cluster.client.worker({ ...cluster.shop, barriers: [{ name: 'db', queryPrepared }] });
+  const workOf = (...gids: string[]) => gids.map((gid) => ({ id: gid, gid, barrier: 'db' }));
+  await (await cluster.poll('barriers')).respond({ work: workOf('down') });
+  await (await cluster.poll('barriers')).respond({ work: workOf('a', 'b', 'c', 'd') });
+  expect(cluster.answers).toMatchObject([{ id: 'down', outcome: 'error' }]);
+  await cluster.clock.advance(45_000);
+  expect(cluster.sent('pollQueue').at(-1)?.body['room']).toBe(4);
+  const timedOut = { outcome: 'error', detail: 'the barrier db has not answered within 30 s' };
+  expect(cluster.answers.slice(1)).toMatchObject([timedOut, timedOut, timedOut, timedOut]);
+});
+
 it('a two-phase message commits only through the barrier that gets its check-back', async () => {
   const cluster = acceptingCluster();
   const [orders, users] = [barrierNamed('orders'), barrierNamed('users')];
