@@ -14,6 +14,7 @@ import (
 
 	"assent.example/assent"
 	"assent.example/assent/durable"
+	"assent.example/assent/internal/core"
 	"assent.example/assent/workflow"
 )
 
@@ -159,6 +160,26 @@ func (b heldBarrier) CheckBack(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// A namedBarrier has committed only the message whose gid is its name.
+type namedBarrier string
+
+func (b namedBarrier) Name() string { return string(b) }
+
+func (b namedBarrier) CheckBack(ctx context.Context) error {
+	if branch, _ := core.BranchFrom(ctx); branch.GID != string(b) {
+		return assent.Fail("no")
+	}
+	return nil
+}
+
+func TestCheckBacksGoToTheBarrierThatTheyName(t *testing.T) {
+	q := newScriptedQueue(t)
+	q.start(workflow.WorkerOptions{Barriers: []workflow.Barrier{namedBarrier("orders"), namedBarrier("users")}})
+	receive(t, q.polls).reply <- "{}"
+	receive(t, q.polls).reply <- `{"work":[{"gid":"orders","barrier":"orders"},{"gid":"users","barrier":"users"}]}`
+	q.expectAnswers(map[string]string{"orders": "committed", "users": "committed"})
 }
 
 func TestOnlyABarriersRefusalMeansNotCommitted(t *testing.T) {

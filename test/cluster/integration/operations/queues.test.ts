@@ -28,7 +28,12 @@ async function post(route: string, body: object, token?: string) {
   const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
   const url = `${baseOf(follower)}/api/dtmsvr/${route}`;
   const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(body) });
-  return { status: response.status, body: (await response.json()) as Record<string, unknown> };
+  const code = response.headers.get('assent-code');
+  return {
+    status: response.status,
+    code,
+    body: (await response.json()) as Record<string, unknown>,
+  };
 }
 
 async function poll(fields: object, token?: string) {
@@ -132,6 +137,35 @@ it('a token with a prefix keeps to its queues and its gids, until it is revoked'
   await follower.v1('POST /v1/tokens/{name}/revoke', { name });
   const refused = await post('pollQueue', { queue: 't-shop', worker: 'w' }, secret!);
   expect(refused.status).toBe(401);
+});
+
+it.each(['viewer', 'operator'] as const)(
+  'the role %s can neither poll nor answer',
+  async (role) => {
+    const { secret } = await follower.v1('POST /v1/tokens', { name: role, role });
+    for (const route of ['pollQueue', 'answerQueue'])
+      expect((await post(route, { queue: 'first', worker: 'w' }, secret!)).status).toBe(403);
+  },
+);
+
+it('bad input is rejected with the name of its field', async () => {
+  const answer = { id: 'a', gid: 'g', outcome: 'busy' };
+  const many = (count: number, value: unknown): unknown[] => Array<unknown>(count).fill(value);
+  for (const [route, field, values] of [
+    ['pollQueue', 'queue', ['', '80', 'a?barrier=b', 'a\n', 'q'.repeat(101), 7]],
+    ['pollQueue', 'worker', ['', 'a b', 'w'.repeat(65), {}]],
+    ['pollQueue', 'seq', [-1, 0.5, 1e300, '1']],
+    ['pollQueue', 'room', [-1, 0.5, 1e300, '1']],
+    ['pollQueue', 'workflows', ['order', [''], [null], ['w'.repeat(129)], many(1_001, 'w')]],
+    ['pollQueue', 'barriers', [{}, ['a b'], [1], many(101, 'b')]],
+    ['pollQueue', 'leaving', ['true']],
+    ['answerQueue', 'answers', [{}, [null], many(257, answer), [{ ...answer, outcome: 'ok' }]]],
+  ] as const)
+    for (const value of values) {
+      const { code, body } = await post(route, { queue: 'bad', worker: 'w', [field]: value });
+      expect(code).toBe('INVALID_REQUEST');
+      expect(body['message']).toContain(field);
+    }
 });
 
 it('operators see work without a worker, and can move, pause and schedule it', async () => {

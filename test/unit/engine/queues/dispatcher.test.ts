@@ -1,7 +1,7 @@
 // Queues on a leader: which worker gets what, and what happens when a worker or a response is lost.
 
 import { describe, expect, it } from 'vitest';
-import type { Answer } from '../../../../src/engine/queues/index.ts';
+import { type Answer, audienceOf } from '../../../../src/engine/queues/index.ts';
 import { hasWorkForWorkers, liveQueuesOf } from '../../../../src/engine/queues/live.ts';
 import { WORKER_SLOTS_MAX } from '../../../../src/engine/queues/worker-slots.ts';
 import { QueueLeader } from './leader.ts';
@@ -148,6 +148,30 @@ describe('workflows', () => {
     const other = node.poll({ worker: 'other' });
     await node.clock.advance(800);
     expect(other.work).toMatchObject([{ gid: 'b' }]);
+  });
+
+  /** `b` waits for the next poll of a worker that has just got `a`. */
+  async function betweenPolls(): Promise<QueueLeader> {
+    const node = await withBacklog(['a']);
+    expect(await node.take()).toEqual(['a']);
+    node.run('a');
+    node.start('b');
+    await node.clock.advance(20);
+    expect(node.scheduler.stats().inflightCallCount).toBe(1);
+    return node;
+  }
+
+  it('QU1: that are set aside for a worker go only to a poll that still names them', async () => {
+    const node = await betweenPolls();
+    expect(await node.take({ workflows: ['refund'] })).toEqual([]);
+    expect(await node.take({ worker: 'other' })).toEqual(['b']);
+  });
+
+  it('that are set aside for a worker are not delivered after a pause', async () => {
+    const node = await betweenPolls();
+    node.changeTarget('queue:shop', { kind: 'pause', forMs: null });
+    expect(await node.take()).toEqual([]);
+    expect(liveOf(node)).toMatchObject([{ heldBack: 1 }]);
   });
 
   it('reach a worker again after a failover, which ends the open polls', async () => {
@@ -307,6 +331,22 @@ describe('a check-back', () => {
     dispatcher.answer('shop', { id, gid: 'm', outcome: 'not_committed', detail: '' });
     await node.clock.advance(100);
     expect([node.statusOf('m'), node.caller.askedCount]).toEqual(['prepared', 0]);
+  });
+
+  it('QU1: follows its address to another barrier, while it waits', () => {
+    const { dispatcher } = new QueueLeader().scheduler;
+    for (const name of ['wrong-db', 'orders-db'])
+      dispatcher.admit('m', audienceOf('shop', { kind: 'checkBack', name }, 'm'), 0);
+    expect(dispatcher.waiterOf('m')?.list.audience.name).toBe('orders-db');
+  });
+
+  it('QU3: that is in flight at an abort is not recorded as a success', async () => {
+    const node = await due();
+    await deliver(node);
+    node.applyNow(node.request({ kind: 'abort', gid: 'm', type: 'msg', rollbackReason: '' }));
+    await node.clock.advance(100);
+    expect([node.statusOf('m'), node.advances]).toEqual(['failed', []]);
+    expect(node.scheduler.stats().inflightCallCount).toBe(0);
   });
 
   it('that is in flight does not delay the message after its submit', async () => {

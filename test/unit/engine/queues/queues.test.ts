@@ -1,0 +1,64 @@
+// The API of queues on a node that leads: credentials, lost connections and a shutdown.
+
+import { expect, it } from 'vitest';
+import type { Actor } from '../../../../src/engine/commands/index.ts';
+import { PeerRpc } from '../../../../src/engine/operations/index.ts';
+import { type Poll, Queues } from '../../../../src/engine/queues/index.ts';
+import { QueueLeader } from './leader.ts';
+
+const APP: Actor = { method: 'anonymous', name: 'app', roles: [], address: '' };
+const POLL: Poll = {
+  queue: 'shop',
+  worker: 'w',
+  label: '',
+  seq: 1,
+  workflows: ['order'],
+  barriers: [],
+  room: 1,
+  isLeaving: false,
+};
+
+function queuesOf({ clock, admin, scheduler }: QueueLeader): Queues {
+  const raft = { leadership: () => ({ leaderId: 1 }) } as never;
+  return new Queues({
+    clock,
+    nowMs: () => clock.nowMs,
+    aheadOfWallMs: () => 0,
+    admin,
+    raft,
+    rpc: new PeerRpc({ nodeId: 1 } as never),
+    dispatcher: scheduler.dispatcher,
+    throttle: scheduler.throttle,
+  });
+}
+
+it('the leader refuses a revoked token that the first node has accepted', async () => {
+  const queues = queuesOf(new QueueLeader());
+  const revoked: Actor = { ...APP, method: 'token', roles: ['service'], secretHash: 'gone' };
+  const refusal = { code: 'UNAUTHENTICATED' };
+  expect(await queues.poll({ ...POLL, room: 0 }, revoked, () => false)).toMatchObject(refusal);
+  expect(await queues.answer('shop', [], revoked)).toMatchObject(refusal);
+});
+
+it('the work of a poll whose connection has died reaches another worker within a second', async () => {
+  const node = new QueueLeader();
+  let isGone = false;
+  const dead = queuesOf(node).poll(POLL, APP, () => isGone);
+  isGone = true;
+  node.start('g');
+  await node.clock.advance(20);
+  expect(await dead).toMatchObject({ work: [{ gid: 'g' }] });
+  const live = node.poll({ worker: 'live' });
+  await node.clock.advance(900);
+  expect(live.work).toMatchObject([{ gid: 'g' }]);
+});
+
+it('a node that shuts down ends its open polls', async () => {
+  const node = new QueueLeader();
+  const queues = queuesOf(node);
+  let outcome: unknown;
+  void queues.poll(POLL, APP, () => false).then((ended) => (outcome = ended));
+  queues.stop();
+  await node.clock.advance(100);
+  expect(outcome).toEqual({ kind: 'work', work: [] });
+});
