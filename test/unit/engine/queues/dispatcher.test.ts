@@ -273,11 +273,12 @@ describe('a pause or a limit of the queue', () => {
   it('QU5: lets the backlog follow when the items at the throttle have ended there', async () => {
     const node = await withBacklog(['a', 'b']);
     node.changeTarget('queue:shop', { kind: 'pause', forMs: null });
-    expect(await node.take({ room: 1 })).toEqual([]);
+    const response = node.poll({ room: 1 });
+    await node.clock.advance(20);
+    expect(response.work).toBeUndefined();
     expect(hasWorkForWorkers(node.scheduler.dispatcher)).toBe(false);
     node.run('a');
     node.changeTarget('queue:shop', { kind: 'resume' });
-    const response = node.poll({ room: 1 });
     await node.clock.advance(100);
     expect(response.work).toMatchObject([{ gid: 'b' }]);
   });
