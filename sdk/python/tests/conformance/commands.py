@@ -189,7 +189,8 @@ class Commands:
             workflow,
             key,
             save,
-            callback=given["callback"],
+            callback=given.get("callback"),
+            queue=given.get("queue"),
             **options,
         )
         return await call(handle.result, wait=WAIT) if given.get("run") else None
@@ -241,7 +242,8 @@ class Commands:
                     workflow,
                     gid,
                     given.get("input"),
-                    callback=given["callback"],
+                    callback=given.get("callback"),
+                    queue=given.get("queue"),
                     **options,
                 )
             case "signal":

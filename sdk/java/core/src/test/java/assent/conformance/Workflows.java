@@ -27,7 +27,10 @@ final class Workflows {
     WorkflowStart<Object, Object> start =
         client.workflow(workflowOf(given), given.get("gid").asText());
     Patterns.withOptions(start, definitionOf(given));
-    return Patterns.withOptions(start, given).callback(given.get("callback").asText());
+    Patterns.withOptions(start, given);
+    return given.has("queue")
+        ? start.queue(given.get("queue").asText())
+        : start.callback(given.get("callback").asText());
   }
 
   private static Workflow<Object, Object> workflowOf(JsonNode given) {
