@@ -43,12 +43,14 @@ export class VirtualProcess implements ClientDeps {
       after: (delayMs, fire, kind) => this.#after(delayMs, fire, kind),
       working: (work, step) => this.#runTracked(work, step),
       detached: (work) => deps.time.work.outside(work),
+      transacting: (run) => this.#transacting(run),
     };
   }
 
   crash(): void {
     this.#hasCrashed = true;
     for (const end of this.#open) end();
+    this.#deps.time.work.announceCrash();
   }
 
   readonly transport = (request: HttpRequest): Promise<HttpResponse> => {
@@ -128,6 +130,25 @@ export class VirtualProcess implements ClientDeps {
     const cancel = time.after(delayMs, due, kind === undefined || kind === 'heartbeat');
     this.#open.add(end);
     return end;
+  }
+
+  async #transacting<T>(run: (crashed: Promise<never>) => Promise<T>): Promise<T> {
+    const { crashListeners } = this.#deps.time.work;
+    const { hasCrashed } = this.#sender();
+    let listener = (): void => undefined;
+    const crashed = new Promise<never>((_, reject) => {
+      listener = () => {
+        if (hasCrashed()) reject(new Error('the test has crashed the program'));
+      };
+    });
+    crashed.catch(() => undefined);
+    crashListeners.add(listener);
+    try {
+      return await run(crashed);
+    } finally {
+      crashListeners.delete(listener);
+      if (hasCrashed()) await never();
+    }
   }
 
   #runTracked<T>(work: () => Promise<T>, step: CodeStep | undefined): Promise<T> {

@@ -52,6 +52,8 @@ export interface ActivityOptions {
 export class ActivityTracker {
   readonly #live = new Map<Activity, ActivityOptions>();
   readonly #changed: () => void;
+  /** They are called after each crash of a process or an activity. */
+  readonly crashListeners = new Set<() => void>();
 
   constructor(changed: () => void) {
     this.#changed = changed;
@@ -122,7 +124,12 @@ export class ActivityTracker {
   kill({ root }: Activity): void {
     root.isKilled = true;
     root.onKilled?.();
+    this.announceCrash();
     this.#changed();
+  }
+
+  announceCrash(): void {
+    for (const listener of this.crashListeners) listener();
   }
 
   /** Wraps `run`, so that it later executes as part of the activity that is current now. */

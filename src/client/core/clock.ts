@@ -25,6 +25,11 @@ export interface Clock {
   working<T>(work: () => Promise<T>, step?: CodeStep): Promise<T>;
   /** Starts background work, which the test kit does not count as a part of its caller. */
   detached?<T>(work: () => T): T;
+  /**
+   * Runs a database transaction that waits for the cluster. If the test kit crashes the process,
+   * `crashed` rejects, so that the transaction rolls back as it would with a closed connection.
+   */
+  transacting?<T>(run: (crashed: Promise<never>) => Promise<T>): Promise<T>;
 }
 
 export const SYSTEM_CLOCK: Clock = {

@@ -197,7 +197,12 @@ class OutboxAttempt<Connection, T, Content> {
       this.#ended = { value };
       return value;
     };
-    return this.#withRows((branch) => barrier.call(branch, business));
+    const call = (work: typeof business) => this.#withRows((branch) => barrier.call(branch, work));
+    return (
+      this.#context.clock.transacting?.((crashed) =>
+        call((connection) => Promise.race([business(connection), crashed])),
+      ) ?? call(business)
+    );
   }
 
   /** The transaction is synchronous, and cannot wait for the cluster. So the prepare comes first. */

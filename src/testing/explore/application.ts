@@ -83,7 +83,35 @@ export class Application {
           });
         return testClient.workflow(workflow, (await start()).gid);
       },
+      signalWithStart: async (workflow, ...args) => {
+        const { gid } = await this.#killCallerOnCrash(current().signalWithStart(workflow, ...args));
+        return testClient.workflow(workflow, gid);
+      },
+      startOnCommit: (...args) => this.#renewedHandle(() => current().startOnCommit(...args)),
     }));
+  }
+
+  /** Only the start's own handle waits for the start. After a crash, its retry gives a new handle. */
+  async #renewedHandle<Handle extends object>(start: () => Promise<Handle>): Promise<Handle> {
+    let handle = await this.#killCallerOnCrash(start());
+    let owner = this.#process;
+    const call = async (method: Method, args: unknown[]): Promise<unknown> => {
+      if (owner !== this.#process) {
+        handle = await this.#killCallerOnCrash(start());
+        owner = this.#process;
+      }
+      const result = Promise.resolve(method.apply(handle, args));
+      return await this.#unlessCrashed(result, () => call(method, args));
+    };
+    return new Proxy(handle, {
+      get: (_first, name) => {
+        const member: unknown = Reflect.get(handle, name);
+        if (typeof member !== 'function' || name === 'constructor') return member;
+        return name === 'watchProgress'
+          ? (member as Method).bind(handle)
+          : (...args: unknown[]) => call(member as Method, args);
+      },
+    });
   }
 
   #engine(makeEmpty: () => WorkflowEngine): WorkflowEngine {
@@ -117,14 +145,14 @@ export class Application {
     });
   }
 
-  #killCallerOnCrash(result: unknown): unknown {
+  #killCallerOnCrash<T>(result: T): T {
     const { work: activities } = this.#cluster.time;
     const caller = activities.current;
     if (!isPromise(result)) return result;
     return this.#unlessCrashed(result, () => {
       if (caller !== undefined) activities.kill(caller);
       return never();
-    });
+    }) as T;
   }
 
   #unlessCrashed<T>(promise: Promise<T>, instead: () => Promise<T>): Promise<T> {

@@ -2,10 +2,17 @@
 
 import Database from 'libsql';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { barrierSchema, createWorkflow, sqliteBarrier, typed } from '../../../src/client/index.ts';
+import {
+  barrierSchema,
+  createWorkflow,
+  mongoBarrier,
+  sqliteBarrier,
+  typed,
+} from '../../../src/client/index.ts';
 import { startMemoryCluster } from '../../../src/testing/cluster.ts';
 import { explore, type TestCluster } from '../../../src/testing/index.ts';
 import { isPoll } from '../../../src/testing/polls.ts';
+import { MemoryMongo } from '../client/lib/memory-mongo.ts';
 
 const reminder = createWorkflow({
   name: 'reminder',
@@ -137,4 +144,36 @@ it('finds a step that is not idempotent behind a queue', async () => {
   await expect(exploreShop(false)).rejects.toThrow(
     /A worker gets the workflow order from queue:shop/,
   );
+});
+
+it('rolls back the open transaction of a start that crashes, and renews its handle', async () => {
+  const approval = createWorkflow({
+    name: 'approval',
+    signals: { go: typed<boolean>() },
+    async run(flow) {
+      await flow.step('check', () => 1, { readOnly: true });
+      await flow.waitFor('go', { timeout: '1h' });
+    },
+  });
+  const crashes = new Set<string | undefined>();
+  await explore({
+    defaults: '1.0',
+    depth: 1,
+    allow: ({ kind }) => kind === 'program-crash',
+    setup({ client }) {
+      const barrier = mongoBarrier(new MemoryMongo(), { name: 'db' });
+      const calls = vi.spyOn(barrier, 'call');
+      const worker = client.worker({ queue: 'shop', workflows: [approval], barriers: [barrier] });
+      return { barrier, calls, worker };
+    },
+    async transaction(_cluster, { barrier, worker }) {
+      const handle = await worker.startOnCommit(approval, { gid: 'g', barrier }, () => undefined);
+      await handle.signal('go', true);
+    },
+    invariant({ calls }, { failures }) {
+      for (const { op } of failures) crashes.add(op);
+      expect(calls.mock.settledResults.map(({ type }) => type)).not.toContain('incomplete');
+    },
+  });
+  expect([...crashes]).toEqual(expect.arrayContaining(['prepareStart', 'checkpointWorkflow']));
 });
