@@ -322,6 +322,16 @@ it('a worker of an earlier release gets no lease on a workflow with the defaults
 it.each<[string, Body]>([
   ['call', (flow) => flow.call('a', { url: 'http://bank/bare', compensate: false })],
   ['pivot', (flow) => flow.call('a', { url: 'http://bank/bare', pivot: true })],
+  [
+    'step with three attempts',
+    (flow) =>
+      flow.call('a', {
+        url: 'http://bank/bare',
+        compensate: false,
+        optional: true,
+        retry: { maxAttempts: 3 },
+      }),
+  ],
 ])('the kit fails a %s whose service sends no receipt, and names both fixes', async (_, run) => {
   const world = await World.start(LINE);
   await expect(world.run(createWorkflow({ name: 'w', run }))).rejects.toThrow(
@@ -341,6 +351,29 @@ it("a worker's call is parked after three attempts, and its timeout still rolls 
   await world.run(workflow);
   expect((await world.cluster.ended('g')).status).toBe('failed');
   expect([world.calls('/bare'), world.calls('/fine')]).toEqual([3, 1]);
+});
+
+it.each([
+  ['is retried', LINE, 'succeed', 2],
+  ['is recorded without the line', {}, 'prepared', 1],
+])("a provider's 200 that does not fit the schema %s", async (_, options, status, count) => {
+  const world = await World.start(options);
+  const keys: (string | null)[] = [];
+  world.cluster.serve('http://provider', ({ headers }) =>
+    Response.json(
+      keys.push(headers.get('idempotency-key')) === 1 ? { error: 'down' } : { id: 'p' },
+    ),
+  );
+  const payout = {
+    url: 'http://provider/payouts',
+    idempotency: 'key',
+    refusedBy: [402],
+    pivot: true,
+    result: z.object({ id: z.string() }),
+  } as const;
+  const workflow = createWorkflow({ name: 'w', run: (flow) => flow.call('a', payout) });
+  expect(await world.run(workflow)).toBe(status);
+  expect([keys.length, new Set(keys).size]).toEqual([count, 1]);
 });
 
 it('an invalid payload has the verdict of an error', async () => {

@@ -13,7 +13,7 @@ import { messageOf, OngoingError, refusalIn, wrappedFailureIn } from '../../core
 import { isError } from '../../core/realms.ts';
 import { CredentialsError } from '../../credentials/credential.ts';
 import type { Refusal } from '../errors.ts';
-import { recordOfBody, recordOfValue } from '../steps/results.ts';
+import { recordOfBody, recordOfValue, whyUnrecorded } from '../steps/results.ts';
 import type { Code, HttpCall, Retries, Work } from '../steps/steps.ts';
 import { type AttemptEvent, type IssuedIdempotencyKey, type ResultEvent, toJson } from '../wire.ts';
 import { exchange } from './exchange.ts';
@@ -49,6 +49,8 @@ export interface Task {
   readonly action: HttpCall | Code;
   readonly work: Work;
   readonly keepsBody: boolean;
+  /** Says why a response does not fit the step's schema. */
+  readonly misfitOf?: ((data: string) => Promise<string | undefined>) | undefined;
   readonly barrierHints?: Readonly<Record<string, string>> | undefined;
   readonly hasCompensation?: boolean;
   readonly isPivot?: boolean;
@@ -277,6 +279,7 @@ function withIdempotencyKey(http: HttpCall, key: IssuedIdempotencyKey | undefine
     field,
     trustAnyPage: false,
     isProvider: true,
+    hasDefaults: http.hasDefaults === true,
   } as const;
   return { ...request, headers: sent, ...rule };
 }
@@ -312,10 +315,29 @@ async function call(
       isPlain: http.isProvider === true,
     } as const;
     const response = await exchange(send, request);
-    return { receipt: response.receipt, ...outcomeOf(response, http, task.keepsBody) };
+    const outcome = outcomeOf(response, http, task.keepsBody);
+    const doubt = outcome.kind === 'done' && (await doubtOf(response, outcome.data, http, task));
+    return { receipt: response.receipt, ...(doubt || outcome) };
   } catch (error) {
     return outcomeOfError(error, responses > 0);
   }
+}
+
+/**
+ * Without a receipt or a field to check, only the schema tells a provider's success from the 200 of
+ * its gateway. The idempotency key makes the retry safe.
+ */
+async function doubtOf(
+  { status, text = '' }: ServiceResponse,
+  data: string,
+  { hasDefaults, isProvider, field }: HttpCall,
+  { misfitOf }: Task,
+): Promise<Outcome | undefined> {
+  if (hasDefaults !== true || isProvider !== true || field !== undefined) return undefined;
+  const misfit = whyUnrecorded(data) === undefined ? await misfitOf?.(data) : undefined;
+  if (misfit === undefined) return undefined;
+  const detail = `answered ${status} with a body that does not fit the schema (${misfit}): ${text.trim()}`;
+  return { kind: 'unknown', detail, errorKind: 'bad_answer', delivery: 'sent' };
 }
 
 /** A step's own `traceparent` is sent unchanged. */

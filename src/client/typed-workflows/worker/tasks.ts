@@ -1,10 +1,13 @@
 // Describes the next attempt of a step, or of its compensation, from the step's code and from what
 // the cluster has recorded. Pure.
 
+import type { Schema } from '../../core/schema.ts';
 import type { Workflow } from '../definition.ts';
 import { isListedAsChanged } from '../replay/changes.ts';
 import { isPivot } from '../steps/pivots.ts';
 import type { Code, Step, Work } from '../steps/steps.ts';
+import { safeValidate } from '../validation.ts';
+import { readResponse } from '../values.ts';
 import type { OpenStep } from '../wire.ts';
 import type { Task } from './attempt.ts';
 
@@ -26,12 +29,24 @@ export function actionTask(
     action: work.action,
     work,
     keepsBody: schema !== undefined || isInput,
+    misfitOf: schema && ((data) => misfitOf(schema, () => readResponse(workflow, name, data))),
     key: open.idempotency,
     barrierHints: open.barrier_hints,
     hasCompensation,
     isPivot: open.pivot ?? isPivot(begin),
     isListedAsChanged: isListedAsChanged(workflow, name),
   };
+}
+
+/** A value that cannot be read, as with a rounded number, is left to the replay. */
+async function misfitOf(schema: Schema, read: () => unknown): Promise<string | undefined> {
+  try {
+    read();
+  } catch {
+    return undefined;
+  }
+  const checked = await safeValidate(schema, read, []);
+  return 'value' in checked ? undefined : checked.problem;
 }
 
 /** The step's compensation, or its action if the rollback must first learn its outcome. */
