@@ -309,8 +309,10 @@ function isLeftToOperator(records: readonly TransactionRecord[]): boolean {
 }
 
 function outcomeOf(records: readonly TransactionRecord[]): Trial['outcome'] {
-  if (records.some(({ status }) => status === 'succeed')) return 'succeeded';
-  const isRolledBack = records.length > 0 && records.every(({ status }) => status === 'failed');
+  // The success of a start's message says only that its transaction has begun.
+  const ends = records.filter((one) => !isPreparedStart(one) || one.status !== 'succeed');
+  if (ends.some(({ status }) => status === 'succeed')) return 'succeeded';
+  const isRolledBack = ends.length > 0 && ends.every(({ status }) => status === 'failed');
   return isRolledBack ? 'rolledBack' : 'other';
 }
 
