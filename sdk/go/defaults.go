@@ -16,6 +16,7 @@ type Defaults string
 //     changes each time that it is read.
 //   - Calls, compensations and check-backs need a receipt, unless their step has an idempotency key or is read-only,
 //     or their service is in Options.WithoutReceipts. A try that needs a receipt is retried.
+//   - A workflow retries a provider's 2xx that does not fit the call's result type, unless the call has an Outcome.
 //   - Ids are required, and a schedule needs an Overlap. A rolled-back gid is remembered for 90 days.
 //
 // A transaction keeps the defaults with which it began. Pass the same value to barrier.WithDefaults.

@@ -3,8 +3,11 @@ package durable_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"io"
 	"net/http"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -32,6 +35,58 @@ func (n *atLeastTen) UnmarshalJSON(text []byte) error {
 	err := json.Unmarshal(text, (*int)(n))
 	*n = max(*n, 10)
 	return err
+}
+
+type payout struct{ ID string }
+
+func (p payout) Validate() error {
+	if p.ID == "" {
+		return errors.New("it has no id")
+	}
+	return nil
+}
+
+func TestAProvidersResponseThatDoesNotFitItsType(t *testing.T) {
+	scene := scenes(t)
+	const gateways = `{"message":"upstream timed out"}`
+	for name, c := range map[string]struct {
+		hasDefaults bool
+		body        string
+		option      durable.CallOption
+		ledger      []string
+	}{
+		"is retried if it is invalid":       {true, gateways, nil, []string{"pay", "pay", "book po_1"}},
+		"is retried if it does not decode":  {true, "upstream timed out", nil, []string{"pay", "pay", "book po_1"}},
+		"is retried if it is empty":         {true, "", nil, []string{"pay", "pay", "book po_1"}},
+		"is a success without the defaults": {false, gateways, nil, []string{"pay"}},
+		"is a success by its Outcome": {
+			true, `{"state":"paid"}`, durable.Outcome(assent.OutcomeField{Path: "/state", Success: []any{"paid"}}), []string{"pay"},
+		},
+	} {
+		scene(name, func(t *testing.T, p *program) {
+			var keys sync.Map
+			p.mux.HandleFunc("/payouts", func(w http.ResponseWriter, r *http.Request) {
+				_ = p.note("pay")
+				body := c.body
+				if _, isRepeat := keys.LoadOrStore(r.Header.Get("Idempotency-Key"), true); isRepeat {
+					body = `{"id":"po_1"}`
+				}
+				_, _ = io.WriteString(w, body)
+			})
+			if c.hasDefaults {
+				p.addDefaults()
+			}
+			p.start(func(f flow) error {
+				paid, err := durable.Call[payout](f, "pay", p.url+"/payouts", nil, durable.Pivot{}, durable.Idempotency{}, c.option)
+				if err != nil {
+					return err
+				}
+				return f.Step("book", p.does("book "+paid.ID), durable.NoCompensation{})
+			})
+			p.node.Skip(time.Minute)
+			p.expectLedger(c.ledger...)
+		})
+	}
 }
 
 func TestDefaults(t *testing.T) {

@@ -221,8 +221,22 @@ func (a *attempt) call(ctx context.Context, conn core.Conn) outcome {
 	end := outcome{Response: conn.Call(ctx, call)}
 	if end.Verdict == core.Success && a.step.work.keepsBody {
 		end.data = recordOfBody(end.Body)
+		if err := a.misfitOf(call, end.data); err != nil {
+			detail := fmt.Sprintf("answered %d with a body that does not fit its type (%v): %s", end.Status, err, strings.TrimSpace(end.Body))
+			return outcome{Response: core.Response{Detail: detail, ErrorKind: "bad_answer", RetryAfter: end.RetryAfter}}
+		}
 	}
 	return end
+}
+
+// misfitOf says why a 2xx does not count. Without a receipt or a field to check, only the result's type tells a
+// provider's success from the 200 of its gateway. The idempotency key makes the retry safe.
+func (a *attempt) misfitOf(sent core.Call, data string) error {
+	if !a.step.work.call.HasDefaults || !sent.Provider || sent.Field != nil || strings.HasPrefix(data, unrecordedPrefix) {
+		return nil
+	}
+	_, err := a.step.decode(data)
+	return err
 }
 
 // fixedHeaders decide how a provider reads a request, so a repeat has the recorded ones, or none.
