@@ -81,9 +81,22 @@ export function hasPlannedAttempt({ state }: Transaction, nowMs: number): boolea
 /**
  * Makes all planned attempts due now, and resumes a parked transaction. Intervals are unchanged.
  */
-export function retryNow({ definition, state }: Transaction, nowMs: number): Transaction {
+export function retryNow(transaction: Transaction, nowMs: number): Transaction {
+  return withAttemptsDue(transaction, nowMs, () => true);
+}
+
+/** Is `retryNow` after an operator has resolved a row, which sends no parked call again (NR1). */
+export function resumeNow(transaction: Transaction, nowMs: number): Transaction {
+  return withAttemptsDue(transaction, nowMs, (progress) => !isParkedCall(progress));
+}
+
+function withAttemptsDue(
+  { definition, state }: Transaction,
+  nowMs: number,
+  isIncluded: (progress: BranchProgress) => boolean,
+): Transaction {
   const branches = state.branches.map((progress) =>
-    progress.retryAtMs !== undefined && progress.retryAtMs > nowMs
+    progress.retryAtMs !== undefined && progress.retryAtMs > nowMs && isIncluded(progress)
       ? { ...progress, retryAtMs: nowMs }
       : progress,
   );

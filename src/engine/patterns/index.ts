@@ -16,6 +16,7 @@ export {
   isCallbackRow,
   nextAttempt,
   recordedResults,
+  resumeNow,
   retryNow,
 } from './attempts.ts';
 export { barrierHintsOf } from './barrier-hints.ts';

@@ -33,6 +33,7 @@ import {
   isCallbackRow,
   nextCompensation,
   replacementKey,
+  resumeNow,
   retryNow,
   takesResults,
   twoPhaseOf,
@@ -396,7 +397,7 @@ function planDone(
   }
   const problem = responseProblem(resolution, values);
   if (problem !== undefined) return impossible(`the ${name} ${problem}`);
-  const after = retryNow(
+  const after = resumeNow(
     { definition, state: { ...state, branches: state.branches.with(row, done) } },
     timeMs,
   );

@@ -57,6 +57,29 @@ it('NR1: parks a call at its third success without a receipt, also across repeat
   expect(callsOf('/send')).toHaveLength(4);
 });
 
+it('NR1: resolving one parked call sends no other', async () => {
+  const { cluster, callsOf, operator } = await start();
+  const saga = cluster.client.saga({ ...options(DEFAULTS), concurrent: true });
+  for (const path of ['send', 'text']) saga.add({ action: `http://mail/${path}`, compensate: '' });
+  await cluster.run(saga.submit());
+  await cluster.skip('1d');
+  for (const branchId of ['01', '02']) {
+    await operator.resolve(branchId, {});
+    await cluster.skip('1d');
+  }
+  expect([callsOf('/send').length, callsOf('/text').length]).toEqual([3, 3]);
+  expect((await cluster.ended('g')).status).toBe('succeed');
+});
+
+it('never parks a check-back, which has no effect', async () => {
+  const { cluster, callsOf } = await start();
+  const message = cluster.client.msg(options(DEFAULTS)).add({ action: 'http://mail/send' });
+  await cluster.run(message.prepare('http://mail/check'));
+  await cluster.skip('1d');
+  expect(callsOf('/check').length).toBeGreaterThan(5);
+  expect(callsOf('/send')).toEqual([]);
+});
+
 it('lets a parked call succeed at a retry, once its receipt arrives', async () => {
   const { cluster, submit, operator } = await start((_, count) =>
     count > 3 ? { headers: RECEIPT } : {},
