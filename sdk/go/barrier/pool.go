@@ -8,6 +8,8 @@ import (
 	"log/slog"
 	"reflect"
 	"sync"
+
+	"assent.example/assent/internal/core"
 )
 
 // The sizes of a pool that are no count. Unlimited is the default of database/sql.
@@ -41,7 +43,7 @@ func (b *Barrier[Tx]) protectPool(pool any) {
 			slog.Warn("assent: a barrier's sql.DB has no limit, so a backlog of calls can take all connections of the database. Call SetMaxOpenConns before you make the barrier")
 		})
 	case size > 0 && b.hasDefaults:
-		// One connection stays free for a function that reads through the pool, but a nested call needs a second slot.
+		// One connection stays free for a function that reads through the pool, but a pool of two has none to spare.
 		b.begin = admitting(max(size-1, min(size, 2)), b.begin)
 	}
 }
@@ -50,6 +52,10 @@ func (b *Barrier[Tx]) protectPool(pool any) {
 func admitting[Tx any](size int, begin func(context.Context) (Tx, session, error)) func(context.Context) (Tx, session, error) {
 	slots := make(chan struct{}, size)
 	return func(ctx context.Context) (tx Tx, s session, err error) {
+		// The call around it keeps its slot, so a backlog of such calls would wait for each other.
+		if scope := core.ScopeFrom(ctx); scope != nil && scope.IsInNestedBarrier() {
+			return begin(ctx)
+		}
 		select {
 		case slots <- struct{}{}:
 		case <-ctx.Done():

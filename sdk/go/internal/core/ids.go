@@ -30,6 +30,7 @@ type ids struct {
 
 type sequences struct {
 	barrier  int
+	isNested bool
 	byTarget map[string]*sequence
 }
 
@@ -49,7 +50,7 @@ func (i *ids) enterBarrier(number int) (leave func()) {
 		i.inBarriers = map[uint64]*sequences{}
 	}
 	outer := i.inBarriers[goroutine]
-	i.inBarriers[goroutine] = &sequences{barrier: number}
+	i.inBarriers[goroutine] = &sequences{barrier: number, isNested: outer != nil}
 	return func() {
 		i.mu.Lock()
 		defer i.mu.Unlock()
@@ -57,6 +58,14 @@ func (i *ids) enterBarrier(number int) (leave func()) {
 			delete(i.inBarriers, goroutine)
 		}
 	}
+}
+
+// IsInNestedBarrier reports whether this goroutine makes a barrier call from the function of another.
+func (s *Scope) IsInNestedBarrier() bool {
+	s.ids.mu.Lock()
+	defer s.ids.mu.Unlock()
+	current := s.ids.inBarriers[GoroutineID()]
+	return current != nil && current.isNested
 }
 
 func (i *ids) end(isRepeated bool) {

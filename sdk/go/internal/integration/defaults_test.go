@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"testing"
 	"time"
 
@@ -43,6 +44,48 @@ func TestABarriersDefaults(t *testing.T) {
 	_, second = both(deliveryOf(t, "defaults-lenient", "action"), bank.with(line, barrier.WithLenientErrors()))
 	is(t, second, nil)
 	is(t, bank.with(barrier.WithDefaults("2.0")).Call(delivery(t, "action"), refuse), assent.ErrUsage)
+}
+
+func TestANestedCallTakesTheFreeConnection(t *testing.T) {
+	pgxBank(t)
+	const outerCalls = 3
+	pool := must(pgxpool.New(t.Context(), fmt.Sprintf("%s?pool_max_conns=%d", fixtures.Databases["postgresql"], outerCalls+1)))
+	defer pool.Close()
+	b := barrier.PGX(pool, barrier.WithDefaults(assent.Defaults1_0))
+	var entered sync.WaitGroup
+	entered.Add(outerCalls)
+	ends := make(chan error)
+	for n := range outerCalls {
+		ctx, cancel := context.WithTimeout(deliveryOf(t, fmt.Sprint("pool-nested-", n), "action"), 30*time.Second)
+		defer cancel()
+		go func() {
+			ends <- b.Call(ctx, func(pgx.Tx) error {
+				entered.Done()
+				entered.Wait()
+				return b.Call(barrier.Nth(ctx, 2), func(pgx.Tx) error { return nil })
+			})
+		}()
+	}
+	for range outerCalls {
+		is(t, <-ends, nil)
+	}
+}
+
+func TestACallThatFailsToBeginGivesItsTurnBack(t *testing.T) {
+	pgxBank(t)
+	pool := must(pgxpool.New(t.Context(), fixtures.Databases["postgresql"]+"?pool_max_conns=1"))
+	defer pool.Close()
+	b := barrier.PGX(pool, barrier.WithDefaults(assent.Defaults1_0))
+	callWithin := func(timeout time.Duration) error {
+		ctx, cancel := context.WithTimeout(deliveryOf(t, "pool-turn", "action"), timeout)
+		defer cancel()
+		return b.Call(ctx, func(pgx.Tx) error { return nil })
+	}
+	held := must(pool.Acquire(t.Context()))
+	err := callWithin(50 * time.Millisecond)
+	held.Release()
+	is(t, err, context.DeadlineExceeded)
+	is(t, callWithin(30*time.Second), nil)
 }
 
 func TestABacklogWaitsOutsideThePool(t *testing.T) {
