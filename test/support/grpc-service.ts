@@ -96,3 +96,8 @@ export const answerOk: GrpcAnswer = (_call, answer) => answer(null, Buffer.alloc
 export function answerStatus(code: Status, details: string): GrpcAnswer {
   return (_call, answer) => answer({ code, details, metadata: new Metadata() });
 }
+
+/** Responds with OK whatever the handler gives, as a faulty interceptor does. */
+export function swallowingErrors(handler: GrpcAnswer): GrpcAnswer {
+  return (call, answer) => handler(call, () => answer(null, Buffer.alloc(0)));
+}

@@ -237,15 +237,18 @@ describe.each([
     expect(await balances()).toEqual([100, 101, 100]);
   });
 
-  it('leaves a connection for a query through the pool, under a backlog of calls', async () => {
+  it('leaves a connection for a query or a nested call, under a backlog of calls', async () => {
     const { url } = server as SqlServer;
     const pool = isPostgres
       ? new pg.Pool({ connectionString: url, max: 4 })
       : createPool({ uri: url, connectionLimit: 4 });
     onTestFinished(() => pool.end());
     const barrierOf = () => (pool instanceof pg.Pool ? postgresBarrier(pool) : mysqlBarrier(pool));
-    const read = async (): Promise<unknown> => await (pool as Teller).query('SELECT 1');
-    const calls = Array.from({ length: 12 }, () => barrierOf().call(branch(), read));
+    const work = async (): Promise<void> => {
+      await (pool as Teller).query('SELECT 1');
+      await barrierOf().call(branch(), () => Promise.resolve());
+    };
+    const calls = Array.from({ length: 12 }, () => barrierOf().call(branch(), work));
     expect((await Promise.all(calls)).filter(({ kind }) => kind === 'done')).toHaveLength(12);
   });
 

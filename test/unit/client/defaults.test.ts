@@ -14,6 +14,7 @@ import {
 } from '../../../src/client/index.ts';
 import { type MemoryCluster, startMemoryCluster } from '../../../src/testing/cluster.ts';
 import type { TestClientOptions } from '../../../src/testing/index.ts';
+import { operatorOf } from './typed-workflows/operator.ts';
 
 const LINE = { defaults: '1.0' } as const;
 const RECEIPT = { 'assent-barrier': 'none' };
@@ -303,19 +304,34 @@ it.each([
   },
 );
 
-it('a worker of an earlier release gets no lease on a workflow with the defaults', async () => {
-  const world = await World.start(LINE);
-  const { network } = world.cluster;
+function actAsEarlierRelease({ network }: MemoryCluster): void {
   network.intercept = (sent) =>
     network.deliver({
       ...sent,
       body: sent.body && Buffer.from(sent.body.toString().replace(',"knows_defaults":"1.0"', '')),
     });
+}
+
+it('a worker of an earlier release gets no lease on a workflow with the defaults', async () => {
+  const world = await World.start(LINE);
+  actAsEarlierRelease(world.cluster);
   const workflow = createWorkflow({ name: 'w', run: (flow) => flow.sleep('wait', '1m') });
   expect(await world.run(workflow)).toBe('prepared');
   const { error } = await world.cluster.run(world.client.workflow(workflow, 'g').status());
   expect(error).toContain('need a client of 1.0.0-rc.5 or later');
-  network.intercept = undefined;
+  world.cluster.network.intercept = undefined;
+  expect(await world.after(Promise.resolve())).toBe('succeed');
+});
+
+it('a worker of an earlier release gets no lease by sending a signal', async () => {
+  const world = await World.start(LINE);
+  const signals = { go: z.null() };
+  const workflow = createWorkflow({ name: 'w', signals, run: (flow) => flow.waitFor('go') });
+  const worker = world.deploy([workflow]);
+  await world.after(worker.start(workflow, undefined, { gid: 'g' }));
+  actAsEarlierRelease(world.cluster);
+  expect(await world.after(worker.handle(workflow, 'g').signal('go', null))).toBe('prepared');
+  world.cluster.network.intercept = undefined;
   expect(await world.after(Promise.resolve())).toBe('succeed');
 });
 
@@ -374,6 +390,39 @@ it.each([
   const workflow = createWorkflow({ name: 'w', run: (flow) => flow.call('a', payout) });
   expect(await world.run(workflow)).toBe(status);
   expect([keys.length, new Set(keys).size]).toEqual([count, 1]);
+});
+
+it("NR1: resolving one of a worker's parked calls sends no other", async () => {
+  const world = await World.start(LINE);
+  world.cluster.node.failsWithoutReceipt = false;
+  const names = ['bare-mail', 'bare-text'];
+  const run: Body = (flow) =>
+    Promise.all(
+      names.map((name) => flow.call(name, { url: `http://bank/${name}`, compensate: false })),
+    );
+  await world.run(createWorkflow({ name: 'w', run }));
+  for (const name of names) await world.after(operatorOf(world).resolve(name, { response: '{}' }));
+  expect(names.map((name) => world.calls(`/${name}`))).toEqual([3, 3]);
+  expect((await world.cluster.ended('g')).status).toBe('succeed');
+});
+
+it.each([
+  [1, [900]],
+  [1 / 100, [900, 900]],
+])('continueAsNew stops only a price that would be converted again: times %d', async (factor, paid) => {
+  const world = await World.start(LINE);
+  const charges: number[] = [];
+  const workflow = createWorkflow({
+    name: 'w',
+    input: z.object({ isLast: z.boolean(), price: z.number().transform((euros) => euros * 100) }),
+    async run(flow, { isLast, price }) {
+      await flow.step('charge', () => void charges.push(price), { readOnly: true });
+      if (!isLast) await flow.continueAsNew({ isLast: true, price: price * factor });
+    },
+  });
+  const input = { isLast: false, price: 9 };
+  await world.after(world.deploy([workflow]).start(workflow, input, { gid: 'g' }));
+  expect(charges).toEqual(paid);
 });
 
 it('an invalid payload has the verdict of an error', async () => {

@@ -5,7 +5,7 @@ import { BranchCaller } from '../../../src/client/branches/branch-caller.ts';
 import { GrpcChannels } from '../../../src/client/coordinator/grpc-channels.ts';
 import { SYSTEM_DEPS } from '../../../src/client/deps.ts';
 import { BranchError, FailureError, grpcBranchHandler } from '../../../src/client/index.ts';
-import { answerOk, startGrpcService } from '../../support/grpc-service.ts';
+import { answerOk, startGrpcService, swallowingErrors } from '../../support/grpc-service.ts';
 
 async function tryAt(handler: Parameters<typeof startGrpcService>[0]) {
   const [service, channels] = [await startGrpcService(handler), new GrpcChannels()];
@@ -27,4 +27,9 @@ it("takes a handler's success and refusal, and no other OK", async () => {
   const refuse = grpcBranchHandler(() => Promise.reject(new FailureError('sold out')));
   await expect(tryAt(refuse)).rejects.toThrow(FailureError);
   await expect(tryAt(answerOk)).rejects.toThrow(BranchError);
+});
+
+it('takes no OK that an interceptor has made of an error', async () => {
+  const failing = grpcBranchHandler(() => Promise.reject(new Error('deadlock')));
+  await expect(tryAt(swallowingErrors(failing))).rejects.toThrow('Assent-Verdict');
 });
