@@ -1,6 +1,7 @@
 package defaults;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -36,6 +37,8 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.boot.SpringApplication;
+import org.springframework.cache.Cache;
+import org.springframework.cache.CacheManager;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.jdbc.core.JdbcTemplate;
 
@@ -136,6 +139,25 @@ class DefaultsTest {
     assertEquals(500, call("/cached", "action").statusCode());
     Shop.failsAtCommit = false;
     assertEquals(List.of(200, 5L), List.of(call("/cached", "action").statusCode(), balance()));
+  }
+
+  @Test
+  void aRepeatPutsNoOldResultIntoACacheButStillEvicts() throws Exception {
+    Cache balances = context.getBean(CacheManager.class).getCache("balances");
+    String first = gid;
+    String response = call("/put", "action").body();
+    gid += "-later";
+    call("/put", "action");
+    gid = first;
+    assertEquals(response, call("/put", "action").body());
+    assertEquals(10, balances.get("main", Shop.Balance.class).cents());
+    call("/evict", "action");
+    assertNull(balances.get("main"));
+  }
+
+  @Test
+  void anEmptyCompensationNeedsNoResultForItsCache() throws Exception {
+    assertEquals(List.of(200, 0L), List.of(call("/put", "compensate").statusCode(), balance()));
   }
 
   @Test

@@ -9,6 +9,8 @@ import org.aspectj.lang.annotation.Around;
 import org.aspectj.lang.annotation.Aspect;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
+import org.springframework.cache.annotation.CacheEvict;
+import org.springframework.cache.annotation.CachePut;
 import org.springframework.cache.annotation.Cacheable;
 import org.springframework.cache.annotation.EnableCaching;
 import org.springframework.core.annotation.Order;
@@ -27,6 +29,8 @@ class Shop {
   static final AtomicInteger MAILS = new AtomicInteger();
   static volatile boolean isBreakerOpen;
   static volatile boolean failsAtCommit;
+
+  record Balance(String account, long cents) {}
 
   @Retention(RetentionPolicy.RUNTIME)
   @interface Locked {}
@@ -123,6 +127,17 @@ class Shop {
       }
       return cents;
     }
+
+    @BranchHandler("/put")
+    @CachePut(cacheNames = "balances", key = "#result.account()")
+    public Balance put(long cents) {
+      ledger.add(cents);
+      return new Balance("main", ledger.balance());
+    }
+
+    @BranchHandler("/evict")
+    @CacheEvict(cacheNames = "balances", key = "'main'")
+    public void evict() {}
 
     @BranchHandler(value = "/quote", barrier = false)
     @Cacheable("quotes")

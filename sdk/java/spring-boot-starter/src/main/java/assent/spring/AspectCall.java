@@ -10,6 +10,7 @@ import java.util.Optional;
 import java.util.OptionalInt;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
+import org.springframework.cache.interceptor.CacheInterceptor;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.util.ReflectionUtils;
 
@@ -28,6 +29,7 @@ final class AspectCall {
   private Object[] arguments;
   private boolean lacksActionResult;
   private boolean hasEntered;
+  private boolean wasSkipped;
   private int lastAspect;
   private OptionalInt transactionAspect = OptionalInt.empty();
 
@@ -60,7 +62,11 @@ final class AspectCall {
       if (!BarrierWiring.isBookkeeping(chain.outer.get(at))) {
         interceptors.add((MethodInterceptor) next -> aroundAspect(position, next));
       }
-      interceptors.add(chain.outer.get(at));
+      if (chain.outer.get(at) instanceof CacheInterceptor cache) {
+        interceptors.addAll(CacheBypass.around(cache, result -> bypasses(cache, result)));
+      } else {
+        interceptors.add(chain.outer.get(at));
+      }
     }
     interceptors.add((MethodInterceptor) this::aroundHandler);
     interceptors.addAll(chain.inner);
@@ -77,6 +83,11 @@ final class AspectCall {
    */
   OptionalInt transactionAspect() {
     return transactionAspect;
+  }
+
+  /** A repeat still evicts, because the call that has committed may not have come that far. */
+  private boolean bypasses(CacheInterceptor cache, Object result) {
+    return wasSkipped && (handler.hasResult() && result == null || !chain.onlyEvicts(cache));
   }
 
   private Object aroundAspect(int position, MethodInvocation next) throws Throwable {
@@ -129,7 +140,8 @@ final class AspectCall {
       failure = e;
       throw e;
     }
-    Object result = returned.isEmpty() ? decodeStored() : returned.get(0);
+    wasSkipped = returned.isEmpty();
+    Object result = wasSkipped ? decodeStored() : returned.get(0);
     handedResult = encode(result);
     return result;
   }

@@ -3,6 +3,7 @@ package assent.spring;
 import java.lang.reflect.Method;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Collection;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Predicate;
@@ -15,7 +16,9 @@ import org.springframework.aop.framework.AopContext;
 import org.springframework.aop.framework.DefaultAdvisorChainFactory;
 import org.springframework.aop.framework.ReflectiveMethodInvocation;
 import org.springframework.aop.support.AopUtils;
+import org.springframework.cache.interceptor.CacheEvictOperation;
 import org.springframework.cache.interceptor.CacheInterceptor;
+import org.springframework.cache.interceptor.CacheOperation;
 import org.springframework.core.Ordered;
 import org.springframework.util.ReflectionUtils;
 import org.springframework.validation.beanvalidation.MethodValidationInterceptor;
@@ -105,6 +108,13 @@ final class ProxyChain implements AutoCloseable {
           .findFirst()
           .ifPresent(cache -> part.add(part.indexOf(cache), noteReturn));
     }
+  }
+
+  boolean onlyEvicts(CacheInterceptor cache) {
+    Collection<CacheOperation> operations =
+        cache.getCacheOperationSource().getCacheOperations(method, AopUtils.getTargetClass(target));
+    return operations == null
+        || operations.stream().allMatch(CacheEvictOperation.class::isInstance);
   }
 
   /** Returns whether the method itself has returned since the last call. */
