@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -149,6 +150,26 @@ func TestDefaults(t *testing.T) {
 			p.expectLedger(slices.Concat(slices.Repeat([]string{"refund"}, c.calls), slices.Repeat([]string{"cleanup"}, c.calls))...)
 		})
 	}
+
+	scene("an item of a fan-out ends all or nothing", func(t *testing.T, p *program) {
+		p.addDefaults()
+		var attempts atomic.Int32
+		item := durable.Define("item", func(f flow, _ int) (void, error) {
+			check(f.Step("pay", p.does("pay"), durable.Pivot{UsesBarrier: true}))
+			return void{}, f.Step("book", func(context.Context) error {
+				if attempts.Add(1) == 1 {
+					return io.EOF
+				}
+				return p.note("book")
+			}, durable.NoCompensation{}, durable.Retry{MaxAttempts: 1})
+		})
+		w := define(func(f flow) error {
+			_, err := durable.FanOut(f, "all", item, []int{1}, 1)
+			return err
+		})
+		must(must(w.Start(t.Context(), p.deploy(w, item), p.gid, void{})).Result(t.Context()))
+		p.expectLedger("pay", "book")
+	})
 
 	scene("ContinueAsNew stops an input that would be converted again", func(t *testing.T, p *program) {
 		p.addDefaults()

@@ -191,6 +191,27 @@ async def test_a_backlog_of_1000_calls_leaves_an_ordinary_route_a_connection_and
     assert len(bank.amounts()) == 1_000
 
 
+@pytest.mark.anyio
+@pytest.mark.parametrize("database", ["POSTGRESQL"], indirect=True)
+async def test_a_cancelled_call_gives_its_turn_back(database, gid):
+    async with Bank(database, gid, is_async=True, pool_size=2, max_overflow=0) as bank:
+        has_turn = asyncio.Event()
+
+        async def hang() -> None:
+            has_turn.set()
+            await asyncio.Future()
+
+        async def hanging(_: Annotated[None, Depends(hang)]) -> None:
+            pass
+
+        call = asyncio.create_task(bank.call(hanging))
+        await has_turn.wait()
+        call.cancel()
+        with pytest.raises(asyncio.CancelledError):
+            await call
+        assert (await bank.run(bank.book)).status_code == 200
+
+
 class Account:
     """One row, whose balance the handlers change in several ways."""
 
