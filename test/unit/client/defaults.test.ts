@@ -409,21 +409,24 @@ it("NR1: resolving one of a worker's parked calls sends no other", async () => {
 it.each([
   [1, [900]],
   [1 / 100, [900, 900]],
-])('continueAsNew stops only a price that would be converted again: times %d', async (factor, paid) => {
-  const world = await World.start(LINE);
-  const charges: number[] = [];
-  const workflow = createWorkflow({
-    name: 'w',
-    input: z.object({ isLast: z.boolean(), price: z.number().transform((euros) => euros * 100) }),
-    async run(flow, { isLast, price }) {
-      await flow.step('charge', () => void charges.push(price), { readOnly: true });
-      if (!isLast) await flow.continueAsNew({ isLast: true, price: price * factor });
-    },
-  });
-  const input = { isLast: false, price: 9 };
-  await world.after(world.deploy([workflow]).start(workflow, input, { gid: 'g' }));
-  expect(charges).toEqual(paid);
-});
+])(
+  'continueAsNew stops only a price that would be converted again: times %d',
+  async (factor, paid) => {
+    const world = await World.start(LINE);
+    const charges: number[] = [];
+    const workflow = createWorkflow({
+      name: 'w',
+      input: z.object({ isLast: z.boolean(), price: z.number().transform((euros) => euros * 100) }),
+      async run(flow, { isLast, price }) {
+        await flow.step('charge', () => void charges.push(price), { readOnly: true });
+        if (!isLast) await flow.continueAsNew({ isLast: true, price: price * factor });
+      },
+    });
+    const input = { isLast: false, price: 9 };
+    await world.after(world.deploy([workflow]).start(workflow, input, { gid: 'g' }));
+    expect(charges).toEqual(paid);
+  },
+);
 
 it('an invalid payload has the verdict of an error', async () => {
   const query = { gid: 'g', trans_type: 'saga', branch_id: '01', op: 'action' };
