@@ -3,10 +3,10 @@
 
 import type { TimeSlice } from '../../base/time-slice.ts';
 import { isHeld } from '../execution/index.ts';
-import { isHeldBack } from '../patterns/index.ts';
+import { isHeldBack, isParkedCall } from '../patterns/index.ts';
 import { dueOfKey, dueRange, type KeyRange, type StateReader } from '../state/index.ts';
 import { readListed } from '../store/index.ts';
-import { UNTIL_RETRIED_MS } from '../transaction/index.ts';
+import { type Transaction, UNTIL_RETRIED_MS } from '../transaction/index.ts';
 
 const END_OF_TIME_MS = 2 ** 48 - 1;
 const PAGE_SIZE = 250;
@@ -31,11 +31,16 @@ export async function retryableAfter(
       if (found.size === countMax || skippedCount === SKIPPED_MAX) break;
       await timeSlice.yieldIfOver();
       const stored = await readListed(reader(), gid);
-      if (stored === undefined || isHeldBack(stored) || isHeld(stored)) skippedCount += 1;
+      if (stored === undefined || isLeftOut(stored)) skippedCount += 1;
       else found.add(gid);
     }
   }
   return [...found];
+}
+
+/** A service would execute a parked call at every request (patterns/receipt-rule.ts NR1). */
+function isLeftOut(stored: Transaction): boolean {
+  return isHeldBack(stored) || isHeld(stored) || stored.state.branches.some(isParkedCall);
 }
 
 async function* gidsIn(reader: () => StateReader, range: KeyRange): AsyncGenerator<string, void> {

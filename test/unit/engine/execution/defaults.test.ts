@@ -71,6 +71,17 @@ it('NR1: resolving one parked call sends no other', async () => {
   expect((await cluster.ended('g')).status).toBe('succeed');
 });
 
+it("NR1: dtm's resetCronTime finds a call in its backoff, and no parked call", async () => {
+  const { cluster, submit } = await start(({ pathname }) => ({
+    status: pathname === '/down' ? 500 : 200,
+  }));
+  await submit(DEFAULTS);
+  await submit(DEFAULTS, { action: 'http://mail/down' }, 'failing');
+  await cluster.skip('1h');
+  const found = cluster.node.serve((coordinator) => coordinator.dueLaterThan(0, 10));
+  expect(await cluster.run(found)).toMatchObject({ value: ['failing'] });
+});
+
 it('never parks a check-back, which has no effect', async () => {
   const { cluster, callsOf } = await start();
   const message = cluster.client.msg(options(DEFAULTS)).add({ action: 'http://mail/send' });
