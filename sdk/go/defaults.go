@@ -1,6 +1,7 @@
 package assent
 
 import (
+	"regexp"
 	"slices"
 	"unicode/utf8"
 
@@ -27,15 +28,18 @@ const (
 	withoutReceiptsCharsMax = 256
 )
 
+// A bare scheme would cover every service, and a pattern or a list none. gRPC has no scheme.
+var invalidPrefix = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9+.-]*:/*)?$|^/|[\s\v\pZ,*]`)
+
 func rulesOf(o Options) (core.Rules, error) {
 	isInvalid := func(prefix string) bool {
-		return prefix == "" || !utf8.ValidString(prefix) || utf8.RuneCountInString(prefix) > withoutReceiptsCharsMax
+		return invalidPrefix.MatchString(prefix) || !utf8.ValidString(prefix) || utf8.RuneCountInString(prefix) > withoutReceiptsCharsMax
 	}
 	switch {
 	case o.Defaults != "" && o.Defaults != Defaults1_0:
 		return core.Rules{}, usagef("Defaults must be assent.Defaults1_0, got %q", o.Defaults)
 	case len(o.WithoutReceipts) > withoutReceiptsMax || slices.ContainsFunc(o.WithoutReceipts, isInvalid):
-		return core.Rules{}, usagef("WithoutReceipts has at most %d URL prefixes of 1 to %d characters", withoutReceiptsMax, withoutReceiptsCharsMax)
+		return core.Rules{}, usagef("WithoutReceipts has at most %d URL prefixes of 1 to %d characters, each with a host, and without whitespace, commas or *", withoutReceiptsMax, withoutReceiptsCharsMax)
 	case o.RequireIDs && o.OptionalIDs:
 		return core.Rules{}, usagef("RequireIDs and OptionalIDs contradict each other")
 	}

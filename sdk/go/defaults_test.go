@@ -47,6 +47,17 @@ func TestDefaults(t *testing.T) {
 		is(t, client.ScheduleMsg(t.Context(), assent.Schedule{ID: "daily", Every: 24 * time.Hour, Overlap: assent.OverlapSkip}, msg))
 	})
 
+	t.Run("a prefix names one service", func(t *testing.T) {
+		errorOfPrefix := func(prefix string) error {
+			_, err := assent.NewClient(assent.Options{Endpoints: line.Endpoints, WithoutReceipts: []string{prefix}})
+			return err
+		}
+		for _, prefix := range []string{"http://", "HTTPS:", "/", "*", " http://a", "http://a,http://b"} {
+			is(t, errorOfPrefix(prefix), assent.ErrUsage)
+		}
+		is(t, errorOfPrefix("mail:9000/pkg.Mail/"), nil)
+	})
+
 	t.Run("invalid options are rejected", func(t *testing.T) {
 		for _, options := range []assent.Options{{Defaults: "2.0"}, {WithoutReceipts: []string{""}}, {RequireIDs: true, OptionalIDs: true}} {
 			options.Endpoints = line.Endpoints

@@ -5,6 +5,8 @@
 
 import {
   isListedUrl,
+  isUrlPrefix,
+  URL_PREFIX_RULE,
   WITHOUT_RECEIPTS_CHARS_MAX,
   WITHOUT_RECEIPTS_MAX,
 } from '../shared/responses/receipts.ts';
@@ -27,9 +29,9 @@ export function checkedRules({ defaults, withoutReceipts = [] }: Rules): Rules {
     throw invalidOption('defaults', `'${NEWEST_DEFAULTS}'`, defaults);
   const list: unknown = withoutReceipts;
   const isPrefix = (one: unknown): boolean =>
-    typeof one === 'string' && /^[!-~]+$/.test(one) && one.length <= WITHOUT_RECEIPTS_CHARS_MAX;
+    isUrlPrefix(one) && /^[!-~]+$/.test(one) && one.length <= WITHOUT_RECEIPTS_CHARS_MAX;
   if (!Array.isArray(list) || list.length > WITHOUT_RECEIPTS_MAX || !list.every(isPrefix)) {
-    const expected = `a list of at most ${WITHOUT_RECEIPTS_MAX} URL prefixes, such as ['https://mail.example.com']`;
+    const expected = `a list of at most ${WITHOUT_RECEIPTS_MAX} URL prefixes, ${URL_PREFIX_RULE}, such as ['https://mail.example.com']`;
     throw invalidOption('withoutReceipts', expected, list);
   }
   return { defaults, withoutReceipts: list.length === 0 ? undefined : [...withoutReceipts] };

@@ -85,6 +85,11 @@ def test_a_workflow_ends_all_or_nothing(defaults, option):
         {"defaults": 1.0},
         {"without_receipts": "http://mail"},
         {"without_receipts": [""]},
+        {"without_receipts": ["http://"]},
+        {"without_receipts": ["HTTPS:"]},
+        {"without_receipts": ["*"]},
+        {"without_receipts": [" http://a"]},
+        {"without_receipts": ["http://a,http://b"]},
         {"without_receipts": ["http://mail"] * 33},
     ],
 )

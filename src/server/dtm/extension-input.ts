@@ -16,6 +16,7 @@ import {
   WITHOUT_RECEIPTS_CHARS_MAX,
   WITHOUT_RECEIPTS_MAX,
 } from '../../engine/transaction/index.ts';
+import { isUrlPrefix, URL_PREFIX_RULE } from '../../shared/responses/receipts.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 import { checkBytes } from './input-limits.ts';
 import {
@@ -214,9 +215,9 @@ function withoutReceiptsIn(value: unknown, type: TransactionType): Extensions['w
   if (value === undefined) return undefined;
   if (type === 'workflow')
     throw new InvalidRequestError(`${field} is not for a workflow, whose client calls the steps`);
-  const isPrefix = (one: unknown): one is string => typeof one === 'string' && one !== '';
-  if (!Array.isArray(value) || value.length > WITHOUT_RECEIPTS_MAX || !value.every(isPrefix))
-    throw wrongType(field, `an array of at most ${WITHOUT_RECEIPTS_MAX} URL prefixes`, value);
+  const expected = `an array of at most ${WITHOUT_RECEIPTS_MAX} URL prefixes, ${URL_PREFIX_RULE}`;
+  if (!Array.isArray(value) || value.length > WITHOUT_RECEIPTS_MAX || !value.every(isUrlPrefix))
+    throw wrongType(field, expected, value);
   const prefixes = value.map((one) => checkShownText(one, field, WITHOUT_RECEIPTS_CHARS_MAX));
   return prefixes.length === 0 ? undefined : prefixes;
 }

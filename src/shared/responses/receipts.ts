@@ -25,6 +25,13 @@ export const NO_RECEIPT_FIXES =
 export const WITHOUT_RECEIPTS_MAX = 32;
 export const WITHOUT_RECEIPTS_CHARS_MAX = 256;
 
+export const URL_PREFIX_RULE = 'each with a host, and without whitespace, commas or *';
+
+/** A bare scheme would cover every service, and a pattern or a list none. gRPC has no scheme. */
+export function isUrlPrefix(value: unknown): value is string {
+  return typeof value === 'string' && !/^(?:[a-z][a-z0-9+.-]*:\/*)?$|^\/|[\s,*]/i.test(value);
+}
+
 /** Whether one of the prefixes covers the URL. `http://mail` does not cover `http://mailbox`. */
 export function isListedUrl(prefixes: readonly string[] | undefined, url: string): boolean {
   return (

@@ -434,6 +434,15 @@ it('an invalid payload has the verdict of an error', async () => {
   expect([status, headers['assent-verdict']]).toEqual([400, 'error']);
 });
 
+it('accepts only prefixes that name one service', () => {
+  const create = (prefix: string) => () =>
+    createClient({ endpoints: ['http://127.0.0.1:1'], withoutReceipts: [prefix] });
+  for (const prefix of ['http://', 'HTTPS:', '/', '*', ' http://a', 'http://a,http://b'])
+    expect(create(prefix), prefix).toThrow('each with a host');
+  for (const prefix of ['mail:9000/pkg.Mail/', 'http://[::1]:80'])
+    expect(create(prefix), prefix).not.toThrow();
+});
+
 it.each([
   [{ defaults: '2.0' }, "defaults must be '1.0'"],
   [{ withoutReceipts: 'http://mail' }, 'withoutReceipts must be a list'],

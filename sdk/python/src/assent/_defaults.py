@@ -1,5 +1,6 @@
 """The client's option `defaults`, and which calls need a receipt (docs/reference/defaults.md)."""
 
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Literal
@@ -14,6 +15,8 @@ NO_RECEIPT_FIXES = (
 )
 
 _PREFIXES_MAX, _PREFIX_CHARS_MAX = 32, 256
+# A bare scheme would cover every service, and a pattern or a list none. gRPC has no scheme.
+_INVALID_PREFIX = re.compile(r"^([A-Za-z][A-Za-z0-9+.-]*:/*)?$|^/|[\s,*]")
 
 
 @dataclass(frozen=True)
@@ -25,12 +28,15 @@ class Defaults:
     def of(cls, version: Version | None, without_receipts: Sequence[str] = ()) -> "Defaults":
         require(version in (None, "1.0"), f"defaults must be '1.0', not {version!r}")
         rule = (
-            f"without_receipts must be a list of at most {_PREFIXES_MAX} URL prefixes, each of 1 to"
-            f" {_PREFIX_CHARS_MAX} characters"
+            f"without_receipts must be a list of at most {_PREFIXES_MAX} URL prefixes, each"
+            f" with a host and at most {_PREFIX_CHARS_MAX} characters, without spaces, commas or *"
         )
         require(not isinstance(without_receipts, str), rule)
         prefixes = tuple(without_receipts)
-        are_valid = all(type(one) is str and 0 < len(one) <= _PREFIX_CHARS_MAX for one in prefixes)
+        are_valid = all(
+            type(one) is str and len(one) <= _PREFIX_CHARS_MAX and not _INVALID_PREFIX.search(one)
+            for one in prefixes
+        )
         require(are_valid and len(prefixes) <= _PREFIXES_MAX, rule)
         return cls(version, prefixes)
 

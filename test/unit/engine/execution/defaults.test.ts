@@ -201,6 +201,8 @@ it.each([
   [{ defaults: '2.0' }, 'Assent-Options.defaults must be "1.0"'],
   [{ without_receipts: 'http://mail' }, 'at most 32 URL prefixes'],
   [{ without_receipts: [''] }, 'at most 32 URL prefixes'],
+  [{ without_receipts: ['http://'] }, 'each with a host'],
+  [{ without_receipts: ['http://a,http://b'] }, 'each with a host'],
 ])('rejects %j', async (fields, message) => {
   const { submit } = await start();
   await expect(submit(fields)).rejects.toThrow(message);

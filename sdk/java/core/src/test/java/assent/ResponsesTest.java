@@ -91,6 +91,18 @@ class ResponsesTest {
   }
 
   @Test
+  void aPrefixWithoutReceiptsNamesOneService() {
+    var builder = AssentClient.builder(Defaults.V1_0, "http://127.0.0.1:1");
+    for (String prefix :
+        List.of("", "http://", "HTTPS:", "/", "*", " http://a", "http://a,http://b")) {
+      assertThrows(
+          IllegalArgumentException.class, () -> builder.withoutReceipts(List.of(prefix)), prefix);
+    }
+    List<String> grpc = List.of("mail:9000/pkg.Mail/");
+    assertEquals(grpc, builder.withoutReceipts(grpc).build().withoutReceipts);
+  }
+
+  @Test
   void theDefaultsTravelWithEachTransactionAndEachOptionOverridesThem() {
     AssentClient safe =
         AssentClient.builder(Defaults.V1_0, "http://127.0.0.1:" + node.getAddress().getPort())

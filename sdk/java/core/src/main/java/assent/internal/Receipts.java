@@ -1,6 +1,7 @@
 package assent.internal;
 
 import java.util.List;
+import java.util.regex.Pattern;
 
 /** What the client and the test kit share about receipts (docs/internals/protocol.md §10.7). */
 public final class Receipts {
@@ -12,14 +13,20 @@ public final class Receipts {
   private static final int PREFIXES_MAX = 32;
   private static final int PREFIX_CHARS_MAX = 256;
 
+  /** A bare scheme would cover every service, and a pattern or a list none. gRPC has no scheme. */
+  private static final Pattern INVALID_PREFIX =
+      Pattern.compile("(?U)^([A-Za-z][A-Za-z0-9+.-]*:/*)?$|^/|[\\s,*]");
+
   private Receipts() {}
 
   public static List<String> checkPrefixes(List<String> prefixes) {
     Checks.require(
         prefixes.size() <= PREFIXES_MAX
             && prefixes.stream()
-                .allMatch(one -> !one.isEmpty() && one.length() <= PREFIX_CHARS_MAX),
-        "withoutReceipts takes at most %d URL prefixes, each of 1 to %d characters"
+                .allMatch(
+                    one -> !INVALID_PREFIX.matcher(one).find() && one.length() <= PREFIX_CHARS_MAX),
+        ("withoutReceipts takes at most %d URL prefixes of 1 to %d characters, each with a host,"
+                + " and without whitespace, commas or *")
             .formatted(PREFIXES_MAX, PREFIX_CHARS_MAX));
     return List.copyOf(prefixes);
   }
