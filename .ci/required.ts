@@ -117,7 +117,7 @@ export const REQUIRED: readonly Suite[] = [
   integration(
     'recorded-data',
     110,
-    'upgrades/upgrade upgrades/migrate upgrades/history features/archive/upgrade features/tracing/upgrade features/webhooks/upgrade',
+    'upgrades/upgrade upgrades/version-gates upgrades/migrate upgrades/history features/archive/upgrade features/tracing/upgrade features/webhooks/upgrade',
     { node: 24, env: SAMPLE },
   ),
   integration('rolling-upgrade', 100, 'upgrades/changes-under-load', {
