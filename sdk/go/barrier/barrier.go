@@ -16,6 +16,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"sync"
 
 	"assent.example/assent"
 	"assent.example/assent/internal/core"
@@ -37,6 +38,8 @@ type Barrier[Tx any] struct {
 	invalid     error
 	isStrict    bool
 	hasDefaults bool
+	// warning is that of warnOfMissingDefaults.
+	warning sync.Once
 }
 
 // Name returns that of [WithName], or an empty string.

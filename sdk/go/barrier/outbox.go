@@ -95,6 +95,7 @@ func (o *Outbox[Tx]) start(ctx context.Context, conn core.Conn, gid string, fn f
 
 func (o *Outbox[Tx]) run(ctx context.Context, a *attempt, fn func(Tx) (any, error)) error {
 	b := o.barrier
+	b.warnOfMissingDefaults(a.conn)
 	branch, isInBranch := core.BranchFrom(ctx)
 	if err := errors.Join(b.invalid, o.invalid, a.conn.CheckOnCommit(a.identity.gid, a.checkBack), b.table.check(a.identity)); err != nil {
 		return err
