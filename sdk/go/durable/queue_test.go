@@ -2,6 +2,7 @@ package durable_test
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 
 	"assent.example/assent"
 	"assent.example/assent/assenttest"
+	"assent.example/assent/barrier"
 	"assent.example/assent/durable"
 )
 
@@ -130,10 +132,14 @@ func TestQueues(t *testing.T) {
 			"must be a letter":      {Queue: "shop?barrier=db", Workflows: all},
 			"Workflows or Barriers": {Queue: "shop"},
 			"Verifier is nil":       {Queue: "shop", Callback: p.url, Workflows: all},
-			"WithName":              {Queue: "shop", Barriers: []durable.Barrier{nil}},
+			"WithName":              {Queue: "shop", Barriers: []durable.Barrier{barrier.Postgres(new(sql.DB))}},
+			"Barriers is nil":       {Queue: "shop", Barriers: []durable.Barrier{nil}},
+			"is nil":                {Queue: "shop", Barriers: []durable.Barrier{(*barrier.Barrier[*sql.Tx])(nil)}},
+			"Queue is empty":        {Workflows: all},
 			"at most 14":            {Queue: "shop", Callback: p.url, Verifier: durable.Unsigned{}, Workflows: all, FormerCallbacks: make([]string, 15)},
 		} {
-			if _, err := durable.NewWorker(p.client, options); !errors.Is(err, assent.ErrUsage) || !strings.Contains(err.Error(), text) {
+			if _, err := durable.NewWorker(p.client, options); !errors.Is(err, assent.ErrUsage) || !strings.Contains(err.Error(), text) ||
+				!strings.HasPrefix(err.Error(), "assent: incorrect use: ") {
 				t.Errorf("got %v, want %q", err, text)
 			}
 		}

@@ -2,7 +2,9 @@ package durable
 
 import (
 	"context"
+	"fmt"
 	"net/http"
+	"strings"
 
 	"assent.example/assent"
 	"assent.example/assent/workflow"
@@ -50,7 +52,7 @@ type Worker struct {
 // NewWorker begins to poll the Queue, if there is one, and does so through any outage until Shutdown or Close. So call
 // it when the workflows' steps can run.
 func NewWorker(client *assent.Client, options WorkerOptions) (*Worker, error) {
-	if options.Queue != "" && options.Callback == "" {
+	if options.Callback == "" {
 		options.Verifier = Unsigned{} // The handler serves nothing.
 	}
 	if err := checkVerifier(options.Verifier); err != nil {
@@ -63,6 +65,9 @@ func NewWorker(client *assent.Client, options WorkerOptions) (*Worker, error) {
 		RunsMax: options.RunsMax, SkipVerify: options.SkipProbe, StepContext: options.StepContext,
 	})
 	if err != nil {
+		if !strings.HasPrefix(err.Error(), assent.ErrUsage.Error()) {
+			err = fmt.Errorf("%v: %w", assent.ErrUsage, err)
+		}
 		return nil, err
 	}
 	return &Worker{w, options.Verifier.Middleware(w)}, nil

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"reflect"
 	"slices"
 	"sync/atomic"
 
@@ -58,7 +59,10 @@ func (w *Worker) newPollers(options WorkerOptions) error {
 func barriersByName(barriers []Barrier) (map[string]Barrier, error) {
 	all := map[string]Barrier{}
 	for _, b := range barriers {
-		if b == nil || b.Name() == "" {
+		if value := reflect.ValueOf(b); b == nil || value.Kind() == reflect.Pointer && value.IsNil() {
+			return nil, usagef("one of the worker's Barriers is nil")
+		}
+		if b.Name() == "" {
 			return nil, usagef(`each of a worker's Barriers needs an option such as barrier.WithName("shop-db")`)
 		}
 		if err := core.CheckName(b.Name()); err != nil {

@@ -129,7 +129,10 @@ func (o WorkerOptions) addresses() (all []string, err error) {
 	} else if len(o.Barriers) > 0 {
 		return nil, usagef("Barriers need a Queue. For check-backs by HTTP, serve the barrier's CheckBackHandler")
 	}
-	if o.Queue == "" || o.Callback != "" || len(o.FormerCallbacks) > 0 {
+	if o.Queue == "" && o.Callback == "" {
+		return nil, usagef("Queue is empty. A worker needs a Queue to poll, or a Callback at which the cluster reaches it")
+	}
+	if o.Callback != "" || len(o.FormerCallbacks) > 0 {
 		if _, err := parseHTTP(o.Callback); err != nil {
 			return nil, usagef("Callback must be the HTTP URL at which the cluster reaches this program, unless the worker has only a Queue")
 		}
