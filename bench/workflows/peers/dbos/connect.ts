@@ -10,7 +10,7 @@ export const connect: Connect = async ([systemDatabaseUrl = '']) => {
   DBOS.setConfig({
     name: 'orders',
     systemDatabaseUrl,
-    systemDatabasePoolSize: Number(process.env['ASSENT_BENCH_DBOS_POOL'] ?? 20),
+    systemDatabasePoolSize: Number(process.env['ASSENT_BENCH_DBOS_POOL'] ?? 10),
     useListenNotify: true,
     notificationCoalesceMs: 1,
     enableOTLP: false,
