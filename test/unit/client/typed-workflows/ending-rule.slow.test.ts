@@ -299,7 +299,10 @@ it('PV6: the runs of a schedule have the option', async () => {
   const at = await bank();
   const workflow = safe('w', payAndBook);
   await at.cluster.run(at.deploy(workflow).schedule(workflow, null, { id: 's', every: '1d' }));
-  await at.cluster.skip('25h');
+  // The run starts at midnight, and its idempotency key lasts less than a day.
+  const dayMs = 86_400_000;
+  await at.cluster.skip(dayMs - (Math.floor(at.cluster.time.wallMs) % dayMs));
+  await at.cluster.skip('1h');
   at.respond(200);
   await at.cluster.skip('10m');
   expect(at.count('/book')).toBe(1);
