@@ -29,7 +29,7 @@ describe.each([
 
   it.each(WITH_OPEN_POOLS)("%s: a barrier's function can still use the pool", async (_, open) => {
     const orm = await open(server, CONNECTIONS);
-    onTestFinished(() => orm.close());
+    onTestFinished(async () => void (await orm.close()));
     const before = await balanceOf(ledger, 1);
     const call = { transactionType: 'saga', branchId: '01', op: 'action' };
     await Promise.all(
