@@ -68,9 +68,9 @@ async function send(
 }
 
 async function runClient(number: number, end: AbortSignal): Promise<void> {
+  // Without `defaults`, because the load also runs on older nodes, during their upgrade.
   const client = createClient({
     endpoints: number % 2 === 0 ? endpoints : endpoints.toReversed(),
-    defaults: '1.0',
   });
   const anyAccount = () => `a${1 + randomInt(ACCOUNTS)}`;
   for (let i = 0; !end.aborted; i += 1) {
