@@ -68,7 +68,7 @@ async function send(
 }
 
 async function runClient(number: number, end: AbortSignal): Promise<void> {
-  // Without `defaults`, because the load also runs on older nodes, during their upgrade.
+  // oxlint-disable-next-line typescript/no-deprecated -- Older nodes, which the load upgrades, reject `defaults`.
   const client = createClient({
     endpoints: number % 2 === 0 ? endpoints : endpoints.toReversed(),
   });
