@@ -1,10 +1,13 @@
-// `npm run release`: writes both npm packages, the archive for Linux and their checksums into release/.
+// `npm run release`: writes both npm packages, the archive for Linux, both wheels and their
+// checksums into release/.
 
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { checksumsText, makeArchive } from './archive.ts';
 import { ROOT } from './bundle.ts';
+import { makeClientWheel } from './client-wheel.ts';
+import { makeServerWheel } from './server-wheel.ts';
 
 const RELEASE = join(ROOT, 'release');
 
@@ -22,7 +25,9 @@ rmSync(RELEASE, { recursive: true, force: true });
 mkdirSync(RELEASE);
 // Packing the first builds both.
 const assent = pack(ROOT, '--ignore-scripts=false');
-makeArchive({ assent, client: pack(join(ROOT, 'src/client'), '--ignore-scripts') }, RELEASE);
+const client = pack(join(ROOT, 'src/client'), '--ignore-scripts');
+makeServerWheel(makeArchive({ assent, client }, RELEASE), RELEASE);
+makeClientWheel(RELEASE);
 const checksums = checksumsText(RELEASE, readdirSync(RELEASE));
 writeFileSync(join(RELEASE, 'SHA256SUMS'), checksums);
 process.stdout.write(`Wrote release/, with Node ${process.version}:\n${checksums}`);

@@ -72,7 +72,7 @@ export async function pack(
  * Copies the file that `make` writes into `to`. Test files that run in turn on one build make it only
  * once, if ASSENT_TEST_PACKAGES names a folder for them.
  */
-async function madeOnce(
+export async function madeOnce(
   name: string,
   to: string,
   make: (folder: string) => Promise<string>,

@@ -1,5 +1,7 @@
 """A node in a child process, for tests."""
 
+import importlib
+import importlib.util
 import json
 import os
 import re
@@ -25,14 +27,19 @@ from ._signatures import Verifier
 _TIMEOUT = 60
 _LOG_LINES_MAX = 1_000
 _GREETING = re.compile(r"HTTP API +(\S+)/api/dtmsvr$")
+_WAYS = (
+    "install the wheel assent-server, put assent-node on the PATH, or set ASSENT_NODE to its path."
+    " ASSENT_NODE takes precedence"
+)
 
 
 class Node:
     """A cluster of one node that signs its calls, on free loopback ports and a temporary folder.
 
-    It runs the program that `$ASSENT_NODE` names, or else `assent-node` from the path, with these
-    flags, such as `--transactions.requestTimeoutMs=30000`. Its `with` block fails if it leaves a
-    call that has succeeded without a required receipt.
+    It runs the program that `$ASSENT_NODE` names, or else the server of the wheel `assent-server`,
+    or else `assent-node` from the path. It passes these flags, such as
+    `--transactions.requestTimeoutMs=30000`. Its `with` block fails if it leaves a call that has
+    succeeded without a required receipt.
     """
 
     def __init__(self, *flags: str) -> None:
@@ -49,7 +56,7 @@ class Node:
             )
         except OSError as error:
             self._folder.cleanup()
-            raise RuntimeError("put assent-node on the PATH, or its path in ASSENT_NODE") from error
+            raise RuntimeError(f"cannot run {error.filename or 'the node'}: {_WAYS}") from error
         ready: Future[str] = Future()
         threading.Thread(target=self._read_log, args=[ready], daemon=True).start()
         try:
@@ -119,8 +126,7 @@ class Node:
             ready.set_exception(RuntimeError(f"the node has not started:\n{self.log}"))
 
 
-def _program() -> str:
-    name = os.environ.get("ASSENT_NODE", "assent-node")
+def _program(name: str) -> str:
     found = Path(shutil.which(name) or name)
     if found.suffix.lower() == ".cmd":
         # npm's launcher on Windows. Ending it would leave the node running.
@@ -131,9 +137,25 @@ def _program() -> str:
     return name
 
 
+def _wheel_command() -> list[str] | None:
+    """Found by import, because the PATH lacks the commands of a venv that is not activated."""
+    spec = importlib.util.find_spec("assent_server")
+    # Any folder of that name is a namespace package, which has no origin.
+    if spec is None or spec.origin is None:
+        return None
+    return list(importlib.import_module(spec.name).node_command())
+
+
+def _server_command() -> list[str]:
+    name = os.environ.get("ASSENT_NODE")
+    if not name and (wheel := _wheel_command()):
+        return wheel
+    program = _program(name or "assent-node")
+    return ["node", program] if re.search(r"\.[cm]?js$", program) else [program]
+
+
 def _command(folder: Path, flags: tuple[str, ...]) -> list[str]:
-    program = _program()
-    command = ["node", program] if re.search(r"\.[cm]?js$", program) else [program]
+    command = _server_command()
     command += ["--dev", "--time-skipping", f"--node.dataDir={folder / 'data'}"]
     command += [f"--listen.{port}Port=0" for port in ("http", "grpc", "peer")]
     if not any(flag.startswith("--participants.signingKeysFile") for flag in flags):
