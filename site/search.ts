@@ -16,7 +16,7 @@ export function processTerm(term: string): string | null {
 
 /** Ranks the pages for contributors and for authors of SDKs below those for users. */
 export function boostDocument(id: string): number {
-  return /\/(?:CHANGELOG|CONTRIBUTING|architecture|testing|(?:workflow-)?protocol)\.html/.test(id)
-    ? 0.4
-    : 1;
+  const internal =
+    /\/(?:CHANGELOG|CONTRIBUTING|DESIGN|architecture|testing|(?:workflow-)?protocol)\.html/;
+  return internal.test(id) ? 0.4 : 1;
 }

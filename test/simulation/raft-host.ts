@@ -188,7 +188,7 @@ export class RaftHost {
   }
 
   flush(): void {
-    // Never past the node's own durable log (docs/internals/architecture.md §Storage), which may still hold
+    // Never past the node's own durable log (src/engine/DESIGN.md §Storage), which may still hold
     // other entries at these indexes while their truncation is under way.
     const { appliedIndex, appliedTerm } = this.machine;
     if (this.disk.termAt(appliedIndex) === appliedTerm) {

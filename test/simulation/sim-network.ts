@@ -6,7 +6,7 @@
 // A dead process on a living host refuses connections; a dead host or a cut link is only silence,
 // reported as unreachable after a time-out.
 //
-// Sources: docs/internals/architecture.md §Consensus ("refused"); TigerBeetle's packet
+// Sources: src/raft/DESIGN.md ("refused"); TigerBeetle's packet
 // simulator for the ranges.
 
 import type { Prng } from './prng.ts';

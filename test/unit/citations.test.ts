@@ -36,7 +36,7 @@ const UNKNOWN_TO_READERS: readonly RegExp[] = [
   /\b[Bb]ugs? [A-Z]+\d/,
   /\b[Ff]indings? [A-Z]?\d/,
   /\b(?:raft|dtm) literature\b/i,
-  /\bDESIGN\b/,
+  /\bDESIGN\b(?!\.md)/,
   // A title that starts with a number of its own. Those of docs/internals/protocol.md have a dot.
   /^['"`](?:case \d+|S\d{2,}[a-z]?|[1-9]\d*)(?:, [\w.]+)*: /,
 ];

@@ -2,7 +2,7 @@
 // about the transaction is never retried (docs/internals/protocol.md §1.2).
 //
 // Invariant: once an attempt may have taken effect, no later attempt can prove that the request did
-// not, so its outcome stays unknown (docs/internals/architecture.md §Consensus, "Outcomes").
+// not, so its outcome stays unknown (src/raft/DESIGN.md §Outcomes).
 
 import { type Clock, pause } from '../core/clock.ts';
 import { CancelledError, type Outcome, UnavailableError, UsageError } from '../core/errors.ts';

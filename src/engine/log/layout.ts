@@ -2,7 +2,7 @@
 //
 // A disk writes a 512-byte sector atomically. A segment file is zero-filled and never reused, so a
 // torn write leaves whole sectors of zeros. That distinguishes a torn batch of entries from a
-// corrupt one (docs/internals/architecture.md §Storage, "When a node starts").
+// corrupt one (src/engine/DESIGN.md §Storage, "When a node starts").
 
 import { Buffer } from 'node:buffer';
 

@@ -1,4 +1,4 @@
-// Classifies the end of the log as clean, torn, damaged or ambiguous (docs/internals/architecture.md
+// Classifies the end of the log as clean, torn, damaged or ambiguous (src/engine/DESIGN.md
 // §Storage, "When a node starts").
 //
 //   clean      nothing follows

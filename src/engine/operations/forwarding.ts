@@ -3,7 +3,7 @@
 //
 // Invariants: `done` runs exactly once for each request, never from inside `forward`, and within a
 // limited time. The result is `notSent` only if no byte of the request can have reached the other
-// node, because the outcome of an operation depends on it (docs/internals/architecture.md §Consensus).
+// node, because the outcome of an operation depends on it (src/raft/DESIGN.md).
 
 import { Buffer } from 'node:buffer';
 import { copyIfSmallView } from '../../base/bytes.ts';

@@ -8,10 +8,10 @@
 //       or "unknown" (architecture.md P6).
 //   OO2. The response is "refused" only if no attempt can be in a log. If one attempt ended as
 //       unknown, a later refusal changes nothing: the operation stays unknown until its result is
-//       read (docs/internals/architecture.md §Consensus).
+//       read (src/raft/DESIGN.md).
 //   OO3. A repeated command has the same operation id, so that it is executed at most once.
 //
-// Sources: docs/internals/architecture.md §Transactions (operations, waits); Raft paper §8; thesis §6.3.
+// Sources: src/engine/DESIGN.md §Transactions (operations, waits); Raft paper §8; thesis §6.3.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import type { Priority } from '../../base/priority.ts';

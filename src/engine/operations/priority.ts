@@ -1,6 +1,6 @@
 // Which requests are new work (`admission`), and which advance an accepted transaction (`progress`).
 // Every limit refuses new work first, because a client whose submit, branch or abort was refused
-// could only wait for the timeout (docs/internals/architecture.md §Transactions, priorities). Pure.
+// could only wait for the timeout (src/engine/DESIGN.md §Load). Pure.
 
 import type { Priority } from '../../base/priority.ts';
 import type { OperationRequest } from '../commands/index.ts';

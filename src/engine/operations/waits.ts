@@ -3,7 +3,7 @@
 // call that did not finish it (wait-rule.ts). A timeout after a period without a leader gives
 // "unknown", never 409, which always describes the transaction (architecture.md P7).
 //
-// Sources: docs/internals/architecture.md §Transactions (waits); docs/internals/protocol.md §5.4, §11.36 (clients give
+// Sources: src/engine/DESIGN.md §Transactions (waits); docs/internals/protocol.md §5.4, §11.36 (clients give
 // up after 8–10 s, so dtm's RequestTimeout + 4 s is the most that a wait may last).
 
 import type { Cancel, Clock } from '../../base/ports.ts';

@@ -106,7 +106,7 @@ function withAttemptsDue(
 // ------------------------------------------------------------------------------------------------
 // Uncommitted results: call results that the leader has in memory and the log does not have yet. A
 // success may wait up to BATCH_DELAY_MS to be batched with the transaction's next command. Any
-// other result is proposed at once, so that a new leader knows when to retry (docs/internals/architecture.md
+// other result is proposed at once, so that a new leader knows when to retry (src/engine/DESIGN.md
 // §Transactions, "Held successes").
 
 const BATCH_DELAY_MS = 20;

@@ -1,4 +1,4 @@
-// What a saga compensates: every step whose action may have run (docs/internals/architecture.md
+// What a saga compensates: every step whose action may have run (src/engine/DESIGN.md
 // §Transactions, "What may have run"; docs/internals/protocol.md §5.7.5, §5.7.6). Each step has two branch
 // rows (docs/reference/glossary.md): its compensation, then its action.
 //

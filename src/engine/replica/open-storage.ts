@@ -4,7 +4,7 @@
 // If the state on disk is too old or damaged, and the log still has every entry, the state is
 // rebuilt from the log. Otherwise the log is restarted, as `recovering`: a leader then sends a
 // snapshot and the entries after it, and this node does not vote before that. So no entry is lost
-// that a majority has acknowledged (docs/internals/architecture.md §Storage). A cluster's only voter never
+// that a majority has acknowledged (src/engine/DESIGN.md §Storage). A cluster's only voter never
 // restarts its log, because nobody could refill it.
 
 import type { Clock, Fatal, Logger } from '../../base/ports.ts';

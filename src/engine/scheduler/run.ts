@@ -5,7 +5,7 @@
 // Nothing is ever removed from `started`, the rows that this run has called. A run leaves memory
 // only when all its calls have ended and their results are committed. So a new run for the same
 // transaction can begin with an empty `started`: the state says what was called
-// (docs/internals/architecture.md §Transactions, "What may have run").
+// (src/engine/DESIGN.md §Transactions, "What may have run").
 
 import type { Command } from '../commands/index.ts';
 import { isSuperseded, type NextActions, type UncommittedProgress } from '../patterns/index.ts';

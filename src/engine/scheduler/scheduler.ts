@@ -1,5 +1,5 @@
 // The leader's loop. It decides which transactions are worked on now, which are evaluated later,
-// and what a new leader resumes (docs/internals/architecture.md §Transactions).
+// and what a new leader resumes (src/engine/DESIGN.md §Transactions).
 //
 // A transaction is *driven* while it is loaded, as a `Run`, and the driver makes its calls. The due
 // window is the in-memory timer queue. The takeover is a new leader's gradual resumption of all

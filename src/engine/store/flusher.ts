@@ -12,7 +12,7 @@
 //   FL4. After the first write that fails, nothing more is written. LevelDB may have written half a
 //        record to its log. It would acknowledge later writes, and lose them at the next start.
 //
-// Sources: docs/internals/architecture.md §Storage.
+// Sources: src/engine/DESIGN.md §Storage.
 
 import { asError } from '../../base/errors.ts';
 import type { Clock, Fatal } from '../../base/ports.ts';

@@ -255,7 +255,7 @@ export function batchBytes(operations: readonly KvOperation[]): number {
 
 // ------------------------------------------------------------------------------------------------
 // A stored value ends in a CRC-32 of its key and bytes. LevelDB's compactions do not verify
-// checksums, and can copy a bit flip into a valid file (docs/internals/architecture.md §Storage).
+// checksums, and can copy a bit flip into a valid file (src/engine/DESIGN.md §Storage).
 
 export const CHECKSUM_BYTES = 4;
 

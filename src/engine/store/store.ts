@@ -9,7 +9,7 @@
 //        names always exists.
 //   ST3. Only one snapshot is received at a time. Otherwise two could replace each other's state.
 //
-// Sources: docs/internals/architecture.md §Storage.
+// Sources: src/engine/DESIGN.md §Storage.
 
 import { asError } from '../../base/errors.ts';
 import type { Clock, Fatal, Logger } from '../../base/ports.ts';

@@ -74,8 +74,8 @@ export type CallOutcome =
 export interface ParticipantCaller {
   /**
    * Queues a call for its target. `mayWrite` is called just before the request is written. It says
-   * whether the call is still wanted, and this node may still call services (docs/internals/architecture.md
-   * §Consensus, "Who may call services"). `done` runs once, and never inside this call.
+   * whether the call is still wanted, and this node may still call services (src/raft/DESIGN.md
+   * §The dispatch lease). `done` runs once, and never inside this call.
    */
   call(call: BranchCall, mayWrite: () => boolean, done: (outcome: CallOutcome) => void): void;
   /** What each busy or broken target is doing, for metrics and operators. */

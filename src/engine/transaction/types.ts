@@ -2,7 +2,7 @@
 // (docs/reference/glossary.md). All times are cluster time in milliseconds. "Cluster version" is the
 // replicated number that says which formats every node understands.
 //
-// Sources: docs/internals/architecture.md §Transactions; docs/internals/protocol.md §1.3, §1.5, §5.
+// Sources: src/engine/DESIGN.md §Transactions; docs/internals/protocol.md §1.3, §1.5, §5.
 
 import type { Continuation, RowDetails } from './lineage.ts';
 import type { StateDetails } from './state-details.ts';

@@ -10,29 +10,7 @@ import type { Configuration, LogIndex, Member, NodeId } from './types.ts';
 /**
  * The highest cluster version that this release supports. The cluster version in the configuration
  * selects which formats may be written to disk, so nodes can be downgraded until it is raised.
- *
- *   1  releases 0.3 and 0.4
- *   2  release 0.5: addresses in the configuration, membership changes, post-restore quarantine
- *   3  releases 0.6 and 0.7: admin commands, and what they keep: the audit log, settings, tokens,
- *      targets, alerts and jobs
- *   4  release 0.8: the trace of a transaction, and what is kept for webhooks, archives and
- *      scheduled backups
- *   5  release 0.9: checks on what a leader has read, the identity of a start, and time that
- *      only elapses
- *   6  release 0.11: history files
- *   7  release 0.12: declared members, paused webhooks, and the encoding of scheduled backups
- *   8  release 0.13: transactions imported from dtm, and further URL forms of services
- *   9  release 0.14: typed workflows, labels, and options for each step
- *  10  release 0.15: lost runs of workflows, the id of a migration, and the repair of history files
- *  11  release 0.16: pauses and limits of routes, and transactions of any size in history files
- *  12  release 0.17: steps with idempotency keys, and the tokens that wrote a transaction's calls
- *  13  release 0.18: child workflows, continue-as-new, optional steps, and the index of labels
- *  14  release 0.22: pivots, error kinds of attempts, closed signals, and remembered gids
- *  15  release 0.27: concurrency keys
- *  16  release 0.28: schedules, the progress of workflows, signal-with-start, and erasure
- *  17  release 1.0: all-or-nothing cancellation, and the identity of a schedule's runs
- *  18  release 1.0.0-rc.4: all-or-nothing timeouts and aborts
- *  19  release 1.0.0-rc.5: workflows that only go forward after a pivot
+ * docs/internals/formats.md lists what each version enables.
  */
 export const CLUSTER_VERSION_MAX = 19;
 

@@ -2,7 +2,7 @@
 // need no durability, the disk write, the rest. There is at most one `persist`, so HardState is
 // written with the entries of its term.
 //
-// Source: Raft paper Fig. 2; docs/internals/architecture.md §Consensus (messages that depend on a write are
+// Source: Raft paper Fig. 2; src/raft/DESIGN.md (messages that depend on a write are
 // attached to its `persist` effect).
 
 import { assertThat } from './assert.ts';

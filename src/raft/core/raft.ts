@@ -10,7 +10,7 @@
 //   4. Right after opening, a `timeout` event must be given, to set the timers.
 //   5. An exception means a broken invariant or a diverged log. The core must not be used after it.
 //
-// Sources: Ongaro & Ousterhout 2014; Ongaro's thesis; docs/internals/architecture.md §Consensus.
+// Sources: Ongaro & Ousterhout 2014; Ongaro's thesis; src/raft/DESIGN.md.
 
 import { assertThat } from './assert.ts';
 import {

@@ -186,7 +186,7 @@ function isEmpty(batch: LogBatch): boolean {
 // Merges the queued effects into one write.
 //
 // Invariant: the log ends up as if they were written one by one, so they can be reported together
-// (docs/internals/architecture.md §Consensus). Entries that a later effect truncates are never written, nor
+// (src/raft/DESIGN.md). Entries that a later effect truncates are never written, nor
 // is a truncation of only such entries.
 
 /** @throws when the effects leave a gap between entries: a broken invariant of the core. */

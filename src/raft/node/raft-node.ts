@@ -4,7 +4,7 @@
 // carried out in order. Listeners are notified after the step, so they never see an older state.
 // Every promise and callback ends exactly once, at the latest when the node stops.
 //
-// Sources: docs/internals/architecture.md §Consensus; Raft paper §5; thesis §6.4, §10.2.
+// Sources: src/raft/DESIGN.md; Raft paper §5; thesis §6.4, §10.2.
 
 import { asError } from '../../base/errors.ts';
 import type { Clock, Fatal, Logger, Random } from '../../base/ports.ts';

@@ -2,7 +2,7 @@
 //
 // Invariants: one snapshot is received or installed at a time. If the Raft core does not accept it,
 // it is deleted. While it is being installed, nothing is applied or written, and the `Installed`
-// record is in the log before the state machine switches to it (docs/internals/architecture.md §Storage). A
+// record is in the log before the state machine switches to it (src/engine/DESIGN.md §Storage). A
 // node that cannot be reached delays nobody else.
 
 import { backoffMs } from '../../base/backoff.ts';

@@ -4,7 +4,7 @@
 //
 // Invariants: a call is dispatched only when the target has a free connection for it. So it is
 // written as soon as the connection is established, and the leader's dispatch lease
-// (docs/reference/glossary.md) can be checked at that moment (docs/internals/architecture.md §Consensus). When a
+// (docs/reference/glossary.md) can be checked at that moment (src/raft/DESIGN.md). When a
 // circuit opens, the queue of its target is emptied at once. A target that is slow or down cannot
 // take another target's guaranteed calls (see below).
 //

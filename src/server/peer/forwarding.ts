@@ -2,7 +2,7 @@
 //
 // Invariants: `done` runs exactly once for each request, and never from inside `forward`. A request
 // without a reply is `notSent` only if its frame was never handed to a socket. Otherwise it is
-// `lost`, and may have taken effect (docs/internals/architecture.md §Consensus, outcomes).
+// `lost`, and may have taken effect (src/raft/DESIGN.md §Outcomes).
 
 import { Buffer } from 'node:buffer';
 import type { Cancel, Clock } from '../../base/ports.ts';

@@ -4,7 +4,7 @@
 //
 // Invariants: at most one connection or attempt at a time. After a connection that was in use
 // breaks, the next attempt starts at once, so that a dead process shows as refused within
-// milliseconds (docs/internals/architecture.md §Consensus). Except after a TLS rejection, the backoff is
+// milliseconds (src/raft/DESIGN.md). Except after a TLS rejection, the backoff is
 // capped well below half an election timeout, so that a peer that is reachable again hears from its
 // leader before it campaigns.
 

@@ -3,7 +3,7 @@
 //
 // A node dials each peer once per lane (class of traffic). So heartbeats, votes and
 // reads never wait behind appends, nor appends behind forwarded bodies or snapshots
-// (docs/internals/architecture.md §Consensus). Raft responses use the responder's own connections, and a
+// (src/raft/DESIGN.md). Raft responses use the responder's own connections, and a
 // forwarded request gets its response on the connection that it came on.
 //
 // A connection begins with a hello, the handshake message. It carries the sender's birth id (the

@@ -279,7 +279,7 @@ function listen({ host, port, backlog, connectionsMax }: ListenOptions): void {
 
 /**
  * Checks again that a request may be sent. The main thread wrote it under the dispatch lease, the
- * time in which a leader may call services (docs/internals/architecture.md §Consensus). Since then the lease
+ * time in which a leader may call services (src/raft/DESIGN.md). Since then the lease
  * may have expired, or the egress policy may have changed.
  */
 function maySend({ atMs, policyVersion }: RequestStart): boolean {

@@ -1,4 +1,4 @@
-// Real processes on disks that fill up (P1, P8; docs/internals/architecture.md §Storage).
+// Real processes on disks that fill up (P1, P8; src/engine/DESIGN.md §Storage).
 
 import { once } from 'node:events';
 import { rmSync, statfsSync, writeFileSync } from 'node:fs';

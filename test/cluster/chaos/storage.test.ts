@@ -1,4 +1,4 @@
-// Real processes on disks that flip bits, lose writes and are swapped (P1, P3; docs/internals/architecture.md §Storage).
+// Real processes on disks that flip bits, lose writes and are swapped (P1, P3; src/engine/DESIGN.md §Storage).
 
 import {
   cpSync,

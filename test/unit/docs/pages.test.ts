@@ -15,6 +15,7 @@ const PAGES = [
   'CONTRIBUTING.md',
   'SECURITY.md',
   ...['compose', 'container', 'helm/assent', 'proxies'].map((name) => `deploy/${name}/README.md`),
+  ...['raft', 'engine', 'server', 'client'].map((name) => `src/${name}/DESIGN.md`),
   'examples/README.md',
   'examples/marketplace/README.md',
   'test/sdk/conformance/README.md',

@@ -14,8 +14,9 @@ import { commandsOf, PAGES_UNDER_LOAD, runPage } from '../lib/operations-page.ts
 import { type RunningLoad, startLoad } from '../lib/running-load.ts';
 import { HANGS_AFTER_MS, ScriptCluster } from '../lib/script-cluster.ts';
 
-const PREVIOUS = previousRelease().version;
-const LAST_RELEASE = process.env['ASSENT_UPGRADE_FROM'] ?? PREVIOUS;
+/** The release that the guide rehearses from. */
+const PREVIOUS = releaseBelow(CLUSTER_VERSION_MAX);
+const LAST_RELEASE = process.env['ASSENT_UPGRADE_FROM'] ?? previousRelease().version;
 /** What cluster/build.sh ends with. */
 const COMMIT_IS_MISSING = 3;
 const SETTINGS = {
@@ -73,7 +74,7 @@ describe('a cluster under load', { timeout: HANGS_AFTER_MS }, () => {
 
   it('refuses an older format after that, which changes no byte of its data', async ({ skip }) => {
     skip(lacksRelease);
-    const older = process.env['ASSENT_UPGRADE_FROM'] ?? releaseBelow(CLUSTER_VERSION_MAX);
+    const older = process.env['ASSENT_UPGRADE_FROM'] ?? PREVIOUS;
     await cluster.run(`cluster/build.sh ${older}`);
     await until('node 3 knows that the upgrade is finalized', 60_000, async () => {
       const response = await fetch(`http://127.0.0.1:${cluster.basePort + 20}/v1/members`);

@@ -125,7 +125,8 @@ it(`a release of ${OLD.version} is upgraded with its values, and is managed only
     'NotFound',
   );
   await release.underLoad(async () => {
-    await release.run(/openssl rand .*/.exec(CHECKOUT.read(`${CHART}/README.md`))![0]);
+    const notes = CHECKOUT.read('docs/reference/upgrade-notes.md');
+    await release.run(/openssl rand .*/.exec(notes)![0]);
     await release.run(`${UPGRADE} --set clusterSecret.required=false --wait --timeout 10m`);
     await release.run(`${UPGRADE} --wait --timeout 10m`);
   });
