@@ -107,7 +107,6 @@ function message(options: { readonly gid?: string } = {}) {
   return client.msg({ ...options, timeoutToFailSeconds: 2, retryIntervalSeconds: 1 });
 }
 
-// excerpt: initiator
 async function transfer(id: string, amount: number): Promise<string> {
   // On SQLite, the steps come before the call.
   const msg = message().add({ action: `${services}/b/in`, payload: { amount } });
@@ -119,7 +118,6 @@ async function transfer(id: string, amount: number): Promise<string> {
     return error.message;
   }
 }
-// excerpt end
 
 /** One attempt by hand, up to a crash. The check-back reads the row that commits with `pay`. */
 async function transferAndDie(amount: number, when: 'before' | 'after'): Promise<string> {

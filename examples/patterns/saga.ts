@@ -103,7 +103,6 @@ class Bank {
   }
 }
 
-// excerpt: initiator
 async function transfer(amount: number): Promise<string> {
   const gid = newGid();
   const saga = client
@@ -119,7 +118,6 @@ async function transfer(amount: number): Promise<string> {
   }
   return await ended(gid);
 }
-// excerpt end
 
 /** The final status, which every accepted transaction reaches. */
 async function ended(gid: string): Promise<string> {
