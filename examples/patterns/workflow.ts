@@ -119,7 +119,6 @@ async function answerTo(request: IncomingMessage): Promise<BranchHttpAnswer> {
 }
 // excerpt end
 
-// excerpt: start
 async function transfer(gid: string, amount: number): Promise<void> {
   try {
     const result = await workflows.execute('transfer', gid, JSON.stringify({ amount }));
@@ -130,7 +129,6 @@ async function transfer(gid: string, amount: number): Promise<void> {
     else console.log(`   interrupted: ${String(error)}`);
   }
 }
-// excerpt end
 
 /** The final status. A workflow reaches it as long as its program can be called back. */
 async function ended(gid: string): Promise<string> {
