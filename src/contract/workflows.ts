@@ -136,7 +136,11 @@ const creation = {
   labels: stringMap.optional(),
 };
 
-function event<Shape extends z.ZodRawShape>(type: string, summary: string, shape: Shape) {
+function event<Type extends string, Shape extends z.ZodRawShape>(
+  type: Type,
+  summary: string,
+  shape: Shape,
+) {
   const id = `_${type}_event`.replace(/_(\w)/g, (_all, first: string) => first.toUpperCase());
   return named(id, object({ type: z.literal(type), ...shape }).describe(summary));
 }

@@ -80,10 +80,16 @@ export interface ProviderOutcome {
   readonly field: FieldRule;
 }
 
+interface LookupOnWire
+  extends Omit<NonNullable<CallKeyOptions['lookup']>, 'settleTime' | 'notFound'> {
+  readonly settle_ms?: number | undefined;
+  readonly not_found?: readonly ProviderRefusal[] | undefined;
+}
+
 export interface IdempotencyOnWire {
   readonly header?: string | undefined;
   readonly lifetime_ms?: number | undefined;
-  readonly lookup?: Readonly<Record<string, unknown>> | undefined;
+  readonly lookup?: LookupOnWire | undefined;
   readonly in_body?: true | undefined;
   readonly already_undone?: readonly ProviderRefusal[] | undefined;
 }

@@ -21,6 +21,7 @@ import type {
   IdempotencyOnWire,
   ProviderOutcome,
   ProviderRefusal,
+  ProviderRequestOptions,
   RefusalsOnWire,
   UndoneIf,
   UnlistedErrors,
@@ -35,6 +36,7 @@ const OTHER_TRANSACTION = /^current status '\w+', cannot prepare/;
 const SIGNAL_WITH_START = 'signalWithStartWorkflow';
 /** The cluster grants no lease on a workflow that needs more. */
 const KNOWN_FEATURES = { knows_generations: true, knows_defaults: NEWEST_DEFAULTS };
+export type KnownFeatures = typeof KNOWN_FEATURES;
 const TRY_CANCEL = 'tryCancelWorkflow';
 /** What a 404 means on the routes that came later than typed workflows. */
 const NEEDED_RELEASES: Readonly<Record<string, string>> = {
@@ -57,11 +59,15 @@ type Headers = Readonly<Record<string, string>>;
 interface IdempotentCallFields {
   readonly payload?: string;
   readonly idempotency?: IdempotencyOnWire;
-  readonly method?: string | undefined;
-  readonly encoding?: string | undefined;
+  readonly method?: ProviderRequestOptions['method'];
+  readonly encoding?: ProviderRequestOptions['encoding'];
   readonly headers?: Headers | undefined;
   readonly outcome?: ProviderOutcome | undefined;
 }
+
+/** The request of a pivot that calls a URL. */
+export type PivotRequest = Pick<IdempotentCallFields, 'payload' | 'method' | 'headers'> &
+  Pick<RefusalsOnWire, 'refused_by'>;
 
 /** Records the start of a step, sleep, wait or child workflow, or registers a cleanup. */
 export type BeginEvent =
@@ -75,10 +81,11 @@ export type BeginEvent =
       readonly read_only?: true;
       readonly require_receipt?: true;
       /** The further fields of a pivot. The event is then sent with the type `pivot_step`. */
-      readonly pivot?: object;
+      readonly pivot?: PivotRequest & { readonly barrier: true | undefined };
       /** For a step with an idempotency key. The event is then sent with the type `keyed_step`. */
       readonly keyed?: IdempotentCallFields &
         RefusalsOnWire & {
+          readonly idempotency: IdempotencyOnWire;
           readonly unlisted_errors?: UnlistedErrors | undefined;
         };
     }
@@ -102,7 +109,7 @@ export type BeginEvent =
   | {
       readonly type: 'cleanup';
       readonly name: string;
-      readonly compensation: Compensation;
+      readonly compensation: Pick<Compensation, 'url' | 'payload' | 'require_receipt'>;
       readonly require_receipt?: true;
     };
 
@@ -214,7 +221,7 @@ export interface IssuedIdempotencyKey {
   readonly header?: string;
   readonly refused_by?: readonly ProviderRefusal[];
   readonly unlisted_errors?: UnlistedErrors;
-  readonly outcome?: ProviderOutcome;
+  readonly outcome?: Partial<ProviderOutcome>;
   readonly request?: {
     readonly url: string;
     readonly method: string;

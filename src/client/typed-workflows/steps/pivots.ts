@@ -3,7 +3,7 @@
 import { flagOf } from '../../core/arguments.ts';
 import { UsageError } from '../../core/errors.ts';
 import type { CallStep, StepOptions, Workflow } from '../definition.ts';
-import type { BeginEvent } from '../wire.ts';
+import type { BeginEvent, PivotRequest } from '../wire.ts';
 
 type Fields = Pick<Extract<BeginEvent, { readonly type: 'step' }>, 'pivot' | 'read_only'>;
 
@@ -33,7 +33,10 @@ export function effectFieldsOfCall(options: CallStep, payload: string): Fields {
   return effectFields(options, { payload, method, headers, refused_by: refusedBy });
 }
 
-export function effectFields(options: CallStep | StepOptions<unknown>, request = {}): Fields {
+export function effectFields(
+  options: CallStep | StepOptions<unknown>,
+  request: PivotRequest = {},
+): Fields {
   const barrier = flagOf(options.barrier, 'barrier');
   if (barrier && options.pivot !== true) throw new UsageError('barrier is only for a pivot');
   const [isPivot, isReadOnly] = [
