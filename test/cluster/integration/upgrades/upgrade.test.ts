@@ -106,6 +106,29 @@ it.each(versionsFrom('1.0.0-rc.5'))(
   },
 );
 
+it.each(versionsFrom('1.0.0-rc.5'))(
+  'the call that the defaults of version %s have parked stays parked',
+  async (version) => {
+    const { node } = await openRecorded(version);
+    const v1 = v1At(node.node(1).url);
+    const gid = 'defaults-parked';
+    const { obstacle } = await v1('GET /v1/transactions/{gid}/explanation', { gid });
+    expect(obstacle).toMatchObject({ errorKind: 'no_receipt', nextTryMs: null });
+  },
+);
+
+it('the steps whose compensations 1.0.0-rc.4 has marked as skipped are still not undone', async () => {
+  const { client, answers } = await openRecorded('1.0.0-rc.4-skipped-work');
+  await expectRecorded(client, answers);
+  for (const [gid, step] of Object.entries({ saga: '01', workflow: 'debit' })) {
+    expect(await client.transaction(gid)).toMatchObject({
+      status: 'failed',
+      outcome: 'unknown',
+      effects: [{ gid, step, state: 'done' }],
+    });
+  }
+});
+
 it.each(versionsFrom('1.0.0-rc.5'))('the queue of version %s has its work', async (version) => {
   const { node } = await openRecorded(version);
   const waiting = async (): Promise<readonly string[]> => {
