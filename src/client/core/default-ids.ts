@@ -32,7 +32,7 @@ interface IdOptions {
   readonly random?: () => string;
   /** Needed if the application can read the id before its request is sent. */
   readonly claim?: Claim | undefined;
-  /** Undefined for a schedule's trigger, whose id is optional. */
+  /** Undefined for a schedule's trigger without the defaults of 1.0, whose id is optional. */
   readonly missingIds?: MissingIds;
   /** Asks the cluster about a gid. */
   readonly exists?: (gid: string) => Promise<boolean>;

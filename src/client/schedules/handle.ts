@@ -61,7 +61,10 @@ export interface ScheduleDescription {
 }
 
 export interface TriggerOptions extends CallOptions {
-  /** The idempotency key, of up to 64 characters. A repeat within 90 days gets the first run's gid. */
+  /**
+   * The idempotency key, of up to 64 characters. A repeat within 90 days gets the first run's gid.
+   * With `defaults`, a handler or a step must give it.
+   */
   readonly id?: string;
 }
 
@@ -139,7 +142,9 @@ export class ScheduleHandle {
     // An undefined id is a missing field of the caller's event, and each repeat would start a run.
     if ('id' in options && (typeof given !== 'string' || !/^.{1,64}$/s.test(given)))
       throw invalidOption('id', 'text of 1 to 64 characters', given);
+    const { missingIds, rules } = this.#context;
     const id = requestId(given, {
+      ...(missingIds === 'required' && rules.defaults !== undefined && { missingIds }),
       target: `trigger ${this.id}`,
       // With this prefix, the run's gid has its time instead of the id's hash.
       random: () => `assent-random:${this.#context.newRunId()}`,

@@ -107,6 +107,25 @@ it('with requireIds, a handler can trigger a schedule', async () => {
   expect(await deliver(() => schedule.trigger())).toContain('s@trigger-');
 });
 
+it('with the defaults, a trigger needs an id in a handler, and only there', async () => {
+  const { cluster, deliver } = await started();
+  const saga = cluster.client.saga().add(step);
+  await cluster.run(saga.schedule({ id: 's', every: '1h', paused: true }));
+  const scheduleOf = (options = {}) =>
+    cluster.newClient({ defaults: '1.0', ...options }).schedule('s');
+  const schedule = scheduleOf();
+  const unnamed = asAttempt(['g'], () => schedule.trigger());
+  await expect(unnamed).rejects.toMatchObject({ code: 'USAGE', outcome: 'unknown' });
+  expect(await cluster.run(schedule.describe())).toMatchObject({
+    queued: 0,
+    counts: { started: 0 },
+  });
+
+  expect(await deliver(() => schedule.trigger({ id: 'a' }))).toContain('s@trigger-');
+  expect(await deliver(() => scheduleOf({ requireIds: false }).trigger())).toContain('s@trigger-');
+  expect(await cluster.run(schedule.trigger())).toMatch(/Z-t\d+$/);
+});
+
 it('work that outlives its call needs no gid, and its gids are not remembered', async () => {
   const { cluster, paid, deliver } = await started();
   const client = cluster.newClient({ requireIds: true });
