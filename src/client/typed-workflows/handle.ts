@@ -315,5 +315,9 @@ async function unlessCancelled<T>(
 /** An older node states no outcome. */
 function failureOf(gid: string, view: WorkflowView): Error {
   const error = workflowFailure(gid, view);
+  // Loggers print the stack. `name` and `String(error)` keep FailureError, because programs compare
+  // them, and a running workflow may have recorded them in a payload.
+  if (typeof error.stack === 'string')
+    error.stack = error.stack.replace(/^FailureError/, 'WorkflowFailedError');
   return view.failure === undefined ? markOutcomeUnknown(error) : error;
 }

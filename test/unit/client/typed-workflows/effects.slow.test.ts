@@ -1,5 +1,6 @@
 // What a failed workflow reports of its steps, and what a repair says of its family.
 
+import { inspect } from 'node:util';
 import { expect, it } from 'vitest';
 import { FailureError, type Flow, type WorkflowFailedError } from '../../../../src/client/index.ts';
 import { matches } from '../../../../src/engine/descriptions/index.ts';
@@ -93,6 +94,21 @@ it('a long list of effects ends with an entry for the rest', async () => {
     { gid: 'g', step: 'mail-98', state: 'done' },
     { gid: 'g', step: '*', state: 'in_doubt' },
   ]);
+});
+
+it("a failed workflow's error is printed with its class and its effects, and keeps its name", async () => {
+  const at = await bank();
+  const handle = await at.start(
+    named('w', async (flow) => {
+      await flow.step('mail', () => 1);
+      throw new FailureError('no');
+    }),
+  );
+  const error = (await at.failure(handle)) as WorkflowFailedError;
+  const message = 'workflow g was rolled back: no (not undone: step mail)';
+  expect(error.stack?.split('\n')[0]).toBe(`WorkflowFailedError: ${message}`);
+  expect(inspect(error).split('\n')[0]).toBe(`WorkflowFailedError: ${message}`);
+  expect([error.name, String(error)]).toEqual(['FailureError', `FailureError: ${message}`]);
 });
 
 it.each([
