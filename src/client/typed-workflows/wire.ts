@@ -364,8 +364,10 @@ export function canonical(json: string): string {
  * would silently ignore an unknown field.
  */
 function eventOnWire(event: WorkflowEvent): object {
-  if (event.type === 'result')
-    return event.now_ms === undefined ? event : { ...event, type: 'timed_result' };
+  if (event.type === 'result') {
+    const type = event.now_ms === undefined ? 'result' : 'timed_result';
+    return { ...event, type, isUntimed: undefined };
+  }
   if ('until_ms' in event) return { ...event, type: `${event.type}_until` };
   if ('isClosing' in event) return { type: 'closing_wait', name: event.name };
   if (event.type === 'child') return { ...event, knows_effects: true };

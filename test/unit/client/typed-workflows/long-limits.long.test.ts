@@ -2,6 +2,7 @@
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
+import { HttpCoordinator } from '../../../../src/client/coordinator/http-coordinator.ts';
 import { defineWorkflow, type Flow, repeatable, typed } from '../../../../src/client/index.ts';
 import { Admin } from '../../../../src/engine/operations/index.ts';
 import { begun, S, undoable, workflowOf, world } from './world.ts';
@@ -89,6 +90,8 @@ describe('below cluster version 13', () => {
   it.each([10, 1_000])('flow.now() does not cost a result of %d characters', async (length) => {
     const version = vi.spyOn(Admin.prototype, 'isAtLeast').mockImplementation((one) => one <= 12);
     onTestFinished(() => version.mockRestore());
+    const send = vi.spyOn(HttpCoordinator.prototype, 'send');
+    onTestFinished(() => send.mockRestore());
     const at = await world();
     at.answers.set('/charge', () => Response.json('x'.repeat(length)));
     const handle = await begun(at, async (flow: Flow) => {
@@ -103,5 +106,8 @@ describe('below cluster version 13', () => {
     expect(await at.cluster.run(handle.status())).toMatchObject({ status: 'succeed' });
     expect(await at.cluster.run(handle.result())).toBe(length);
     expect(at.calls()).toEqual(['action charge', 'action receipt']);
+    const sent = JSON.stringify(send.mock.calls.map(([, body]) => body));
+    expect(sent).toContain('timed_result');
+    expect(sent).not.toContain('isUntimed');
   });
 });
