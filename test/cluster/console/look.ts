@@ -6,13 +6,12 @@
 // payout-1 runs the last of 1,000 steps, and sub-1 is in its third run, with a stuck child.
 
 import { join } from 'node:path';
+import { settled } from './lib/inspection.ts';
 import { startPayouts } from './lib/payout.ts';
 import { startProgram } from './lib/program.ts';
 import { seedShop } from './lib/shop.ts';
 import { startStage } from './lib/stage.ts';
 import { startSubscriptions } from './lib/subscription.ts';
-
-const DRAWN_AFTER_MS = 2_000;
 
 const [folder = '.', ...pageSpecs] = process.argv.slice(2);
 const stage = await startStage();
@@ -50,7 +49,7 @@ try {
         .first()
         .click();
     }
-    await page.waitForTimeout(DRAWN_AFTER_MS);
+    await settled(page);
     const path = join(folder, `${at + 1}.png`);
     await page.screenshot({ path, fullPage: true });
     console.log(path, pageSpec, ...problems);

@@ -89,7 +89,9 @@ function harmBank(condition: 'slow' | 'failing'): SoakEvent {
 /** A slow bank makes sure that steps are running. */
 const killWorker: SoakEvent = async (scene) => {
   scene.bank.condition = 'slow';
-  await scene.waiter.pause(1500);
+  await scene.waiter.until('a step is running', () =>
+    Promise.resolve(scene.bank.delayedStepCount > 0),
+  );
   await scene.worker.kill();
   scene.bank.condition = 'healthy';
   await linger(scene);

@@ -18,6 +18,8 @@ export class Bank {
   signingKeyId: string | undefined;
   /** The gids of the schedule's runs that have called. */
   readonly scheduledRuns = new Set<string>();
+  /** The steps of workflows that the slow bank is delaying now. */
+  delayedStepCount = 0;
   readonly #ledger: Ledger;
   readonly #random: Prng;
   readonly #onProblem: (problem: string) => void;
@@ -32,7 +34,12 @@ export class Bank {
   async start(site: Site): Promise<void> {
     const routes = {
       '/book': branchHandler(typed<Leg>(), async (branch, leg) => {
-        if (this.condition === 'slow') await sleep(this.#random.between(0, SLOW_MS_MAX));
+        if (this.condition === 'slow') {
+          const count = branch.transactionType === 'workflow' && branch.op === 'action' ? 1 : 0;
+          this.delayedStepCount += count;
+          await sleep(this.#random.between(0, SLOW_MS_MAX));
+          this.delayedStepCount -= count;
+        }
         this.#maybeFail();
         if (!this.#ledger.book(branch, leg)) throw new FailureError('the account is closed');
         this.#maybeFail();
