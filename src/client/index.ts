@@ -152,20 +152,14 @@ export {
   type StrictWorkflowDefinition,
 } from './typed-workflows/create.ts';
 export {
-  type CallStep,
   type ChildOptions,
   type Cleanup,
   type CommitOptions,
-  type CompensationCall,
   type FanOutOptions,
   type Flow,
   type ItemOutcome,
-  type Provider,
-  type RetryPolicy,
   repeatable,
   type SignalOptions,
-  type StepContext,
-  type StepOptions,
   type Workflow,
   type WorkflowDefinition,
 } from './typed-workflows/definition.ts';
@@ -196,6 +190,14 @@ export type {
   WorkflowStartOptions,
 } from './typed-workflows/start-request.ts';
 export type { Cancellation, PendingWork, WorkflowStatus } from './typed-workflows/status.ts';
+export type {
+  CallStep,
+  CompensationCall,
+  Provider,
+  RetryPolicy,
+  StepContext,
+  StepOptions,
+} from './typed-workflows/step-options.ts';
 export { stepName } from './typed-workflows/steps/step-name.ts';
 export type { QueueWorkerOptions, Worker, WorkerOptions } from './typed-workflows/worker/worker.ts';
 export { mysqlXa } from './xa/mysql.ts';

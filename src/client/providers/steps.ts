@@ -6,7 +6,7 @@ import { fingerprintedAs } from '../core/payload.ts';
 import { typed } from '../core/schema.ts';
 import type { SagaStep } from '../transactions/saga.ts';
 import type { StepResult } from '../transactions/step-options.ts';
-import type { CallStep, CompensationCall } from '../typed-workflows/definition.ts';
+import type { CallStep, CompensationCall } from '../typed-workflows/step-options.ts';
 import type { CompensationRules, Fields, OperationRules, ProviderRules } from './rules.ts';
 import type { PresetCallOptions, PresetOptions, PresetSagaOptions, UndoOptions } from './types.ts';
 

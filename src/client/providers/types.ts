@@ -5,7 +5,7 @@ import type { Schema } from '../core/schema.ts';
 import type { KeyOptions, ProviderRefusal } from '../transactions/idempotency.ts';
 import type { SagaStep } from '../transactions/saga.ts';
 import type { StepResult } from '../transactions/step-options.ts';
-import type { CallStep, CompensationCall, RetryPolicy } from '../typed-workflows/definition.ts';
+import type { CallStep, CompensationCall, RetryPolicy } from '../typed-workflows/step-options.ts';
 
 export interface PresetOptions {
   /** The fields of the provider's request, by the provider's names. */

@@ -5,18 +5,14 @@ import type { Branch } from '../branches/branch.ts';
 import type { Payload } from '../core/payload.ts';
 import type { HasBigint, InputOf, OutputOf, Schema, Serialized } from '../core/schema.ts';
 import { checkedDefinition } from './check-definition.ts';
+import type { Flow, NoSignals, Signals, Workflow, WorkflowDefinition } from './definition.ts';
 import type {
   CallStep,
   CompensationCall,
-  Flow,
-  NoSignals,
   Provider,
-  Signals,
   StepContext,
   StepOptions,
-  Workflow,
-  WorkflowDefinition,
-} from './definition.ts';
+} from './step-options.ts';
 
 /** What a rollback does with a step. Every step has exactly one of these. */
 export type StepEffect<Compensation> =

@@ -21,7 +21,8 @@ import { ProgressNotReachedError, WorkflowNotFoundError, workflowFailure } from 
 import { sendSignal } from './signal-request.ts';
 import { type Cancellation, statusOf, type WorkflowStatus } from './status.ts';
 import { readValue } from './values.ts';
-import type { SignalOnWire, WorkflowView, WorkflowWire } from './wire.ts';
+import type { WorkflowWire } from './wire.ts';
+import type { SignalOnWire, WorkflowView } from './wire-types.ts';
 import type { Run } from './worker/run.ts';
 
 /** With `void`, programs can go on returning `cancel()` as a `Promise<void>`. */

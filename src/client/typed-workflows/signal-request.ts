@@ -7,7 +7,8 @@ import { requestId } from '../core/default-ids.ts';
 import { UsageError } from '../core/errors.ts';
 import { type SignalOptions, signalOf, type Workflow } from './definition.ts';
 import { validateTwice } from './validation.ts';
-import { canonical, fromJson, type SignalOnWire, toJson } from './wire.ts';
+import { canonical, fromJson, toJson } from './wire.ts';
+import type { SignalOnWire } from './wire-types.ts';
 
 interface Addressed {
   readonly workflow: Workflow;

@@ -1,7 +1,7 @@
 // The status of a typed workflow, as `handle.status()` returns it. Pure.
 
 import type { Effect } from '../transactions/transaction-record.ts';
-import type { PendingOnWire, WorkflowView } from './wire.ts';
+import type { PendingOnWire, WorkflowView } from './wire-types.ts';
 
 export interface WorkflowStatus {
   /** Only `succeed` and `failed` are final. */

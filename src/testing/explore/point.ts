@@ -5,7 +5,7 @@
 import { jsonOf } from '../../client/coordinator/http-response.ts';
 import type { CodeStep } from '../../client/core/clock.ts';
 import type { WorkItem } from '../../client/queues/wire.ts';
-import type { WorkflowEvent } from '../../client/typed-workflows/wire.ts';
+import type { WorkflowEvent } from '../../client/typed-workflows/wire-types.ts';
 import { branchRefOf, CLUSTER_URL, type SentRequest } from '../messages.ts';
 import type { ServedProvider } from '../network.ts';
 import { isQueueRequest } from '../polls.ts';

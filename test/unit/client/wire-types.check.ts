@@ -6,12 +6,11 @@
 
 import type { z } from 'zod';
 import type { Answer, Poll, WorkItem } from '../../../src/client/queues/wire.ts';
+import type { KnownFeatures, WorkflowWire } from '../../../src/client/typed-workflows/wire.ts';
 import type {
-  KnownFeatures,
   WorkflowEvent,
   WorkflowView,
-  WorkflowWire,
-} from '../../../src/client/typed-workflows/wire.ts';
+} from '../../../src/client/typed-workflows/wire-types.ts';
 import type { QUEUE_ROUTES } from '../../../src/contract/queue-protocol.ts';
 import type { WORKFLOW_ROUTES, WORKFLOW_VIEW } from '../../../src/contract/workflows.ts';
 

@@ -5,7 +5,7 @@
 import { skippedStepMessage } from '../../typed-workflows/replay/changes.ts';
 import type { Result } from '../../typed-workflows/replay/journal.ts';
 import type { Replayer } from '../../typed-workflows/replay/replayer.ts';
-import type { JournalRow } from '../../typed-workflows/wire.ts';
+import type { JournalRow } from '../../typed-workflows/wire-types.ts';
 import { skippedStep } from './lookahead.ts';
 import { trialReplay } from './trial.ts';
 

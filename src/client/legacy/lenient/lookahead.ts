@@ -8,7 +8,7 @@
 import type { Workflow } from '../../typed-workflows/definition.ts';
 import { isListedAsChanged } from '../../typed-workflows/replay/changes.ts';
 import type { Step } from '../../typed-workflows/steps/steps.ts';
-import type { JournalRow } from '../../typed-workflows/wire.ts';
+import type { JournalRow } from '../../typed-workflows/wire-types.ts';
 import { placeholdersOf } from './placeholders.ts';
 
 /** How far one replay with placeholders has got. */

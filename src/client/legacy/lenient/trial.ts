@@ -6,7 +6,7 @@ import { endingOfError } from '../../typed-workflows/replay/ending.ts';
 import { NO_HOST } from '../../typed-workflows/replay/host.ts';
 import { Journal } from '../../typed-workflows/replay/journal.ts';
 import { Replayer, SKIPPED_MAX } from '../../typed-workflows/replay/replayer.ts';
-import type { JournalRow } from '../../typed-workflows/wire.ts';
+import type { JournalRow } from '../../typed-workflows/wire-types.ts';
 import { type Lookahead, nextForPlaceholder } from './lookahead.ts';
 
 export async function trialReplay(

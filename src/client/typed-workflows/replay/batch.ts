@@ -2,7 +2,7 @@
 // steps). Events that do not fit wait for the next one, so that request size limits do not limit
 // the workflow.
 
-import type { WorkflowEvent } from '../wire.ts';
+import type { WorkflowEvent } from '../wire-types.ts';
 
 /** The protocol's limits on the events and the child workflows in one checkpoint. */
 export const EVENTS_MAX = 1_000;

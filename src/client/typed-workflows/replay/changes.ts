@@ -9,8 +9,9 @@
 
 import { messageOf } from '../../core/errors.ts';
 import type { Workflow } from '../definition.ts';
-import { IDEMPOTENCY_KEY_SUFFIX, isNamedIn, type Step } from '../steps/steps.ts';
-import type { BeginEvent, Compensation, JournalRow, OpenStep } from '../wire.ts';
+import { IDEMPOTENCY_KEY_SUFFIX, isNamedIn } from '../steps/fingerprint.ts';
+import type { Step } from '../steps/steps.ts';
+import type { BeginEvent, Compensation, JournalRow, OpenStep } from '../wire-types.ts';
 
 const REMEDY = 'Deploy the earlier code, or list the step in changedSteps';
 const COMPENSATION_REMEDY =

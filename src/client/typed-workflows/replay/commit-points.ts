@@ -27,7 +27,7 @@ import { UsageError } from '../../core/errors.ts';
 import type { CommitOptions, Workflow } from '../definition.ts';
 import { isPivot, mattersToRollback } from '../steps/pivots.ts';
 import { hasEffect, type Step } from '../steps/steps.ts';
-import type { JournalRow, WorkflowEvent } from '../wire.ts';
+import type { JournalRow, WorkflowEvent } from '../wire-types.ts';
 import { isListedAsChanged } from './changes.ts';
 import { isMarker } from './patches.ts';
 import { type Deferred, deferred, type RequestedStep } from './requested-step.ts';

@@ -17,7 +17,7 @@ import { whyUnrecorded } from '../steps/results.ts';
 import type { Step } from '../steps/steps.ts';
 import { safeValidate } from '../validation.ts';
 import { readResult, readValue } from '../values.ts';
-import type { JournalRow, ResultEvent, WorkflowEvent } from '../wire.ts';
+import type { JournalRow, ResultEvent, WorkflowEvent } from '../wire-types.ts';
 import type { Batch } from './batch.ts';
 import {
   isListedAsChanged,

@@ -4,7 +4,7 @@
 import type { CommitOptions } from '../definition.ts';
 import type { Parent } from '../steps/children.ts';
 import type { Step } from '../steps/steps.ts';
-import type { JournalRow } from '../wire.ts';
+import type { JournalRow } from '../wire-types.ts';
 import type { Ending } from './ending.ts';
 import type { ReplayClock } from './replay-clock.ts';
 

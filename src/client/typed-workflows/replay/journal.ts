@@ -2,7 +2,7 @@
 // the rows (steps, timers, signals and results) that the cluster has recorded, plus the results of
 // the current run. A run is one execution by a worker, until the workflow suspends or ends. Pure.
 
-import type { JournalRow, RunView, WorkflowView } from '../wire.ts';
+import type { JournalRow, RunView, WorkflowView } from '../wire-types.ts';
 
 export type Result = Pick<JournalRow, 'name' | 'status' | 'data'>;
 

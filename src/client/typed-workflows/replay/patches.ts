@@ -4,8 +4,8 @@
 // from the journal. Pure.
 
 import type { Workflow } from '../definition.ts';
-import { PATCH } from '../steps/steps.ts';
-import type { JournalRow } from '../wire.ts';
+import { PATCH } from '../steps/fingerprint.ts';
+import type { JournalRow } from '../wire-types.ts';
 import { isListedAsChanged } from './changes.ts';
 
 export const PATCH_ID = /^[\w.:-]{1,94}$/;

@@ -9,7 +9,8 @@
 import { UsageError } from '../../core/errors.ts';
 import { validateSync } from '../../core/schema.ts';
 import type { Workflow } from '../definition.ts';
-import { canonical, fromJson, type JournalRow, toJson, type WorkflowEvent } from '../wire.ts';
+import { canonical, fromJson, toJson } from '../wire.ts';
+import type { JournalRow, WorkflowEvent } from '../wire-types.ts';
 import { isListedAsChanged } from './changes.ts';
 
 const BYTES_MAX = 16 * 1024;

@@ -4,7 +4,7 @@
 
 import { createHash } from 'node:crypto';
 import { UsageError } from '../../core/errors.ts';
-import type { ResultEvent, WorkflowEvent } from '../wire.ts';
+import type { ResultEvent, WorkflowEvent } from '../wire-types.ts';
 import type { Journal } from './journal.ts';
 
 const RANDOM_BYTES = 6;

@@ -4,7 +4,7 @@
 import { NondeterminismError } from '../../core/errors.ts';
 import type { Workflow } from '../definition.ts';
 import type { Step } from '../steps/steps.ts';
-import type { JournalRow, WorkflowEvent } from '../wire.ts';
+import type { JournalRow, WorkflowEvent } from '../wire-types.ts';
 import { addedCompensationOf, stepMismatch } from './changes.ts';
 import type { Journal } from './journal.ts';
 

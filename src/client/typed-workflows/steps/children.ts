@@ -8,7 +8,8 @@ import { checkGid } from '../../transactions/transaction.ts';
 import { type ChildOptions, checkWorkflow, type Workflow } from '../definition.ts';
 import { rulesOf, underRules } from '../rules.ts';
 import { checkDestination, rootStartRequest, startRequest } from '../start-request.ts';
-import { fingerprintOf, type Step } from './steps.ts';
+import { fingerprintOf } from './fingerprint.ts';
+import type { Step } from './steps.ts';
 
 const OPTIONS: FieldsOf<ChildOptions> = {
   gid: true,

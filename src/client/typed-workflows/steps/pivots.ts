@@ -2,8 +2,9 @@
 
 import { flagOf } from '../../core/arguments.ts';
 import { UsageError } from '../../core/errors.ts';
-import type { CallStep, StepOptions, Workflow } from '../definition.ts';
-import type { BeginEvent, PivotRequest } from '../wire.ts';
+import type { Workflow } from '../definition.ts';
+import type { CallStep, StepOptions } from '../step-options.ts';
+import type { BeginEvent, PivotRequest } from '../wire-types.ts';
 
 type Fields = Pick<Extract<BeginEvent, { readonly type: 'step' }>, 'pivot' | 'read_only'>;
 

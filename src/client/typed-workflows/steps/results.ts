@@ -9,7 +9,8 @@ import { markOutcomeUnknown, messageOf, UsageError } from '../../core/errors.ts'
 import { redactionProblemOf } from '../../core/guarded-values.ts';
 import { jsonText } from '../../core/payload.ts';
 import { isUint8Array } from '../../core/realms.ts';
-import { fromJson, type ResultEvent, toJson } from '../wire.ts';
+import { fromJson, toJson } from '../wire.ts';
+import type { ResultEvent } from '../wire-types.ts';
 
 /** The prefix of the marker. No JSON text begins with it. */
 const UNRECORDED_PREFIX = '!unrecorded: ';

@@ -2,7 +2,7 @@
 
 import { invalidOption } from '../../core/arguments.ts';
 import { UsageError } from '../../core/errors.ts';
-import type { Provider, StepOptions } from '../definition.ts';
+import type { Provider, StepOptions } from '../step-options.ts';
 
 const ORIGIN_AND_PATH = /^https?:\/\/[^/?#@\s]+(?:\/[^?#\s]*)?$/;
 

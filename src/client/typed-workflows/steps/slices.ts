@@ -25,8 +25,9 @@ import { type FailedView, failedViewOf, WorkflowFailedError, workflowFailure } f
 import { startRequest } from '../start-request.ts';
 import { toJson } from '../wire.ts';
 import { gidOfChild, type Parent, SLICE_CONCURRENCY } from './children.ts';
+import { fingerprintOf } from './fingerprint.ts';
 import { resultJson, Unrecorded, unrecordedError } from './results.ts';
-import { fingerprintOf, type Step } from './steps.ts';
+import type { Step } from './steps.ts';
 
 /** The names of the built-in workflows that run one slice. */
 export const FAN_OUT = 'assent.fanOut';

@@ -1,6 +1,5 @@
 // Turns the arguments of `flow.call`, `step`, `sleep`, `waitFor` and `onRollback` into steps. Pure.
 
-import { createHash } from 'node:crypto';
 import type { Branch } from '../../branches/branch.ts';
 import { checkFields, checkStringMap, type FieldsOf, invalidOption } from '../../core/arguments.ts';
 import { type Duration, durationMs } from '../../core/duration.ts';
@@ -10,19 +9,18 @@ import { isDate } from '../../core/realms.ts';
 import type { Schema } from '../../core/schema.ts';
 import { idempotencyOnWire, keyInBody, refusalsOnWire } from '../../transactions/idempotency.ts';
 import {
-  type CallStep,
   type Cleanup,
   checkSchema,
-  type RetryPolicy,
   type SignalKey,
-  type StepContext,
-  type StepOptions,
   signalOf,
   type Workflow,
 } from '../definition.ts';
 import { needsReceipt, rulesOf } from '../rules.ts';
-import { type BeginEvent, type Compensation, canonical, toJson } from '../wire.ts';
+import type { CallStep, RetryPolicy, StepContext, StepOptions } from '../step-options.ts';
+import { canonical, toJson } from '../wire.ts';
+import type { BeginEvent, Compensation } from '../wire-types.ts';
 import type { ResponseRule } from '../worker/response.ts';
+import { fingerprintOf, IDEMPOTENCY_KEY_SUFFIX, PATCH } from './fingerprint.ts';
 import { effectFields, effectFieldsOfCall, withEffectChecked } from './pivots.ts';
 import { checkService, withProviderApplied } from './service.ts';
 
@@ -483,38 +481,4 @@ function retriesOf(policy: RetryPolicy): Retries {
     'retry.maxInterval',
   );
   return { maxAttempts, initialMs, coefficient, maxMs };
-}
-
-// ------------------------------------------------------------------------------------------------
-// A step's fingerprint lets a replay detect that the code has changed (changes.ts). It is
-// `kind:hash`, and ends in `:named` if the step's name appears as a literal in the function's
-// source. It is stored, so its format never changes.
-
-/** The suffix of a fingerprint's kind, for a step with an idempotency key. */
-export const IDEMPOTENCY_KEY_SUFFIX = '+key';
-/**
- * The fingerprint of a patch marker. A client older than 0.17 mistakes it for a removed step, and
- * stops.
- */
-export const PATCH = 'patch::named';
-
-export function fingerprintOf(
-  workflow: Workflow,
-  name: string,
-  kind: string,
-  content: string,
-): string {
-  const hash = createHash('sha256').update(content).digest('base64url').slice(0, 10);
-  return `${kind}:${hash}${isNamedIn(workflow, name) ? ':named' : ''}`;
-}
-
-const literals = new WeakMap<Workflow['run'], ReadonlySet<string>>();
-
-export function isNamedIn(workflow: Workflow, name: string): boolean {
-  let names = literals.get(workflow.run);
-  if (names === undefined) {
-    names = new Set(String(workflow.run).match(/(?<=['"`])[\w.:-]+(?=['"`])/g));
-    literals.set(workflow.run, names);
-  }
-  return names.has(name);
 }

@@ -15,7 +15,8 @@ import { CredentialsError } from '../../credentials/credential.ts';
 import type { Refusal } from '../errors.ts';
 import { recordOfBody, recordOfValue, whyUnrecorded } from '../steps/results.ts';
 import type { Code, HttpCall, Retries, Work } from '../steps/steps.ts';
-import { type AttemptEvent, type IssuedIdempotencyKey, type ResultEvent, toJson } from '../wire.ts';
+import { toJson } from '../wire.ts';
+import type { AttemptEvent, IssuedIdempotencyKey, ResultEvent } from '../wire-types.ts';
 import { exchange } from './exchange.ts';
 import {
   isSuccessDenied,

@@ -4,7 +4,7 @@ import { exhaustedText } from '../errors.ts';
 import type { Batch } from '../replay/batch.ts';
 import type { Execution } from '../replay/execution.ts';
 import type { Step } from '../steps/steps.ts';
-import type { AttemptEvent, OpenStep } from '../wire.ts';
+import type { AttemptEvent, OpenStep } from '../wire-types.ts';
 
 /** A suspension lists at most this many retries, because the cluster needs only the earliest. */
 const RETRIES_LISTED_MAX = 5;

@@ -8,7 +8,7 @@ import { isPivot } from '../steps/pivots.ts';
 import type { Code, Step, Work } from '../steps/steps.ts';
 import { safeValidate } from '../validation.ts';
 import { readResponse } from '../values.ts';
-import type { OpenStep } from '../wire.ts';
+import type { OpenStep } from '../wire-types.ts';
 import type { Task } from './attempt.ts';
 
 /** A task without the fields that its run adds. */

@@ -36,7 +36,8 @@ import {
   type WorkflowStartOptions,
 } from '../start-request.ts';
 import { sliceWorkflows } from '../steps/slices.ts';
-import { canonical, toJson, type WorkflowView, WorkflowWire } from '../wire.ts';
+import { canonical, toJson, WorkflowWire } from '../wire.ts';
+import type { WorkflowView } from '../wire-types.ts';
 import { Polling, type PollingOptions } from './polling.ts';
 import { Run } from './run.ts';
 import { isServerless, SLICE_MS, warnOfServerlessHost } from './serverless.ts';

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { SYSTEM_CLOCK } from '../../../../src/client/core/clock.ts';
 import { defineWorkflow } from '../../../../src/client/index.ts';
-import type { WorkflowView } from '../../../../src/client/typed-workflows/wire.ts';
+import type { WorkflowView } from '../../../../src/client/typed-workflows/wire-types.ts';
 import { Run } from '../../../../src/client/typed-workflows/worker/run.ts';
 
 const GRANTED: WorkflowView = {
