@@ -117,23 +117,24 @@ type EventDifferences<Type extends string = SentType | AcceptedEvent['type']> =
 
 type PollResponse = z.infer<(typeof QUEUE_ROUTES)['POST /api/dtmsvr/pollQueue']['response']>;
 
-type Found =
-  | EventDifferences
-  | Compared<
-      { gid: string } & Omit<Argument<'checkpoint'>[1], 'events'> & Partial<KnownFeatures>,
-      Omit<Request<'checkpointWorkflow'>, 'events'>,
-      'checkpointWorkflow'
-    >
-  | Compared<Argument<'signal'>[0] & KnownFeatures, Request<'signalWorkflow'>, 'signalWorkflow'>
-  | Compared<
-      Argument<'signalWithStart'>[1],
-      Request<'signalWithStartWorkflow'>['signal'],
-      'signalWithStartWorkflow.signal'
-    >
-  | Compared<z.infer<typeof WORKFLOW_VIEW>, WorkflowView, 'Workflow'>
-  | Compared<{ queue: string } & Poll, Request<'pollQueue'>, 'pollQueue'>
-  | Compared<PollResponse['work'], WorkItem[], 'pollQueue.work'>
-  | Compared<Answer[], Request<'answerQueue'>['answers'], 'answerQueue.answers'>;
+type Found = [
+  EventDifferences,
+  Compared<
+    { gid: string } & Omit<Argument<'checkpoint'>[1], 'events'> & Partial<KnownFeatures>,
+    Omit<Request<'checkpointWorkflow'>, 'events'>,
+    'checkpointWorkflow'
+  >,
+  Compared<Argument<'signal'>[0] & KnownFeatures, Request<'signalWorkflow'>, 'signalWorkflow'>,
+  Compared<
+    Argument<'signalWithStart'>[1],
+    Request<'signalWithStartWorkflow'>['signal'],
+    'signalWithStartWorkflow.signal'
+  >,
+  Compared<z.infer<typeof WORKFLOW_VIEW>, WorkflowView, 'Workflow'>,
+  Compared<{ queue: string } & Poll, Request<'pollQueue'>, 'pollQueue'>,
+  Compared<PollResponse['work'], WorkItem[], 'pollQueue.work'>,
+  Compared<Answer[], Request<'answerQueue'>['answers'], 'answerQueue.answers'>,
+][number];
 
 /** The differences that are no faults. */
 type Expected =
