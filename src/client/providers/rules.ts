@@ -1,5 +1,5 @@
 // The form of a preset: what a provider's API needs and what its responses prove. It is plain JSON,
-// because the Go SDK reads the same data.
+// because the SDKs for Go and Python read the same data.
 
 import type { ProviderRefusal, UndoneIf, UnlistedErrors } from '../transactions/idempotency.ts';
 import type { JsonPointer } from '../transactions/outcome-rule.ts';

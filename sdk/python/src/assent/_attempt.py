@@ -55,6 +55,9 @@ class Attempt:
     def on_result(self, result: object) -> None:
         """The test kit overrides it, for the same comparison."""
 
+    def on_step_result(self, name: str, result: object, annotation: object) -> None:
+        """The test kit overrides it, to check that JSON keeps the result of a workflow's step."""
+
     def on_send(self, idempotency_key: str) -> None:
         """The test kit overrides it, to compare the gids of two attempts."""
 

@@ -16,7 +16,7 @@ from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontext
 from enum import Enum, auto
 from typing import Generic, Protocol, TypeVar, cast
 
-from . import _json
+from . import _checks, _json
 from ._attempt import Attempt, Purpose, setting
 from ._branch import MESSAGE, ORIGINS, Branch
 from ._errors import BarrierError, DuplicateMessageError, RefusalError, UsageError
@@ -226,7 +226,9 @@ class Core(Generic[S]):
 
 
 class BaseBarrier(Generic[S]):
-    def __init__(self, database: Database[S], table: str) -> None:
+    def __init__(self, database: Database[S], table: str, name: str | None) -> None:
+        self.name = "" if name is None else _checks.barrier_name(name)
+        """Check-backs through a queue find the barrier by it. Each database needs its own."""
         self._core = Core(database, check_name(table))
 
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Callable
+from dataclasses import dataclass, replace
 
 MESSAGE = "msg"
 ORIGINS = {"cancel": "try", "compensate": "action", "rollback": "action"}
@@ -27,6 +28,16 @@ class Branch:
     def of_message(cls, gid: str) -> Branch:
         """The local transaction of a two-phase message."""
         return cls(gid, MESSAGE, "00", MESSAGE)
+
+    def with_hints(self, hint: Callable[[str], str]) -> Branch:
+        """`hint` returns a parameter of the call's query, or an empty string."""
+        return replace(
+            self,
+            recorded_ids=tuple(filter(None, hint("barrier_ids").split("."))),
+            is_pivot=hint("barrier_pivot") == "1",
+            is_retried=hint("barrier_retried") == "1",
+            is_reused=hint("barrier_reused") == "1",
+        )
 
     @property
     def undoes(self) -> bool:

@@ -41,6 +41,27 @@ def workers(queue: str | None, callback: str | None) -> str:
     return f"queue:{queue}"
 
 
+def barrier_name(name: str) -> str:
+    require(
+        re.fullmatch(r"[A-Za-z0-9][\w.:@-]{0,99}", name, re.ASCII),
+        "a barrier's name is a letter or a digit, then at most 99 letters, digits and _ . : @ -",
+    )
+    return name
+
+
+def check_back(url: str | None, queue: str | None, barrier: str) -> str:
+    """Return where the cluster asks whether a local transaction has committed."""
+    if url is not None:
+        return text(url, "check_back")
+    require(
+        queue is not None, "it needs the queue of a worker with this barrier, or a check_back URL"
+    )
+    require(
+        barrier, 'a check-back through a queue needs a barrier with a name, as in name="shop-db"'
+    )
+    return f"{workers(queue, None)}?barrier={barrier}"
+
+
 def seconds(duration: Duration, name: str) -> float:
     value = duration.total_seconds() if isinstance(duration, timedelta) else duration
     require(0.001 <= value < math.inf, f"{name} must be finite, and at least a millisecond")

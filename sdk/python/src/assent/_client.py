@@ -10,11 +10,11 @@ from typing import TypedDict, TypeVar, overload
 import httpx
 from typing_extensions import Self, Unpack, deprecated
 
-from . import _checks, _coordinator, _handle, _message, _saga, _tcc
+from . import _checks, _coordinator, _handle, _message, _saga, _schedules, _tcc
 from ._barrier import AsyncBaseBarrier, SyncBaseBarrier
 from ._checks import Duration
 from ._client_on_commit import AsyncOnCommit, OnCommit
-from ._cluster import Cluster, public_errors
+from ._cluster import API, Cluster, public_errors
 from ._defaults import Defaults, Version
 from ._handle import AsyncWorkflowHandle, WorkflowHandle
 from ._io import LIMITS, AsyncIo, BlockingIo, Io, SyncContext, run_sync
@@ -22,14 +22,13 @@ from ._keys import Keys, Reloading
 from ._options import MessageOptions, SagaOptions, TccOptions, WorkflowOptions
 from ._prune import PruneOptions, PruneResult, prune
 from ._records import Transaction
+from ._schedules import Overlap, ScheduleOptions
 from ._signatures import Signer
 from ._steps import Step
 from ._tcc import AsyncTcc, Participants, Tcc
-from ._workflows import Input, Progress, Result, Workflow
+from ._workflows import Data, Input, Progress, Result, Signal, Workflow
 
 S = TypeVar("S")
-
-_API = "/api/dtmsvr"
 
 
 class ClientOptions(TypedDict, total=False):
@@ -50,6 +49,9 @@ class ClientOptions(TypedDict, total=False):
 
 
 class _BaseClient:
+    _given_http: tuple[object, object]
+    """The application's HTTP clients, for services and for the nodes."""
+
     def __init__(
         self,
         endpoints: str | Sequence[str],
@@ -83,7 +85,7 @@ class _BaseClient:
 def _api_of(endpoint: str) -> str:
     url = _checks.url(endpoint, "an endpoint")
     _checks.require(not url.query, "an endpoint must have no query")
-    return str(url).rstrip("/").removesuffix(_API) + _API
+    return str(url).rstrip("/").removesuffix(API) + API
 
 
 def _token_of(options: ClientOptions) -> Callable[[], str] | None:
@@ -145,7 +147,7 @@ class Client(_BaseClient, OnCommit):
         cluster_http: httpx.Client | None = None,
         **options: Unpack[ClientOptions],
     ) -> None:
-        self._owns_http = http is None
+        self._owns_http, self._given_http = http is None, (http, cluster_http)
         self._io = BlockingIo(http or httpx.Client(limits=LIMITS))
         cluster_io = BlockingIo(cluster_http) if cluster_http else self._io
         super().__init__(endpoints, self._io, cluster_io, defaults, options)
@@ -244,6 +246,50 @@ class Client(_BaseClient, OnCommit):
         run_sync(_handle.start(self._cluster, workflow, gid, value, workers, options))
         return self.workflow(workflow, gid)
 
+    def signal_with_start(
+        self,
+        workflow: Workflow[Input, Result, Progress],
+        gid: str,
+        value: Input,
+        signal: Signal[Data],
+        data: Data,
+        *,
+        queue: str,
+        signal_id: str | None = None,
+        **options: Unpack[WorkflowOptions],
+    ) -> WorkflowHandle[Result, Progress]:
+        """Send a signal, and first start the workflow if the gid is unused.
+
+        If the workflow exists, its input and options stay as they are.
+        """
+        workers, fields = (
+            _checks.workers(queue, None),
+            _handle.signal_fields(signal, data, signal_id),
+        )
+        run_sync(
+            _handle.signal_with_start(self._cluster, workflow, gid, value, workers, options, fields)
+        )
+        return self.workflow(workflow, gid)
+
+    def schedule_workflow(
+        self,
+        workflow: Workflow[Input, Result, Progress],
+        schedule_id: str,
+        value: Input,
+        *,
+        queue: str,
+        overlap: Overlap,
+        **options: Unpack[ScheduleOptions],
+    ) -> None:
+        """Create or update a schedule that starts the workflow. Every instance may call it.
+
+        `overlap` says what an occurrence does while the last run has not ended: `buffer_all` runs
+        every occurrence, one at a time, and `skip` drops it.
+        """
+        run_sync(
+            _schedules.declare(self._cluster, workflow, schedule_id, value, queue, overlap, options)
+        )
+
     def workflow(
         self, workflow: Workflow[Input, Result, Progress], gid: str
     ) -> WorkflowHandle[Result, Progress]:
@@ -306,7 +352,7 @@ class AsyncClient(_BaseClient, AsyncOnCommit):
         cluster_http: httpx.AsyncClient | None = None,
         **options: Unpack[ClientOptions],
     ) -> None:
-        self._owns_http = http is None
+        self._owns_http, self._given_http = http is None, (http, cluster_http)
         self._io = AsyncIo(http or httpx.AsyncClient(limits=LIMITS))
         cluster_io = AsyncIo(cluster_http) if cluster_http else self._io
         super().__init__(endpoints, self._io, cluster_io, defaults, options)
@@ -369,6 +415,43 @@ class AsyncClient(_BaseClient, AsyncOnCommit):
         workers = _checks.workers(queue, callback)
         await _handle.start(self._cluster, workflow, gid, value, workers, options)
         return self.workflow(workflow, gid)
+
+    async def signal_with_start(
+        self,
+        workflow: Workflow[Input, Result, Progress],
+        gid: str,
+        value: Input,
+        signal: Signal[Data],
+        data: Data,
+        *,
+        queue: str,
+        signal_id: str | None = None,
+        **options: Unpack[WorkflowOptions],
+    ) -> AsyncWorkflowHandle[Result, Progress]:
+        """See `Client.signal_with_start`."""
+        workers, fields = (
+            _checks.workers(queue, None),
+            _handle.signal_fields(signal, data, signal_id),
+        )
+        await _handle.signal_with_start(
+            self._cluster, workflow, gid, value, workers, options, fields
+        )
+        return self.workflow(workflow, gid)
+
+    async def schedule_workflow(
+        self,
+        workflow: Workflow[Input, Result, Progress],
+        schedule_id: str,
+        value: Input,
+        *,
+        queue: str,
+        overlap: Overlap,
+        **options: Unpack[ScheduleOptions],
+    ) -> None:
+        """See `Client.schedule_workflow`."""
+        await _schedules.declare(
+            self._cluster, workflow, schedule_id, value, queue, overlap, options
+        )
 
     def workflow(
         self, workflow: Workflow[Input, Result, Progress], gid: str

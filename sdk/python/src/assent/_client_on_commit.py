@@ -53,7 +53,8 @@ class OnCommit:
         work: Callable[[S], Sequence[Step]],
         *,
         barrier: SyncBaseBarrier[S],
-        check_back: str,
+        queue: str | None = None,
+        check_back: str | None = None,
         session: object = None,
         **options: Unpack[MessageOptions],
     ) -> bool:
@@ -62,7 +63,8 @@ class OnCommit:
         At most one transaction commits with an id. After that commit, a retry returns False without
         running `work`. After any exception, a retry with the same id is safe, with any steps.
 
-        `work` gets the session, which is None in Django. `check_back` is the URL at which this
+        `work` gets the session, which is None in Django. The cluster's check-back goes through
+        the `queue` of a worker that has this barrier, or to the URL `check_back`, at which this
         service serves check-backs from the same barrier. With the request's SQLAlchemy `session`,
         the call continues that session's transaction, and ends it. In a handler, the call joins the
         handler's transaction, and the message is sent after the handler's commit.
@@ -72,6 +74,7 @@ class OnCommit:
             OutcomeUnknownError: The transaction may have committed. A retry tells.
         """
         local = _blocking(barrier, session, work)
+        check_back = _checks.check_back(check_back, queue, barrier.name)
         return run_sync(_message.on_commit(self._cluster, message_id, local, check_back, options))
 
     def start_saga_on_commit(
@@ -80,7 +83,8 @@ class OnCommit:
         work: Callable[[S], Sequence[Step]],
         *,
         barrier: SyncBaseBarrier[S],
-        check_back: str,
+        queue: str | None = None,
+        check_back: str | None = None,
         session: object = None,
         **options: Unpack[SagaOptions],
     ) -> SagaHandle:
@@ -90,6 +94,7 @@ class OnCommit:
             GidTakenError: Another transaction has the gid, so nothing has committed.
         """
         local = _blocking(barrier, session, work)
+        check_back = _checks.check_back(check_back, queue, barrier.name)
         return SagaHandle(run_sync(_saga.on_commit(self._cluster, gid, local, check_back, options)))
 
     def start_workflow_on_commit(
@@ -101,12 +106,13 @@ class OnCommit:
         queue: str | None = None,
         callback: str | None = None,
         barrier: SyncBaseBarrier[S],
-        check_back: str,
+        check_back: str | None = None,
         session: object = None,
         **options: Unpack[WorkflowOptions],
     ) -> WorkflowHandle[Result, Progress]:
         """Is `start_saga_on_commit` for a workflow, whose input `work` returns."""
         local = _blocking(barrier, session, work)
+        check_back = _checks.check_back(check_back, queue, barrier.name)
         workers = _checks.workers(queue, callback)
         start = _handle.on_commit(self._cluster, workflow, gid, local, workers, check_back, options)
         return WorkflowHandle(run_sync(start))
@@ -121,12 +127,14 @@ class AsyncOnCommit:
         work: Callable[[S], Awaitable[Sequence[Step]]],
         *,
         barrier: AsyncBaseBarrier[S],
-        check_back: str,
+        queue: str | None = None,
+        check_back: str | None = None,
         session: object = None,
         **options: Unpack[MessageOptions],
     ) -> bool:
         """See `Client.send_on_commit`."""
         local = _async(barrier, session, work)
+        check_back = _checks.check_back(check_back, queue, barrier.name)
         return await _message.on_commit(self._cluster, message_id, local, check_back, options)
 
     async def start_saga_on_commit(
@@ -135,12 +143,14 @@ class AsyncOnCommit:
         work: Callable[[S], Awaitable[Sequence[Step]]],
         *,
         barrier: AsyncBaseBarrier[S],
-        check_back: str,
+        queue: str | None = None,
+        check_back: str | None = None,
         session: object = None,
         **options: Unpack[SagaOptions],
     ) -> AsyncSagaHandle:
         """See `Client.start_saga_on_commit`."""
         local = _async(barrier, session, work)
+        check_back = _checks.check_back(check_back, queue, barrier.name)
         return await _saga.on_commit(self._cluster, gid, local, check_back, options)
 
     async def start_workflow_on_commit(
@@ -152,12 +162,13 @@ class AsyncOnCommit:
         queue: str | None = None,
         callback: str | None = None,
         barrier: AsyncBaseBarrier[S],
-        check_back: str,
+        check_back: str | None = None,
         session: object = None,
         **options: Unpack[WorkflowOptions],
     ) -> AsyncWorkflowHandle[Result, Progress]:
         """See `Client.start_workflow_on_commit`."""
         local = _async(barrier, session, work)
+        check_back = _checks.check_back(check_back, queue, barrier.name)
         workers = _checks.workers(queue, callback)
         return await _handle.on_commit(
             self._cluster, workflow, gid, local, workers, check_back, options

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import math
 import random
 import re
@@ -9,6 +10,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from copy import copy
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 from urllib.parse import quote
@@ -22,6 +24,8 @@ from ._json import Object
 if TYPE_CHECKING:
     from ._records import State
 from ._attempt import is_repeatable
+
+API = "/api/dtmsvr"
 
 _RESPONSE_BYTES_MAX = 256 << 20
 _SHOWN_MAX = 300
@@ -186,6 +190,32 @@ class Cluster:
     def endpoint(self) -> str:
         return self._endpoints[self._current]
 
+    def through(self, io: Io) -> Cluster:
+        """Return the same cluster, reached with other connections."""
+        other = copy(self)
+        other.io, other._budget = io, _RetryBudget()
+        return other
+
+    async def checkpoint(self, body: Object, node_timeout: float | None) -> Object:
+        route, text = "checkpointWorkflow", json.dumps(body, separators=(",", ":")).encode()
+        return await self._send(route, route, text, self._total_timeout, node_timeout or math.inf)
+
+    async def once(self, route: str, body: Object, seconds: float) -> Object:
+        """Make one attempt. After a failure, the next request goes to another node."""
+        at = self._current
+        try:
+            url, text = self._url_of(at, route), json.dumps(body).encode()
+            return await self._attempt(url, text, seconds, may_be_empty=True)
+        except ClusterError:
+            if self._current == at:
+                self._current = (at + 1) % len(self._endpoints)
+            raise
+
+    def _url_of(self, at: int, route: str) -> str:
+        """A route that begins with a slash is outside dtm's API."""
+        endpoint = self._endpoints[at]
+        return endpoint.removesuffix(API) + route if route[0] == "/" else f"{endpoint}/{route}"
+
     async def post(self, route: str, body: Object) -> Object:
         try:
             return await self._send(route, route, _json.encode(body).encode(), self._total_timeout)
@@ -227,10 +257,11 @@ class Cluster:
         tried = 0
         while True:
             at, asked = self._current, time.monotonic()
-            url = f"{self._endpoints[at]}/{retry_route if tried else route}"
+            url = self._url_of(at, retry_route if tried else route)
             tried += 1
             try:
-                response = await self._attempt(url, body, min(node_timeout, deadline.left))
+                seconds = min(self._attempt_timeout, node_timeout, deadline.left)
+                response = await self._attempt(url, body, seconds)
             except ClusterError as caught:
                 error = caught
             else:
@@ -262,9 +293,11 @@ class Cluster:
         full = 0 if rest else min(_BACKOFF_MAX, _BACKOFF * 2 ** min(rounds - 1, 16))
         return await pause(self.io, random.uniform(full / 2, full), within=latest.left)
 
-    async def _attempt(self, url: str, body: bytes | None, seconds: float) -> Object:
+    async def _attempt(
+        self, url: str, body: bytes | None, seconds: float, *, may_be_empty: bool = False
+    ) -> Object:
         headers = {"Authorization": f"Bearer {self._token()}"} if self._token else {}
-        timeout = max(0.001, min(self._attempt_timeout, seconds))
+        timeout = max(0.001, seconds)
         try:
             reply = await self.io.send(
                 Exchange(url, headers, body, timeout=timeout, bytes_max=_RESPONSE_BYTES_MAX)
@@ -273,7 +306,7 @@ class Cluster:
             raise ClusterError(str(lost), Reason.UNAVAILABLE, lost.may_have_arrived) from None
         if reply.status != 200:
             raise ClusterError.of(reply)
-        if not (response := _json.object_in(reply.text)):
+        if not (response := _json.object_in(reply.text)) and not may_be_empty:
             raise ClusterError.malformed(reply.text)
         if outcome := reply.headers.get("Assent-Outcome"):
             response["outcome"] = outcome

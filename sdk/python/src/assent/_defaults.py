@@ -45,8 +45,10 @@ class Defaults:
         return self.version is not None
 
     def is_listed(self, url: str) -> bool:
-        """A prefix ends at a boundary, so `http://mail` does not cover `http://mailbox`."""
-        return any(
-            url.startswith(one) and (one.endswith("/") or url[len(one) :][:1] in ("", "/", "?"))
-            for one in self.without_receipts
-        )
+        return any(covers(prefix, url) for prefix in self.without_receipts)
+
+
+def covers(prefix: str, url: str) -> bool:
+    """A prefix ends at a boundary, so `http://mail` does not cover `http://mailbox`."""
+    is_at_boundary = prefix.endswith("/") or url[len(prefix) :][:1] in ("", "/", "?")
+    return url.startswith(prefix) and is_at_boundary

@@ -47,13 +47,56 @@ async def start(
     workers: str,
     options: WorkflowOptions,
 ) -> None:
-    body = _input_of(workflow, value) | _head_of(cluster, gid, workers, options)
+    body = start_body(cluster, workflow, gid, value, workers, options)
     note_sent(gid)
     try:
         state_in(await cluster.post("startWorkflow", body))
     except ClusterError as error:
         why = "it belongs to another transaction, or has another input"
         raise (error.as_taken(gid, why) if error.status == 409 else error).public() from None
+
+
+async def signal_with_start(
+    cluster: Cluster,
+    workflow: Workflow[Any, Any, Any],
+    gid: str,
+    value: object,
+    workers: str,
+    options: WorkflowOptions,
+    signal: Object,
+) -> None:
+    body = start_body(cluster, workflow, gid, value, workers, options)
+    note_sent(gid)
+    with public_errors():
+        state_in(await cluster.post("signalWithStartWorkflow", body | {"signal": signal}))
+
+
+def signal_fields(signal: Signal[Data], data: Data, signal_id: str | None) -> Object:
+    # The cluster rewrites a signal's numbers as doubles.
+    text = _json.encode(_json.conformed(data, signal.data), only_doubles=True)
+    if not signal.repeatable:
+        _checks.require(signal_id is None, "only a repeatable signal has an id")
+        return {"name": signal.name, "data": text}
+    if signal_id is None and is_repeatable() and not is_outside.get():
+        raise UsageError(
+            "in a handler, a repeatable signal needs a signal_id, or each retry would send"
+            " it again. Use call.derive_gid(name)"
+        )
+    # The client's own retries must not send it twice.
+    chosen = str(uuid.uuid4()) if signal_id is None else _checks.text(signal_id, "signal_id")
+    note_sent(chosen)
+    return {"name": f"{signal.name}#", "id": chosen, "data": text}
+
+
+def start_body(
+    cluster: Cluster,
+    workflow: Workflow[Any, Any, Any],
+    gid: str,
+    value: object,
+    workers: str,
+    options: WorkflowOptions,
+) -> Object:
+    return _input_of(workflow, value) | _head_of(cluster, workflow, gid, workers, options)
 
 
 async def on_commit(
@@ -66,7 +109,7 @@ async def on_commit(
     options: WorkflowOptions,
 ) -> "AsyncWorkflowHandle[Result, Progress]":
     gid = checked_id(gid, options)
-    head = _head_of(cluster, gid, workers, options)
+    head = _head_of(cluster, workflow, gid, workers, options)
     started = await _start.on_commit(
         cluster,
         gid,
@@ -79,7 +122,15 @@ async def on_commit(
     return AsyncWorkflowHandle(cluster, workflow, gid, started)
 
 
-def _head_of(cluster: Cluster, gid: str, workers: str, options: WorkflowOptions) -> Object:
+def _head_of(
+    cluster: Cluster,
+    workflow: Workflow[Any, Any, Any],
+    gid: str,
+    workers: str,
+    options: WorkflowOptions,
+) -> Object:
+    if workflow._needs_defaults and not (cluster.defaults.are_on and workers.startswith("queue:")):
+        raise UsageError('a workflow in Python needs a queue, and a client with defaults="1.0"')
     body = body_of("workflow", gid, options, WorkflowOptions, cluster.defaults)
     return body | {"query_prepared": workers}
 
@@ -166,29 +217,8 @@ class AsyncWorkflowHandle(Generic[Result, Progress]):
         One that arrives once can be sent again with the same data. Each call sends a repeatable
         one anew, unless it has the `signal_id` of an earlier call.
         """
-        body = {
-            "gid": self.gid,
-            "workflow": self._workflow.name,
-            "name": signal.name,
-            # The cluster rewrites a signal's numbers as doubles.
-            "data": _json.encode(_json.conformed(data, signal.data), only_doubles=True),
-            "knows_generations": True,
-        }
-        _checks.require(
-            signal.repeatable or signal_id is None, "only a repeatable signal has an id"
-        )
-        if signal.repeatable:
-            if signal_id is None and is_repeatable() and not is_outside.get():
-                raise UsageError(
-                    "in a handler, a repeatable signal needs a signal_id, or each retry would send"
-                    " it again. Use call.derive_gid(name)"
-                )
-            # The client's own retries must not send it twice.
-            chosen = (
-                str(uuid.uuid4()) if signal_id is None else _checks.text(signal_id, "signal_id")
-            )
-            note_sent(chosen)
-            body |= {"name": f"{signal.name}#", "id": chosen}
+        body = {"gid": self.gid, "workflow": self._workflow.name, "knows_generations": True}
+        body |= signal_fields(signal, data, signal_id)
         await self._await_start(Deadline(_START_WAIT))
         with public_errors():
             state_in(await self._cluster.post("signalWorkflow", body))

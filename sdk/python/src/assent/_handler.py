@@ -44,15 +44,15 @@ _log = logging.getLogger("assent")
 
 _CAUSES_MAX = 256
 _GID_PREFIX_BYTES_MAX = 64
-_ACTION_RESULT = object()
+ACTION_RESULT = object()
 
-ActionResult = Annotated[T, _ACTION_RESULT]
+ActionResult = Annotated[T, ACTION_RESULT]
 """Marks a parameter of a compensation, cancel or confirm. It gets the action's or try's result."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Call:
-    """One call of a handler."""
+    """One call of a handler, or one attempt of a workflow's step."""
 
     gid: str
     trans_type: str
@@ -64,6 +64,8 @@ class Call:
     """The signed names of those who have had the call made, with the creator first."""
     headers: Mapping[str, str] = field(repr=False)
     """They are not signed."""
+    attempt: int = 0
+    """Of a workflow's step in code, counted from 1. A handler is not told, and gets 0."""
     _attempt: Attempt = field(default_factory=Attempt, repr=False, compare=False)
 
     def __getstate__(self) -> dict[str, object]:
@@ -138,7 +140,7 @@ class Handler:
         """The parameters that the framework provides."""
         self._roles: dict[str, tuple[str, Any]] = {}
         for given in inspect.signature(function).parameters.values():
-            parameter = given.replace(annotation=_without_alias(hints.get(given.name, Any)))
+            parameter = given.replace(annotation=without_alias(hints.get(given.name, Any)))
             if given.kind not in (given.POSITIONAL_OR_KEYWORD, given.KEYWORD_ONLY):
                 raise TypeError(f"the parameter {given} of {name} cannot be passed by its name")
             role = self._role_of(parameter.annotation)
@@ -150,7 +152,7 @@ class Handler:
 
     def _role_of(self, annotation: Any) -> str:
         bare, *marks = get_args(annotation) if get_origin(annotation) is Annotated else [annotation]
-        if any(mark is _ACTION_RESULT for mark in marks):
+        if any(mark is ACTION_RESULT for mark in marks):
             return "action result"
         if self._barrier and self._barrier._core.database.is_session(bare):
             return "session"
@@ -298,29 +300,29 @@ class Handler:
         return _json.encode(result)
 
 
-def _without_alias(annotation: Any) -> Any:
+def without_alias(annotation: Any) -> Any:
     """Look through a `type` statement, which may hide a dependency, a session or a mark."""
     origin = get_origin(annotation)
     if origin is Annotated:
         bare, *marks = get_args(annotation)
-        return cast(Any, Annotated)[(_without_alias(bare), *marks)]
+        return cast(Any, Annotated)[(without_alias(bare), *marks)]
     # typing and typing_extensions each have this class.
     if type(origin or annotation).__name__ != "TypeAliasType":
         return annotation
     value = (origin or annotation).__value__
     if origin is None:
-        return _without_alias(value)
+        return without_alias(value)
     if get_origin(value) is not Annotated:
         return annotation
     given = dict(zip(origin.__type_params__, get_args(annotation), strict=False))
     used = tuple(given.get(one, one) for one in value.__parameters__)
-    return _without_alias(value[used] if used else value)
+    return without_alias(value[used] if used else value)
 
 
 async def _after(core: Core[Any] | None, error: Exception, branch: Branch) -> Response:
     if isinstance(error, CompensatedError):
         return Response.error(409, str(error)).with_receipt(True)
-    if not _is_refusal(error):
+    if not is_refusal(error):
         return failed(error, branch)
     try:
         is_stored = core is not None and await core.settle_refusal(branch)
@@ -349,17 +351,21 @@ def failed(error: Exception, branch: Branch) -> Response:
     if isinstance(error, _InvalidPayloadError):
         return Response.error(400, str(error)).with_receipt(False)
     # The advice comes first, because "assent stuck" shows only the beginning.
-    advice = ""
+    parts = (refusal_advice(error), type(error).__name__)
+    return Response.error(500, f"{': '.join(filter(None, parts))}: {error}").with_receipt(False)
+
+
+def refusal_advice(error: BaseException) -> str:
+    """Say how to refuse, if that seems to be what the error was meant for."""
     if not isinstance(error, UsageError) and any(
         isinstance(one, RefusalError) for one in _causes(error)
     ):
-        advice = "a refusal counts only if the handler raises it as it is, and it is certain: "
-    elif getattr(error, "status_code", 500) in range(400, 500):
-        advice = "to refuse, raise RefusalError: "
-    return Response.error(500, f"{advice}{type(error).__name__}: {error}").with_receipt(False)
+        return "a refusal counts only if the handler raises it as it is, and it is certain"
+    is_client_error = getattr(error, "status_code", 500) in range(400, 500)
+    return "to refuse, raise RefusalError" if is_client_error else ""
 
 
-def _is_refusal(error: Exception) -> bool:
+def is_refusal(error: Exception) -> bool:
     """A wrapped refusal is none: an ExceptionGroup also stands for the tasks that it cancelled."""
     return isinstance(error, RefusalError | RolledBackError) and not any(
         map(_is_in_doubt, _causes(error))

@@ -108,15 +108,8 @@ class Head:
                 raise NotAcceptedError(401, f"the URL has another {name} than the signature")
             if not is_one or not value:
                 raise NotAcceptedError(400, f"the query needs exactly one {name}")
-        branch = Branch(
-            gid=ids["gid"],
-            trans_type=ids["trans_type"],
-            branch_id=ids["branch_id"],
-            op=ids["op"],
-            recorded_ids=tuple(filter(None, first("barrier_ids").split("."))),
-            is_pivot=first("barrier_pivot") == "1",
-            is_retried=first("barrier_retried") == "1",
-            is_reused=first("barrier_reused") == "1",
+        branch = Branch(ids["gid"], ids["trans_type"], ids["branch_id"], ids["op"]).with_hints(
+            first
         )
         callers = self.signed.callers if self.signed else ()
         return Incoming(branch, callers, self.headers, body)

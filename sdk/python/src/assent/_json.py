@@ -4,12 +4,14 @@ import json
 import math
 import re
 from contextlib import suppress
+from datetime import date, datetime
 from decimal import Decimal
 from functools import lru_cache
-from typing import Any
+from typing import Any, NoReturn
 
 from pydantic import TypeAdapter, ValidationError
-from pydantic_core import SchemaValidator, to_jsonable_python
+from pydantic_core import ErrorDetails, SchemaValidator, to_jsonable_python
+from typing_extensions import Never
 
 from . import _reading
 from ._attempt import warn_once
@@ -55,12 +57,18 @@ def encode(value: object, *, only_doubles: bool = False) -> str:
 
 
 def decode(
-    text: str, annotation: Any, *, is_result: bool = False, was_accepted: bool = False
+    text: str,
+    annotation: Any,
+    *,
+    is_result: bool = False,
+    was_accepted: bool = False,
+    as_of: datetime | None = None,
 ) -> Any:
     """Validate JSON with Pydantic. A number that a float would round arrives as a `Decimal`.
 
     A field is also read by the alias that it is written by. What was accepted before
-    need not meet its constraints again, since a date may have passed.
+    need not meet its constraints again, since a date may have passed. A date that must be in the
+    future is compared with `as_of`.
     """
     needs_python = "\\ud" in text.lower()  # Pydantic's parser rejects lone surrogates.
 
@@ -88,7 +96,7 @@ def decode(
     try:
         return read(checks=True)
     except ValidationError as error:
-        if was_accepted:
+        if was_accepted or (as_of and all(_was_future(one, as_of) for one in error.errors())):
             with suppress(ValidationError):
                 unchecked = read(checks=False)
                 warn_once(f"an accepted {error.title} is read without its constraints")
@@ -96,6 +104,19 @@ def decode(
         # Without the values, which may be secret.
         problems = (f"{'.'.join(map(str, one['loc']))}: {one['msg']}" for one in error.errors())
         raise ValueError("; ".join(problems)) from None
+
+
+def _was_future(problem: ErrorDetails, as_of: datetime) -> bool:
+    with suppress(ValidationError):
+        if problem["type"] == "datetime_future":
+            return bool(adapter(datetime).validate_python(problem["input"]).astimezone() > as_of)
+        if problem["type"] == "date_future":
+            return bool(adapter(date).validate_python(problem["input"]) > as_of.astimezone().date())
+    return False
+
+
+def is_never(annotation: Any) -> bool:
+    return annotation is NoReturn or annotation is Never
 
 
 def conformed(value: object, annotation: Any) -> Any:

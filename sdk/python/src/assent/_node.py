@@ -57,6 +57,8 @@ class Node:
         except OSError as error:
             self._folder.cleanup()
             raise RuntimeError(f"cannot run {error.filename or 'the node'}: {_WAYS}") from error
+        # The node gives a skip up after _TIMEOUT, and then says what it has waited for.
+        self._http = httpx.Client(timeout=2 * _TIMEOUT, trust_env=False)
         ready: Future[str] = Future()
         threading.Thread(target=self._read_log, args=[ready], daemon=True).start()
         try:
@@ -78,12 +80,18 @@ class Node:
 
     def skip_time(self, duration: Duration) -> None:
         """Move its time forward, so that retries, timeouts and check-backs come at once."""
-        body = {"skipMs": _checks.milliseconds(duration, "duration")}
-        response = httpx.post(f"{self.url}/v1/dev/time", json=body, timeout=_TIMEOUT)
+        self._skip_ms(_checks.milliseconds(duration, "duration"))
+
+    def _now(self) -> float:
+        return float(self._http.get(f"{self.url}/v1/dev/time").json()["nowMs"] / 1000)
+
+    def _skip_ms(self, milliseconds: int) -> None:
+        response = self._http.post(f"{self.url}/v1/dev/time", json={"skipMs": milliseconds})
         if response.status_code != 200:
             raise RuntimeError(f"time was not skipped: {response.text}")
 
     def close(self) -> None:
+        self._http.close()
         # Not killed at once, because the program may be a launcher that passes the signal on.
         self._process.terminate()
         try:
@@ -106,8 +114,8 @@ class Node:
     def _check_receipts(self) -> None:
         """Only a transaction under the defaults of 1.0 can have this error."""
         try:
-            groups = httpx.get(f"{self.url}/v1/stuck", timeout=_TIMEOUT).json().get("groups", ())
-        except (httpx.HTTPError, ValueError):
+            groups = self._http.get(f"{self.url}/v1/stuck").json().get("groups", ())
+        except (httpx.HTTPError, ValueError, RuntimeError):
             # The test may have stopped the node, or demanded a token.
             return
         for group in groups:

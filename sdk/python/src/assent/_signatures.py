@@ -182,7 +182,9 @@ class Signer:
         self._ring = Ring(source, check_first)
         require(not self._ring.is_remote, "signing keys are secret, and cannot come from a URL")
 
-    def sign(self, url: httpx.URL, ids: Mapping[str, str], body: bytes) -> str:
+    def sign(
+        self, url: httpx.URL, ids: Mapping[str, str], body: bytes, method: str = "POST"
+    ) -> str:
         audience = audience_of(f"{url.scheme}://{url.netloc.decode()}")
         key = self._ring.keys()[0].derived_for(audience)
         now = int(time.time())
@@ -190,7 +192,7 @@ class Signer:
             "iss": key.subject,
             "sub": key.subject,
             "aud": audience,
-            "method": "POST",
+            "method": method,
             "path": url.raw_path.decode(),
             **{name: ids[name] for name in IDS},
             "body_sha256": digest_of(body),

@@ -17,17 +17,17 @@ from ._checks import Duration, require
 from ._errors import UsageError
 from ._json import Object
 
-_PLACEHOLDER = "{idempotency_key}"
+KEY_PLACEHOLDER = "{idempotency_key}"
 
 Method = Literal["POST", "PUT", "PATCH", "DELETE"]
 Statuses = Sequence[int | Literal["2xx", "4xx"]]
 
 
-class _NoCompensation(Enum):
+class NoCompensation(Enum):
     MARK = "NO_COMPENSATION"
 
 
-NO_COMPENSATION: Final = _NoCompensation.MARK
+NO_COMPENSATION: Final = NoCompensation.MARK
 """As a step's `compensate`, it says that a rollback leaves the action as it is."""
 
 
@@ -89,7 +89,7 @@ class Step:
     """A URL. In a message, `topic://NAME` stands for all subscribers of a topic."""
     payload: object
     _: KW_ONLY
-    compensate: str | _NoCompensation | None = None
+    compensate: str | NoCompensation | None = None
     """The URL that undoes the action. A saga's step needs it, `pivot` or `read_only`."""
     name: str = ""
     """What operators, a `Failure` and later steps call it."""
@@ -138,12 +138,13 @@ def _payload_of(step: Step) -> object:
     return {name: value for name, value in fields.items() if name not in filled}
 
 
-def _given(**fields: object) -> Object:
+def given(**fields: object) -> Object:
+    """Leave out the empty fields."""
     return {name: value for name, value in fields.items() if value}
 
 
 def _wire_step(step: Step, payload: str) -> Object:
-    fields = _given(
+    fields = given(
         action=_checks.text(step.action, "a step's action"),
         name=step.name,
         pivot=bool(step.pivot),
@@ -165,29 +166,30 @@ def _wire_step(step: Step, payload: str) -> Object:
 
 
 def _wire_rule(rule: OutcomeRule) -> Object:
-    return _given(
+    return given(
         success=rule.success,
         failure=rule.refusal,
         ongoing=rule.ongoing,
         ignore_words=rule.ignore_words,
-        field=_given(path=rule.path, success=rule.success_values, failure=rule.refusal_values),
+        field=given(path=rule.path, success=rule.success_values, failure=rule.refusal_values),
     )
 
 
-def _wire_idempotency(given: Idempotency, payload: str) -> Object:
-    undo = "" if given.compensate_payload is None else _json.encode(given.compensate_payload)
-    key = _given(
-        header=given.header,
-        lifetime_ms=given.lifetime is not None and _checks.milliseconds(given.lifetime, "lifetime"),
-        already_undone=given.already_undone,
-        lookup=_given(url=given.lookup_url, result=given.lookup_result),
+def _wire_idempotency(options: Idempotency, payload: str) -> Object:
+    undo = "" if options.compensate_payload is None else _json.encode(options.compensate_payload)
+    key = given(
+        header=options.header,
+        lifetime_ms=options.lifetime is not None
+        and _checks.milliseconds(options.lifetime, "lifetime"),
+        already_undone=options.already_undone,
+        lookup=given(url=options.lookup_url, result=options.lookup_result),
         # An older node then rejects the step, instead of sending the placeholder as the key.
-        in_body=_PLACEHOLDER in payload or _PLACEHOLDER in undo,
+        in_body=KEY_PLACEHOLDER in payload or KEY_PLACEHOLDER in undo,
     )
-    return {"idempotency": key} | _given(
-        refused_by=given.refused_by,
-        method=given.method,
-        compensate_method=given.compensate_method,
-        encoding=given.form_encoded and "form",
+    return {"idempotency": key} | given(
+        refused_by=options.refused_by,
+        method=options.method,
+        compensate_method=options.compensate_method,
+        encoding=options.form_encoded and "form",
         compensate_payload=undo,
     )

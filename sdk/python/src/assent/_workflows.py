@@ -1,4 +1,4 @@
-"""The declarations and the status of typed workflows, which workers in TypeScript or Go run."""
+"""The declarations and the status of typed workflows."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import re
 from dataclasses import KW_ONLY, dataclass, replace
 from datetime import datetime, timezone
 from enum import Enum
-from typing import Any, Generic, cast
+from typing import Any, ClassVar, Generic, cast
 
 from typing_extensions import TypeVar
 
@@ -21,7 +21,7 @@ Progress = TypeVar("Progress", default=Any)
 Data = TypeVar("Data", default=Any)
 
 _ANY = cast(Any, Any)
-_NAME = re.compile(r"[A-Za-z][\w.:-]{0,99}", re.ASCII)
+NAME = re.compile(r"[A-Za-z][\w.:-]{0,99}", re.ASCII)
 
 
 @dataclass(frozen=True)
@@ -34,6 +34,8 @@ class Workflow(Generic[Input, Result, Progress]):
     """`types.NoneType` declares a workflow without an input."""
     result: type[Result] = _ANY
     progress: type[Progress] = _ANY
+
+    _needs_defaults: ClassVar[bool] = False
 
     def __post_init__(self) -> None:
         _checks.text(self.name, "a workflow's name")
@@ -50,17 +52,19 @@ class Signal(Generic[Data]):
 
     def __post_init__(self) -> None:
         _checks.require(
-            _NAME.fullmatch(self.name),
+            NAME.fullmatch(self.name),
             "a signal's name and key are a letter, then at most 99 letters, digits and _ . : -",
         )
 
     def with_key(self, key: str) -> Signal[Data]:
         """Tell several signals of one kind apart, such as the approvals of two people."""
         name = f"{self.name}:{_checks.text(key, 'key')}"
-        return replace(self, name=name if _NAME.fullmatch(name) else f"{self.name}:{_encoded(key)}")
+        return replace(
+            self, name=name if NAME.fullmatch(name) else f"{self.name}:{encoded_key(key)}"
+        )
 
 
-def _encoded(key: str) -> str:
+def encoded_key(key: str) -> str:
     """Fit any key, such as an e-mail address, into a name, as the workers' `stepName` does."""
     units = key.encode("utf-16-le")
     start = "".join(

@@ -1,4 +1,4 @@
-"""The test kit: checks of handlers, and a node, which pytest has as the fixture `assent_node`."""
+"""The test kit: checks of handlers, testers of workflows, and a node as `assent_node`."""
 
 from collections.abc import Iterator
 
@@ -6,8 +6,16 @@ import pytest
 
 from ._handler_check import check_async_handler, check_handler
 from ._node import Node
+from .workflows._tester import AsyncWorkflowTester, WorkflowTester
 
-__all__ = ["Node", "assent_node", "check_async_handler", "check_handler"]
+__all__ = [
+    "AsyncWorkflowTester",
+    "Node",
+    "WorkflowTester",
+    "assent_node",
+    "check_async_handler",
+    "check_handler",
+]
 
 
 @pytest.fixture(scope="session")

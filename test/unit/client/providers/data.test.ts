@@ -5,9 +5,9 @@ const operations = Object.entries(PROVIDERS).flatMap(([provider, { operations }]
   Object.entries(operations).map(([name, rules]) => [`${provider}.${name}`, rules] as const),
 );
 
-it('the Go SDK embeds the same data', async () => {
+it.each(['go', 'python/src/assent'])('sdk/%s has the same data', async (folder) => {
   await expect(`${JSON.stringify(PROVIDERS, null, 1)}\n`).toMatchFileSnapshot(
-    '../../../../sdk/go/providers/presets.json',
+    `../../../../sdk/${folder}/providers/presets.json`,
   );
 });
 

@@ -1,0 +1,229 @@
+"""Turns the arguments of `flow.call` into an event, and into the request that the worker sends."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Generic, TypedDict, TypeVar
+
+from pydantic_core import to_jsonable_python
+
+from .. import _checks, _json
+from .._checks import Duration, require
+from .._defaults import Defaults
+from .._json import Object
+from .._steps import (
+    KEY_PLACEHOLDER,
+    NO_COMPENSATION,
+    Idempotency,
+    Method,
+    NoCompensation,
+    OutcomeRule,
+    given,
+)
+from ._names import Fingerprint, checked_name, content_of
+from ._services import Request
+from ._tasks import Retry, Task, Work, checked_timeout
+
+T_co = TypeVar("T_co", covariant=True)
+
+_TIMEOUT = 10
+_PLACEHOLDER_AS_KEY = re.compile(
+    r'(?:key|id|token|nonce|ref|reference|number|no)":"[^"]*\{idempotency_key}', re.I
+)
+_NEEDS_OUTCOME = (
+    "a provider sends no receipt, so its gateway's 200 could count as a payment. Give the call"
+    ' {0}=OutcomeRule(path="/status", success_values=[…]), or OutcomeRule(success=["2xx"]) if the'
+    " response has no such field"
+)
+
+
+class CallOptions(TypedDict, total=False):
+    """Those that a saga's `Step` has too mean the same."""
+
+    compensate: str | NoCompensation
+    """The URL that undoes the call. The cluster calls it, even while no worker runs."""
+    compensate_payload: object
+    """By default, the call's payload."""
+    compensate_inputs: Mapping[str, str]
+    """With `idempotency`: fields for the compensation, by JSON Pointers into the response."""
+    pivot: bool
+    uses_barrier: bool
+    read_only: bool
+    idempotency: Idempotency
+    outcome: OutcomeRule
+    """A call with `idempotency` needs it. Any other takes only statuses in `refusal`."""
+    compensate_outcome: OutcomeRule
+    require_receipt: bool
+    method: Method
+    headers: Mapping[str, str]
+    """The cluster may store them, so give secrets to the worker as its `credentials`."""
+    timeout: Duration
+    """Bounds one attempt. Default: 10 s."""
+    retry: Retry
+
+
+@dataclass(frozen=True)
+class ProviderCall(Generic[T_co]):
+    """An operation of a preset in `assent.providers`. Pass it to `flow.call`."""
+
+    _build: Callable[[], tuple[Object, object]] = field(repr=False)
+    """Returns the event, and the payload for its fingerprint."""
+    _returns: type[T_co]
+
+
+def task_of(name: str, url: str, payload: object, options: Object, defaults: Defaults) -> Task:
+    _check_options(options, {"returns", *CallOptions.__annotations__})
+    effects = [name for name in ("compensate", "pivot", "read_only") if options.get(name)]
+    require(len(effects) == 1, "it needs exactly one of compensate=, pivot=True and read_only=True")
+    require(options.get("pivot") or not options.get("uses_barrier"), "uses_barrier is for a pivot")
+    payload = {} if payload is None else payload
+    event: Object = {"type": "step", "url": url, "payload": _json.encode(payload)}
+    event |= given(method=options.get("method"), headers=dict(options.get("headers", {})))
+    undo = options.get("compensate", NO_COMPENSATION)
+    if undo is not NO_COMPENSATION:
+        _checks.url(undo, "compensate")
+        own = options.get("compensate_payload")
+        text = event["payload"] if own is None else _json.encode(own)
+        event["compensation"] = {"url": undo, "payload": text}
+    if "idempotency" in options:
+        _add_key(event, options)
+    else:
+        _add_receipts(event, options, defaults)
+    if options.get("pivot"):
+        event |= {"type": "pivot_step", "barrier": bool(options.get("uses_barrier"))}
+    event |= given(read_only=bool(options.get("read_only")))
+    return _task(name, event, payload, options.get("returns"), options)
+
+
+def task_of_preset(name: str, call: ProviderCall[Any], options: Object) -> Task:
+    _check_options(options, {"timeout", "retry"})
+    return _task(name, *call._build(), call._returns, options)
+
+
+def cleanup_of(name: str, url: str, payload: object, defaults: Defaults) -> Task:
+    _checks.url(url, "its URL")
+    event = {
+        "type": "cleanup",
+        "compensation": {"url": url, "payload": _json.encode({} if payload is None else payload)},
+        "require_receipt": not defaults.is_listed(url),
+    }
+    return Task(checked_name(name), "cleanup", event)
+
+
+def _check_options(options: Object, known: set[str]) -> None:
+    for name, value in options.items():
+        if name not in known:
+            raise TypeError(f"this call has no option {name!r}")
+        # A missing value must not turn a safeguard off.
+        require(value is not None, f"{name} must not be None")
+
+
+def _task(name: str, event: Object, payload: object, returns: Any, options: Object) -> Task:
+    url, method = _checks.url(event["url"], "its URL"), event.get("method", "POST")
+    if returns is not None:
+        _json.adapter(returns)
+    # Without host and query, which differ between environments.
+    path = url.raw_path.partition(b"?")[0].decode()
+    content = f"{method} {path} {_json.encode(returns is not None)} {content_of(payload)}"
+    is_keyed = "idempotency" in event
+    request = Request(
+        method=method,
+        url=event["url"],
+        headers=event.get("headers", {}),
+        body=event["payload"],
+        refused_by=event.get("refused_by", ()),
+        requires_receipt=event.get("require_receipt", False),
+    )
+    event = event | {"fingerprint": str(Fingerprint.of("call", content, is_keyed=is_keyed))}
+    if event["type"] == "step":
+        # The cluster repeats only a pivot and a call with a key, so it stores no other request.
+        sent_only = ("payload", "method", "headers", "refused_by")
+        event = {name: value for name, value in event.items() if name not in sent_only}
+    work = Work(
+        request=request,
+        keeps_body=returns is not None or "inputs" in event.get("compensation", {}),
+        timeout=checked_timeout(options.get("timeout", _TIMEOUT)),
+        retry=options.get("retry", Retry()),
+    )
+    return Task(name, "action", event, returns, work)
+
+
+def _add_receipts(event: Object, options: Object, defaults: Defaults) -> None:
+    rule: OutcomeRule = options.get("outcome", OutcomeRule())
+    require(
+        rule == OutcomeRule(refusal=rule.refusal)
+        and all(type(status) is int for status in rule.refusal)
+        and not options.keys() & {"compensate_inputs", "compensate_outcome"},
+        "without idempotency, a call has no compensate_inputs or compensate_outcome, and its"
+        " outcome has only statuses in refusal",
+    )
+    require(
+        not _PLACEHOLDER_AS_KEY.search(event["payload"]),
+        f"without idempotency, every call would send {KEY_PLACEHOLDER} in its payload as it is",
+    )
+
+    def needs_receipt(url: str) -> bool:
+        is_exempt = options.get("read_only") or defaults.is_listed(url)
+        return bool(options.get("require_receipt", not is_exempt))
+
+    event |= given(refused_by=list(rule.refusal), require_receipt=needs_receipt(event["url"]))
+    if undo := event.get("compensation"):
+        undo["require_receipt"] = needs_receipt(undo["url"])
+
+
+def _add_key(event: Object, options: Object) -> None:
+    key: Idempotency = options["idempotency"]
+    require(not options.get("require_receipt"), "a provider with idempotency sends no receipt")
+    common = given(
+        header=key.header,
+        lifetime_ms=key.lifetime is not None and _checks.milliseconds(key.lifetime, "lifetime"),
+    )
+    encoding = key.form_encoded and "form"
+    lookup = given(url=key.lookup_url, result=key.lookup_result)
+    event |= {"type": "keyed_step", "idempotency": common | given(lookup=lookup)}
+    event |= given(method=key.method, encoding=encoding, outcome=_rule_of(options, "outcome"))
+    event |= refusal_fields(to_jsonable_python(list(key.refused_by)))
+    if undo := event.get("compensation"):
+        if key.compensate_payload is not None:
+            undo["payload"] = _json.encode(key.compensate_payload)
+        undone = to_jsonable_python(list(key.already_undone))
+        undo["idempotency"] = common | given(already_undone=undone)
+        undo |= given(
+            method=key.compensate_method,
+            encoding=encoding,
+            headers=event.get("headers"),
+            inputs=dict(options.get("compensate_inputs", {})),
+            outcome=_rule_of(options, "compensate_outcome"),
+        )
+    mark_placeholders(event)
+
+
+def _rule_of(options: Object, name: str) -> Object:
+    rule: OutcomeRule | None = options.get(name)
+    if rule is not None and tuple(rule.success) == ("2xx",) and not rule.path:
+        require(not rule.refusal and not rule.ongoing, "list refusals in Idempotency.refused_by")
+        return {}
+    if rule is None or not rule.path or not rule.success_values:
+        raise ValueError(_NEEDS_OUTCOME.format(name))
+    require(
+        not (rule.refusal or rule.ongoing or set(rule.success) - {"2xx"}),
+        "with idempotency, an outcome lists values. List statuses in Idempotency.refused_by",
+    )
+    values = given(success=list(rule.success_values), failure=list(rule.refusal_values))
+    return {"field": {"path": rule.path, **to_jsonable_python(values)}}
+
+
+def refusal_fields(refusals: list[Any]) -> Object:
+    """A 5xx with values has a field of its own."""
+    of_5xx = [one for one in refusals if isinstance(one, dict) and one["status"] >= 500]
+    others = [one for one in refusals if one not in of_5xx]
+    return given(refused_by=others, refused_by_5xx=of_5xx and _json.encode(of_5xx))
+
+
+def mark_placeholders(event: Object) -> None:
+    for call in filter(None, (event, event.get("compensation"))):
+        call["idempotency"] = call["idempotency"] | given(
+            in_body=KEY_PLACEHOLDER in call["payload"]
+        )

@@ -1,0 +1,71 @@
+"""The decorator that makes a function a workflow."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Awaitable, Callable, Collection
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, ClassVar, TypeVar, get_type_hints
+
+from .. import _checks, _json
+from .._workflows import Workflow
+from ._names import checked_name
+
+if TYPE_CHECKING:
+    from ._flow import Flow
+
+Input = TypeVar("Input")
+Result = TypeVar("Result")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Definition(Workflow[Input, Result, Any]):
+    """A workflow with its function. Clients start it, and workers run it."""
+
+    function: Callable[[Flow, Input], Awaitable[Result]] = field(repr=False)
+    changed_steps: frozenset[str] = frozenset()
+
+    _needs_defaults: ClassVar[bool] = True
+
+
+def workflow(
+    name: str, *, changed_steps: Collection[str] = ()
+) -> Callable[[Callable[[Flow, Input], Awaitable[Result]]], Definition[Input, Result]]:
+    """Define a workflow: an `async def` that takes a `Flow` and an input.
+
+    The function runs again from the top after every wait and crash, so it must do all I/O in steps.
+    A `RefusalError` rolls the workflow back. Any other exception leaves it stuck until a deploy.
+
+    Args:
+        name: What the cluster stores. It must not change while such workflows are running.
+        changed_steps: The steps that a deploy has inserted, removed or changed on purpose.
+    """
+    if not isinstance(name, str):
+        raise TypeError('a workflow needs a name, as in @workflow("checkout")')
+    checked_name(name)
+    _checks.require(not isinstance(changed_steps, str), "changed_steps is a list of names")
+
+    def define(function: Callable[[Flow, Input], Awaitable[Result]]) -> Definition[Input, Result]:
+        parameters = list(inspect.signature(function).parameters)
+        if not inspect.iscoroutinefunction(function) or len(parameters) != 2:
+            raise TypeError(
+                f"the workflow {name} must be an async def that takes a Flow and one input."
+                " Annotate the input with None if there is none"
+            )
+        hints = get_type_hints(function, include_extras=True)
+        if not {parameters[1], "return"} <= hints.keys():
+            raise TypeError(f"annotate the input and the result of {name}, which are read by them")
+        given, result = hints[parameters[1]], hints["return"]
+        _json.adapter(given)
+        if _json.is_never(result):
+            result = type(None)
+        _json.adapter(result)
+        return Definition(
+            name,
+            input=given,
+            result=result,
+            function=function,
+            changed_steps=frozenset(changed_steps),
+        )
+
+    return define

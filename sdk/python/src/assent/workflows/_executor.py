@@ -1,0 +1,203 @@
+"""Where a worker's runs and attempts execute: its own threads, and an event loop for async code."""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import logging
+import sys
+import threading
+from collections import Counter
+from collections.abc import Callable, Coroutine
+from contextlib import suppress
+from typing import Any, TypeVar
+
+from .._barrier import BaseBarrier
+from .._io import run_sync
+
+T = TypeVar("T")
+
+_log = logging.getLogger("assent")
+
+_IDLE_SECONDS = 5.0
+
+
+class _Idle:
+    def __init__(self, job: Callable[[], object] | None) -> None:
+        self.job = job
+        self.has_job = threading.Lock()
+        self.has_job.acquire()
+
+
+class Threads:
+    """Reuses threads, and ends idle ones. They are daemons, so a step that hangs blocks no exit."""
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+        self._lock = threading.Lock()
+        self._idle: list[_Idle] = []
+
+    def submit(self, job: Callable[[], object]) -> None:
+        with self._lock:
+            # The latest goes first, so that the others can end.
+            if self._idle:
+                idle = self._idle.pop()
+                idle.job = job
+                idle.has_job.release()
+                return
+        threading.Thread(target=self._work, args=[[job]], name=self._name, daemon=True).start()
+
+    def close(self) -> None:
+        with self._lock:
+            while self._idle:
+                self._idle.pop().has_job.release()
+
+    def _work(self, jobs: list[Callable[[], object]]) -> None:
+        # In a list, so that the thread does not keep its first job alive.
+        idle = _Idle(jobs.pop())
+        while idle.job is not None:
+            try:
+                contextvars.Context().run(idle.job)
+            except Exception:
+                _log.exception("a thread of the worker has failed")
+            idle.job = None
+            with self._lock:
+                self._idle.append(idle)
+            if not idle.has_job.acquire(timeout=_IDLE_SECONDS):
+                with self._lock:
+                    if idle in self._idle:
+                        self._idle.remove(idle)
+                        break
+                idle.has_job.acquire()
+        if database := _django():
+            database.connections.close_all()
+
+
+def _django() -> Any:
+    """Return `django.db`, if the application uses it."""
+    database = sys.modules.get("django.db")
+    return database if database and sys.modules["django.conf"].settings.configured else None
+
+
+def _close_stale_connections() -> None:
+    """Django does this around each request, and a worker has no requests."""
+    if database := _django():
+        try:
+            database.reset_queries()
+            database.close_old_connections()
+        except Exception:
+            _log.warning("a connection of Django cannot be closed", exc_info=True)
+
+
+class Executor:
+    """Runs `def` code in threads, and `async def` code on the application's loop or on its own."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop | None) -> None:
+        self.threads = Threads("assent-step")
+        self._lock = threading.Lock()
+        self._loop = loop
+        self._own_loop: tuple[asyncio.AbstractEventLoop, asyncio.Event] | None = None
+        self._tasks: set[asyncio.Task[None]] = set()
+
+    def start(
+        self,
+        work: Callable[[], Coroutine[Any, Any, T]],
+        on_end: Callable[[T], None],
+        *,
+        is_async: bool,
+    ) -> Callable[[], None]:
+        """`work` must not raise. Return what cancels it, if it is async and has begun."""
+        if is_async:
+            return self._start_async(work, on_end)
+
+        def job() -> None:
+            _close_stale_connections()
+            end = run_sync(work())
+            _close_stale_connections()
+            on_end(end)
+
+        self.threads.submit(job)
+        return lambda: None
+
+    def _start_async(
+        self, work: Callable[[], Coroutine[Any, Any, T]], on_end: Callable[[T], None]
+    ) -> Callable[[], None]:
+        loop = self._event_loop()
+        working: list[asyncio.Task[Any] | None] = []
+
+        async def run() -> None:
+            if _django():
+                # Django's async queries share one thread, whose connection goes stale too.
+                await sys.modules["asgiref.sync"].sync_to_async(_close_stale_connections)()
+            working.append(asyncio.current_task())
+            on_end(await work())
+
+        def begin() -> None:
+            task = loop.create_task(run())
+            self._tasks.add(task)
+            task.add_done_callback(self._tasks.discard)
+
+        def cancel() -> None:
+            # The application may have closed its loop.
+            with suppress(RuntimeError):
+                loop.call_soon_threadsafe(lambda: [task.cancel() for task in working if task])
+
+        loop.call_soon_threadsafe(begin, context=contextvars.Context())
+        return cancel
+
+    def _event_loop(self) -> asyncio.AbstractEventLoop:
+        with self._lock:
+            if self._loop is None:
+                is_ready = threading.Event()
+
+                async def serve() -> None:
+                    self._own_loop = asyncio.get_running_loop(), asyncio.Event()
+                    is_ready.set()
+                    await self._own_loop[1].wait()
+
+                name = "assent-loop"
+                threading.Thread(target=asyncio.run, args=[serve()], name=name, daemon=True).start()
+                is_ready.wait()
+                assert self._own_loop is not None
+                self._loop = self._own_loop[0]
+            return self._loop
+
+    def close(self) -> None:
+        self.threads.close()
+        if self._own_loop:
+            loop, is_over = self._own_loop
+            loop.call_soon_threadsafe(is_over.set)
+
+
+class Slots:
+    """Admits attempts, so that a backlog exhausts no pool of the application.
+
+    An attempt that waits has not begun, so its timeout does not run, and a rollback can drop it.
+    """
+
+    def __init__(self, size: int) -> None:
+        self._size = size
+        self._lock = threading.Lock()
+        self._total = 0
+        self._of_barriers: Counter[BaseBarrier[Any] | None] = Counter()
+        self._waiting: dict[Callable[[], None], None] = {}
+
+    def take(self, barrier: BaseBarrier[Any] | None, wake: Callable[[], None]) -> bool:
+        """After False, `wake` is called when a slot is free."""
+        # The application's other work keeps a connection.
+        limit = max(1, barrier._core.database.connections_max() - 1) if barrier else self._size
+        with self._lock:
+            if self._total >= self._size or self._of_barriers[barrier] >= limit:
+                self._waiting[wake] = None
+                return False
+            self._total += 1
+            self._of_barriers[barrier] += 1
+            return True
+
+    def give_back(self, barrier: BaseBarrier[Any] | None) -> None:
+        with self._lock:
+            self._total -= 1
+            self._of_barriers[barrier] -= 1
+            waiting, self._waiting = self._waiting, {}
+        for wake in waiting:
+            wake()

@@ -1,0 +1,101 @@
+"""What the runs of one started worker share."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from .._attempt import Attempt
+from .._cluster import Cluster
+from .._json import Object
+from ._attempts import StepAttempt
+from ._executor import Executor, Slots
+from ._services import Services
+
+if TYPE_CHECKING:
+    from ._execution import Execution
+
+
+class Observer:
+    """The test kit overrides it."""
+
+    replays_steps = False
+    """The function begins again after each attempt."""
+
+    def new_context(self, headers: dict[str, str]) -> Attempt:
+        return Attempt(headers)
+
+    def on_step_error(self, gid: str, error: BaseException) -> None:
+        """The step is retried."""
+
+    def on_stuck(self, gid: str, error: BaseException) -> None:
+        """The workflow waits for other code."""
+
+    def on_return(self, execution: Execution) -> None:
+        """The workflow completes or continues as new."""
+
+
+@dataclass(kw_only=True)
+class Host:
+    cluster: Cluster
+    services: Services
+    executor: Executor
+    slots: Slots
+    observer: Observer
+    abandoned: set[StepAttempt] = field(default_factory=set)
+    """The attempts that still execute, although no run waits for them."""
+    on_room: Callable[[], None] = lambda: None
+
+
+class Running:
+    """An attempt that has a slot. Whichever comes first frees that: its end, or `abandon`."""
+
+    def __init__(
+        self, host: Host, attempt: StepAttempt, on_end: Callable[[Running, Object], None]
+    ) -> None:
+        self.attempt = attempt
+        self._host, self._on_end = host, on_end
+        self._lock = threading.Lock()
+        self._has_slot = True
+        self._cancel: Callable[[], None] = lambda: None
+
+    def start(self) -> None:
+        host, attempt = self._host, self.attempt
+        if code := attempt.code:
+            self._cancel = host.executor.start(
+                lambda: attempt.run_code(code), self._end, is_async=code.is_async
+            )
+        else:
+            request = attempt.work.request
+            assert request is not None
+            host.executor.threads.submit(
+                lambda: self._end(attempt.run_call(host.services, request))
+            )
+
+    def cancel(self) -> None:
+        """A thread cannot be cancelled, so `def` code and calls go on."""
+        if not self.attempt.is_cancelled and (code := self.attempt.code) and code.is_async:
+            self.attempt.is_cancelled = True
+            self._cancel()
+
+    def abandon(self) -> None:
+        with self._lock:
+            if self._has_slot:
+                self._host.abandoned.add(self.attempt)
+                self._free_slot()
+
+    def _end(self, event: Object) -> None:
+        with self._lock:
+            if self._has_slot:
+                self._free_slot()
+            else:
+                self._host.abandoned.discard(self.attempt)
+                self._host.on_room()
+        self._on_end(self, event)
+
+    def _free_slot(self) -> None:
+        self._has_slot = False
+        code = self.attempt.code
+        self._host.slots.give_back(code.barrier if code else None)

@@ -1,0 +1,244 @@
+"""Runs a worker's workflows in a test, on a node that skips time."""
+
+from __future__ import annotations
+
+import asyncio
+import uuid
+from contextlib import ExitStack
+from copy import copy
+from typing import Any, TypeVar
+
+import httpx
+from typing_extensions import Self, Unpack
+
+from .. import _checks, _json
+from .._attempt import Attempt
+from .._checks import Duration
+from .._client import AsyncClient, Client
+from .._defaults import NO_RECEIPT_FIXES
+from .._errors import UsageError
+from .._handle import AsyncWorkflowHandle, WorkflowHandle
+from .._node import Node
+from .._options import WorkflowOptions
+from .._workflows import Workflow, WorkflowStatus
+from . import _results
+from ._execution import Execution
+from ._host import Observer
+from ._worker import Worker
+
+Input = TypeVar("Input")
+Result = TypeVar("Result")
+
+_YEAR = 365 * 86_400
+_TIMEOUT = 60
+_SKIPS_MAX = 1_000
+_ATTEMPTS_MAX = 25
+_RETENTION = f"--retention.finishedMs={10 * _YEAR * 1000}"
+"""A skip may pass the end of a workflow, whose result the test still needs."""
+
+
+class _Checks(Observer):
+    replays_steps = True
+
+    def __init__(self) -> None:
+        self.problems: list[BaseException] = []
+        self.step_errors: dict[str, BaseException] = {}
+
+    def new_context(self, headers: dict[str, str]) -> Attempt:
+        return _CheckedAttempt(self, headers)
+
+    def on_step_error(self, gid: str, error: BaseException) -> None:
+        self.step_errors[gid] = error
+        if isinstance(error, UsageError):
+            self.problems.append(error)
+
+    def on_stuck(self, gid: str, error: BaseException) -> None:
+        self.problems.append(error)
+
+    def on_return(self, execution: Execution) -> None:
+        for task in execution.tasks.values():
+            promise = task.promise
+            if task.op != "cleanup" and not (promise.is_awaited or promise.is_seen):
+                self.problems.append(AssertionError(f"the function never awaits {task.name}"))
+
+
+class _CheckedAttempt(Attempt):
+    def __init__(self, checks: _Checks, headers: dict[str, str]) -> None:
+        super().__init__(headers)
+        self._checks = checks
+
+    def on_swallowed_refusal(self, message: str) -> None:
+        self._checks.problems.append(AssertionError(message))
+
+    def on_step_result(self, name: str, result: object, annotation: object) -> None:
+        text = _results.write(result, annotation)
+        read = _results.read(text, annotation, was_accepted=True)
+        is_same = read == result if annotation is not Any else _json.encode(read) == text
+        if not is_same:
+            why = f"step {name} has returned {result!r}, but JSON gives the function {read!r}"
+            self._checks.problems.append(AssertionError(why))
+
+
+class _BaseTester:
+    def __init__(self, worker: Worker, node: Node | None = None) -> None:
+        self._original, self._given_node = worker, node
+        self._checks = _Checks()
+        self._stack = ExitStack()
+
+    def _open(self, loop: asyncio.AbstractEventLoop | None) -> None:
+        with ExitStack() as stack:
+            self.node = self._given_node or stack.enter_context(Node(_RETENTION))
+            client = self._original._client
+            http = client._given_http[0]
+            self._blocking = stack.enter_context(
+                Client(
+                    self.node.url,
+                    defaults="1.0",
+                    without_receipts=client._cluster.defaults.without_receipts,
+                    http=http if isinstance(http, httpx.Client) else None,
+                    cluster_http=stack.enter_context(httpx.Client()),
+                )
+            )
+            self._blocking._participants = client._participants
+            worker = copy(self._original)
+            worker._client, worker._observer, worker._started = self._blocking, self._checks, None
+            # A test must not charge a real card, whatever its environment has.
+            worker._credentials = {
+                prefix: one for prefix, one in worker._credentials.items() if prefix[:5] == "http:"
+            }
+            stack.callback(worker._stop)
+            for poller in worker._start(loop).pollers:
+                if not poller.is_connected.wait(_TIMEOUT):
+                    raise AssertionError(f"the worker cannot reach the node:\n{self.node.log}")
+            self._stack = stack.pop_all()
+
+    def _close(self, error_type: object, error: Any, traceback: Any) -> None:
+        self._stack.__exit__(type(error) if error else None, error, traceback)
+        if error_type is None:
+            self._raise_problem()
+
+    def _raise_problem(self) -> None:
+        problems, self._checks.problems = self._checks.problems, []
+        if problems:
+            raise problems[0]
+
+    def _skip(self, seconds: float) -> None:
+        try:
+            self.node._skip_ms(round(seconds * 1000))
+        finally:
+            self._raise_problem()
+
+    def _start(
+        self,
+        workflow: Workflow[Any, Any, Any],
+        value: object,
+        gid: str | None,
+        options: WorkflowOptions,
+    ) -> str:
+        gid = f"test-{uuid.uuid4()}" if gid is None else gid
+        self._blocking.start_workflow(workflow, gid, value, queue=self._original.queue, **options)
+        self._skip(0)
+        return gid
+
+    def _finish(self, workflow: Workflow[Any, Any, Any], gid: str) -> None:
+        handle, skipped, blind = self._blocking.workflow(workflow, gid), 0.0, 1.0
+        self._skip(0)
+        for _ in range(_SKIPS_MAX):
+            status = handle.status()
+            if status.state.is_final:
+                return
+            self._check_retries(gid, status)
+            times = [one.until.timestamp() for one in status.pending if one.until]
+            # The status has no time for the workflow's own timeout.
+            seconds = max(0.001, min(times) - self.node._now()) if times else (blind := 2 * blind)
+            if (skipped := skipped + seconds) > 10 * _YEAR:
+                break
+            self._skip(seconds)
+        raise AssertionError(
+            f"{gid} does not end, and waits for {status.waiting_for}. {status.error}"
+        )
+
+    def _check_retries(self, gid: str, status: WorkflowStatus) -> None:
+        if "without the required receipt" in status.error and "answered 2" in status.error:
+            raise AssertionError(f"{status.error}. {NO_RECEIPT_FIXES}")
+        for one in status.pending:
+            if one.attempts >= _ATTEMPTS_MAX:
+                why = f"{one.name} of {gid} has had {one.attempts} attempts: {one.error}"
+                raise AssertionError(why) from self._checks.step_errors.get(gid)
+
+
+class WorkflowTester(_BaseTester):
+    """Runs a copy of a worker against a node of its own, whose time it skips.
+
+    The function begins again after every step, so nondeterminism raises in the test, as does any
+    error that would leave a workflow stuck. Steps and calls are real. The copy has no credentials
+    for `https:` URLs, so point each provider at a mock.
+
+    Args:
+        node: A node that is already running, as for an application whose routes start workflows.
+    """
+
+    def __enter__(self) -> Self:
+        self._open(None)
+        self.client = self._blocking
+        """A client of the node."""
+        return self
+
+    def __exit__(self, *failure: Any) -> None:
+        self._close(*failure)
+
+    def start(
+        self,
+        workflow: Workflow[Input, Result, Any],
+        value: Input,
+        *,
+        gid: str | None = None,
+        **options: Unpack[WorkflowOptions],
+    ) -> WorkflowHandle[Result, Any]:
+        """Start the workflow, and return once it has ended, or waits for a signal or a time."""
+        return self.client.workflow(workflow, self._start(workflow, value, gid, options))
+
+    def result(self, handle: WorkflowHandle[Result, Any]) -> Result:
+        """Skip time until the workflow ends, so a wait without its signal times out."""
+        self._finish(handle._inner._workflow, handle.gid)
+        return handle.result()
+
+    def skip_time(self, duration: Duration = 0) -> None:
+        """Return when all that falls due has run. With 0 it only waits, as after a signal."""
+        self._skip(_checks.seconds(duration, "duration") if duration else 0)
+
+
+class AsyncWorkflowTester(_BaseTester):
+    """Is `WorkflowTester` for an async test, on whose loop the `async def` steps then run."""
+
+    async def __aenter__(self) -> Self:
+        await asyncio.to_thread(self._open, asyncio.get_running_loop())
+        listed = self._blocking._cluster.defaults.without_receipts
+        self.client = AsyncClient(self.node.url, defaults="1.0", without_receipts=listed)
+        return self
+
+    async def __aexit__(self, *failure: Any) -> None:
+        await self.client.aclose()
+        await asyncio.to_thread(self._close, *failure)
+
+    async def start(
+        self,
+        workflow: Workflow[Input, Result, Any],
+        value: Input,
+        *,
+        gid: str | None = None,
+        **options: Unpack[WorkflowOptions],
+    ) -> AsyncWorkflowHandle[Result, Any]:
+        """See `WorkflowTester.start`."""
+        gid = await asyncio.to_thread(self._start, workflow, value, gid, options)
+        return self.client.workflow(workflow, gid)
+
+    async def result(self, handle: AsyncWorkflowHandle[Result, Any]) -> Result:
+        """See `WorkflowTester.result`."""
+        await asyncio.to_thread(self._finish, handle._workflow, handle.gid)
+        return await handle.result()
+
+    async def skip_time(self, duration: Duration = 0) -> None:
+        """See `WorkflowTester.skip_time`."""
+        seconds = _checks.seconds(duration, "duration") if duration else 0
+        await asyncio.to_thread(self._skip, seconds)
