@@ -56,8 +56,8 @@ func (c conn) WithID(ctx context.Context, target string, send func(id string, is
 	if c.options.RequireIDs && !core.IsRunning(ctx) {
 		return send(NewGID(), false)
 	}
-	// The id of a trigger is optional.
-	if c.options.RequireIDs && !strings.HasPrefix(target, "trigger ") {
+	// Without the defaults, the id of a trigger is optional.
+	if c.options.RequireIDs && (c.rules.HasDefaults() || !strings.HasPrefix(target, "trigger ")) {
 		return unsent("it is in a handler or a step, which can be repeated")
 	}
 	id, release, err := core.DeriveID(ctx, target)

@@ -169,6 +169,17 @@ func TestInAHandlerAnotherAttemptMayTrigger(t *testing.T) {
 	}
 }
 
+func TestUnderTheDefaultsATriggerInAHandlerNeedsAnID(t *testing.T) {
+	endpoints := []string{serve(t, reply(200, `{"gid":"bonus-1"}`))}
+	for defaults, isSent := range map[assent.Defaults]bool{"": true, assent.Defaults1_0: false} {
+		schedule := newClient(t, assent.Options{Endpoints: endpoints, Defaults: defaults, RequireIDs: true}).Schedule("bonus")
+		_, err := schedule.Trigger(delivery(t))
+		equal(t, err == nil, isSent)
+		_, err = schedule.Trigger(t.Context())
+		is(t, err)
+	}
+}
+
 func TestWorkThatOutlivesItsCallIsRememberedOnlyAfterAFailure(t *testing.T) {
 	asks := make(chan bool, 1)
 	client := newClient(t, assent.Options{RequireIDs: true, Endpoints: []string{serve(t, func(w http.ResponseWriter, r *http.Request) {
