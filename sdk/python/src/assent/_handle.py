@@ -67,8 +67,12 @@ async def signal_with_start(
 ) -> None:
     body = start_body(cluster, workflow, gid, value, workers, options)
     note_sent(gid)
-    with public_errors():
+    try:
         state_in(await cluster.post("signalWithStartWorkflow", body | {"signal": signal}))
+    except ClusterError as error:
+        if error.status == 404:
+            error.message = f"signal_with_start needs Assent 0.28 or later: {error.message}"
+        raise error.public() from None
 
 
 def signal_fields(signal: Signal[Data], data: Data, signal_id: str | None) -> Object:

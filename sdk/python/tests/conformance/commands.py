@@ -2,14 +2,17 @@
 
 import inspect
 import zlib
+from contextlib import AsyncExitStack
 from functools import partial
 from typing import Any
 
 from fastapi.concurrency import run_in_threadpool
+from interpreter import signal_of, workflow_of
 
 import assent
-from assent import Reason, Step
+from assent import Step
 from assent.sqlalchemy import AsyncBarrier
+from assent.workflows import ReplayError, Worker
 
 WAIT = 120
 OPTIONS = {
@@ -23,13 +26,6 @@ OPTIONS = {
     "requireReceipt": "require_receipt",
 }
 DURATIONS = {"timeoutMs": "timeout", "retryIntervalMs": "retry_interval", "delayMs": "delay"}
-KINDS = {
-    Reason.KEY_HELD: "keyHeld",
-    Reason.NOT_FOUND: "notFound",
-    Reason.WRONG_STATE: "refused",
-    Reason.INVALID_REQUEST: "invalidRequest",
-    Reason.UNAVAILABLE: "unavailable",
-}
 
 
 def options_of(given):
@@ -55,29 +51,6 @@ def step_of(given):
         if key is None
         else assent.Idempotency(refused_by=given.get("refusedBy", ()), **key),
     )
-
-
-def problem_of(error):
-    is_unknown = isinstance(error, assent.OutcomeUnknownError)
-    problem = {
-        "kind": "other",
-        "message": f"{type(error).__name__}: {error}",
-        "isOutcomeUnknown": is_unknown,
-    }
-    failure = getattr(error, "failure", None)
-    if failure and not isinstance(error, assent.TccRolledBackError):
-        problem |= {"kind": "workflowFailed", "cause": failure.kind, "reason": failure.reason}
-        problem |= {"committed": failure.committed, "effects": failure.effects}
-        problem |= {"step": failure.step} if failure.step else {}
-    elif isinstance(error, assent.GidTakenError):
-        problem["kind"] = "gidTaken"
-    elif isinstance(error, assent.RejectedError):
-        problem["kind"] = KINDS[error.reason]
-    elif is_unknown and error.is_unavailable:
-        problem["kind"] = "unavailable"
-    elif isinstance(error, assent.RefusalError):
-        problem["kind"] = "failure"
-    return problem
 
 
 def status_of(status):
@@ -129,17 +102,89 @@ class Commands:
         self.blocking = assent.Client(given["endpoints"], http=http, **options)
         self.client = assent.AsyncClient(given["endpoints"], http=async_http, **options)
         self.definitions = {one["name"]: one for one in given["workflows"]}
+        self.deployment, self.queue = given, given.get("queue")
+        self.has_defaults = "defaults" in given
+        if not self.has_defaults:
+            options["without_receipts"] = [given["handlerUrl"].rpartition("/")[0]]
+        # Workflows in Python always have the defaults. Single options undo those for other cases.
+        options["defaults"] = "1.0"
+        self.blocking_of_workflows = assent.Client(given["endpoints"], http=http, **options)
+        self.client_of_workflows = assent.AsyncClient(
+            given["endpoints"], http=async_http, **options
+        )
+        is_basic = "callback" not in given
+        self.workflows = self.workflows_of(given["workflows"] if is_basic else ())
+        self.running = AsyncExitStack()
         self.barrier = barrier
         self.business = business
         self.blocking_business = blocking_business
 
+    def workflows_of(self, definitions):
+        return {
+            one["name"]: workflow_of(one, has_defaults=self.has_defaults) for one in definitions
+        }
+
+    def worker_of(self, workflows, barriers=()):
+        return Worker(
+            self.blocking_of_workflows,
+            queue=self.queue,
+            workflows=list(workflows.values()),
+            barriers=barriers,
+            concurrency=self.deployment.get("runsMax", 1000),
+        )
+
+    async def start_worker(self):
+        barriers = [self.barrier] if "barrier" in self.deployment else []
+        if "callback" not in self.deployment and self.queue and (self.workflows or barriers):
+            await self.running.enter_async_context(self.worker_of(self.workflows, barriers))
+
+    def client_for(self, given, *, is_async):
+        if given.get("workflow") in self.workflows:
+            return self.client_of_workflows if is_async else self.blocking_of_workflows
+        return self.client if is_async else self.blocking
+
+    def start_options_of(self, given):
+        definition = self.definitions.get(given["workflow"], {})
+        options = options_of(definition | given)
+        options.pop("name", None)
+        if "callback" in given:
+            return options | {"callback": given["callback"]}
+        if given["workflow"] in self.workflows and not self.has_defaults:
+            options["on_timeout"] = "try_cancel" if definition.get("allOrNothing") else "cancel"
+        return options | {"queue": given.get("queue", self.queue)}
+
+    def workflow_named(self, name):
+        return self.workflows.get(name) or assent.Workflow(name)
+
+    async def replay(self, given):
+        try:
+            worker = self.worker_of(self.workflows_of(given["workflows"]))
+            await call(worker.check_replay, given["gids"])
+        except ReplayError as error:
+            return list(error.findings)
+        return []
+
+    async def schedule(self, given):
+        options = self.start_options_of(given)
+        names = {"cron": "cron", "timeZone": "time_zone", "paused": "paused"}
+        options |= {name: given[field] for field, name in names.items() if field in given}
+        options |= {"every": given["everyMs"] / 1000} if "everyMs" in given else {}
+        if "overlap" in given or not self.has_defaults:
+            options["overlap"] = given.get("overlap", "skip")
+        workflow = self.workflow_named(given["workflow"])
+        await self.client_of_workflows.schedule_workflow(
+            workflow, given["id"], given["input"], **options
+        )
+
     async def execute(self, command, given):
+        if command == "shutdown":
+            return await self.running.aclose()
+        if command in ("replay", "schedule"):
+            return await getattr(self, command)(given)
         if command in ("sendOnCommit", "sagaOnCommit", "workflowOnCommit", "prune"):
-            is_async = isinstance(self.barrier, AsyncBarrier)
-            return await self.with_barrier(
-                self.client if is_async else self.blocking, command, given
-            )
-        client = self.blocking if zlib.crc32(given["gid"].encode()) % 2 else self.client
+            client = self.client_for(given, is_async=isinstance(self.barrier, AsyncBarrier))
+            return await self.with_barrier(client, command, given)
+        client = self.client_for(given, is_async=not zlib.crc32(given["gid"].encode()) % 2)
         if command in ("saga", "tcc", "message"):
             return await getattr(self, command)(client, given["gid"], given)
         return await self.workflow(client, command, given)
@@ -171,8 +216,11 @@ class Commands:
             return None
         key = given.get("id") or given["gid"]
         work = partial(self.work, message_ids(key), given["argument"])
-        options = options_of(self.definitions.get(given.get("workflow"), {}) | given)
-        options |= {"barrier": self.barrier, "check_back": given["checkBack"]}
+        options = {"barrier": self.barrier, "check_back": given.get("checkBack")}
+        if command == "workflowOnCommit":
+            options |= self.start_options_of(given)
+        else:
+            options |= options_of(given) | {"queue": given.get("queue", self.queue)}
         if command == "sendOnCommit":
             save = work(lambda payload: [Step(given["action"], payload)])
             return "done" if await call(client.send_on_commit, key, save, **options) else "repeated"
@@ -182,17 +230,8 @@ class Commands:
             )
             saga = await call(client.start_saga_on_commit, key, save, **options)
             return await end_of(call(saga.result, wait=WAIT)) if given.get("run") else None
-        options.pop("name", None)
-        workflow, save = assent.Workflow(given["workflow"]), work(lambda value: value)
-        handle = await call(
-            client.start_workflow_on_commit,
-            workflow,
-            key,
-            save,
-            callback=given.get("callback"),
-            queue=given.get("queue"),
-            **options,
-        )
+        workflow, save = self.workflow_named(given["workflow"]), work(lambda value: value)
+        handle = await call(client.start_workflow_on_commit, workflow, key, save, **options)
         return await call(handle.result, wait=WAIT) if given.get("run") else None
 
     async def tcc(self, _, gid, given):
@@ -230,28 +269,21 @@ class Commands:
             await self.business(session, message_ids(gid), None)
 
     async def workflow(self, client, command, given):
-        workflow, gid = assent.Workflow(given["workflow"]), given["gid"]
+        workflow, gid = self.workflow_named(given["workflow"]), given["gid"]
         definition = self.definitions.get(workflow.name, {})
         handle = client.workflow(workflow, gid)
         match command:
             case "start":
-                options = options_of(definition | given)
-                options.pop("name", None)
+                options = self.start_options_of(given)
+                await call(client.start_workflow, workflow, gid, given.get("input"), **options)
+            case "signalWithStart":
+                options = self.start_options_of(given) | {"signal_id": given.get("id")}
+                signal = signal_of(definition, given["signal"]), given["data"]
                 await call(
-                    client.start_workflow,
-                    workflow,
-                    gid,
-                    given.get("input"),
-                    callback=given.get("callback"),
-                    queue=given.get("queue"),
-                    **options,
+                    client.signal_with_start, workflow, gid, given["input"], *signal, **options
                 )
             case "signal":
-                declared = definition.get("signals", {}).get(given["signal"], {})
-                signal = assent.Signal(
-                    given["signal"], repeatable=declared.get("repeatable", False)
-                )
-                signal = signal.with_key(given["key"]) if "key" in given else signal
+                signal = signal_of(definition, given["signal"], given.get("key"))
                 await call(handle.signal, signal, given.get("data"), signal_id=given.get("id"))
             case "cancel":
                 return (await call(handle.cancel, given["reason"])).value

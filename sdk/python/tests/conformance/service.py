@@ -4,47 +4,40 @@ Handlers on PostgreSQL are async, and those on MariaDB are not. Commands take tu
 clients, by a hash of their gid.
 """
 
-import dataclasses
-import json
+import asyncio
 import os
-import re
 import socket
 import sys
 import threading
-from decimal import Decimal
+from concurrent.futures import ThreadPoolExecutor
 from functools import cache
 from typing import Any
 
 import anyio.to_thread
-import httpx
 import uvicorn
-from commands import Commands, problem_of
+from commands import Commands
 from fastapi import FastAPI, Request, Response
 from sqlalchemy import create_engine, make_url, text
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session
+from wire import ASYNC_HTTP, HTTP, dumps, obey, problem_of
 
-from assent import UNVERIFIED, ActionResult, Call, Keys, OngoingError, RefusalError, Step, Verifier
+from assent import UNVERIFIED, ActionResult, Call, Keys, Step, Verifier
 from assent.fastapi import BranchRouter
 from assent.sqlalchemy import AsyncBarrier, Barrier
 
 EFFECT = text("INSERT INTO effect (gid, op) VALUES (:gid, :op)")
-UNLIMITED = {
-    "limits": httpx.Limits(max_connections=None, max_keepalive_connections=0),
-    "timeout": None,
-}
-HTTP = httpx.Client(**UNLIMITED)
-ASYNC_HTTP = httpx.AsyncClient(**UNLIMITED)
 
 
 @cache
-def barrier_at(url):
+def barrier_at(url, name):
     if url.startswith("mysql"):
         return Barrier(
-            create_engine(make_url(url).set(drivername="mysql+pymysql"), max_overflow=50)
+            create_engine(make_url(url).set(drivername="mysql+pymysql"), max_overflow=50), name=name
         )
     return AsyncBarrier(
-        create_async_engine(make_url(url).set(drivername="postgresql+asyncpg"), max_overflow=50)
+        create_async_engine(make_url(url).set(drivername="postgresql+asyncpg"), max_overflow=50),
+        name=name,
     )
 
 
@@ -59,29 +52,14 @@ def verifier_of(given):
     )
 
 
-def dumps(value):
-    def default(one):
-        return f"<number {one}>" if isinstance(one, Decimal) else dataclasses.asdict(one)
-
-    return re.sub(
-        '"<number ([^>]+)>"', r"\1", json.dumps(value, default=default, separators=(",", ":"))
-    )
-
-
-def obey(response):
-    instruction = response.json()
-    for field, error in (("fail", RefusalError), ("ongoing", OngoingError), ("throw", Exception)):
-        if field in instruction:
-            raise error(instruction[field])
-    return instruction.get("return")
-
-
 class App:
     """One deployment: the clients and the handlers."""
 
     def __init__(self, name, given):
         self.handler_url = given["handlerUrl"]
-        barrier = barrier_at(given["database"]) if "database" in given else None
+        barrier = (
+            barrier_at(given["database"], given.get("barrier")) if "database" in given else None
+        )
         self.commands = Commands(
             given, HTTP, ASYNC_HTTP, barrier, self.business, self.blocking_business
         )
@@ -165,20 +143,25 @@ class App:
 
 
 APPS = {}
+THREADS = ThreadPoolExecutor(500)
 
 
 async def execute(name, command, given):
-    if command == "deploy":
-        APPS[name] = App(name, given)
-    elif command == "close":
+    if command not in ("deploy", "close"):
+        return await APPS[name].commands.execute(command, given)
+    if name in APPS:
+        await APPS[name].commands.running.aclose()
+    if command == "close":
         APPS.pop(name, None)
     else:
-        return await APPS[name].commands.execute(command, given)
+        APPS[name] = App(name, given)
+        await APPS[name].commands.start_worker()
     return None
 
 
 async def serve(scope, receive, send):
     anyio.to_thread.current_default_thread_limiter().total_tokens = 500
+    asyncio.get_running_loop().set_default_executor(THREADS)
     _, kind, name, command = scope["path"].split("/")[:4]
     if kind == "apps":
         await APPS[name].asgi(scope, receive, send)

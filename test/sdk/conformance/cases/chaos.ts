@@ -54,8 +54,7 @@ function save(s: Stage, [shop, worker]: readonly [App, App], order: Order, attem
   if (kind === 'message') return shop.try('sendOnCommit', { ...local, id, action });
   if (kind === 'saga')
     return shop.try('sagaOnCommit', { ...local, gid: id, steps: [{ action, compensate }] });
-  const callback = worker.url('callback');
-  return shop.try('workflowOnCommit', { ...local, gid: id, workflow: 'main', callback });
+  return shop.try('workflowOnCommit', { ...local, gid: id, workflow: 'main', ...worker.address });
 }
 
 export const CHAOS: Cases = {

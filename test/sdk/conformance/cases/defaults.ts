@@ -138,7 +138,7 @@ export const DEFAULTS: Cases = {
       workflow: 'main',
       gid: s.gid,
       input: 1,
-      callback: app.url('callback'),
+      ...app.address,
     });
     expect(await s.hurrying(s.end())).toBe('succeed');
     expect(counts(s, 'payout', 'book')).toEqual([1, 3]);

@@ -158,13 +158,14 @@ export const QUEUES: Cases = {
     const handle = await s.start(first.app);
     await handle.waiting();
     await first.app.do('shutdown', {});
+    const before = [...first.delivered];
     const { worker: id } = first.polls[0]!;
     const own = first.polls.filter((poll) => poll.worker === id).sort((a, b) => a.seq - b.seq);
     expect(own.at(-1), 'the last poll').toMatchObject({ leaving: true, room: 0 });
     await handle.signal();
     await worker(s, [main]);
     expect(await handle.result()).toBe('now');
-    expect(first.delivered).toEqual([]);
+    expect(first.delivered).toEqual(before);
   },
 
   async 'a worker with both finishes the workflows of its callback, and starts new ones on its queue'(

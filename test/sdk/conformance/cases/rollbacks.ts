@@ -100,7 +100,7 @@ export const ROLLBACKS: Cases = {
     s.services.on('charge', () => s.services.called('slow').then(() => REFUSE));
     let checkpoints = 0;
     const endpoint = await s.proxy(async ({ target }, forward) => {
-      if (target.includes('checkpointWorkflow')) checkpoints += 1;
+      if (target.includes('checkpointWorkflow') && s.services.calls.length >= 2) checkpoints += 1;
       return forward();
     });
     const run = await s.start(

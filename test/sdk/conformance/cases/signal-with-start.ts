@@ -17,7 +17,7 @@ export const SIGNAL_WITH_START: Cases = {
   async 'the first starts the workflow, the second only signals, and a late one is refused'(s) {
     const app = await s.app([CART]);
     const first = { ...adding(s, 'lamp'), id: 'event-1' };
-    await app.do('signalWithStart', { ...first, callback: app.url('callback') });
+    await app.do('signalWithStart', { ...first, ...app.address });
     await app.do('signalWithStart', first);
     await app.do('signalWithStart', adding(s, 'desk', 'bob'));
     expect(await s.handle(app).result()).toEqual(['ann', 'lamp', 'desk']);

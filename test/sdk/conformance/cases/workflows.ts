@@ -85,7 +85,7 @@ export const WORKFLOWS: Cases = {
       ...run.address,
       input: 5,
       labels: { order: '7' },
-      callback: workers.url('callback'),
+      ...workers.address,
     });
     expect(await run.result()).toBe(5);
     expect(await s.node.query(s.gid)).toMatchObject({ labels: { order: '7' } });

@@ -5,6 +5,8 @@ import { expect } from 'vitest';
 import type { CommandResponse, Commands, Definition, Deployment, Problem } from '../language.ts';
 import { exchange, type Listener, listen, post } from './http.ts';
 import type { Service } from './service.ts';
+import { BeyondTierError, checkBasic } from './tiers.ts';
+import type { Sdk } from './world.ts';
 
 export type Route =
   | 'callback'
@@ -32,22 +34,25 @@ export class App {
   /** The gateway responds with 503. Commands still work. */
   isUnreachable = false;
   readonly #id = randomUUID();
+  /** For a thin SDK: the service that runs the workflows. */
   readonly #worker: Service | undefined;
+  /** For a basic SDK: the service that operates its schedules. */
+  readonly #operator: Service | undefined;
   #workflows: readonly Definition[] = [];
   #gateway!: Listener;
 
-  private constructor(service: Service, settings: Settings, worker: Service | undefined) {
+  private constructor(service: Service, settings: Settings, { tier, worker }: Partial<Sdk>) {
     this.service = service;
     this.settings = settings;
-    this.#worker = worker;
+    this.#worker = tier === 'thin' ? worker : undefined;
+    this.#operator = tier === 'basic' ? worker : undefined;
   }
 
-  /** With `worker`, that runs the workflows, and `service` does everything else. */
-  static async create(service: Service, settings: Settings, worker?: Service): Promise<App> {
-    const app = new App(service, settings, worker);
+  static async create(service: Service, settings: Settings, sdk: Partial<Sdk> = {}): Promise<App> {
+    const app = new App(service, settings, sdk);
     app.#gateway = await listen(async (request) => {
       const isCallback = request.target.startsWith(app.path('callback'));
-      const target = (isCallback ? worker : undefined) ?? app.service;
+      const target = (isCallback ? app.#worker : undefined) ?? app.service;
       return app.isUnreachable || target.hasEnded
         ? { status: 503 }
         : exchange(target.origin, request);
@@ -59,18 +64,26 @@ export class App {
     return this.#gateway.origin;
   }
 
+  /** How a client names the worker of an app that has no queue in its settings. */
+  get address(): { readonly queue: string } | { readonly callback: string } {
+    return this.#operator ? { queue: `app-${this.#id}` } : { callback: this.url('callback') };
+  }
+
   path(route: Route): string {
     return `/apps/${this.#id}/${route}`;
   }
 
   url(route: Route): string {
+    if (this.#operator && route === 'callback') throw new BeyondTierError('callbacks');
     return this.origin + this.path(route);
   }
 
   /** A new worker, which knows nothing of the runs of the last. Default: with the same workflows. */
   async deploy(workflows = this.#workflows): Promise<void> {
     this.#workflows = workflows;
-    const { keepsCallback = this.settings.queue === undefined, ...settings } = this.settings;
+    if (this.#operator) checkBasic(workflows);
+    const given = { ...(this.#operator && workflows.length > 0 && this.address), ...this.settings };
+    const { keepsCallback = !this.#operator && given.queue === undefined, ...settings } = given;
     const callback = keepsCallback ? { callback: this.url('callback') } : {};
     await this.do('deploy', { ...settings, ...callback, workflows });
   }
@@ -81,6 +94,8 @@ export class App {
     service = this.service,
   ): Promise<CommandResponse> {
     const worker = this.#worker;
+    if (this.#operator && name === 'verify') throw new BeyondTierError('callbacks');
+    if (this.#operator && name === 'operateSchedule') return this.#operate(this.#operator, given);
     if (worker === undefined) return this.#send(service, name, given);
     if (OF_WORKERS.includes(name) || ('viaWorker' in given && given.viaWorker))
       return this.#send(worker, name, given);
@@ -109,6 +124,13 @@ export class App {
 
   close(): void {
     this.#gateway.close();
+  }
+
+  async #operate(operator: Service, given: object): Promise<CommandResponse> {
+    const { endpoints, handlerUrl } = this.settings;
+    const callback = this.origin + this.path('callback');
+    await this.#send(operator, 'deploy', { endpoints, handlerUrl, callback, workflows: [] });
+    return this.#send(operator, 'operateSchedule', given);
   }
 
   async #send(service: Service, name: keyof Commands, given: object): Promise<CommandResponse> {

@@ -16,6 +16,7 @@ import { exchange, listen, type RESET, type Reply, type Request, type Response }
 import { DevNode } from './node.ts';
 import { Participants } from './participants.ts';
 import { Service } from './service.ts';
+import { BeyondTierError, type Tier } from './tiers.ts';
 import type { Sdk, World } from './world.ts';
 
 export type Case = (stage: Stage) => Promise<void>;
@@ -86,13 +87,19 @@ export class Stage {
     try {
       await Promise.race([run(stage), hung]);
     } catch (error) {
-      if (error instanceof Error) error.message += await stage.#evidence();
+      if (error instanceof Error && !(error instanceof BeyondTierError))
+        error.message += await stage.#evidence();
       throw error;
     } finally {
       clearTimeout(timer);
       stage.#isOver = true;
       for (const cleanup of stage.#cleanups.toReversed()) await cleanup();
     }
+  }
+
+  /** Plays a case from its start, on a stage of its own. */
+  playAs(tier: Tier, run: Case): Promise<void> {
+    return Stage.play(this.world, { ...this.sdk, tier }, run);
   }
 
   defer(cleanup: () => unknown): void {
@@ -148,7 +155,7 @@ export class Stage {
     const app = await App.create(
       service,
       { endpoints: [this.node.origin], handlerUrl: this.services.url('handler'), ...settings },
-      service === this.sdk.service ? this.sdk.worker : undefined,
+      service === this.sdk.service || this.#processes.includes(service) ? this.sdk : {},
     );
     this.defer(() => {
       app.close();

@@ -10,12 +10,14 @@ import { type Database, type Dialect, startDatabase } from './databases.ts';
 import { DevNode } from './node.ts';
 import { buildTypeScript, type Edit } from './sdks.ts';
 import { type Command, Service } from './service.ts';
+import type { Tier } from './tiers.ts';
 
 export interface Sdk {
   readonly command: Command;
+  readonly tier: Tier;
   /** For the cases that do not kill it. */
   readonly service: Service;
-  /** For a thin SDK: the TypeScript service that runs the workflows of its apps. */
+  /** Below the full tier: the TypeScript service, which does what the SDK leaves out. */
   readonly worker?: Service;
 }
 
@@ -31,8 +33,8 @@ export class World {
   async sdk(entry: SdkEntry, edit?: Edit): Promise<Sdk> {
     const command = await entry.build(this.folder, edit);
     const service = await this.#startService(command);
-    const sdk = { command, service };
-    if (!entry.isThin) return sdk;
+    const sdk = { command, service, tier: entry.tier };
+    if (entry.tier === 'full') return sdk;
     this.#worker ??= buildTypeScript(this.folder).then((built) => this.#startService(built));
     return { ...sdk, worker: await this.#worker };
   }

@@ -1,11 +1,11 @@
 import type { Bug } from '../bugs.ts';
 import type { Edit } from '../lib/sdks.ts';
 import type { Command } from '../lib/service.ts';
+import type { Tier } from '../lib/tiers.ts';
 
 /** What the suite knows about one SDK. */
 export interface SdkEntry {
-  /** It runs no workflows, so only the cases of cases/thin.ts apply. */
-  readonly isThin: boolean;
+  readonly tier: Tier;
   /** The titles of further cases that apply to a thin SDK. */
   readonly moreCases?: readonly string[];
   /** Builds its test service in a new folder under `folder`. Only that build sees `edit`. */

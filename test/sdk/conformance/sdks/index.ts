@@ -1,10 +1,12 @@
 // The SDKs of this repository, by their names in CONFORMANCE_SDK.
 
 import { BUGS } from '../bugs.ts';
+import { BASIC_CASES } from '../cases/basic.ts';
 import { CASES } from '../cases/index.ts';
 import { THIN_CASES } from '../cases/thin.ts';
 import { buildGo, buildTypeScript } from '../lib/sdks.ts';
 import type { Case } from '../lib/stage.ts';
+import type { Tier } from '../lib/tiers.ts';
 import type { SdkEntry } from './entry.ts';
 import { JAVA } from './java.ts';
 import { PYTHON_ENTRY } from './python.ts';
@@ -12,17 +14,22 @@ import { PYTHON_ENTRY } from './python.ts';
 const bugsIn = (extension: string) => BUGS.filter(({ file }) => file.endsWith(extension));
 
 export const SDKS: Readonly<Record<string, SdkEntry>> = {
-  typescript: { isThin: false, build: buildTypeScript, bugs: bugsIn('.ts') },
-  go: { isThin: false, build: buildGo, bugs: bugsIn('.go') },
+  typescript: { tier: 'full', build: buildTypeScript, bugs: bugsIn('.ts') },
+  go: { tier: 'full', build: buildGo, bugs: bugsIn('.go') },
   java: JAVA,
   python: PYTHON_ENTRY,
 };
+
+function tierOfEnvironment(): Tier {
+  if (process.env['CONFORMANCE_THIN'] === '1') return 'thin';
+  return process.env['CONFORMANCE_BASIC'] === '1' ? 'basic' : 'full';
+}
 
 /** Any other name is the shell command of a test service. */
 export function sdkNamed(name: string): SdkEntry {
   return (
     SDKS[name] ?? {
-      isThin: process.env['CONFORMANCE_THIN'] === '1',
+      tier: tierOfEnvironment(),
       // With `exec`, signals reach the service itself.
       build: () => Promise.resolve(['sh', '-c', `exec ${name}`]),
       bugs: [],
@@ -31,7 +38,8 @@ export function sdkNamed(name: string): SdkEntry {
 }
 
 export function casesOf(entry: SdkEntry): ReadonlyMap<string, Case> {
-  const { isThin, moreCases = [] } = entry;
+  const { tier, moreCases = [] } = entry;
   const more = moreCases.map((title) => [title, CASES.get(title)!] as const);
-  return isThin ? new Map([...THIN_CASES, ...more]) : CASES;
+  if (tier === 'basic') return BASIC_CASES;
+  return tier === 'thin' ? new Map([...THIN_CASES, ...more]) : CASES;
 }

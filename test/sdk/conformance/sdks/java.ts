@@ -125,7 +125,7 @@ const BUGS: readonly Bug[] = [
 ];
 
 export const JAVA: SdkEntry = {
-  isThin: true,
+  tier: 'thin',
   moreCases: ['orders: with a two-phase message'],
   build,
   bugs: BUGS,

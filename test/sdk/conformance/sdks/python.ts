@@ -95,4 +95,4 @@ const BUGS: readonly Bug[] = [
   },
 ];
 
-export const PYTHON_ENTRY: SdkEntry = { isThin: true, build, bugs: BUGS };
+export const PYTHON_ENTRY: SdkEntry = { tier: 'basic', build, bugs: BUGS };

@@ -14,7 +14,16 @@ from typing_extensions import Unpack
 from ..workflows import ProviderCall
 from ._preset import Preset, PresetOptions
 
-__all__ = ["Adyen", "AdyenResult", "PayPal", "Resource", "Square", "SquareResult", "Stripe"]
+__all__ = [
+    "Adyen",
+    "AdyenResult",
+    "PayPal",
+    "PayPalOrder",
+    "Resource",
+    "Square",
+    "SquareResult",
+    "Stripe",
+]
 
 
 class _Response(BaseModel):
@@ -30,6 +39,22 @@ class AdyenResult(_Response):
     psp_reference: str = Field(alias="pspReference")
     result_code: str = Field(default="", alias="resultCode")
     """Only a payment has it."""
+
+
+class PayPalPayments(_Response):
+    captures: list[Resource] = []
+
+
+class PayPalPurchaseUnit(_Response):
+    payments: PayPalPayments = PayPalPayments()
+
+
+class PayPalOrder(_Response):
+    """Its first purchase unit has the capture, whose id a refund needs."""
+
+    id: str = ""
+    status: str = ""
+    purchase_units: list[PayPalPurchaseUnit] = []
 
 
 class SquareResult(_Response):
@@ -98,9 +123,9 @@ class PayPal(Preset):
 
     def capture_order(
         self, order_id: str, payload: object = None, **options: Unpack[PresetOptions]
-    ) -> ProviderCall[Resource]:
+    ) -> ProviderCall[PayPalOrder]:
         """Capture an approved order that has one purchase unit. A rollback refunds it."""
-        return self._call("captureOrder", order_id, payload, Resource, options)
+        return self._call("captureOrder", order_id, payload, PayPalOrder, options)
 
     def refund(
         self, capture_id: str, payload: object = None, **options: Unpack[PresetOptions]

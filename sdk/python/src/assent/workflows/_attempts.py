@@ -165,7 +165,8 @@ class StepAttempt:
         fields = described(error)
         if not self.is_compensation and (advice := refusal_advice(error)):
             fields["detail"] = truncated(f"{fields['detail']} ({advice})", DETAIL_BYTES_MAX)
-        return self.unknown("", "exception") | fields
+        # The receipt says that this attempt has ended, and so cannot take effect later.
+        return self.unknown("", "exception", receipt="none") | fields
 
     def run_call(self, services: Services, request: Request) -> Object:
         branch, key = self._branch(), self.open.get("idempotency")

@@ -161,7 +161,7 @@ def _add_receipts(event: Object, options: Object, defaults: Defaults) -> None:
     )
     require(
         not _PLACEHOLDER_AS_KEY.search(event["payload"]),
-        f"without idempotency, every call would send {KEY_PLACEHOLDER} in its payload as it is",
+        f"it has no idempotency, so every call would send {KEY_PLACEHOLDER} as it is",
     )
 
     def needs_receipt(url: str) -> bool:

@@ -37,6 +37,7 @@ from .._json import Object
 from .._steps import NO_COMPENSATION, NoCompensation
 from .._table import Rows
 from . import _results
+from ._function import raise_misuse
 from ._names import Fingerprint, checked_name, content_of, step_name
 from ._tasks import Retry, Task, Work, checked_timeout
 
@@ -250,7 +251,7 @@ class CodeStep(Generic[Input_contra, Result_co]):
     if not TYPE_CHECKING:
 
         def __call__(self, *_, **__):
-            raise UsageError(f"a step is not called directly. Use await flow.run({self.name}, …)")
+            raise_misuse(UsageError(f"a step is not called directly. Use flow.run({self.name}, …)"))
 
 
 class _Decorator(Protocol):

@@ -88,6 +88,14 @@ for _method in vars(asyncio.AbstractEventLoop).keys() - vars(_Trap).keys():
         setattr(_Trap, _method, _refuse(_method))
 
 
+def raise_misuse(error: UsageError) -> NoReturn:
+    """In a workflow's function, it stops the workflow instead."""
+    if isinstance(loop := asyncio._get_running_loop(), _Trap):
+        loop.on_misuse(error)
+        raise Unwinding
+    raise error
+
+
 class Function:
     """One call of a workflow's function. It has context variables of its own."""
 
