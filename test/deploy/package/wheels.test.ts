@@ -96,6 +96,24 @@ it('a node that is killed by its id restarts with its data', { tags: 'smoke' }, 
   expect(await second.stop('SIGTERM')).toBe(0);
 });
 
+it("the guide's first workflow survives a kill", { tags: 'smoke' }, async () => {
+  const guide = readFileSync(join(PYTHON_SDK, 'docs/workflows.md'), 'utf8');
+  const { flags, url } = await freePortFlags();
+  const options = { cwd: emptyFolder(), env: { ...WITHOUT_NODE, ASSENT_URL: url } };
+  writeFileSync(join(options.cwd, 'hello.py'), /^# hello\.py$.*?(?=^```)/ms.exec(guide)![0]);
+  const node = start([join(bin, 'assent-node'), '--dev', ...flags], options);
+  await node.says('Ctrl+C');
+  const first = start([join(bin, 'python'), 'hello.py'], options);
+  await first.says('Kill me now');
+  await expect
+    .poll(async () => (await fetch(`${url}/api/dtmsvr/queryWorkflow?gid=hello-1`)).text())
+    .toContain('"sleeping"');
+  expect(await first.stop('SIGKILL')).toBeNull();
+  const output = await run(join(bin, 'python'), ['hello.py'], options.cwd, options.env);
+  expect(output.trim()).toBe('Goodbye, WORLD.');
+  expect(await node.stop('SIGTERM')).toBe(0);
+});
+
 it('the CLI finds its files, and its exit code passes through', async () => {
   expect(await assent('--version')).toContain(manifest(ROOT).version);
   expect(await assent('init', 'a', 'b', 'c')).toContain('assent-cluster/hosts/c');
