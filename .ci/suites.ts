@@ -214,9 +214,9 @@ export const SUITES: readonly Suite[] = [
       testTimeout: 10 * HANGS_AFTER_MS,
     }),
     lane: 'system',
-    seconds: 240,
+    seconds: 330,
     smoke: { env: { ASSENT_MARKETPLACE_ROUNDS: '1' } },
-    needs: ['build', 'debian', 'orm-packages', 'go-wallet'],
+    needs: ['build', 'debian', 'orm-packages', 'go-wallet', 'python-packages'],
   },
   {
     ...inFolder('cross-language', 'test/sdk/cross-language/', {

@@ -6,18 +6,24 @@ import { expect, onTestFinished } from 'vitest';
 
 export class Service {
   readonly #ready: string;
+  readonly #stopped: string | undefined;
   readonly #spawn: () => ChildProcess;
   #child: ChildProcess | undefined;
   #output = '';
 
-  /** It has started when it prints `ready`. */
+  /**
+   * It has started when it prints `ready`. On SIGTERM it must exit with 0, unless it has `stopped`:
+   * uvicorn prints that after a graceful shutdown, and then raises the signal again.
+   */
   constructor(
     [program = '', ...words]: readonly string[],
     cwd: string,
     env: NodeJS.ProcessEnv,
     ready = 'ready at',
+    stopped?: string,
   ) {
     this.#ready = ready;
+    this.#stopped = stopped;
     this.#spawn = () => spawn(program, words, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] });
     onTestFinished(async () => {
       await this.#end('SIGKILL');
@@ -41,7 +47,10 @@ export class Service {
 
   async restart(signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
     const end = await this.#end(signal);
-    expect(end, this.#output).toEqual(signal === 'SIGTERM' ? [0, null] : [null, signal]);
+    const exitsWithZero = signal === 'SIGTERM' && this.#stopped === undefined;
+    expect(end, this.#output).toEqual(exitsWithZero ? [0, null] : [null, signal]);
+    if (signal === 'SIGTERM' && this.#stopped !== undefined)
+      await expect.poll(() => this.#output).toContain(this.#stopped);
     await this.start();
   }
 

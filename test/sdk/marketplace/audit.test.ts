@@ -6,7 +6,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { Prng } from '../../simulation/prng.ts';
 import { until } from '../../support/local-cluster.ts';
 import { wrongBalances, wrongReports } from './lib/audit.ts';
-import { deploy, type Wallet } from './lib/deployment.ts';
+import { deploy, type Language } from './lib/deployment.ts';
 import { STATEMENT, writeNextVersion } from './lib/next-version.ts';
 import { createProject } from './lib/project.ts';
 import { MockStripe } from './lib/stripe.ts';
@@ -18,20 +18,20 @@ const CLIENTS = 12;
 const ENDS_BETWEEN_FAULTS = ROUNDS > 1 ? 25 : 12;
 const WORKFLOWS_MAX = 2_000 * ROUNDS;
 
-async function open(project: string, wallet: Wallet) {
-  const random = new Prng(`marketplace in ${wallet}`);
+async function open(project: string, language: Language) {
+  const random = new Prng(`marketplace in ${language}`);
   const stripe = new MockStripe(random.split('stripe'));
-  const deployment = await deploy(project, wallet, await stripe.listen());
-  const traffic = new Traffic(deployment.url, stripe, random);
+  const deployment = await deploy(project, language, await stripe.listen());
+  const traffic = new Traffic(deployment.url, stripe, random, language);
   onTestFinished(() => traffic.stop());
   return { ...deployment, stripe, traffic };
 }
 
-async function audit(wallet: Wallet): Promise<void> {
+async function audit(language: Language): Promise<void> {
   const project = await createProject();
   const { cluster, clusterUrl, client, services, balances, explain, stripe, traffic } = await open(
     project,
-    wallet,
+    language,
   );
   const anonymous = await fetch(`${clusterUrl}/api/dtmsvr/pollQueue`, {
     method: 'POST',
@@ -59,7 +59,7 @@ async function audit(wallet: Wallet): Promise<void> {
       // No instance knows the workflow yet, so none has failed on it.
       expect(await statement.status()).toMatchObject({ status: 'running' });
       expect((await statement.status()).error).toBeUndefined();
-      writeNextVersion(project);
+      writeNextVersion(project, language);
     }
     for (const service of services) {
       await service.restart('SIGTERM');
@@ -84,7 +84,7 @@ async function audit(wallet: Wallet): Promise<void> {
   };
   const sorted = Object.fromEntries(Object.entries(counts).sort());
   const figures = {
-    wallet,
+    language,
     rounds: ROUNDS,
     workflows: ends.length,
     charges: stripe.charges.length,
@@ -110,6 +110,9 @@ it('keeps every balance with the wallet in TypeScript', { tags: 'smoke' }, () =>
   audit('TypeScript'),
 );
 it('keeps every balance with the wallet in Go', () => audit('Go'));
+it('keeps every balance with the whole marketplace in Python', { tags: 'smoke' }, () =>
+  audit('Python'),
+);
 
 it('shows progress, pays out at night, and erases the history of a seller', async () => {
   const { url, client, balances, stripe, startBackOffice } = await open(

@@ -31,10 +31,8 @@ export function wrongReports(stripe: MockStripe, ends: readonly Ended[]): readon
     return sum(sent.filter(isOwn)) - sum(stripe.refunds.filter(isOwn));
   };
   return ends.flatMap((end) => {
-    const { kind, gid, amounts, status, effects = [], result, cancellation } = end;
-    const moved = amounts.map((_, at) =>
-      movedBy(kind === 'batch' ? `${gid}~pay:0~item-${at}` : gid),
-    );
+    const { kind, gidsAtStripe, amounts, status, effects = [], result, cancellation } = end;
+    const moved = gidsAtStripe.map(movedBy);
     const isPaid = moved.map((cents) => cents > 0);
     const hasMoved = isPaid.includes(true);
     const isRight = [

@@ -8,13 +8,15 @@ import { createClient } from '../../../../src/client/index.ts';
 import { freePorts } from '../../../support/free-ports.ts';
 import { LocalCluster } from '../../../support/local-cluster.ts';
 import { blocksOf } from '../../../support/pattern-pages.ts';
+import { PYTHON, PYTHON_SDK } from '../../../support/python.ts';
 import { Service } from '../../../support/service.ts';
 import { startPostgreSql } from '../../databases/index.ts';
 import { startBalancer } from './balancer.ts';
 import { inGoWallet, shell } from './project.ts';
 import { STRIPE_KEY } from './stripe.ts';
 
-export type Wallet = 'TypeScript' | 'Go';
+/** With Go, only the wallet is in that language. */
+export type Language = 'TypeScript' | 'Go' | 'Python';
 
 function setupOf(page: string): string {
   const block = blocksOf(page).find(({ comment }) => comment === 'setup');
@@ -42,7 +44,19 @@ async function startCluster(cluster: LocalCluster, project: string): Promise<Nod
   return { ...process.env, ASSENT_ENDPOINTS: endpoints, ASSENT_TOKEN: adminToken };
 }
 
-export async function deploy(project: string, wallet: Wallet, stripeUrl: string) {
+function instanceOf(language: Language, project: string, env: NodeJS.ProcessEnv): Service {
+  if (language !== 'Python')
+    return new Service([process.execPath, '--import', 'tsx', 'main.ts'], project, env);
+  return new Service(
+    [PYTHON, '-m', 'uvicorn', '--app-dir', 'python', '--no-access-log', 'main:app'],
+    project,
+    { ...env, UVICORN_PORT: env['PORT'], PYTHONPATH: join(PYTHON_SDK, 'src') },
+    'Uvicorn running',
+    'Application shutdown complete',
+  );
+}
+
+export async function deploy(project: string, language: Language, stripeUrl: string) {
   const [database, cluster] = await Promise.all([
     startPostgreSql(),
     LocalCluster.create({ nodes: 3 }),
@@ -65,7 +79,7 @@ export async function deploy(project: string, wallet: Wallet, stripeUrl: string)
     // No test expects a nightly run, whenever it runs.
     PAYOUT_CRON: '0 0 29 2 *',
     ASSENT_URLS: clusterUrl,
-    ...(wallet === 'Go' && {
+    ...(language === 'Go' && {
       WALLET_PORT: String(walletPort),
       WALLET_URL: urlAt(walletPort),
     }),
@@ -80,11 +94,10 @@ export async function deploy(project: string, wallet: Wallet, stripeUrl: string)
     (await shell(`npx assent token create ${words}`, project, admin)).trim();
   const token = await newToken('shop --role service');
   env['ASSENT_TOKEN'] = token;
-  const main = [process.execPath, '--import', 'tsx', 'main.ts'];
-  const services = instancePorts.map(
-    (own) => new Service(main, project, { ...env, PORT: String(own) }),
+  const services = instancePorts.map((own) =>
+    instanceOf(language, project, { ...env, PORT: String(own) }),
   );
-  if (wallet === 'Go') {
+  if (language === 'Go') {
     await shell(setupOf('../../examples/marketplace/README.md'), project, env);
     await inGoWallet(`go build -o '${project}/go-wallet'`);
     services.push(new Service([join(project, 'go-wallet')], project, env));

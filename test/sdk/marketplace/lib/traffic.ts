@@ -3,6 +3,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Prng } from '../../../simulation/prng.ts';
 import { until } from '../../../support/local-cluster.ts';
+import type { Language } from './deployment.ts';
 import type { MockStripe } from './stripe.ts';
 
 export const SELLERS = Array.from({ length: 8 }, (_, at) => `acct_${at}`);
@@ -35,6 +36,8 @@ export interface Ended extends Status {
   readonly kind: (typeof KINDS)[number];
   readonly gid: string;
   readonly amounts: readonly Amount[];
+  /** For each amount, the gid in the metadata of its request to Stripe. */
+  readonly gidsAtStripe: readonly string[];
   /** `refused` stands for the 409 of a workflow that has succeeded. */
   readonly cancellation: string | undefined;
 }
@@ -47,13 +50,15 @@ export class Traffic {
   readonly #url: string;
   readonly #stripe: MockStripe;
   readonly #random: Prng;
+  readonly #language: Language;
   #begun = 0;
   #isStopped = false;
 
-  constructor(url: string, stripe: MockStripe, random: Prng) {
+  constructor(url: string, stripe: MockStripe, random: Prng, language: Language) {
     this.#url = url;
     this.#stripe = stripe;
     this.#random = random;
+    this.#language = language;
   }
 
   /** Resolves when all workflows have ended, after `stop` or at `countMax`. */
@@ -85,13 +90,13 @@ export class Traffic {
       payout: amounts[0],
       batch: amounts,
     }[kind];
+    const gidsAtStripe = kind === 'batch' ? amounts.map((_, at) => this.#itemOf(gid, at)) : [gid];
     let cancelling: Promise<string> | undefined;
     const cancel = () =>
       (cancelling ??= this.#request<{ state?: string }>('DELETE', path).then(
         ({ state = 'refused' }) => state,
       ));
-    if (random.chance(0.15))
-      this.#stripe.onRequest.set(kind === 'batch' ? `${gid}~pay:0~item-1` : gid, cancel);
+    if (random.chance(0.15)) this.#stripe.onRequest.set(gidsAtStripe[1] ?? gid, cancel);
     await this.#request('PUT', path, body);
     if (random.chance(0.1)) await this.#request('PUT', path, body);
     if (random.chance(0.2)) await pause(random.exponential(150)).then(cancel);
@@ -101,7 +106,12 @@ export class Traffic {
       return now.status === 'succeed' || now.status === 'failed' ? now : undefined;
     });
     const cancellation = await cancelling;
-    return { kind, gid, amounts, cancellation, ...status };
+    return { kind, gid, amounts, gidsAtStripe, cancellation, ...status };
+  }
+
+  /** An item of a batch is a child workflow, except in Python. */
+  #itemOf(gid: string, at: number): string {
+    return this.#language === 'Python' ? `${gid}/${at}` : `${gid}~pay:0~item-${at}`;
   }
 
   #request<Body extends object>(method: string, path: string, body?: object): Promise<Body> {
