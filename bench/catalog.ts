@@ -56,6 +56,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   },
   inFolder('payout', PROGRAMS, 'A payout to 100,000 sellers while leaders and workers are killed'),
   inFolder('production', PROGRAMS, 'Slow services, TLS, distant nodes, slow disks, a full store'),
+  benchmark('python-sleepers', PROGRAMS, 'What sleeping workflows hold in a Python worker'),
   benchmark('queues', PROGRAMS, 'What idle workers and a backlog without a worker cost the leader'),
   benchmark('release', PROGRAMS, 'The bulk release of sleeping workflows after a restore'),
   benchmark('restarts', PROGRAMS, 'What a leader kill and a rolling restart refuse under load'),

@@ -1,8 +1,9 @@
 // The same order workflow in Assent, Restate, Temporal and DBOS. docs/internals/benchmarks.md describes the method.
 //
 //   npm run bench -- workflows --install         only install the SDKs and build Temporal
-//   npm run bench -- workflows                   about twelve minutes after that
+//   npm run bench -- workflows                   about twenty minutes after that
 //   npm run bench -- workflows --systems assent,restate --nodes 3 --clients 256 --rounds 5
+//   npm run bench -- workflows --systems assent-python,dbos-python,temporal-python
 //   npm run bench -- workflows --systems assent-remote,callback-remote
 //   npm run bench -- workflows --systems assent --reference ../older-checkout
 //
@@ -17,6 +18,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { conditions, conditionsLine, measureFlush } from '../lib/conditions.ts';
 import type { Load, SignalTime } from './driver.ts';
+import { installPython, pythonVersion } from './python.ts';
 import {
   buildGoApplication,
   RunningSystem,
@@ -29,7 +31,11 @@ import { buildTemporal } from './temporal.ts';
 
 const { values } = parseArgs({
   options: {
-    systems: { type: 'string', default: 'assent,restate,temporal,dbos,assent-go,restate-go' },
+    systems: {
+      type: 'string',
+      default:
+        'assent,restate,temporal,dbos,assent-go,restate-go,assent-python,dbos-python,temporal-python',
+    },
     nodes: { type: 'string', default: '1,3' },
     clients: { type: 'string', default: '16,64,256' },
     rounds: { type: 'string', default: '3' },
@@ -76,6 +82,8 @@ if (!('withResolvers' in Promise) && systems.some(({ name }) => name === 'Restat
   throw new Error(`Restate's SDK needs Node 22 or later, and this is ${process.version}`);
 }
 
+const hasPython = systems.some(({ pythonModule }) => pythonModule !== undefined);
+
 const startedAt = performance.now();
 function say(text: string): void {
   console.error(`[${((performance.now() - startedAt) / 1000).toFixed(0)} s] ${text}`);
@@ -86,12 +94,13 @@ async function install(): Promise<void> {
   const isCurrent =
     existsSync(installed) &&
     statSync(installed).mtimeMs >= statSync(join(PEERS, 'package-lock.json')).mtimeMs;
-  if (!isCurrent && systems.some(({ name }) => /^(?:Restate|Temporal|DBOS)/.test(name))) {
+  if (!isCurrent && systems.some(({ name }) => /^(?:Restate|Temporal$|DBOS$)/.test(name))) {
     say('installing the SDKs and Restate');
     execFileSync('npm', ['ci', '--ignore-scripts'], { cwd: PEERS, stdio: ['ignore', 2, 2] });
   }
   if (systems.some(({ goSdk }) => goSdk !== undefined)) buildGoApplication();
-  if (systems.some(({ name }) => name === 'Temporal')) {
+  if (hasPython) installPython();
+  if (systems.some(({ name }) => name.startsWith('Temporal'))) {
     say('building Temporal, which takes several minutes the first time');
     await buildTemporal();
   }
@@ -208,7 +217,7 @@ async function report(): Promise<void> {
     process.on(signal, () => interruption.abort(new Error(`stopped by ${signal}`)));
   }
   const flush = `writing and flushing 4 KiB took ${measureFlush().p50Ms.toFixed(3)} ms`;
-  const versions = new Set<string>();
+  const versions = new Set<string>(hasPython ? [pythonVersion()] : []);
   const measurements: Measurement[] = [];
   for (const nodes of nodeCounts) measurements.push(...(await compare(nodes, versions)));
   const checked = measurements.reduce((sum, { workflows }) => sum + workflows, 0);

@@ -13,12 +13,13 @@ import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { freePort } from '../../test/support/free-ports.ts';
 import { cpuMicros, pidOf, treeCpuMicros } from '../../test/support/processes.ts';
 import { startAssent } from '../lib/systems.ts';
-import { startDbos } from './dbos.ts';
+import { startDbos, startDbosPython } from './dbos.ts';
 import type { Driven, Load } from './driver.ts';
+import { PYTHON, PYTHON_ENV } from './python.ts';
 import { startRestate } from './restate.ts';
 import type { Defer, Servers, StartServers } from './servers.ts';
 import { linesOfCode, type Measurement } from './table.ts';
-import { startTemporal } from './temporal.ts';
+import { startTemporal, startTemporalPython } from './temporal.ts';
 
 /** A load that takes so much longer than it starts orders has lost one. */
 const HANGS_AFTER_MS = 60_000;
@@ -32,6 +33,8 @@ export interface System {
   readonly connectFile?: string;
   /** Its application is the Go program, with this argument. */
   readonly goSdk?: 'assent' | 'restate';
+  /** Its application is the Python program, and this module has `connect`. */
+  readonly pythonModule?: string;
   readonly workflowFiles: readonly string[];
 }
 
@@ -51,6 +54,17 @@ export function referenceSystem(checkout: string): System {
     startServers: assentServers({ main: resolve(checkout, 'dist/server/main.js') }),
     folder: resolve(checkout, 'bench/workflows/assent'),
     workflowFiles: ['order.ts'],
+  };
+}
+
+function pythonSystem(product: string, startServers: StartServers): System {
+  const prefix = product.toLowerCase();
+  return {
+    name: `${product}-Python`,
+    startServers,
+    folder: 'python',
+    pythonModule: `${prefix}_connect`,
+    workflowFiles: [`${prefix}_order.py`],
   };
 }
 
@@ -102,6 +116,9 @@ export const SYSTEMS: readonly System[] = [
     goSdk: 'restate',
     workflowFiles: ['restate_order.go'],
   },
+  pythonSystem('Assent', assentServers()),
+  pythonSystem('DBOS', startDbosPython),
+  pythonSystem('Temporal', startTemporalPython),
 ];
 
 const GO_APPLICATION = join(import.meta.dirname, '../results/local/workflows-go');
@@ -113,9 +130,27 @@ export function buildGoApplication(): void {
   });
 }
 
+const path = (...parts: string[]): string => resolve(import.meta.dirname, ...parts);
+
 export function workflowLines({ folder, workflowFiles }: System): number {
-  const read = (file: string) => readFileSync(resolve(import.meta.dirname, folder, file), 'utf8');
+  const read = (file: string) => readFileSync(path(folder, file), 'utf8');
   return linesOfCode(workflowFiles.map(read).join('\n'));
+}
+
+function startApplication(
+  system: System,
+  { addresses }: Servers,
+  options: SpawnOptions,
+): ChildProcess {
+  const { folder, goSdk, pythonModule, connectFile = 'connect.ts' } = system;
+  if (goSdk !== undefined) return spawn(GO_APPLICATION, [goSdk, ...addresses], options);
+  if (pythonModule !== undefined) {
+    return spawn(PYTHON, [path(folder, 'application.py'), pythonModule, ...addresses], options);
+  }
+  // A reference's SDK resolves only from its own checkout.
+  const applicationFolder = isAbsolute(folder) ? dirname(folder) : '.';
+  const parameters = [path(folder, connectFile), ...addresses];
+  return fork(path(applicationFolder, 'application.ts'), parameters, options);
 }
 
 export class RunningSystem {
@@ -133,28 +168,19 @@ export class RunningSystem {
 
   static async start(system: System, nodes: number, defer: Defer): Promise<RunningSystem> {
     const servers = await system.startServers(nodes, defer);
-    const path = (...parts: string[]) => resolve(import.meta.dirname, ...parts);
-    const parameters = [
-      path(system.folder, system.connectFile ?? 'connect.ts'),
-      ...servers.addresses,
-    ];
-    // A reference's SDK resolves only from its own checkout.
-    const applicationFolder = isAbsolute(system.folder) ? dirname(system.folder) : '.';
     const options: SpawnOptions = {
       // Standard output is for the tables.
       stdio: ['ignore', 2, 2, 'ipc'],
       env: {
         ...process.env,
+        ...PYTHON_ENV,
         NODE_ENV: 'production',
         RESTATE_LOGGING: process.env['RESTATE_LOGGING'] ?? 'ERROR',
         SERVICES_PORT: String(await freePort()),
         TSX_TSCONFIG_PATH: path('peers/tsconfig.json'),
       },
     };
-    const application =
-      system.goSdk === undefined
-        ? fork(path(applicationFolder, 'application.ts'), parameters, options)
-        : spawn(GO_APPLICATION, [system.goSdk, ...servers.addresses], options);
+    const application = startApplication(system, servers, options);
     const running = new RunningSystem(system.name, servers, application);
     defer(() => {
       application.kill('SIGKILL');

@@ -19,7 +19,9 @@ function table(headings: readonly string[], textColumns: number, rows: readonly 
 /** Without comments, blank lines and imports. */
 export function linesOfCode(source: string): number {
   const lines = source.replace(/^import \([^)]*\)/m, '').split('\n');
-  return lines.filter((line) => !/^\s*(\/\/|\/\*|\*|import |package |$)/.test(line)).length;
+  return lines.filter(
+    (line) => !/^\s*(\/\/|\/\*|\*|""".*"""$|# |(from \S+ )?import |package |$)/.test(line),
+  ).length;
 }
 
 export function codeTable(lines: ReadonlyMap<string, number>): string {

@@ -9,6 +9,7 @@ import type { SqlServer } from '../../test/sdk/databases/types.ts';
 import { freePort } from '../../test/support/free-ports.ts';
 import { buildGo, goModule } from '../lib/go.ts';
 import { runSql, startDatabase } from './postgresql.ts';
+import { pinnedVersion } from './python.ts';
 import type { StartServers } from './servers.ts';
 
 const MODULE = join(import.meta.dirname, 'peers/temporal');
@@ -120,4 +121,9 @@ export const startTemporal: StartServers = async (nodes, defer) => {
     addresses.push(`127.0.0.1:${port}`);
   }
   return { version: version.slice(1), addresses, pids: processes.map(({ pid }) => pid ?? 0) };
+};
+
+export const startTemporalPython: StartServers = async (nodes, defer) => {
+  const servers = await startTemporal(nodes, defer);
+  return { ...servers, version: `${pinnedVersion('temporalio')} on server ${servers.version}` };
 };
