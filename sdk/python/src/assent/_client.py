@@ -17,9 +17,10 @@ from ._client_on_commit import AsyncOnCommit, OnCommit
 from ._cluster import API, Cluster, public_errors
 from ._defaults import Defaults, Version
 from ._handle import AsyncWorkflowHandle, WorkflowHandle
-from ._io import LIMITS, AsyncIo, BlockingIo, Io, SyncContext, run_sync
+from ._io import AsyncIo, BlockingIo, Io, SyncContext, run_sync
 from ._keys import Keys, Reloading
 from ._options import MessageOptions, SagaOptions, TccOptions, WorkflowOptions
+from ._pools import new_async_client, new_client
 from ._prune import PruneOptions, PruneResult, prune
 from ._records import Transaction
 from ._schedules import Overlap, ScheduleOptions
@@ -148,7 +149,7 @@ class Client(_BaseClient, OnCommit):
         **options: Unpack[ClientOptions],
     ) -> None:
         self._owns_http, self._given_http = http is None, (http, cluster_http)
-        self._io = BlockingIo(http or httpx.Client(limits=LIMITS))
+        self._io = BlockingIo(http or new_client())
         cluster_io = BlockingIo(cluster_http) if cluster_http else self._io
         super().__init__(endpoints, self._io, cluster_io, defaults, options)
 
@@ -243,8 +244,9 @@ class Client(_BaseClient, OnCommit):
         them. The timeout and the headers in their definition apply only to their own starts.
         """
         workers = _checks.workers(queue, callback)
-        run_sync(_handle.start(self._cluster, workflow, gid, value, workers, options))
-        return self.workflow(workflow, gid)
+        return WorkflowHandle(
+            run_sync(_handle.start(self._cluster, workflow, gid, value, workers, options))
+        )
 
     def signal_with_start(
         self,
@@ -312,7 +314,7 @@ class Client(_BaseClient, OnCommit):
 
     def __enter__(self) -> Self:
         if self._owns_http and self._io.http.is_closed:
-            self._io.http = httpx.Client(limits=LIMITS)
+            self._io.http = new_client()
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -353,7 +355,7 @@ class AsyncClient(_BaseClient, AsyncOnCommit):
         **options: Unpack[ClientOptions],
     ) -> None:
         self._owns_http, self._given_http = http is None, (http, cluster_http)
-        self._io = AsyncIo(http or httpx.AsyncClient(limits=LIMITS))
+        self._io = AsyncIo(http or new_async_client())
         cluster_io = AsyncIo(cluster_http) if cluster_http else self._io
         super().__init__(endpoints, self._io, cluster_io, defaults, options)
 
@@ -413,8 +415,7 @@ class AsyncClient(_BaseClient, AsyncOnCommit):
     ) -> AsyncWorkflowHandle[Result, Progress]:
         """See `Client.start_workflow`."""
         workers = _checks.workers(queue, callback)
-        await _handle.start(self._cluster, workflow, gid, value, workers, options)
-        return self.workflow(workflow, gid)
+        return await _handle.start(self._cluster, workflow, gid, value, workers, options)
 
     async def signal_with_start(
         self,
@@ -476,7 +477,7 @@ class AsyncClient(_BaseClient, AsyncOnCommit):
     async def __aenter__(self) -> Self:
         # An application's lifespan runs once for each test.
         if self._owns_http and self._io.http.is_closed:
-            self._io.http = httpx.AsyncClient(limits=LIMITS)
+            self._io.http = new_async_client()
         return self
 
     async def __aexit__(self, *_: object) -> None:

@@ -36,24 +36,26 @@ S = TypeVar("S")
 _START_WAIT = 30.0
 _POLL, _POLL_MAX = 0.01, 2.0
 _HELD_MIN = 1.0
+_LONG_WAIT = 10.0
 _NO_DATA: Any = None
 
 
 async def start(
     cluster: Cluster,
-    workflow: Workflow[Any, Any, Any],
+    workflow: Workflow[Any, Result, Progress],
     gid: str,
     value: object,
     workers: str,
     options: WorkflowOptions,
-) -> None:
+) -> "AsyncWorkflowHandle[Result, Progress]":
     body = start_body(cluster, workflow, gid, value, workers, options)
     note_sent(gid)
     try:
-        state_in(await cluster.post("startWorkflow", body))
+        state = state_in(await cluster.post("startWorkflow", body))
     except ClusterError as error:
         why = "it belongs to another transaction, or has another input"
         raise (error.as_taken(gid, why) if error.status == 409 else error).public() from None
+    return AsyncWorkflowHandle(cluster, workflow, gid, was_started=not state.is_final)
 
 
 async def signal_with_start(
@@ -155,11 +157,13 @@ class AsyncWorkflowHandle(Generic[Result, Progress]):
         workflow: Workflow[Any, Result, Progress],
         gid: str,
         start: Start | None = None,
+        *,
+        was_started: bool = False,
     ) -> None:
         self.gid = _checks.gid(gid)
         self.is_repeat = start is not None and start.is_repeat
         """Of a start on commit: an earlier call has committed, so this call's work has not run."""
-        self._start = start
+        self._start, self._was_started = start, was_started
         self._cluster = cluster
         self._workflow = workflow
         self._query = f"queryWorkflow?gid={quote(gid, safe='')}"
@@ -275,8 +279,11 @@ class AsyncWorkflowHandle(Generic[Result, Progress]):
         view, interval = None, 0.0
         await self._await_start(deadline)
         try:
-            # This request does not wait, so that even a short wait finds an ended workflow.
-            view = await self._view()
+            if self._was_started and version is None and deadline.left > _LONG_WAIT:
+                view = {"status": State.PREPARED.value}
+            else:
+                # This request does not wait, so that even a short wait finds an ended workflow.
+                view = await self._view()
             while not state_in(view).is_final and (version is None or _version_in(view) <= version):
                 if not await pause(
                     self._cluster.io, min(interval, deadline.left / 2), within=deadline.left

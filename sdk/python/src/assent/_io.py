@@ -17,9 +17,8 @@ from ._trace import outgoing_headers
 
 T = TypeVar("T")
 
-LIMITS = httpx.Limits(max_connections=1_000, max_keepalive_connections=100, keepalive_expiry=4)
 NEVER_SENT = (httpx.ConnectError, httpx.ConnectTimeout, httpx.PoolTimeout)
-_CONNECT_TIMEOUT = 3.0
+CONNECT_TIMEOUT = 3.0
 _CLEANUP_WAIT = 5.0
 
 _cleanups: set[asyncio.Task[None]] = set()
@@ -91,7 +90,7 @@ class Exchange:
         timeout: float,
         bytes_max: int,
     ) -> None:
-        timeouts = httpx.Timeout(timeout, connect=min(timeout, _CONNECT_TIMEOUT))
+        timeouts = httpx.Timeout(timeout, connect=min(timeout, CONNECT_TIMEOUT))
         self.request = httpx.Request(
             "GET" if body is None else "POST",
             url,
@@ -108,14 +107,17 @@ class Exchange:
         self._bytes_max = bytes_max
         self._body = bytearray()
 
+    @property
+    def seconds_left(self) -> float:
+        return self._deadline.left
+
     def receive(self, chunk: bytes) -> None:
         self._body += chunk
         if len(self._body) > self._bytes_max or not self._deadline.left:
             raise LostError("its response is too large or too slow", may_have_arrived=True)
 
-    def reply(self, response: httpx.Response) -> Reply:
-        text = self._body.decode("utf-8-sig", "replace")
-        return Reply(response.status_code, response.headers, text)
+    def reply(self, status: int, headers: httpx.Headers) -> Reply:
+        return Reply(status, headers, self._body.decode("utf-8-sig", "replace"))
 
 
 @contextmanager
@@ -148,7 +150,7 @@ class BlockingIo:
             with closing(response):
                 for chunk in response.iter_bytes():
                     exchange.receive(chunk)
-        return exchange.reply(response)
+        return exchange.reply(response.status_code, response.headers)
 
     @staticmethod
     async def sleep(seconds: float) -> None:
@@ -168,7 +170,7 @@ class AsyncIo:
             async with aclosing(response):
                 async for chunk in response.aiter_bytes():
                     exchange.receive(chunk)
-        return exchange.reply(response)
+        return exchange.reply(response.status_code, response.headers)
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)

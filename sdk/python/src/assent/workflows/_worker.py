@@ -7,7 +7,7 @@ import os
 import signal
 import threading
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from typing import TYPE_CHECKING, Any
 
 import httpx
@@ -17,8 +17,10 @@ from .. import _checks
 from .._barrier import BaseBarrier
 from .._cluster import Cluster, public_errors
 from .._errors import UsageError
-from .._io import LIMITS, BlockingIo
+from .._io import BlockingIo
+from .._pools import has_proxy, new_client
 from . import _replay
+from ._connections import NodeConnections
 from ._consumer import Consumer
 from ._definition import Definition
 from ._executor import Executor, Slots
@@ -139,10 +141,13 @@ class Worker:
         """The worker has connections of its own, so it shares none with the parent of a fork."""
         http, cluster_http = self._client._given_http
         with ExitStack() as stack:
+            is_direct = not (http or cluster_http or has_proxy())
             if not isinstance(http, httpx.Client):
-                http = stack.enter_context(httpx.Client(limits=LIMITS))
-            to_nodes = cluster_http if isinstance(cluster_http, httpx.Client) else http
-            yield self._client._cluster.through(BlockingIo(to_nodes)), http
+                http = stack.enter_context(new_client())
+            io = BlockingIo(cluster_http if isinstance(cluster_http, httpx.Client) else http)
+            if is_direct:
+                io = stack.enter_context(closing(NodeConnections()))
+            yield self._client._cluster.through(io), http
 
     def _start(self, loop: asyncio.AbstractEventLoop | None) -> Consumer:
         # A fork's child has none of its parent's threads, and may start its own.
