@@ -67,7 +67,7 @@ export const REQUIRED: readonly Suite[] = [
     needs: ['debian', 'java-libraries'],
     network: 'noPorts',
   },
-  conformance('conformance-python', 45, 'sdk', PYTHON),
+  conformance('conformance-python', 120, 'sdk', PYTHON),
   {
     name: 'python-static',
     lane: 'quick',

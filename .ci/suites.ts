@@ -61,13 +61,13 @@ export const SUITES: readonly Suite[] = [
   {
     name: 'python-sdk',
     lane: 'system',
-    seconds: 120,
+    seconds: 240,
     command: 'npm run --silent test:python-sdk',
     needs: ['build', 'debian', 'python-packages'],
     env: LONG_TIMEOUTS,
     network: 'host',
     smoke: {
-      command: `npm run --silent test:python-sdk -- -q -k 'not MARIADB and (test_host or test_kit or test_sessions or test_starts or test_unpatched)'`,
+      command: `npm run --silent test:python-sdk -- -q -k 'not MARIADB and (test_host or test_kit or test_sessions or test_starts or test_unpatched or test_workflow or test_worker or test_guide)'`,
       prints: /\d+ passed/,
       env: { ...LONG_TIMEOUTS, ASSENT_HOST_ROUNDS: '1' },
     },

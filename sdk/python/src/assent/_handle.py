@@ -37,6 +37,8 @@ _START_WAIT = 30.0
 _POLL, _POLL_MAX = 0.01, 2.0
 _HELD_MIN = 1.0
 _LONG_WAIT = 10.0
+_ASSUMED_RUNNING: Object = {"status": State.PREPARED.value}
+"""After a start, it saves the query that does not wait."""
 _NO_DATA: Any = None
 
 
@@ -280,7 +282,7 @@ class AsyncWorkflowHandle(Generic[Result, Progress]):
         await self._await_start(deadline)
         try:
             if self._was_started and version is None and deadline.left > _LONG_WAIT:
-                view = {"status": State.PREPARED.value}
+                view = _ASSUMED_RUNNING
             else:
                 # This request does not wait, so that even a short wait finds an ended workflow.
                 view = await self._view()
@@ -294,7 +296,8 @@ class AsyncWorkflowHandle(Generic[Result, Progress]):
                 # An overloaded node holds no poll.
                 interval = min(_POLL_MAX, max(_POLL, 2 * interval)) if held.left else 0
         except ClusterError as error:
-            if view is not None and error.reason is Reason.UNAVAILABLE and not deadline.left:
+            is_read = view is not None and view is not _ASSUMED_RUNNING
+            if is_read and error.reason is Reason.UNAVAILABLE and not deadline.left:
                 raise late from None
             raise self._of_read(error, was_found=view is not None or bool(version)) from None
         return view
