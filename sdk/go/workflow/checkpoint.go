@@ -112,6 +112,9 @@ func (r *run) lastEventsOfSteps() []*event {
 	if r.view != nil {
 		undo = r.view.Run.Compensation
 	}
+	if slices.ContainsFunc(names, func(name string) bool { return r.open[name].isDuePivot() }) {
+		return nil
+	}
 	if !r.isClosing {
 		isDue := slices.ContainsFunc(names, func(name string) bool { return r.open[name].isImminent() })
 		polls := r.childPoll() > 0 && slices.ContainsFunc(open, func(s *step) bool { return s.op == opChild })
@@ -150,6 +153,8 @@ func (r *run) lastEventsOfRollback(hasNews bool) []*event {
 	}
 	return []*event{{Type: "suspend", Force: force}}
 }
+
+func (o openStep) isDuePivot() bool { return o.Pivot && o.RetryInMs == 0 }
 
 func (o openStep) isImminent() bool {
 	return o.RetryInMs == 0 || (o.Queued && o.RetryInMs <= queuedMsMax)

@@ -6,6 +6,8 @@ package workflow
 //   - The function gets no result while a checkpoint is in flight, so the cluster's timers and this run's
 //     results reach the journal in the order in which the function saw them.
 //   - The run ends, suspends or fails the workflow only when none of its attempts is running.
+//   - A pivot that a response shows as due starts even if the run is closing. The cluster takes it for sent from then
+//     on, and may never allow a repeat.
 
 import (
 	"cmp"
@@ -145,7 +147,7 @@ func (r *run) signalled(name, data string) {
 	r.inbox.post(func() { r.mustCheckpoint = !r.execution.offerSignal(name, data) || r.mustCheckpoint })
 }
 
-// close starts no further attempt, and suspends when the running ones have ended.
+// close starts no further attempt but that of a due pivot, and suspends when the running ones have ended.
 func (r *run) close() { r.inbox.post(func() { r.isClosing = true }) }
 
 // create makes the workflow with its first steps.
@@ -291,10 +293,10 @@ func (r *run) childPoll() time.Duration {
 }
 
 func (r *run) startAttempts() {
-	if r.isClosing {
-		return
-	}
 	undo := r.view.Run.Compensation
+	if r.isClosing {
+		undo = nil
+	}
 	if r.view.Status != statusPrepared {
 		if undo != nil && len(r.running) == 0 {
 			r.compensate(undo)
@@ -309,6 +311,9 @@ func (r *run) startAttempts() {
 	}
 	for _, s := range r.execution.openSteps() {
 		open, isOpen := r.open[s.name]
+		if r.isClosing && !open.isDuePivot() {
+			continue
+		}
 		if s.work != nil && isOpen && open.RetryInMs == 0 && !r.isRunning(s.name) && !r.isExhausted(s) {
 			r.start(&attempt{step: s, op: opAction}, &open)
 		}

@@ -78,6 +78,12 @@ export class OpenSteps {
   isDue(name: string): boolean {
     return isDueSoon(this.byName.get(name));
   }
+
+  /** Whether the cluster's last response has allowed an attempt of this pivot (run.ts RU6). */
+  isPivotDue(name: string): boolean {
+    const open = this.byName.get(name);
+    return open?.pivot === true && open.retry_in_ms === 0;
+  }
 }
 
 /**

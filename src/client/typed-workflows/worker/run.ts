@@ -13,6 +13,8 @@
 //   RU5. The run ends at continue-as-new, which starts the workflow's next generation, even if a
 //        late duplicate of its first request has got it that generation's lease. Its function has
 //        the old input, and would continue as new a second time.
+//   RU6. A pivot that a response shows as due starts even if the run is closing. The cluster takes
+//        it for sent from then on, and may never allow a repeat.
 
 import type { Context } from '../../context.ts';
 import { InvalidRequestError, NondeterminismError, UsageError } from '../../core/errors.ts';
@@ -246,6 +248,7 @@ export class Run {
     if (ending !== undefined && ending.kind !== 'returned')
       return this.#eventsOf(this.#execution.finalEnding(ending));
     const compensation = this.#view?.run?.compensation;
+    if (steps.some(({ name }) => this.#open.isPivotDue(name))) return [];
     if (!this.#isClosing) {
       if (steps.some(({ name }) => this.#open.isDue(name)) || this.#pollsFor(open)) return [];
       if (compensation !== undefined && isDueSoon(compensation))
@@ -362,8 +365,7 @@ export class Run {
 
   /** Starts the steps that the last response shows as open (RU1). */
   async #startAttempts(): Promise<void> {
-    if (this.#isClosing) return;
-    const { compensation } = this.#view?.run ?? {};
+    const compensation = this.#isClosing ? undefined : this.#view?.run?.compensation;
     if (this.#view?.status !== 'prepared') {
       if (compensation !== undefined && this.#running.size === 0)
         await this.#compensate(compensation);
@@ -373,11 +375,15 @@ export class Run {
     if (kind === 'failed' || kind === 'broken') return;
     if (compensation !== undefined && !this.#running.has(compensation.name))
       await this.#compensate(compensation);
+    this.#startSteps();
+  }
+
+  #startSteps(): void {
     for (const step of this.#execution.openSteps()) {
       const { name, work } = step;
       const open = this.#open.byName.get(name);
       if (work === undefined || open?.retry_in_ms !== 0 || this.#running.has(name)) continue;
-      if (!this.#open.isExhausted(step))
+      if (!this.#open.isExhausted(step) && (!this.#isClosing || this.#open.isPivotDue(name)))
         this.#start(actionTask(this.#deps.workflow, step, work, open));
     }
   }

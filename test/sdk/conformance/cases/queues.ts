@@ -168,6 +168,25 @@ export const QUEUES: Cases = {
     expect(first.delivered).toEqual(before);
   },
 
+  async 'a pivot that is recorded as its worker shuts down still runs'(s) {
+    const [recorded, leaving] = [gate(), gate()];
+    const main = workflow([s.bareCall('pay', { pivot: true })]);
+    const first = await worker(s, [main], {}, async ({ text }, forward) => {
+      if (/"leaving":\s*true/.test(text)) leaving.open();
+      const response = await forward();
+      if (!text.includes('pivot_step')) return response;
+      recorded.open();
+      await leaving.held();
+      return response;
+    });
+    const handle = await enqueue(s, first.app);
+    await recorded.held();
+    await first.app.do('shutdown', {});
+    await worker(s, [main]);
+    await handle.smoothResult();
+    expect(s.services.trace).toEqual(['pay']);
+  },
+
   async 'a worker with both finishes the workflows of its callback, and starts new ones on its queue'(
     s,
   ) {
