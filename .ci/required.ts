@@ -72,7 +72,7 @@ export const REQUIRED: readonly Suite[] = [
     name: 'python-static',
     lane: 'quick',
     seconds: 25,
-    command: `cd sdk/python && PATH="$ASSENT_VENV/bin:$PATH" && ruff check && ruff format --check && mypy &&
+    command: `cd sdk/python && PATH="$ASSENT_VENV/bin:$PATH" && ruff check . ../../bench/workflows/python && ruff format --check . ../../bench/workflows/python && mypy &&
       cd ../../examples/marketplace/python && sdk=../../../sdk/python &&
       ruff check --config $sdk/pyproject.toml && ruff format --check --config $sdk/pyproject.toml &&
       MYPYPATH=$sdk/src mypy --strict --cache-dir $sdk/.mypy_cache .`,

@@ -12,7 +12,7 @@ import httpx
 import pytest
 from stage import until, worker_of
 
-from assent import AsyncClient, Client, UsageError, Workflow
+from assent import ActionResult, AsyncClient, Client, RolledBackError, UsageError, Workflow
 from assent.testing import Node
 from assent.workflows import Flow, Retry, Worker, step, workflow
 
@@ -129,26 +129,64 @@ async def test_a_blocked_loop_loses_no_lease(node, gid):
             assert await handle.result(wait=120)
 
 
-def test_a_thread_that_hangs_is_timed_out_and_takes_room(node, gid):
-    is_released, attempts = threading.Event(), []
+def test_a_thread_that_times_out_is_reported_and_nothing_overtakes_it(node, gid):
+    is_released, trace = threading.Event(), []
 
-    @step(read_only=True, timeout=0.2, retry=Retry(initial_interval=0.01))
-    def hang(_: None) -> int:
-        attempts.append(1)
-        return len(attempts) if len(attempts) > 1 else is_released.wait() - 1
+    def release(_: None, seat: ActionResult[int | None]) -> None:
+        trace.append(f"release {seat}")
+
+    @step(compensate=release, idempotent=True, timeout=0.2, retry=Retry(initial_interval=0.01))
+    def hold(_: None) -> int:
+        is_released.wait()
+        trace.append("hold")
+        return 7
 
     @workflow("hangs")
-    async def hangs(flow: Flow, _: None) -> int:
-        return await flow.run(hang, None)
+    async def hangs(flow: Flow, holds: bool) -> None:
+        if holds:
+            await flow.run(hold, None)
 
-    with (
-        worker_of(hangs, url=node.url, queue=gid, concurrency=1),
-        Client(node.url, defaults="1.0") as client,
-    ):
-        handle = client.start_workflow(hangs, gid, None, queue=gid)
+    worker = worker_of(hangs, url=node.url, queue=gid, concurrency=2)
+    with worker, Client(node.url, defaults="1.0") as client:
+        handle = client.start_workflow(hangs, gid, True, queue=gid)
         until(lambda: "did not answer within 200 ms" in handle.status().error)
+        handle.cancel()
+        client.start_workflow(hangs, f"{gid}-other", False, queue=gid).result()
         is_released.set()
-        assert handle.result() == 2
+        with pytest.raises(RolledBackError):
+            handle.result()
+    assert trace == ["hold", "release 7"]
+
+
+def test_a_pivot_neither_waits_for_a_slot_nor_loses_its_late_result(node, gid):
+    is_paying, is_released, held = threading.Event(), threading.Event(), []
+
+    @step(read_only=True)
+    def hog(at: int) -> None:
+        held.append(at)
+        is_released.wait()
+
+    @step(pivot=True, timeout=0.2)
+    def pay(_: None) -> str:
+        is_paying.set()
+        is_released.wait()
+        return "paid"
+
+    @workflow("crowded")
+    async def crowded(flow: Flow, pays: bool) -> str:
+        if pays:
+            return await flow.run(pay, None)
+        return str(await flow.gather(*(flow.run(hog, at, item=at) for at in range(5))))
+
+    worker = worker_of(crowded, url=node.url, queue=gid, concurrency=2)
+    with worker, Client(node.url, defaults="1.0") as client:
+        client.start_workflow(crowded, f"{gid}-hog", False, queue=gid)
+        until(lambda: len(held) == 2)
+        handle = client.start_workflow(crowded, gid, True, queue=gid)
+        until(lambda: handle.status().error)
+        assert (is_paying.is_set(), len(held)) == (True, 2)
+        is_released.set()
+        assert handle.result() == "paid"
 
 
 def test_sleeping_workflows_hold_no_thread_and_no_object(node, gid):

@@ -166,16 +166,15 @@ def test_the_tester_names_the_fix_for_a_missing_receipt(assent_node):
         assert run(assent_node, books, url, without_receipts=[url]) is None
 
 
-def test_the_tester_sends_no_credentials_over_https(assent_node):
+def test_a_call_has_neither_the_clients_auth_nor_in_a_test_credentials_for_https(assent_node):
     got = []
 
     def respond(request):
         got.append(request.headers.get("Authorization"))
         return httpx.Response(200, json={})
 
-    client = Client(
-        assent_node.url, defaults="1.0", http=httpx.Client(transport=httpx.MockTransport(respond))
-    )
+    http = httpx.Client(transport=httpx.MockTransport(respond), auth=("own", "secret"))
+    client = Client(assent_node.url, defaults="1.0", http=http)
     credentials = {"https://bank.invalid": {"Authorization": SECRET}}
     worker = Worker(client, queue="live", workflows=[visits], credentials=credentials)
     with WorkflowTester(worker, assent_node) as tester:

@@ -7,6 +7,7 @@ import random
 import subprocess
 import sys
 import uuid
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from decimal import Decimal
@@ -14,7 +15,15 @@ from pathlib import Path
 from typing import Annotated, Any
 
 import pytest
-from pydantic import AfterValidator, BaseModel, FutureDatetime, PositiveInt, SecretStr
+from pydantic import (
+    AfterValidator,
+    BaseModel,
+    FutureDatetime,
+    PositiveInt,
+    SecretStr,
+    computed_field,
+    create_model,
+)
 from stage import run, running
 
 from assent import (
@@ -27,6 +36,8 @@ from assent import (
     Workflow,
 )
 from assent.workflows import Flow, Retry, StepExhaustedError, StepRefusedError, step, workflow
+from assent.workflows._names import content_of
+from assent.workflows._results import read
 
 GO = Signal("go", bool)
 trace = []
@@ -67,6 +78,14 @@ async def in_task(flow):
     await asyncio.create_task(branch())
 
 
+async def as_cleanup(flow):
+    @step(pivot=True)
+    def pay(_: None) -> None: ...
+
+    flow.on_rollback(pay, None)
+    await flow.sleep("nap", 1)
+
+
 class Yielding:
     def __await__(self):
         yield "anything"
@@ -94,11 +113,15 @@ async def direct_call(flow):
 
 MISUSES = {
     "flow.sleep": lambda _: asyncio.sleep(1),
-    "await that is not of its flow.*flow.sleep": lambda _: asyncio.sleep(0),
-    "asyncio.gather.*flow.gather": gathered,
+    "flow.sleep.*await that is not of its flow": lambda _: asyncio.sleep(0),
+    "flow.gather.*asyncio.gather": gathered,
     "asyncio.create_task": in_task,
-    "asyncio.to_thread.*into a step": lambda _: asyncio.to_thread(print),
-    "await that is not of its flow.*into a step": lambda _: Yielding(),
+    "into a step.*asyncio.to_thread": lambda _: asyncio.to_thread(print),
+    "into a step.*await that is not of its flow": lambda _: Yielding(),
+    "must be strings": lambda flow: flow.call(
+        "pay", "http://127.0.0.1:1/", {}, pivot=True, headers={"X-Order": uuid.UUID(int=1)}
+    ),
+    "it is no pivot": as_cleanup,
     "without its await": as_condition,
     "no list or coroutine": gathered_coroutines,
     "two steps are named note": repeated_name,
@@ -123,6 +146,28 @@ def test_a_misuse_stops_the_workflow_and_no_except_takes_a_fallback(assent_node,
     with pytest.raises(UsageError, match=message):
         run(assent_node, misuse)
     assert trace == []
+
+
+def test_a_task_group_names_its_replacement(assent_node):
+    @workflow("groups")
+    async def groups(flow: Flow, _: None) -> None:
+        async with asyncio.TaskGroup():
+            await flow.run(note, 1)
+
+    with pytest.raises(UsageError, match=r"flow\.gather.*TaskGroup"):
+        run(assent_node, groups)
+
+
+def test_a_failed_gather_waits_for_its_steps_so_a_commit_may_follow(assent_node):
+    @workflow("gathers")
+    async def gathers(flow: Flow, _: None) -> None:
+        notes = [flow.run(note, at, item=at) for at in range(40)]
+        with pytest.raises(StepRefusedError):
+            await flow.gather(flow.run(refuse, None), flow.wait_for(GO), *notes)
+        flow.commit()
+
+    run(assent_node, gathers)
+    assert sorted(trace) == list(range(40))
 
 
 async def in_finally(flow):
@@ -214,6 +259,36 @@ def test_the_tester_finds_a_result_that_json_changes(assent_node, value):
 
     with pytest.raises(AssertionError, match="but JSON gives the function"):
         run(assent_node, reads)
+
+
+@pytest.mark.parametrize("value", [Cents(amount=5), SecretStr("token")])
+def test_the_tester_finds_an_input_that_json_changes(assent_node, value):
+    @workflow("takes")
+    async def takes(flow: Flow, _: type(value)) -> None: ...
+
+    with pytest.raises(AssertionError, match="but JSON gives the function"):
+        run(assent_node, takes, value)
+
+
+class Total(BaseModel, extra="forbid"):
+    cents: Sequence[int]
+    note: str = ""
+
+    @computed_field
+    def total(self) -> int:
+        return sum(self.cents)
+
+
+def test_a_result_may_have_defaults_tuples_and_computed_fields(assent_node):
+    @step(read_only=True)
+    def add(_: None) -> Total:
+        return Total(cents=(1, 2))
+
+    @workflow("adds")
+    async def adds(flow: Flow, _: None) -> int:
+        return (await flow.run(add, None)).total
+
+    assert run(assent_node, adds) == 3
 
 
 def test_the_tester_raises_the_error_of_a_step_that_never_succeeds(assent_node):
@@ -335,6 +410,14 @@ print(content_of([Order(tags=set("abcdefgh")), {{"inner": frozenset("stuvwxyz")}
     assert len(contents) == 1
 
 
+def test_a_fingerprint_counts_every_default_that_is_not_empty():
+    def content(default):
+        return content_of(create_model("Fee", cents=(int, default))())
+
+    assert len({content(500), content(700), content(0)}) == 3
+    assert content_of([1, 2]) != content_of([2, 1])
+
+
 class Offer(BaseModel):
     cents: PositiveInt
     until: FutureDatetime
@@ -351,8 +434,6 @@ def test_an_input_from_another_sdk_must_meet_its_constraints(assent_node):
 
 
 def test_a_date_is_validated_as_of_its_acceptance():
-    from assent.workflows._results import read
-
     text, day_ms = '{"cents":1,"until":"1970-01-03T00:00:00Z"}', 86_400_000
     assert read(text, Offer, at_ms=day_ms).cents == 1
     with pytest.raises(ValueError, match="future"):
@@ -361,13 +442,16 @@ def test_a_date_is_validated_as_of_its_acceptance():
         read(text.replace(":1,", ":0,"), Offer, at_ms=day_ms)
 
 
-def test_continue_as_new_rejects_an_input_that_would_be_converted_again(assent_node):
+def test_an_input_that_would_be_converted_again_is_rejected(assent_node):
     @workflow("grows")
     async def grows(flow: Flow, cents: Cents) -> None:
-        flow.continue_as_new(cents)
+        flow.continue_as_new(Cents(amount=1))
 
-    with pytest.raises(UsageError, match="changes whenever it is read"):
-        run(assent_node, grows, Cents(amount=1))
+    with running(assent_node, grows) as tester:
+        with pytest.raises(ValueError, match="changes whenever it is read"):
+            tester.client.start_workflow(grows, "grows", Cents(amount=1), queue="q")
+        with pytest.raises(UsageError, match="changes whenever it is read"):
+            tester.start(grows, Cents(amount=0))
 
 
 def test_a_step_in_a_finally_after_continue_as_new_is_not_dropped_in_silence(assent_node):
@@ -390,7 +474,7 @@ def test_a_commit_keeps_its_steps(assent_node):
         await flow.run(note, "february", item=2)
         raise RefusalError("cancelled")
 
-    with pytest.raises(EffectsRemainError):
+    with pytest.raises(EffectsRemainError, match="not undone: note:1"):
         run(assent_node, commits)
     assert trace == ["january", "february", ("undo", "february")]
 

@@ -15,6 +15,7 @@ from assent import (
     ActionResult,
     Call,
     Client,
+    OutcomeUnknownError,
     RefusalError,
     RolledBackError,
     Signal,
@@ -161,11 +162,11 @@ def test_a_barrier_that_a_deploy_adds_does_not_skip_the_compensation(assent_node
 def test_a_changed_input_is_found_and_never_compensated(assent_node, gid):
     undone = []
 
-    def version(cents, **options):
+    def version(cents, is_undone=True, **options):
         def refund(amount: int) -> None:
             undone.append(amount)
 
-        @step(compensate=refund, idempotent=True)
+        @step(compensate=refund if is_undone else NO_COMPENSATION, idempotent=True)
         def charge(amount: int) -> None: ...
 
         @workflow(gid, **options)
@@ -181,6 +182,8 @@ def test_a_changed_input_is_found_and_never_compensated(assent_node, gid):
     assert (
         worker_of(version(500, changed_steps=["charge"]), url=assent_node.url).check_replay() == 1
     )
+    with pytest.raises(ReplayError, match="lost its compensation"):
+        worker_of(version(5, is_undone=False), url=assent_node.url).check_replay()
     with pytest.raises(ReplayError, match="charge is on record with another input") as raised:
         worker_of(version(500), url=assent_node.url).check_replay()
     assert list(raised.value.findings) == [gid]
@@ -249,4 +252,6 @@ def test_an_error_names_the_line_of_the_application(assent_node, gid):
     with worker, Client(assent_node.url, defaults="1.0") as client:
         handle = client.start_workflow(broken, gid, None, queue=worker.queue)
         assert "JSONDecodeError" in until(lambda: handle.status().error)
+        with pytest.raises(OutcomeUnknownError, match=r"not ended yet.*JSONDecodeError"):
+            handle.result(wait=0.05)
         assert "test_workflow_steps.py" in assent_node._http.get(f"{assent_node.url}/v1/stuck").text

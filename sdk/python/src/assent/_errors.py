@@ -11,7 +11,7 @@ from typing_extensions import Self
 if TYPE_CHECKING:
     from ._records import Failure, State
 
-_TRACKED_MAX = 1_000
+_TRACKED_MAX, _SHOWN_MAX = 1_000, 5
 
 open_refusals: ContextVar[list[RefusalError] | None] = ContextVar("refusals", default=None)
 """Those that the current handler has created and not dismissed."""
@@ -155,7 +155,10 @@ class EffectsRemainError(OutcomeUnknownError):
 
 
 def error_of(failure: Failure, *, is_undone: bool) -> AssentError:
+    reason = failure.reason or failure.kind
     if is_undone:
-        return RolledBackError(f"{failure.gid} was rolled back: {failure.reason}", failure)
-    message = f"{failure.gid} has failed, and not all of it is undone: {failure.reason}"
+        return RolledBackError(f"{failure.gid} was rolled back: {reason}", failure)
+    message = f"{failure.gid} has failed, and not all of it is undone: {reason}"
+    if steps := [effect.step for effect in failure.effects[:_SHOWN_MAX]]:
+        message += f" (not undone: {', '.join(steps)})"
     return EffectsRemainError(message, failure)

@@ -137,7 +137,7 @@ def _head_of(
     workers: str,
     options: WorkflowOptions,
 ) -> Object:
-    if workflow._needs_defaults and not (cluster.defaults.are_on and workers.startswith("queue:")):
+    if workflow._is_defined_here and not (cluster.defaults.are_on and workers.startswith("queue:")):
         raise UsageError('a workflow in Python needs a queue, and a client with defaults="1.0"')
     body = body_of("workflow", gid, options, WorkflowOptions, cluster.defaults)
     return body | {"query_prepared": workers}
@@ -146,6 +146,11 @@ def _head_of(
 def _input_of(workflow: Workflow[Any, Any, Any], value: object) -> Object:
     value = _json.conformed(value, workflow.input)
     text = "" if workflow.input is NoneType else _json.encode(value)
+    if workflow._is_defined_here:
+        try:
+            _json.check_stable(text or "null", workflow.input)
+        except ValueError as error:
+            raise ValueError(f"the input of {workflow.name} is invalid: {error}") from None
     data = base64.b64encode(text.encode()).decode()
     return {"custom_data": _json.encode({"data": data, "name": workflow.name})}
 
@@ -234,7 +239,10 @@ class AsyncWorkflowHandle(Generic[Result, Progress]):
             state_in(await self._cluster.post("signalWorkflow", body))
 
     async def cancel(self, reason: str = "") -> Cancellation:
-        """Return when the rollback is decided. `result` waits for its end."""
+        """Start a rollback, which skips the steps after a pivot. Prefer `try_cancel`.
+
+        `result` waits for the end. A workflow that has succeeded raises `RejectedError`.
+        """
         return await self._cancel("abort", reason, trans_type="workflow")
 
     async def try_cancel(self, reason: str = "") -> Cancellation:
@@ -250,7 +258,12 @@ class AsyncWorkflowHandle(Generic[Result, Progress]):
         with public_errors():
             # The gid may belong to another workflow.
             await self._view()
-            state = (await self._cluster.post(route, body)).get("cancellation")
+            try:
+                state = (await self._cluster.post(route, body)).get("cancellation")
+            except ClusterError as error:
+                if "current status 'succeed'" in error.message:
+                    error.message = f"workflow {self.gid} has succeeded: {error.message}"
+                raise
         if not state:
             return Cancellation.ACCEPTED
         return Cancellation.TOO_LATE if state == "too_late" else Cancellation.PENDING
@@ -277,7 +290,6 @@ class AsyncWorkflowHandle(Generic[Result, Progress]):
         route = f"{self._query}&wait=true" + (
             "" if version is None else f"&progress_after={version}"
         )
-        late = OutcomeUnknownError(f"workflow {self.gid} has not ended yet")
         view, interval = None, 0.0
         await self._await_start(deadline)
         try:
@@ -290,7 +302,7 @@ class AsyncWorkflowHandle(Generic[Result, Progress]):
                 if not await pause(
                     self._cluster.io, min(interval, deadline.left / 2), within=deadline.left
                 ):
-                    raise late
+                    raise self._late(view)
                 held = Deadline(_HELD_MIN)
                 view = self._checked(await self._cluster.poll(route, self._query, deadline))
                 # An overloaded node holds no poll.
@@ -298,9 +310,17 @@ class AsyncWorkflowHandle(Generic[Result, Progress]):
         except ClusterError as error:
             is_read = view is not None and view is not _ASSUMED_RUNNING
             if is_read and error.reason is Reason.UNAVAILABLE and not deadline.left:
-                raise late from None
+                raise self._late(view or {}) from None
             raise self._of_read(error, was_found=view is not None or bool(version)) from None
         return view
+
+    def _late(self, view: Object) -> OutcomeUnknownError:
+        why = view.get("error") or (
+            view.get("waiting_for") and f"it waits for {view['waiting_for']}"
+        )
+        return OutcomeUnknownError(
+            f"workflow {self.gid} has not ended yet" + f": {why}" * bool(why)
+        )
 
     def _of_read(self, error: ClusterError, *, was_found: bool = False) -> AssentError:
         """A failed read must not be taken for a workflow that has done nothing."""

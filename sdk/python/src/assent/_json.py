@@ -115,6 +115,16 @@ def _was_future(problem: ErrorDetails, as_of: datetime) -> bool:
     return False
 
 
+def check_stable(text: str, annotation: Any) -> None:
+    """Reject a value that a validator converts whenever it is read, as from euros to cents."""
+    once = encode(decode(text, annotation, is_result=True))
+    # A value that changes only once is being normalized.
+    if once != text and encode(decode(once, annotation, is_result=True)) != once:
+        raise ValueError(
+            "it changes whenever it is read. Give its type a serializer that undoes its validator"
+        )
+
+
 def is_never(annotation: Any) -> bool:
     return annotation is NoReturn or annotation is Never
 

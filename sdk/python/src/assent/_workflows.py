@@ -35,7 +35,7 @@ class Workflow(Generic[Input, Result, Progress]):
     result: type[Result] = _ANY
     progress: type[Progress] = _ANY
 
-    _needs_defaults: ClassVar[bool] = False
+    _is_defined_here: ClassVar[bool] = False
 
     def __post_init__(self) -> None:
         _checks.text(self.name, "a workflow's name")

@@ -7,6 +7,7 @@ the fields.
 import json
 import re
 from collections.abc import Mapping, Sequence
+from copy import deepcopy
 from importlib.resources import files
 from typing import Any, ClassVar, TypedDict, TypeVar
 from urllib.parse import quote
@@ -55,6 +56,8 @@ class Preset:
         returns: type[T],
         options: PresetOptions,
     ) -> ProviderCall[T]:
+        # The function may change a payload before it passes this call on.
+        payload, options = deepcopy((payload, options))
         # A mistake is raised by flow.call, where the function cannot take it for a decline.
         return ProviderCall(lambda: self._event(name, resource, payload, options), returns)
 

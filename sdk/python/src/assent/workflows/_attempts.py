@@ -168,7 +168,17 @@ class StepAttempt:
         # The receipt says that this attempt has ended, and so cannot take effect later.
         return self.unknown("", "exception", receipt="none") | fields
 
-    def run_call(self, services: Services, request: Request) -> Object:
+    def run_call(self, services: Services) -> Object:
+        try:
+            assert self.work.request is not None
+            return self._call(services, self.work.request)
+        except NoReplyError as error:
+            return self.unknown(error.detail, error.kind, delivery=error.delivery)
+        except Exception as error:
+            # Its text may quote a header.
+            return self.unknown(f"got no answer: {type(error).__name__}", "invalid_call")
+
+    def _call(self, services: Services, request: Request) -> Object:
         branch, key = self._branch(), self.open.get("idempotency")
         query: dict[str, str] = {}
         if key is None:
@@ -190,15 +200,8 @@ class StepAttempt:
                 return self.unknown(_OTHER_ROUTE, "other", delivery="unsent")
         if self._has_expired() or (key is None and "idempotency" in self.task.event):
             return self.unknown(_KEY_EXPIRED, "other", delivery="unsent")
-        try:
-            traced = replace(sent, headers={**self.trace, **sent.headers})
-            reply = services.send(traced, branch, query, self.work.timeout)
-        except NoReplyError as error:
-            return self.unknown(error.detail, error.kind, delivery=error.delivery)
-        except Exception as error:
-            # Its text may quote a header.
-            return self.unknown(f"got no answer: {type(error).__name__}", "invalid_call")
-        return self._judge(reply, rule, request)
+        traced = replace(sent, headers={**self.trace, **sent.headers})
+        return self._judge(services.send(traced, branch, query, self.work.timeout), rule, request)
 
     def _judge(self, reply: Reply, rule: Rule, request: Request) -> Object:
         response, receipt = reply.response, reply.headers.get("Assent-Barrier", "")

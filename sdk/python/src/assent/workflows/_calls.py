@@ -128,6 +128,10 @@ def _task(name: str, event: Object, payload: object, returns: Any, options: Obje
     path = url.raw_path.partition(b"?")[0].decode()
     content = f"{method} {path} {_json.encode(returns is not None)} {content_of(payload)}"
     is_keyed = "idempotency" in event
+    require(
+        all(type(one) is str for entry in event.get("headers", {}).items() for one in entry),
+        "the names and values of its headers must be strings",
+    )
     request = Request(
         method=method,
         url=event["url"],

@@ -98,7 +98,7 @@ class Code:
             if position > 0 and (not role or role in self.roles):
                 raise TypeError(
                     f"{self.name} takes one input, so {name} must be its only session (which needs"
-                    " barrier=), IdempotencyKey, ActionResult or Call"
+                    " barrier=), IdempotencyKey, ActionResult[T] or ActionResult[T | None], or Call"
                 )
             if role:
                 self.roles[role] = name, annotation
@@ -178,7 +178,6 @@ class Code:
     def _encode(self, result: object, given: Invocation) -> str:
         if given.branch.undoes:
             return ""
-        result = _json.conformed(result, self.returns)
         given.attempt.on_step_result(self.name, result, self.returns)
         return _results.write(result, self.returns)
 
@@ -191,7 +190,7 @@ class StepOptions(TypedDict, total=False):
     name: str
     """What the cluster stores. By default, the function's name."""
     timeout: Duration
-    """Bounds one attempt. Default: 5 minutes."""
+    """It cancels async code. A thread is only reported, and awaited. Default: 5 minutes."""
     retry: Retry
     key_lifetime: Duration
     """How long the provider keeps an `IdempotencyKey`. Default: a day."""
@@ -219,10 +218,11 @@ class CodeStep(Generic[Input_contra, Result_co]):
                 f"{code.name} may run more than once, so it needs barrier=, a parameter of the type"
                 " IdempotencyKey, or idempotent=True"
             )
+        self._has_key_lifetime = "key_lifetime" in options
         if self._is_keyed:
             lifetime_ms = _checks.milliseconds(options.get("key_lifetime", 86_400), "key_lifetime")
             self._event |= {"type": "keyed_step", "idempotency": {"lifetime_ms": lifetime_ms}}
-        elif "key_lifetime" in options:
+        elif self._has_key_lifetime:
             raise TypeError(f"{code.name} has a key_lifetime, but no IdempotencyKey")
         if is_pivot:
             self._event |= {"type": "pivot_step", "barrier": is_repeatable and not self._is_keyed}
@@ -324,6 +324,12 @@ def task_of(step: object, value: object, item: str | int | None, defaults: Defau
 def cleanup_of(step: object, value: object) -> Task:
     if not isinstance(step, CodeStep):
         raise TypeError("flow.on_rollback takes a function with @step(…), and then its input")
+    _checks.require(
+        step._event["type"] != "pivot_step" and not step._has_key_lifetime,
+        "a cleanup is retried until it succeeds, so it is no pivot, and has no key_lifetime",
+    )
     content_of(value)
-    work = Work(compensation=step._code, value=deepcopy(value), timeout=step._timeout)
+    work = Work(
+        compensation=step._code, value=deepcopy(value), timeout=step._timeout, retry=step._retry
+    )
     return Task(step.name, "cleanup", {"type": "cleanup", "compensation": {}}, work=work)

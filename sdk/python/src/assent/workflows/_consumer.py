@@ -25,6 +25,8 @@ _log = logging.getLogger("assent")
 
 _CHECK_BACKS_MAX = 2
 """Each takes a connection from the application's pool."""
+_CHECK_BACK_SECONDS, _SLOW_CHECK_BACKS_MAX = 30, 8
+"""A query that hangs on a dead connection cannot be ended, so it then leaves its room."""
 _BUSY = "this worker is full or is shutting down"
 
 
@@ -42,7 +44,7 @@ class Consumer:
         self._threads = Threads("assent-workflow")
         self._changed = threading.Condition()
         self._runs: set[Run] = set()
-        self._check_back_count = 0
+        self._check_backs: set[Deadline] = set()
         self._is_closed = False
         self.pollers: list[Poller] = []
         if workflows:
@@ -70,7 +72,7 @@ class Consumer:
                 poller.leave()
             with self._changed:
                 self._changed.wait_for(
-                    lambda: not self._runs and not self._check_back_count, deadline.left
+                    lambda: not self._runs and not self._check_backs, deadline.left
                 )
         finally:
             with self._changed:
@@ -90,7 +92,9 @@ class Consumer:
         return max(0, self._concurrency - len(self._runs) - len(self._host.abandoned))
 
     def _room_for_check_backs(self) -> int:
-        return _CHECK_BACKS_MAX - self._check_back_count
+        slow_count = sum(not deadline.left for deadline in self._check_backs.copy())
+        room = _CHECK_BACKS_MAX + min(slow_count, _SLOW_CHECK_BACKS_MAX)
+        return max(0, room - len(self._check_backs))
 
     def _resume(self, poller: Poller, item: Object) -> None:
         run = Run(self._host, self._workflows[item["workflow"]], item["gid"])
@@ -133,6 +137,8 @@ class Consumer:
             poller.answer(item, "busy", _BUSY)
             return
 
+        deadline = Deadline(_CHECK_BACK_SECONDS)
+
         async def ask() -> tuple[str, str]:
             try:
                 has_committed = await barrier._core.check_back(item["gid"])
@@ -148,7 +154,7 @@ class Consumer:
                 poller.answer(item, *outcome)
             finally:
                 with self._changed:
-                    self._check_back_count -= 1
+                    self._check_backs.remove(deadline)
                     self._changed.notify_all()
                 poller.note_room()
 
@@ -159,4 +165,4 @@ class Consumer:
                 lambda outcome: self._threads.submit(lambda: answer(outcome)),
                 is_async=isinstance(barrier, AsyncBaseBarrier),
             )
-            self._check_back_count += 1
+            self._check_backs.add(deadline)

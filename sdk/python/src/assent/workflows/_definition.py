@@ -25,7 +25,7 @@ class Definition(Workflow[Input, Result, Any]):
     function: Callable[[Flow, Input], Awaitable[Result]] = field(repr=False)
     changed_steps: frozenset[str] = frozenset()
 
-    _needs_defaults: ClassVar[bool] = True
+    _is_defined_here: ClassVar[bool] = True
 
 
 def workflow(

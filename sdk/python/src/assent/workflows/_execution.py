@@ -33,7 +33,7 @@ from ._errors import (
     truncated,
 )
 from ._flow import Flow
-from ._function import Blocked, Function, Unwinding
+from ._function import Blocked, Function, Unwinding, explained
 from ._journal import Journal, Row
 from ._tasks import Promise, Task
 
@@ -144,7 +144,7 @@ class Execution:
             pass
         except BaseException as error:
             if not self.is_parked:
-                self.end(Ending.by(error))
+                self.end(Ending.by(explained(error)))
 
     def end(self, ending: Ending) -> None:
         """The first ending stands, except that a return can still turn into a failure."""
@@ -287,15 +287,16 @@ class Execution:
                 self.end(Ending(error=UsageError(f"{summary} was not recorded: {why}. {remedy}")))
                 return
         elif task.result_type is not None:
+            is_call = task.work is not None and task.work.request is not None
             source = self.journal.signals.get(task.name, result) if task.op == "wait" else result
             try:
                 value = _results.read(
                     source.data,
                     task.result_type,
                     at_ms=source.accepted_ms or source.now_ms,
-                    # A wait has a result only once its signal was valid.
-                    was_accepted=task.op == "wait" or self.is_replaying,
-                    is_body=task.work is not None and task.work.request is not None,
+                    # Code has written its own result, and a wait has one only for a valid signal.
+                    was_accepted=not is_call or self.is_replaying,
+                    is_body=is_call,
                 )
             except Exception as error:
                 remedy = "Fix the type, or cancel the workflow"
@@ -405,13 +406,8 @@ class Execution:
 
     def _raise_unhandled(self) -> None:
         for task in self.tasks.values():
-            promise = task.promise
-            if (
-                task.op == "action"
-                and promise.error
-                and not (promise.is_seen or promise.is_covered)
-            ):
-                raise promise.error
+            if task.op == "action" and task.promise.error and not task.promise.is_seen:
+                raise task.promise.error
 
     def conclusion(self) -> Ending:
         """Return the ending, once no step is running."""

@@ -172,7 +172,7 @@ class Executor:
 class Slots:
     """Admits attempts, so that a backlog exhausts no pool of the application.
 
-    An attempt that waits has not begun, so its timeout does not run, and a rollback can drop it.
+    An attempt that waits has not begun, so its timeout does not run.
     """
 
     def __init__(self, size: int) -> None:
@@ -182,12 +182,12 @@ class Slots:
         self._of_barriers: Counter[BaseBarrier[Any] | None] = Counter()
         self._waiting: dict[Callable[[], None], None] = {}
 
-    def take(self, barrier: BaseBarrier[Any] | None, wake: Callable[[], None]) -> bool:
-        """After False, `wake` is called when a slot is free."""
+    def take(self, barrier: BaseBarrier[Any] | None, wake: Callable[[], None] | None) -> bool:
+        """After False, `wake` is called when a slot is free. Without it, there is no limit."""
         # The application's other work keeps a connection.
         limit = max(1, barrier._core.database.connections_max() - 1) if barrier else self._size
         with self._lock:
-            if self._total >= self._size or self._of_barriers[barrier] >= limit:
+            if wake and (self._total >= self._size or self._of_barriers[barrier] >= limit):
                 self._waiting[wake] = None
                 return False
             self._total += 1

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import json
 import logging
 import re
 from collections.abc import Callable, Generator
@@ -231,9 +232,10 @@ class Flow:
     @overload
     async def gather(self, *futures: Future[T]) -> tuple[T, ...]: ...
     async def gather(self, *futures: Future[Any]) -> tuple[Any, ...]:
-        """Return the results of steps that run in parallel, or raise the first failure at once.
+        """Return the results of steps that run in parallel, or raise the first failure.
 
-        The other steps then go on, and their failures cause no rollback by themselves.
+        Before that it waits for the other steps, but not for sleeps and waits. Their failures cause
+        no rollback by themselves.
         """
         execution = self._own()
         if not all(isinstance(one, Future) and one._flow is self for one in futures):
@@ -246,13 +248,18 @@ class Flow:
                 )
             )
         pending = {future._promise for future in futures}
+        failure: Exception | None = None
         while pending:
             first = await execution.first_of(pending)
             pending.remove(first)
-            if first.error:
-                for promise in pending:
-                    promise.is_covered = True
-                raise first.error
+            if first.error and not failure:
+                # No fallback, commit or pivot then comes beside a step that is still running.
+                failure = first.error
+                pending &= {
+                    task.promise for task in execution.tasks.values() if task.op == "action"
+                }
+        if failure:
+            raise failure
         return tuple(future._promise.value for future in futures)
 
     def now(self) -> datetime:
@@ -312,13 +319,7 @@ class Flow:
         annotation = execution.definition.input
         try:
             text = _results.write(value, annotation)
-            once = _results.write(_results.read(text, annotation), annotation)
-            # A value that changes only once is being normalized.
-            _checks.require(
-                once == text or _results.write(_results.read(once, annotation), annotation) == once,
-                "it changes whenever it is read. Give its type a serializer that undoes its"
-                " validator",
-            )
+            _json.check_stable(text or "null", annotation)
         except Exception as error:
             self._abandon(UsageError(f"the input of continue_as_new is invalid: {error}"))
         self._is_continuing = True
@@ -343,6 +344,7 @@ class Flow:
             try:
                 _checks.require(not self._is_continuing, "it comes after continue_as_new")
                 task = build()
+                json.dumps(task.event)
             except Exception as error:
                 name = getattr(subject, "name", None) or getattr(subject, "__name__", subject)
                 problem = UsageError(f"step {name!s:.100}: {error}")

@@ -10,6 +10,7 @@ import contextvars
 import logging
 import sys
 import threading
+import traceback
 from collections.abc import Callable, Coroutine, Generator
 from types import FrameType
 from typing import Any, NoReturn
@@ -19,11 +20,12 @@ from .._errors import UsageError
 _log = logging.getLogger("assent")
 
 _CLOSES_MAX = 16
+_ASYNC_LIBRARIES = ("asyncio", "anyio", "sniffio", "aiohttp")
 _IN_A_STEP = "Put I/O into a step, and use flow.run"
 _REPLACEMENTS = {
     "sleep": "Use flow.sleep",
     "gather": "Use flow.gather",
-    "wait": "Use flow.gather",
+    "wait": "Use flow.gather, or the timeout of flow.wait_for",
     "as_completed": "Use flow.gather",
     "create_task": "A step starts at flow.run, so await its result later, or use flow.gather",
     "ensure_future": "A step starts at flow.run, so await its result later, or use flow.gather",
@@ -44,8 +46,9 @@ class Blocked:
 
 
 def _foreign(what: str, name: str) -> UsageError:
+    # The remedy comes first, because "assent stuck" shows only the beginning.
     remedy = _REPLACEMENTS.get(name, _IN_A_STEP)
-    return UsageError(f"a workflow cannot use {what}, because a replay would differ. {remedy}")
+    return UsageError(f"{remedy}. A workflow cannot use {what}, because a replay would differ")
 
 
 def _is_in_asyncio(frame: FrameType) -> bool:
@@ -94,6 +97,18 @@ def raise_misuse(error: UsageError) -> NoReturn:
         loop.on_misuse(error)
         raise Unwinding
     raise error
+
+
+def explained(error: BaseException) -> BaseException:
+    """Some code asks for the current task first, and so fails before it reaches the trap."""
+    frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+    module = str(frames[-1].f_globals.get("__name__")) if frames else ""
+    if not isinstance(error, RuntimeError) or module.partition(".")[0] not in _ASYNC_LIBRARIES:
+        return error
+    is_group = module == "asyncio.taskgroups"
+    problem = _foreign("asyncio.TaskGroup", "gather") if is_group else _foreign("async I/O", "")
+    problem.__cause__ = error
+    return problem
 
 
 class Function:

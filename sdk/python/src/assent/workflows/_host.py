@@ -45,34 +45,36 @@ class Host:
     slots: Slots
     observer: Observer
     abandoned: set[StepAttempt] = field(default_factory=set)
-    """The attempts that still execute, although no run waits for them."""
+    """The attempts that still execute, although their runs have lost their leases."""
     on_room: Callable[[], None] = lambda: None
 
 
 class Running:
-    """An attempt that has a slot. Whichever comes first frees that: its end, or `abandon`."""
+    """An attempt, which keeps its slot until its code has ended."""
 
     def __init__(
         self, host: Host, attempt: StepAttempt, on_end: Callable[[Running, Object], None]
     ) -> None:
         self.attempt = attempt
+        self.is_overdue = False
+        """Its timeout has passed, and is reported."""
         self._host, self._on_end = host, on_end
         self._lock = threading.Lock()
-        self._has_slot = True
+        self._has_ended = False
         self._cancel: Callable[[], None] = lambda: None
 
     def start(self) -> None:
         host, attempt = self._host, self.attempt
-        if code := attempt.code:
-            self._cancel = host.executor.start(
-                lambda: attempt.run_code(code), self._end, is_async=code.is_async
-            )
-        else:
-            request = attempt.work.request
-            assert request is not None
-            host.executor.threads.submit(
-                lambda: self._end(attempt.run_call(host.services, request))
-            )
+        try:
+            if code := attempt.code:
+                self._cancel = host.executor.start(
+                    lambda: attempt.run_code(code), self._end, is_async=code.is_async
+                )
+            else:
+                host.executor.threads.submit(lambda: self._end(attempt.run_call(host.services)))
+        except RuntimeError as error:
+            # The process has no more threads, or the application has closed its loop.
+            self._end(attempt.unknown(f"could not begin: {error}", "other", delivery="unsent"))
 
     def cancel(self) -> None:
         """A thread cannot be cancelled, so `def` code and calls go on."""
@@ -82,20 +84,16 @@ class Running:
 
     def abandon(self) -> None:
         with self._lock:
-            if self._has_slot:
+            if not self._has_ended:
                 self._host.abandoned.add(self.attempt)
-                self._free_slot()
 
     def _end(self, event: Object) -> None:
+        host, code = self._host, self.attempt.code
         with self._lock:
-            if self._has_slot:
-                self._free_slot()
-            else:
-                self._host.abandoned.discard(self.attempt)
-                self._host.on_room()
+            self._has_ended = True
+            was_abandoned = self.attempt in host.abandoned
+            host.abandoned.discard(self.attempt)
+        host.slots.give_back(code.barrier if code else None)
+        if was_abandoned:
+            host.on_room()
         self._on_end(self, event)
-
-    def _free_slot(self) -> None:
-        self._has_slot = False
-        code = self.attempt.code
-        self._host.slots.give_back(code.barrier if code else None)

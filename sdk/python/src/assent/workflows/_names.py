@@ -3,8 +3,11 @@
 import base64
 import hashlib
 import re
+from collections.abc import Iterable, Mapping
+from dataclasses import fields, is_dataclass
 from typing import NamedTuple
 
+from pydantic import BaseModel
 from pydantic_core import to_jsonable_python
 
 from .. import _checks, _json
@@ -60,23 +63,35 @@ class Fingerprint(NamedTuple):
 
 
 def content_of(value: object) -> str:
-    """Return JSON that is the same in every process, and after a model gains a default."""
+    """Return JSON that is the same in every process, and after a model gains an empty field."""
+    # Each process has its own order of the strings in a set, and JSON does not show which it was.
+    is_unordered = _has_set(value)
 
     def normalized(one: object) -> object:
-        if isinstance(one, set | frozenset):
-            # Each process has its own order of strings in a set.
-            return sorted(map(normalized, one), key=_json.encode)
         if isinstance(one, dict):
-            return {key: normalized(member) for key, member in one.items()}
-        if isinstance(one, list | tuple):
-            return [normalized(member) for member in one]
-        if hasattr(type(one), "__pydantic_serializer__") or hasattr(one, "__dataclass_fields__"):
-            adapter = _json.adapter(type(one))
-            fields = adapter.dump_python(one, by_alias=True, exclude_defaults=True, warnings=False)
-            return normalized(fields)
-        return to_jsonable_python(one)
+            entries = ((key, normalized(member)) for key, member in one.items())
+            return {key: member for key, member in entries if member}
+        if isinstance(one, list):
+            members = map(normalized, one)
+            return sorted(members, key=_json.encode) if is_unordered else list(members)
+        return one
 
-    return _json.encode(normalized(value))
+    return _json.encode(normalized(to_jsonable_python(value, by_alias=True)))
+
+
+def _has_set(value: object) -> bool:
+    members: Iterable[object]
+    if isinstance(value, BaseModel):
+        members = (*vars(value).values(), value.model_extra)
+    elif is_dataclass(value):
+        members = (getattr(value, field.name, None) for field in fields(value))
+    elif isinstance(value, Mapping):
+        members = value.values()
+    elif isinstance(value, list | tuple | set | frozenset):
+        members = value
+    else:
+        return False
+    return (isinstance(value, set | frozenset) and len(value) > 1) or any(map(_has_set, members))
 
 
 def derived_key(workflow: str, gid: str, branch_id: str, op: str) -> str:

@@ -70,6 +70,10 @@ def _finding_of(execution: Execution, view: Object) -> str:
     # The first steps of a workflow that is still queued are no change.
     if not journal.steps:
         return ""
+    for name, task in execution.tasks.items():
+        had_one = name in journal.steps and journal.steps[name].has_compensation
+        if had_one and task.fingerprint.kind == "code" and not task.has_compensation:
+            return f"step {name} has lost its compensation, which a rollback would need"
     for name in execution.definition.changed_steps:
         if name.startswith(PATCH_PREFIX) and name not in journal.steps:
             return f"it has not taken {name}, which is removed, so it may be on the old path"

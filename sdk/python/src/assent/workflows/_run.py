@@ -8,7 +8,10 @@ Invariants
     left. So it is on record with its compensation, and no rollback had begun.
   - The function gets no result while a checkpoint is in flight, so the cluster's timers and this
     run's results reach the journal in the order in which the function saw them.
-  - The run ends, suspends or fails the workflow only when none of its attempts is running.
+  - The run ends, suspends or fails the workflow only when none of its attempts is running. That
+    includes a thread that has outlasted its timeout, which a compensation must not overtake.
+  - A pivot that a response shows as due starts at once, even in a full or closing worker. The
+    cluster takes it for sent from then on, and may never allow a repeat.
 """
 
 from __future__ import annotations
@@ -111,6 +114,9 @@ class Run:
         return bool(self._view["status"] == "prepared")
 
     def _turn(self, run: Object) -> None:
+        lease = run["lease_ms"] / 1000
+        if self._asked.seconds <= lease / 2:
+            self._start_steps(self._due_pivots())
         self._collect(0)
         if self._must_replay:
             self._begin_again([])
@@ -118,7 +124,6 @@ class Run:
         events, holds_timers = self._next_events(run)
         if self._is_halted:
             return
-        lease = run["lease_ms"] / 1000
         timer_ms = None if holds_timers else run.get("timer_in_ms")
         # A timer that is overdue goes before any step that would start now.
         if events or self._must_checkpoint or timer_ms == 0 or self._asked.seconds > lease / 2:
@@ -137,10 +142,11 @@ class Run:
         self._must_checkpoint = time.monotonic() >= due_at
 
     def _deadlines(self) -> dict[Running, float]:
-        """A call bounds itself, apart from a server that sends its headers ever so slowly."""
+        """A call bounds itself."""
         return {
-            one: one.attempt.started_at + one.attempt.work.timeout * (1 if one.attempt.code else 2)
-            for one in filter(None, self._running.values())
+            one: one.attempt.started_at + one.attempt.work.timeout
+            for one in self._running.values()
+            if one and one.attempt.code and not one.is_overdue
         }
 
     def _collect(self, seconds: float) -> None:
@@ -153,28 +159,48 @@ class Run:
                 news = self._inbox.get_nowait()
         for running, deadline in self._deadlines().items():
             if deadline <= time.monotonic():
+                running.is_overdue, attempt = True, running.attempt
                 running.cancel()
-                running.abandon()
-                attempt = running.attempt
                 detail = f"did not answer within {round(attempt.work.timeout * 1000)} ms"
-                self._note_end(running, attempt.unknown(detail, "timeout"))
+                _log.warning("step %s of %s %s", attempt.task.name, self._gid, detail)
+                self._ended.append(attempt.unknown(detail, "timeout"))
 
     def _note_end(self, running: Running, event: Object) -> None:
-        if self._running.get(event["name"]) is running:
+        self._must_replay = self._host.observer.replays_steps
+        if running.is_overdue and event["type"] == "attempt":
+            del self._running[event["name"]]
+        else:
             self._running[event["name"]] = None
             self._ended.append(event)
-            self._must_replay = self._host.observer.replays_steps
+
+    def _due_steps(self) -> list[Task]:
+        if not self._is_prepared or self._execution.has_stopped:
+            return []
+        return [
+            task
+            for task in self._execution.open_tasks()
+            if task.name in self._open
+            and not self._open[task.name].get("retry_in_ms")
+            and task.name not in self._running
+            and not self._is_exhausted(task)
+        ]
+
+    def _due_pivots(self) -> list[Task]:
+        is_any = any(entry.get("pivot") for entry in self._open.values())
+        return [task for task in self._due_steps() if task.is_pivot] if is_any else []
+
+    def _start_steps(self, tasks: list[Task]) -> None:
+        for task in tasks:
+            self._start(task, self._open[task.name], is_compensation=False)
 
     def _start_attempts(self, undo: Object | None) -> None:
-        if self._is_closing or (self._is_prepared and self._execution.has_stopped):
+        if self._is_closing:
+            self._start_steps(self._due_pivots())
             return
-        if undo and undo["name"] not in self._running and (self._is_prepared or not self._running):
+        may_undo = not self._execution.has_stopped if self._is_prepared else not self._running
+        if undo and may_undo and undo["name"] not in self._running:
             self._compensate(undo)
-        for task in self._execution.open_tasks() if self._is_prepared else ():
-            entry = self._open.get(task.name)
-            is_due = entry is not None and not entry.get("retry_in_ms")
-            if entry and is_due and task.name not in self._running and not self._is_exhausted(task):
-                self._start(task, entry, is_compensation=False)
+        self._start_steps(self._due_steps())
 
     def _compensate(self, due: Object) -> None:
         if not due.get("retry_in_ms") and not self._problem_of_compensation(due):
@@ -198,7 +224,8 @@ class Run:
             self._running[task.name] = None
             self._ended.append({"type": "result", "name": task.name, "status": "succeed"})
             return
-        if not host.slots.take(code.barrier if code else None, self._wake):
+        barrier = code.barrier if code else None
+        if not host.slots.take(barrier, None if task.is_pivot and not barrier else self._wake):
             return
         result = self._execution.journal.results.get(task.name)
         data = result.data if result and result.status == "succeed" else None
@@ -225,9 +252,15 @@ class Run:
         has_news = bool(self._ended)
         while self._ended and not batch.is_full:
             end = self._ended.popleft()
-            self._running.pop(end["name"], None)
+            # After the report of its timeout, an attempt may still be running.
+            is_timeout = end.get("error_kind") == "timeout"
+            has_more = is_timeout and any(one["name"] == end["name"] for one in self._ended)
+            if not self._running.get(end["name"]) and not has_more:
+                self._running.pop(end["name"], None)
             if is_result(end):
-                execution.fresh.append(end)
+                # Meanwhile an operator may have resolved the step.
+                if end["name"] not in execution.journal.results:
+                    execution.fresh.append(end)
                 continue
             batch.add(end)
             if end["type"] == "attempt" and end["op"] == "action":
@@ -280,6 +313,8 @@ class Run:
         if execution.has_stopped:
             return self._events_of(execution.conclusion())
         entries = [{"name": task.name} | self._open.get(task.name, {}) for task in steps]
+        if self._due_pivots():
+            return []
         if not self._is_closing:
             if any(map(_is_imminent, entries)):
                 return []

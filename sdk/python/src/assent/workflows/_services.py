@@ -161,7 +161,8 @@ class Services:
         built = httpx.Request(
             request.method, url, headers=headers, content=body, extensions={"timeout": timeouts}
         )
-        auth: Any = credential if isinstance(credential, httpx.Auth) else httpx.USE_CLIENT_DEFAULT
+        # Not the client's own auth, which would follow a call or a redirect to any host.
+        auth = credential if isinstance(credential, httpx.Auth) else None
         try:
             response = self._http.send(built, stream=True, follow_redirects=False, auth=auth)
             with closing(response):

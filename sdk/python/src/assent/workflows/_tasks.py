@@ -84,8 +84,6 @@ class Promise:
     is_awaited: bool = False
     is_seen: bool = False
     """The function has got the value or the error."""
-    is_covered: bool = False
-    """A gather has raised an error, which stands for this one's too."""
 
 
 @dataclass(eq=False, slots=True)

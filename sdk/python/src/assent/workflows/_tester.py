@@ -6,6 +6,7 @@ import asyncio
 import uuid
 from contextlib import ExitStack
 from copy import copy
+from functools import partial
 from typing import Any, TypeVar
 
 import httpx
@@ -71,12 +72,25 @@ class _CheckedAttempt(Attempt):
         self._checks.problems.append(AssertionError(message))
 
     def on_step_result(self, name: str, result: object, annotation: object) -> None:
-        text = _results.write(result, annotation)
-        read = _results.read(text, annotation, was_accepted=True)
-        is_same = read == result if annotation is not Any else _json.encode(read) == text
-        if not is_same:
-            why = f"step {name} has returned {result!r}, but JSON gives the function {read!r}"
-            self._checks.problems.append(AssertionError(why))
+        if change := _change_of(result, annotation):
+            self._checks.problems.append(AssertionError(f"step {name} has returned {change}"))
+
+
+def _change_of(value: object, annotation: Any) -> str:
+    """Say how the value differs after it was written and read."""
+    value = _json.conformed(value, annotation)
+    read = _results.read(_results.write(value, annotation), annotation, was_accepted=True)
+    if annotation is Any or read == value:
+        return ""
+    dump = partial(_json.adapter(annotation).dump_python, warnings=False)
+    is_same = _with_lists(dump(read)) == _with_lists(dump(value))
+    return "" if is_same else f"{value!r}, but JSON gives the function {read!r}"
+
+
+def _with_lists(value: object) -> object:
+    if isinstance(value, dict):
+        return {key: _with_lists(member) for key, member in value.items()}
+    return list(map(_with_lists, value)) if isinstance(value, list | tuple) else value
 
 
 class _BaseTester:
@@ -135,6 +149,8 @@ class _BaseTester:
         gid: str | None,
         options: WorkflowOptions,
     ) -> str:
+        if change := _change_of(value, workflow.input):
+            raise AssertionError(f"the input is {change}")
         gid = f"test-{uuid.uuid4()}" if gid is None else gid
         self._blocking.start_workflow(workflow, gid, value, queue=self._original.queue, **options)
         self._skip(0)
