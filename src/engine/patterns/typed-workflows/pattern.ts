@@ -28,6 +28,7 @@ import {
   draftOf,
   isFinal,
   payloadBytes,
+  queueAddressOf,
   REASON_BYTES_MAX,
   splitStepPayload,
   stepNameOf,
@@ -149,8 +150,7 @@ function nextSequentialActions(
   const row = nextRow(transaction, nowMs);
   const deadlineMs =
     row === CALLBACK_ROW ? (timeoutDueMs(transaction) ?? replayWaitEndMs(transaction)) : undefined;
-  const response = (): string =>
-    pivotText(transaction) ?? `the response of its ${row ? 'compensation' : 'callback'}`;
+  const response = (): string => pivotText(transaction) ?? responseText(transaction, row);
   if (row !== undefined && pending.inflight.has(row)) return waiting(deadlineMs, response);
   const atMs = callAtMs(transaction);
   if (row === undefined || isJoin(transaction, row) || atMs === undefined || nowMs < atMs)
@@ -202,6 +202,12 @@ function replayWaitEndMs(transaction: Transaction): number | undefined {
   if (isWorkerFailing(transaction)) return 0;
   const plannedMs = transaction.state.branches[CALLBACK_ROW]?.updateTimeMs ?? 0;
   return Math.max(plannedMs, leasedUntilMs(transaction)) + REPLAY_WAIT_MS;
+}
+
+function responseText({ definition }: Transaction, row: number): string {
+  if (row !== CALLBACK_ROW) return 'the response of its compensation';
+  const address = queueAddressOf(definition.branches[row]?.url);
+  return address ? `a worker of the queue ${address.queue}` : 'the response of its callback';
 }
 
 /**
