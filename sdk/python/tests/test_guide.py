@@ -27,12 +27,35 @@ FILES = dict(
 )
 DJANGO_PROJECT = {
     "giftcards/__init__.py": "",
-    "giftcards/models.py": """
-from django.db import models
+    "giftcards/tests.py": """
+import sys
+sys.modules["pytest"] = None
+from django.test import TransactionTestCase
+from assent import Client, UsageError
+from assent.testing import WorkflowTester
+from assent.workflows import Flow, Worker, step, workflow
+from giftcards import workflows
+from giftcards.models import GiftCard
 
-class GiftCard(models.Model):
-    id = models.TextField(primary_key=True)
-    cents = models.IntegerField()
+@step(read_only=True)
+async def count(_: None) -> int:
+    return await GiftCard.objects.acount()
+
+@workflow("counts")
+async def counts(flow: Flow, directly: bool) -> int:
+    return GiftCard.objects.count() if directly else await flow.run(count, None)
+
+class Cards(TransactionTestCase):
+    def test_the_view_starts_a_workflow(self):
+        worker = Worker(workflows.client, queue="shop", workflows=[workflows.cash_out, counts])
+        with WorkflowTester(worker) as tester:
+            workflows.client = tester.client
+            workflows.issue(None, "a")
+            tester.skip_time()
+            assert tester.result(tester.client.workflow(workflows.cash_out, "cash-out-a")) == 100
+            assert tester.result(tester.start(counts, False)) == 1
+            with self.assertRaisesRegex(UsageError, "into a step.*ORM"):
+                tester.start(counts, True)
 """,
     "settings.py": """
 import os, sqlalchemy
@@ -140,6 +163,10 @@ def test_the_django_worker_replaces_stale_connections_and_stops_at_sigterm(proje
             worker.send_signal(signal.SIGTERM)
             assert (worker.stderr.read(), worker.wait(60)) == ("", 0)
     assert project.sql("SELECT cents FROM giftcards_giftcard") == [0, 0]
+
+
+def test_djangos_runner_needs_no_pytest_and_can_drop_its_database(project):
+    assert "Found 1 test" in project.run("django", "test", "--noinput", "giftcards")
 
 
 def test_mypy_and_pyright_check_workflows_strictly(project):

@@ -305,6 +305,20 @@ def test_the_tester_raises_the_error_of_a_step_that_never_succeeds(assent_node):
     assert isinstance(raised.value.__cause__, KeyError)
 
 
+def test_a_read_only_step_runs_again_if_its_result_cannot_be_recorded(assent_node):
+    results = [object(), "fixed"]
+
+    @step(read_only=True)
+    def read(_: None) -> str:
+        return results.pop(0)
+
+    @workflow("reads")
+    async def reads(flow: Flow, _: None) -> str:
+        return await flow.run(read, None)
+
+    assert run(assent_node, reads) == "fixed"
+
+
 def test_a_bug_undoes_nothing_even_if_a_refusal_is_its_cause(assent_node):
     @workflow("buggy")
     async def buggy(flow: Flow, _: None) -> None:

@@ -20,6 +20,7 @@ from assent import (
     RolledBackError,
     Signal,
     UsageError,
+    Workflow,
 )
 from assent.sqlalchemy import AsyncBarrier, Barrier
 from assent.testing import AsyncWorkflowTester
@@ -241,6 +242,15 @@ def test_parallel_steps_leave_a_connection_to_the_application(assent_node, datab
     engine.dispose()
     assert sorted(amounts(database[1], gid)) == list(range(60))
     assert max(in_use) <= 2
+
+
+def test_a_result_that_waits_for_a_worker_names_the_queue(assent_node, gid):
+    with Client(assent_node.url, defaults="1.0") as client:
+        handle = client.start_workflow(Workflow("lonely"), gid, None, queue="shpo")
+        until(lambda: "shpo" in handle.status().waiting_for)
+        with pytest.raises(OutcomeUnknownError, match="waits for a worker of the queue shpo"):
+            handle.result(wait=0.05)
+        handle.cancel()
 
 
 def test_an_error_names_the_line_of_the_application(assent_node, gid):

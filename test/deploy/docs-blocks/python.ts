@@ -1,6 +1,6 @@
 // Checks Python with mypy, against the SDK's sources and the libraries of its tests.
 
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { markerOf, ROOT } from '../../support/manual.ts';
 import {
   type Checker,
@@ -74,6 +74,9 @@ export const checkPython: Checker = async (blocks, folder) => {
     throw new Error('set ASSENT_VENV to a folder that sdk/python/tests/install.sh has filled');
   write(folder, 'mypy.ini', SETTINGS);
   const sources = unitsOf(blocks).map(sourceOf);
+  // A folder that a page shows is a package, as a Django app is.
+  for (const { path } of sources)
+    if (path.split('/').length > 2) write(folder, join(dirname(path), '__init__.py'), '');
   return (await complaintsOf([join(venv, 'bin/mypy'), ...writeSources(folder, sources)], folder))
     .filter((line) => !line.includes(': note: '))
     .map((line) => onPage(sources, line));

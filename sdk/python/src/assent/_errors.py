@@ -159,6 +159,7 @@ def error_of(failure: Failure, *, is_undone: bool) -> AssentError:
     if is_undone:
         return RolledBackError(f"{failure.gid} was rolled back: {reason}", failure)
     message = f"{failure.gid} has failed, and not all of it is undone: {reason}"
-    if steps := [effect.step for effect in failure.effects[:_SHOWN_MAX]]:
+    shown = failure.effects[:_SHOWN_MAX]
+    if steps := ["its earlier runs" if one.step == "*" else one.step for one in shown]:
         message += f" (not undone: {', '.join(steps)})"
     return EffectsRemainError(message, failure)

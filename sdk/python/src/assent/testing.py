@@ -1,8 +1,7 @@
 """The test kit: checks of handlers, testers of workflows, and a node as `assent_node`."""
 
 from collections.abc import Iterator
-
-import pytest
+from importlib.util import find_spec
 
 from ._handler_check import check_async_handler, check_handler
 from ._node import Node
@@ -18,8 +17,14 @@ __all__ = [
 ]
 
 
-@pytest.fixture(scope="session")
 def assent_node() -> Iterator[Node]:
     """One node for the whole test run."""
     with Node() as node:
         yield node
+
+
+# Django's test runner needs no pytest.
+if find_spec("pytest"):
+    import pytest
+
+    assent_node = pytest.fixture(scope="session")(assent_node)

@@ -80,6 +80,8 @@ class Code:
         if not callable(function) or not hasattr(function, "__name__"):
             raise TypeError(f"a step or a compensation is a plain function, not {function!r}")
         self.function, self.barrier, self.name = function, barrier, function.__name__
+        self.is_read_only = False
+        """Such a step may run again if its result cannot be recorded."""
         self.is_async = inspect.iscoroutinefunction(function)
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
             raise TypeError(f"{self.name} is a generator, so its code would not run")
@@ -136,6 +138,8 @@ class Code:
             try:
                 record = self._encode(result, given)
             except Exception as error:
+                if self.is_read_only:
+                    raise
                 _log.exception("the result of %s cannot be recorded", branch)
                 record = _results.unrecorded(str(error))
         for callback in attempt.on_commit:
@@ -210,6 +214,7 @@ class CodeStep(Generic[Input_contra, Result_co]):
             raise TypeError(f"{code.name} needs a return annotation, and no ActionResult")
         _json.adapter(code.returns)
         is_pivot, is_read_only = bool(options.get("pivot")), bool(options.get("read_only"))
+        code.is_read_only = is_read_only
         self._event: Object = {"type": "step"} | ({"read_only": True} if is_read_only else {})
         self._is_keyed = "key" in code.roles and not is_read_only
         is_repeatable = bool(code.barrier or options.get("idempotent"))

@@ -19,12 +19,13 @@ T = TypeVar("T")
 
 _log = logging.getLogger("assent")
 
-_IDLE_SECONDS = 5.0
+_IDLE_SECONDS, _CLOSE_SECONDS = 5.0, 1.0
 
 
 class _Idle:
     def __init__(self, job: Callable[[], object] | None) -> None:
         self.job = job
+        self.thread = threading.current_thread()
         self.has_job = threading.Lock()
         self.has_job.acquire()
 
@@ -36,6 +37,7 @@ class Threads:
         self._name = name
         self._lock = threading.Lock()
         self._idle: list[_Idle] = []
+        self._is_closed = False
 
     def submit(self, job: Callable[[], object]) -> None:
         with self._lock:
@@ -48,9 +50,13 @@ class Threads:
         threading.Thread(target=self._work, args=[[job]], name=self._name, daemon=True).start()
 
     def close(self) -> None:
+        """Wait for the idle threads to close their connections, as a test's teardown needs."""
         with self._lock:
-            while self._idle:
-                self._idle.pop().has_job.release()
+            idle, self._idle, self._is_closed = self._idle, [], True
+        for one in idle:
+            one.has_job.release()
+        for one in idle:
+            one.thread.join(_CLOSE_SECONDS)
 
     def _work(self, jobs: list[Callable[[], object]]) -> None:
         # In a list, so that the thread does not keep its first job alive.
@@ -62,6 +68,8 @@ class Threads:
                 _log.exception("a thread of the worker has failed")
             idle.job = None
             with self._lock:
+                if self._is_closed:
+                    break
                 self._idle.append(idle)
             if not idle.has_job.acquire(timeout=_IDLE_SECONDS):
                 with self._lock:
@@ -69,8 +77,7 @@ class Threads:
                         self._idle.remove(idle)
                         break
                 idle.has_job.acquire()
-        if database := _django():
-            database.connections.close_all()
+        _close_connections()
 
 
 def _django() -> Any:
@@ -87,6 +94,17 @@ def _close_stale_connections() -> None:
             database.close_old_connections()
         except Exception:
             _log.warning("a connection of Django cannot be closed", exc_info=True)
+
+
+def _close_connections() -> None:
+    if database := _django():
+        database.connections.close_all()
+
+
+async def _in_thread_of_django(function: Callable[[], None]) -> None:
+    """Django's async queries share one thread, which has connections too."""
+    if _django():
+        await sys.modules["asgiref.sync"].sync_to_async(function)()
 
 
 class Executor:
@@ -126,11 +144,14 @@ class Executor:
         working: list[asyncio.Task[Any] | None] = []
 
         async def run() -> None:
-            if _django():
-                # Django's async queries share one thread, whose connection goes stale too.
-                await sys.modules["asgiref.sync"].sync_to_async(_close_stale_connections)()
+            await _in_thread_of_django(_close_stale_connections)
             working.append(asyncio.current_task())
-            on_end(await work())
+            end = await work()
+            working.clear()
+            try:
+                await _in_thread_of_django(_close_stale_connections)
+            finally:
+                on_end(end)
 
         def begin() -> None:
             task = loop.create_task(run())
@@ -154,9 +175,12 @@ class Executor:
                     self._own_loop = asyncio.get_running_loop(), asyncio.Event()
                     is_ready.set()
                     await self._own_loop[1].wait()
+                    await _in_thread_of_django(_close_connections)
 
-                name = "assent-loop"
-                threading.Thread(target=asyncio.run, args=[serve()], name=name, daemon=True).start()
+                self._loop_thread = threading.Thread(
+                    target=asyncio.run, args=[serve()], name="assent-loop", daemon=True
+                )
+                self._loop_thread.start()
                 is_ready.wait()
                 assert self._own_loop is not None
                 self._loop = self._own_loop[0]
@@ -167,6 +191,7 @@ class Executor:
         if self._own_loop:
             loop, is_over = self._own_loop
             loop.call_soon_threadsafe(is_over.set)
+            self._loop_thread.join(_CLOSE_SECONDS)
 
 
 class Slots:

@@ -100,13 +100,17 @@ def raise_misuse(error: UsageError) -> NoReturn:
 
 
 def explained(error: BaseException) -> BaseException:
-    """Some code asks for the current task first, and so fails before it reaches the trap."""
+    """Some I/O fails in its own way before it reaches the trap, and gives the wrong advice."""
     frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
     module = str(frames[-1].f_globals.get("__name__")) if frames else ""
-    if not isinstance(error, RuntimeError) or module.partition(".")[0] not in _ASYNC_LIBRARIES:
+    if type(error).__name__ == "SynchronousOnlyOperation":
+        problem = _foreign("Django's ORM", "")
+    elif not isinstance(error, RuntimeError) or module.partition(".")[0] not in _ASYNC_LIBRARIES:
         return error
-    is_group = module == "asyncio.taskgroups"
-    problem = _foreign("asyncio.TaskGroup", "gather") if is_group else _foreign("async I/O", "")
+    elif module == "asyncio.taskgroups":
+        problem = _foreign("asyncio.TaskGroup", "gather")
+    else:
+        problem = _foreign("async I/O", "")
     problem.__cause__ = error
     return problem
 
