@@ -93,6 +93,30 @@ const BUGS: readonly Bug[] = [
       'on commit: a handle never reports the result of a saga that took its gid after the prepare',
     symptom: /to have property "problem"/,
   },
+  {
+    what: "a recorded call is sent although its route is not the code's",
+    file: `${SOURCE}/assent/workflows/_attempts.py`,
+    from: '_route_of(sent) != _route_of(request) and not is_listed',
+    to: 'False',
+    caughtBy: 'keys: an open call is sent nowhere after a deploy has given it another origin',
+    symptom: /to include 'succeed'/,
+  },
+  {
+    what: "a workflow's call succeeds without its required receipt",
+    file: `${SOURCE}/assent/workflows/_attempts.py`,
+    from: 'elif request.requires_receipt and not receipt:',
+    to: 'elif False:',
+    caughtBy: 'receipts of workflows: a call and its compensation count only with one',
+    symptom: /\[ 1, 2, 1 \] to deeply equal \[ 3, 2, 1 \]/,
+  },
+  {
+    what: 'a word in the data of a 2xx response refuses a pivot',
+    file: `${SOURCE}/assent/workflows/_verdict.py`,
+    from: 'self.is_pivot and response.is_ok and not is_explicit',
+    to: 'False',
+    caughtBy: 'pivots: a word in the data of a 2xx response leaves it in doubt',
+    symptom: /the problem of result: .*workflowFailed/,
+  },
 ];
 
 export const PYTHON_ENTRY: SdkEntry = { tier: 'basic', build, bugs: BUGS };
