@@ -429,6 +429,7 @@ def test_a_fingerprint_counts_every_default_that_is_not_empty():
         return content_of(create_model("Fee", cents=(int, default))())
 
     assert len({content(500), content(700), content(0)}) == 3
+    assert content_of({"fee": Decimal("0.00")}) == content(0)
     assert content_of([1, 2]) != content_of([2, 1])
 
 

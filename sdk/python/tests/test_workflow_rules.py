@@ -272,3 +272,37 @@ def test_code_from_before_a_patch_does_not_retry_a_step_of_the_new_path(assent_n
     ):
         tester.result(tester.client.workflow(old, gid))
     assert trace == [True]
+
+
+@pytest.mark.parametrize("pivot_at", range(3))
+@pytest.mark.parametrize("rejected_at", range(4))
+def test_no_step_is_repeated_whichever_checkpoint_is_rejected(
+    assent_node, gid, rejected_at, pivot_at
+):
+    ran, checkpoints = [], []
+
+    class Rejecting(httpx.HTTPTransport):
+        def handle_request(self, request):
+            if json.loads(request.content or "{}").get("events"):
+                checkpoints.append(request)
+                if len(checkpoints) == rejected_at + 1:
+                    return httpx.Response(413, json={"message": "too large"})
+            return super().handle_request(request)
+
+    def note(at: int) -> None:
+        ran.append(at)
+
+    pivot, plain = step(pivot=True)(note), step(read_only=True)(note)
+
+    @workflow("pays")
+    async def pays(flow: Flow, _: None) -> None:
+        for at in range(3):
+            await flow.run(pivot if at == pivot_at else plain, at, item=at)
+
+    with (
+        httpx.Client(transport=Rejecting()) as http,
+        Client(assent_node.url, defaults="1.0", cluster_http=http) as client,
+        Worker(client, queue=gid, workflows=[pays]),
+    ):
+        client.start_workflow(pays, gid, None, queue=gid, retry_interval=1).result(wait=60)
+    assert (ran, len(checkpoints) > rejected_at) == ([0, 1, 2], True)

@@ -16,6 +16,7 @@ from .._workflows import NAME, encoded_key
 PATCH_PREFIX = "patch:"
 PATCH_FINGERPRINT = "patch::named"
 
+_ZERO = re.compile(r"0(\.0+)?")
 _PLAIN_ITEM = re.compile(r"[a-z0-9_.-]{1,58}")
 _PREFIX = re.compile(r"[A-Za-z][\w.-]{0,39}", re.ASCII)
 
@@ -70,13 +71,18 @@ def content_of(value: object) -> str:
     def normalized(one: object) -> object:
         if isinstance(one, dict):
             entries = ((key, normalized(member)) for key, member in one.items())
-            return {key: member for key, member in entries if member}
+            return {key: member for key, member in entries if not _is_empty(member)}
         if isinstance(one, list):
             members = map(normalized, one)
             return sorted(members, key=_json.encode) if is_unordered else list(members)
         return one
 
     return _json.encode(normalized(to_jsonable_python(value, by_alias=True)))
+
+
+def _is_empty(value: object) -> bool:
+    """A `Decimal` is a string in JSON."""
+    return not value or (isinstance(value, str) and bool(_ZERO.fullmatch(value)))
 
 
 def _has_set(value: object) -> bool:

@@ -142,11 +142,11 @@ class Run:
         self._must_checkpoint = time.monotonic() >= due_at
 
     def _deadlines(self) -> dict[Running, float]:
-        """A call bounds itself."""
+        """A call bounds itself, unless a server sends its headers ever so slowly."""
         return {
-            one: one.attempt.started_at + one.attempt.work.timeout
+            one: one.attempt.started_at + one.attempt.work.timeout * (1 if one.attempt.code else 2)
             for one in self._running.values()
-            if one and one.attempt.code and not one.is_overdue
+            if one and not one.is_overdue
         }
 
     def _collect(self, seconds: float) -> None:
@@ -176,12 +176,15 @@ class Run:
     def _due_steps(self) -> list[Task]:
         if not self._is_prepared or self._execution.has_stopped:
             return []
+        # After a rejected checkpoint, the cluster still shows the steps whose ends it has refused.
+        unrecorded = {end["name"] for end in (*self._ended, *self._execution.fresh)}
         return [
             task
             for task in self._execution.open_tasks()
             if task.name in self._open
             and not self._open[task.name].get("retry_in_ms")
             and task.name not in self._running
+            and task.name not in unrecorded
             and not self._is_exhausted(task)
         ]
 
