@@ -168,6 +168,7 @@ export const QUEUES: Cases = {
     expect(first.delivered).toEqual(before);
   },
 
+  // run.ts RU6
   async 'a pivot that is recorded as its worker shuts down still runs'(s) {
     const [recorded, leaving] = [gate(), gate()];
     const main = workflow([s.bareCall('pay', { pivot: true })]);
