@@ -2,10 +2,9 @@
 // beside the page. What is not given stays as it is.
 //
 //   npm run bench -- compare --json comparison.json
-//   npm run --silent bench -- patterns > PATTERNS
 //   npm run --silent bench -- failover > FAILOVER
 //   npm run --silent bench -- workflows > WORKFLOWS
-//   npm run bench -- page --comparison comparison.json --patterns PATTERNS --failover FAILOVER --workflows WORKFLOWS
+//   npm run bench -- page --comparison comparison.json --failover FAILOVER --workflows WORKFLOWS
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,7 +15,6 @@ import { pictures, section, withSection } from './lib/page-section.ts';
 const { values } = parseArgs({
   options: {
     comparison: { type: 'string' },
-    patterns: { type: 'string' },
     failover: { type: 'string' },
     workflows: { type: 'string' },
   },
@@ -38,7 +36,7 @@ function comparisonSection(file: string): string {
 let page = readFileSync(PAGE, 'utf8');
 if (values.comparison !== undefined)
   page = withSection(page, 'comparison', comparisonSection(values.comparison));
-for (const name of ['patterns', 'failover', 'workflows'] as const) {
+for (const name of ['failover', 'workflows'] as const) {
   const printed = values[name];
   if (printed !== undefined) page = withSection(page, name, readFileSync(printed, 'utf8'));
 }

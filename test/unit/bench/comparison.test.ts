@@ -160,7 +160,7 @@ describe('the pictures of a comparison', () => {
 describe('the page of the benchmarks', () => {
   const page = readFileSync(join(ROOT, 'docs/internals/benchmarks.md'), 'utf8');
 
-  it.each(['comparison', 'patterns', 'failover'])(
+  it.each(['comparison', 'workflows', 'failover'])(
     'takes new results between the marks of "%s" and keeps everything else',
     (name) => {
       const once = withSection(page, name, section(comparison, ['![a](a.svg)']));
