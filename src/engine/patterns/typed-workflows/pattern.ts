@@ -204,7 +204,7 @@ function replayWaitEndMs(transaction: Transaction): number | undefined {
   return Math.max(plannedMs, leasedUntilMs(transaction)) + REPLAY_WAIT_MS;
 }
 
-function responseText({ definition }: Transaction, row: number): string {
+function responseText({ definition }: Transaction, row = CALLBACK_ROW): string {
   if (row !== CALLBACK_ROW) return 'the response of its compensation';
   const address = queueAddressOf(definition.branches[row]?.url);
   return address ? `a worker of the queue ${address.queue}` : 'the response of its callback';
