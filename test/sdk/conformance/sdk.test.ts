@@ -2,7 +2,6 @@
 
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { Stage } from './lib/stage.ts';
-import { BeyondTierError } from './lib/tiers.ts';
 import { type Sdk, World } from './lib/world.ts';
 import { casesOf, sdkNamed } from './sdks/index.ts';
 
@@ -17,11 +16,5 @@ beforeAll(async () => {
 afterAll(() => world.close());
 
 describe.concurrent(name, () => {
-  for (const [title, run] of casesOf(entry))
-    it(title, ({ skip }) =>
-      Stage.play(world, sdk, run).catch((error: unknown) => {
-        if (error instanceof BeyondTierError) skip(`it needs ${error.message}`);
-        throw error;
-      }),
-    );
+  for (const [title, run] of casesOf(entry)) it(title, () => Stage.play(world, sdk, run));
 });

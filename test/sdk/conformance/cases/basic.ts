@@ -5,8 +5,34 @@ import { BeyondTierError } from '../lib/tiers.ts';
 import { CASES } from './index.ts';
 import { THIN_CASES } from './thin.ts';
 
-/** The beginnings of the titles whose needs show in no statement and no command. */
-export const BEYOND_BASIC: Readonly<Record<string, readonly string[]>> = {
+/** The beginnings of titles, by what they need. An unlisted case that needs more fails, and says so. */
+const BEYOND_BASIC: Readonly<Record<string, readonly string[]>> = {
+  children: [
+    'children: ',
+    'defaults of workflows: a workflow and its child ',
+    'deploys: another input of a child',
+    "endings: attempts count again after a commit that follows a child's pivot",
+    "function: the start's trace reaches",
+    'queues: a child runs',
+  ],
+  'fan-outs': ['fan-outs: ', "endings: a sibling's "],
+  races: [
+    'function: a signal whose wait has lost a race',
+    'function: a wait that has lost a race',
+    'replay: a race that',
+    'replay: a timer that beats',
+    'replay: a workflow succeeds only when the loser',
+    'signals: a second wait stops the workflow',
+    'signals: a signal that came before the end of a timer',
+    'signals: a timer that ended before a signal',
+    'signals: two signals that came while',
+  ],
+  progress: ['progress: '],
+  callbacks: [
+    'queues: a worker with both',
+    "signatures: a worker serves the node's callbacks",
+    'workflows: a worker does not resume a workflow that has another callback',
+  ],
   "a handler's fallbacks, two-phase messages or checked payloads": [
     'fallbacks: ',
     'orders: with a declared fallback',
@@ -18,23 +44,25 @@ export const BEYOND_BASIC: Readonly<Record<string, readonly string[]>> = {
   trustAnyPage: ['responses: a call that gets 200 with an HTML page, under trustAnyPage'],
 };
 
-function basic(title: string, run: Case): Case {
-  const [feature] =
-    Object.entries(BEYOND_BASIC).find(([, starts]) =>
-      starts.some((start) => title.startsWith(start)),
-    ) ?? [];
+function isBeyond(title: string): boolean {
+  return Object.values(BEYOND_BASIC).some((starts) =>
+    starts.some((start) => title.startsWith(start)),
+  );
+}
+
+/** A thin case that needs more still tests the SDK's handle, beside a TypeScript worker. */
+function orThin(run: Case): Case {
   return async (s) => {
     try {
-      if (feature !== undefined) throw new BeyondTierError(feature);
       await run(s);
     } catch (error) {
-      if (!(error instanceof BeyondTierError) || !THIN_CASES.has(title)) throw error;
-      // The case still tests the SDK's handle, beside a TypeScript worker.
+      if (!(error instanceof BeyondTierError)) throw error;
       await s.playAs('thin', run);
     }
   };
 }
 
-export const BASIC_CASES: ReadonlyMap<string, Case> = new Map(
-  [...CASES, ...THIN_CASES].map(([title, run]) => [title, basic(title, run)]),
-);
+export const BASIC_CASES: ReadonlyMap<string, Case> = new Map([
+  ...[...CASES].filter(([title]) => !isBeyond(title)),
+  ...[...THIN_CASES].map(([title, run]) => [title, orThin(run)] as const),
+]);

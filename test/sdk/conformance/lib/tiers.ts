@@ -5,7 +5,11 @@ import type { Definition, Statement } from '../language.ts';
 export type Tier = 'full' | 'basic' | 'thin';
 
 /** A case needs something that the basic tier leaves out. */
-export class BeyondTierError extends Error {}
+export class BeyondTierError extends Error {
+  constructor(feature: string) {
+    super(`the case needs ${feature}, so list it in cases/basic.ts`);
+  }
+}
 
 const LEFT_OUT: Partial<Record<Statement['do'], string>> = {
   child: 'children',
