@@ -15,6 +15,8 @@
 //        the old input, and would continue as new a second time.
 //   RU6. A pivot that a response shows as due starts even if the run is closing. The cluster takes
 //        it for sent from then on, and may never allow a repeat.
+//   RU7. The replay before a cancellation starts nothing, and reports each due pivot or keyed step
+//        as not sent. Otherwise its lease would put that step in doubt, and a rollback would send it.
 
 import type { Context } from '../../context.ts';
 import { InvalidRequestError, NondeterminismError, UsageError } from '../../core/errors.ts';
@@ -86,6 +88,7 @@ export class Run {
   #childStartedMs = Number.NEGATIVE_INFINITY;
   #sliceEndMs: number | undefined;
   #isClosing = false;
+  #isOnlyReplay = false;
   #isNotified = false;
   #mustCheckpoint = false;
   #wake: (() => void) | undefined;
@@ -157,6 +160,12 @@ export class Run {
     this.#notify();
   }
 
+  /** Records what the code has added, and suspends without any attempt (RU7). */
+  onlyReplay(): void {
+    this.#isOnlyReplay = true;
+    this.close();
+  }
+
   /** Sends nothing more, as after a crash. */
   halt(): void {
     this.#halted.abort();
@@ -222,6 +231,7 @@ export class Run {
       else batch.add(end);
       if (end.type === 'attempt') this.#open.noteFailure(end);
     }
+    if (this.#isOnlyReplay && this.#view?.status === 'prepared') this.#open.reportUnsent(batch);
     await this.#execution.advance(batch);
     if (this.#view?.status === 'prepared') this.#open.giveUpOptionalSteps(batch, this.#running);
     if (batch.events.some(({ type }) => type === 'child')) this.#childStartedMs = this.#now();
@@ -248,7 +258,7 @@ export class Run {
     if (ending !== undefined && ending.kind !== 'returned')
       return this.#eventsOf(this.#execution.finalEnding(ending));
     const compensation = this.#view?.run?.compensation;
-    if (steps.some(({ name }) => this.#open.isPivotDue(name))) return [];
+    if (steps.some(({ name }) => this.#mustStart(name))) return [];
     if (!this.#isClosing) {
       if (steps.some(({ name }) => this.#open.isDue(name)) || this.#pollsFor(open)) return [];
       if (compensation !== undefined && isDueSoon(compensation))
@@ -263,6 +273,11 @@ export class Run {
     return open.length > 0 || mustWait || this.#isClosing
       ? [this.#suspension(this.#open.earliestRetries(steps))]
       : this.#stopIfBlocked();
+  }
+
+  /** See RU6. */
+  #mustStart(name: string): boolean {
+    return !this.#isOnlyReplay && this.#open.isPivotDue(name);
   }
 
   #pollsFor(open: readonly Step[]): boolean {
@@ -383,7 +398,7 @@ export class Run {
       const { name, work } = step;
       const open = this.#open.byName.get(name);
       if (work === undefined || open?.retry_in_ms !== 0 || this.#running.has(name)) continue;
-      if (!this.#open.isExhausted(step) && (!this.#isClosing || this.#open.isPivotDue(name)))
+      if (!this.#open.isExhausted(step) && (!this.#isClosing || this.#mustStart(name)))
         this.#start(actionTask(this.#deps.workflow, step, work, open));
     }
   }

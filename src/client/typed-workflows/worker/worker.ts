@@ -446,7 +446,7 @@ export class Worker {
     // See defaults.ts DF1.
     const rules = { ...this.#context.rules, defaults: view.run.defaults };
     const run = this.#newRun(underRules(workflow, rules), gid, id);
-    if (!runsSteps) run.close();
+    if (!runsSteps) run.onlyReplay();
     return { ended: this.#drive(gid, run, run.resume(view, requestedMs)) };
   }
 
