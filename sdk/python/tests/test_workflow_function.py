@@ -35,6 +35,7 @@ from assent import (
     UsageError,
     Workflow,
 )
+from assent._json import check_stable, encode
 from assent.workflows import Flow, Retry, StepExhaustedError, StepRefusedError, step, workflow
 from assent.workflows._names import content_of
 from assent.workflows._results import read
@@ -408,12 +409,17 @@ def test_values_have_their_types_and_libraries_work(assent_node):
 
 def test_a_fingerprint_is_the_same_in_every_process_and_after_a_new_default():
     program = """
-from pydantic import BaseModel
+from pydantic import BaseModel, computed_field
 from assent.workflows._names import content_of
 class Order(BaseModel):
     tags: set[str]
     {}
-print(content_of([Order(tags=set("abcdefgh")), {{"inner": frozenset("stuvwxyz")}}]))"""
+class Cart(BaseModel):
+    @computed_field
+    def skus(self) -> set[str]:
+        return set("ijklmnop")
+print(content_of([Order(tags=set("abcdefgh")), {{"inner": frozenset("stuvwxyz")}}]))
+print(content_of(Cart()))"""
     contents = {
         subprocess.check_output(
             [sys.executable, "-c", program.format(more)],
@@ -467,6 +473,29 @@ def test_an_input_that_would_be_converted_again_is_rejected(assent_node):
             tester.client.start_workflow(grows, "grows", Cents(amount=1), queue="q")
         with pytest.raises(UsageError, match="changes whenever it is read"):
             tester.start(grows, Cents(amount=0))
+
+
+def test_an_input_with_a_set_is_accepted_in_any_order(assent_node):
+    class Seats(BaseModel):
+        rows: set[int]
+        is_last: bool = False
+
+    @workflow("seats")
+    async def seats(flow: Flow, given: Seats) -> int:
+        if not given.is_last:
+            flow.continue_as_new(Seats(rows=given.rows, is_last=True))
+        return sum(given.rows)
+
+    # Their hashes collide, so they swap places whenever the set is read.
+    assert run(assent_node, seats, Seats(rows={7, 15})) == 22
+
+
+def test_a_set_does_not_hide_a_conversion():
+    for size in range(30):
+        members = set(random.Random(size).sample(range(1000), size))
+        check_stable(encode((members, 1)), tuple[set[int], int])
+        with pytest.raises(ValueError, match="changes whenever it is read"):
+            check_stable(encode((members, {"amount": 1})), tuple[set[int], Cents])
 
 
 def test_a_step_in_a_finally_after_continue_as_new_is_not_dropped_in_silence(assent_node):

@@ -3,13 +3,15 @@
 import json
 import math
 import re
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
+from dataclasses import fields, is_dataclass
 from datetime import date, datetime
 from decimal import Decimal
 from functools import lru_cache
 from typing import Any, NoReturn
 
-from pydantic import TypeAdapter, ValidationError
+from pydantic import BaseModel, TypeAdapter, ValidationError
 from pydantic_core import ErrorDetails, SchemaValidator, to_jsonable_python
 from typing_extensions import Never
 
@@ -49,8 +51,8 @@ def encode(value: object, *, only_doubles: bool = False) -> str:
         if type(one) is list:
             return f"[{','.join(map(write, one))}]"
         if type(one) is dict and all(type(key) is str for key in one):
-            fields = (f"{_quoted(key)}:{write(one[key])}" for key in sorted(one, key=_order))
-            return f"{{{','.join(fields)}}}"
+            members = (f"{_quoted(key)}:{write(one[key])}" for key in sorted(one, key=_order))
+            return f"{{{','.join(members)}}}"
         return write(to_jsonable_python(one, by_alias=True))
 
     return write(value)
@@ -117,12 +119,42 @@ def _was_future(problem: ErrorDetails, as_of: datetime) -> bool:
 
 def check_stable(text: str, annotation: Any) -> None:
     """Reject a value that a validator converts whenever it is read, as from euros to cents."""
-    once = encode(decode(text, annotation, is_result=True))
+    value = decode(text, annotation, is_result=True)
+    once = encode(value)
+    if once == text:
+        return
     # A value that changes only once is being normalized.
-    if once != text and encode(decode(once, annotation, is_result=True)) != once:
+    twice = encode(decode(once, annotation, is_result=True))
+    if twice != once and not (has_set(value) and _unordered(twice) == _unordered(once)):
         raise ValueError(
             "it changes whenever it is read. Give its type a serializer that undoes its validator"
         )
+
+
+def has_set(value: object) -> bool:
+    """Whether the value's JSON has a list whose order means nothing, and may differ each time."""
+    members: Iterable[object]
+    if isinstance(value, BaseModel):
+        computed = (getattr(value, name) for name in type(value).model_computed_fields)
+        members = (*vars(value).values(), value.model_extra, *computed)
+    elif is_dataclass(value):
+        members = (getattr(value, field.name, None) for field in fields(value))
+    elif isinstance(value, Mapping):
+        members = value.values()
+    elif isinstance(value, list | tuple | set | frozenset):
+        members = value
+    else:
+        return False
+    return (isinstance(value, set | frozenset) and len(value) > 1) or any(map(has_set, members))
+
+
+def _unordered(text: str) -> object:
+    def sort_lists(one: object) -> object:
+        if isinstance(one, dict):
+            return {key: sort_lists(member) for key, member in one.items()}
+        return sorted(map(sort_lists, one), key=encode) if isinstance(one, list) else one
+
+    return sort_lists(decode(text, Any))
 
 
 def is_never(annotation: Any) -> bool:

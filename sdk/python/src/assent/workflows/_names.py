@@ -3,11 +3,8 @@
 import base64
 import hashlib
 import re
-from collections.abc import Iterable, Mapping
-from dataclasses import fields, is_dataclass
 from typing import NamedTuple
 
-from pydantic import BaseModel
 from pydantic_core import to_jsonable_python
 
 from .. import _checks, _json
@@ -66,7 +63,7 @@ class Fingerprint(NamedTuple):
 def content_of(value: object) -> str:
     """Return JSON that is the same in every process, and after a model gains an empty field."""
     # Each process has its own order of the strings in a set, and JSON does not show which it was.
-    is_unordered = _has_set(value)
+    is_unordered = _json.has_set(value)
 
     def normalized(one: object) -> object:
         if isinstance(one, dict):
@@ -83,21 +80,6 @@ def content_of(value: object) -> str:
 def _is_empty(value: object) -> bool:
     """A `Decimal` is a string in JSON."""
     return not value or (isinstance(value, str) and bool(_ZERO.fullmatch(value)))
-
-
-def _has_set(value: object) -> bool:
-    members: Iterable[object]
-    if isinstance(value, BaseModel):
-        members = (*vars(value).values(), value.model_extra)
-    elif is_dataclass(value):
-        members = (getattr(value, field.name, None) for field in fields(value))
-    elif isinstance(value, Mapping):
-        members = value.values()
-    elif isinstance(value, list | tuple | set | frozenset):
-        members = value
-    else:
-        return False
-    return (isinstance(value, set | frozenset) and len(value) > 1) or any(map(_has_set, members))
 
 
 def derived_key(workflow: str, gid: str, branch_id: str, op: str) -> str:
