@@ -49,15 +49,19 @@ func GIDFrom(ctx context.Context, name string) (string, error) {
 const idAdvice = "Give it an id from your own data that differs for each payment and is the same in every retry, such as the id of an item, or one from assent.DeriveGID. Do not use a random id, or an index in a list"
 
 func (c conn) WithID(ctx context.Context, target string, send func(id string, isRemembered bool) error) error {
+	isTrigger := strings.HasPrefix(target, "trigger ")
 	// Another attempt may send it, so the caller must not pay in another way.
 	unsent := func(why any) error {
+		if isTrigger {
+			return afterEffect(usagef("a trigger without an id was not sent, because %v. Use TriggerWithID. %s", why, idAdvice))
+		}
 		return afterEffect(usagef("a workflow or a signal without an id was not sent, because %v. %s", why, idAdvice))
 	}
 	if c.options.RequireIDs && !core.IsRunning(ctx) {
 		return send(NewGID(), false)
 	}
 	// Without the defaults, the id of a trigger is optional.
-	if c.options.RequireIDs && (c.rules.HasDefaults() || !strings.HasPrefix(target, "trigger ")) {
+	if c.options.RequireIDs && (c.rules.HasDefaults() || !isTrigger) {
 		return unsent("it is in a handler or a step, which can be repeated")
 	}
 	id, release, err := core.DeriveID(ctx, target)

@@ -175,6 +175,7 @@ func TestUnderTheDefaultsATriggerInAHandlerNeedsAnID(t *testing.T) {
 		schedule := newClient(t, assent.Options{Endpoints: endpoints, Defaults: defaults, RequireIDs: true}).Schedule("bonus")
 		_, err := schedule.Trigger(delivery(t))
 		equal(t, err == nil, isSent)
+		equal(t, err != nil && strings.Contains(err.Error(), "TriggerWithID"), !isSent)
 		_, err = schedule.Trigger(t.Context())
 		is(t, err)
 	}
