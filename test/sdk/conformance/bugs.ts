@@ -138,7 +138,7 @@ export const BUGS: readonly Bug[] = [
     from: "    case 'rollback':\n",
     to: '',
     caughtBy: 'barriers: an empty rollback and the action after it do nothing',
-    symptom: /'rollback', 'action'/,
+    symptom: /to match object { status: 409 }/,
   },
   {
     what: 'a TCC is confirmed after a failed try that its function has caught',
