@@ -172,6 +172,15 @@ it.each(['people', 'scripts'])(
     await step(`target pause ${target} --path /*`, /is paused at \/\*/);
     await step('txn explain a-1', /assent target resume \S+ --path '\/\*'/);
     await step(`target resume ${target} --path /*`, /is not paused/);
+
+    await step('queue list', /No queue has a worker/);
+    const poll = { queue: 'shop', worker: 'w', seq: 1, workflows: ['w'], barriers: [], room: 0 };
+    const polled = await fetch(`${urlOf(node)}/api/dtmsvr/pollQueue`, {
+      method: 'POST',
+      body: JSON.stringify(poll),
+    });
+    expect(await polled.json()).toMatchObject({ work: [] });
+    await step('queue show shop', /QUEUE +STATE +WORKERS.*\nshop +\S+ +1 /);
     await expect
       .poll(() => node.v1('GET /v1/alerts'))
       .toMatchObject({ alerts: [{ state: 'open' }] });
