@@ -95,7 +95,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
     'Math.max(retryMs, leaseEndMs, ',
     'Math.max(retryMs, ',
   ]),
-  mutant('staleRunRecords', 8, 'a run that has lost its lease still records checkpoints', [
+  mutant('staleRunRecords', 6, 'a run that has lost its lease still records checkpoints', [
     CHECKPOINT,
     'leaseHolder(stored) !== run || seq <=',
     'seq <=',

@@ -39,7 +39,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
   mutant(
     'believesEarlyLookup',
     'a lookup that finds nothing counts while the action is on its way',
-    30,
+    16,
     {
       file: 'engine/scheduler/keyed-calls.ts',
       replace: 'if (result.atMs >= settledMs) return result;',
