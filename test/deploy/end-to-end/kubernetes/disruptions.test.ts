@@ -83,7 +83,8 @@ it('a release whose nodes do not start stops at the first pod, and is rolled bac
   await release.underLoad(async () => {
     await release.run(`${UPGRADE} --set settings.api.noSuchSetting=1`);
     await expect.poll(() => release.run('kubectl logs assent-2')).toContain('noSuchSetting');
-    await release.run('helm rollback assent --wait');
+    // With --wait, Helm fails if it sees the crashing pod before Kubernetes has replaced that pod.
+    await release.run('helm rollback assent');
     await release.settled(3);
   });
   expect(await others()).toBe(before);
