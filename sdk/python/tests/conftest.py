@@ -8,6 +8,7 @@ from bank import Bank, Base
 from sqlalchemy import create_engine, make_url, text
 
 from assent.sqlalchemy import Barrier
+from assent.testing import Node
 
 DRIVERS = {
     "POSTGRESQL": ("postgresql+psycopg", "postgresql+asyncpg"),
@@ -24,6 +25,13 @@ PAY = {
 @pytest.fixture(scope="session")
 def anyio_backend():
     return "asyncio"
+
+
+@pytest.fixture(scope="module")
+def module_node():
+    """For long skips, all through which the shared node would retry what other files have left."""
+    with Node() as node:
+        yield node
 
 
 @pytest.fixture

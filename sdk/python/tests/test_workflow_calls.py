@@ -45,7 +45,7 @@ def call_of(preset, given, first):
 
 
 @pytest.mark.parametrize("scene", SCENES, ids=lambda scene: f"{scene['provider']}: {scene['what']}")
-def test_a_scene(assent_node, scene):
+def test_a_scene(module_node, scene):
     got, due = [], scene["calls"]
 
     def respond(request):
@@ -70,12 +70,12 @@ def test_a_scene(assent_node, scene):
         if scene.get("isRolledBack"):
             raise RefusalError("sold out")
 
-    with service(respond) as url, running(assent_node, play) as tester:
+    with service(respond) as url, running(module_node, play) as tester:
         handle = tester.start(play, url)
         while not (state := handle.status().state).is_final and len(got) <= len(due):
             tester.skip_time(30)
         end = state.value if state.is_final else "open"
-        assent_node._http.post(f"{assent_node.url}/api/dtmsvr/forceStop", json={"gid": handle.gid})
+        module_node._http.post(f"{module_node.url}/api/dtmsvr/forceStop", json={"gid": handle.gid})
     assert end == scene["end"]
     assert end == "open" or len(got) == len(due)
     for at, one in enumerate(got):
@@ -108,7 +108,7 @@ MISTAKES = {
 
 
 @pytest.mark.parametrize("message", MISTAKES)
-def test_a_mistake_stops_the_workflow_before_anything_is_sent(assent_node, message):
+def test_a_mistake_stops_the_workflow_before_anything_is_sent(module_node, message):
     @workflow("mistaken")
     async def mistaken(flow: Flow, _: None) -> None:
         try:
@@ -117,7 +117,7 @@ def test_a_mistake_stops_the_workflow_before_anything_is_sent(assent_node, messa
             return
 
     with pytest.raises(UsageError, match=message):
-        run(assent_node, mistaken)
+        run(module_node, mistaken)
 
 
 @workflow("visits")
@@ -127,7 +127,7 @@ async def visits(flow: Flow, urls: list[str]) -> None:
 
 
 @pytest.mark.parametrize("credential", [{"Authorization": SECRET}, httpx.BasicAuth(SECRET, "")])
-def test_credentials_go_only_to_their_prefix(assent_node, credential):
+def test_credentials_go_only_to_their_prefix(module_node, credential):
     got = {}
 
     def respond(request):
@@ -138,7 +138,7 @@ def test_credentials_go_only_to_their_prefix(assent_node, credential):
     paths = {"/api/pay": True, "/apix": False, "/api/%2e%2e/up": False, "/api/leaves": True}
     with service(respond) as url:
         run(
-            assent_node,
+            module_node,
             visits,
             [url + path for path in paths],
             credentials={f"{url}/api": credential},
@@ -146,16 +146,16 @@ def test_credentials_go_only_to_their_prefix(assent_node, credential):
     assert got == paths | {"/moved": False}
 
 
-def test_an_echoed_credential_is_not_stored(assent_node):
+def test_an_echoed_credential_is_not_stored(module_node):
     with (
         service(lambda request: (409, request.headers["Authorization"])) as url,
         pytest.raises(RolledBackError, match="redacted") as raised,
     ):
-        run(assent_node, visits, [url], credentials={url: {"Authorization": f"Bearer {SECRET}"}})
+        run(module_node, visits, [url], credentials={url: {"Authorization": f"Bearer {SECRET}"}})
     assert SECRET not in str(raised.value)
 
 
-def test_the_tester_names_the_fix_for_a_missing_receipt(assent_node):
+def test_the_tester_names_the_fix_for_a_missing_receipt(module_node):
     @workflow("books")
     async def books(flow: Flow, url: str) -> None:
         await flow.call("book", url, {}, compensate=url)
@@ -163,10 +163,10 @@ def test_the_tester_names_the_fix_for_a_missing_receipt(assent_node):
     with service(lambda _: (200, {})) as url:
         with pytest.raises(AssertionError, match="without_receipts"):
             run(None, books, url)
-        assert run(assent_node, books, url, without_receipts=[url]) is None
+        assert run(module_node, books, url, without_receipts=[url]) is None
 
 
-def test_a_call_has_neither_the_clients_auth_nor_in_a_test_credentials_for_https(assent_node):
+def test_a_call_has_neither_the_clients_auth_nor_in_a_test_credentials_for_https(module_node):
     got = []
 
     def respond(request):
@@ -174,9 +174,9 @@ def test_a_call_has_neither_the_clients_auth_nor_in_a_test_credentials_for_https
         return httpx.Response(200, json={})
 
     http = httpx.Client(transport=httpx.MockTransport(respond), auth=("own", "secret"))
-    client = Client(assent_node.url, defaults="1.0", http=http)
+    client = Client(module_node.url, defaults="1.0", http=http)
     credentials = {"https://bank.invalid": {"Authorization": SECRET}}
     worker = Worker(client, queue="live", workflows=[visits], credentials=credentials)
-    with WorkflowTester(worker, assent_node) as tester:
+    with WorkflowTester(worker, module_node) as tester:
         tester.result(tester.start(visits, ["https://bank.invalid/pay"]))
     assert got == [None]

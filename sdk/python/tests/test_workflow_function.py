@@ -136,7 +136,7 @@ MISUSES = {
 
 @pytest.mark.parametrize("handler", [Exception, BaseException])
 @pytest.mark.parametrize("message", MISUSES)
-def test_a_misuse_stops_the_workflow_and_no_except_takes_a_fallback(assent_node, message, handler):
+def test_a_misuse_stops_the_workflow_and_no_except_takes_a_fallback(module_node, message, handler):
     @workflow("misuse")
     async def misuse(flow: Flow, _: None) -> None:
         try:
@@ -145,21 +145,21 @@ def test_a_misuse_stops_the_workflow_and_no_except_takes_a_fallback(assent_node,
             await flow.run(note, "fallback", item="fallback")
 
     with pytest.raises(UsageError, match=message):
-        run(assent_node, misuse)
+        run(module_node, misuse)
     assert trace == []
 
 
-def test_a_task_group_names_its_replacement(assent_node):
+def test_a_task_group_names_its_replacement(module_node):
     @workflow("groups")
     async def groups(flow: Flow, _: None) -> None:
         async with asyncio.TaskGroup():
             await flow.run(note, 1)
 
     with pytest.raises(UsageError, match=r"flow\.gather.*TaskGroup"):
-        run(assent_node, groups)
+        run(module_node, groups)
 
 
-def test_a_failed_gather_waits_for_its_steps_so_a_commit_may_follow(assent_node):
+def test_a_failed_gather_waits_for_its_steps_so_a_commit_may_follow(module_node):
     @workflow("gathers")
     async def gathers(flow: Flow, _: None) -> None:
         notes = [flow.run(note, at, item=at) for at in range(40)]
@@ -167,7 +167,7 @@ def test_a_failed_gather_waits_for_its_steps_so_a_commit_may_follow(assent_node)
             await flow.gather(flow.run(refuse, None), flow.wait_for(GO), *notes)
         flow.commit()
 
-    run(assent_node, gathers)
+    run(module_node, gathers)
     assert sorted(trace) == list(range(40))
 
 
@@ -208,13 +208,13 @@ async def as_refusal(flow):
 
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning")
 @pytest.mark.parametrize("body", [in_finally, in_except, in_loop, as_refusal])
-def test_a_suspension_has_no_effect_whatever_catches_it(assent_node, body):
+def test_a_suspension_has_no_effect_whatever_catches_it(module_node, body):
     @workflow("waits")
     async def waits(flow: Flow, _: None) -> str:
         await body(flow)
         return "done"
 
-    with running(assent_node, waits) as tester:
+    with running(module_node, waits) as tester:
         handle = tester.start(waits, None)
         assert (trace, handle.status().waiting_for) == ([], "the signal go")
         handle.signal(GO, True)
@@ -223,25 +223,25 @@ def test_a_suspension_has_no_effect_whatever_catches_it(assent_node, body):
 
 @pytest.mark.parametrize("source", [uuid.uuid4, random.random, datetime.now])
 @pytest.mark.parametrize("use", ["input", "item"])
-def test_the_tester_finds_nondeterminism(assent_node, source, use):
+def test_the_tester_finds_nondeterminism(module_node, source, use):
     @workflow("drifts")
     async def drifts(flow: Flow, _: None) -> None:
         value = str(source())
         await (flow.run(note, value) if use == "input" else flow.run(note, 1, item=value))
 
     with pytest.raises(UsageError, match="nondeterminism"):
-        run(assent_node, drifts)
+        run(module_node, drifts)
     assert len(trace) == 1
 
 
-def test_the_tester_finds_a_forgotten_await(assent_node):
+def test_the_tester_finds_a_forgotten_await(module_node):
     @workflow("hasty")
     async def hasty(flow: Flow, _: None) -> None:
         flow.sleep("cool-off", 3600)
         await flow.run(note, "pay")
 
     with pytest.raises(AssertionError, match="never awaits cool-off"):
-        run(assent_node, hasty)
+        run(module_node, hasty)
 
 
 class Cents(BaseModel):
@@ -249,7 +249,7 @@ class Cents(BaseModel):
 
 
 @pytest.mark.parametrize("value", [Cents(amount=5), SecretStr("token")])
-def test_the_tester_finds_a_result_that_json_changes(assent_node, value):
+def test_the_tester_finds_a_result_that_json_changes(module_node, value):
     @step(read_only=True)
     def read(_: None) -> type(value):
         return value
@@ -259,16 +259,16 @@ def test_the_tester_finds_a_result_that_json_changes(assent_node, value):
         await flow.run(read, None)
 
     with pytest.raises(AssertionError, match="but JSON gives the function"):
-        run(assent_node, reads)
+        run(module_node, reads)
 
 
 @pytest.mark.parametrize("value", [Cents(amount=5), SecretStr("token")])
-def test_the_tester_finds_an_input_that_json_changes(assent_node, value):
+def test_the_tester_finds_an_input_that_json_changes(module_node, value):
     @workflow("takes")
     async def takes(flow: Flow, _: type(value)) -> None: ...
 
     with pytest.raises(AssertionError, match="but JSON gives the function"):
-        run(assent_node, takes, value)
+        run(module_node, takes, value)
 
 
 class Total(BaseModel, extra="forbid"):
@@ -280,7 +280,7 @@ class Total(BaseModel, extra="forbid"):
         return sum(self.cents)
 
 
-def test_a_result_may_have_defaults_tuples_and_computed_fields(assent_node):
+def test_a_result_may_have_defaults_tuples_and_computed_fields(module_node):
     @step(read_only=True)
     def add(_: None) -> Total:
         return Total(cents=(1, 2))
@@ -289,10 +289,10 @@ def test_a_result_may_have_defaults_tuples_and_computed_fields(assent_node):
     async def adds(flow: Flow, _: None) -> int:
         return (await flow.run(add, None)).total
 
-    assert run(assent_node, adds) == 3
+    assert run(module_node, adds) == 3
 
 
-def test_the_tester_raises_the_error_of_a_step_that_never_succeeds(assent_node):
+def test_the_tester_raises_the_error_of_a_step_that_never_succeeds(module_node):
     @step(read_only=True)
     def broken(_: None) -> None:
         raise KeyError("sku")
@@ -302,11 +302,11 @@ def test_the_tester_raises_the_error_of_a_step_that_never_succeeds(assent_node):
         await flow.run(broken, None)
 
     with pytest.raises(AssertionError, match=r"broken.*attempts") as raised:
-        run(assent_node, retries)
+        run(module_node, retries)
     assert isinstance(raised.value.__cause__, KeyError)
 
 
-def test_a_read_only_step_runs_again_if_its_result_cannot_be_recorded(assent_node):
+def test_a_read_only_step_runs_again_if_its_result_cannot_be_recorded(module_node):
     results = [object(), "fixed"]
 
     @step(read_only=True)
@@ -317,10 +317,10 @@ def test_a_read_only_step_runs_again_if_its_result_cannot_be_recorded(assent_nod
     async def reads(flow: Flow, _: None) -> str:
         return await flow.run(read, None)
 
-    assert run(assent_node, reads) == "fixed"
+    assert run(module_node, reads) == "fixed"
 
 
-def test_a_bug_undoes_nothing_even_if_a_refusal_is_its_cause(assent_node):
+def test_a_bug_undoes_nothing_even_if_a_refusal_is_its_cause(module_node):
     @workflow("buggy")
     async def buggy(flow: Flow, _: None) -> None:
         await flow.run(note, "paid")
@@ -330,21 +330,21 @@ def test_a_bug_undoes_nothing_even_if_a_refusal_is_its_cause(assent_node):
             raise ValueError("a bug") from error
 
     with pytest.raises(ValueError, match="a bug"):
-        run(assent_node, buggy)
+        run(module_node, buggy)
     assert trace == ["paid"]
 
 
-def test_a_refusal_of_any_class_is_read_back_with_its_message(assent_node):
+def test_a_refusal_of_any_class_is_read_back_with_its_message(module_node):
     @workflow("falls-back")
     async def falls_back(flow: Flow, _: None) -> str:
         with pytest.raises(StepRefusedError) as raised:
             await flow.run(refuse, None)
         return raised.value.body
 
-    assert run(assent_node, falls_back) == "0 of lamp are left"
+    assert run(module_node, falls_back) == "0 of lamp are left"
 
 
-def test_an_exhausted_step_is_no_refusal(assent_node):
+def test_an_exhausted_step_is_no_refusal(module_node):
     @step(
         compensate=NO_COMPENSATION,
         idempotent=True,
@@ -363,10 +363,10 @@ def test_an_exhausted_step_is_no_refusal(assent_node):
             return error.attempts
         return -1
 
-    assert run(assent_node, mails) == 2
+    assert run(module_node, mails) == 2
 
 
-def test_a_compensation_gets_the_input_as_it_was(assent_node):
+def test_a_compensation_gets_the_input_as_it_was(module_node):
     @step(compensate=unnote, idempotent=True)
     def spoil(items: list[int]) -> None:
         items.append(2)
@@ -379,7 +379,7 @@ def test_a_compensation_gets_the_input_as_it_was(assent_node):
         raise RefusalError(str(items))
 
     with pytest.raises(RolledBackError, match=r"\[1, 3\]"):
-        run(assent_node, mutates)
+        run(module_node, mutates)
     assert trace == [("undo", [1])]
 
 
@@ -391,7 +391,7 @@ class Line:
     paths: list[Path] = field(default_factory=list)
 
 
-def test_values_have_their_types_and_libraries_work(assent_node):
+def test_values_have_their_types_and_libraries_work(module_node):
     @step(read_only=True)
     async def double(line: Line) -> Line:
         return Line(2 * line.price, line.tags, line.due, [Path("a") / "b"])
@@ -402,7 +402,7 @@ def test_values_have_their_types_and_libraries_work(assent_node):
         await flow.sleep("month", timedelta(days=30))
         return line, flow.now() - line.due >= timedelta(days=30)
 
-    line, has_slept = run(assent_node, typed, Decimal("0.10"))
+    line, has_slept = run(module_node, typed, Decimal("0.10"))
     assert (str(line.price), line.tags, line.paths) == ("0.20", {"a", "b"}, [Path("a/b")])
     assert has_slept
 
@@ -444,12 +444,12 @@ class Offer(BaseModel):
     until: FutureDatetime
 
 
-def test_an_input_from_another_sdk_must_meet_its_constraints(assent_node):
+def test_an_input_from_another_sdk_must_meet_its_constraints(module_node):
     @workflow("offer")
     async def offer(flow: Flow, given: Offer) -> None:
         await flow.run(note, given.cents)
 
-    with running(assent_node, offer) as tester, pytest.raises(UsageError, match=r"cents.*greater"):
+    with running(module_node, offer) as tester, pytest.raises(UsageError, match=r"cents.*greater"):
         tester.start(Workflow("offer"), {"cents": -5, "until": "2999-01-01T00:00:00Z"})
     assert trace == []
 
@@ -463,19 +463,19 @@ def test_a_date_is_validated_as_of_its_acceptance():
         read(text.replace(":1,", ":0,"), Offer, at_ms=day_ms)
 
 
-def test_an_input_that_would_be_converted_again_is_rejected(assent_node):
+def test_an_input_that_would_be_converted_again_is_rejected(module_node):
     @workflow("grows")
     async def grows(flow: Flow, cents: Cents) -> None:
         flow.continue_as_new(Cents(amount=1))
 
-    with running(assent_node, grows) as tester:
+    with running(module_node, grows) as tester:
         with pytest.raises(ValueError, match="changes whenever it is read"):
             tester.client.start_workflow(grows, "grows", Cents(amount=1), queue="q")
         with pytest.raises(UsageError, match="changes whenever it is read"):
             tester.start(grows, Cents(amount=0))
 
 
-def test_an_input_with_a_set_is_accepted_in_any_order(assent_node):
+def test_an_input_with_a_set_is_accepted_in_any_order(module_node):
     class Seats(BaseModel):
         rows: set[int]
         is_last: bool = False
@@ -487,7 +487,7 @@ def test_an_input_with_a_set_is_accepted_in_any_order(assent_node):
         return sum(given.rows)
 
     # Their hashes collide, so they swap places whenever the set is read.
-    assert run(assent_node, seats, Seats(rows={7, 15})) == 22
+    assert run(module_node, seats, Seats(rows={7, 15})) == 22
 
 
 def test_a_set_does_not_hide_a_conversion():
@@ -498,7 +498,7 @@ def test_a_set_does_not_hide_a_conversion():
             check_stable(encode((members, {"amount": 1})), tuple[set[int], Cents])
 
 
-def test_a_step_in_a_finally_after_continue_as_new_is_not_dropped_in_silence(assent_node):
+def test_a_step_in_a_finally_after_continue_as_new_is_not_dropped_in_silence(module_node):
     @workflow("continues")
     async def continues(flow: Flow, count: int) -> None:
         try:
@@ -507,10 +507,10 @@ def test_a_step_in_a_finally_after_continue_as_new_is_not_dropped_in_silence(ass
             await flow.run(note, "unlock")
 
     with pytest.raises(UsageError, match="after continue_as_new"):
-        run(assent_node, continues, 1)
+        run(module_node, continues, 1)
 
 
-def test_a_commit_keeps_its_steps(assent_node):
+def test_a_commit_keeps_its_steps(module_node):
     @workflow("commits")
     async def commits(flow: Flow, _: None) -> None:
         await flow.run(note, "january", item=1)
@@ -519,11 +519,11 @@ def test_a_commit_keeps_its_steps(assent_node):
         raise RefusalError("cancelled")
 
     with pytest.raises(EffectsRemainError, match="not undone: note:1"):
-        run(assent_node, commits)
+        run(module_node, commits)
     assert trace == ["january", "february", ("undo", "february")]
 
 
-def test_workflows_share_no_context_and_a_replay_logs_nothing(assent_node, caplog):
+def test_workflows_share_no_context_and_a_replay_logs_nothing(module_node, caplog):
     tenant = contextvars.ContextVar("tenant", default="none")
 
     @workflow("logs")
@@ -535,6 +535,6 @@ def test_workflows_share_no_context_and_a_replay_logs_nothing(assent_node, caplo
         await flow.run(note, 2, item=2)
         return f"{before} {tenant.get()}"
 
-    with caplog.at_level(logging.INFO, "assent.workflows"), running(assent_node, logs) as tester:
+    with caplog.at_level(logging.INFO, "assent.workflows"), running(module_node, logs) as tester:
         assert [tester.result(tester.start(logs, name)) for name in "ab"] == ["none a", "none b"]
     assert caplog.messages.count("begun") == 2

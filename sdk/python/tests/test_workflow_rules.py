@@ -72,7 +72,7 @@ def payment(trace, **options):
 
 
 @pytest.mark.parametrize("kind", ["pivot", "read_only"])
-def test_a_response_that_has_outlasted_its_lease_starts_no_step(assent_node, gid, suspended, kind):
+def test_a_response_that_has_outlasted_its_lease_starts_no_step(module_node, gid, suspended, kind):
     trace = []
 
     def suspend(_, open_steps):
@@ -80,13 +80,13 @@ def test_a_response_that_has_outlasted_its_lease_starts_no_step(assent_node, gid
             trace.append("due")
             suspended.set()
 
-    with started(assent_node, payment(trace, **{kind: True}), gid, suspend) as handle:
+    with started(module_node, payment(trace, **{kind: True}), gid, suspend) as handle:
         handle.result()
     assert trace[:2] == ["due", "due"]
     assert trace.count("pay") == 1
 
 
-def test_a_closing_worker_renews_its_lease_to_run_a_due_pivot(assent_node, gid, suspended):
+def test_a_closing_worker_renews_its_lease_to_run_a_due_pivot(module_node, gid, suspended):
     trace, is_leaving = [], threading.Event()
 
     def suspend(_, open_steps):
@@ -94,12 +94,12 @@ def test_a_closing_worker_renews_its_lease_to_run_a_due_pivot(assent_node, gid, 
             suspended.set()
             is_leaving.wait(60)
 
-    with started(assent_node, payment(trace, pivot=True), gid, suspend, is_leaving.set):
+    with started(module_node, payment(trace, pivot=True), gid, suspend, is_leaving.set):
         assert suspended.wait(60)
     assert trace == ["pay"]
 
 
-def test_code_does_not_run_with_a_key_that_has_expired(assent_node, gid):
+def test_code_does_not_run_with_a_key_that_has_expired(module_node, gid):
     trace = []
 
     def expire_at_first(events, open_steps):
@@ -115,13 +115,13 @@ def test_code_does_not_run_with_a_key_that_has_expired(assent_node, gid):
     async def charges(flow: Flow, _: None) -> None:
         await flow.run(charge, None)
 
-    with started(assent_node, charges, gid, expire_at_first) as handle:
+    with started(module_node, charges, gid, expire_at_first) as handle:
         handle.result()
     assert "its idempotency key has expired" in trace[0]
     assert trace[1:] == ["charge"]
 
 
-def test_a_refusal_after_a_cancellation_is_no_result(assent_node, gid):
+def test_a_refusal_after_a_cancellation_is_no_result(module_node, gid):
     keys = []
 
     @step(pivot=True, timeout=0.5, retry=SOON)
@@ -138,13 +138,13 @@ def test_a_refusal_after_a_cancellation_is_no_result(assent_node, gid):
     async def charges(flow: Flow, _: None) -> str:
         return await flow.run(charge, None)
 
-    with started(assent_node, charges, gid, lambda *_: None) as handle:
+    with started(module_node, charges, gid, lambda *_: None) as handle:
         assert handle.result() == "paid"
     assert len(set(keys)) == 1
 
 
 @pytest.mark.parametrize("verdict", ["refusal", "ongoing", "error"])
-def test_a_200_is_no_success_if_its_handler_has_given_another_verdict(assent_node, verdict):
+def test_a_200_is_no_success_if_its_handler_has_given_another_verdict(module_node, verdict):
     verdicts = [verdict, "success"]
 
     def respond(_):
@@ -156,11 +156,11 @@ def test_a_200_is_no_success_if_its_handler_has_given_another_verdict(assent_nod
         return await flow.call("book", url, {}, compensate=url, returns=str)
 
     with service(respond) as url:
-        assert run(assent_node, books, url) == "success"
+        assert run(module_node, books, url) == "success"
 
 
 def test_a_refusal_that_the_barrier_has_stored_is_reported_with_a_receipt(
-    assent_node, database, gid
+    module_node, database, gid
 ):
     events = []
 
@@ -173,14 +173,14 @@ def test_a_refusal_that_the_barrier_has_stored_is_reported_with_a_receipt(
         await flow.run(pay, None)
 
     with (
-        started(assent_node, pays, gid, lambda sent, _: events.extend(sent)) as handle,
+        started(module_node, pays, gid, lambda sent, _: events.extend(sent)) as handle,
         pytest.raises(RolledBackError, match="no funds"),
     ):
         handle.result()
     assert [one["receipt"] for one in events if one["type"] == "result"] == ["01"]
 
 
-def test_an_answered_check_back_frees_its_slot(assent_node, database, gid):
+def test_an_answered_check_back_frees_its_slot(module_node, database, gid):
     barrier = Barrier(database[1], name="bank")
     message = {
         "trans_type": "msg",
@@ -192,8 +192,8 @@ def test_an_answered_check_back_frees_its_slot(assent_node, database, gid):
     # That is more than the worker has slots, even with those for slow check-backs.
     gids = [f"{gid}-{at}" for at in range(11)]
     with (
-        httpx.Client(base_url=f"{assent_node.url}/api/dtmsvr") as http,
-        Client(assent_node.url, defaults="1.0") as client,
+        httpx.Client(base_url=f"{module_node.url}/api/dtmsvr") as http,
+        Client(module_node.url, defaults="1.0") as client,
         Worker(client, queue=gid, barriers=[barrier]),
     ):
 
@@ -223,7 +223,7 @@ async def by_pivot(flow, trace):
     [(by_commit, "comes before step hold"), (by_pivot, "beside step hold")],
     ids=["flow.commit", "pivot"],
 )
-def test_nothing_commits_a_step_that_was_not_awaited(assent_node, commit, message):
+def test_nothing_commits_a_step_that_was_not_awaited(module_node, commit, message):
     trace = []
 
     def release(_: None) -> None: ...
@@ -241,11 +241,11 @@ def test_nothing_commits_a_step_that_was_not_awaited(assent_node, commit, messag
         await held
 
     with pytest.raises(UsageError, match=message):
-        run(assent_node, hasty)
+        run(module_node, hasty)
     assert trace == ["hold"]
 
 
-def test_code_from_before_a_patch_does_not_retry_a_step_of_the_new_path(assent_node, gid):
+def test_code_from_before_a_patch_does_not_retry_a_step_of_the_new_path(module_node, gid):
     trace = []
 
     def deployed(*, has_patch):
@@ -264,11 +264,11 @@ def test_code_from_before_a_patch_does_not_retry_a_step_of_the_new_path(assent_n
         return quotes
 
     new, old = deployed(has_patch=True), deployed(has_patch=False)
-    with running(assent_node, new, queue=gid) as tester:
+    with running(module_node, new, queue=gid) as tester:
         tester.start(new, None, gid=gid)
     with (
         pytest.raises(UsageError, match=r"does not reach its flow\.patched"),
-        running(assent_node, old, queue=gid) as tester,
+        running(module_node, old, queue=gid) as tester,
     ):
         tester.result(tester.client.workflow(old, gid))
     assert trace == [True]
@@ -277,7 +277,7 @@ def test_code_from_before_a_patch_does_not_retry_a_step_of_the_new_path(assent_n
 @pytest.mark.parametrize("pivot_at", range(3))
 @pytest.mark.parametrize("rejected_at", range(4))
 def test_no_step_is_repeated_whichever_checkpoint_is_rejected(
-    assent_node, gid, rejected_at, pivot_at
+    module_node, gid, rejected_at, pivot_at
 ):
     ran, checkpoints = [], []
 
@@ -301,7 +301,7 @@ def test_no_step_is_repeated_whichever_checkpoint_is_rejected(
 
     with (
         httpx.Client(transport=Rejecting()) as http,
-        Client(assent_node.url, defaults="1.0", cluster_http=http) as client,
+        Client(module_node.url, defaults="1.0", cluster_http=http) as client,
         Worker(client, queue=gid, workflows=[pays]),
     ):
         client.start_workflow(pays, gid, None, queue=gid, retry_interval=1).result(wait=60)

@@ -90,7 +90,7 @@ def ledger(barrier, gid, on_commit=lambda _: None):
     return book
 
 
-def test_a_step_commits_once_and_only_a_committed_one_is_compensated(assent_node, database, gid):
+def test_a_step_commits_once_and_only_a_committed_one_is_compensated(module_node, database, gid):
     def crash_after_commit(call):
         attempts.append(call.attempt)
         raise SystemExit
@@ -104,12 +104,12 @@ def test_a_step_commits_once_and_only_a_committed_one_is_compensated(assent_node
         await flow.run(book, Decimal(-7), item=2)
 
     with pytest.raises(RolledBackError, match="negative"):
-        run(assent_node, books)
+        run(module_node, books)
     assert (amounts(engine, gid), attempts) == ([Decimal("1.5"), Decimal("-1.5")], [1])
 
 
 @pytest.mark.anyio
-async def test_async_steps_run_on_the_loop_of_the_test(assent_node, database, gid):
+async def test_async_steps_run_on_the_loop_of_the_test(module_node, database, gid):
     engine = create_async_engine(database[2])
 
     async def unbook(amount: int, entry: ActionResult[int], session: AsyncSession) -> None:
@@ -130,7 +130,7 @@ async def test_async_steps_run_on_the_loop_of_the_test(assent_node, database, gi
         await flow.run(book, amount)
         await flow.wait_for(GO, timeout=86_400)
 
-    async with AsyncWorkflowTester(worker_of(books), assent_node) as tester:
+    async with AsyncWorkflowTester(worker_of(books), module_node) as tester:
         handle = await tester.start(books, 3)
         with pytest.raises(RolledBackError, match="timed out"):
             await tester.result(handle)
@@ -138,7 +138,7 @@ async def test_async_steps_run_on_the_loop_of_the_test(assent_node, database, gi
     assert amounts(database[1], gid) == [3, -3]
 
 
-def test_a_barrier_that_a_deploy_adds_does_not_skip_the_compensation(assent_node, database, gid):
+def test_a_barrier_that_a_deploy_adds_does_not_skip_the_compensation(module_node, database, gid):
     def version(**safety):
         @step(compensate=plain, **safety)
         def pay(value: int) -> None: ...
@@ -151,16 +151,16 @@ def test_a_barrier_that_a_deploy_adds_does_not_skip_the_compensation(assent_node
         return pays
 
     before, after = version(idempotent=True), version(barrier=Barrier(database[1]))
-    with running(assent_node, before, queue=gid) as tester:
+    with running(module_node, before, queue=gid) as tester:
         tester.start(before, None, gid=gid)
-    with running(assent_node, after, queue=gid) as tester:
+    with running(module_node, after, queue=gid) as tester:
         handle = tester.client.workflow(after, gid)
         handle.cancel()
         with pytest.raises(AssertionError, match="lost its record"):
             tester.result(handle)
 
 
-def test_a_changed_input_is_found_and_never_compensated(assent_node, gid):
+def test_a_changed_input_is_found_and_never_compensated(module_node, gid):
     undone = []
 
     def version(cents, is_undone=True, **options):
@@ -177,28 +177,28 @@ def test_a_changed_input_is_found_and_never_compensated(assent_node, gid):
 
         return charges
 
-    with running(assent_node, version(5), queue=gid) as tester:
+    with running(module_node, version(5), queue=gid) as tester:
         tester.start(version(5), None, gid=gid)
-    assert worker_of(version(5), url=assent_node.url).check_replay() == 1
+    assert worker_of(version(5), url=module_node.url).check_replay() == 1
     assert (
-        worker_of(version(500, changed_steps=["charge"]), url=assent_node.url).check_replay() == 1
+        worker_of(version(500, changed_steps=["charge"]), url=module_node.url).check_replay() == 1
     )
     with pytest.raises(ReplayError, match="lost its compensation"):
-        worker_of(version(5, is_undone=False), url=assent_node.url).check_replay()
+        worker_of(version(5, is_undone=False), url=module_node.url).check_replay()
     with pytest.raises(ReplayError, match="charge is on record with another input") as raised:
-        worker_of(version(500), url=assent_node.url).check_replay()
+        worker_of(version(500), url=module_node.url).check_replay()
     assert list(raised.value.findings) == [gid]
-    with running(assent_node, version(500), queue=gid) as tester:
+    with running(module_node, version(500), queue=gid) as tester:
         handle = tester.client.workflow(version(500), gid)
         handle.cancel()
         with pytest.raises(UsageError, match="another input, which its compensation needs"):
             tester.result(handle)
-    with running(assent_node, version(5), queue=gid) as tester, pytest.raises(RolledBackError):
+    with running(module_node, version(5), queue=gid) as tester, pytest.raises(RolledBackError):
         tester.result(tester.client.workflow(version(5), gid))
     assert undone == [5]
 
 
-def test_a_rollback_learns_the_outcome_of_a_step_with_a_key(assent_node):
+def test_a_rollback_learns_the_outcome_of_a_step_with_a_key(module_node):
     charges, calls = {}, []
 
     def refund(_: None, charge_id: ActionResult[str], key: IdempotencyKey) -> None:
@@ -219,11 +219,11 @@ def test_a_rollback_learns_the_outcome_of_a_step_with_a_key(assent_node):
         await flow.run(charge, None)
 
     with pytest.raises(RolledBackError, match="no result in 1 attempts"):
-        run(assent_node, pays)
+        run(module_node, pays)
     assert (len(charges), calls) == (1, [("ch_1", False)])
 
 
-def test_parallel_steps_leave_a_connection_to_the_application(assent_node, database, gid):
+def test_parallel_steps_leave_a_connection_to_the_application(module_node, database, gid):
     engine = create_engine(database[1].url, pool_size=3, max_overflow=0, pool_timeout=0.01)
     in_use = []
 
@@ -236,16 +236,16 @@ def test_parallel_steps_leave_a_connection_to_the_application(assent_node, datab
     async def many(flow: Flow, count: int) -> None:
         await flow.gather(*(flow.run(book, at, item=at) for at in range(count)))
 
-    worker = worker_of(many, url=assent_node.url)
-    with worker, Client(assent_node.url, defaults="1.0") as client:
+    worker = worker_of(many, url=module_node.url)
+    with worker, Client(module_node.url, defaults="1.0") as client:
         client.start_workflow(many, gid, 60, queue=worker.queue).result()
     engine.dispose()
     assert sorted(amounts(database[1], gid)) == list(range(60))
     assert max(in_use) <= 2
 
 
-def test_a_result_that_waits_for_a_worker_names_the_queue(assent_node, gid):
-    with Client(assent_node.url, defaults="1.0") as client:
+def test_a_result_that_waits_for_a_worker_names_the_queue(module_node, gid):
+    with Client(module_node.url, defaults="1.0") as client:
         handle = client.start_workflow(Workflow("lonely"), gid, None, queue="shpo")
         until(lambda: "shpo" in handle.status().waiting_for)
         with pytest.raises(OutcomeUnknownError, match="waits for a worker of the queue shpo"):
@@ -253,15 +253,15 @@ def test_a_result_that_waits_for_a_worker_names_the_queue(assent_node, gid):
         handle.cancel()
 
 
-def test_an_error_names_the_line_of_the_application(assent_node, gid):
+def test_an_error_names_the_line_of_the_application(module_node, gid):
     @workflow("broken")
     async def broken(flow: Flow, _: None) -> None:
         json.loads("{")
 
-    worker = worker_of(broken, url=assent_node.url)
-    with worker, Client(assent_node.url, defaults="1.0") as client:
+    worker = worker_of(broken, url=module_node.url)
+    with worker, Client(module_node.url, defaults="1.0") as client:
         handle = client.start_workflow(broken, gid, None, queue=worker.queue)
         assert "JSONDecodeError" in until(lambda: handle.status().error)
         with pytest.raises(OutcomeUnknownError, match=r"not ended yet.*JSONDecodeError"):
             handle.result(wait=0.05)
-        assert "test_workflow_steps.py" in assent_node._http.get(f"{assent_node.url}/v1/stuck").text
+        assert "test_workflow_steps.py" in module_node._http.get(f"{module_node.url}/v1/stuck").text

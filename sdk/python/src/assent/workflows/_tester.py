@@ -192,6 +192,7 @@ class WorkflowTester(_BaseTester):
 
     Args:
         node: A node that is already running, as for an application whose routes start workflows.
+            It retries what earlier tests have left unfinished, which slows a long skip down.
     """
 
     def __enter__(self) -> Self:
