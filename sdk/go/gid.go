@@ -53,7 +53,7 @@ func (c conn) WithID(ctx context.Context, target string, send func(id string, is
 	// Another attempt may send it, so the caller must not pay in another way.
 	unsent := func(why any) error {
 		if isTrigger {
-			return afterEffect(usagef("a trigger without an id was not sent, because %v. Use TriggerWithID. %s", why, idAdvice))
+			return afterEffect(usagef("a trigger without an id was not sent, because %v. Use TriggerWithID, with an id of at most 64 characters from your own data that differs for each run and is the same in every retry", why))
 		}
 		return afterEffect(usagef("a workflow or a signal without an id was not sent, because %v. %s", why, idAdvice))
 	}
