@@ -409,7 +409,8 @@ def test_values_have_their_types_and_libraries_work(module_node):
 
 def test_a_fingerprint_is_the_same_in_every_process_and_after_a_new_default():
     program = """
-from pydantic import BaseModel, computed_field
+from collections import deque
+from pydantic import BaseModel, computed_field, dataclasses
 from assent.workflows._names import content_of
 class Order(BaseModel):
     tags: set[str]
@@ -418,8 +419,15 @@ class Cart(BaseModel):
     @computed_field
     def skus(self) -> set[str]:
         return set("ijklmnop")
+@dataclasses.dataclass
+class Basket:
+    @computed_field
+    def skus(self) -> set[str]:
+        return set("ijklmnop")
+class Batches(BaseModel):
+    skus: deque[set[str]]
 print(content_of([Order(tags=set("abcdefgh")), {{"inner": frozenset("stuvwxyz")}}]))
-print(content_of(Cart()))"""
+print(*map(content_of, [Cart(), Basket(), Batches(skus=[set("abcdefgh")])]))"""
     contents = {
         subprocess.check_output(
             [sys.executable, "-c", program.format(more)],

@@ -3,6 +3,7 @@
 import json
 import math
 import re
+from collections import deque
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import fields, is_dataclass
@@ -135,17 +136,22 @@ def has_set(value: object) -> bool:
     """Whether the value's JSON has a list whose order means nothing, and may differ each time."""
     members: Iterable[object]
     if isinstance(value, BaseModel):
-        computed = (getattr(value, name) for name in type(value).model_computed_fields)
-        members = (*vars(value).values(), value.model_extra, *computed)
+        members = (*vars(value).values(), value.model_extra, *_computed(value))
     elif is_dataclass(value):
-        members = (getattr(value, field.name, None) for field in fields(value))
+        members = (*(getattr(value, one.name, None) for one in fields(value)), *_computed(value))
     elif isinstance(value, Mapping):
         members = value.values()
-    elif isinstance(value, list | tuple | set | frozenset):
+    elif isinstance(value, list | tuple | deque | set | frozenset):
         members = value
     else:
         return False
     return (isinstance(value, set | frozenset) and len(value) > 1) or any(map(has_set, members))
+
+
+def _computed(value: object) -> list[object]:
+    """The values of the computed fields of a Pydantic model or dataclass."""
+    decorators = getattr(value, "__pydantic_decorators__", None)
+    return [getattr(value, name) for name in decorators.computed_fields] if decorators else []
 
 
 def _unordered(text: str) -> object:
