@@ -454,6 +454,7 @@ export const WORKFLOW_ROUTES = {
         events: events.optional(),
         generation: generation.optional(),
         unread,
+        replay_only: flag.describe('The run starts no step, so it is issued no key and no pivot.'),
         knows_generations: flag,
         knows_defaults: knowsDefaults,
         workflow,

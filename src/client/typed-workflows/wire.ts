@@ -51,6 +51,8 @@ interface Checkpoint {
   readonly events: readonly WorkflowEvent[];
   /** The waits whose signals the function has not read so far. */
   readonly unread?: readonly string[] | undefined;
+  /** The run starts no step, so the cluster issues no key to it. */
+  readonly replay_only?: boolean | undefined;
   readonly workflow?: string;
   readonly callbacks?: readonly string[];
 }

@@ -75,6 +75,8 @@ export const NAMED_PERMIT_QUEUES_VERSION = 19;
 export const DEFAULTS_VERSION = 19;
 /** An older leader would call a queue's address as a URL. */
 export const QUEUES_VERSION = 19;
+/** Only a request of the lease holder issues a key, and not if that run only replays. */
+export const REPLAY_ONLY_VERSION = 19;
 
 /** For operators. The refusals that SDKs read are in frozen-texts.ts. */
 export function needsVersionText(subject: string, version: number): string {

@@ -11,16 +11,6 @@ const RETRIES_LISTED_MAX = 5;
 const QUEUED_MS_MAX = 500;
 /** The cluster accepts a result of this length even if the workflow is over its size limits. */
 const DETAIL_CHARS_MAX = 100;
-const UNSENT_ATTEMPT = {
-  type: 'attempt',
-  op: 'action',
-  outcome: 'unknown',
-  detail: 'not sent, because the workflow was being cancelled',
-  duration_ms: 0,
-  // The cancellation follows at once, and should arrive before another worker gets the key.
-  retry_in_ms: 1_000,
-  not_sent: true,
-} as const;
 
 /** The steps that one response shows as open, and their failed attempts since. */
 export class OpenSteps {
@@ -72,14 +62,6 @@ export class OpenSteps {
       const detail = last?.type === 'attempt' ? last.detail.slice(0, DETAIL_CHARS_MAX) : undefined;
       const attempts = this.byName.get(name)?.attempts;
       batch.add({ type: 'exhausted', name, data: JSON.stringify({ attempts, detail }) });
-    }
-  }
-
-  /** Reports the pivots and keyed steps that the response has allowed as not sent (run.ts RU7). */
-  reportUnsent(batch: Batch): void {
-    for (const { name, idempotency } of this.byName.values()) {
-      const isAllowed = idempotency !== undefined || this.isPivotDue(name);
-      if (isAllowed && !batch.isFull) batch.add({ ...UNSENT_ATTEMPT, name });
     }
   }
 

@@ -15,8 +15,8 @@
 //        the old input, and would continue as new a second time.
 //   RU6. A pivot that a response shows as due starts even if the run is closing. The cluster takes
 //        it for sent from then on, and may never allow a repeat.
-//   RU7. The replay before a cancellation starts nothing, and reports each due pivot or keyed step
-//        as not sent. Otherwise its lease would put that step in doubt, and a rollback would send it.
+//   RU7. The replay before a cancellation starts nothing, and says so in each checkpoint. Otherwise
+//        its lease would put a due pivot or keyed step in doubt, and a rollback would send that step.
 
 import type { Context } from '../../context.ts';
 import { InvalidRequestError, NondeterminismError, UsageError } from '../../core/errors.ts';
@@ -231,7 +231,6 @@ export class Run {
       else batch.add(end);
       if (end.type === 'attempt') this.#open.noteFailure(end);
     }
-    if (this.#isOnlyReplay && this.#view?.status === 'prepared') this.#open.reportUnsent(batch);
     await this.#execution.advance(batch);
     if (this.#view?.status === 'prepared') this.#open.giveUpOptionalSteps(batch, this.#running);
     if (batch.events.some(({ type }) => type === 'child')) this.#childStartedMs = this.#now();
@@ -493,7 +492,8 @@ export class Run {
     // With every checkpoint, because a cancellation or a timeout can end the workflow at any time.
     const unread = this.#execution.unreadSignals()?.slice(-EVENTS_MAX);
     const checkpoint = { run: id, seq: this.#seq, known, generation, events, unread };
-    return wire.checkpoint(gid, checkpoint, options);
+    const replayOnly = this.#isOnlyReplay || undefined;
+    return wire.checkpoint(gid, { ...checkpoint, replay_only: replayOnly }, options);
   }
 
   #noteSent(atMs = this.#now()): void {

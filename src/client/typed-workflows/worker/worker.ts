@@ -414,10 +414,11 @@ export class Worker {
    */
   async #replay(gid: string, { signal }: CallOptions): Promise<void> {
     if (this.#byGid.has(gid)) return;
+    const lease = { seq: 0, known: 0, events: [], replay_only: true };
     const request = async (run: string | undefined): Promise<WorkflowView> =>
       run === undefined
         ? { status: 'prepared' }
-        : await this.#wire.checkpoint(gid, { run, seq: 0, known: 0, events: [] }, { signal });
+        : await this.#wire.checkpoint(gid, { run, ...lease }, { signal });
     try {
       await (await this.#resumeBy(gid, request, { runsSteps: false }))?.ended;
     } catch (error) {

@@ -34,12 +34,13 @@ import { type LogTime, WorkflowDraft } from './draft.ts';
  * (keyed-steps.ts IK4).
  *
  * `behindMs` is how far cluster time, the clock of the log, lags behind wall-clock time.
+ * Unless `mayIssue`, a key that was never sent stays so.
  */
 export function withKeysIssued(
   stored: ReadableState,
   original: Transaction,
   at: LogTime,
-  behindMs: number,
+  { behindMs, mayIssue }: { readonly behindMs: number; readonly mayIssue: boolean },
 ): Transaction {
   if (leaseHolder(original) === undefined || !hasKeys(original)) return original;
   const transaction = withCompensationsAligned(withRestoredKeys(stored, original), at.timeMs);
@@ -70,7 +71,7 @@ export function withKeysIssued(
         intervalMs,
       });
     } else if (key.sinceMs === undefined) {
-      draft.change(row, { key: asIssued(key, nowMs, term) });
+      if (mayIssue) draft.change(row, { key: asIssued(key, nowMs, term) });
     } else if (isRestored || (!isFirstCall && lagMs > (key.behindMs ?? 0))) {
       // The worker is sent the key's remaining lifetime, which must allow for cluster time's lag.
       draft.change(row, { key: { ...asSent(key), behindMs: lagMs } });

@@ -23,6 +23,7 @@ import {
   isFinal,
   LONG_WORKFLOWS_VERSION,
   type OperationResult,
+  REPLAY_ONLY_VERSION,
   success,
   type Transaction,
   unknownGid,
@@ -137,7 +138,8 @@ export function changeTypedWorkflow(
     hasKeys(stored)
   )
     outcome = { ...outcome, after: stored };
-  return applyWithChildrenAndContinuation(context, stored, outcome, { run, events });
+  const isReplayOnly = 'checkpoint' in change && change.checkpoint.isReplayOnly;
+  return applyWithChildrenAndContinuation(context, stored, outcome, { run, isReplayOnly, events });
 }
 
 function resultIfAbsent(
@@ -184,12 +186,18 @@ function logTimeOf(
   };
 }
 
+/** The run that has sent a request, if any. */
+interface Sender {
+  readonly run: string | undefined;
+  readonly isReplayOnly?: boolean | undefined;
+}
+
 /** Also starts the child workflows and the continue-as-new that the recorded `events` ask for. */
 function applyWithChildrenAndContinuation(
   context: OperationContext,
   stored: Transaction | undefined,
   recorded: RequestOutcome,
-  { run, events }: { readonly run: string | undefined; readonly events: readonly WorkflowEvent[] },
+  { events, ...sender }: Sender & { readonly events: readonly WorkflowEvent[] },
 ): OperationResult {
   if (recorded.after === undefined) return recorded.result;
   // A child can be refused, so this must precede `withRunnableRows`, which already writes permits
@@ -199,7 +207,7 @@ function applyWithChildrenAndContinuation(
   if ('kind' in children) return children;
   const refusal = refusalIfReusedWithKey(recorded.after, firstRow, children);
   if (refusal !== undefined) return refusal;
-  const outcome = withRunnableRows(context, recorded, run);
+  const outcome = withRunnableRows(context, recorded, sender);
   const { after = recorded.after } = outcome;
   const last = events.at(-1);
   // Continue-as-new waits for due compensations that are functions, because only this run's code
@@ -224,11 +232,14 @@ function applyWithChildrenAndContinuation(
 function withRunnableRows(
   context: OperationContext,
   outcome: RequestOutcome,
-  run: string | undefined,
+  { run, isReplayOnly }: Sender,
 ): RequestOutcome {
-  const { state, timeMs, term, behindMs = 0 } = context;
+  const { state, timeMs, term, behindMs = 0, clusterVersion = 0 } = context;
   if (outcome.after === undefined) return outcome;
   const paused = withTargetRulesApplied(context, outcome.after, run);
-  const after = withKeysIssued(state, paused, { timeMs, term }, behindMs);
+  // An issued key counts as sent, so only a request of a run that will send it may issue it.
+  const willSend = run === leaseHolder(paused) && isReplayOnly !== true;
+  const mayIssue = willSend || clusterVersion < REPLAY_ONLY_VERSION;
+  const after = withKeysIssued(state, paused, { timeMs, term }, { behindMs, mayIssue });
   return after === outcome.after ? outcome : { result: success(after), after };
 }

@@ -153,6 +153,8 @@ export interface Checkpoint {
   readonly knowsGenerations?: true | undefined;
   /** The client applies the defaults with which a workflow began. Only such a client may run it. */
   readonly knowsDefaults?: true | undefined;
+  /** The run starts no step, as in the replay before a cancellation. */
+  readonly isReplayOnly?: true | undefined;
   /** The generation in the response that granted the lease. Undefined: the first. */
   readonly generation?: number | undefined;
   /** All waits whose signals the function has not read so far. Undefined: no change. */

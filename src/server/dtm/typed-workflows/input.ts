@@ -155,6 +155,7 @@ export function checkpointOf(body: JsonFields, reader: WorkflowReader, gid: stri
     callbacks: body.has('callbacks') ? callbacksOf(body.list('callbacks')) : undefined,
     knowsGenerations: body.isTrue('knows_generations') || undefined,
     knowsDefaults: knowsDefaults(body),
+    isReplayOnly: body.isTrue('replay_only') || undefined,
     generation,
     unread: body.has('unread') ? (unreadOf(body)?.unread ?? []) : undefined,
   };

@@ -1,7 +1,8 @@
 // A step is recorded and due, but its worker has shut down before the first attempt.
 
-import { describe, expect, it, vi } from 'vitest';
-import type { Flow } from '../../../../src/client/index.ts';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { defineWorkflow, type Flow, typed } from '../../../../src/client/index.ts';
+import { Admin } from '../../../../src/engine/operations/index.ts';
 import { bank, named, PAYOUT, PIVOT } from './payouts.ts';
 import { S, undoable } from './world.ts';
 
@@ -16,13 +17,22 @@ const step =
   (flow, options, code) =>
     flow.step('payout', code, { ...kind, ...options });
 
+const KEYED_CALL = { ...PAYOUT, compensate: { url: `${S}/refund` } };
 const STEPS: Record<string, Pay> = {
   'a pivot with a key': call(PIVOT),
   'a pivot without a key': call({ url: `${S}/payout`, pivot: true, refusedBy: [402] }),
   'a pivot in code with a key': step({ pivot: true, idempotency: 'key' }),
   'a pivot in code with a barrier': step({ pivot: true, barrier: true }),
-  'a call with a key': call({ ...PAYOUT, compensate: { url: `${S}/refund` } }),
+  'a call with a key': call(KEYED_CALL),
 };
+
+/** The same workflow, for the sender of a signal. */
+const NOTED = defineWorkflow({
+  name: 'w',
+  input: typed<unknown>(),
+  signals: { note: typed<null>() },
+  run: () => Promise.resolve(),
+});
 
 async function handedOver(run: (flow: Flow) => Promise<unknown>) {
   const at = await bank();
@@ -46,39 +56,92 @@ async function handedOver(run: (flow: Flow) => Promise<unknown>) {
   return { at, handles };
 }
 
+const OPTIONS = [{}, { retry: { maxAttempts: 1 } }];
+
 describe.each(Object.entries(STEPS))('%s', (_, pay) => {
   const cases = (['client', 'worker'] as const).flatMap((owner) =>
     (['cancel', 'tryCancel'] as const).flatMap((method) =>
-      [{}, { retry: { maxAttempts: 1 } }].map((options) => [method, owner, options] as const),
+      [1, 2].flatMap((count) => OPTIONS.map((options) => [count, method, owner, options] as const)),
     ),
   );
 
-  it.each(cases)('RU7: is never sent after %s by a %s, with %j', async (method, owner, options) => {
-    const code = vi.fn<() => void>();
-    const { at, handles } = await handedOver(async (flow) => {
-      await flow.call('debit', undoable('debit'));
-      await pay(flow, options, code);
-    });
-    const handle = handles[owner];
-    expect((await at.cluster.run(handle.status())).pending).toContainEqual(
-      expect.objectContaining({ kind: 'step', name: 'payout' }),
-    );
+  it.each(cases)(
+    'RU7: is never sent after %i of %s at once by a %s, with %j',
+    async (count, method, owner, options) => {
+      const code = vi.fn<() => void>();
+      const { at, handles } = await handedOver(async (flow) => {
+        await flow.call('debit', undoable('debit'));
+        await pay(flow, options, code);
+      });
+      const handle = handles[owner];
+      expect((await at.cluster.run(handle.status())).pending).toContainEqual(
+        expect.objectContaining({ kind: 'step', name: 'payout' }),
+      );
 
-    expect(await at.cluster.run(handle[method]())).toEqual({ state: 'accepted' });
-    expect(await at.failure(handle)).toMatchObject({ kind: 'cancelled', outcome: 'none' });
-    expect(at.calls()).toEqual(['action debit', 'compensate debit']);
-    expect([code.mock.calls, at.errors]).toEqual([[], []]);
+      const requests = Array.from({ length: count }, () => handle[method]());
+      for (const response of await at.cluster.run(Promise.all(requests)))
+        expect(response).toEqual({ state: 'accepted' });
+      expect(await at.failure(handle)).toMatchObject({ kind: 'cancelled', outcome: 'none' });
+      expect(at.calls()).toEqual(['action debit', 'compensate debit']);
+      expect([code.mock.calls, at.errors]).toEqual([[], []]);
+    },
+  );
+
+  it('RU7: is never sent if a signal arrives during the replay', async () => {
+    const code = vi.fn<() => void>();
+    let duringReplay = (): Promise<unknown> => Promise.resolve();
+    const { at, handles } = await handedOver(async (flow) => {
+      await duringReplay();
+      await flow.call('debit', undoable('debit'));
+      await pay(flow, {}, code);
+    });
+    const signal = vi.fn(() => at.cluster.client.workflow(NOTED, 'g').signal('note', null));
+    duringReplay = signal;
+
+    expect(await at.cluster.run(handles.worker.tryCancel())).toEqual({ state: 'accepted' });
+    expect(signal.mock.settledResults).toEqual([{ type: 'fulfilled', value: undefined }]);
+    duringReplay = () => Promise.resolve();
+    expect(await at.failure(handles.worker)).toMatchObject({ kind: 'cancelled', outcome: 'none' });
+    expect([at.calls(), code.mock.calls]).toEqual([['action debit', 'compensate debit'], []]);
   });
 
-  it('is sent once if the cancellation comes too late', async () => {
+  it.each(OPTIONS)('is sent once if the cancellations come too late, with %j', async (options) => {
     const code = vi.fn<() => void>();
     const { at, handles } = await handedOver(async (flow) => {
       await flow.call('earlier', { ...PIVOT, url: `${S}/debit` });
-      await pay(flow, {}, code);
+      await pay(flow, options, code);
     });
 
-    expect(await at.cluster.run(handles.worker.tryCancel())).toEqual({ state: 'too_late' });
+    for (let count = 0; count < 3; count++)
+      expect(await at.cluster.run(handles.worker.tryCancel())).toEqual({ state: 'too_late' });
     await at.cluster.run(handles.worker.result());
     expect([at.count('/payout') + code.mock.calls.length, at.errors]).toEqual([1, []]);
   });
+});
+
+it('the replay records a commit that a deploy has added before the due step', async () => {
+  let commits = false;
+  const { at, handles } = await handedOver(async (flow) => {
+    await flow.call('debit', undoable('debit'));
+    if (commits) await flow.commit();
+    await flow.call('payout', PIVOT);
+  });
+  commits = true;
+
+  await at.cluster.run(handles.worker.cancel());
+  expect(await at.failure(handles.worker)).toMatchObject({ committed: ['debit'] });
+  expect([at.calls(), at.errors]).toEqual([['action debit'], []]);
+});
+
+it('below cluster version 19 the replay is issued the key, as older nodes would decide', async () => {
+  const version = vi.spyOn(Admin.prototype, 'clusterVersion', 'get').mockReturnValue(18);
+  onTestFinished(() => version.mockRestore());
+  const { at, handles } = await handedOver(async (flow) => {
+    await flow.call('debit', undoable('debit'));
+    await flow.call('payout', KEYED_CALL);
+  });
+
+  await at.cluster.run(handles.worker.cancel());
+  expect(await at.failure(handles.worker)).toMatchObject({ kind: 'cancelled', outcome: 'none' });
+  expect([at.count('/payout'), at.count('/refund')]).toEqual([1, 1]);
 });
