@@ -42,10 +42,10 @@ export interface Host {
     send: (run: string | undefined) => Promise<WorkflowView>,
   ): Promise<{ readonly ended: LocalRun } | undefined>;
   /**
-   * Replays a suspended workflow without running a step, to record compensations that a deploy has
-   * added since.
+   * Replays a suspended workflow without running a step, to record the commits and compensations
+   * that a deploy has added since. Calls `cancel` only if the replay gets that far with its lease.
    */
-  replay(gid: string, options: CallOptions): Promise<void>;
+  replay(gid: string, cancel: () => Promise<unknown>, options: CallOptions): Promise<void>;
   liveRun(gid: string): Pick<Run, 'refresh' | 'signalled'> | undefined;
 }
 
@@ -149,11 +149,12 @@ export class WorkflowHandle<
   ): Promise<Cancellation> {
     checkString(reason, 'reason');
     const { status } = await this.#query(false, options);
-    // Replays first, to record any new compensations: the cluster rolls back only what is recorded,
-    // and may never call a worker.
-    if (status === 'prepared') await this.#deps.host?.replay(this.gid, options);
-    const request = { reason, isAllOrNothing };
-    const { cancellation = 'accepted' } = await this.#deps.wire.cancel(this.gid, request, options);
+    let response: ReturnType<WorkflowWire['cancel']> | undefined;
+    const cancelOnce = (): ReturnType<WorkflowWire['cancel']> =>
+      (response ??= this.#deps.wire.cancel(this.gid, { reason, isAllOrNothing }, options));
+    // Replays first, because a rollback respects only the commits that are recorded.
+    if (status === 'prepared') await this.#deps.host?.replay(this.gid, cancelOnce, options);
+    const { cancellation = 'accepted' } = await cancelOnce();
     this.#deps.host?.liveRun(this.gid)?.refresh();
     return { state: cancellation };
   }

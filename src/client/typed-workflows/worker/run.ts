@@ -17,6 +17,7 @@
 //        it for sent from then on, and may never allow a repeat.
 //   RU7. The replay before a cancellation starts nothing, and says so in each checkpoint. Otherwise
 //        its lease would put a due pivot or keyed step in doubt, and a rollback would send that step.
+//        It keeps the lease until the cancellation is sent, because a suspension wakes a worker.
 
 import type { Context } from '../../context.ts';
 import { InvalidRequestError, NondeterminismError, UsageError } from '../../core/errors.ts';
@@ -89,6 +90,7 @@ export class Run {
   #sliceEndMs: number | undefined;
   #isClosing = false;
   #isOnlyReplay = false;
+  #afterReplay: (() => Promise<unknown>) | undefined;
   #isNotified = false;
   #mustCheckpoint = false;
   #wake: (() => void) | undefined;
@@ -160,9 +162,10 @@ export class Run {
     this.#notify();
   }
 
-  /** Records what the code has added, and suspends without any attempt (RU7). */
-  onlyReplay(): void {
+  /** Records what the code has added, awaits `afterReplay`, and suspends (RU7). */
+  onlyReplay(afterReplay: () => Promise<unknown>): void {
     this.#isOnlyReplay = true;
+    this.#afterReplay = afterReplay;
     this.close();
   }
 
@@ -200,6 +203,11 @@ export class Run {
     // An overdue timer must fire first, so checkpoint before starting any step.
     if (events.length > 0 || this.#mustCheckpoint || isStale || timerMs === 0)
       return this.#checkpoint(events, defersTimers);
+    if (this.#afterReplay !== undefined) {
+      await Promise.allSettled([this.#afterReplay()]);
+      this.#afterReplay = undefined;
+      return;
+    }
     await this.#startAttempts();
     const heartbeatMs = this.#leaseMs / HEARTBEATS_PER_LEASE;
     const waits = [...this.#open.byName.values(), this.#view?.run?.compensation];
@@ -257,7 +265,8 @@ export class Run {
     if (ending !== undefined && ending.kind !== 'returned')
       return this.#eventsOf(this.#execution.finalEnding(ending));
     const compensation = this.#view?.run?.compensation;
-    if (steps.some(({ name }) => this.#mustStart(name))) return [];
+    if (this.#afterReplay !== undefined || steps.some(({ name }) => this.#mustStart(name)))
+      return [];
     if (!this.#isClosing) {
       if (steps.some(({ name }) => this.#open.isDue(name)) || this.#pollsFor(open)) return [];
       if (compensation !== undefined && isDueSoon(compensation))

@@ -117,7 +117,7 @@ export class Worker {
     // inside callbacks (serverless.ts SL1).
     resumeBy: (gid, send) =>
       this.#isServerless ? send(undefined).then(() => undefined) : this.#resumeBy(gid, send),
-    replay: (gid, options) => this.#replay(gid, options),
+    replay: (gid, cancel, options) => this.#replay(gid, cancel, options),
     liveRun: (gid) => this.#byGid.get(gid),
   };
   #verified: Promise<void> | undefined;
@@ -409,10 +409,14 @@ export class Worker {
   }
 
   /**
-   * Replays a workflow before its cancellation, without running a step, to record compensations
-   * that a deploy has added. Never rejects, because the cancellation must not depend on it.
+   * Replays a workflow before its cancellation, without running a step, to record the commits
+   * and compensations that a deploy has added. Never rejects: the cancellation must not depend on it.
    */
-  async #replay(gid: string, { signal }: CallOptions): Promise<void> {
+  async #replay(
+    gid: string,
+    cancel: () => Promise<unknown>,
+    { signal }: CallOptions,
+  ): Promise<void> {
     if (this.#byGid.has(gid)) return;
     const lease = { seq: 0, known: 0, events: [], replay_only: true };
     const request = async (run: string | undefined): Promise<WorkflowView> =>
@@ -420,7 +424,7 @@ export class Worker {
         ? { status: 'prepared' }
         : await this.#wire.checkpoint(gid, { run, ...lease }, { signal });
     try {
-      await (await this.#resumeBy(gid, request, { runsSteps: false }))?.ended;
+      await (await this.#resumeBy(gid, request, cancel))?.ended;
     } catch (error) {
       this.#context.onHiddenError(error, `replay of workflow ${gid} before its cancellation`);
     }
@@ -429,7 +433,7 @@ export class Worker {
   async #resumeBy(
     gid: string,
     send: Parameters<Host['resumeBy']>[1],
-    { runsSteps } = { runsSteps: true },
+    afterReplay?: () => Promise<unknown>,
   ): ReturnType<Host['resumeBy']> {
     const hasCapacity = this.#state === 'open' && this.#room() > 0;
     const id = hasCapacity ? this.#context.newRunId() : undefined;
@@ -447,7 +451,7 @@ export class Worker {
     // See defaults.ts DF1.
     const rules = { ...this.#context.rules, defaults: view.run.defaults };
     const run = this.#newRun(underRules(workflow, rules), gid, id);
-    if (!runsSteps) run.onlyReplay();
+    if (afterReplay !== undefined) run.onlyReplay(afterReplay);
     return { ended: this.#drive(gid, run, run.resume(view, requestedMs)) };
   }
 

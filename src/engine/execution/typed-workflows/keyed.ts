@@ -34,7 +34,7 @@ import { type LogTime, WorkflowDraft } from './draft.ts';
  * (keyed-steps.ts IK4).
  *
  * `behindMs` is how far cluster time, the clock of the log, lags behind wall-clock time.
- * Unless `mayIssue`, a key that was never sent stays so.
+ * Unless `mayIssue`, a key that this cluster has never sent stays so.
  */
 export function withKeysIssued(
   stored: ReadableState,
@@ -72,7 +72,7 @@ export function withKeysIssued(
       });
     } else if (key.sinceMs === undefined) {
       if (mayIssue) draft.change(row, { key: asIssued(key, nowMs, term) });
-    } else if (isRestored || (!isFirstCall && lagMs > (key.behindMs ?? 0))) {
+    } else if (isRestored ? mayIssue : !isFirstCall && lagMs > (key.behindMs ?? 0)) {
       // The worker is sent the key's remaining lifetime, which must allow for cluster time's lag.
       draft.change(row, { key: { ...asSent(key), behindMs: lagMs } });
     }

@@ -2,6 +2,7 @@
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { defineWorkflow, type Flow, typed } from '../../../../src/client/index.ts';
+import { WorkflowWire } from '../../../../src/client/typed-workflows/wire.ts';
 import { Admin } from '../../../../src/engine/operations/index.ts';
 import { bank, named, PAYOUT, PIVOT } from './payouts.ts';
 import { S, undoable } from './world.ts';
@@ -101,6 +102,30 @@ describe.each(Object.entries(STEPS))('%s', (_, pay) => {
     expect(await at.cluster.run(handles.worker.tryCancel())).toEqual({ state: 'accepted' });
     expect(signal.mock.settledResults).toEqual([{ type: 'fulfilled', value: undefined }]);
     duringReplay = () => Promise.resolve();
+    expect(await at.failure(handles.worker)).toMatchObject({ kind: 'cancelled', outcome: 'none' });
+    expect([at.calls(), code.mock.calls]).toEqual([['action debit', 'compensate debit'], []]);
+  });
+
+  it('RU7: is never sent while a slow cancellation is on its way', async () => {
+    const code = vi.fn<() => void>();
+    const { at, handles } = await handedOver(async (flow) => {
+      await flow.call('debit', undoable('debit'));
+      await pay(flow, {}, code);
+    });
+    let deliver = (): void => undefined;
+    const delivered = new Promise<void>((resolve) => (deliver = resolve));
+    const cancel = vi.spyOn(WorkflowWire.prototype, 'cancel');
+    onTestFinished(() => cancel.mockRestore());
+    cancel.mockImplementationOnce(async function (this: WorkflowWire, ...request) {
+      await delivered;
+      return await this.cancel(...request);
+    });
+
+    const response = handles.worker.tryCancel();
+    await at.cluster.skip('2s');
+    expect(cancel).toHaveBeenCalledOnce();
+    deliver();
+    expect(await at.cluster.run(response)).toEqual({ state: 'accepted' });
     expect(await at.failure(handles.worker)).toMatchObject({ kind: 'cancelled', outcome: 'none' });
     expect([at.calls(), code.mock.calls]).toEqual([['action debit', 'compensate debit'], []]);
   });

@@ -7,7 +7,10 @@ import { blockersOf } from '../../../../src/engine/descriptions/index.ts';
 import { createPatterns, providerRequestOf } from '../../../../src/engine/patterns/index.ts';
 import { NO_UNCOMMITTED_PROGRESS } from '../../../../src/engine/patterns/saga-compensation.ts';
 import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
-import { PROVIDERS_VERSION } from '../../../../src/engine/transaction/index.ts';
+import {
+  PROVIDERS_VERSION,
+  REPLAY_ONLY_VERSION,
+} from '../../../../src/engine/transaction/index.ts';
 import { runView } from '../../../../src/server/dtm/http/typed-workflows/workflow-view.ts';
 import { bareInput, DAY_MS, DEFAULTS, Replica } from '../machine/fixtures.ts';
 import { HOUR_MS, keyedStep, restore } from '../machine/keyed-fixtures.ts';
@@ -360,6 +363,22 @@ describe('past the lifetime', () => {
   it('a call that is resolved as succeeded is compensated by the cluster', () => {
     expect(stuck().repair({ action: 'abort' }).resolve('succeeded').next).toBe('compensate');
   });
+});
+
+it('a replay does not let a rollback send what only the cluster before a restore may have sent', () => {
+  const flow = new Workflow(keyedStep('a', CODE), SUSPEND);
+  flow.clusterVersion = REPLAY_ONLY_VERSION;
+  flow.releaseAfter(HOUR_MS);
+  for (const [seq, events] of [[], [SUSPEND]].entries()) {
+    const checkpoint = { run: 'replay', seq, known: 99, events, isReplayOnly: true } as const;
+    flow.operate({ kind: 'changeWorkflow', gid: 'g', change: { checkpoint }, rowsMax: 99 });
+  }
+
+  flow.repair({ action: 'abort' }).resume();
+  expect([flow.view.compensation?.idempotency, flow.errorKind]).toEqual([
+    undefined,
+    'outcome_unknown',
+  ]);
 });
 
 describe('a step that is recorded after a restore', () => {
