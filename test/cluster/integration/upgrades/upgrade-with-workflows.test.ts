@@ -8,8 +8,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import * as currentSdk from '../../../../src/client/index.ts';
+import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { ROOT } from '../../../support/pattern-pages.ts';
-import { previousRelease } from '../../../support/releases.ts';
+import { releaseBelow } from '../../../support/releases.ts';
 import { PAGES_UNDER_LOAD, runPage } from '../lib/operations-page.ts';
 import { startLoad } from '../lib/running-load.ts';
 import { HANGS_AFTER_MS, ScriptCluster } from '../lib/script-cluster.ts';
@@ -169,8 +170,8 @@ it(`no transaction or workflow of ${RELEASE} fails`, { timeout: 3 * HANGS_AFTER_
   onTestFinished(() => load.end().then(() => undefined), HANGS_AFTER_MS);
   await requests[0];
 
-  const previous = previousRelease().version;
-  await runPage(cluster, PAGES_UNDER_LOAD[0], (text) => text.replaceAll(previous, RELEASE));
+  const inGuide = releaseBelow(CLUSTER_VERSION_MAX);
+  await runPage(cluster, PAGES_UNDER_LOAD[0], (text) => text.replaceAll(inGuide, RELEASE));
 
   upgraded.abort();
   await ordering;
