@@ -28,7 +28,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
     'state.branches[step]?.isCommitted === true ? [] : [row]',
     '[row]',
   ]),
-  mutant('commitInRollback', 7, 'a commit point is recorded after a cancellation', [
+  mutant('commitInRollback', 13, 'a commit point is recorded after a cancellation', [
     CHECKPOINT,
     IF_RUNNING,
     `return event.type === 'commit' || isRunning(draft.state) ? recordProgress`,
@@ -60,7 +60,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
   ]),
   mutant(
     'timeoutBeatsSignal',
-    8,
+    6,
     'a wait times out although its signal was accepted',
     [
       JOURNAL,
@@ -95,7 +95,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
     'Math.max(retryMs, leaseEndMs, ',
     'Math.max(retryMs, ',
   ]),
-  mutant('staleRunRecords', 6, 'a run that has lost its lease still records checkpoints', [
+  mutant('staleRunRecords', 9, 'a run that has lost its lease still records checkpoints', [
     CHECKPOINT,
     'leaseHolder(stored) !== run || seq <=',
     'seq <=',

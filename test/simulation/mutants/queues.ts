@@ -20,7 +20,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: 'lostDeliveryStays',
     level: 'queues',
     what: 'a workflow whose delivery was lost is never delivered again',
-    knownSeed: 1,
+    knownSeed: 17,
     edits: [
       {
         file: 'engine/queues/dispatcher.ts',
