@@ -1,7 +1,7 @@
 // Runs the cases that apply against the SDK that CONFORMANCE_SDK names.
 
 import { afterAll, beforeAll, describe, it } from 'vitest';
-import { Stage } from './lib/stage.ts';
+import { CASE_TIMEOUT_MS, Stage } from './lib/stage.ts';
 import { type Sdk, World } from './lib/world.ts';
 import { casesOf, sdkNamed } from './sdks/index.ts';
 
@@ -15,6 +15,7 @@ beforeAll(async () => {
 });
 afterAll(() => world.close());
 
-describe.concurrent(name, () => {
+// Vitest's timeout must not come before a case's own, which the long orders raise.
+describe.concurrent(name, { timeout: 5 * CASE_TIMEOUT_MS }, () => {
   for (const [title, run] of casesOf(entry)) it(title, () => Stage.play(world, sdk, run));
 });
