@@ -15,6 +15,7 @@
 
 import { execFileSync, spawn } from 'node:child_process';
 import { appendFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
@@ -30,8 +31,11 @@ const SEEDS_MAX = 1_000_000;
 const FIXED_SEEDS_FACTOR = 3;
 /** Further failures are told by their line alone. */
 const REPORTS_MAX = 3;
-/** A run may begin just before the time is over; one that takes longer than this hangs. */
-const LAST_RUN_SECONDS = 120;
+/**
+ * A run may begin just before the time is over, and hangs if it takes longer than this. That is two
+ * minutes of one core, because all levels share the cores.
+ */
+const LAST_RUN_SECONDS = 120 * Math.max(1, LEVELS.length / availableParallelism());
 
 interface Tried {
   readonly level: Level;
