@@ -100,8 +100,8 @@ export class DurableWatch {
       );
       if (status !== 'prepared' || lease?.untilMs !== 0 || callback?.unknownCount !== 0)
         return true;
-      // A worker in a shutdown starts a workflow without its first step.
-      if (rows.length === 1) return true;
+      // A worker in a shutdown starts a workflow without its first step, and signals may come first.
+      if (rows.every(({ op }) => op === 'resume' || op === 'signal')) return true;
       const isSignalled = (name: string) =>
         rows.some((row) => row.op === 'signal' && row.branchId === name);
       return open.some(
