@@ -160,16 +160,9 @@ const FOREIGN_MAX = 16;
  * ```ts
  * const client = createClient({
  *   endpoints: ['http://10.0.0.1:36789', 'http://10.0.0.2:36789', 'http://10.0.0.3:36789'],
- *   defaults: '1.0',
  * });
  * ```
  */
-export function createClient(
-  options: ClientOptions & { readonly defaults: Defaults },
-): AssentClient;
-/** @deprecated Add `defaults: '1.0'`. Without it, each safe behaviour needs an option of its own. */
-// eslint-disable-next-line @typescript-eslint/unified-signatures -- Only this signature is deprecated.
-export function createClient(options: ClientOptions): AssentClient;
 export function createClient(options: ClientOptions): AssentClient {
   checkClientOptions(options, CLIENT_OPTIONS);
   return new AssentClient({ ...options, requireIds: options.requireIds ?? true });
@@ -538,8 +531,7 @@ export class DtmClient {
 export class AssentClient extends DtmClient {
   /** @deprecated Use `createClient`. Here, a missing gid in a handler follows from its position. */
   constructor(options: ClientOptions, deps?: ClientDeps) {
-    checkClientOptions(options, CLIENT_OPTIONS);
-    super({ ...options, requireIds: options.requireIds ?? options.defaults !== undefined }, deps);
+    super(options, deps);
   }
 }
 

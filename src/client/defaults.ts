@@ -34,7 +34,10 @@ export function checkedRules({ defaults, withoutReceipts = [] }: Rules): Rules {
     const expected = `a list of at most ${WITHOUT_RECEIPTS_MAX} URL prefixes, ${URL_PREFIX_RULE}, such as ['https://mail.example.com']`;
     throw invalidOption('withoutReceipts', expected, list);
   }
-  return { defaults, withoutReceipts: list.length === 0 ? undefined : [...withoutReceipts] };
+  return {
+    defaults: NEWEST_DEFAULTS,
+    withoutReceipts: list.length === 0 ? undefined : [...withoutReceipts],
+  };
 }
 
 /** Whether a call that this client makes needs a receipt. `option` is its transaction's. */

@@ -172,6 +172,6 @@ export async function runHandlerCheck(check: HandlerCheck): Promise<void> {
   // A message's refusal is retried, so a fallback that is safe there is safe in every pattern.
   if (fixture.liftRefusal !== undefined) await checkFallback({ ...check, pattern: 'msg' });
   if (fixture.compensate !== undefined) await checkCompensation(check, initial, done);
-  if (check.defaults === undefined || isRefused) return;
+  if (isRefused) return;
   for (const roles of pairsOf(fixture)) await checkSerializable(check, roles);
 }

@@ -81,8 +81,7 @@ export async function replayWorkflows(
     const workflow = byName.get(view?.workflow ?? '');
     if (view?.history === undefined || workflow === undefined) return undefined;
     counts.replayedCount += 1;
-    const { defaults } = view.history;
-    return replay(underRules(workflow, { defaults }), gid, view.history, view.generation);
+    return replay(underRules(workflow, { defaults: '1.0' }), gid, view.history, view.generation);
   }
 
   for await (const page of gids === undefined ? wire.running({ signal }) : [gids.map(checkGid)]) {

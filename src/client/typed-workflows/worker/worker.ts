@@ -448,9 +448,7 @@ export class Worker {
     }
     const workflow = this.#workflows.get(view.workflow ?? '');
     if (id === undefined || view.run === undefined || workflow === undefined) return undefined;
-    // See defaults.ts DF1.
-    const rules = { ...this.#context.rules, defaults: view.run.defaults };
-    const run = this.#newRun(underRules(workflow, rules), gid, id);
+    const run = this.#newRun(underRules(workflow, this.#context.rules), gid, id);
     if (afterReplay !== undefined) run.onlyReplay(afterReplay);
     return { ended: this.#drive(gid, run, run.resume(view, requestedMs)) };
   }
