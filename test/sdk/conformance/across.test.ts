@@ -6,7 +6,7 @@ import { callBranch } from './lib/branch-call.ts';
 import { gate, instruct, json, OK, REFUSE } from './lib/participants.ts';
 import { payout, payouts, sellerOf } from './lib/payouts.ts';
 import type { Service } from './lib/service.ts';
-import { FAIL, GO, returns, Stage, safe, variable, workflow } from './lib/stage.ts';
+import { FAIL, GO, returns, Stage, variable, workflow } from './lib/stage.ts';
 import { type Sdk, World } from './lib/world.ts';
 import { sdkNamed } from './sdks/index.ts';
 
@@ -152,8 +152,8 @@ const CASES: Readonly<Record<string, (s: Stage, other: Service) => Promise<void>
     const [a, c] = [gate(), gate()];
     const sellers = ['a', 'b', 'c', 'd', 'e'];
     const workflows = [
-      safe([payouts(sellers, { independent: true, label: 'seller' }), returns('pay')]),
-      payout(s, { a: a.held, b: REFUSE, c: c.held }, { safe: true }),
+      workflow([payouts(sellers, { independent: true, label: 'seller' }), returns('pay')]),
+      payout(s, { a: a.held, b: REFUSE, c: c.held }),
     ];
     const run = await s.start(await s.app(workflows));
     await s.services.called('transfer', 3);
@@ -206,12 +206,10 @@ const CASES: Readonly<Record<string, (s: Stage, other: Service) => Promise<void>
     const second = await s.app([], { database: database.url }, other);
     await callBranch(first, 'undo', { gid: s.gid, op: 'compensate' });
     expect(await callBranch(second, 'remember', { gid: s.gid })).toMatchObject({ status: 409 });
-    await first.do('message', {
-      gid: s.gid,
-      checkBack: second.url('check-back'),
-      steps: [{ action: s.services.url('deliver'), payload: {} }],
-    });
-    const asked = { gid: s.gid, trans_type: 'msg', branch_id: '00', op: 'msg' };
+    const local = { checkBack: second.url('check-back'), argument: null };
+    await first.do('sendOnCommit', { ...local, id: s.gid, action: s.services.url('deliver') });
+    const { gid = '' } = (await s.services.called('deliver')).query;
+    const asked = { gid, trans_type: 'msg', branch_id: '00', op: 'msg' };
     expect(await callBranch(second, 'check-back', asked)).toMatchObject({ status: 200 });
     expect(await database.effects(s.gid)).toEqual(['msg']);
   },

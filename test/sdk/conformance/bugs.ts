@@ -35,14 +35,6 @@ export const BUGS: readonly Bug[] = [
     symptom: /code has begun after the compensation/,
   },
   {
-    what: 'an aborted message blocks the retries of its handler',
-    file: 'sdk/go/msg_within.go',
-    from: 'return gidAborted, nil',
-    to: 'return gidAborted, err',
-    caughtBy: 'orders: with a two-phase message',
-    symptom: /a healthy action gets 500/,
-  },
-  {
     what: 'a replay delivers results in the order of their steps',
     file: `${CLIENT}/typed-workflows/replay/journal.ts`,
     from: 'this.undelivered.push(row);',

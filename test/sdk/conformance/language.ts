@@ -30,6 +30,7 @@ export interface Instruction {
 
 // ---- Workflows
 
+/** Its input and the results of its calls are `Checked`. */
 export interface Definition {
   readonly name: string;
   /** The variable `input` has the input. Without a `return`, the result is null. */
@@ -37,17 +38,11 @@ export interface Definition {
   /** `isText`: only strings are valid. */
   readonly signals?: Readonly<Record<string, { repeatable?: boolean; isText?: boolean }>>;
   readonly timeoutMs?: number;
-  /** Nothing automatic ends it after a pivot. */
-  readonly allOrNothing?: true;
+  /** A timeout or exhausted attempts end it even after a pivot. Otherwise it ends all or nothing. */
+  readonly onTimeout?: 'cancel';
   readonly retryIntervalMs?: number;
   readonly headers?: Texts;
   readonly changedSteps?: readonly string[];
-  /**
-   * It uses the entry point with safe defaults, and so must its children. Its input and the results
-   * of its calls are `Checked`. Its steps have no `idempotency`, and of a call's options only
-   * `payload`, `result`, `unchecked` and a compensation's `url`.
-   */
-  readonly safe?: true;
 }
 
 /** A value with this field is valid only before that time, in milliseconds. Any other is valid. */
@@ -67,6 +62,7 @@ interface Started extends Awaited {
   readonly async?: boolean;
 }
 
+/** A step without `compensate`, `pivot` or `readOnly` declares that it needs no compensation. */
 interface Attempted extends Started {
   readonly url: string;
   readonly retry?: { readonly maxAttempts?: number; readonly initialMs?: number };
@@ -98,7 +94,7 @@ export interface CallStatement extends Attempted {
   readonly payload?: Expression;
   /** Whether the response is recorded and returned. */
   readonly result?: boolean;
-  /** In a safe workflow: the result is not `Checked`, and has no type of the service's own. */
+  /** The result is not `Checked`, and has no type of the service's own. */
   readonly unchecked?: true;
   readonly method?: 'PUT';
   readonly headers?: Texts;
@@ -126,7 +122,7 @@ export interface CodeStatement extends Attempted {
   readonly do: 'code';
   readonly argument?: Expression;
   readonly compensate?: Undo;
-  /** In a safe workflow: it and its compensation report their keys, and it names no provider. */
+  /** It and its compensation report their keys, and it names no provider. */
   readonly usesKey?: true;
 }
 
@@ -161,9 +157,9 @@ export type Step =
       readonly workflow: string;
       readonly items: readonly unknown[];
       readonly concurrency: number;
-      /** In a safe workflow. Each result is `{ value }`, or `{ problem }` for a failed item. */
+      /** Each result is `{ value }`, or `{ problem }` for a failed item. */
       readonly independent?: true;
-      /** In a safe workflow: each item is an object, and its child gets this field as a label. */
+      /** Each item is an object, and its child gets this field as a label. */
       readonly label?: string;
     });
 
@@ -205,7 +201,7 @@ export type Statement =
 
 // ---- Commands
 
-/** One client and one worker, whose workflows are strict. */
+/** One client and one worker. */
 export interface Deployment {
   readonly endpoints: readonly string[];
   /** The worker has a callback, a queue or both. */
@@ -218,8 +214,7 @@ export interface Deployment {
   readonly workflows: readonly Definition[];
   /** The URL of the handlers' code. */
   readonly handlerUrl: string;
-  /** Options of the client, which the worker follows too. */
-  readonly defaults?: '1.0';
+  /** An option of the client, which the worker follows too. */
   readonly withoutReceipts?: readonly string[];
   /** The deadline of a request to the cluster, with its retries. */
   readonly totalTimeoutMs?: number;
@@ -315,11 +310,11 @@ export interface Commands {
     id?: string;
     viaWorker?: boolean;
   };
-  /** Only of a safe workflow. With `queue` or `callback` the client sends it, and otherwise the worker. */
+  /** With `queue` or `callback` the client sends it, and otherwise the worker. */
   readonly signalWithStart: Commands['start'] & { signal: string; data: unknown; id?: string };
   /** Its value is the latest progress, or null. With `equals`, it waits for that text. */
   readonly progress: Addressed & { equals?: string };
-  /** Declares a schedule for a safe workflow. With `queue` the client does, and otherwise the worker. */
+  /** Declares a schedule for a workflow. With `queue` the client does, and otherwise the worker. */
   readonly schedule: Concurrency & {
     id: string;
     workflow: string;
@@ -367,8 +362,6 @@ export interface Commands {
   readonly message: Transaction & {
     steps: readonly { action: string; payload: unknown }[];
     delayMs?: number;
-    /** The message follows a local transaction, which is as that of the handler `call`. */
-    checkBack?: string;
   };
   /** A message with one step. Its value is `done`, or `repeated` if the id was sent before. */
   readonly sendOnCommit: OnCommit & { id: string; action: string; labels?: Texts };

@@ -209,17 +209,10 @@ export const BARRIERS: Cases = {
   },
 
   async 'a check-back that comes first keeps the local transaction from committing'(s) {
-    const { app, send, effects } = await bank(s);
+    const { database, send } = await bank(s);
     const checkBack = () => send('check-back', 'msg', { trans_type: 'msg', branch_id: '00' });
     expect(await checkBack()).toMatchObject({ status: 409 });
-    await app.problem('message', {
-      gid: s.gid,
-      checkBack: app.url('check-back'),
-      steps: [{ action: s.services.url('deliver'), payload: {} }],
-    });
+    expect(await database.commitMessage(s.gid)).toBe(false);
     expect(await checkBack()).toMatchObject({ status: 409 });
-    expect(await s.end()).toBe('failed');
-    expect(await effects()).toEqual([]);
-    expect(s.services.trace).toEqual([]);
   },
 };

@@ -9,7 +9,6 @@ import { THIN_CASES } from './thin.ts';
 const BEYOND_BASIC: Readonly<Record<string, readonly string[]>> = {
   children: [
     'children: ',
-    'defaults of workflows: a workflow and its child ',
     'deploys: another input of a child',
     "endings: attempts count again after a commit that follows a child's pivot",
     "function: the start's trace reaches",
@@ -33,10 +32,9 @@ const BEYOND_BASIC: Readonly<Record<string, readonly string[]>> = {
     "signatures: a worker serves the node's callbacks",
     'workflows: a worker does not resume a workflow that has another callback',
   ],
-  "a handler's fallbacks, two-phase messages or checked payloads": [
+  "a handler's fallbacks or checked payloads": [
     'fallbacks: ',
     'orders: with a declared fallback',
-    'orders: with a two-phase message',
     'values: a handler rejects an expired payload',
   ],
   // Code that takes a key always gets the cluster's, with the rules for payments.

@@ -2,13 +2,13 @@
 
 import { expect } from 'vitest';
 import { gate } from '../lib/participants.ts';
-import { type Cases, safe } from '../lib/stage.ts';
+import { type Cases, workflow } from '../lib/stage.ts';
 
 export const CONCURRENCY_KEYS: Cases = {
   async 'a workflow and a message wait for the saga that holds their key'(s) {
     const { held, open } = gate();
     s.services.on('saga', held);
-    const app = await s.app([safe([s.call('workflow')])]);
+    const app = await s.app([workflow([s.call('workflow')])]);
     const concurrencyKey = `账户:${s.gid}`;
     await app.do('saga', { gid: `${s.gid}-s`, concurrencyKey, steps: [s.sagaStep('saga')] });
     await app.do('start', { workflow: 'main', gid: s.gid, input: 1, concurrencyKey });
@@ -26,7 +26,7 @@ export const CONCURRENCY_KEYS: Cases = {
   async 'a saga and a workflow can be refused instead'(s) {
     const { held, open } = gate();
     s.services.on('first', held);
-    const app = await s.app([safe([s.call('workflow')])]);
+    const app = await s.app([workflow([s.call('workflow')])]);
     const options = { concurrencyKey: s.gid, refusesIfHeld: true };
     await app.do('saga', { gid: s.gid, ...options, steps: [s.sagaStep('first')] });
     const gid = `${s.gid}-2`;

@@ -1,4 +1,4 @@
-// A strict workflow meets other code than it has started with (docs/changing-workflows.md).
+// A workflow meets other code than it has started with (docs/changing-workflows.md).
 
 import { expect } from 'vitest';
 import type { Statement } from '../language.ts';
@@ -57,6 +57,16 @@ function stops(change: Body): Case {
 }
 
 export const DEPLOYS: Cases = {
+  async 'code without a patch does not run a workflow that has taken it'(s) {
+    const app = await s.app([workflow([{ do: 'patched', id: 'fee' }, GO, s.call('debit')])]);
+    const run = await s.start(app);
+    await run.waiting();
+    await app.deploy([workflow([GO, s.call('debit')])]);
+    await run.signal();
+    await run.stuck(/nondeterminism.*patch:fee/s);
+    expect(s.services.trace).toEqual([]);
+  },
+
   'an inserted step stops it': stops((s) => [
     s.call('check', { payload: [1] }),
     s.call('charge', { payload: { cents: 5 } }),

@@ -63,12 +63,10 @@ const PATTERNS: Readonly<
   async 'a message'(s, endpoints) {
     const database = await s.world.database();
     const app = await s.app([], { endpoints, database: database.url });
-    await app.do('message', {
-      gid: s.gid,
-      checkBack: app.url('check-back'),
-      steps: [{ action: s.services.url('in'), payload: {} }],
-    });
-    expect(await s.end()).toBe('succeed');
+    const local = { checkBack: app.url('check-back'), argument: null };
+    await app.do('sendOnCommit', { ...local, id: s.gid, action: s.services.url('in') });
+    const { query } = await s.services.called('in');
+    expect(await s.end(query['gid'])).toBe('succeed');
     expect(s.services.trace).toEqual(['handler', 'in']);
   },
   async 'a workflow'(s, endpoints) {
@@ -139,10 +137,15 @@ export const FAILOVER: Cases = {
         steps: [s.sagaStep('out'), s.sagaStep('in')],
       }),
       app.do('tcc', { ...options('tcc'), branches: [s.tccBranch('a'), s.tccBranch('b')] }),
-      app.do('message', {
-        ...options('message'),
-        checkBack: app.url('check-back'),
-        steps: [{ action: s.services.url('deliver'), payload: {} }],
+      s.until(async () => {
+        // The election can outlast the time for which a local transaction waits for its prepare.
+        const { value } = await app.try('sendOnCommit', {
+          id: `${s.gid}-message`,
+          checkBack: app.url('check-back'),
+          action: s.services.url('deliver'),
+          argument: null,
+        });
+        return value;
       }),
       s.start(app).then((run) => run.result()),
     ]);
@@ -164,8 +167,8 @@ export const FAILOVER: Cases = {
       'try-a',
       'try-b',
     ]);
-    for (const name of ['reserve', 'try-a', 'try-b', 'handler'])
-      expect(s.services.to(name)).toHaveLength(1);
+    for (const name of ['reserve', 'try-a', 'try-b']) expect(s.services.to(name)).toHaveLength(1);
+    expect(await database.effects(`${s.gid}-message`)).toEqual(['msg']);
   },
 
   ...Object.fromEntries(EACH_FAULT),

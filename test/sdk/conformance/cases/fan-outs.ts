@@ -1,17 +1,16 @@
 // The window of a fan-out, independent items and labels (docs/workflow-protocol.md §10).
 
 import { expect } from 'vitest';
-import type { Definition } from '../language.ts';
 import { gate, json, REFUSE } from '../lib/participants.ts';
 import { payout, payouts, sellerOf } from '../lib/payouts.ts';
-import { type Case, type Cases, FAIL, GO, returns, safe, workflow } from '../lib/stage.ts';
+import { type Cases, FAIL, GO, returns, workflow } from '../lib/stage.ts';
 
-function slides(kind: Partial<Definition>): Case {
-  return async (s) => {
+export const FAN_OUTS: Cases = {
+  async 'the next slice gets the slots that a straggler leaves'(s) {
     const [a, c] = [gate(), gate()];
     const run = await s.run(
-      workflow([payouts(['a', 'b', 'c', 'd']), GO, returns('pay')], kind),
-      payout(s, { a: a.held, c: c.held }, kind),
+      workflow([payouts(['a', 'b', 'c', 'd']), GO, returns('pay')]),
+      payout(s, { a: a.held, c: c.held }),
     );
     await s.services.called('transfer', 3);
     // The straggler holds one of the two slots, so the second slice has only the other.
@@ -26,17 +25,16 @@ function slides(kind: Partial<Definition>): Case {
     await run.signal();
     expect(await run.smoothResult()).toEqual(['a', 'b', 'c', 'd']);
     expect(s.services.calls.map(sellerOf).sort()).toEqual(['a', 'b', 'c', 'd']);
-  };
-}
-
-export const FAN_OUTS: Cases = {
-  'the next slice gets the slots that a straggler leaves': slides({ safe: true }),
-  'the window also slides in the older entry point': slides({}),
+  },
 
   async 'an independent item fails alone, and each has its outcome and its labels'(s) {
     const run = await s.run(
-      safe([payouts(['a', 'b', 'c'], { independent: true, label: 'seller' }), GO, returns('pay')]),
-      payout(s, { b: REFUSE }, { safe: true }),
+      workflow([
+        payouts(['a', 'b', 'c'], { independent: true, label: 'seller' }),
+        GO,
+        returns('pay'),
+      ]),
+      payout(s, { b: REFUSE }),
     );
     await run.evict();
     await run.signal();
@@ -58,8 +56,8 @@ export const FAN_OUTS: Cases = {
 
   async "the parent's rollback undoes the independent items that have succeeded"(s) {
     const run = await s.run(
-      safe([payouts(['a', 'b', 'c'], { independent: true }), FAIL]),
-      payout(s, { b: REFUSE }, { safe: true }),
+      workflow([payouts(['a', 'b', 'c'], { independent: true }), FAIL]),
+      payout(s, { b: REFUSE }),
     );
     expect(await run.failure()).toMatchObject({ cause: 'failed', isOutcomeUnknown: false });
     expect(s.services.to('undo-transfer').map(sellerOf).sort()).toEqual(['a', 'b', 'c']);

@@ -7,7 +7,7 @@ import type { Statement } from '../language.ts';
 import { callBranch } from '../lib/branch-call.ts';
 import { exchange, RESET } from '../lib/http.ts';
 import { instruct, json, NEVER, OK, REFUSE, UNAVAILABLE } from '../lib/participants.ts';
-import { type Cases, COMMIT, FAIL, GO, returns, type Stage, safe } from '../lib/stage.ts';
+import { type Cases, COMMIT, FAIL, GO, returns, type Stage, workflow } from '../lib/stage.ts';
 
 const TIMER: Statement = { do: 'sleep', name: 'timer', ms: 1, async: true };
 const RACE: Statement = { do: 'select', name: 'first', of: ['plan', 'timer'] };
@@ -27,7 +27,7 @@ export const FUNCTION: Cases = {
     let isCutOff = false;
     const endpoint = await s.proxy(async (_request, forward) => (isCutOff ? RESET : forward()));
     s.services.on('slow', NEVER);
-    const app = await s.app([safe([s.code('slow')])], {
+    const app = await s.app([workflow([s.code('slow')])], {
       endpoints: [endpoint],
       totalTimeoutMs: 5_000,
     });
@@ -41,7 +41,7 @@ export const FUNCTION: Cases = {
     for (const name of ['north', 'south']) s.services.on(name, REFUSE);
     const all: Statement = { do: 'all', name: 'stock', of: ['north', 'south'], catch: true };
     const run = await s.run(
-      safe([
+      workflow([
         s.call('charge'),
         ...reservations(s, 'north', 'south'),
         all,
@@ -60,21 +60,23 @@ export const FUNCTION: Cases = {
     s.services.on('north', () => s.services.called('south').then(() => json('n')));
     s.services.on('south', json('s'));
     const all: Statement = { do: 'all', name: 'stock', of: ['north', 'south'] };
-    const run = await s.run(safe([...reservations(s, 'north', 'south'), all, returns('stock')]));
+    const run = await s.run(
+      workflow([...reservations(s, 'north', 'south'), all, returns('stock')]),
+    );
     expect(await run.smoothResult()).toEqual(['n', 's']);
   },
 
   async 'a refusal beside a handled all still rolls back'(s) {
     for (const name of ['north', 'west']) s.services.on(name, REFUSE);
     const all: Statement = { do: 'all', name: 'stock', of: ['north'], catch: true };
-    const run = await s.run(safe([s.call('charge'), ...reservations(s, 'north', 'west'), all]));
+    const run = await s.run(workflow([s.call('charge'), ...reservations(s, 'north', 'west'), all]));
     expect(await run.failure()).toMatchObject({ cause: 'refused', step: 'west' });
     expect(s.services.to('undo-charge')).toHaveLength(1);
   },
 
   async 'joined failures roll back'(s) {
     const run = await s.run(
-      safe([s.call('charge'), { do: 'fail', message: 'sold out', joined: true }]),
+      workflow([s.call('charge'), { do: 'fail', message: 'sold out', joined: true }]),
     );
     expect((await run.failure()).reason).toContain('sold out');
     expect(s.services.trace).toEqual(['charge', 'undo-charge']);
@@ -82,8 +84,8 @@ export const FUNCTION: Cases = {
 
   async 'a handler refuses with a failed workflow only if nothing of it stands'(s) {
     const app = await s.app([
-      safe([s.call('charge'), FAIL], { name: 'undone' }),
-      safe([s.call('charge'), COMMIT, FAIL], { name: 'kept' }),
+      workflow([s.call('charge'), FAIL], { name: 'undone' }),
+      workflow([s.call('charge'), COMMIT, FAIL], { name: 'kept' }),
     ]);
     for (const [workflow, status] of [
       ['undone', 409],
@@ -99,7 +101,7 @@ export const FUNCTION: Cases = {
 
   async 'a final step runs once, and not at a suspension'(s) {
     const run = await s.run(
-      safe([{ do: 'try', body: [GO, s.call('ship')], finally: [s.call('unlock')] }]),
+      workflow([{ do: 'try', body: [GO, s.call('ship')], finally: [s.call('unlock')] }]),
     );
     await run.evict();
     expect(s.services.trace).toEqual([]);
@@ -111,14 +113,14 @@ export const FUNCTION: Cases = {
   async 'a final step does not run after a step has used up its attempts'(s) {
     s.services.on('ship', UNAVAILABLE);
     const ship = s.call('ship', { retry: { maxAttempts: 1, initialMs: 10 } });
-    const run = await s.run(safe([{ do: 'try', body: [ship], finally: [s.call('unlock')] }]));
+    const run = await s.run(workflow([{ do: 'try', body: [ship], finally: [s.call('unlock')] }]));
     expect(await run.failure()).toMatchObject({ cause: 'exhausted' });
     expect(s.services.trace).toEqual(['ship', 'undo-ship']);
   },
 
   async 'a worker that has shut down still starts a workflow, for another to run'(s) {
     const app = await s.app([
-      safe([s.call('charge'), returns('input')], { retryIntervalMs: 1_000 }),
+      workflow([s.call('charge'), returns('input')], { retryIntervalMs: 1_000 }),
     ]);
     await app.do('shutdown', {});
     const run = await s.start(app, 7);
@@ -129,10 +131,10 @@ export const FUNCTION: Cases = {
   },
 
   async 'a repeated start is the same whatever its labels, timeout and headers'(s) {
-    const app = await s.app([safe([GO])]);
+    const app = await s.app([workflow([GO])]);
     const { address } = s.handle(app);
     await app.do('start', { ...address, input: { a: 1, b: 2 }, labels: { try: 'first' } });
-    await app.deploy([safe([GO], { timeoutMs: 3_600_000, headers: { tenant: 'b' } })]);
+    await app.deploy([workflow([GO], { timeoutMs: 3_600_000, headers: { tenant: 'b' } })]);
     await app.do('start', { ...address, input: { b: 2, a: 1 }, labels: { try: 'second' } });
     expect((await s.node.query(s.gid))?.labels).toEqual({ try: 'first' });
     expect(await app.problem('start', { ...address, input: { a: 1 } })).toMatchObject({
@@ -150,7 +152,7 @@ export const FUNCTION: Cases = {
       { do: 'await', name: 'plan' },
       returns('first', 'plan'),
     ] as const;
-    const run = await s.run(safe(body, { signals: { plan: { repeatable: true } } }));
+    const run = await s.run(workflow(body, { signals: { plan: { repeatable: true } } }));
     await s.services.called('remind');
     await run.signal('plan', 'pro');
     await run.signal();
@@ -159,7 +161,9 @@ export const FUNCTION: Cases = {
 
   async 'a signal whose wait has lost a race is reported as untaken'(s) {
     const run = await s.run(
-      safe([PLAN, TIMER, RACE, s.call('remind'), GO, returns('first')], { signals: { plan: {} } }),
+      workflow([PLAN, TIMER, RACE, s.call('remind'), GO, returns('first')], {
+        signals: { plan: {} },
+      }),
     );
     await s.services.called('remind');
     await run.signal('plan', 'pro');
@@ -172,7 +176,7 @@ export const FUNCTION: Cases = {
     const signals = { plan: {} };
     const body = [PLAN, TIMER, RACE, s.call('remind'), GO, s.call('ship')];
     s.services.on('ship', NEVER);
-    const run = await s.run(safe(body, { signals }));
+    const run = await s.run(workflow(body, { signals }));
     await s.services.called('remind');
     await run.signal('plan', 'pro');
     await run.signal();
@@ -184,7 +188,7 @@ export const FUNCTION: Cases = {
 
   async 'code has one key in all attempts, and its compensation another'(s) {
     s.services.on('charge', instruct({ throw: 'lost' }), OK);
-    const run = await s.run(safe([s.code('charge', { usesKey: true }), GO, FAIL]));
+    const run = await s.run(workflow([s.code('charge', { usesKey: true }), GO, FAIL]));
     await run.evict();
     await run.signal();
     await run.failure();
@@ -196,7 +200,7 @@ export const FUNCTION: Cases = {
 
   async 'code that was refused under its key is rolled back'(s) {
     s.services.on('charge', instruct({ fail: 'declined' }));
-    const run = await s.run(safe([s.code('charge', { usesKey: true })]));
+    const run = await s.run(workflow([s.code('charge', { usesKey: true })]));
     expect(await run.failure()).toMatchObject({ cause: 'refused', isOutcomeUnknown: false });
   },
 
@@ -211,8 +215,8 @@ export const FUNCTION: Cases = {
     );
     const child: Statement = { do: 'child', name: 'ship', workflow: 'shipping', input: 1 };
     const workflows = [
-      safe([s.call('charge'), GO, s.call('book'), child]),
-      safe([s.call('label')], { name: 'shipping' }),
+      workflow([s.call('charge'), GO, s.call('book'), child]),
+      workflow([s.call('label')], { name: 'shipping' }),
     ];
     const run = await s.start(await s.app(workflows, { endpoints: [endpoint] }));
     await run.evict();

@@ -4,7 +4,6 @@ import { CHAOS } from './chaos.ts';
 import { CHILDREN } from './children.ts';
 import { CONCURRENCY_KEYS } from './concurrency-keys.ts';
 import { CRASHES } from './crashes.ts';
-import { DEFAULTS, VERDICTS, WORKFLOW_DEFAULTS } from './defaults.ts';
 import { DEPLOYS } from './deploys.ts';
 import { ENDINGS } from './endings.ts';
 import { FAILOVER } from './failover.ts';
@@ -18,7 +17,7 @@ import { PATTERNS } from './patterns.ts';
 import { PIVOTS } from './pivots.ts';
 import { PROGRESS } from './progress.ts';
 import { QUEUES } from './queues.ts';
-import { RECEIPTS, WORKFLOW_RECEIPTS } from './receipts.ts';
+import { RECEIPTS, VERDICTS, WORKFLOW_RECEIPTS } from './receipts.ts';
 import { REPLAY } from './replay.ts';
 import { RESPONSES } from './responses.ts';
 import { RETRIES } from './retries.ts';
@@ -64,8 +63,6 @@ const GROUPS = {
   receipts: RECEIPTS,
   'receipts of workflows': WORKFLOW_RECEIPTS,
   verdicts: VERDICTS,
-  defaults: DEFAULTS,
-  'defaults of workflows': WORKFLOW_DEFAULTS,
 };
 
 export const CASES: ReadonlyMap<string, Case> = new Map(

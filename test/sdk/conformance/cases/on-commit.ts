@@ -55,17 +55,17 @@ async function shop(s: Stage, interfere?: Interference, dialect?: Dialect) {
 
 function longTransaction(dialect: Dialect): Case {
   return async (s) => {
-    const { app, message, checkBack } = await shop(s, undefined, dialect);
-    const { held, open } = gate();
-    s.services.on('handler', held);
-    const steps = [{ action: message.action, payload: {} }];
-    const sending = app.do('message', { gid: s.gid, checkBack: message.checkBack, steps });
-    await s.services.called('handler');
-    expect(await checkBack(s.gid)).toBe(425);
-    open();
-    await sending;
-    expect(await checkBack(s.gid)).toBe(200);
-    expect(await s.end()).toBe('succeed');
+    let status: number | undefined;
+    // The local transaction stays open until its prepare has a response.
+    const checksBack: Interference = async ({ target }, forward) => {
+      const response = await forward();
+      if (target.endsWith('/prepare')) status ??= await checkBack(prepared[0]!);
+      return response;
+    };
+    const { app, message, checkBack, prepared } = await shop(s, checksBack, dialect);
+    await app.do('sendOnCommit', message);
+    expect([status, await checkBack(prepared[0]!)]).toEqual([425, 200]);
+    expect(await s.end(prepared[0])).toBe('succeed');
   };
 }
 
@@ -127,20 +127,35 @@ export const ON_COMMIT: Cases = {
   },
 
   async 'an id under which a two-phase message has committed is done'(s) {
-    const { app, message, effects } = await shop(s);
-    const steps = [{ action: message.action, payload: {} }];
-    await app.do('message', { gid: s.gid, checkBack: message.checkBack, steps });
+    const { app, database, message, effects } = await shop(s);
+    expect(await database.commitMessage(s.gid)).toBe(true);
     expect(await app.do('sendOnCommit', message)).toBe('repeated');
-    expect(await effects()).toEqual(['msg']);
+    expect(await effects()).toEqual([]);
   },
 
   async 'a two-phase message does not commit under an id that was sent'(s) {
-    const { app, message, effects } = await shop(s);
+    const { app, database, message } = await shop(s);
     await app.do('sendOnCommit', message);
-    const steps = [{ action: s.services.url('again'), payload: {} }];
-    await app.try('message', { gid: s.gid, checkBack: message.checkBack, steps });
-    expect(await s.end()).toBe('failed');
-    expect(await effects()).toEqual(['msg']);
+    expect(await database.commitMessage(s.gid)).toBe(false);
+  },
+
+  async 'a message whose local transaction is refused is not delivered'(s) {
+    const { app, message, effects, prepared } = await shop(s);
+    s.services.on('handler', instruct({ fail: 'no funds' }));
+    expect(await app.problem('sendOnCommit', message)).toMatchObject({
+      kind: 'failure',
+      isOutcomeUnknown: false,
+    });
+    expect([await effects(), prepared, s.services.trace]).toEqual([[], [], ['handler']]);
+  },
+
+  async 'the check-back delivers a message whose submit never arrives'(s) {
+    await s.skipsTime();
+    const { app, message, effects, prepared } = await shop(s, LOSES_SUBMITS);
+    expect(await app.do('sendOnCommit', message)).toBe('done');
+    await s.node.skip(60_000);
+    expect(await s.end(prepared[0])).toBe('succeed');
+    expect([await effects(), s.services.trace]).toEqual([['msg'], ['handler', 'ship']]);
   },
 
   async 'in a handler, an id that another transaction has sent is no success and no refusal'(s) {

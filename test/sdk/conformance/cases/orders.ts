@@ -6,7 +6,6 @@
 // action after its compensation stands for a late retry under a gid that the cluster has forgotten.
 
 import { expect } from 'vitest';
-import type { CommandResponse } from '../language.ts';
 import type { App, Route } from '../lib/app.ts';
 import { callBranch } from '../lib/branch-call.ts';
 import { type DatabaseProxy, proxyDatabase, withDeadlock } from '../lib/database-faults.ts';
@@ -16,8 +15,6 @@ import { type Call, instruct, json, OK, reportOf } from '../lib/participants.ts'
 import type { Case, Cases, Stage } from '../lib/stage.ts';
 
 const LENGTH = Number(process.env['CONFORMANCE_EVENTS'] ?? 2);
-/** Sends the messages on commit with `doAndSubmit` and its like, which promise less. */
-const USES_RELEASED_FORMS = process.env['CONFORMANCE_RELEASED_FORMS'] === '1';
 const AT_ONCE = 4;
 const CRASH = instruct({ throw: 'crash' });
 
@@ -38,9 +35,9 @@ type Event =
 
 const ACTIONS: readonly Event[] = ['action', 'action crashes', 'action refuses'];
 const COMMON: readonly Event[] = [...ACTIONS, 'compensation'];
-const OF_MESSAGES: readonly Event[] = ['submit is lost', 'check-back'];
 const OF_OUTBOXES: readonly Event[] = [
-  ...OF_MESSAGES,
+  'submit is lost',
+  'check-back',
   'prepare response is lost',
   'commit deadlocks',
   'commit response is lost',
@@ -131,7 +128,7 @@ async function attempt<Value>(
 ): Promise<Value> {
   const { s, app, database, proxy } = setup;
   run.attempt += 1;
-  const action = s.services.url(isOutbox(setup) ? `deliver?attempt=${run.attempt}` : 'deliver');
+  const action = s.services.url(`deliver?attempt=${run.attempt}`);
   const work = () => send({ action, checkBack: app.url('check-back') });
   let value: Value;
   if (run.event === 'commit deadlocks')
@@ -149,19 +146,14 @@ async function attempt<Value>(
 async function sendOutsideHandler(setup: Setup, run: Run): Promise<void> {
   const { gid, event } = run;
   const wasCommitted = run.committed !== undefined;
-  const { value, problem } = await attempt(
-    setup,
-    run,
-    ({ action, checkBack: url }): Promise<CommandResponse> =>
-      USES_RELEASED_FORMS
-        ? setup.app.try('message', { gid, checkBack: url, steps: [{ action, payload: {} }] })
-        : setup.app.try('sendOnCommit', { id: gid, action, checkBack: url, argument: null }),
+  const { value, problem } = await attempt(setup, run, ({ action, checkBack: url }) =>
+    setup.app.try('sendOnCommit', { id: gid, action, checkBack: url, argument: null }),
   );
   const isCommitted = run.committed !== undefined;
   if (problem === undefined) {
     run.check(isCommitted, 'a success has had no effect');
     const expected = wasCommitted ? 'repeated' : 'done';
-    run.check(USES_RELEASED_FORMS || value === expected, `an attempt is not ${expected}`);
+    run.check(value === expected, `an attempt is not ${expected}`);
     return;
   }
   const gets = `gets ${problem.kind}${problem.isOutcomeUnknown ? ' with an unknown outcome' : ''}`;
@@ -182,9 +174,8 @@ async function play(setup: Setup, run: Run, event: Event): Promise<number | unde
     run.isCompensated ||= status === 200;
     return status;
   }
-  const target = USES_RELEASED_FORMS && route === 'send-on-commit' ? 'message' : route;
   const { status } = await attempt(setup, run, (urls) =>
-    callBranch(app, target, { gid }, JSON.stringify({ declare: true, ...urls })),
+    callBranch(app, route, { gid }, JSON.stringify({ declare: true, ...urls })),
   );
   if (run.isCompensated) run.check(status !== 200, 'an action succeeds after its compensation');
   run.learn(status);
@@ -229,12 +220,10 @@ async function violationsOf(
   const gids = [...run.messages].filter((_, at) => known[at] !== undefined);
   const ends = await Promise.all(gids.map((gid) => s.end(gid)));
   const sent = ends.filter((end) => end === 'succeed').length;
-  const sends = isOutbox(setup) || route === 'message';
-  run.check(sent === Number(isDone && sends), `${sent} messages follow "${effects}"`);
+  run.check(sent === Number(isDone && isOutbox(setup)), `${sent} messages follow "${effects}"`);
   for (const { query, text } of isOutbox(setup) ? s.services.to('deliver') : []) {
     if (!run.messages.has(query['gid'] ?? '')) continue;
-    const hasPayload =
-      USES_RELEASED_FORMS || text.replaceAll(' ', '').includes(`:${run.committed}}`);
+    const hasPayload = text.replaceAll(' ', '').includes(`:${run.committed}}`);
     const isOwn = Number(query['attempt']) === run.committed && hasPayload;
     run.check(isOwn, 'the message is not that of the attempt that has committed');
   }
@@ -297,7 +286,6 @@ const OUTBOX_LENGTH = Math.min(LENGTH, 3);
 export const ORDERS: Cases = {
   'of one barrier call': everyOrder('call', [...COMMON, 'compensation crashes']),
   'with a declared fallback': everyOrder('fallback', [...COMMON, 'fallback crashes']),
-  'with a two-phase message': everyOrder('message', [...COMMON, ...OF_MESSAGES]),
   'of a message on commit outside a handler': everyOrder(
     'command',
     [...ACTIONS, ...OF_OUTBOXES, 'check-back before the commit'],

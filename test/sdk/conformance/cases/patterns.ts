@@ -2,19 +2,8 @@
 // and docs/reference/patterns.md).
 
 import { expect } from 'vitest';
-import { gate, instruct, json, OK, REFUSE, UNAVAILABLE } from '../lib/participants.ts';
-import type { Cases, Stage } from '../lib/stage.ts';
-
-async function sender(s: Stage) {
-  const database = await s.world.database();
-  const app = await s.app([], { database: database.url });
-  const message = {
-    gid: s.gid,
-    checkBack: app.url('check-back'),
-    steps: [{ action: s.services.url('deliver'), payload: { cents: 5 } }],
-  };
-  return { app, database, message };
-}
+import { gate, json, OK, REFUSE, UNAVAILABLE } from '../lib/participants.ts';
+import type { Cases } from '../lib/stage.ts';
 
 export const PATTERNS: Cases = {
   async 'a saga has its payloads, headers, name and labels'(s) {
@@ -246,48 +235,16 @@ export const PATTERNS: Cases = {
     expect(s.services.payloads('b')).toEqual([{ for: 'b' }]);
   },
 
-  async 'a message follows its local transaction, once'(s) {
-    const { app, database, message } = await sender(s);
-    await app.do('message', message);
-    expect(await s.end()).toBe('succeed');
-    await app.try('message', message);
-    expect(await database.effects(s.gid)).toEqual(['msg']);
-    expect(s.services.payloads('deliver')).toEqual([{ cents: 5 }]);
-  },
-
-  async 'a message whose local transaction is refused is not delivered'(s) {
-    const { app, database, message } = await sender(s);
-    s.services.on('handler', instruct({ fail: 'no funds' }));
-    expect(await app.problem('message', message)).toMatchObject({
-      kind: 'failure',
-      isOutcomeUnknown: false,
+  async 'a saga and a TCC ask the cluster to remember a rollback of their gids'(s) {
+    const bodies: string[] = [];
+    const endpoint = await s.proxy(({ target, text }, forward) => {
+      if (/\/(submit|prepare)$/.test(target)) bodies.push(text);
+      return forward();
     });
-    expect(await s.end()).toBe('failed');
-    expect(await database.effects(s.gid)).toEqual([]);
-    expect(s.services.trace).toEqual(['handler']);
-  },
-
-  async 'a message whose local transaction breaks is not delivered'(s) {
-    const { app, database, message } = await sender(s);
-    s.services.on('handler', instruct({ throw: 'deadlock' }));
-    await app.problem('message', message);
-    expect(await s.end()).toBe('failed');
-    expect(await database.effects(s.gid)).toEqual([]);
-    expect(s.services.trace).toEqual(['handler']);
-  },
-
-  async 'the check-back delivers a message whose submit never arrives'(s) {
-    await s.skipsTime();
-    const { app, database, message } = await sender(s);
-    const endpoint = await s.proxy(async ({ target }, forward) =>
-      target.includes('submit') ? json({ message: 'broken' }, 500) : forward(),
-    );
-    app.settings = { ...app.settings, endpoints: [endpoint] };
-    await app.deploy();
-    expect(await app.problem('message', message)).toMatchObject({ isOutcomeUnknown: true });
-    await s.node.skip(60_000);
-    expect(await s.end()).toBe('succeed');
-    expect(await database.effects(s.gid)).toEqual(['msg']);
-    expect(s.services.trace).toEqual(['handler', 'deliver']);
+    const app = await s.app([], { endpoints: [endpoint] });
+    await app.do('saga', { gid: s.gid, steps: [s.sagaStep('debit')] });
+    await app.do('tcc', { gid: `${s.gid}-tcc`, branches: [s.tccBranch('room')] });
+    const asking = expect.stringMatching(/remember_rollback\\":\s*true/) as unknown;
+    expect(bodies.slice(0, 2)).toEqual([asking, asking]);
   },
 };

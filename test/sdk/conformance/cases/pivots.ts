@@ -5,7 +5,7 @@ import type { CallStatement, CodeStatement } from '../language.ts';
 import type { Handle } from '../lib/handle.ts';
 import { RESET, refusingAddress } from '../lib/http.ts';
 import { gate, instruct, json, NEVER, UNAVAILABLE } from '../lib/participants.ts';
-import { type Case, type Cases, GO, type Stage } from '../lib/stage.ts';
+import { type Case, type Cases, GO, type Stage, workflow } from '../lib/stage.ts';
 
 type Kind = 'call' | 'code';
 type Outcome = 'paid' | 'declined';
@@ -86,7 +86,8 @@ function repeatedInRollback(kind: Kind, options: Options, outcome: Outcome): Cas
   return async (s) => {
     s.services.on('payout', RESPONSES[kind].lost, RESPONSES[kind][outcome]);
     const retry = { maxAttempts: 1, initialMs: 10 };
-    const run = await s.run([s.call('debit'), payout(s, kind, { ...options, retry })]);
+    const body = [s.call('debit'), payout(s, kind, { ...options, retry })];
+    const run = await s.run(workflow(body, { onTimeout: 'cancel' }));
     await s.hurrying(expectEnd(s, run, outcome));
     expect(s.services.trace.slice(0, 3)).toEqual(['debit', 'payout', 'payout']);
   };

@@ -4,7 +4,7 @@ import { expect } from 'vitest';
 import type { Statement } from '../language.ts';
 import type { Handle } from '../lib/handle.ts';
 import { gate, json, UNAVAILABLE } from '../lib/participants.ts';
-import { type Cases, FAIL, GO, safe, variable } from '../lib/stage.ts';
+import { type Cases, FAIL, GO, variable, workflow } from '../lib/stage.ts';
 
 const publish = (value: unknown): Statement => ({ do: 'progress', value });
 const progressOf = ({ app, address }: Handle, equals?: string): Promise<unknown> =>
@@ -16,7 +16,7 @@ export const PROGRESS: Cases = {
     s.services.on('pay', held);
     const pay = s.call('pay', { result: true });
     const run = await s.run(
-      safe([pay, publish('paid'), GO, publish({ receipt: variable('pay') })]),
+      workflow([pay, publish('paid'), GO, publish({ receipt: variable('pay') })]),
     );
     await s.services.called('pay');
     expect(await progressOf(run)).toBeNull();
@@ -31,7 +31,7 @@ export const PROGRESS: Cases = {
   async 'it is published before the step that follows it begins'(s) {
     const { held, open } = gate();
     s.services.on('ship', held);
-    const run = await s.run(safe([s.call('pay'), publish('shipping'), s.call('ship')]));
+    const run = await s.run(workflow([s.call('pay'), publish('shipping'), s.call('ship')]));
     await s.services.called('ship');
     expect(await progressOf(run), 'the progress during the step').toBe('shipping');
     open();
@@ -40,9 +40,9 @@ export const PROGRESS: Cases = {
 
   async 'a deploy that removes a call does not move it back'(s) {
     const before = [publish('paying'), s.call('pay')];
-    const run = await s.run(safe([...before, publish('paid'), GO]));
+    const run = await s.run(workflow([...before, publish('paid'), GO]));
     await run.waiting();
-    await run.app.deploy([safe([...before, GO])]);
+    await run.app.deploy([workflow([...before, GO])]);
     await run.signal();
     await run.smoothResult();
     expect(await progressOf(run), 'the progress after the replay').toBe('paid');
@@ -57,13 +57,13 @@ export const PROGRESS: Cases = {
       equals: 1,
       yes: [publish('first'), next],
     };
-    const run = await s.run(safe([first, GO]));
+    const run = await s.run(workflow([first, GO]));
     await run.waiting();
     expect([(await run.status()).generation, await progressOf(run)]).toEqual([2, 'first']);
   },
 
   async 'an invalid or too large value stops the workflow, and repeats no step'(s) {
-    const body = (value: unknown) => safe([s.call('pay'), publish(value), s.call('ship')]);
+    const body = (value: unknown) => workflow([s.call('pay'), publish(value), s.call('ship')]);
     const run = await s.run(body({ validUntil: 1 }));
     await run.stuck(/progress.*it has expired/);
     await run.app.deploy([body('x'.repeat(16 * 1024))]);
@@ -76,7 +76,7 @@ export const PROGRESS: Cases = {
 
   async 'a wait for a value that never comes ends with the workflow'(s) {
     const fails: Statement = { do: 'if', value: variable('input'), equals: 2, yes: [FAIL] };
-    const app = await s.app([safe([GO, publish('last'), fails])]);
+    const app = await s.app([workflow([GO, publish('last'), fails])]);
     for (const [input, kind] of [
       [1, 'refused'],
       [2, 'workflowFailed'],
@@ -92,7 +92,7 @@ export const PROGRESS: Cases = {
   async 'the status has fields for what it waits for, and for a cancellation'(s) {
     s.services.on('pay', UNAVAILABLE);
     const pay = s.call('pay', { async: true, retry: { initialMs: 200_000 } });
-    const run = await s.run(safe([pay, { ...GO, timeoutMs: 3_600_000 }]));
+    const run = await s.run(workflow([pay, { ...GO, timeoutMs: 3_600_000 }]));
     const { activity, pending, cancelled } = await run.stuck(/503/);
     expect([activity, cancelled]).toEqual(['running', false]);
     expect(pending).toMatchObject([

@@ -12,7 +12,6 @@ import {
   type Interference,
   returns,
   type Stage,
-  safe,
   variable,
   workflow,
 } from '../lib/stage.ts';
@@ -222,8 +221,8 @@ export const QUEUES: Cases = {
 
   async 'schedules and signal-with-start name a queue, from a worker and from a client'(s) {
     const [main, waiter] = [
-      safe([returns('input')]),
-      safe([GO, returns('go')], { name: 'waiter' }),
+      workflow([returns('input')]),
+      workflow([GO, returns('go')], { name: 'waiter' }),
     ];
     const { app } = await worker(s, [main, waiter]);
     const client = await s.app([main, waiter]);
@@ -233,7 +232,7 @@ export const QUEUES: Cases = {
       [client, { queue: s.gid }],
     ] as const) {
       const id = `${s.gid}-${from === app ? 'worker' : 'client'}`;
-      const times = { everyMs: 3_600_000, paused: true };
+      const times = { everyMs: 3_600_000, overlap: 'skip', paused: true } as const;
       await from.do('schedule', { id, workflow: 'main', input: 7, ...times, ...to });
       const gid = String(await from.do('operateSchedule', { id, action: 'trigger' }));
       expect(await s.end(gid)).toBe('succeed');

@@ -1,37 +1,100 @@
-// The option that makes a response count only with a receipt (docs/internals/protocol.md §10.7).
+// A response counts only with a receipt (docs/internals/protocol.md §10.7).
 
 import { expect } from 'vitest';
-import { callBranch } from '../lib/branch-call.ts';
+import type { Statement } from '../language.ts';
+import { type BranchIds, callBranch } from '../lib/branch-call.ts';
 import type { Reply } from '../lib/http.ts';
-import { instruct, json, NEVER, OK, REFUSE } from '../lib/participants.ts';
-import { type Cases, FAIL, type Stage } from '../lib/stage.ts';
+import { bare, instruct, json, OK, REFUSE, UNAVAILABLE } from '../lib/participants.ts';
+import { type Cases, FAIL, type Stage, workflow } from '../lib/stage.ts';
+import { LOSES_SUBMITS } from './on-commit.ts';
 
-const ENVELOPE = json({ code: 500, msg: 'system error' });
+/** What a gateway makes of an error. */
+const ENVELOPE = bare(json({ code: 500, msg: 'system error' }));
+const STRAYS = [ENVELOPE, ENVELOPE, ENVELOPE, ENVELOPE] as const;
+/** A middleware has turned the handler's 500 into this. */
+const DENIED: Reply = { headers: { 'assent-verdict': 'error' } };
 
-function withReceipt(reply: Reply): Reply {
-  return { ...reply, headers: { ...reply.headers, 'assent-barrier': 'none' } };
+function parked(s: Stage): Promise<true> {
+  return s.until(async () => {
+    const { obstacle } = await s.node.explain(s.gid);
+    return (obstacle?.errorKind === 'no_receipt' && obstacle.nextTryMs === null) || undefined;
+  });
 }
 
-function counts(s: Stage, ...names: readonly string[]): readonly number[] {
-  return names.map((name) => s.services.to(name).length);
+/** A message whose check-back goes to the participant `check`. Resolves with its gid. */
+async function prepared(s: Stage): Promise<string> {
+  await s.skipsTime();
+  const database = await s.world.database();
+  const endpoints = [await s.proxy(LOSES_SUBMITS)];
+  const app = await s.app([], { database: database.url, endpoints });
+  const urls = { action: s.services.url('deliver'), checkBack: s.services.url('check') };
+  await app.do('sendOnCommit', { id: s.gid, ...urls, argument: null });
+  await s.node.skip(60_000);
+  return (await s.services.called('check')).query['gid']!;
 }
+
+export const VERDICTS: Cases = {
+  async "a handler's response says what the handler gave"(s) {
+    const app = await s.app();
+    const gave = [
+      OK,
+      instruct({ fail: 'no' }),
+      instruct({ ongoing: 'soon' }),
+      instruct({ throw: 'x' }),
+    ];
+    s.services.on('handler', ...gave);
+    for (const verdict of ['success', 'refusal', 'ongoing', 'error']) {
+      const ids: BranchIds = { gid: `${s.gid}-${verdict}` };
+      const receipt = expect.stringMatching(/^(none|01)$/) as unknown;
+      const headers = { 'assent-barrier': receipt, 'assent-verdict': verdict };
+      expect(await callBranch(app, 'plain', ids)).toMatchObject({ headers });
+    }
+  },
+
+  async 'a try whose verdict denies its success is cancelled'(s) {
+    s.services.on('try-room', DENIED);
+    const branches = [s.tccBranch('room')];
+    await (await s.app()).problem('tcc', { gid: s.gid, timeoutMs: 5_000, branches });
+    expect(await s.end()).toBe('failed');
+    expect(s.services.counts('confirm-room', 'cancel-room')).toEqual([0, 1]);
+  },
+
+  async 'a try that requires no receipt ignores it'(s) {
+    s.services.on('try-room', DENIED);
+    const branches = [s.tccBranch('room')];
+    await (await s.app()).do('tcc', { gid: s.gid, requireReceipt: false, branches });
+    expect(await s.end()).toBe('succeed');
+  },
+};
 
 export const RECEIPTS: Cases = {
   async 'a saga takes no success, refusal or compensation without one'(s) {
-    s.services.on('debit', ENVELOPE, REFUSE, withReceipt(OK));
-    s.services.on('credit', REFUSE);
-    s.services.on('undo-debit', ENVELOPE, withReceipt(OK));
+    s.services.on('debit', ENVELOPE, bare(REFUSE), DENIED, OK);
+    s.services.on('credit', bare(REFUSE));
+    s.services.on('undo-credit', bare(OK));
+    s.services.on('undo-debit', ENVELOPE, OK);
     const steps = [s.sagaStep('debit'), s.sagaStep('credit', { requireReceipt: false })];
-    await (await s.app()).do('saga', { gid: s.gid, requireReceipt: true, steps });
+    await (await s.app()).do('saga', { gid: s.gid, steps });
     expect(await s.hurrying(s.end())).toBe('failed');
-    expect(counts(s, 'debit', 'credit', 'undo-credit', 'undo-debit')).toEqual([3, 1, 1, 2]);
+    expect(s.services.counts('debit', 'credit', 'undo-credit', 'undo-debit')).toEqual([4, 1, 1, 2]);
+  },
+
+  async 'a listed service needs none'(s) {
+    const names = ['mail', 'try-car', 'confirm-car'];
+    for (const name of names) s.services.on(name, bare(OK));
+    const app = await s.app([], { withoutReceipts: names.map((name) => s.services.url(name)) });
+    await app.do('saga', { gid: s.gid, steps: [s.sagaStep('mail')] });
+    await app.do('tcc', { gid: `${s.gid}-tcc`, branches: [s.tccBranch('car')] });
+    expect([await s.end(), await s.end(`${s.gid}-tcc`)]).toEqual(['succeed', 'succeed']);
+    expect(s.services.counts(...names)).toEqual([1, 1, 1]);
   },
 
   async "a single step requires one, which the SDK's handler sends"(s) {
     const app = await s.app();
-    s.services.on('debit', ENVELOPE, withReceipt(OK));
+    s.services.on('other', bare(OK));
+    s.services.on('undo-other', bare(OK));
+    s.services.on('debit', ENVELOPE, OK);
     s.services.on('handler', OK, instruct({ fail: 'no funds' }), OK);
-    s.services.on('undo-debit', withReceipt(OK));
     const own = { action: app.url('plain'), compensate: app.url('plain'), requireReceipt: true };
     const steps = [
       s.sagaStep('other'),
@@ -39,32 +102,82 @@ export const RECEIPTS: Cases = {
       s.sagaStep('first', own),
       s.sagaStep('second', own),
     ];
-    await app.do('saga', { gid: s.gid, steps });
+    await app.do('saga', { gid: s.gid, requireReceipt: false, steps });
     expect(await s.hurrying(s.end())).toBe('failed');
-    expect(counts(s, 'other', 'debit', 'handler')).toEqual([1, 2, 4]);
+    expect(s.services.counts('other', 'debit', 'handler')).toEqual([1, 2, 4]);
   },
 
-  async 'a try without one is cancelled, and so is retried until its cancel has one'(s) {
-    s.services.on('try-room', ENVELOPE);
-    s.services.on('cancel-room', ENVELOPE, withReceipt(OK));
-    const branches = [s.tccBranch('room')];
-    await (await s.app()).problem('tcc', { gid: s.gid, requireReceipt: true, branches });
-    expect(await s.hurrying(s.end())).toBe('failed');
-    expect(counts(s, 'confirm-room', 'cancel-room')).toEqual([0, 2]);
-  },
-
-  async 'a check-back without one delivers nothing'(s) {
-    const database = await s.world.database();
-    const app = await s.app([], { database: database.url }, await s.process());
-    s.services.on('handler', NEVER);
-    s.services.on('check', ENVELOPE, ENVELOPE, withReceipt(REFUSE));
+  async 'a message needs one'(s) {
+    s.services.on('deliver', ENVELOPE, OK);
     const steps = [{ action: s.services.url('deliver'), payload: {} }];
-    const checkBack = s.services.url('check');
-    const given = { gid: s.gid, requireReceipt: true, timeoutMs: 1_000, checkBack, steps } as const;
-    app.try('message', given).catch(() => undefined);
-    await s.services.called('check');
+    await (await s.app()).do('message', { gid: s.gid, steps });
+    expect(await s.hurrying(s.end())).toBe('succeed');
+    expect(s.services.counts('deliver')).toEqual([2]);
+  },
+
+  async "a service that never sends one executes a saga's action once"(s) {
+    s.services.on('mail', bare(OK));
+    await (await s.app()).do('saga', { gid: s.gid, steps: [s.sagaStep('mail')] });
+    await parked(s);
+    expect(s.services.trace).toEqual(['mail']);
+  },
+
+  async "a saga's action is retried through stray 200s once its route has sent one"(s) {
+    s.services.on('debit', OK, ENVELOPE, ENVELOPE, ENVELOPE, OK);
+    const app = await s.app();
+    for (const gid of [`${s.gid}-first`, s.gid]) {
+      await app.do('saga', { gid, retryIntervalMs: 1_000, steps: [s.sagaStep('debit')] });
+      expect(await s.end(gid)).toBe('succeed');
+    }
+    expect(s.services.counts('debit')).toEqual([5]);
+  },
+
+  async 'a service that never sends one executes a try once'(s) {
+    s.services.on('try-room', bare(OK));
+    s.services.on('cancel-room', ENVELOPE, OK);
+    const branches = [s.tccBranch('room')];
+    const { message } = await (await s.app()).problem('tcc', { gid: s.gid, branches });
+    expect(message).toMatch(/Assent-Barrier.*without.?receipts/is);
     expect(await s.hurrying(s.end())).toBe('failed');
-    expect(counts(s, 'check', 'deliver')).toEqual([3, 0]);
+    expect(s.services.trace).toEqual(['try-room', 'cancel-room', 'cancel-room']);
+  },
+
+  async 'a try that needs one is retried after an error'(s) {
+    s.services.on('try-room', bare(UNAVAILABLE), DENIED, OK);
+    await (await s.app()).do('tcc', { gid: s.gid, branches: [s.tccBranch('room')] });
+    expect(await s.end()).toBe('succeed');
+    expect(s.services.counts('try-room', 'confirm-room')).toEqual([3, 1]);
+  },
+
+  async 'a try is retried through stray 200s once its route has sent one'(s) {
+    s.services.on('try-room', OK, ...STRAYS, OK);
+    const app = await s.app();
+    for (const gid of [`${s.gid}-first`, s.gid]) {
+      const branch = { ...s.tccBranch('room'), try: s.services.url(`try-room?for=${gid}`) };
+      await app.do('tcc', { gid, timeoutMs: 600_000, branches: [branch] });
+      expect(await s.end(gid)).toBe('succeed');
+    }
+    expect(s.services.counts('try-room', 'confirm-room')).toEqual([6, 2]);
+  },
+
+  async 'a try that declares a barrier is retried through stray 200s'(s) {
+    s.services.on('try-room', ...STRAYS, OK);
+    const branches = [{ ...s.tccBranch('room'), barrier: true as const }];
+    await (await s.app()).do('tcc', { gid: s.gid, timeoutMs: 600_000, branches });
+    expect(await s.end()).toBe('succeed');
+    expect(s.services.counts('try-room', 'confirm-room')).toEqual([5, 1]);
+  },
+
+  async 'a check-back without one delivers nothing, and is never parked'(s) {
+    s.services.on('check', ...STRAYS, REFUSE);
+    const gid = await prepared(s);
+    const status = await s.until(async () => {
+      await s.node.skip(60_000);
+      const { status: now } = (await s.node.query(gid))!;
+      return now === 'succeed' || now === 'failed' ? now : undefined;
+    });
+    expect([status, s.services.to('deliver')]).toEqual(['failed', []]);
+    expect(s.services.to('check').length).toBeGreaterThan(STRAYS.length);
   },
 
   async "the SDK's check-back sends one"(s) {
@@ -72,8 +185,7 @@ export const RECEIPTS: Cases = {
     const app = await s.app([], { database: database.url });
     const checkBack = (gid: string) =>
       callBranch(app, 'check-back', { gid, trans_type: 'msg', branch_id: '00', op: 'msg' });
-    const steps = [{ action: s.services.url('deliver'), payload: {} }];
-    await app.do('message', { gid: s.gid, checkBack: app.url('check-back'), steps });
+    await database.commitMessage(s.gid);
     const headers = { 'assent-barrier': expect.stringMatching(/^(none|01)$/) as unknown };
     expect(await checkBack(s.gid)).toMatchObject({ status: 200, headers });
     expect(await checkBack(`${s.gid}-other`)).toMatchObject({ status: 409, headers });
@@ -82,10 +194,63 @@ export const RECEIPTS: Cases = {
 
 export const WORKFLOW_RECEIPTS: Cases = {
   async 'a call and its compensation count only with one'(s) {
-    s.services.on('debit', ENVELOPE, REFUSE, withReceipt(OK));
-    s.services.on('undo-debit', ENVELOPE, withReceipt(OK));
-    const run = await s.run([s.call('other'), s.call('debit', { requireReceipt: true }), FAIL]);
+    s.services.on('debit', ENVELOPE, bare(REFUSE), OK);
+    s.services.on('undo-debit', ENVELOPE, OK);
+    const run = await s.run([s.call('other'), s.call('debit'), FAIL]);
     await s.hurrying(run.failure());
-    expect(counts(s, 'debit', 'undo-debit', 'undo-other')).toEqual([3, 2, 1]);
+    expect(s.services.counts('debit', 'undo-debit', 'undo-other')).toEqual([3, 2, 1]);
+  },
+
+  async 'calls, compensations and cleanups need one, each by its own URL'(s) {
+    for (const name of ['quote', 'mail', 'undo-debit']) s.services.on(name, bare(OK));
+    s.services.on('debit', ENVELOPE, DENIED, OK);
+    for (const name of ['undo-mail', 'undo-code', 'tell']) s.services.on(name, ENVELOPE, OK);
+    const withoutReceipts = ['mail', 'undo-debit'].map((name) => s.services.url(name));
+    const body: readonly Statement[] = [
+      { do: 'onRollback', name: 'tell', url: s.services.url('tell'), payload: {} },
+      s.bareCall('quote', { readOnly: true }),
+      s.call('debit'),
+      s.call('mail'),
+      s.code('code', { compensate: { url: s.services.url('undo-code'), payload: {} } }),
+      FAIL,
+    ];
+    const run = await s.start(await s.app([workflow(body)], { withoutReceipts }));
+    await s.hurrying(run.failure());
+    const names = ['quote', 'debit', 'mail', 'undo-code', 'undo-mail', 'undo-debit', 'tell'];
+    expect(s.services.counts(...names)).toEqual([1, 3, 1, 2, 2, 1, 2]);
+  },
+
+  async 'a service that never sends one executes a call once'(s) {
+    s.services.on('mail', bare(OK));
+    const run = await s.run([s.bareCall('mail')]);
+    await parked(s);
+    await s.until(async () => {
+      const step = { branchId: 'mail', op: 'action', response: '{}' };
+      return (await s.node.repair(s.gid, 'resolve-branch', step)) || undefined;
+    });
+    await run.result();
+    expect(s.services.trace).toEqual(['mail']);
+  },
+
+  async 'a service that never sends one executes a compensation once'(s) {
+    s.services.on('undo-debit', bare(OK));
+    await s.run([s.call('debit'), FAIL]);
+    await parked(s);
+    expect(s.services.trace).toEqual(['debit', 'undo-debit']);
+  },
+
+  async 'a call is retried through stray 200s once its route has sent one'(s) {
+    s.services.on('debit', OK, ...STRAYS, OK);
+    const run = await s.run([s.call('debit', { url: s.services.url('debit?account=7') })]);
+    await run.result();
+    await run.app.deploy([workflow([s.call('debit')])]);
+    await (await s.start(run.app, 1, `${s.gid}-second`)).result();
+    expect(s.services.counts('debit')).toEqual([6]);
+  },
+
+  async 'a read-only call is never parked'(s) {
+    s.services.on('quote', ...STRAYS, OK);
+    await (await s.run([s.bareCall('quote', { readOnly: true, requireReceipt: true })])).result();
+    expect(s.services.counts('quote')).toEqual([5]);
   },
 };

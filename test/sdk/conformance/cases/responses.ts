@@ -6,8 +6,8 @@ import { expect } from 'vitest';
 import type { CallStatement, Instruction } from '../language.ts';
 import { callBranch } from '../lib/branch-call.ts';
 import { RESET, type Reply } from '../lib/http.ts';
-import { type Behaviour, instruct, json, Participants } from '../lib/participants.ts';
-import { type Case, type Cases, returns } from '../lib/stage.ts';
+import { type Behaviour, bare, instruct, json, Participants } from '../lib/participants.ts';
+import { type Case, type Cases, returns, workflow } from '../lib/stage.ts';
 
 /** Ongoing and unknown look alike to a user: the call is repeated. */
 type Verdict = 'succeeds' | 'is refused' | 'is repeated';
@@ -111,17 +111,24 @@ const OF_PROVIDERS: readonly Row[] = [
   ['JSON behind a 302', redirect(302), 'is repeated', { behind: json({ dtm_result: 'SUCCESS' }) }],
 ];
 
+/** The tables are for services that send no receipts. */
+function unproven(behaviour: Behaviour): Behaviour {
+  return typeof behaviour === 'function'
+    ? async (call) => bare(await behaviour(call))
+    : bare(behaviour);
+}
+
 function step(
   [, response, verdict, { behind = {}, ...options } = {}]: Row,
   keyed: Partial<CallStatement>,
 ): Case {
   return async (s) => {
-    s.services.on('step', response, json({ state: 'paid' }));
-    s.services.on('behind', behind);
-    const run = await s.run([
-      s.bareCall('step', { catch: true, ...keyed, ...options }),
-      returns('step.kind'),
-    ]);
+    s.services.on('step', unproven(response), bare(json({ state: 'paid' })));
+    s.services.on('behind', bare(behind));
+    const body = [s.bareCall('step', { catch: true, ...keyed, ...options }), returns('step.kind')];
+    const run = await s.start(
+      await s.app([workflow(body)], { withoutReceipts: [s.services.origin] }),
+    );
     const end = (await run.result()) === 'stepRefused' ? 'is refused' : 'succeeds';
     expect(s.services.to('step').length > 1 ? 'is repeated' : end).toBe(verdict);
   };
@@ -139,9 +146,10 @@ const OF_TRIES: readonly (readonly [string, Behaviour, isRefusal: boolean])[] = 
 
 function cancelledTry(response: Behaviour, isRefusal: boolean): Case {
   return async (s) => {
-    s.services.on('try-a', response);
+    s.services.on('try-a', unproven(response));
     const { kind } = await (await s.app()).problem('tcc', {
       gid: s.gid,
+      requireReceipt: false,
       branches: [s.tccBranch('a')],
     });
     expect(kind === 'failure').toBe(isRefusal);

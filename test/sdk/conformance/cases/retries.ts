@@ -23,7 +23,7 @@ function lateSaga(ops: readonly string[], dialect?: Dialect): Case {
   return async (s) => {
     const { app, url, effects } = await forgotten(s, ops, '01', dialect);
     const before = await effects();
-    const debit = s.sagaStep('debit', { action: url, compensate: url, requireReceipt: true });
+    const debit = s.sagaStep('debit', { action: url, compensate: url });
     const end = await app.do('saga', {
       gid: s.gid,
       run: true,
@@ -35,8 +35,13 @@ function lateSaga(ops: readonly string[], dialect?: Dialect): Case {
   };
 }
 
+/** A try that needs a receipt is retried even without the declaration. */
 function declared(s: Stage) {
-  return { gid: s.gid, branches: [{ ...s.tccBranch('a'), barrier: true as const }] };
+  return {
+    gid: s.gid,
+    requireReceipt: false,
+    branches: [{ ...s.tccBranch('a'), barrier: true as const }],
+  };
 }
 
 export const RETRIES: Cases = {
@@ -65,7 +70,8 @@ export const RETRIES: Cases = {
 
   async 'a try that is not declared is sent once'(s) {
     s.services.on('try-a', UNAVAILABLE, OK);
-    await (await s.app()).problem('tcc', { gid: s.gid, branches: [s.tccBranch('a')] });
+    const branches = [s.tccBranch('a')];
+    await (await s.app()).problem('tcc', { gid: s.gid, requireReceipt: false, branches });
     expect(await s.end()).toBe('failed');
     expect(s.services.trace).toEqual(['try-a', 'cancel-a']);
   },

@@ -4,7 +4,7 @@ import { expect } from 'vitest';
 import type { Commands, ScheduleState } from '../language.ts';
 import type { App } from '../lib/app.ts';
 import { RESET } from '../lib/http.ts';
-import { type Cases, type Stage, safe, variable } from '../lib/stage.ts';
+import { type Cases, type Stage, variable, workflow } from '../lib/stage.ts';
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -14,13 +14,13 @@ const NIGHTLY = { cron: '0 0 * * *', timeZone: 'Asia/Tokyo' };
 /** Its runs call `run` with their input and their scheduled time. */
 function scheduling(s: Stage, endpoints = [s.node.origin]): Promise<App> {
   const payload = { input: variable('input'), atMs: variable('at') };
-  return s.app([safe([{ do: 'scheduledTime', name: 'at' }, s.call('run', { payload })])], {
+  return s.app([workflow([{ do: 'scheduledTime', name: 'at' }, s.call('run', { payload })])], {
     endpoints,
   });
 }
 
 const declare = ({ gid }: Stage, app: App, more: Partial<Commands['schedule']>) =>
-  app.do('schedule', { id: gid, workflow: 'main', input: 'payouts', ...more });
+  app.do('schedule', { id: gid, workflow: 'main', input: 'payouts', overlap: 'skip', ...more });
 const operate = ({ gid }: Stage, app: App, action: Commands['operateSchedule']['action']) =>
   app.do('operateSchedule', { id: gid, action });
 const stateOf = async (s: Stage, app: App) => (await operate(s, app, 'describe')) as ScheduleState;
@@ -84,9 +84,14 @@ export const SCHEDULES: Cases = {
     expect(s.services.payloads('run'), 'the runs').toEqual([{ input: 'payouts', atMs }]);
   },
 
+  async 'it must choose its overlap'(s) {
+    const schedule = { id: s.gid, workflow: 'main', input: 1, ...NIGHTLY };
+    expect((await (await scheduling(s)).problem('schedule', schedule)).message).toMatch(/overlap/i);
+  },
+
   async 'a bad expression or zone gets an error that names it'(s) {
     const app = await scheduling(s);
-    const common = { id: s.gid, workflow: 'main', input: 1, ...NIGHTLY };
+    const common = { id: s.gid, workflow: 'main', input: 1, overlap: 'skip', ...NIGHTLY } as const;
     const problems = [
       await app.problem('schedule', { ...common, cron: '61 0 * * *' }),
       await app.problem('schedule', { ...common, timeZone: 'Asia/Tokio' }),

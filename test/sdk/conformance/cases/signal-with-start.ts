@@ -4,10 +4,10 @@ import { expect } from 'vitest';
 import type { Statement } from '../language.ts';
 import { RESET } from '../lib/http.ts';
 import { gate } from '../lib/participants.ts';
-import { type Cases, returns, type Stage, safe } from '../lib/stage.ts';
+import { type Cases, returns, type Stage, workflow } from '../lib/stage.ts';
 
 const take = (name: string): Statement => ({ do: 'wait', name, signal: 'add' });
-const CART = safe([take('first'), take('second'), returns('input', 'first', 'second')], {
+const CART = workflow([take('first'), take('second'), returns('input', 'first', 'second')], {
   signals: { add: { repeatable: true } },
 });
 const adding = ({ gid }: Stage, data: string, input = 'ann') =>

@@ -16,7 +16,7 @@ export const APPLICABLE: readonly string[] = [
   'barriers: ',
   'receipts: ',
   'verdicts: ',
-  'defaults: ',
+  'endings: a workflow that a client starts',
   'orders: of one barrier call',
   'orders: of a message on commit',
   'chaos: ',

@@ -5,7 +5,15 @@ import type { Checked } from '../language.ts';
 import { callBranch } from '../lib/branch-call.ts';
 import { exchange } from '../lib/http.ts';
 import { json } from '../lib/participants.ts';
-import { type Case, type Cases, GO, returns, type Stage, safe, variable } from '../lib/stage.ts';
+import {
+  type Case,
+  type Cases,
+  GO,
+  returns,
+  type Stage,
+  variable,
+  workflow,
+} from '../lib/stage.ts';
 
 const EXPIRED: Checked = { validUntil: 1 };
 /** Long enough for a start and a call on a busy machine. */
@@ -19,7 +27,7 @@ function invalidResult(changedSteps: readonly string[]): Case {
   return async (s) => {
     s.services.on('quote', json(EXPIRED));
     const body = [s.call('quote', { result: true }), s.call('ship')];
-    const run = await s.run(safe(body, { changedSteps }));
+    const run = await s.run(workflow(body, { changedSteps }));
     await run.stuck(/quote.*it has expired/);
     await run.cancel();
     await s.hurrying(run.failure());
@@ -35,7 +43,7 @@ export const VALUES: Cases = {
       GO,
       returns('input', 'quote'),
     ];
-    const app = await s.app([safe(body)]);
+    const app = await s.app([workflow(body)]);
     const offer = { validUntil: Date.now() + VALID_MS };
     s.services.on('quote', json(offer));
     const [kept, cancelled] = await Promise.all([
@@ -53,7 +61,7 @@ export const VALUES: Cases = {
   },
 
   async 'an invalid input starts nothing'(s) {
-    const app = await s.app([safe([s.call('charge')])]);
+    const app = await s.app([workflow([s.call('charge')])]);
     const { message } = await app.problem('start', { ...s.handle(app).address, input: EXPIRED });
     expect(message).toContain('it has expired');
     expect(await s.node.query(s.gid)).toBeUndefined();
@@ -80,7 +88,7 @@ export const VALUES: Cases = {
     s.services.on('account', { body: '{"id":9007199254740993,"rate":0.12345678901234567890123}' });
     const account = s.call('account', { result: true, unchecked: true });
     const payload = [variable('account.id'), variable('account.rate')];
-    const run = await s.run(safe([account, GO, s.call('credit', { payload })]));
+    const run = await s.run(workflow([account, GO, s.call('credit', { payload })]));
     await run.evict();
     await run.signal();
     await run.smoothResult();
@@ -94,7 +102,7 @@ export const VALUES: Cases = {
     const price = { do: 'wait', name: 'price', signal: 'price' } as const;
     const charge = s.call('charge', { payload: [variable('price')] });
     const run = await s.run(
-      safe([price, charge, GO, returns('price')], { signals: { price: {} } }),
+      workflow([price, charge, GO, returns('price')], { signals: { price: {} } }),
     );
     const text = JSON.stringify({ gid: s.gid, name: 'price', data: '{"b":10.50,"a":1e2}' });
     const target = '/api/dtmsvr/signalWorkflow';

@@ -17,7 +17,6 @@ export type Route =
   | 'remember'
   | 'undo'
   | 'fallback'
-  | 'message'
   | 'send-on-commit'
   | 'check-back';
 export interface Settings extends Omit<Deployment, 'callback' | 'workflows'> {

@@ -14,6 +14,11 @@ export interface Database {
   readonly url: string;
   /** The ops of the handlers and local transactions that have committed, in their order. */
   effects(gid: string): Promise<readonly string[]>;
+  /**
+   * Commits the row of a two-phase message with this gid, as dtm's barriers do. False: the barrier
+   * keeps it out. Only for PostgreSQL.
+   */
+  commitMessage(gid: string): Promise<boolean>;
   /** Deletes the barrier's rows. */
   prune(gid: string): Promise<unknown>;
   /** Makes the barrier's rows of the gids that begin so two days old. Only for PostgreSQL. */
@@ -57,6 +62,13 @@ export async function startDatabase(dialect: Dialect): Promise<Database> {
   return {
     url: server.url,
     stop: () => server.stop(),
+    commitMessage: async (gid) => {
+      const rows = await query(
+        "INSERT INTO dtm_barrier.barrier (trans_type, gid, branch_id, op, barrier_id, reason) VALUES ('msg', ?, '00', 'msg', '01', 'msg') ON CONFLICT DO NOTHING RETURNING op",
+        gid,
+      );
+      return rows.length > 0;
+    },
     prune: (gid) => query('DELETE FROM dtm_barrier.barrier WHERE gid = ?', gid),
     age: (prefix) =>
       query(

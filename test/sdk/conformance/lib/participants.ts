@@ -12,7 +12,7 @@ export interface Call extends Request {
   readonly dropped: Promise<void>;
 }
 
-type Response = Reply | typeof RESET;
+type Response = (Reply & { readonly isBare?: true }) | typeof RESET;
 export type Behaviour = Response | ((call: Call) => Response | Promise<Response>);
 
 export const OK: Reply = {};
@@ -22,6 +22,17 @@ export const NEVER = (): Promise<never> => new Promise(() => undefined);
 
 export function json(body: unknown, status = 200): Reply {
   return { status, headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) };
+}
+
+/** A response that has no receipt, as a gateway or a service without an SDK gives. */
+export function bare(response: Response): Response {
+  return response === RESET ? response : { ...response, isBare: true };
+}
+
+/** Like an SDK's handler, a participant adds a receipt to its response to a branch's call. */
+function withReceipt(response: Response, { query }: Call): Response {
+  if (response === RESET || response.isBare || query['branch_id'] === undefined) return response;
+  return { ...response, headers: { 'assent-barrier': 'none', ...response.headers } };
 }
 
 /** For code. */
@@ -81,6 +92,10 @@ export class Participants {
     return this.calls.filter((call) => call.name === name);
   }
 
+  counts(...names: readonly string[]): readonly number[] {
+    return names.map((name) => this.to(name).length);
+  }
+
   payloads(name: string): readonly unknown[] {
     return this.to(name).map(({ text }) => JSON.parse(text) as unknown);
   }
@@ -113,6 +128,6 @@ export class Participants {
     const behaviour = behaviours[this.to(name).length] ?? behaviours.at(-1) ?? OK;
     this.calls.push(call);
     this.#arrivals.emit('call');
-    return typeof behaviour === 'function' ? behaviour(call) : behaviour;
+    return withReceipt(typeof behaviour === 'function' ? await behaviour(call) : behaviour, call);
   }
 }

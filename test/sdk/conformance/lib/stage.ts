@@ -52,11 +52,6 @@ export function workflow(body: readonly Statement[], more: Partial<Definition> =
   return { name: 'main', body, ...more, signals: { go: {}, ...more.signals } };
 }
 
-/** A `workflow` of the entry point with safe defaults. */
-export function safe(body: readonly Statement[], more: Partial<Definition> = {}): Definition {
-  return workflow(body, { ...more, safe: true });
-}
-
 export class Stage {
   readonly gid = `case-${randomUUID()}`;
   readonly world: World;

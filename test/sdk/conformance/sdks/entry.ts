@@ -6,8 +6,6 @@ import type { Tier } from '../lib/tiers.ts';
 /** What the suite knows about one SDK. */
 export interface SdkEntry {
   readonly tier: Tier;
-  /** The titles of further cases that apply to a thin SDK. */
-  readonly moreCases?: readonly string[];
   /** Builds its test service in a new folder under `folder`. Only that build sees `edit`. */
   build(folder: string, edit?: Edit): Promise<Command>;
   readonly bugs: readonly Bug[];

@@ -37,9 +37,6 @@ export function sdkNamed(name: string): SdkEntry {
   );
 }
 
-export function casesOf(entry: SdkEntry): ReadonlyMap<string, Case> {
-  const { tier, moreCases = [] } = entry;
-  const more = moreCases.map((title) => [title, CASES.get(title)!] as const);
-  if (tier === 'basic') return BASIC_CASES;
-  return tier === 'thin' ? new Map([...THIN_CASES, ...more]) : CASES;
+export function casesOf({ tier }: SdkEntry): ReadonlyMap<string, Case> {
+  return { full: CASES, basic: BASIC_CASES, thin: THIN_CASES }[tier];
 }

@@ -126,7 +126,6 @@ const BUGS: readonly Bug[] = [
 
 export const JAVA: SdkEntry = {
   tier: 'thin',
-  moreCases: ['orders: with a two-phase message'],
   build,
   bugs: BUGS,
 };
