@@ -2,7 +2,7 @@
 
 import { EventEmitter, once } from 'node:events';
 import type { CodeReport, Instruction } from '../language.ts';
-import { type Listener, listen, type RESET, type Reply, type Request } from './http.ts';
+import { type Listener, listen, RESET, type Reply, type Request } from './http.ts';
 
 export interface Call extends Request {
   /** The path without its slash. */
