@@ -8,13 +8,7 @@ import { Readable } from 'node:stream';
 import express from 'express';
 import fastify from 'fastify';
 import { onTestFinished } from 'vitest';
-import {
-  expressMiddleware,
-  fastifyPlugin,
-  fetchHandler,
-  type RouteOptions,
-  type Routes,
-} from '../../src/client/index.ts';
+import { createRouter, type RouterOptions, type Routes } from '../../src/client/index.ts';
 
 const require = createRequire(import.meta.url);
 
@@ -27,7 +21,7 @@ export const PREFIX = '/api/assent';
 
 export type Mount = (
   routes: Routes,
-  options?: RouteOptions,
+  options?: Partial<RouterOptions>,
 ) => RequestListener | Promise<RequestListener>;
 
 /** Serves on loopback until the test ends, and resolves to the origin. */
@@ -41,8 +35,12 @@ export async function listen(listener: RequestListener): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
+/** It serves unsigned calls, unless the options have `signature`. */
+const routerOf = (routes: Routes, options: Partial<RouterOptions> = {}) =>
+  createRouter(routes, { signature: false, ...options });
+
 const inFetch: Mount = (routes, options) => {
-  const handle = fetchHandler(routes, { ...options, prefix: PREFIX });
+  const handle = routerOf(routes, { ...options, prefix: PREFIX }).fetch;
   return (request, response) => {
     const { method = '', url } = request;
     const body = method === 'POST' ? (Readable.toWeb(request) as ReadableStream) : null;
@@ -57,7 +55,7 @@ const inFetch: Mount = (routes, options) => {
 const inFastify: Mount = async (routes, options) => {
   // The application's limit is for its own routes.
   const app = fastify({ bodyLimit: 10 });
-  await app.register(fastifyPlugin(routes, options), { prefix: PREFIX });
+  await app.register(routerOf(routes, options).fastify, { prefix: PREFIX });
   await app.ready();
   return (request, response) => app.routing(request, response);
 };
@@ -80,7 +78,7 @@ export const MOUNTS: readonly (readonly [string, Mount])[] = [
       (routes, options) => {
         const app = of().set('env', 'test');
         for (const parser of parsers(of)) app.use(parser);
-        app.use(PREFIX, expressMiddleware(routes, options));
+        app.use(PREFIX, routerOf(routes, options).express);
         return (request, response) => void app(request, response);
       },
     ]),

@@ -1,6 +1,6 @@
 // Runs the guide's workflow in a test cluster, against whatever serves Stripe's API at `API`.
 
-import { fetchHandler, RefusedError } from '../../src/client/index.ts';
+import { createRouter, RefusedError } from '../../src/client/index.ts';
 import type { TestCluster } from '../../src/testing/index.ts';
 import { payments } from './payment-guide.ts';
 
@@ -33,7 +33,7 @@ export const dueAfter = (status: string | undefined) => ({
 export async function pay(cluster: TestCluster, cards: string[], isConfirmed: boolean) {
   const { payment, onWebhook } = payments(API, AUTHORIZATION);
   const worker = cluster.client.worker({ callback: 'http://shop/resume', workflows: [payment] });
-  cluster.serve('http://shop', fetchHandler({ '/resume': worker }));
+  cluster.serve('http://shop', createRouter({ '/resume': worker }, { signature: false }).fetch);
   await cluster.run(worker.start(payment, { cents: CENTS, cards }, { gid: 'order' }));
   if (!isConfirmed) return;
   await cluster.skip('1h');

@@ -6,7 +6,7 @@ import Database from 'libsql';
 import {
   type Branch,
   barrierSchema,
-  defineWorkflow,
+  createWorkflow,
   FailureError,
   serveBranch,
   sqliteBarrier,
@@ -109,14 +109,14 @@ class Shop {
 }
 
 function orderWorkflow(shop: Shop, mistake: Mistake | undefined) {
-  return defineWorkflow({
+  return createWorkflow({
     name: 'order',
     signals: { approval: typed<boolean>() },
     async run(flow) {
       const reference =
         mistake === 'unrecorded random value'
           ? randomUUID()
-          : await flow.step('reference', () => Promise.resolve(randomUUID()));
+          : await flow.step('reference', () => Promise.resolve(randomUUID()), { readOnly: true });
       const payload = { reference };
       await flow.call('reserve', {
         url: 'http://stock/reserve',
@@ -130,8 +130,10 @@ function orderWorkflow(shop: Shop, mistake: Mistake | undefined) {
         result: typed<{ id?: string }>(),
         compensate: { url: 'http://payments/refund' },
       });
-      await flow.step('confirm', (branch) =>
-        Promise.resolve().then(() => shop.confirm(branch, payment.id)),
+      await flow.step(
+        'confirm',
+        (branch) => Promise.resolve().then(() => shop.confirm(branch, payment.id)),
+        { compensate: false },
       );
     },
   });
