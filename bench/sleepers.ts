@@ -9,7 +9,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { DtmClient, defineWorkflow, newGid, typed } from '../src/client/index.ts';
+import { createClient, createWorkflow, newGid, typed } from '../src/client/index.ts';
 import { LocalCluster, until } from '../test/support/local-cluster.ts';
 import { conditions, conditionsLine } from './lib/conditions.ts';
 
@@ -30,12 +30,12 @@ const SETTLE_MS = 45_000;
 const TICK_MS = 10;
 
 const latenessMs: number[] = [];
-const sleeper = defineWorkflow({
+const sleeper = createWorkflow({
   name: 'sleeper',
   input: typed<{ sleepMs: number; dueMs: number }>(),
   async run(flow, { sleepMs, dueMs }) {
     await flow.sleep('nap', sleepMs);
-    await flow.step('wake', () => void latenessMs.push(Date.now() - dueMs));
+    await flow.step('wake', () => void latenessMs.push(Date.now() - dueMs), { compensate: false });
   },
 });
 
@@ -46,7 +46,7 @@ const server = createServer((request, response) => {
     .then(({ status, body }) => response.writeHead(status).end(body));
 });
 await once(server.listen(0, '127.0.0.1'), 'listening');
-const client = new DtmClient({ endpoints: cluster.nodes.map(({ url }) => url) });
+const client = createClient({ endpoints: cluster.nodes.map(({ url }) => url) });
 const callback = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
 const worker = client.worker({ callback, workflows: [sleeper] });
 

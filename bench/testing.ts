@@ -18,7 +18,7 @@ const { explore, startCluster } = await timed(
 const cluster = await timed('first start', () => startCluster());
 await (await timed('next start', () => startCluster())).close();
 
-const ok = (): Response => new Response();
+const ok = (): Response => new Response(null, { headers: { 'assent-barrier': 'none' } });
 cluster.serve('http://bank', ok);
 await cluster.client
   .msg({ delaySeconds: 2 * 86_400 })

@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { DtmClient } from '../../src/client/index.ts';
+import { createClient } from '../../src/client/index.ts';
 import { insist } from '../../test/cluster/chaos/lib/insist.ts';
 import { freePorts } from '../../test/support/free-ports.ts';
 import { LocalCluster, until } from '../../test/support/local-cluster.ts';
@@ -67,7 +67,7 @@ await once(provider.listen(0, '127.0.0.1'), 'listening');
 const api = `http://127.0.0.1:${(provider.address() as AddressInfo).port}`;
 const cluster = await LocalCluster.create({ nodes: 3 });
 const endpoints = cluster.nodes.map(({ url }) => url);
-const client = new DtmClient({ endpoints });
+const client = createClient({ endpoints });
 const [port] = await freePorts(1);
 const startWorker = (): ChildProcess =>
   fork(join(import.meta.dirname, 'worker.ts'), [String(port), ...endpoints]);

@@ -1,10 +1,9 @@
 // A payout to many sellers at a provider with idempotency keys.
 
-import { defineWorkflow, typed } from '../../src/client/index.ts';
+import { createWorkflow, typed } from '../../src/client/index.ts';
 
-export const paySeller = defineWorkflow({
+export const paySeller = createWorkflow({
   name: 'pay-seller',
-  strict: true,
   input: typed<{ api: string; seller: number }>(),
   async run(flow, { api, seller }) {
     await flow.call('transfer', {
@@ -16,9 +15,8 @@ export const paySeller = defineWorkflow({
   },
 });
 
-export const payout = defineWorkflow({
+export const payout = createWorkflow({
   name: 'payout',
-  strict: true,
   input: typed<{ api: string; sellers: number; concurrency: number }>(),
   async run(flow, { api, sellers, concurrency }) {
     const items = Array.from({ length: sellers }, (_, seller) => ({ api, seller }));

@@ -17,7 +17,7 @@ function response(effect: Effect, { id, card }: Order): string {
   const isDeclined = effect === 'charge' && card === 'declined';
   const body = effect === 'charge' && !isDeclined ? `{"paymentId":"pay-${id}"}` : '{}';
   const status = isDeclined ? '409 Conflict' : '200 OK';
-  return `HTTP/1.1 ${status}\r\nContent-Type: application/json\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
+  return `HTTP/1.1 ${status}\r\nContent-Type: application/json\r\nAssent-Barrier: none\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
 }
 
 export async function startServices(called: (effect: Effect, id: string) => void): Promise<void> {

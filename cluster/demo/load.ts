@@ -9,7 +9,7 @@ import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { createInterface } from 'node:readline';
-import { createClient, type DtmClient, RefusedError } from '../../src/client/index.ts';
+import { type AssentClient, createClient, RefusedError } from '../../src/client/index.ts';
 import { audit, type Transfer } from './audit.ts';
 import { Bank, bankServer } from './bank.ts';
 
@@ -46,7 +46,7 @@ function textOf({ answered, failed, longestMs }: typeof total): string {
 }
 
 async function send(
-  client: DtmClient,
+  client: AssentClient,
   transfer: Omit<Transfer, 'told'>,
 ): Promise<Transfer['told']> {
   const { gid, from, to, amount } = transfer;
@@ -68,7 +68,6 @@ async function send(
 }
 
 async function runClient(number: number, end: AbortSignal): Promise<void> {
-  // oxlint-disable-next-line typescript/no-deprecated -- Older nodes, which the load upgrades, reject `defaults`.
   const client = createClient({
     endpoints: number % 2 === 0 ? endpoints : endpoints.toReversed(),
   });

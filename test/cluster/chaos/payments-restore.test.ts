@@ -101,7 +101,7 @@ it('charges nobody twice across the expiry of keys and a restore', async () => {
     const { status, body } = url.startsWith('/assent')
       ? await worker.serveCallback(url)
       : { status: url.includes('soldout') ? 409 : 200, body: '' };
-    response.writeHead(status).end(body);
+    response.writeHead(status, { 'assent-barrier': 'none' }).end(body);
   }
   const server = createServer((request, response) => void respond(request, response));
   await once(server.listen(0, '127.0.0.1'), 'listening');

@@ -40,7 +40,7 @@ it.for(LANGUAGES)(
       const { status, body } = url.startsWith('/assent')
         ? await workers.serveCallback(url)
         : { status: random.chance(0.3) ? 409 : 200, body: '' };
-      response.writeHead(status).end(body);
+      response.writeHead(status, { 'assent-barrier': 'none' }).end(body);
     }
     const server = createServer((request, response) => void respond(request, response));
     await once(server.listen(0, '127.0.0.1'), 'listening');

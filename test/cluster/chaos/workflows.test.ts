@@ -69,7 +69,7 @@ it.for(LANGUAGES)(
       const isDone = await serve(branchFromQuery(url), movement);
       // Some responses are lost after the effect.
       const isLost = url.startsWith('/move/mute') || random.chance(0.03);
-      response.writeHead(isLost ? 503 : isDone ? 200 : 409).end();
+      response.writeHead(isLost ? 503 : isDone ? 200 : 409, { 'assent-barrier': 'none' }).end();
     }
     const server = createServer((request, response) => void respond(request, response));
     await once(server.listen(0, '127.0.0.1'), 'listening');

@@ -1,7 +1,7 @@
 // Exceptions in typed workflows: their stack traces, their groups, and the result that an operator records.
 
 import { expect, it, onTestFinished } from 'vitest';
-import { defineWorkflow } from '../../../src/client/index.ts';
+import { createWorkflow } from '../../../src/client/index.ts';
 import { button, MARKUP, shows } from './lib/changes.ts';
 import { open, stage } from './lib/harness.ts';
 import { barriers, overflows } from './lib/inspection.ts';
@@ -16,11 +16,13 @@ function computeFee(): number {
 }
 
 const workflowOf = (name: string, compute: () => number) =>
-  defineWorkflow({
+  createWorkflow({
     name,
-    strict: true,
     run: (flow) =>
-      flow.step('compute', compute, { retry: { initialInterval: '30m', maxInterval: '30m' } }),
+      flow.step('compute', compute, {
+        compensate: false,
+        retry: { initialInterval: '30m', maxInterval: '30m' },
+      }),
   });
 
 it('two bugs are two groups, also for a viewer, who does not see their places', async () => {

@@ -70,10 +70,10 @@ it.each([
   ['node16', 'node16', ['program.cts', 'program.mts', 'mixed.mts']],
   ['bundler', 'esnext', ['program.ts']],
 ])('compiles with moduleResolution %s', async (resolution, module, files) => {
-  const source = `import { DtmClient } from 'assent/client';
+  const source = `import { AssentClient } from 'assent/client';
     import { FailureError } from 'assent-client';
     import { startCluster } from 'assent/testing';
-    export const made: Promise<DtmClient> = startCluster().then(({ client }) => client);
+    export const made: Promise<AssentClient> = startCluster().then(({ client }) => client);
     // @ts-expect-error The types are not \`any\`.
     void new FailureError(1);
     // @ts-expect-error Likewise.
@@ -81,9 +81,9 @@ it.each([
   for (const extension of ['ts', 'cts', 'mts']) written(`program.${extension}`, source);
   written(
     'mixed.mts',
-    `import type { DtmClient } from 'assent/client';
+    `import type { AssentClient } from 'assent/client';
     import { made } from './program.cjs';
-    export const same: DtmClient = await made;`,
+    export const same: AssentClient = await made;`,
   );
   const flags = `--noEmit --strict --target es2022 --types node --ignoreDeprecations 6.0 --module ${module} --moduleResolution ${resolution}`;
   const tsc = join(ROOT, 'node_modules/typescript/bin/tsc');
@@ -111,11 +111,11 @@ describe.each(['cjs', 'mjs'])('a .%s file', (extension) => {
 
   it('loads gRPC when it is used, and needs it no earlier', async () => {
     const code = `import { createRequire } from 'node:module';
-      import { DtmClient } from 'assent-client';
+      import { createClient } from 'assent-client';
       const { cache } = createRequire(process.cwd());
       const isLoaded = () => Object.keys(cache).some((file) => file.includes('grpc-js'));
       const endpoints = ['127.0.0.1:${await freePort()}'];
-      const client = new DtmClient({ protocol: 'grpc', endpoints, totalTimeoutMs: 300 });
+      const client = createClient({ protocol: 'grpc', endpoints, totalTimeoutMs: 300 });
       const before = isLoaded();
       client.newGid().catch(({ code }) => console.log(before, isLoaded(), code)).then(() => client.close());`;
     const file = `grpc.${extension}`;
@@ -166,7 +166,7 @@ it.each(NODES)(
     const source = `${page.replace("import { test } from 'node:test';", 'jest.setTimeout(150_000);')}
       test.each([['http', 'http://'], ['grpc', '']])('reads the errors of %s', async (protocol, scheme) => {
         const endpoints = [scheme + '127.0.0.1:${await freePort()}'];
-        const client = new (require('assent/client').DtmClient)({ protocol, endpoints, totalTimeoutMs: 1000 });
+        const client = require('assent/client').createClient({ protocol, endpoints, totalTimeoutMs: 1000 });
         await expect(client.newGid()).rejects.toMatchObject({ code: 'UNAVAILABLE', outcome: 'none' });
         client.close();
       });`;

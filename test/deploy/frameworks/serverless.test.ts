@@ -3,7 +3,7 @@
 import { cpSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { DtmClient, defineWorkflow } from '../../../src/client/index.ts';
+import { createClient, createWorkflow } from '../../../src/client/index.ts';
 import { LocalCluster } from '../../support/local-cluster.ts';
 import { ROOT } from '../../support/pattern-pages.ts';
 import { install, newProject, outcomeOf, packedClient, SETUP_MS } from './project.ts';
@@ -21,7 +21,7 @@ const SLOWLY = { timeout: 90_000, interval: 50 };
 
 const project = newProject('web');
 const cluster = await LocalCluster.create({ nodes: 1, extraConfig: 'RequestTimeout: 3' });
-const payout = defineWorkflow({ name: 'payout', run: () => Promise.resolve() });
+const payout = createWorkflow({ name: 'payout', run: () => Promise.resolve() });
 
 beforeAll(async () => {
   writeFileSync(join(project, 'package.json'), '{ "private": true, "type": "module" }');
@@ -36,11 +36,14 @@ async function deployed(deployment: Deployment) {
   const BANK = await listen((request, response) => {
     const [path = ''] = request.url!.split('?');
     calls.push(path);
-    setTimeout(() => response.end('{}'), path === '/slow' ? SLOW_MS : 100);
+    setTimeout(
+      () => response.writeHead(200, { 'assent-barrier': 'none' }).end('{}'),
+      path === '/slow' ? SLOW_MS : 100,
+    );
   });
   const ASSENT_URL = cluster.node(1).url;
   const host = await serverlessHost(project, deployment, { ...QUIET, ASSENT_URL, BANK });
-  const client = new DtmClient({ endpoints: [ASSENT_URL] });
+  const client = createClient({ endpoints: [ASSENT_URL] });
   const gid = await client.newGid();
   const handle = client.workflow(payout, gid);
   const send = (method: string, body: string | null = null) =>

@@ -69,11 +69,11 @@ it.each(['assent/client', 'assent-client'])(
     const source = `import * as library from '${name}';
     import { startCluster } from 'assent/testing';
     const cluster = await startCluster(${name === 'assent-client' ? '{ library }' : ''});
-    const client: library.DtmClient = cluster.client;
-    cluster.serve('http://bank', () => new Response('', { status: 409 }));
+    const client: library.AssentClient = cluster.client;
+    cluster.serve('http://bank', () => new Response('', { status: 409, headers: { 'assent-barrier': 'none' } }));
     const branch = { try: 'http://bank/try', confirm: '', cancel: '' };
     const error = await client.tcc((tcc) => tcc.callBranch(branch)).catch((thrown) => thrown);
-    console.log(client instanceof library.DtmClient, error instanceof library.FailureError);
+    console.log(client instanceof library.AssentClient, error instanceof library.FailureError);
     // @ts-expect-error The types are not \`any\`.
     void (() => cluster.skip('3 days'));`;
     expect(await node(written('classes.js', source))).toBe('true true\n');

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { AssentClient, WorkflowFailedError } from '../../../src/client/index.ts';
+import { createClient, WorkflowFailedError } from '../../../src/client/index.ts';
 import { Prng } from '../../simulation/prng.ts';
 import { until } from '../../support/local-cluster.ts';
 import { type Balances, deploy } from './lib/deployment.ts';
@@ -70,7 +70,7 @@ it('keeps every balance, with one trace for each order', async () => {
     traces.all.add(`${gid} in trace ${traceId}`);
     if (succeeds) traces.succeeded.add(`${gid} in trace ${traceId}`);
     const headers = { traceparent: `00-${traceId}-${'b'.repeat(16)}-01` };
-    const client = new AssentClient({ endpoints, headers });
+    const client = createClient({ endpoints, headers });
     onTestFinished(() => client.close());
     const isInNetwork = held && proxies[held[0]].hold(gid, held[1]);
     const handle = await client.startWorkflow(order, input, { gid, callback });

@@ -1,12 +1,12 @@
 // The worker of the order workflow.
 
 import fastify from 'fastify';
-import { AssentClient, createRouter } from '../../../src/client/index.ts';
+import { createClient, createRouter } from '../../../src/client/index.ts';
 import { order } from './workflow.ts';
 
 const { ASSENT_URLS = '', SHOP_PORT } = process.env;
 const self = `http://127.0.0.1:${SHOP_PORT}`;
-const client = new AssentClient({
+const client = createClient({
   endpoints: ASSENT_URLS.split(','),
   signingKeys: { file: 'shop-keys.json' },
 });

@@ -37,12 +37,11 @@ function underMutex(change: Change): Change {
   return (db, cents) => (last = last.catch(() => undefined).then(() => change(db, cents)));
 }
 
-function check(debit: Change, refund: Change, options: object = { defaults: '1.0' }) {
+function check(debit: Change, refund: Change) {
   const barrier = postgresBarrier<pg.PoolClient>(pool);
   const handler = (change: Change, cents: number) =>
     branchHandler((branch) => barrier.call(branch, (db) => change(db, cents)));
   return checkHandler({
-    ...options,
     async setup() {
       await pool.query('DELETE FROM wallet; INSERT INTO wallet VALUES (100)');
       return {
@@ -70,16 +69,11 @@ it('reports a compensation that reads without a lock', async () => {
   );
 });
 
-it('does not look for them without the defaults', async () => {
-  await expect(check(readAndWrite(), readAndWrite(), {})).resolves.toBeUndefined();
-});
-
 it('passes a handler that takes its payload only once', async () => {
   await pool.query('CREATE TABLE orders (id INT PRIMARY KEY)');
   const barrier = postgresBarrier<pg.PoolClient>(pool);
   const insert = (db: pg.PoolClient) => db.query('INSERT INTO orders VALUES (7)');
   const checked = checkHandler({
-    defaults: '1.0',
     async setup() {
       await pool.query('DELETE FROM orders');
       return {

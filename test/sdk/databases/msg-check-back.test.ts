@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { DtmClient, newGid } from '../../../src/client/index.ts';
+import { type AssentClient, createClient, newGid } from '../../../src/client/index.ts';
 import { LocalCluster, until } from '../../support/local-cluster.ts';
 import { sampled } from '../../support/variants.ts';
 import { type Skipped, type SqlServer, startMariaDb, startPostgreSql } from './index.ts';
@@ -19,12 +19,12 @@ const SENDER = 1;
 const RECEIVER = 2;
 
 let cluster: LocalCluster;
-let reader: DtmClient;
+let reader: AssentClient;
 
 beforeAll(async () => {
   cluster = await LocalCluster.create({ nodes: 3 });
   await cluster.startAll();
-  reader = new DtmClient({ endpoints: cluster.nodes.map(({ url }) => url) });
+  reader = createClient({ endpoints: cluster.nodes.map(({ url }) => url) });
 });
 afterAll(async () => {
   reader.close();

@@ -1,7 +1,7 @@
 // Pruning a barrier's table, with real databases and a real node.
 
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { Branch, DtmClient, UsageError } from '../../../src/client/index.ts';
+import { type AssentClient, Branch, createClient, UsageError } from '../../../src/client/index.ts';
 import { LocalCluster } from '../../support/local-cluster.ts';
 import { type SqlServer, startMariaDb, startMeasuredPostgreSql, startMySql } from './index.ts';
 import { type FakeCluster, fakeCluster } from './lib/fake-cluster.ts';
@@ -11,9 +11,9 @@ const ADMIN_TOKEN = 'a-token-for-the-tests-of-pruning-0123456789';
 const TABLE = 'dtm_barrier.barrier';
 let cluster: LocalCluster;
 let clusterId: string;
-let admin: DtmClient;
-let viewer: DtmClient;
-let service: DtmClient;
+let admin: AssentClient;
+let viewer: AssentClient;
+let service: AssentClient;
 
 beforeAll(async () => {
   cluster = await LocalCluster.create({ nodes: 1 });
@@ -21,16 +21,16 @@ beforeAll(async () => {
   settings['security.adminToken'] = ADMIN_TOKEN;
   await cluster.startAll();
   const headers = { authorization: `Bearer ${ADMIN_TOKEN}`, 'content-type': 'application/json' };
-  const clientOf = async (token: object): Promise<DtmClient> => {
+  const clientOf = async (token: object): Promise<AssentClient> => {
     const response = await fetch(`${url}/v1/tokens`, {
       method: 'POST',
       headers,
       body: JSON.stringify(token),
     });
     const { secret } = (await response.json()) as { secret: string };
-    return new DtmClient({ endpoints: [url], token: secret });
+    return createClient({ endpoints: [url], token: secret });
   };
-  admin = new DtmClient({ endpoints: [url], token: ADMIN_TOKEN });
+  admin = createClient({ endpoints: [url], token: ADMIN_TOKEN });
   viewer = await clientOf({ name: 'pruner', role: 'viewer' });
   service = await clientOf({ name: 'shop', role: 'service', gidPrefix: 'shop-' });
   ({ clusterId } = (await (await fetch(`${url}/v1/members`, { headers })).json()) as {

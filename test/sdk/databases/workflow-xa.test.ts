@@ -3,7 +3,8 @@
 
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import {
-  DtmClient,
+  type AssentClient,
+  createClient,
   FailureError,
   newGid,
   type WorkflowEngine,
@@ -19,7 +20,7 @@ let skipped: string | undefined;
 let maria: Ledger;
 let postgres: Ledger;
 let cluster: LocalCluster;
-let client: DtmClient;
+let client: AssentClient;
 let resume: BranchService;
 let workflows: WorkflowEngine;
 
@@ -60,7 +61,7 @@ beforeAll(async () => {
   postgres = await openLedger(postgresServer, 1);
   cluster = await LocalCluster.create({ nodes: 1 });
   await cluster.startAll();
-  client = new DtmClient({ endpoints: cluster.nodes.map(({ url }) => url) });
+  client = createClient({ endpoints: cluster.nodes.map(({ url }) => url) });
   resume = await startBranchService({
     '/resume': async (branch) => {
       await workflows.execute(branch.op, branch.gid);

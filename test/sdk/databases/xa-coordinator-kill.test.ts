@@ -2,7 +2,13 @@
 // phases: money is conserved, and no database keeps a prepared transaction.
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { type Branch, DtmClient, newGid, type Xa } from '../../../src/client/index.ts';
+import {
+  type AssentClient,
+  type Branch,
+  createClient,
+  newGid,
+  type Xa,
+} from '../../../src/client/index.ts';
 import { LocalCluster, until } from '../../support/local-cluster.ts';
 import { sampled } from '../../support/variants.ts';
 import { type Skipped, type SqlServer, startMariaDb, startPostgreSql } from './index.ts';
@@ -19,8 +25,8 @@ describe.each(sampled(['http', 'grpc'] as const))(
     const servers: SqlServer[] = [];
     let skipped: string | undefined;
     let cluster: LocalCluster;
-    let client: DtmClient;
-    let reader: DtmClient;
+    let client: AssentClient;
+    let reader: AssentClient;
     let service: BranchService;
     let maria: Ledger;
     let postgres: Ledger;
@@ -42,10 +48,10 @@ describe.each(sampled(['http', 'grpc'] as const))(
       cluster = await LocalCluster.create({ nodes: 3 });
       await cluster.startAll();
       const urls = cluster.nodes.map(({ url }) => url);
-      reader = new DtmClient({ endpoints: urls });
+      reader = createClient({ endpoints: urls });
       const endpoints =
         protocol === 'http' ? urls : cluster.nodes.map(({ grpcAddress }) => grpcAddress);
-      client = new DtmClient({ endpoints, protocol });
+      client = createClient({ endpoints, protocol });
       service = await startBranchService({
         '/out': (branch, id) =>
           client.xaLocal(branch, maria.xa, (teller) => add(teller, Number(id), -AMOUNT)),

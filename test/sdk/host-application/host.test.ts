@@ -177,7 +177,7 @@ it.skipIf(process.env['ASSENT_RELEASE'] !== undefined)(
       });
     };
 
-    const client = createClient({ endpoints: [node.origin], defaults: '1.0' });
+    const client = createClient({ endpoints: [node.origin] });
     // The cluster can pause only a target that it has called.
     await client
       .msg({ waitResult: true })

@@ -13,7 +13,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { initialKeys, keysText } from '../../../src/cli/init/signing-keys.ts';
-import { DtmClient, RefusedError } from '../../../src/client/index.ts';
+import { createClient, RefusedError } from '../../../src/client/index.ts';
 import { type Algorithm, parseKeys, serviceKeys } from '../../../src/shared/signature/keys.ts';
 import { LocalCluster } from '../../support/local-cluster.ts';
 
@@ -59,13 +59,15 @@ async function callsOfSaga(endpoint: string): Promise<readonly Call[]> {
     void text(request).then((body) => {
       const { method = '', url: path = '', headers } = request;
       calls.push({ token: String(headers['assent-signature']), origin, method, path, body });
-      response.writeHead(path.startsWith('/charge') ? 409 : 200).end();
+      response
+        .writeHead(path.startsWith('/charge') ? 409 : 200, { 'assent-barrier': 'none' })
+        .end();
     });
   });
   await once(service.listen(0, '127.0.0.1'), 'listening');
   const origin = `http://127.0.0.1:${(service.address() as AddressInfo).port}`;
   try {
-    const saga = new DtmClient({ endpoints: [endpoint] }).saga({ gid: 'g', waitResult: true });
+    const saga = createClient({ endpoints: [endpoint] }).saga({ gid: 'g', waitResult: true });
     saga.add({ action: `${origin}/charge`, compensate: `${origin}/refund`, payload: { é: 5 } });
     await assert.rejects(saga.submit(), RefusedError);
     return calls;

@@ -7,9 +7,9 @@ import {
   Branch,
   branchHandler,
   CommitUnknownError,
+  createRouter,
   DuplicateError,
   FailureError,
-  fetchHandler,
   serveBranch,
   UsageError,
 } from '../../../src/client/index.ts';
@@ -178,65 +178,59 @@ describe.each(SERVERS)('on %s', (database, start) => {
 
     testOnCommit(() => ({ barrier, debit: take, balance: async () => (await balances())[0] }));
 
-    describe('a two-phase message', () => {
+    describe('a prepared message, which its check-back settles,', () => {
       let cluster: TestCluster;
       let received: unknown[];
 
       beforeEach(async () => {
         gid = randomUUID();
         received = [];
-        const shop = fetchHandler({
-          '/receive': branchHandler((_, payload) => void received.push(payload)),
-          '/check-back': branchHandler((own) => barrier.queryPrepared(own)),
-        });
+        const shop = createRouter(
+          {
+            '/receive': branchHandler((_, payload) => void received.push(payload)),
+            '/check-back': branchHandler((own) => barrier.queryPrepared(own)),
+          },
+          { signature: false },
+        ).fetch;
         cluster = await startCluster({ services: { 'http://shop': shop } });
         return () => cluster.close();
       });
 
-      const send = (business: (own: Branch) => Promise<unknown>): Promise<unknown> =>
-        cluster.client
+      /** Resolves with the branch of its local transaction. It is never submitted. */
+      async function prepare(): Promise<Branch> {
+        const message = cluster.client
           .msg({ gid })
-          .add({ action: 'http://shop/receive', payload: { amount: 30 } })
-          .doAndSubmit('http://shop/check-back', business);
+          .add({ action: 'http://shop/receive', payload: { amount: 30 } });
+        await cluster.run(message.prepare('http://shop/check-back'));
+        return new Branch({ gid, transactionType: 'msg', branchId: '00', op: 'msg' });
+      }
 
       async function expectDelivery(isDue: boolean): Promise<void> {
         expect(await cluster.ended(gid)).toMatchObject({ status: isDue ? 'succeed' : 'failed' });
+        expect(cluster.calls[0]).toMatchObject({ from: 'cluster', url: 'http://shop/check-back' });
         expect(received).toEqual(isDue ? [{ amount: 30 }] : []);
         expect(await balances()).toEqual(isDue ? DEBITED : UNTOUCHED);
       }
 
       it('is delivered after the commit', async () => {
-        await cluster.run(send((own) => barrier.call(own, take)));
+        await barrier.call(await prepare(), take);
         await expectDelivery(true);
       });
 
       it('is not delivered after a refusal', async () => {
-        const sent = cluster.run(send((own) => barrier.call(own, refuse)));
-        await expect(sent).rejects.toThrow(FailureError);
+        await expect(barrier.call(await prepare(), refuse)).rejects.toThrow(FailureError);
         await expectDelivery(false);
       });
 
       it('is not delivered after an error', async () => {
         const broken: Handler = (tx) => take(tx).then(() => orm.raw(tx, 'nonsense'));
-        await expect(cluster.run(send((own) => barrier.call(own, broken)))).rejects.toThrow(
-          /syntax|nonsense/,
-        );
+        await expect(barrier.call(await prepare(), broken)).rejects.toThrow(/syntax|nonsense/);
         await expectDelivery(false);
       });
 
-      it.each([
-        ['after', true],
-        ['before', false],
-      ])('is settled by the check-back if its sender stops %s the commit', async (_, commits) => {
-        const stopped = latch();
-        void send(async (own) => {
-          if (commits) await barrier.call(own, take);
-          stopped.open();
-          await cluster.waitFor(latch().opened);
-        }).catch(ignore);
-        await cluster.run(stopped.opened);
-        await expectDelivery(commits);
-        expect(cluster.calls[0]).toMatchObject({ from: 'cluster', url: 'http://shop/check-back' });
+      it('is not delivered if its sender stops before the local transaction', async () => {
+        await prepare();
+        await expectDelivery(false);
       });
     });
 

@@ -1,4 +1,4 @@
-// A two-phase message uses the connection that its request holds, so it cannot exhaust the pool.
+// A message on commit uses the connection that its request holds, so it cannot exhaust the pool.
 
 import { randomUUID } from 'node:crypto';
 import { Kysely, PostgresDialect, sql } from 'kysely';
@@ -6,9 +6,11 @@ import { createPool, type PoolConnection } from 'mysql2/promise';
 import pg from 'pg';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import {
+  type Barrier,
   Branch,
   FailureError,
   kyselyBarrier,
+  type Msg,
   mysqlBarrier,
   postgresBarrier,
 } from '../../../src/client/index.ts';
@@ -20,14 +22,30 @@ const CONNECTIONS = 2;
 const DEBIT = 'UPDATE account SET balance = balance - 1';
 
 type Query = (text: string) => Promise<unknown>;
+type Work = (query: Query) => Promise<unknown>;
 interface Held {
   readonly query: Query;
-  call(branch: Branch, work: (query: Query) => Promise<unknown>): Promise<unknown>;
+  call(branch: Branch, work: Work): Promise<unknown>;
+  send(message: Msg, work: Work): Promise<unknown>;
 }
 interface Pool {
   /** Holds a connection for the request, as a middleware does. */
   hold(request: (held: Held) => Promise<unknown>): Promise<unknown>;
   end(): Promise<void>;
+}
+
+function heldOf<Connection>(
+  query: Query,
+  barrier: Barrier<Connection>,
+  queryOf: (connection: Connection) => Query,
+): Held {
+  const checkBack = 'http://shop/check-back';
+  return {
+    query,
+    call: (branch, work) => barrier.call(branch, (own) => work(queryOf(own))),
+    send: (message, work) =>
+      message.sendOnCommit({ id: randomUUID(), barrier, checkBack }, (own) => work(queryOf(own))),
+  };
 }
 
 function openPg({ url }: SqlServer): Pool {
@@ -36,10 +54,13 @@ function openPg({ url }: SqlServer): Pool {
     async hold(request) {
       const client = await pool.connect();
       const barrier = postgresBarrier<pg.PoolClient>(client);
-      return await request({
-        query: (text) => client.query(text),
-        call: (branch, work) => barrier.call(branch, (own) => work((text) => own.query(text))),
-      }).finally(() => client.release());
+      return await request(
+        heldOf(
+          (text) => client.query(text),
+          barrier,
+          (own) => (text) => own.query(text),
+        ),
+      ).finally(() => client.release());
     },
     end: () => pool.end(),
   };
@@ -51,10 +72,13 @@ function openMysql({ url }: SqlServer): Pool {
     async hold(request) {
       const connection = await pool.getConnection();
       const barrier = mysqlBarrier<PoolConnection>(connection);
-      return await request({
-        query: (text) => connection.query(text),
-        call: (branch, work) => barrier.call(branch, (own) => work((text) => own.query(text))),
-      }).finally(() => connection.release());
+      return await request(
+        heldOf(
+          (text) => connection.query(text),
+          barrier,
+          (own) => (text) => own.query(text),
+        ),
+      ).finally(() => connection.release());
     },
     end: () => pool.end(),
   };
@@ -66,11 +90,13 @@ function openKysely({ url }: SqlServer): Pool {
   return {
     hold: (request) =>
       db.connection().execute((held) =>
-        request({
-          query: (text) => sql.raw(text).execute(held),
-          call: (branch, work) =>
-            kyselyBarrier(held).call(branch, (trx) => work((text) => sql.raw(text).execute(trx))),
-        }),
+        request(
+          heldOf(
+            (text) => sql.raw(text).execute(held),
+            kyselyBarrier(held),
+            (trx) => (text) => sql.raw(text).execute(trx),
+          ),
+        ),
       ),
     end: () => db.destroy(),
   };
@@ -106,18 +132,17 @@ describe.each([
     '%s serves more requests than it has connections',
     async (_, open) => {
       const pool = opened(open);
-      const cluster = await startCluster({ services: { 'http://mail': () => Response.json({}) } });
+      const cluster = await startCluster({
+        services: {
+          'http://mail': () => Response.json({}, { headers: { 'assent-barrier': 'none' } }),
+        },
+      });
       onTestFinished(() => cluster.close());
       const send = (held: Held, isRefused: boolean) =>
-        cluster.client
-          .msg({ gid: randomUUID() })
-          .add({ action: 'http://mail/receipt' })
-          .doAndSubmit('http://shop/check-back', (own) =>
-            held.call(own, async (query) => {
-              await query(DEBIT);
-              if (isRefused) throw new FailureError('no');
-            }),
-          );
+        held.send(cluster.client.msg().add({ action: 'http://mail/receipt' }), async (query) => {
+          await query(DEBIT);
+          if (isRefused) throw new FailureError('no');
+        });
       const requests = Array.from({ length: 6 * CONNECTIONS }, (_, at) =>
         pool.hold((held) =>
           send(held, at % 3 === 0).then(

@@ -106,7 +106,10 @@ it.each([
   const cluster = await startCluster();
   onTestFinished(() => cluster.close());
   const [method] = await open(cluster, 'keyed', [card]);
-  cluster.serve('http://shop', () => new Response(null, { status: 409 }));
+  cluster.serve(
+    'http://shop',
+    () => new Response(null, { status: 409, headers: { 'assent-barrier': 'none' } }),
+  );
   const payload = { amount: CENTS, currency: 'eur', payment_method: method };
   const saga = cluster.client
     .saga({ gid: 'order' })

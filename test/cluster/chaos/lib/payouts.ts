@@ -63,6 +63,7 @@ export function payoutWorkflows(origin: string) {
       ...common,
       name: 'payout-with-timeout',
       timeout: PAYOUT_TIMEOUT_MS,
+      onTimeout: 'cancel',
       run,
     }),
   };

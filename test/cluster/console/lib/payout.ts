@@ -1,24 +1,27 @@
 // A program with a long typed workflow: it pays sellers ten at a time, and commits after each ten.
 
 import { z } from 'zod';
-import { defineWorkflow, FailureError } from '../../../../src/client/index.ts';
+import { createWorkflow, FailureError } from '../../../../src/client/index.ts';
 import { startWorker } from './program.ts';
 import type { Stage } from './stage.ts';
 
 const AT_ONCE = 10;
 
 export async function startPayouts(stage: Stage) {
-  const payout = defineWorkflow({
+  const payout = createWorkflow({
     name: 'payout',
-    strict: true,
     input: z.object({ sellers: z.int(), declined: z.int(), slow: z.int() }),
     async run(flow, { sellers, declined, slow }) {
       const pay = (seller: number) =>
-        flow.step(`pay-s${seller}`, async (_branch, { signal }) => {
-          if (seller === declined) throw new FailureError('the account is closed');
-          if (seller === slow) await new Promise((end) => signal.addEventListener('abort', end));
-          return seller;
-        });
+        flow.step(
+          `pay-s${seller}`,
+          async (_branch, { signal }) => {
+            if (seller === declined) throw new FailureError('the account is closed');
+            if (seller === slow) await new Promise((end) => signal.addEventListener('abort', end));
+            return seller;
+          },
+          { compensate: false },
+        );
       for (let first = 1; first <= sellers; first += AT_ONCE) {
         const length = Math.min(AT_ONCE, sellers - first + 1);
         await Promise.allSettled(Array.from({ length }, (_, at) => pay(first + at)));

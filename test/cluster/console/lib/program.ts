@@ -4,13 +4,18 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { z } from 'zod';
-import { DtmClient, defineWorkflow, FailureError } from '../../../../src/client/index.ts';
+import {
+  type AssentClient,
+  createClient,
+  createWorkflow,
+  FailureError,
+} from '../../../../src/client/index.ts';
 import type { Stage } from './stage.ts';
 
 export async function startProgram(stage: Stage, name = 'order', idempotency?: 'key') {
   const [stock, payments] = await Promise.all([stage.service(), stage.service()]);
   const bug: { message?: string } = {};
-  const order = defineWorkflow({
+  const order = createWorkflow({
     name,
     input: z.object({ item: z.string() }),
     signals: { approval: z.object({ approved: z.boolean() }) },
@@ -23,7 +28,9 @@ export async function startProgram(stage: Stage, name = 'order', idempotency?: '
         compensate: { url: `${stock.url}/release` },
       });
       if (bug.message !== undefined) throw new Error(bug.message);
-      await flow.step('quote', () => Promise.resolve({ cents: 4_900, item }));
+      await flow.step('quote', () => Promise.resolve({ cents: 4_900, item }), {
+        compensate: false,
+      });
       flow.setProgress({ stage: 'quoted', item });
       const approval = await flow.waitFor('approval', { timeout: '3d' });
       if (!approval?.approved) throw new FailureError('not approved');
@@ -51,7 +58,7 @@ export async function startProgram(stage: Stage, name = 'order', idempotency?: '
 
 export async function startWorker(
   stage: Stage,
-  workflows: Parameters<DtmClient['worker']>[0]['workflows'],
+  workflows: Parameters<AssentClient['worker']>[0]['workflows'],
 ) {
   const server = createServer((request, response) => {
     void worker
@@ -60,7 +67,7 @@ export async function startWorker(
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const client = new DtmClient({ endpoints: stage.cluster.nodes.map((node) => node.url) });
+  const client = createClient({ endpoints: stage.cluster.nodes.map((node) => node.url) });
   const worker = client.worker({
     callback: `${url}/assent`,
     workflows,

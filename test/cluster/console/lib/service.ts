@@ -35,6 +35,8 @@ export async function startService(): Promise<Service> {
       const { pathname: path, searchParams } = new URL(request.url!, 'http://service');
       const fault = faults.get(path) ?? faults.get(undefined);
       calls.push({ path, gid: searchParams.get('gid') ?? '', body, isDone: fault === undefined });
+      // Like a handler of an SDK, it sends a receipt.
+      response.setHeader('assent-barrier', 'none');
       if (fault === undefined) response.end('{}');
       else if (fault === 'reset') request.socket.resetAndDestroy();
       else if (fault !== 'hang') response.writeHead(fault.status).end(fault.body);

@@ -1,7 +1,7 @@
 // A program whose workflow continues as new twice, and then waits for a fan-out with a stuck item.
 
 import { z } from 'zod';
-import { defineWorkflow, StepExhaustedError } from '../../../../src/client/index.ts';
+import { createWorkflow, StepExhaustedError } from '../../../../src/client/index.ts';
 import { startWorker } from './program.ts';
 import type { Stage } from './stage.ts';
 
@@ -14,14 +14,12 @@ export async function startSubscriptions(stage: Stage) {
     url: `${service.url}/${path}`,
     compensate: { url: `${service.url}/undo-${path}` },
   });
-  const invoice = defineWorkflow({
+  const invoice = createWorkflow({
     name: 'invoice',
-    strict: true,
     run: (flow) => flow.call('charge', undoable('charge')),
   });
-  const seat = defineWorkflow({
+  const seat = createWorkflow({
     name: 'seat',
-    strict: true,
     input: z.string(),
     async run(flow, user) {
       const renew = function renewSeat() {
@@ -32,9 +30,8 @@ export async function startSubscriptions(stage: Stage) {
       return flow.step('renew', renew, { retry, compensate: { url: `${service.url}/free` } });
     },
   });
-  const subscription = defineWorkflow({
+  const subscription = createWorkflow({
     name: 'subscription',
-    strict: true,
     input: z.object({ month: z.int() }),
     async run(flow, { month }) {
       flow.onRollback('close-account', { url: `${service.url}/close` });

@@ -6,7 +6,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { type AddressInfo, connect as connectPlain } from 'node:net';
 import { type ConnectionOptions, connect } from 'node:tls';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { DtmClient } from '../../../../src/client/index.ts';
+import { createClient } from '../../../../src/client/index.ts';
 import { serveHttps } from '../../../../src/server/http/https.ts';
 import { Connections } from '../../../../src/server/listener/listening.ts';
 import { Metrics } from '../../../../src/server/metrics/index.ts';
@@ -105,7 +105,7 @@ it.each(['http', 'grpc'] as const)(
       protocol === 'http' ? `https://127.0.0.2:${httpPort}` : `127.0.0.2:${grpcPort}`;
     // The pause leaves no time for a second attempt.
     const oneAttempt = { pauseMs: DAY_MS, pauseMsMax: DAY_MS };
-    const client = new DtmClient({
+    const client = createClient({
       ...oneAttempt,
       protocol,
       endpoints: [endpoint],

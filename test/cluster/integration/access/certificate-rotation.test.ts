@@ -6,7 +6,7 @@ import { connect, createSecureContext } from 'node:tls';
 import { Client, credentials } from '@grpc/grpc-js';
 import { Agent, request } from 'undici';
 import { expect, it, onTestFinished } from 'vitest';
-import { DtmClient } from '../../../../src/client/index.ts';
+import { createClient } from '../../../../src/client/index.ts';
 import { ENDPOINTS } from '../../../../src/contract/index.ts';
 import { grpcMethods } from '../../../support/dtm-grpc.ts';
 import { freePorts } from '../../../support/free-ports.ts';
@@ -160,13 +160,13 @@ it('no request fails while all certificates and their authority are replaced, an
   const { httpPort, grpcPort } = node.config.listen;
   const endpoints = { http: `https://127.0.0.1:${httpPort}`, grpc: `127.0.0.1:${grpcPort}` };
   for (const protocol of ['http', 'grpc'] as const) {
-    const ours = new DtmClient({ protocol, endpoints: [endpoints[protocol]], tls: fresh.client });
+    const ours = createClient({ protocol, endpoints: [endpoints[protocol]], tls: fresh.client });
     await ours
-      .saga()
+      .saga({ requireReceipt: false })
       .add(steps[0]!)
       .submit()
       .finally(() => ours.close());
   }
-  const outdated = new DtmClient({ endpoints: [endpoints.http], tls: { ...old.client, ca: both } });
+  const outdated = createClient({ endpoints: [endpoints.http], tls: { ...old.client, ca: both } });
   await expect(outdated.newGid()).rejects.toMatchObject({ status: 401, outcome: 'none' });
 }, 180_000);

@@ -75,7 +75,8 @@ function submitSaga(gid: string): Promise<void> {
 const server = createServer((request, response) => {
   void text(request).then(async (sent) => {
     const { url = '', headers } = request;
-    if (url.startsWith('/sold-out')) return response.writeHead(409).end();
+    if (url.startsWith('/sold-out'))
+      return response.writeHead(409, { 'assent-barrier': 'none' }).end();
     if (url.startsWith('/callback')) {
       const answer = await worker.serveCallback(url, Buffer.from(sent));
       return response.writeHead(answer.status, answer.headers).end(answer.body);
@@ -97,7 +98,7 @@ beforeAll(async () => {
   origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   cluster = await LocalCluster.create({ nodes: 1 });
   await cluster.startAll();
-  client = new sdk.AssentClient({ endpoints: [cluster.node(1).url] });
+  client = sdk.createClient({ endpoints: [cluster.node(1).url] });
   const options = {
     callback: `${origin}/callback`,
     verifyCallback: false,

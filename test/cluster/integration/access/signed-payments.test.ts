@@ -8,10 +8,11 @@ import express from 'express';
 import { decodeProtectedHeader } from 'jose';
 import { expect, it, onTestFinished } from 'vitest';
 import {
+  type AssentClient,
   branchHandler,
-  DtmClient,
-  defineWorkflow,
-  expressMiddleware,
+  createClient,
+  createRouter,
+  createWorkflow,
   FailureError,
   generateWorkerKeys,
   typed,
@@ -81,8 +82,8 @@ async function startShop() {
   const node = await startNode(provider.url, provider.account.key);
   const { privateKeys, publicKeys } = generateWorkerKeys('shop');
   node.files.write({ 'worker.json': JSON.stringify(privateKeys) });
-  const clientOf = async (name: string, more = {}): Promise<DtmClient> => {
-    const made = new DtmClient({ endpoints: [node.url], token: await node.tokenOf(name), ...more });
+  const clientOf = async (name: string, more = {}): Promise<AssentClient> => {
+    const made = createClient({ endpoints: [node.url], token: await node.tokenOf(name), ...more });
     onTestFinished(() => made.close());
     return made;
   };
@@ -94,7 +95,7 @@ async function startShop() {
 
   const app = express();
   const url = await listen(app);
-  const order = defineWorkflow({
+  const order = createWorkflow({
     name: 'order',
     input: typed<{ cents: number }>(),
     signals: { shipped: typed<boolean>() },
@@ -129,7 +130,7 @@ async function startShop() {
     next();
   });
   app.use(
-    expressMiddleware(
+    createRouter(
       { '/debit': book(-1), '/refund': book(1), '/decline': decline, '/callback': worker },
       {
         signature: {
@@ -139,7 +140,7 @@ async function startShop() {
           callers: ['shop'],
         },
       },
-    ),
+    ).express,
   );
   const shown = (gid: string) => expect.poll(() => node.run(`txn show ${gid} --json`), LONG_WAIT);
   return { provider, node, client, clientOf, url, order, worker, booked, signatures, shown };

@@ -2,14 +2,16 @@
 // notices when the node that it uses is killed.
 
 import { Server, ServerCredentials } from '@grpc/grpc-js';
+import Database from 'libsql';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import {
-  AssentClient,
+  type AssentClient,
   Branch,
-  DtmClient,
+  barrierSchema,
+  createClient,
   FailureError,
   newGid,
-  serveBranch,
+  sqliteBarrier,
   type WorkflowEngine,
 } from '../../../../src/client/index.ts';
 import {
@@ -20,6 +22,9 @@ import { until } from '../../../support/local-cluster.ts';
 import { threeNodes } from '../lib/fixture.ts';
 
 const on = threeNodes();
+const database = new Database(':memory:');
+database.exec(barrierSchema('sqlite').join(';'));
+const barrier = sqliteBarrier(database);
 
 let service: BranchService;
 /** `name op branch` of what was executed, in order; names that refuse are said by the tests. */
@@ -27,7 +32,6 @@ let executed: string[];
 let refusing: Set<string>;
 /** Names that are out of order. */
 let breaking: Set<string>;
-let prepared: boolean;
 
 beforeAll(async () => {
   const route = (name: string) => async (branch: { op: string; branchId: string }) => {
@@ -39,8 +43,7 @@ beforeAll(async () => {
   service = await startBranchService({
     '/out': route('out'),
     '/in': route('in'),
-    '/check': () =>
-      prepared ? Promise.resolve() : Promise.reject(new FailureError('not committed')),
+    '/check': async (branch) => barrier.queryPrepared(branch),
   });
 });
 afterAll(() => service.stop());
@@ -51,27 +54,23 @@ afterEach(async () => {
 }, 60_000);
 
 describe.each(['http', 'grpc'] as const)('the client over %s', (protocol) => {
-  let client: DtmClient;
-  let reader: DtmClient;
-  let byPosition: DtmClient;
+  let client: AssentClient;
+  let reader: AssentClient;
 
   beforeAll(() => {
     const urls = on.cluster.nodes.map(({ url }) => url);
     const grpc = on.cluster.nodes.map(({ grpcAddress }) => grpcAddress);
-    reader = new DtmClient({ endpoints: urls });
-    client = new DtmClient({ endpoints: protocol === 'http' ? urls : grpc, protocol });
-    byPosition = new AssentClient({ endpoints: protocol === 'http' ? urls : grpc, protocol });
+    reader = createClient({ endpoints: urls });
+    client = createClient({ endpoints: protocol === 'http' ? urls : grpc, protocol });
   });
   afterAll(() => {
     client.close();
     reader.close();
-    byPosition.close();
   });
   const fresh = (...refuses: string[]) => {
     executed = [];
     refusing = new Set(refuses);
     breaking = new Set();
-    prepared = true;
     return newGid();
   };
   const url = (name: string) => `${service.url}/${name}`;
@@ -88,22 +87,6 @@ describe.each(['http', 'grpc'] as const)('the client over %s', (protocol) => {
   const tccBranch = (name: string) => {
     return { try: url(name), confirm: url(name), cancel: url(name), payload: 1 };
   };
-
-  it.each([false, true])(
-    'repeats a saga without a gid, unless it is stored by position: %s',
-    async (isStored) => {
-      const query = `gid=${fresh()}&trans_type=msg&branch_id=01&op=action`;
-      for (const sender of [isStored ? byPosition : client, client]) {
-        const pay = () =>
-          sender
-            .saga({ waitResult })
-            .add({ action: url('in'), compensate: '' })
-            .submit();
-        expect(await serveBranch(query, pay)).toMatchObject({ status: 200 });
-      }
-      expect(executed).toHaveLength(isStored ? 1 : 2);
-    },
-  );
 
   it("takes the outcome of an aborted TCC from the cluster, which knows a participant's branches", async () => {
     for (const [cancel, outcome] of [
@@ -153,23 +136,6 @@ describe.each(['http', 'grpc'] as const)('the client over %s', (protocol) => {
     await pay(10);
     await expect(pay(999)).rejects.toMatchObject({ code: 'GID_TAKEN', outcome: 'none' });
     expect(executed).toEqual(['in try 01', 'in confirm 01']);
-  });
-
-  it("starts a handler's tcc anew after a rollback, until its fallback has paid", async () => {
-    const query = `gid=${fresh('in try')}&trans_type=saga&branch_id=01&op=action`;
-    const tcc = () => byPosition.tcc((on) => on.callBranch(tccBranch('in')), { waitResult });
-    const fallback = byPosition.saga.bind(byPosition, { waitResult });
-    const handler = () =>
-      tcc().catch(() =>
-        fallback()
-          .add({ action: url('out'), compensate: '' })
-          .submit(),
-      );
-    expect(await serveBranch(query, tcc)).toMatchObject({ status: 409 });
-    expect(await serveBranch(query, handler)).toMatchObject({ status: 200 });
-    refusing.clear();
-    expect(await serveBranch(query, handler)).toMatchObject({ status: 200 });
-    expect(executed).toEqual(['in cancel 01', 'in cancel 01', 'out action 01']);
   });
 
   it('says why a saga goes on, and knows it by every option that was given', async () => {
@@ -237,19 +203,21 @@ describe.each(['http', 'grpc'] as const)('the client over %s', (protocol) => {
   it('sends a message after its local transaction, and none without it', {
     tags: 'smoke',
   }, async () => {
-    const gid = fresh();
-    const message = (id: string) =>
-      client.msg({ gid: id, waitResult }).add({ action: url('in'), payload: 1 });
-    await message(gid).doAndSubmit(url('check'), () => Promise.resolve());
-    expect(executed).toEqual(['in action 01']);
-    const other = fresh();
-    prepared = false;
-    const unclear = message(other).doAndSubmit(url('check'), () =>
-      Promise.reject(new Error('connection lost')),
-    );
-    await expect(unclear).rejects.toThrow('connection lost');
-    expect(await reader.queryStatus(other)).toBe('failed');
-    expect(executed).toEqual([]);
+    const send = (id: string, business: () => void) =>
+      client
+        .msg()
+        .add({ action: url('in'), payload: 1 })
+        .sendOnCommit({ id, barrier, checkBack: url('check') }, business);
+    const id = fresh();
+    const broken = send(id, () => {
+      throw new Error('disk full');
+    });
+    await expect(broken).rejects.toThrow('disk full');
+    expect(await send(id, () => undefined)).toMatchObject({ kind: 'done' });
+    await expect.poll(() => executed).toEqual(['in action 01']);
+    const gids = service.seen.map(({ gid }) => gid).filter((gid) => gid.startsWith(id));
+    expect(gids).toHaveLength(1);
+    await ended(gids[0]!, 'succeed');
   });
 
   it('publishes to a topic', async () => {

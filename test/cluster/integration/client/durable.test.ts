@@ -8,8 +8,9 @@ import { text } from 'node:stream/consumers';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import { z } from 'zod';
 import {
-  DtmClient,
-  defineWorkflow,
+  type AssentClient,
+  createClient,
+  createWorkflow,
   FailureError,
   newGid,
   type Worker,
@@ -24,7 +25,7 @@ const failing = new Set<string>();
 let origin = '';
 let callbacks = 0;
 let serving: Worker | undefined;
-const clients: DtmClient[] = [];
+const clients: AssentClient[] = [];
 
 async function respond(request: IncomingMessage, response: ServerResponse) {
   const url = new URL(request.url ?? '/', origin);
@@ -43,11 +44,11 @@ async function respond(request: IncomingMessage, response: ServerResponse) {
   if (failing.has(`${gid} ${step}`))
     return void response.writeHead(503).end('the ledger is locked');
   calls.set(gid, [...(calls.get(gid) ?? []), `${op} ${step} ${body}`]);
-  response.end(JSON.stringify({ id: `${step}-1` }));
+  response.writeHead(200, { 'assent-barrier': 'none' }).end(JSON.stringify({ id: `${step}-1` }));
 }
 const server = createServer((request, response) => void respond(request, response));
 
-const order = defineWorkflow({
+const order = createWorkflow({
   name: 'order',
   input: z.object({ amount: z.number(), timeoutMs: z.number().default(600_000) }),
   signals: { approval: z.object({ approved: z.boolean() }) },
@@ -59,7 +60,13 @@ const order = defineWorkflow({
     if (!approval?.approved) throw new FailureError('not approved');
     const result = z.object({ id: z.string() });
     const retry = { initialInterval: 200, backoffCoefficient: 1 };
-    const payment = await flow.call('charge', { url: `${origin}/charge`, payload, result, retry });
+    const payment = await flow.call('charge', {
+      url: `${origin}/charge`,
+      payload,
+      result,
+      retry,
+      compensate: false,
+    });
     return { paymentId: payment.id };
   },
 });
@@ -69,7 +76,7 @@ const CHARGE = 'action charge {"amount":30}';
 const RELEASE = 'compensate reserve {"amount":30}';
 
 function deploy(path = '/assent') {
-  const client = new DtmClient({ endpoints: on.cluster.nodes.map(({ url }) => url) });
+  const client = createClient({ endpoints: on.cluster.nodes.map(({ url }) => url) });
   clients.push(client);
   const worker = client.worker({ callback: origin + path, workflows: [order] });
   serving = worker;
@@ -186,9 +193,14 @@ it('shows an operator the wait, takes a signal, and blames the service that fail
 
 it('holds a step while its target is paused, without an attempt', async () => {
   const payments = origin.replace('127.0.0.1', 'localhost');
-  const pay = defineWorkflow({
+  const pay = createWorkflow({
     name: 'pay',
-    run: (flow) => flow.call('charge', { url: `${payments}/charge`, retry: { maxAttempts: 1 } }),
+    run: (flow) =>
+      flow.call('charge', {
+        url: `${payments}/charge`,
+        compensate: false,
+        retry: { maxAttempts: 1 },
+      }),
   });
   serving = deploy().client.worker({ callback: `${origin}/assent`, workflows: [pay] });
   await cli(`target pause ${payments} --reason migration --force`);
@@ -209,9 +221,14 @@ it('shows where a step has thrown, and lets an operator record its result', asyn
     throw new Error('declined\nby the bank');
   }
   const service = 'https://provider.example/v1';
-  const pay = defineWorkflow({
+  const pay = createWorkflow({
     name: 'pay',
-    run: (flow) => flow.step('charge', decline, { service, retry: { initialInterval: '1h' } }),
+    run: (flow) =>
+      flow.step('charge', decline, {
+        service,
+        compensate: false,
+        retry: { initialInterval: '1h' },
+      }),
   });
   serving = deploy().client.worker({ callback: `${origin}/assent`, workflows: [pay] });
   const handle = await serving.start(pay, undefined);
@@ -236,7 +253,7 @@ it('shows where a step has thrown, and lets an operator record its result', asyn
 
 it('gives an operator the URL and the key of a call with an unknown outcome, and no retry time', async () => {
   const url = `${origin}/gateway`;
-  const pay = defineWorkflow({
+  const pay = createWorkflow({
     name: 'pay',
     run: (flow) => flow.call('charge', { url, idempotency: { lifetime: '3s' }, pivot: true }),
   });

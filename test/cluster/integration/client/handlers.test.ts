@@ -2,8 +2,9 @@
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 import {
+  type AssentClient,
   branchHandler,
-  DtmClient,
+  createClient,
   newGid,
   UsageError,
   type WorkflowEngine,
@@ -15,9 +16,9 @@ import { threeNodes } from '../lib/fixture.ts';
 const on = threeNodes('', 1);
 const mountOf = (name: string): Mount => new Map(MOUNTS).get(name)!;
 
-function newClient(protocol: 'http' | 'grpc' = 'http'): DtmClient {
+function newClient(protocol: 'http' | 'grpc' = 'http'): AssentClient {
   const { url, grpcAddress } = on.cluster.node(1);
-  const client = new DtmClient({ endpoints: [protocol === 'http' ? url : grpcAddress], protocol });
+  const client = createClient({ endpoints: [protocol === 'http' ? url : grpcAddress], protocol });
   onTestFinished(() => client.close());
   return client;
 }
@@ -25,7 +26,7 @@ function newClient(protocol: 'http' | 'grpc' = 'http'): DtmClient {
 /** `callback` makes the engine's URL from the right one. */
 async function deploy(
   mount: Mount,
-  client: DtmClient,
+  client: AssentClient,
   callback = (url: string) => url,
 ): Promise<WorkflowEngine> {
   const origin = await listen((request, response) => listener(request, response));
@@ -99,17 +100,6 @@ it('a callback without a body does not create a workflow', async () => {
 it('verify works over gRPC', async () => {
   const engine = await deploy(mountOf('Fastify'), newClient('grpc'));
   await expect(engine.verify()).resolves.toBeUndefined();
-});
-
-it('verify accepts an engine of an earlier version behind the URL', async () => {
-  const callback = await listen((request, response) => {
-    const name = new URL(request.url ?? '', 'http://app').searchParams.get('op');
-    response
-      .writeHead(500)
-      .end(JSON.stringify({ message: `workflow "${name}" is not registered` }));
-  });
-  await expect(newClient().workflows({ callback }).verify()).resolves.toBeUndefined();
-  expect(await unfinished()).toEqual([]);
 });
 
 it('verify names what is wrong with a callback, and leaves nothing unfinished', async () => {

@@ -5,7 +5,7 @@ import Database from 'libsql';
 import { expect, it } from 'vitest';
 import {
   barrierSchema,
-  defineWorkflow,
+  createWorkflow,
   FailureError,
   sqliteBarrier,
   type WorkflowRun,
@@ -39,7 +39,7 @@ const CHECK = {
 };
 
 it('a typed workflow that falls back after a refusal pays once', async () => {
-  const workflow = defineWorkflow({
+  const workflow = createWorkflow({
     name: 'pay',
     async run(flow) {
       const pay = (name: string) =>

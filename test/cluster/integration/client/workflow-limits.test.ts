@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { createServer, request as httpRequest, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
-import { DtmClient, newGid } from '../../../../src/client/index.ts';
+import { createClient, newGid } from '../../../../src/client/index.ts';
 import { assent } from '../../../support/command.ts';
 import { until } from '../../../support/local-cluster.ts';
 import { threeNodes } from '../lib/fixture.ts';
@@ -25,7 +25,7 @@ const service = createServer((request, response) => {
   load.paid.add(request.url ?? '');
   setTimeout(() => {
     load.now -= 1;
-    response.end('{}');
+    response.writeHead(200, { 'assent-barrier': 'none' }).end('{}');
   }, WORK_MS);
 });
 
@@ -64,7 +64,7 @@ function kill(child: ChildProcess): void {
 /** Each makes a call, and runs code that names the service. Resolves with the wait for their ends. */
 async function startPayouts(count: number): Promise<() => Promise<void>> {
   Object.assign(load, { peak: 0, startsMs: [], paid: new Set(), callbacks: 0 });
-  const client = new DtmClient({ endpoints: endpoints() });
+  const client = createClient({ endpoints: endpoints() });
   const handles = await Promise.all(
     Array.from({ length: count }, () =>
       client.startWorkflow(payout, origins.service, { callback: origins.balancer, gid: newGid() }),

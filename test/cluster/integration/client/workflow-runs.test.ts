@@ -8,7 +8,8 @@ import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import {
-  DtmClient,
+  type AssentClient,
+  createClient,
   newGid,
   type WorkflowEngine,
   type WorkflowFunction,
@@ -24,7 +25,7 @@ let server: Server;
 let callback: string;
 /** Stands for another process: it shares nothing with the engine that a test starts the workflow in. */
 let calledBack: WorkflowEngine;
-const clients: DtmClient[] = [];
+const clients: AssentClient[] = [];
 let child: ChildProcess | undefined;
 
 beforeAll(async () => {
@@ -52,7 +53,7 @@ const urls = () => on.cluster.nodes.map(({ url }) => url);
 
 function deploy(execute: WorkflowFunction, protocol: 'http' | 'grpc' = 'http'): WorkflowEngine {
   const endpoints = protocol === 'http' ? urls() : on.cluster.nodes.map((node) => node.grpcAddress);
-  const client = new DtmClient({ endpoints, protocol });
+  const client = createClient({ endpoints, protocol });
   clients.push(client);
   return client
     .workflows({ callback })

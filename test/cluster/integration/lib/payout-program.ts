@@ -2,11 +2,11 @@
 
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { DtmClient } from '../../../../src/client/index.ts';
+import { createClient } from '../../../../src/client/index.ts';
 import { payout } from './payout-workflow.ts';
 
 const [endpoints = '', callback = ''] = process.argv.slice(2);
-const client = new DtmClient({ endpoints: endpoints.split(',') });
+const client = createClient({ endpoints: endpoints.split(',') });
 const worker = client.worker({ callback, workflows: [payout] });
 const server = createServer((request, response) => {
   void worker

@@ -2,10 +2,10 @@
 // can freeze or kill it there. Arguments: endpoints, callback, gid.
 
 import { once } from 'node:events';
-import { DtmClient, DtmError } from '../../../../src/client/index.ts';
+import { createClient, DtmError } from '../../../../src/client/index.ts';
 
 const [endpoints = '', callback = '', gid = ''] = process.argv.slice(2);
-const workflows = new DtmClient({ endpoints: endpoints.split(',') }).workflows({ callback });
+const workflows = createClient({ endpoints: endpoints.split(',') }).workflows({ callback });
 workflows.register(
   'w',
   async (run) => {

@@ -1,7 +1,7 @@
 // Repairs and the options of Assent, over /v1 and with the TypeScript client, on three whole nodes.
 
 import { describe, expect, it } from 'vitest';
-import { DtmClient } from '../../../../src/client/index.ts';
+import { createClient } from '../../../../src/client/index.ts';
 import {
   base,
   bodyOf,
@@ -180,7 +180,7 @@ describe('the options of Assent', () => {
     'time one step and park its saga, from a client of %s',
     async (protocol) => {
       const { httpPort, grpcPort } = node.config.listen;
-      const client = new DtmClient({
+      const client = createClient({
         protocol,
         endpoints: [protocol === 'http' ? `http://127.0.0.1:${httpPort}` : `127.0.0.1:${grpcPort}`],
       });
@@ -189,6 +189,7 @@ describe('the options of Assent', () => {
         await client
           .saga({
             gid,
+            requireReceipt: false,
             parkAfterRetries: 0,
             requestTimeoutSeconds: 600,
             stepTimeoutSeconds: { '02': 1 },

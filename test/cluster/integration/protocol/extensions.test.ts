@@ -2,7 +2,12 @@
 // operator (docs/reference/extensions.md §13).
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { DtmClient, GidTakenError, type OutcomeRule } from '../../../../src/client/index.ts';
+import {
+  type AssentClient,
+  createClient,
+  GidTakenError,
+  type OutcomeRule,
+} from '../../../../src/client/index.ts';
 import { assent } from '../../../support/command.ts';
 import { until } from '../../../support/local-cluster.ts';
 import { type V1, v1At } from '../../../support/v1.ts';
@@ -11,11 +16,14 @@ import { threeNodes } from '../lib/fixture.ts';
 import { ERROR, gate, type ScriptedAnswer } from '../lib/participant.ts';
 
 const on = threeNodes();
-let client: DtmClient;
+let client: AssentClient;
 let v1: V1;
 
 beforeAll(() => {
-  client = new DtmClient({ endpoints: on.cluster.nodes.map(({ url }) => url) });
+  client = createClient({
+    endpoints: on.cluster.nodes.map(({ url }) => url),
+    withoutReceipts: [on.participant.url('')],
+  });
   v1 = v1At(on.cluster.node(2).url);
 });
 afterAll(() => client.close());
@@ -101,7 +109,11 @@ describe('names and labels', () => {
       { body: '{"amount":2,"id":7}', headers: { 'x-step': '2' } },
     ]);
     expect(callsOf(second)[0]?.headers).not.toHaveProperty('assent-options');
-    const grpc = new DtmClient({ protocol: 'grpc', endpoints: [on.cluster.node(1).grpcAddress] });
+    const grpc = createClient({
+      protocol: 'grpc',
+      endpoints: [on.cluster.node(1).grpcAddress],
+      withoutReceipts: [on.participant.url('')],
+    });
     const action = service({ status: 422, body: 'no' });
     const refused = grpc
       .saga({ gid: `${gid}-g`, name: 'über', outcome: { failure: [422] }, waitResult: true })

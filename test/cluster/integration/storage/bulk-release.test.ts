@@ -7,19 +7,19 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { DtmClient, defineWorkflow, typed } from '../../../../src/client/index.ts';
+import { createClient, createWorkflow, typed } from '../../../../src/client/index.ts';
 import { assent } from '../../../support/command.ts';
 import { LocalCluster } from '../../../support/local-cluster.ts';
 import { restoredNode } from '../../../support/restored-node.ts';
 import { v1At } from '../../../support/v1.ts';
 
 const DAY_MS = 86_400_000;
-const subscription = defineWorkflow({
+const subscription = createWorkflow({
   name: 'subscription',
   input: typed<{ waits: boolean }>(),
   signals: { plan: typed<string>() },
   async run(flow, { waits }) {
-    await flow.step('charge', () => 1);
+    await flow.step('charge', () => 1, { compensate: false });
     await (waits ? flow.waitFor('plan', { timeout: '30d' }) : flow.sleep('month', '30d'));
   },
 });
@@ -27,7 +27,7 @@ const subscription = defineWorkflow({
 async function backUpSleepers(file: string): Promise<void> {
   const old = await LocalCluster.create({ nodes: 1 });
   const { url } = old.node(1);
-  const client = new DtmClient({ endpoints: [url] });
+  const client = createClient({ endpoints: [url] });
   const server = createServer((request, response) => {
     void worker
       .serveCallback(request.url ?? '')

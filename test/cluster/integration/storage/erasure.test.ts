@@ -1,7 +1,7 @@
 // Erasure on three real nodes: no file of any of them keeps an erased value.
 
 import { expect, it, onTestFinished } from 'vitest';
-import { DtmClient } from '../../../../src/client/index.ts';
+import { createClient } from '../../../../src/client/index.ts';
 import { assent } from '../../../support/command.ts';
 import { LocalCluster, until } from '../../../support/local-cluster.ts';
 import { filesWith } from '../../../support/stored-bytes.ts';
@@ -30,7 +30,10 @@ it('VA3, EA2: removes the bytes from a quiet cluster, and from a node that was d
   });
   await cluster.startAll();
   const { url } = cluster.node(1);
-  const [v1, client] = [v1At(url), new DtmClient({ endpoints: [url] })];
+  const [v1, client] = [
+    v1At(url),
+    createClient({ endpoints: [url], withoutReceipts: [service.url('')] }),
+  ];
   await v1('POST /v1/webhooks', { name: 'down', url: service.on('hook', ERROR) });
   const compensate = service.on('undo', {});
   const submit = (gid: string, action: string, payload: object, label = LABEL) =>

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import type { RequestListener } from 'node:http';
 import { createServer, type Server } from 'node:https';
 import { join } from 'node:path';
-import { expressMiddleware, type Routes } from '../../../../src/client/index.ts';
+import { createRouter, type Routes } from '../../../../src/client/index.ts';
 
 export interface ServiceOptions {
   readonly url: string;
@@ -19,14 +19,14 @@ export interface ServiceOptions {
 
 export async function startService(options: ServiceOptions): Promise<Server> {
   const { url, folder, caller, routes, fallback } = options;
-  const [serve] = expressMiddleware(routes, {
+  const [serve] = createRouter(routes, {
     signature: {
       audience: url,
       callers: [caller],
       keys: { file: join(folder, 'service-keys.json') },
       workerKeys: { [caller]: { file: join(folder, 'worker-public-keys.json') } },
     },
-  });
+  }).express;
   const read = (name: string): Buffer => readFileSync(join(folder, name));
   const tls = { cert: read('service.pem'), key: read('service-key.pem') };
   const server = createServer(tls, (request, response) =>

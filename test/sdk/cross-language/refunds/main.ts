@@ -26,7 +26,7 @@ const refund = createWorkflow({
   },
 });
 
-const client = createClient({ endpoints: [process.env['ASSENT_URL'] ?? ''], defaults: '1.0' });
+const client = createClient({ endpoints: [process.env['ASSENT_URL'] ?? ''] });
 
 async function request([queue = '', gid = '', claim = '', approval = '']: readonly string[]) {
   const handle = await client.startWorkflow(refund, Claim.parse(JSON.parse(claim)), { queue, gid });

@@ -4,10 +4,10 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { onTestFinished } from 'vitest';
-import { DtmClient } from '../../../../src/client/index.ts';
+import { type AssentClient, createClient } from '../../../../src/client/index.ts';
 
 export interface FakeCluster {
-  readonly client: DtmClient;
+  readonly client: AssentClient;
   /** By path. */
   readonly responses: Record<string, object>;
   /** Returns the record of a gid. If it throws, the connection is lost. */
@@ -32,7 +32,7 @@ export async function fakeCluster(): Promise<FakeCluster> {
   });
   const endpoints = [`http://127.0.0.1:${(server.address() as AddressInfo).port}`];
   const cluster: FakeCluster = {
-    client: new DtmClient({ endpoints }),
+    client: createClient({ endpoints }),
     responses: {
       '/v1/whoami': { gidPrefix: null, permissions: ['txn:read'] },
       '/v1/members': { clusterId: 'c' },

@@ -1,7 +1,7 @@
-// A program that sends a message with its local transaction, and then hangs where its argument says,
+// A program that prepares a message, runs its local transaction, and then hangs where its argument says,
 // to be killed there: `before-commit` or `after-commit`.
 
-import { DtmClient } from '../../../../src/client/index.ts';
+import { Branch, createClient } from '../../../../src/client/index.ts';
 import type { SqlServer } from '../index.ts';
 import { add, connectLedger } from './ledger.ts';
 
@@ -17,7 +17,7 @@ export interface MessageClientConfig {
 
 const config = JSON.parse(process.argv[2] ?? '') as MessageClientConfig;
 const { database, endpoints, protocol, gid, serviceUrl, account, hangsAt } = config;
-const client = new DtmClient({ endpoints, protocol });
+const client = createClient({ endpoints, protocol });
 const ledger = connectLedger(database);
 
 async function hang(): Promise<never> {
@@ -28,10 +28,10 @@ async function hang(): Promise<never> {
 await client
   .msg({ gid, timeoutToFailSeconds: 2, retryIntervalSeconds: 1 })
   .add({ action: `${serviceUrl}/deliver`, payload: account })
-  .doAndSubmit(`${serviceUrl}/check`, async (branch) => {
-    await ledger.barrier.call(branch, async (teller) => {
-      await add(teller, account, -30);
-      if (hangsAt === 'before-commit') await hang();
-    });
-    await hang();
-  });
+  .prepare(`${serviceUrl}/check`);
+const branch = new Branch({ gid, transactionType: 'msg', branchId: '00', op: 'msg' });
+await ledger.barrier.call(branch, async (teller) => {
+  await add(teller, account, -30);
+  if (hangsAt === 'before-commit') await hang();
+});
+await hang();

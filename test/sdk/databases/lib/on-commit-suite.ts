@@ -6,7 +6,7 @@ import {
   type Barrier,
   Branch,
   branchHandler,
-  fetchHandler,
+  createRouter,
   OngoingError,
   serveBranch,
 } from '../../../../src/client/index.ts';
@@ -24,10 +24,13 @@ const action = 'http://shop/receive';
 
 async function shop<Connection>(barrier: Barrier<Connection>) {
   const received: unknown[] = [];
-  const routes = fetchHandler({
-    '/receive': branchHandler((_, payload) => void received.push(payload)),
-    '/check-back': branchHandler((own) => barrier.queryPrepared(own)),
-  });
+  const routes = createRouter(
+    {
+      '/receive': branchHandler((_, payload) => void received.push(payload)),
+      '/check-back': branchHandler((own) => barrier.queryPrepared(own)),
+    },
+    { signature: false },
+  ).fetch;
   const cluster = await startCluster({ services: { 'http://shop': routes } });
   onTestFinished(() => cluster.close());
   return { cluster, received, id: `o'é-${randomUUID()}` };

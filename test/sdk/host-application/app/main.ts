@@ -25,7 +25,7 @@ interface Order {
 class SoldOut extends FailureError {}
 
 const { GATEWAY, ASSENT_URL = '', PORT } = process.env;
-const client = createClient({ endpoints: [ASSENT_URL], defaults: '1.0' });
+const client = createClient({ endpoints: [ASSENT_URL] });
 const barrier = drizzleBarrier(db);
 const tenant = (): string => tenants.getStore() ?? 'none';
 const priceOf = async ({ seats }: Order): Promise<number> =>

@@ -10,7 +10,7 @@ import pg from 'pg';
 import {
   type Barrier,
   branchHandler,
-  expressMiddleware,
+  createRouter,
   mysqlBarrier,
   postgresBarrier,
   type Routes,
@@ -44,7 +44,7 @@ async function startDatabases(app: express.Express, stops: Stops): Promise<objec
     const pool = kind === 'postgresql' ? new pg.Pool({ connectionString: url }) : createPool(url);
     stops.push(() => pool.end());
     const barrier = pool instanceof pg.Pool ? postgresBarrier(pool) : mysqlBarrier(pool);
-    app.use(expressMiddleware(barrierRoutes(kind, barrier)));
+    app.use(createRouter(barrierRoutes(kind, barrier), { signature: false }).express);
     urls[kind] = url;
   }
   return urls;
@@ -57,7 +57,7 @@ function serveSigned(app: express.Express, audience: string): object {
     const verifying = serviceKeys(parseKeys(signing), [audience]);
     const signature = { workerKeys: { shop: verifying }, audience, callers: ['shop'] };
     const routes = { [`/${algorithm}`]: branchHandler((branch) => branch.gid) };
-    app.use(expressMiddleware(routes, { signature }));
+    app.use(createRouter(routes, { signature }).express);
     return { algorithm, signing, verifying };
   });
 }

@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import fastify from 'fastify';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { createRouter, createWorkflow, DtmClient } from '../../../../../src/client/index.ts';
+import { createClient, createRouter, createWorkflow } from '../../../../../src/client/index.ts';
 import { LocalCluster } from '../../../../support/local-cluster.ts';
 import { v1At } from '../../../../support/v1.ts';
 import {
@@ -142,7 +142,7 @@ it('the context goes from the TypeScript client over gRPC to a gRPC branch', asy
 }) => {
   const { traceId, headers } = newContext();
   const branch = await GrpcParticipant.start();
-  const client = new DtmClient({
+  const client = createClient({
     protocol: 'grpc',
     endpoints: [cluster.node(2).grpcAddress],
     headers: () => headers,
@@ -152,7 +152,7 @@ it('the context goes from the TypeScript client over gRPC to a gRPC branch', asy
     branch.stop();
   });
   await client
-    .saga({ gid: 'grpc' })
+    .saga({ gid: 'grpc', requireReceipt: false })
     .add({ action: branch.url('TransOut'), compensate: '', payload: new Uint8Array(1) })
     .submit();
   expect(await wholeTrace('grpc', 1)).toBe(traceId);
@@ -194,7 +194,7 @@ it("a typed workflow's calls, code and children carry its context, also after a 
   const callback = { serveCallback: (query: never) => worker.serveCallback(query) };
   await app.register(createRouter({ '/callback': callback }, { signature: false }).fastify);
   const url = await app.listen({ host: '127.0.0.1', port: 0 });
-  const client = new DtmClient({ endpoints: [cluster.node(1).url], headers: () => headers });
+  const client = createClient({ endpoints: [cluster.node(1).url], headers: () => headers });
   const worker = client.worker({ callback: `${url}/callback`, workflows: [parent, child] });
   const handle = await worker.start(parent, undefined, { gid: 'typed' });
   const expected = {
