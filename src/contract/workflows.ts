@@ -247,7 +247,13 @@ const events = z
         }),
         event('started', 'The time that the function has seen at first.', { now_ms: dateMs }),
         event('complete', 'The function has returned.', { result: json.optional(), unread }),
-        event('continue', 'Starts the next generation.', { input: json.optional(), unread }),
+        event('continue', 'Starts the next generation.', {
+          input: json.optional(),
+          unread,
+          all_or_nothing: flag.describe(
+            'The rule of the next generation, which then has the defaults too.',
+          ),
+        }),
         event('fail', 'Starts the rollback.', { reason: z.string() }),
         event('error', 'The program is broken. Releases the lease.', {
           detail,
@@ -326,6 +332,9 @@ const runView = named(
     lease_ms: count,
     input: json.optional(),
     defaults,
+    cluster_version: count
+      .optional()
+      .describe('Below 20, a worker must not run a workflow that lacks `defaults`.'),
     start_ms: dateMs.optional(),
     accepted_ms: inputAcceptedMs,
     scheduled_ms: z.int().optional(),

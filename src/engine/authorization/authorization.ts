@@ -14,7 +14,7 @@ import type {
 import { isAllowedGid, isAllowedQueue, permissionDenial, prefixDenial } from '../commands/index.ts';
 import { gidsOf, load, type OperationContext, runOperation } from '../execution/index.ts';
 import { restorePointOf } from '../state/index.ts';
-import { type OperationResult, redactedUrl } from '../transaction/index.ts';
+import { type OperationResult, plannedTime, redactedUrl } from '../transaction/index.ts';
 import { hasValidCredentials } from './credentials.ts';
 
 /**
@@ -185,7 +185,7 @@ function transactionsProbe(
   const snapshot = (): unknown => {
     const seen = gids.map((gid) => {
       const state = load(context, gid)?.state;
-      return state && { status: state.status, dueMs: state.dueMs ?? null };
+      return state && { status: state.status, dueMs: plannedTime(state.dueMs) ?? null };
     });
     return seen.length === 1 ? seen[0] : seen;
   };

@@ -6,6 +6,7 @@
 import { isParked } from '../execution/index.ts';
 import { createPatterns, type NextActions, NO_UNCOMMITTED_PROGRESS } from '../patterns/index.ts';
 import type { Transaction, TransactionStatus, TransactionType } from '../transaction/index.ts';
+import { plannedTime } from '../transaction/index.ts';
 
 /** What a restored cluster will first do with an unfinished transaction once it is released. */
 export interface Forecast {
@@ -44,7 +45,7 @@ function describeNext(
     const more = next.call.length > 1 ? `, and ${next.call.length - 1} more` : '';
     return { onRelease: 'goOn', detail: `it calls ${first.op} ${first.branchId}${more}` };
   }
-  const { waitUntilMs } = next;
+  const waitUntilMs = plannedTime(next.waitUntilMs);
   const bound =
     waitUntilMs === undefined ? '' : `, for ${Math.ceil((waitUntilMs - nowMs) / 1000)} s at most`;
   return { onRelease: 'wait', detail: `it waits for ${next.waitingFor()}${bound}` };

@@ -25,6 +25,7 @@ import {
   activeRange,
   dueOfKey,
   dueRange,
+  OPERATOR_DUE_MS,
   type RestorePoint,
   restorePointOf,
 } from '../state/index.ts';
@@ -35,7 +36,6 @@ import {
   success,
   type Transaction,
   type TransactionDefaults,
-  UNTIL_RETRIED_MS,
   unknownGid,
 } from '../transaction/index.ts';
 import { encodeBackup } from './backup-file.ts';
@@ -111,7 +111,7 @@ export class Recovery {
       const { gte, lt } = activeRange();
       const first = restorePoint.isQuarantined
         ? gte
-        : dueRange(UNTIL_RETRIED_MS, UNTIL_RETRIED_MS).gte;
+        : dueRange(OPERATOR_DUE_MS, OPERATOR_DUE_MS).gte;
       const from = position === '' ? first : gte + Buffer.from(position, 'hex').toString('latin1');
       const pairs = await store.reader.range({ gte: from, lt, limit: limit + 1 });
       for (const [key] of pairs.slice(0, limit)) {

@@ -1,9 +1,8 @@
 // Which calls a transaction waits for, and whether it is stuck. Derived from committed state alone,
 // so all nodes agree and commands can use it. Terms: docs/reference/glossary.md.
 
-import { isParkedCall, needsWorker } from '../patterns/index.ts';
+import { needsWorker } from '../patterns/index.ts';
 import {
-  awaitsOperator,
   awaitsPermit,
   type BranchProgress,
   calledPathOf,
@@ -11,10 +10,11 @@ import {
   headerOptionsOf,
   isFinal,
   lastAttempt,
+  plannedTime,
   type Transaction,
 } from '../transaction/index.ts';
 import { blocksTransaction, plannedActions } from './describe.ts';
-import { errorKindOf, isLeftToOperator } from './error-kind.ts';
+import { errorKindOf } from './error-kind.ts';
 
 /** A call on which a transaction is stuck. */
 export interface Blocker {
@@ -102,12 +102,7 @@ export function pathOfRow({ definition }: Transaction, row: number): string {
 
 /** Undefined if the call waits for a permit or for an operator, and not for a time. */
 export function nextTryOf(progress: BranchProgress): number | undefined {
-  const last = lastAttempt(progress);
-  const isUnplanned =
-    awaitsPermit(progress) ||
-    isParkedCall(progress) ||
-    (last !== undefined && isLeftToOperator(last));
-  return isUnplanned ? undefined : progress.retryAtMs;
+  return awaitsPermit(progress) ? undefined : plannedTime(progress.retryAtMs);
 }
 
 /**
@@ -154,7 +149,7 @@ export function blockersOf(
     blockers.length > 0
       ? blockers
       : [{ row: undefined, target: '', path: '/', attemptCount: 0, sinceMs: updateTimeMs }];
-  const nextTryMs = awaitsOperator(transaction.state) ? undefined : parked.untilMs;
+  const nextTryMs = plannedTime(parked.untilMs);
   return affected.map((blocker) => ({ ...blocker, errorKind: 'parked', nextTryMs }));
 }
 

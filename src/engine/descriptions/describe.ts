@@ -11,6 +11,7 @@ import {
   isFinal,
   isStartRow,
   lastAttempt,
+  plannedTime,
   START_URL,
   stepOptionsOf,
   type Transaction,
@@ -47,7 +48,7 @@ export function describeTransaction(
   return {
     status: state.status,
     waitingFor: next?.waitingFor() ?? `support of trans type '${definition.type}'`,
-    untilMs: next?.waitUntilMs,
+    untilMs: plannedTime(next?.waitUntilMs),
     notUndone: notUndoneOf(transaction),
   };
 }
@@ -138,11 +139,11 @@ export function lastError({ definition, state }: Transaction): LastError | undef
   if (isStartRow(definition, latest.row))
     return {
       text: `the start: ${rowError(branch, progress) ?? ''}`,
-      retryAtMs: progress.retryAtMs,
+      retryAtMs: plannedTime(progress.retryAtMs),
     };
   const step = stepOptionsOf(definition, latest.row)?.name;
   const text = `${nameOf(branch)}${step === undefined ? '' : ` (${step})`}: ${rowError(branch, progress) ?? ''}`;
-  if (!awaitsOperator(state)) return { text, retryAtMs: progress.retryAtMs };
+  if (!awaitsOperator(state)) return { text, retryAtMs: plannedTime(progress.retryAtMs) };
   return { text: `${text}; it is parked until an operator retries it`, retryAtMs: undefined };
 }
 

@@ -44,11 +44,6 @@ export function errorKindOf(
   }
 }
 
-/** Whether the call is not repeated after this attempt, whose retry time is then a placeholder. */
-export function isLeftToOperator(attempt: Pick<Attempt, 'outcome' | 'detail' | 'error'>): boolean {
-  return errorKindOf(attempt) === 'outcome_unknown';
-}
-
 function kindOfDescription(description: string): string {
   // Checked first: the participant's own text follows a 200, and could match `KINDS` (EK1).
   if (description.startsWith('answered 200')) return 'bad_answer';

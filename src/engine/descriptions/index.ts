@@ -21,7 +21,7 @@ export {
   plannedActions,
   rowError,
 } from './describe.ts';
-export { errorKindOf, isConnectFailure, isLeftToOperator } from './error-kind.ts';
+export { errorKindOf, isConnectFailure } from './error-kind.ts';
 export { matches, type TransactionFilter, unfinishedOf } from './filter.ts';
 export { activityOf } from './typed-workflows/activity.ts';
 export { isCancelled, parseRollbackReason } from './typed-workflows/failure.ts';

@@ -46,6 +46,7 @@ import { withKeysInDoubt, withSendIntents, withUnsent } from './keys.ts';
 import { withLateResults } from './late-results.ts';
 import { isParked, PatternFault, unparked, withParked } from './parking.ts';
 import { attemptStart } from './prepared-starts.ts';
+import { withReceiptRule } from './receipts.ts';
 import { withRetryLimit } from './retry-limit.ts';
 import { retentionTimeMs } from './time-jumps.ts';
 import type { TransactionTable } from './transaction-table.ts';
@@ -151,8 +152,9 @@ function recordResults(
   stored: Transaction,
   results: readonly BranchResult[],
   pattern: Pattern,
-  { timeMs, term, clusterVersion = 0 }: AdvanceContext,
+  context: AdvanceContext,
 ): Transaction {
+  const { timeMs, term, clusterVersion = 0 } = context;
   const { definition, state } = stored;
   const branches = [...state.branches];
   let intervalMs = state.intervalMs;
@@ -171,7 +173,11 @@ function recordResults(
       leasedUntilMs: op === 'callback' ? progress.retryAtMs : undefined,
       dropsValues: state.status === 'aborting' && result.term !== term && !progress.key,
     };
-    const next = recordResult(progress, result, how);
+    const next = recordResult(
+      progress,
+      withReceiptRule(context.state, stored, result.row, result),
+      how,
+    );
     if (next === undefined) continue;
     changed = true;
     branches[result.row] =

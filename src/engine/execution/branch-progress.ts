@@ -14,6 +14,7 @@ import {
   type BranchProgress,
   type BranchResult,
   DETAIL_BYTES_MAX,
+  NEVER_MS,
   truncateText,
   withEvidence,
 } from '../transaction/index.ts';
@@ -65,6 +66,8 @@ export function recordResult(
   // A failure that cannot end its row counts as an unknown outcome (docs/internals/protocol.md §4.5).
   const isUnknown = ended === undefined && (outcome === 'unknown' || outcome === 'failure');
   const retention = recording.rowCount > FULL_RETENTION_ROWS_MAX ? SHORT_RETENTION : FULL_RETENTION;
+  const parkedFor = ended === undefined ? result.parkedFor : undefined;
+  const isPlanned = ended === undefined && parkedFor === undefined;
   const bare: Attempt = {
     attempt: result.attempt,
     term: result.term,
@@ -72,11 +75,10 @@ export function recordResult(
     durationMs: result.durationMs,
     outcome,
     detail: truncateText(result.detail, retention.detailBytesMax),
-    retryAtMs:
-      ended === undefined ? notBefore(result.retryAtMs, recording.leasedUntilMs) : undefined,
+    retryAtMs: isPlanned ? notBefore(result.retryAtMs, recording.leasedUntilMs) : undefined,
   };
   const attempt = withResponseOf(
-    withEvidence(bare, result),
+    withEvidence(parkedFor === undefined ? bare : { parkedFor, ...bare }, result),
     result,
     recording.dropsValues === true,
   );
@@ -89,7 +91,7 @@ export function recordResult(
     updateTimeMs: recording.timeMs,
     finishTimeMs: ended === undefined ? undefined : recording.timeMs,
     isUndoRequired: progress.isUndoRequired,
-    retryAtMs: attempt.retryAtMs,
+    retryAtMs: parkedFor === undefined ? attempt.retryAtMs : NEVER_MS,
     intervalMs: result.intervalMs,
     attemptCount: progress.attemptCount + 1,
     ongoingCount: progress.ongoingCount + (outcome === 'ongoing' ? 1 : 0),

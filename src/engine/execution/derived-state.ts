@@ -1,13 +1,17 @@
 // What follows from a change of a transaction, whichever command has made it. The transaction table
 // applies these steps before it stores anything. Each step says why it comes after the one before.
 
-import { type Patterns, withReplayPlanned } from '../patterns/index.ts';
+import { blocksTransaction } from '../descriptions/index.ts';
+import { isHeldBack, type Patterns, withReplayPlanned } from '../patterns/index.ts';
 import {
   draftOf,
   EVIDENCE_VERSION,
   isFinal,
   KEPT_HOLDERS_VERSION,
+  lastAttempt,
+  NEVER_MS,
   type Transaction,
+  type WaitReason,
 } from '../transaction/index.ts';
 import { keepsKey, withKeptKey } from './concurrency-keys.ts';
 import { withKeysUpdated } from './keys.ts';
@@ -36,7 +40,7 @@ const STEPS: readonly Step[] = [
   unpark,
   updateKeysAndPivots,
   holdUnprovenCompensations,
-  setDueTime,
+  setWait,
   keepConcurrencyKey,
 ];
 
@@ -84,11 +88,13 @@ function holdUnprovenCompensations({ timeMs }: SaveContext, after: Transaction):
 }
 
 /** After every step that changes what is called next. */
-function setDueTime(context: SaveContext, after: Transaction, change: Change): Transaction {
+function setWait(context: SaveContext, after: Transaction, change: Change): Transaction {
   const dueMs = change.dueMs ?? dueMsOf(context, after);
-  if (dueMs === after.state.dueMs) return after;
+  const waitsFor = dueMs === undefined ? undefined : waitReasonOf(after, dueMs);
+  if (dueMs === after.state.dueMs && waitsFor === after.state.waitsFor) return after;
   const draft = draftOf(after.state);
   draft.dueMs = dueMs;
+  draft.waitsFor = waitsFor;
   return { definition: after.definition, state: draft };
 }
 
@@ -109,4 +115,18 @@ function dueMsOf({ patterns, timeMs }: SaveContext, transaction: Transaction): n
   const pattern = patterns[transaction.definition.kind];
   if (pattern === undefined) throw new Error(`${transaction.definition.kind} has no pattern`);
   return pattern.dueMs(transaction, timeMs);
+}
+
+function waitReasonOf(transaction: Transaction, dueMs: number): WaitReason | undefined {
+  const { parked, status, branches } = transaction.state;
+  if (parked !== undefined && parked.cause !== 'fault') return parked.cause;
+  if (isHeldBack(transaction)) return 'turn';
+  for (let row = 0; row < branches.length; row += 1) {
+    const progress = branches[row];
+    if (progress?.retryAtMs !== NEVER_MS) continue;
+    const parkedFor = lastAttempt(progress)?.parkedFor;
+    if (parkedFor && blocksTransaction(status, transaction.definition.branches[row], progress))
+      return parkedFor;
+  }
+  return dueMs === NEVER_MS ? 'event' : undefined;
 }

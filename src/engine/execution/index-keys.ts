@@ -7,22 +7,18 @@ import {
   endedMs,
   expiryIndex,
   historyListingIndex,
+  indexedDueMs,
   listingIndex,
+  OPERATOR_DUE_MS,
   stuckIndex,
   targetOf,
 } from '../state/index.ts';
-import {
-  isFinal,
-  isKeyKept,
-  lastAttempt,
-  type Transaction,
-  UNTIL_RETRIED_MS,
-} from '../transaction/index.ts';
+import { isFinal, isKeyKept, lastAttempt, type Transaction } from '../transaction/index.ts';
 
 /** When a finished transaction may be deleted; undefined while it is unfinished. */
 export function expiresMs({ definition, state }: Transaction): number | undefined {
   if (!isFinal(state.status)) return undefined;
-  if (isKeyKept({ state })) return UNTIL_RETRIED_MS;
+  if (isKeyKept({ state })) return OPERATOR_DUE_MS;
   return endedMs(state) + definition.retentionMs;
 }
 
@@ -39,10 +35,11 @@ export function indexesOf(transaction: Transaction): readonly string[] {
   const listing = listingIndex(state.status, definition.type, state.createTimeMs);
   const expiry = expiresMs(transaction);
   if (expiry !== undefined) return [listing, expiryIndex(expiry)];
-  if (state.dueMs === undefined) {
+  const dueMs = indexedDueMs(state);
+  if (dueMs === undefined) {
     throw new Error(`unfinished transaction ${definition.gid} has no due time`);
   }
-  const prefixes = [listing, dueIndex(state.dueMs)];
+  const prefixes = [listing, dueIndex(dueMs)];
   const wasCalled = state.branches.some(({ attemptCount }) => attemptCount > 0);
   return wasCalled ? prefixes.concat(stuckIndexes(transaction)) : prefixes;
 }

@@ -22,6 +22,7 @@ import {
 } from '../transaction/index.ts';
 import { abort, forceStop } from './abort.ts';
 import { applyOutcome, load, type OperationContext, refusalIfOverloaded } from './creation.ts';
+import { withPositionalGidsChecked } from './positional-gids.ts';
 import { subscribingPrincipal, withAuthorRecorded } from './principals.ts';
 import { prepare, prepareStart, prepareWorkflow, submit } from './submit.ts';
 import { runTopicOperation } from './topics.ts';
@@ -31,6 +32,10 @@ import { HELD_ERROR, isHeld } from './uncertain.ts';
 export const BRANCH_ID_BYTES_MAX = 1024;
 
 export function runOperation(context: OperationContext, request: DtmOperation): OperationResult {
+  return withPositionalGidsChecked(context, request, dispatch);
+}
+
+function dispatch(context: OperationContext, request: DtmOperation): OperationResult {
   switch (request.kind) {
     case 'prepare':
       return prepare(context, request.transaction, request.defaults);

@@ -10,7 +10,9 @@
 
 import { asPossiblySent, type Pattern, type Patterns } from '../patterns/index.ts';
 import {
+  NEVER_MS,
   type ParkedState,
+  type ParkingCause,
   REASON_BYTES_MAX,
   type Transaction,
   type TransactionType,
@@ -39,15 +41,24 @@ export function unparked(transaction: Transaction): Transaction {
 
 export function withParked(
   transaction: Transaction,
-  by: { readonly reason: string; readonly timeMs: number; readonly untilMs?: number },
+  by: {
+    readonly cause?: ParkingCause;
+    readonly reason: string;
+    readonly timeMs: number;
+    readonly untilMs?: number;
+  },
 ): Transaction {
   const { definition, state } = transaction;
-  const { timeMs } = by;
+  const { timeMs, cause = 'fault' } = by;
   const count = state.parked?.count;
   const parked: ParkedState = {
+    cause,
     reason: truncateText(by.reason, REASON_BYTES_MAX),
     atMs: timeMs,
-    untilMs: Math.max(timeMs + 1, by.untilMs ?? parkedUntilMs(count, timeMs)),
+    untilMs:
+      cause === 'fault'
+        ? Math.max(timeMs + 1, by.untilMs ?? parkedUntilMs(count, timeMs))
+        : NEVER_MS,
     count: (count ?? 0) + 1,
   };
   const branches = state.branches.map(asPossiblySent);
@@ -123,7 +134,7 @@ function guard(type: TransactionType, pattern: Pattern | undefined): Pattern | u
       run('register', () => pattern.register?.(stored, request, timeMs, clusterVersion)),
     dueMs(transaction, nowMs) {
       const dueMs = run('dueMs', () => pattern.dueMs(transaction, nowMs));
-      if (dueMs !== undefined && Number.isFinite(dueMs)) return dueMs;
+      if (dueMs !== undefined && (dueMs === NEVER_MS || Number.isFinite(dueMs))) return dueMs;
       throw new PatternFault(type, 'dueMs', `an unfinished transaction is due at ${dueMs}`);
     },
   };

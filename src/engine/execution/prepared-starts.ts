@@ -26,13 +26,13 @@ import {
   type OperationResult,
   payloadBytes,
   preparedStartOf,
+  REFUSED_START_TEXT,
   START_ROW,
   START_URL,
   samePayload,
   type Transaction,
   type TransactionInput,
   type TransactionKind,
-  UNTIL_RETRIED_MS,
 } from '../transaction/index.ts';
 import { recordResult } from './branch-progress.ts';
 import { refusalOfKey } from './concurrency-keys.ts';
@@ -167,7 +167,7 @@ export function attemptStart(
     draft.finishTimeMs = timeMs;
   }
   const after = { definition, state: draft };
-  const parking = { reason: 'its start was refused', timeMs, untilMs: UNTIL_RETRIED_MS };
+  const parking = { cause: 'refusedStart', reason: REFUSED_START_TEXT, timeMs } as const;
   return table.save(message, outcome === 'failure' ? withParked(after, parking) : after);
 }
 

@@ -9,8 +9,8 @@ import {
   type BranchResult,
   headerOptionsOf,
   isFinal,
+  NEVER_MS,
   type Transaction,
-  UNTIL_RETRIED_MS,
 } from '../transaction/index.ts';
 import { missedEdit } from './late-results.ts';
 import { unparked } from './parking.ts';
@@ -50,6 +50,12 @@ export function withRetryLimit(
   const branch = definition.branches[last?.row ?? -1];
   if (branch === undefined) return after;
   const reason = `the ${branch.op} of branch ${branch.branchId} has reached its retry limit of ${limit}`;
-  const parked = { reason, atMs: state.updateTimeMs, untilMs: UNTIL_RETRIED_MS, count: 1 };
+  const parked = {
+    cause: 'retryLimit',
+    reason,
+    atMs: state.updateTimeMs,
+    untilMs: NEVER_MS,
+    count: 1,
+  } as const;
   return { definition, state: { ...state, parked } };
 }

@@ -13,19 +13,16 @@
 import type { OperationRequest } from '../commands/index.ts';
 import { type RestorePoint, restoreTimesOf } from '../state/index.ts';
 import {
+  HOLD_TEXTS,
   isFinal,
+  NEVER_MS,
   type OperationResult,
   type Transaction,
-  UNTIL_RETRIED_MS,
 } from '../transaction/index.ts';
-
-/** Stored as the reason for parking. These texts distinguish a hold from any other parking. */
-const HELD = 'it comes from restored data, and waits for its release';
-const HELD_UNCOMMITTED = `${HELD}; its last change may not have been committed`;
 
 /** Whether the transaction is suspended after a restore, until an operator releases it (U2). */
 export function isHeld({ state: { parked } }: Transaction): boolean {
-  return parked !== undefined && (parked.reason === HELD || parked.reason === HELD_UNCOMMITTED);
+  return parked?.cause === 'restore' || parked?.cause === 'uncommittedRestore';
 }
 
 /** Whether the transaction still waits for an operator to release it. */
@@ -51,7 +48,7 @@ export function mayBeUncommitted(
   { state }: Transaction,
 ): boolean {
   const gids = restorePoint?.uncommitted ?? [];
-  return state.parked?.reason === HELD_UNCOMMITTED || gids === 'all' || gids.includes(state.gid);
+  return state.parked?.cause === 'uncommittedRestore' || gids === 'all' || gids.includes(state.gid);
 }
 
 export function withHold(
@@ -59,8 +56,14 @@ export function withHold(
   isUncommitted: boolean,
   timeMs: number,
 ): Transaction {
-  const reason = isUncommitted ? HELD_UNCOMMITTED : HELD;
-  const parked = { reason, atMs: timeMs, untilMs: UNTIL_RETRIED_MS, count: 1 };
+  const cause = isUncommitted ? 'uncommittedRestore' : 'restore';
+  const parked = {
+    cause,
+    reason: HOLD_TEXTS[cause],
+    atMs: timeMs,
+    untilMs: NEVER_MS,
+    count: 1,
+  } as const;
   return { definition: transaction.definition, state: { ...transaction.state, parked } };
 }
 

@@ -76,6 +76,7 @@ export interface CoordinatorDeps {
    * Whether the cluster version supports leases, which let one run at a time work on a workflow.
    */
   readonly supportsLeases: () => boolean;
+  readonly clusterVersion: () => number;
   readonly isAtLeast: (clusterVersion: number) => boolean;
   /** Whether this node's applied state has the transaction. */
   readonly isStored?: (gid: string) => boolean;
@@ -156,6 +157,10 @@ export class LocalCoordinator implements Coordinator {
 
   shedEarly(client: string, gid: string): RefusedOutcome | undefined {
     return this.#admission?.shedEarly(client, gid);
+  }
+
+  clusterVersion(): number {
+    return this.#deps.clusterVersion();
   }
 
   isStored(gid: string): boolean {

@@ -103,6 +103,8 @@ export interface Coordinator {
   shedEarly?(client: string, gid: string): RefusedOutcome | undefined;
   /** Whether this node has applied the transaction's creation. It decides a request's priority. */
   isStored?(gid: string): boolean;
+  /** The cluster version that this node has applied. */
+  clusterVersion(): number;
   /**
    * Waits, across leader changes, until the transaction ends or is idle, or for the timeout. A
    * workflow's progress with a version above `progressAfter` also ends the wait.

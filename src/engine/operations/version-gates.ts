@@ -13,6 +13,7 @@ import {
   FROZEN,
   isPivotEvent,
   LONG_WORKFLOWS_VERSION,
+  ONE_API_VERSION,
   PREPARED_START_VERSION,
   PROGRESS_VERSION,
   PROVIDERS_VERSION,
@@ -35,6 +36,12 @@ interface VersionGate {
 }
 
 export const VERSION_GATES: readonly VersionGate[] = [
+  {
+    version: ONE_API_VERSION,
+    feature: 'a handler or a step starts it',
+    isUsedBy: (request) =>
+      inputsOf(request).some(({ options }) => options.extensions?.positionalGid !== undefined),
+  },
   {
     version: DEFAULTS_VERSION,
     feature: 'it uses the defaults of 1.0',
@@ -128,6 +135,11 @@ export const VERSION_GATES: readonly VersionGate[] = [
   },
   { version: EVIDENCE_VERSION, feature: FROZEN.hasGidRetention, isUsedBy: hasGidRetention },
 ];
+
+function inputsOf(request: OperationRequest): readonly TransactionInput[] {
+  if (request.kind === 'prepareStart') return [request.transaction, request.start];
+  return 'transaction' in request ? [request.transaction] : [];
+}
 
 const NO_EVENTS: readonly WorkflowEvent[] = [];
 

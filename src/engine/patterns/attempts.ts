@@ -73,7 +73,7 @@ export function hasPlannedAttempt({ state }: Transaction, nowMs: number): boolea
   // A client's retry may resume a transaction that is parked after an internal error, but not one
   // that has reached its retry limit and waits for an operator.
   if (state.parked !== undefined) return !awaitsOperator(state);
-  // Nor does it send a parked call again (receipt-rule.ts NR1).
+  // Nor does it send a parked call again (execution/receipts.ts NR1).
   if (state.branches.some(isParkedCall)) return false;
   return state.branches.some(({ retryAtMs }) => retryAtMs !== undefined && retryAtMs > nowMs);
 }

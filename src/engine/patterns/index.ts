@@ -46,7 +46,6 @@ export {
   notRepeatedText,
   replacementKey,
   rowToCall,
-  UNTIL_RESOLVED_MS,
   withCompensationsAligned,
   withKeysOfSteps,
   withoutRollback,
@@ -165,9 +164,8 @@ export function createPatterns(): Patterns {
   };
 }
 export {
-  delayUnlessParked,
+  isEffectFree,
   isParkedCall,
-  isParkingAttempt,
   requiresReceipt,
 } from './receipt-rule.ts';
 export {

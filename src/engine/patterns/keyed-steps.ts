@@ -32,14 +32,12 @@ import {
   unkeyedCall,
 } from '../transaction/index.ts';
 import { withPivotsCommitted } from './pivots.ts';
+import { isParkedCall } from './receipt-rule.ts';
 import { isCompensation } from './row-kinds.ts';
 import { withRefusalsRetried } from './saga-pivot.ts';
 import { isPivot, keyedStateOf, mayHaveEffect } from './step-state.ts';
 import type { NextActions, UncommittedProgress } from './types.ts';
 import { leasedUntilMs } from './workflow-lease.ts';
-
-/** A wait of ten years, which in practice only an operator ends. */
-export const UNTIL_RESOLVED_MS = 3_650 * 86_400_000;
 
 /** Whether any branch row has an idempotency key. */
 export function hasKeys({ state }: Transaction): boolean {
@@ -235,12 +233,14 @@ export function withoutRollback(progress: BranchProgress): BranchProgress {
 
 /**
  * Records that the rollback has begun: from `closedMs` on, the action is called only to learn its
- * outcome. That ends its backoff, unless the provider requested the delay with Retry-After.
+ * outcome. That ends its backoff, unless the provider requested the delay with Retry-After, or the
+ * call is parked.
  */
 function withKeyClosed(action: BranchProgress, closedMs: number): BranchProgress {
   const { key, status } = action;
   if (key === undefined || key.closedMs !== undefined || status !== 'prepared') return action;
-  const retryAtMs = lastAttempt(action)?.status === undefined ? undefined : action.retryAtMs;
+  const keepsWaiting = lastAttempt(action)?.status !== undefined || isParkedCall(action);
+  const retryAtMs = keepsWaiting ? action.retryAtMs : undefined;
   return { ...action, retryAtMs, key: { ...key, closedMs } };
 }
 

@@ -90,6 +90,7 @@ export function newTransaction(
       acceptedTerm: at.submitted ? at.term : 0,
       retryCount: Math.max(0, options.retryCount),
       dueMs: undefined,
+      waitsFor: undefined,
       intervalMs: limits.baseIntervalMs,
       forced: undefined,
       parked: undefined,

@@ -9,14 +9,12 @@ import {
   type Decision,
   isFinal,
   isQueued,
+  NEVER_MS,
   type Transaction,
-  UNTIL_RETRIED_MS,
 } from '../transaction/index.ts';
 import { plannerOf } from './planned.ts';
 import { NO_UNCOMMITTED_PROGRESS } from './saga-compensation.ts';
 import type { NextActions, Pattern } from './types.ts';
-
-const NEVER_MS = UNTIL_RETRIED_MS - 1;
 
 /** A prepared message or saga is not held back: its check-back or its expiry has no effect. */
 export function isHeldBack(transaction: Transaction): boolean {

@@ -41,7 +41,7 @@ export function notBeforeOf(transaction: Transaction): (row: number) => number |
     if (progress?.retryAtMs === undefined || !isActionRow(row)) return progress?.retryAtMs;
     const last = lastAttempt(progress);
     // A retried call has a `status` only if the service sent Retry-After, whose time is then kept.
-    return last === undefined || last.status !== undefined
+    return last === undefined || last.status !== undefined || last.parkedFor !== undefined
       ? progress.retryAtMs
       : Math.min(progress.retryAtMs, last.atMs + last.durationMs + delayMs);
   };

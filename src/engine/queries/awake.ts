@@ -10,6 +10,7 @@ import {
   type KeyRange,
   listingSortKey,
   listRanges,
+  OPERATOR_DUE_MS,
   type StateReader,
   stuckOfKey,
   stuckRange,
@@ -20,7 +21,6 @@ import {
   TRANSACTION_TYPES,
   type TransactionStatus,
   type TransactionType,
-  UNTIL_RETRIED_MS,
 } from '../transaction/index.ts';
 
 /** A key range of an index. */
@@ -78,7 +78,7 @@ export function awakeScans(untilMs: number): readonly IndexScan[] {
   return [
     { ...stuckRange(), gidOf: (key) => stuckOfKey(key).gid },
     dueScan(0, untilMs),
-    dueScan(UNTIL_RETRIED_MS, UNTIL_RETRIED_MS + 1),
+    dueScan(OPERATOR_DUE_MS, OPERATOR_DUE_MS + 1),
   ];
 }
 

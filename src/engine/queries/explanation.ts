@@ -39,6 +39,7 @@ import {
   isFinal,
   isStartRefused,
   nameOfTransaction,
+  plannedTime,
   preparedStartOf,
   queueAddressOf,
   stepOptionsOf,
@@ -400,7 +401,7 @@ function ordinaryWait(transaction: Transaction, { nowMs, isLimited }: QueryConte
   const { kind, queryPrepared } = transaction.definition;
   if (kind === 'typedWorkflow')
     return withAlternatives(transaction, typedWorkflowWait(transaction, nowMs));
-  const untilMs = next.waitUntilMs;
+  const untilMs = plannedTime(next.waitUntilMs);
   return transaction.state.status === 'prepared'
     ? { cause: 'client', waitsFor: 'its client', untilMs, ...clientWaitText(kind, queryPrepared) }
     : { cause: 'delay', waitsFor: next.waitingFor(), untilMs, event: 'that is due' };

@@ -4,9 +4,16 @@
 import type { TimeSlice } from '../../base/time-slice.ts';
 import { isHeld } from '../execution/index.ts';
 import { isHeldBack, isParkedCall } from '../patterns/index.ts';
-import { dueOfKey, dueRange, type KeyRange, type StateReader } from '../state/index.ts';
+import {
+  dueOfKey,
+  dueRange,
+  IDLE_DUE_MS,
+  type KeyRange,
+  OPERATOR_DUE_MS,
+  type StateReader,
+} from '../state/index.ts';
 import { readListed } from '../store/index.ts';
-import { type Transaction, UNTIL_RETRIED_MS } from '../transaction/index.ts';
+import { type Transaction } from '../transaction/index.ts';
 
 const END_OF_TIME_MS = 2 ** 48 - 1;
 const PAGE_SIZE = 250;
@@ -21,8 +28,8 @@ export async function retryableAfter(
 ): Promise<readonly string[]> {
   // What waits for a key or a signal without a deadline is due between these two, and is not read.
   const ranges = [
-    [dueMs + 1, UNTIL_RETRIED_MS - 1],
-    [Math.max(dueMs + 1, UNTIL_RETRIED_MS), END_OF_TIME_MS],
+    [dueMs + 1, IDLE_DUE_MS],
+    [Math.max(dueMs + 1, OPERATOR_DUE_MS), END_OF_TIME_MS],
   ] as const;
   const found = new Set<string>();
   for (const [fromMs, untilMs] of ranges.filter(([from, until]) => from < until)) {
@@ -38,7 +45,7 @@ export async function retryableAfter(
   return [...found];
 }
 
-/** A service would execute a parked call at every request (patterns/receipt-rule.ts NR1). */
+/** A service would execute a parked call at every request (execution/receipts.ts NR1). */
 function isLeftOut(stored: Transaction): boolean {
   return isHeldBack(stored) || isHeld(stored) || stored.state.branches.some(isParkedCall);
 }

@@ -13,7 +13,7 @@ import {
   refuseAsEnded,
   unchanged,
 } from '../commands/index.ts';
-import { awaitedRows, isLeftToOperator, pathOfRow, targetOfRow } from '../descriptions/index.ts';
+import { awaitedRows, pathOfRow, targetOfRow } from '../descriptions/index.ts';
 import {
   isHeld,
   isUncertain,
@@ -146,7 +146,7 @@ function unknownOutcomeText({ state }: Transaction, rows: readonly number[]): st
   const isUnknown = rows.some((row) => {
     const progress = state.branches[row];
     const last = progress && lastAttempt(progress);
-    return last !== undefined && isLeftToOperator(last);
+    return last?.parkedFor === 'resolution';
   });
   return isUnknown
     ? 'a call with an unknown outcome is not sent until you record the outcome ("assent txn resolve")'

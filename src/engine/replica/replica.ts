@@ -390,6 +390,7 @@ export class LocalReplica {
         commitsEachResult: () =>
           this.#config.scheduler.commitEachResult && this.admin.isAtLeast(INTEGRITY_VERSION),
         supportsHeaderOptions: () => this.admin.isAvailable,
+        clusterVersion: () => this.admin.clusterVersion,
         supportsLeases: () => clusterVersionOf(this.store.apply.configuration) >= INTEGRITY_VERSION,
         isAtLeast: (version) => this.admin.isAtLeast(version),
         isQuarantined: () => this.quarantine.isActive,

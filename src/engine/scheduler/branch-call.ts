@@ -6,8 +6,8 @@ import { NO_RECEIPT } from '../../shared/responses/step-response.ts';
 import { errorKindOf } from '../descriptions/index.ts';
 import {
   backoffOf,
-  delayUnlessParked,
   finalRowStatus,
+  isEffectFree,
   mergeHeaders,
   nextAttempt,
   type Pattern,
@@ -25,7 +25,6 @@ import {
   callTimeoutMs,
   DENIED_SUCCESS,
   DETAIL_BYTES_MAX,
-  defaultsOf,
   headerOptionsOf,
   isAnnouncedIn,
   lastAttempt,
@@ -142,10 +141,7 @@ export function withReceiptChecked(transaction: Transaction, row: number, end: C
   if (!isResult || isProven || !requiresReceipt(transaction, row)) return end;
   if (end.receipt !== undefined) return asBadAnswer(end, `sent an answer${DENIED_SUCCESS}`);
   const unproven = asBadAnswer(end, `sent an answer${NO_RECEIPT}`);
-  // A check-back has no effect, so it is never parked.
-  const mayHaveEffect =
-    end.kind === 'success' && transaction.definition.branches[row]?.op !== 'msg';
-  return mayHaveEffect && defaultsOf(transaction) !== undefined
+  return end.kind === 'success' && !isEffectFree(transaction, row)
     ? { ...unproven, error: { kind: NO_RECEIPT_KIND, delivery: 'sent' } }
     : unproven;
 }
@@ -263,9 +259,8 @@ export function resultOf(
         baseIntervalMs: definition.baseIntervalMs,
         ...backoff,
       });
-  const askedMs =
+  const waitMs =
     ends || end.retryAfter === undefined ? 0 : retryAfterMsOf(end.retryAfter, backoff.nowMs);
-  const waitMs = delayUnlessParked(transaction, call.row, end.error, askedMs);
   const result = {
     row: call.row,
     attempt: call.attempt,

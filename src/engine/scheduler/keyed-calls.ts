@@ -11,7 +11,6 @@ import {
   leaseMsOf,
   notRepeatedText,
   UNPROVEN_REFUSAL,
-  UNTIL_RESOLVED_MS,
 } from '../patterns/index.ts';
 import type { BranchCall } from '../targets/index.ts';
 import {
@@ -124,7 +123,7 @@ export function notRepeatedResult(
     outcome: 'unknown',
     detail: notRepeatedText(transaction, row),
     error: NOT_REPEATED,
-    retryAtMs: Math.round(at.nowMs) + UNTIL_RESOLVED_MS,
+    parkedFor: 'resolution',
   };
 }
 
@@ -148,8 +147,14 @@ export function keyedResult(
 }
 
 function leftToOperator(result: BranchResult, detail: string): BranchResult {
-  const retryAtMs = result.atMs + UNTIL_RESOLVED_MS;
-  return { ...result, outcome: 'unknown', detail, error: NOT_REPEATED, retryAtMs };
+  return {
+    ...result,
+    outcome: 'unknown',
+    detail,
+    error: NOT_REPEATED,
+    retryAtMs: undefined,
+    parkedFor: 'resolution',
+  };
 }
 
 /**

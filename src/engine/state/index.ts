@@ -165,6 +165,7 @@ export {
   statusOfState,
   type WithPayloads,
 } from './reading.ts';
+export { addReceiptRoute, sendsReceipts } from './receipt-routes.ts';
 export { decodeTransaction, encodeDefinition, encodeState } from './record-codec.ts';
 export { recordedTraceOf } from './recorded-trace.ts';
 export {
@@ -228,3 +229,10 @@ export {
 export { decodeTopic, encodeTopic, type Topic } from './topic-codec.ts';
 export * from './typed-workflows/workflow-problems.ts';
 export type * from './types.ts';
+export {
+  encodedRetryAtMs,
+  IDLE_DUE_MS,
+  indexedDueMs,
+  OPERATOR_DUE_MS,
+  PARKED_CALL_DELAY_MS,
+} from './wait-codec.ts';

@@ -11,8 +11,8 @@ import {
   type BranchProgress,
   type IdempotencyKey,
   kindOf,
+  NEVER_MS,
   OUTCOMES,
-  type ParkedState,
   PROTOCOLS,
   REPAIR_ACTIONS,
   type Repair,
@@ -23,6 +23,7 @@ import {
   type Transaction,
   type TransactionDefinition,
   type TransactionState,
+  WAIT_REASONS,
   type WorkflowLease,
 } from '../transaction/index.ts';
 import { codeOf, enumValueOf, nilToUndefined, packVersioned, unpackVersioned } from './format.ts';
@@ -35,6 +36,16 @@ import {
   withResponse,
 } from './response-codec.ts';
 import { packTrace, withTrace } from './trace-codec.ts';
+import {
+  decodedDueMs,
+  encodedRetryAtMs,
+  encodedRowRetryAtMs,
+  indexedDueMs,
+  inferredWaitReason,
+  isInferredNeverDue,
+  packParked,
+  unpackParked,
+} from './wait-codec.ts';
 
 /** For transactions stored in two records. For large ones, see parts-codec.ts. */
 const DEFINITION_VERSION = 1;
@@ -45,6 +56,13 @@ export const DEFINITION_FIELDS = 16;
 const ROW_FIELDS = 4;
 /** Fields of the progress of a row that was registered, and to which nothing else has happened. */
 const REGISTERED_ROW_FIELDS = 2;
+/**
+ * Stands for absent details before a later field, because a node of cluster version 19 cannot read nil
+ * there. The space tells it from details that are empty.
+ */
+const NO_DETAILS = '{ }';
+/** Marks a row that is never due. */
+const NEVER_DUE = 0;
 
 export function encodeDefinition(definition: TransactionDefinition): Uint8Array {
   const steps = packSteps(definition.steps);
@@ -202,20 +220,21 @@ export function stateFields(state: TransactionState, rows: readonly unknown[]): 
     state.rollbackReason,
     state.acceptedTerm,
     state.retryCount,
-    since(state.dueMs),
+    since(indexedDueMs(state)),
     state.intervalMs,
     state.forced === undefined ? null : [state.forced.by, state.forced.reason],
     rows,
   ];
   // Few states have these, and the others leave them out.
-  const { result, parked, repairs, lease, lineage } = state;
-  const isWorkflow = lease !== undefined || lineage !== undefined;
-  const hasMore = parked !== undefined || repairs !== undefined || isWorkflow;
+  const { result, parked, repairs, lease, lineage, waitsFor } = state;
+  const hasTail = (lease ?? lineage ?? waitsFor) !== undefined;
+  const hasMore = parked !== undefined || repairs !== undefined || hasTail;
   if (result !== '' || hasMore) fields.push(result);
   if (hasMore) fields.push(parked && packParked(parked, createTimeMs));
-  if (repairs !== undefined || isWorkflow) fields.push(repairs?.map(packRepair));
-  if (isWorkflow) fields.push(lease && packLease(lease));
-  if (lineage !== undefined) fields.push(sortedJson(lineage));
+  if (repairs !== undefined || hasTail) fields.push(repairs?.map(packRepair));
+  if (hasTail) fields.push(lease && packLease(lease));
+  if ((lineage ?? waitsFor) !== undefined) fields.push(lineage ? sortedJson(lineage) : NO_DETAILS);
+  if (waitsFor !== undefined) fields.push(codeOf(WAIT_REASONS, waitsFor));
   return fields;
 }
 
@@ -258,16 +277,6 @@ type RepairFields = readonly [
   number | null,
 ];
 
-function packParked({ reason, atMs, untilMs, count }: ParkedState, baseMs: number): ParkedFields {
-  return [reason, atMs - baseMs, untilMs - baseMs, count];
-}
-
-function unpackParked([reason, at, until, count]: ParkedFields, baseMs: number): ParkedState {
-  return { reason, atMs: baseMs + at, untilMs: baseMs + until, count };
-}
-
-type ParkedFields = readonly [string, number, number, number];
-
 export type StateFields = readonly [
   number,
   number,
@@ -282,10 +291,11 @@ export type StateFields = readonly [
   readonly [string, string] | null,
   readonly (number | readonly unknown[])[],
   string?,
-  (ParkedFields | null)?,
+  (readonly unknown[] | null)?,
   (readonly RepairFields[] | null)?,
   (LeaseFields | null)?,
   string?,
+  number?,
 ];
 
 /** The state record stores neither the gid nor the type, so they come from the definition. */
@@ -307,10 +317,10 @@ export function stateOf(
   const [, , , , , , , retryCount, due, intervalMs, forced, , result, parked = null, repairs] =
     fields;
   const lease = nilToUndefined(fields[15] ?? null);
-  const lineage = fields[16];
+  const [details = NO_DETAILS, waitsFor] = [fields[16], fields[17]];
   const at = (sinceMs: number | null): number | undefined =>
     sinceMs === null ? undefined : createTimeMs + sinceMs;
-  return {
+  const state = {
     gid: definition.gid,
     type: definition.type,
     status: enumValueOf(TRANSACTION_STATUSES, status),
@@ -322,15 +332,18 @@ export function stateOf(
     result: result ?? '',
     acceptedTerm,
     retryCount,
-    dueMs: at(due),
+    dueMs: decodedDueMs(at(due)),
+    waitsFor: waitsFor === undefined ? undefined : enumValueOf(WAIT_REASONS, waitsFor),
     intervalMs,
     forced: forced === null ? undefined : { by: forced[0], reason: forced[1] },
     parked: parked === null ? undefined : unpackParked(parked, createTimeMs),
     repairs: repairs?.map(unpackRepair),
     lease: lease && unpackLease(lease),
-    lineage: lineage === undefined ? undefined : (JSON.parse(lineage) as StateDetails),
+    lineage: details === NO_DETAILS ? undefined : (JSON.parse(details) as StateDetails),
     branches,
   };
+  state.waitsFor ??= inferredWaitReason(at(due), state);
+  return state;
 }
 
 /** Decodes a transaction from its two records. @throws {FormatError} */
@@ -362,7 +375,8 @@ export function packProgress(progress: BranchProgress, baseMs: number): unknown 
     const { createTimeMs, intervalMs } = progress;
     return createTimeMs === baseMs ? intervalMs : [intervalMs, createTimeMs - baseMs];
   }
-  const { finishTimeMs, retryAtMs, key } = progress;
+  const { finishTimeMs, key } = progress;
+  const retryAtMs = encodedRowRetryAtMs(progress);
   const fields = [
     codeOf(BRANCH_STATUSES, progress.status),
     progress.createTimeMs - baseMs,
@@ -379,9 +393,10 @@ export function packProgress(progress: BranchProgress, baseMs: number): unknown 
   ];
   const keyText = key === undefined ? null : sortedJson(key);
   const { isCommitted = null, details } = progress;
-  if (details !== undefined) return [...fields, null, keyText, isCommitted, sortedJson(details)];
-  if (isCommitted === true) return [...fields, null, keyText, true];
-  return keyText === null ? fields : [...fields, null, keyText];
+  const mark = progress.retryAtMs === NEVER_MS ? NEVER_DUE : null;
+  if (details !== undefined) return [...fields, mark, keyText, isCommitted, sortedJson(details)];
+  if (isCommitted === true) return [...fields, mark, keyText, true];
+  return keyText === null && mark === null ? fields : [...fields, mark, keyText];
 }
 
 type ProgressFields = readonly [
@@ -397,8 +412,8 @@ type ProgressFields = readonly [
   number,
   readonly (readonly unknown[])[],
   readonly (readonly unknown[])[],
-  // Reserved: up to version 0.5 this meant that an alert was delivered. Do not reuse the position.
-  (true | null)?,
+  // Up to cluster version 2, `true` meant that an alert was delivered.
+  (typeof NEVER_DUE | true | null)?,
   (string | null)?,
   (true | null)?,
   string?,
@@ -408,19 +423,26 @@ export function unpackProgress(row: number | readonly unknown[], baseMs: number)
   const fields = progressFields(row);
   const [status, create, update, finish, isUndoRequired, retryAt, intervalMs] = fields;
   const [, , , , , , , attemptCount, ongoingCount, unknownCount, first, last] = fields;
+  const firstAttempts = first.map((attempt) => unpackAttempt(attempt, baseMs));
+  const lastAttempts = last.map((attempt) => unpackAttempt(attempt, baseMs));
+  const retryAtMs = retryAt === null ? undefined : baseMs + retryAt;
+  const isNeverDue =
+    retryAtMs !== undefined &&
+    (fields[12] === NEVER_DUE ||
+      isInferredNeverDue(retryAtMs, lastAttempts.at(-1) ?? firstAttempts.at(-1)));
   const progress: BranchProgress = {
     status: enumValueOf(BRANCH_STATUSES, status),
     createTimeMs: baseMs + create,
     updateTimeMs: baseMs + update,
     finishTimeMs: finish === null ? undefined : baseMs + finish,
     isUndoRequired,
-    retryAtMs: retryAt === null ? undefined : baseMs + retryAt,
+    retryAtMs: isNeverDue ? NEVER_MS : retryAtMs,
     intervalMs,
     attemptCount,
     ongoingCount,
     unknownCount,
-    firstAttempts: first.map((attempt) => unpackAttempt(attempt, baseMs)),
-    lastAttempts: last.map((attempt) => unpackAttempt(attempt, baseMs)),
+    firstAttempts,
+    lastAttempts,
   };
   const key = fields[13] ?? null;
   const withKey = key === null ? progress : { ...progress, key: JSON.parse(key) as IdempotencyKey };
@@ -439,6 +461,7 @@ function progressFields(row: number | readonly unknown[]): ProgressFields {
 }
 
 function packAttempt(attempt: Attempt, baseMs: number): readonly unknown[] {
+  const retryAtMs = encodedRetryAtMs(attempt);
   const fields = [
     attempt.attempt,
     attempt.term,
@@ -446,7 +469,7 @@ function packAttempt(attempt: Attempt, baseMs: number): readonly unknown[] {
     attempt.durationMs,
     codeOf(OUTCOMES, attempt.outcome),
     attempt.detail,
-    attempt.retryAtMs === undefined ? null : attempt.retryAtMs - baseMs,
+    retryAtMs === undefined ? null : retryAtMs - baseMs,
   ];
   const evidence = packEvidence(attempt);
   if (evidence !== undefined) return [...fields, ...packResponse(attempt), evidence];

@@ -77,6 +77,8 @@ export const DEFAULTS_VERSION = 19;
 export const QUEUES_VERSION = 19;
 /** Only a request of the lease holder issues a key, and not if that run only replays. */
 export const REPLAY_ONLY_VERSION = 19;
+/** An older leader would ignore a positional gid, and would not park every call without a receipt. */
+export const ONE_API_VERSION = 20;
 
 /** For operators. The refusals that SDKs read are in frozen-texts.ts. */
 export function needsVersionText(subject: string, version: number): string {

@@ -104,6 +104,7 @@ export function draftOf(state: TransactionState): StateDraft {
     acceptedTerm: state.acceptedTerm,
     retryCount: state.retryCount,
     dueMs: state.dueMs,
+    waitsFor: state.waitsFor,
     intervalMs: state.intervalMs,
     forced: state.forced,
     parked: state.parked,

@@ -1,7 +1,7 @@
 // The options that dtm does not have. They are written as branch headers, because every client of
 // dtm can send those, in every pattern and protocol (docs/reference/extensions.md §13).
 
-import type { TransactionDefinition, TransactionInput, TransactionState } from './types.ts';
+import type { TransactionDefinition, TransactionInput } from './types.ts';
 
 type Headers = Readonly<Record<string, string>>;
 
@@ -9,19 +9,6 @@ const PARK_AFTER = 'Assent-Park-After-Retries';
 const STEP_TIMEOUTS = 'Assent-Step-Timeouts';
 const STEP_TIMEOUT =
   /^([^\s=.]+(?:\.(?:action|compensate|confirm|cancel|commit|rollback))?)=([1-9]\d{0,5})$/;
-
-/**
- * The `untilMs` of a transaction that is parked (docs/reference/glossary.md) until an operator retries it:
- * the start of the year 9999. Clients of dtm cannot read a later year as `next_cron_time`.
- */
-export const UNTIL_RETRIED_MS = 253_370_764_800_000;
-
-/**
- * Whether the transaction has reached its retry limit, and is parked until a retry is requested.
- */
-export function awaitsOperator({ parked }: TransactionState): boolean {
-  return parked?.untilMs === UNTIL_RETRIED_MS;
-}
 
 interface HeaderOptions {
   /** The headers that are meant for the services. */

@@ -32,3 +32,4 @@ export * from './typed-workflows/ending-cause.ts';
 export * from './typed-workflows/progress.ts';
 export * from './typed-workflows/requests.ts';
 export type * from './types.ts';
+export * from './waits.ts';

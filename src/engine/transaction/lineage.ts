@@ -108,6 +108,8 @@ export interface RowDetails {
   readonly isReadOnly?: true | undefined;
   /** A response counts only with a receipt (patterns/receipt-rule.ts). */
   readonly requiresReceipt?: true | undefined;
+  /** With `requiresReceipt`: the step calls its row's URL. A step in code only names a service there. */
+  readonly isCall?: true | undefined;
   /** In a `join` row: the pivots of the child and of its descendants. */
   readonly pivot?: PivotState | undefined;
   /** In a pivot's row or a `join` row: the function has committed after that pivot's success. */

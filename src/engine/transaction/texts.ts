@@ -108,6 +108,9 @@ export function error(text: string): OperationResult {
  */
 export const ACCEPTED_BEFORE = 'ACCEPTED_BEFORE';
 
+/** The code of a start that execution/positional-gids.ts rejects. */
+export const POSITIONAL_GID_EXISTS = 'POSITIONAL_GID_EXISTS';
+
 export function unknownGid(gid: string): OperationResult {
   return error(FROZEN.unknownGid(gid));
 }

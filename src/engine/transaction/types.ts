@@ -8,6 +8,7 @@ import type { Continuation, RowDetails } from './lineage.ts';
 import type { StateDetails } from './state-details.ts';
 import type { IdempotencyKey, OutcomeRule, StepOptions, StepValues } from './step-types.ts';
 import type { WorkflowProgress } from './typed-workflows/progress.ts';
+import type { CallWait, ParkingCause, WaitReason } from './waits.ts';
 
 /** dtm's `trans_type`, as it is sent and stored. Both kinds of workflow have the type `workflow`. */
 export type TransactionType = 'saga' | 'tcc' | 'xa' | 'msg' | 'workflow';
@@ -108,6 +109,8 @@ export interface Extensions {
   readonly withoutReceipts?: readonly string[];
   /** If it fails, its gid is remembered as long as a workflow's. */
   readonly remembersRollback?: true;
+  /** Only a request has it (execution/positional-gids.ts). Requires cluster version 20. */
+  readonly positionalGid?: string;
   /** What this message starts (prepared-start.ts). No request has it. Requires cluster version 19. */
   readonly start?: { readonly gid: string; readonly type: TransactionType };
 }
@@ -222,6 +225,8 @@ export interface Attempt {
   readonly detail: string;
   /** When the next attempt was planned, if one was. */
   readonly retryAtMs: number | undefined;
+  /** Set if no further attempt is planned until an operator acts. */
+  readonly parkedFor?: CallWait | undefined;
   /**
    * The HTTP status of a failure, or of a response whose Retry-After was honoured. Older versions
    * ignore this field.
@@ -278,7 +283,10 @@ export interface BranchProgress {
    * a typed workflow's callback row, it means that a rollback awaits a replay.
    */
   readonly isUndoRequired: boolean;
-  /** Not before this time; undefined = at once. */
+  /**
+   * Not before this time. Undefined: at once. `NEVER_MS`: its last attempt has parked the call, or the
+   * row waits for another row whose call is parked.
+   */
   readonly retryAtMs: number | undefined;
   /** Current backoff interval of the row. */
   readonly intervalMs: number;
@@ -343,8 +351,11 @@ export interface TransactionState {
   readonly acceptedTerm: number;
   /** Calls repeated because of `retry_limit`, over all leaders (docs/internals/protocol.md §12.17). */
   readonly retryCount: number;
-  /** When the scheduler must evaluate it again (`next_cron_time`), and the interval shown. */
+  /** When the scheduler must evaluate it again. `NEVER_MS`: only what it waits for wakes it. */
   readonly dueMs: number | undefined;
+  /** Set while it waits for something other than a time. A timeout can still make it due. */
+  readonly waitsFor?: WaitReason | undefined;
+  /** dtm's `next_cron_interval`. */
   readonly intervalMs: number;
   /** Set if the transaction was stopped by force: by whom, and why. */
   readonly forced: { readonly by: string; readonly reason: string } | undefined;
@@ -401,8 +412,10 @@ export interface Repair {
 
 /** Why and until when a transaction is suspended (`TransactionState.parked`). */
 export interface ParkedState {
+  readonly cause: ParkingCause;
   readonly reason: string;
   readonly atMs: number;
+  /** `NEVER_MS` unless the cause is a fault. */
   readonly untilMs: number;
   /** How many consecutive times the transaction was parked. */
   readonly count: number;

@@ -3,6 +3,7 @@
 import type { Actor, Command, OperationRequest, Requester } from '../commands/index.ts';
 import {
   codeOf,
+  encodedRetryAtMs,
   enumValueOf,
   FormatError,
   hasResponseFields,
@@ -417,7 +418,7 @@ function packResult(result: BranchResult): readonly unknown[] {
     result.durationMs,
     codeOf(OUTCOMES, result.outcome),
     result.detail,
-    result.retryAtMs,
+    encodedRetryAtMs(result),
     result.intervalMs,
     ...optionalResultFields(result),
   ];

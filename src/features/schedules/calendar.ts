@@ -4,12 +4,12 @@
 import { createRequire } from 'node:module';
 import type * as Croner from 'croner';
 import { messageOf } from '../../base/errors.ts';
-import { UNTIL_RETRIED_MS } from '../../engine/transaction/index.ts';
+import { OPERATOR_DUE_MS } from '../../engine/state/index.ts';
 import { endOfGap, type OffsetAt, offsetsOf } from './clock-gap.ts';
 import type { Spec } from './schedule.ts';
 
 /** The time of the next occurrence if there is none. */
-const NEVER_MS = UNTIL_RETRIED_MS;
+const NEVER_MS = OPERATOR_DUE_MS;
 /** A parsed expression takes 80 KB. */
 const CACHED_MAX = 128;
 /** Counting the occurrences of a cron expression takes a computation for each. */

@@ -59,6 +59,10 @@ export class TracedRequest implements WrappedRequest {
     return this.#execute(traced, timeoutMs, transaction.gid, trace);
   }
 
+  clusterVersion(): number {
+    return this.#engine.clusterVersion();
+  }
+
   isStored(gid: string): boolean {
     return this.#engine.isStored?.(gid) === true;
   }

@@ -12,7 +12,7 @@ import type { Configuration, LogIndex, Member, NodeId } from './types.ts';
  * selects which formats may be written to disk, so nodes can be downgraded until it is raised.
  * docs/internals/formats.md lists what each version enables.
  */
-export const CLUSTER_VERSION_MAX = 19;
+export const CLUSTER_VERSION_MAX = 20;
 
 export function clusterVersionOf({ version = 1 }: Pick<Configuration, 'version'>): number {
   return version;

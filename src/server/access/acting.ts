@@ -52,6 +52,7 @@ export function actingAs(
     readBack: (gid) => engine.readBack(gid),
     list: (filter) => engine.list(filter),
     topics: (filter) => engine.topics(filter),
+    clusterVersion: () => engine.clusterVersion(),
     dueLaterThan: (afterMs, limit) => engine.dueLaterThan(afterMs, limit),
   };
 }

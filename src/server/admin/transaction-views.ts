@@ -16,7 +16,6 @@ import {
   errorKindOf,
   isCancelled,
   isFailing,
-  isLeftToOperator,
   isRunByWorker,
   nextTryOf,
   targetOfRow,
@@ -24,7 +23,6 @@ import {
 import { isHeld as awaitsRelease } from '../../engine/execution/index.ts';
 import {
   effectsOf,
-  isParkingAttempt,
   isPivot,
   isTimer,
   outcomeOf,
@@ -353,7 +351,7 @@ function progressView(progress: Progress, awaited: boolean, visibility: Visibili
           : (errorKindOf(one) ?? null),
       answer: visibility.texts ? one.detail : null,
       stack: visibility.texts ? stackOf(progress, one.attempt) : undefined,
-      nextTryMs: isLeftToOperator(one) || isParkingAttempt(one) ? null : (one.retryAtMs ?? null),
+      nextTryMs: one.retryAtMs ?? null,
     })),
   };
 }

@@ -47,6 +47,7 @@ const OPTION_FIELDS = [
   'defaults',
   'without_receipts',
   'remember_rollback',
+  'positional_gid',
 ];
 
 const EXTENSIONS_BYTES_MAX = 128 * 1024;
@@ -125,6 +126,11 @@ export function extensionsOf(
     defaults: defaultsIn(inHeader['defaults']),
     withoutReceipts: withoutReceiptsIn(inHeader['without_receipts'], type),
     remembersRollback: flagOf(inHeader['remember_rollback'], `${OPTIONS_HEADER}.remember_rollback`),
+    positionalGid: nameOf(
+      inHeader['positional_gid'],
+      `${OPTIONS_HEADER}.positional_gid`,
+      NAME_LENGTH_MAX,
+    ),
   });
   if (Object.keys(extensions).length === 0) return undefined;
   const bytes = Buffer.byteLength(extensionsText(extensions));

@@ -24,6 +24,11 @@ export class ClientCoordinator implements Coordinator {
     this.#writes?.recordOutcome(outcome, gidsOf(request)[0]);
     return outcome;
   }
+
+  clusterVersion(): number {
+    return this.#engine.clusterVersion();
+  }
+
   isStored(gid: string): boolean {
     return this.#engine.isStored?.(gid) === true;
   }

@@ -134,6 +134,14 @@ export const ERROR_CODES = {
     meaning:
       'Another transaction holds the concurrency key, and this one has asked to be refused instead of queued.',
   },
+  POSITIONAL_GID_EXISTS: {
+    http: 422,
+    grpc: 3,
+    retryable: false,
+    outcome: 'unknown',
+    meaning:
+      'An earlier attempt of the same call gave no gid, and has started a transaction. The message names that transaction.',
+  },
   OUTCOME_UNKNOWN: {
     http: 504,
     grpc: 4,

@@ -203,6 +203,7 @@ function notOpen(): never {
   throw new Error('a standalone route used the engine');
 }
 const NO_ENGINE: Coordinator = {
+  clusterVersion: () => 0,
   execute: notOpen,
   waitResult: notOpen,
   query: notOpen,

@@ -10,6 +10,7 @@ import {
   FROZEN,
   KEY_HELD,
   type OperationResult,
+  POSITIONAL_GID_EXISTS,
   type TransactionStatus,
 } from '../../engine/transaction/index.ts';
 import type { ErrorCode } from './errors.ts';
@@ -135,6 +136,7 @@ function resultReply(result: OperationResult): Reply {
         return errorReply(result.code, result.message, RETRY_LATER);
       return result.code === 'FORBIDDEN' ||
         result.code === 'UNAUTHENTICATED' ||
+        result.code === POSITIONAL_GID_EXISTS ||
         result.code === KEY_HELD
         ? errorReply(result.code, result.message)
         : invalidReply(result.message);

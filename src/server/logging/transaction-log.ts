@@ -56,6 +56,7 @@ export class TransactionLog implements TransactionObserver {
       readBack: (gid) => inner.readBack(gid),
       list: (filter) => inner.list(filter),
       topics: (filter) => inner.topics(filter),
+      clusterVersion: () => inner.clusterVersion(),
       dueLaterThan: (afterMs, limit) => inner.dueLaterThan(afterMs, limit),
     };
   }

@@ -14,7 +14,7 @@ export function deniesSuccess(verdict: unknown): boolean {
 export const DENIED_SUCCESS =
   ' as a success, although its handler gave none (the header Assent-Verdict). A middleware or a gateway has changed the response';
 
-/** The error kind of a success without a receipt, under the defaults of 1.0. */
+/** The error kind of a success without a receipt. */
 export const NO_RECEIPT_KIND = 'no_receipt';
 /** After this many, the call is not sent again, because a service without a barrier executes each. */
 export const NO_RECEIPT_ATTEMPTS_MAX = 3;

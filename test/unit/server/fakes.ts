@@ -20,6 +20,7 @@ import type {
   TransactionState,
 } from '../../../src/engine/transaction/index.ts';
 import type { RaftStatus } from '../../../src/raft/index.ts';
+import { CLUSTER_VERSION_MAX } from '../../../src/raft/index.ts';
 import { Authorizer } from '../../../src/server/access/index.ts';
 import { type Config, LiveSettings, loadConfig } from '../../../src/server/config/index.ts';
 import { Egress, guardedRequest } from '../../../src/server/egress/index.ts';
@@ -38,6 +39,7 @@ import { REAL_CLOCK } from '../../support/real-clock.ts';
 type TopicFilter = Parameters<Coordinator['topics']>[0];
 
 export class FakeCoordinator implements Coordinator {
+  clusterVersion = () => CLUSTER_VERSION_MAX;
   readonly requests: OperationRequest[] = [];
   readonly timeoutsMs: number[] = [];
   readonly waits: string[] = [];

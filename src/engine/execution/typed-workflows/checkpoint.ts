@@ -37,6 +37,7 @@ import {
   standaloneCompensations,
   workerRunsNext,
 } from '../../patterns/index.ts';
+import { type MutableState } from '../../state/index.ts';
 import {
   type Checkpoint,
   defaultsOf,
@@ -69,6 +70,8 @@ import { takeNewStall, watchSlice } from './stalled-slices.ts';
 import { recordAttempt, recordStepResult } from './step-results.ts';
 import { fireTimers } from './timers.ts';
 
+type CheckpointContext = EndingContext & { readonly state: MutableState };
+
 const ERROR_BACKOFF_MS_MAX = 5 * 60_000;
 
 /**
@@ -76,7 +79,7 @@ const ERROR_BACKOFF_MS_MAX = 5 * 60_000;
  * Losing the race for the lease is not an error.
  */
 export function recordCheckpoint(
-  context: EndingContext,
+  context: CheckpointContext,
   stored: Transaction,
   checkpoint: Checkpoint,
   { rowsMax, ...at }: LogTime & { readonly rowsMax: number },
@@ -217,7 +220,7 @@ function movesForward(event: WorkflowEvent): event is ForwardEvent {
 
 /** Returns why the event is invalid, or undefined if it is valid. */
 function record(
-  context: EndingContext,
+  context: CheckpointContext,
   draft: WorkflowDraft,
   event: WorkflowEvent,
 ): string | undefined {
@@ -232,10 +235,10 @@ function record(
     case 'compensation':
       return addCompensation(draft, event);
     case 'result':
-      return recordStepResult(draft, event);
+      return recordStepResult(context.state, draft, event);
     case 'attempt':
     case 'compensated':
-      return recordAttempt(draft, event);
+      return recordAttempt(context.state, draft, event);
     case 'reject':
       return rejectSignal(draft, event);
     case 'exhausted':

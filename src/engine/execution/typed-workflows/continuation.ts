@@ -23,6 +23,7 @@ import {
   type BranchDefinition,
   type BranchProgress,
   branchIdOf,
+  type Extensions,
   gidOfRun,
   type Payload,
   SIGNAL_NUMBER_SEPARATOR,
@@ -35,6 +36,7 @@ import {
 import type { OperationContext } from '../creation.ts';
 import { inheritedFlagsOf } from '../gid-reuse.ts';
 import { restoredStartOf } from '../keys.ts';
+import { type Event } from './new-steps.ts';
 import { consumedSignalsOf, repeatableNameOf } from './signal-slots.ts';
 
 /**
@@ -52,7 +54,7 @@ export function continueAsNew(
   context: OperationContext,
   stored: Transaction | undefined,
   ended: Transaction,
-  input: string,
+  event: Event<'continue'>,
 ): Transaction {
   const { table, opId } = context;
   const whole = { definition: table.withPayloads(ended.definition), state: ended.state };
@@ -60,10 +62,14 @@ export function continueAsNew(
   const { gid } = record.definition;
   if (gidProblem(gid) === undefined && table.load(gid) === undefined)
     table.save(undefined, record, { isHistorical: true });
-  return table.replace(stored, nextRun(context, whole, input), { opId });
+  return table.replace(stored, nextRun(context, whole, event), { opId });
 }
 
-function nextRun(context: OperationContext, ended: Transaction, input: string): Transaction {
+function nextRun(
+  context: OperationContext,
+  ended: Transaction,
+  { input, isAllOrNothing }: Event<'continue'>,
+): Transaction {
   const { timeMs, aheadOfWallMs = 0 } = context;
   const { definition, state } = ended;
   const generation = (state.lineage?.generation ?? 1) + 1;
@@ -82,7 +88,10 @@ function nextRun(context: OperationContext, ended: Transaction, input: string): 
     retryAtMs: timeMs,
   };
   const continuation = { generation, takenSignals: consumedSignalsOf(ended) };
-  const extensions = { ...definition.options.extensions, continuation };
+  const extensions = {
+    ...withRulesOfCode(definition.options.extensions, isAllOrNothing),
+    continuation,
+  };
   return {
     definition: {
       ...withRows(definition, [...callback, ...rows], payloads),
@@ -112,6 +121,16 @@ function nextRun(context: OperationContext, ended: Transaction, input: string): 
       branches: [callbackProgress, ...inherited.map(([, progress]) => progress)],
     },
   };
+}
+
+/** So a workflow that runs for years gets the rules of today's code, however it began. */
+function withRulesOfCode(
+  extensions: Extensions = {},
+  isAllOrNothing: boolean | undefined,
+): Extensions {
+  if (isAllOrNothing === undefined) return extensions;
+  const { isAllOrNothing: _, ...others } = extensions;
+  return { ...others, defaults: '1.0', ...(isAllOrNothing && { isAllOrNothing }) };
 }
 
 function lostSignalsOf(ended: Transaction): SignalDetails {

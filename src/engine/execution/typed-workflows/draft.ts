@@ -12,7 +12,6 @@ import {
   nextCompensation,
   REGISTERED_BYTES_MAX,
   SHORT_RESULT_BYTES_MAX,
-  UNTIL_RESOLVED_MS,
   withCompensationsAligned,
 } from '../../patterns/index.ts';
 import {
@@ -57,9 +56,9 @@ interface NewRow {
   readonly details?: RowDetails | undefined;
 }
 
-type FailedAttempt = Pick<
+export type FailedAttempt = Pick<
   BranchResult,
-  'outcome' | 'detail' | 'durationMs' | 'intervalMs' | 'error' | 'receipt'
+  'outcome' | 'detail' | 'durationMs' | 'intervalMs' | 'error' | 'receipt' | 'parkedFor'
 >;
 
 /** The ops that never reach a service. */
@@ -256,7 +255,7 @@ export class WorkflowDraft {
     for (const [row, progress] of state.branches.entries()) this.#progress[row] = progress;
   }
 
-  /** The next attempt is due after `attempt.intervalMs`. */
+  /** The next attempt is due after `attempt.intervalMs`, unless this one parks the call. */
   recordAttempt(row: number, attempt: FailedAttempt): void {
     const progress = this.#progress[row];
     if (progress === undefined) return;
@@ -276,7 +275,8 @@ export class WorkflowDraft {
   /** Makes the row stuck with an unknown outcome, until an operator resolves it. */
   leaveToOperator(row: number, detail: string): void {
     const attempt = { outcome: 'unknown', detail, error: NOT_REPEATED, durationMs: 0 } as const;
-    this.recordAttempt(row, { intervalMs: UNTIL_RESOLVED_MS, ...attempt });
+    const intervalMs = this.#definition.baseIntervalMs;
+    this.recordAttempt(row, { intervalMs, parkedFor: 'resolution', ...attempt });
   }
 
   /**

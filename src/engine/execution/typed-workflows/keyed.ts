@@ -11,18 +11,11 @@ import {
   notRepeatedText,
   rowToCall,
   standaloneCompensations,
-  UNTIL_RESOLVED_MS,
   withCompensationsAligned,
   workerRunsNext,
 } from '../../patterns/index.ts';
 import type { ReadableState } from '../../state/index.ts';
-import {
-  asIssued,
-  asSent,
-  keyStateOf,
-  NOT_REPEATED,
-  type Transaction,
-} from '../../transaction/index.ts';
+import { asIssued, asSent, keyStateOf, type Transaction } from '../../transaction/index.ts';
 import { withRestoredKeys } from '../keys.ts';
 import { aheadOfWallUntilMsOf } from '../time-jumps.ts';
 import { type LogTime, WorkflowDraft } from './draft.ts';
@@ -61,15 +54,7 @@ export function withKeysIssued(
     const isFirstCall = keyStateOf(key).kind === 'issued';
     const lagMs = Math.max(behindMs + ageUncertaintyMs(key, term), key.behindMs ?? 0);
     if (keyMayHaveExpired(key, moment, isFirstCall) || (isRestored && isOnlyForRollback)) {
-      const detail = notRepeatedText(transaction, row);
-      const intervalMs = UNTIL_RESOLVED_MS;
-      draft.recordAttempt(row, {
-        outcome: 'unknown',
-        detail,
-        error: NOT_REPEATED,
-        durationMs: 0,
-        intervalMs,
-      });
+      draft.leaveToOperator(row, notRepeatedText(transaction, row));
     } else if (key.sinceMs === undefined) {
       if (mayIssue) draft.change(row, { key: asIssued(key, nowMs, term) });
     } else if (isRestored ? mayIssue : !isFirstCall && lagMs > (key.behindMs ?? 0)) {

@@ -4,7 +4,6 @@
 import { CALLBACK_ROW, isPivot, stepsOf } from '../../patterns/index.ts';
 import {
   type Compensation,
-  defaultsOf,
   type ProviderCall,
   stepNameOf,
   type WorkflowEvent,
@@ -42,8 +41,11 @@ export function begin(draft: WorkflowDraft, event: Event<BeginEventType>): strin
   const data = provider === undefined ? fingerprint : `${fingerprint}\n${body}`;
   draft.add({ op: 'action', name, url: event.url || service, data, provider });
   if (event.isReadOnly) draft.addDetails(draft.rows.length - 1, { isReadOnly: true });
-  if (event.requiresReceipt && (provider?.isPivot || defaultsOf(draft.transaction) !== undefined))
-    draft.addDetails(draft.rows.length - 1, { requiresReceipt: true });
+  if (event.requiresReceipt)
+    draft.addDetails(draft.rows.length - 1, {
+      requiresReceipt: true,
+      ...(event.url !== '' && { isCall: true }),
+    });
   return undefined;
 }
 

@@ -218,7 +218,7 @@ function applyWithChildrenAndContinuation(
     // Records the requester as an author of calls although no row is added, because the calls after
     // the continue-as-new derive from this input.
     const { after: ended = after } = withAuthorRecorded(context, undefined, { ...outcome, after });
-    return success(continueAsNew(context, stored, ended, last.input));
+    return success(continueAsNew(context, stored, ended, last));
   }
   const result = applyOutcome(context, stored, outcome);
   for (const child of children) context.table.save(undefined, child);

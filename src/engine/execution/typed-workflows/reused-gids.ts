@@ -1,17 +1,13 @@
 // Holds the compensations that could undo an earlier workflow with the same gid
 // (patterns/barrier-proof.ts BF2). It runs on every save, so an operator's retry releases none.
 
-import {
-  UNPROVEN_COMPENSATION,
-  UNTIL_RESOLVED_MS,
-  unprovenCompensations,
-} from '../../patterns/index.ts';
+import { UNPROVEN_COMPENSATION, unprovenCompensations } from '../../patterns/index.ts';
 import type { Transaction } from '../../transaction/index.ts';
+import { NEVER_MS } from '../../transaction/index.ts';
 import { WorkflowDraft } from './draft.ts';
 
 export function withUnprovenCompensationsHeld(workflow: Transaction, timeMs: number): Transaction {
-  const isHeld = (row: number): boolean =>
-    (workflow.state.branches[row]?.retryAtMs ?? 0) > timeMs + UNTIL_RESOLVED_MS / 2;
+  const isHeld = (row: number): boolean => workflow.state.branches[row]?.retryAtMs === NEVER_MS;
   const rows = unprovenCompensations(workflow).filter((row) => !isHeld(row));
   if (rows.length === 0) return workflow;
   const draft = new WorkflowDraft(workflow, { timeMs, term: 0 });

@@ -2,20 +2,25 @@
 // function returns why its event is invalid, or undefined.
 
 import {
-  delayUnlessParked,
   firstOnlyRefusalsOf,
   isRunning,
   isUnprovenRefusal,
   skipsWork,
   UNPROVEN_REFUSAL,
 } from '../../patterns/index.ts';
+import { type MutableState } from '../../state/index.ts';
 import { asUnsent, keyStateOf, withEvidence } from '../../transaction/index.ts';
-import type { WorkflowDraft } from './draft.ts';
+import { noteReceipt, withReceiptRule } from '../receipts.ts';
+import type { FailedAttempt, WorkflowDraft } from './draft.ts';
 import type { Event } from './new-steps.ts';
 import { recordTrace } from './stack-traces.ts';
 
 /** A result is also recorded in a rollback, where a compensation in code may need it. */
-export function recordStepResult(draft: WorkflowDraft, event: Event<'result'>): string | undefined {
+export function recordStepResult(
+  state: MutableState,
+  draft: WorkflowDraft,
+  event: Event<'result'>,
+): string | undefined {
   const { name, status, data, nowMs } = event;
   const row = draft.find(name, 'action', 'wait');
   const progress = draft.progressOf(row);
@@ -25,6 +30,7 @@ export function recordStepResult(draft: WorkflowDraft, event: Event<'result'>): 
     return `the signal ${name} has not arrived`;
   const { receipt } = event;
   if (receipt !== undefined) draft.addDetails(row, { receipt });
+  noteReceipt(state, draft.transaction, row, receipt);
   if (status === 'failed' && mayFollowRollbackRetry(draft, row)) return undefined;
   if (status === 'succeed' || !isUnprovenRefusal(progress, receipt, true))
     draft.end(row, status, data, nowMs);
@@ -49,6 +55,7 @@ function mayFollowRollbackRetry(draft: WorkflowDraft, row: number): boolean {
 }
 
 export function recordAttempt(
+  state: MutableState,
   draft: WorkflowDraft,
   event: Event<'attempt' | 'compensated'>,
 ): string | undefined {
@@ -60,8 +67,7 @@ export function recordAttempt(
   if (!draft.isOpen(row)) return undefined;
   if (event.type === 'compensated') recordCompensation(draft, row, event);
   else {
-    const { outcome, detail, durationMs, error, retryInMs } = event;
-    const intervalMs = delayUnlessParked(draft.transaction, row, error, retryInMs);
+    const { outcome, detail, durationMs, retryInMs: intervalMs } = event;
     const { key } = draft.progressOf(row) ?? {};
     // Resets the idempotency key to "never sent", except in a rollback, where the cluster may have
     // sent it too.
@@ -72,7 +78,8 @@ export function recordAttempt(
       draft.state.status === 'prepared'
     )
       draft.change(row, { key: asUnsent(key) });
-    draft.recordAttempt(row, withEvidence({ outcome, detail, durationMs, intervalMs }, event));
+    const attempt = withEvidence<FailedAttempt>({ outcome, detail, durationMs, intervalMs }, event);
+    draft.recordAttempt(row, withReceiptRule(state, draft.transaction, row, attempt));
     recordTrace(draft, row, event.trace);
   }
   return undefined;

@@ -27,6 +27,7 @@ import {
   type Decision,
   draftOf,
   isFinal,
+  NEVER_MS,
   payloadBytes,
   queueAddressOf,
   REASON_BYTES_MAX,
@@ -35,7 +36,6 @@ import {
   type Transaction,
   timeoutReason,
   truncateText,
-  UNTIL_RETRIED_MS,
 } from '../../transaction/index.ts';
 import { CALLBACK_ROW, earliest, recordedResults, uncommittedResultsOf } from '../attempts.ts';
 import { withActionsResolvedFirst } from '../keyed-steps.ts';
@@ -61,8 +61,6 @@ import {
   workerRunsNext,
 } from './journal.ts';
 
-/** The due time of a wait without a timeout. */
-const NEVER_MS = UNTIL_RETRIED_MS - 1;
 /** Not the input, which the worker reads from the cluster. Frameworks reject an empty body. */
 const CALLBACK_BODY = new TextEncoder().encode('{}');
 const COMPENSATION = { outcomeRule: { success: ['2xx'], isOfTypedWorkflow: true } } as const;

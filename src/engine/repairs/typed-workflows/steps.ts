@@ -16,6 +16,7 @@ import {
   isReadableJson,
   LONG_WORKFLOWS_VERSION,
   lastAttempt,
+  NEVER_MS,
   needsVersionText,
   type StepResolution,
   type Transaction,
@@ -148,5 +149,6 @@ function effectText({ definition, state }: Transaction, row: number, isSuccess: 
  */
 function isInBackoff(progress: BranchProgress, timeMs: number): boolean {
   const { retryAtMs = 0 } = progress;
+  if (retryAtMs === NEVER_MS) return true;
   return retryAtMs > timeMs && lastAttempt(progress)?.retryAtMs === retryAtMs;
 }

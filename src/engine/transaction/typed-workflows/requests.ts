@@ -81,7 +81,13 @@ export type WorkflowEvent =
    */
   | { readonly type: 'exhausted'; readonly name: string; readonly data: string }
   /** Continue-as-new: commits all steps, and starts the next generation with this input. */
-  | { readonly type: 'continue'; readonly input: string; readonly unread?: readonly string[] }
+  | {
+      readonly type: 'continue';
+      readonly input: string;
+      readonly unread?: readonly string[];
+      /** What the code declares for the next generation. Absent: it keeps this generation's rules. */
+      readonly isAllOrNothing?: boolean;
+    }
   /** An attempt of a step, or of its compensation in code, gave no result. */
   | {
       readonly type: 'attempt';

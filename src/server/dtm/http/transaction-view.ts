@@ -7,10 +7,12 @@
 
 import { describeTransaction, lastError, rowError } from '../../../engine/descriptions/index.ts';
 import { effectsOf, outcomeOf } from '../../../engine/patterns/index.ts';
+import { indexedDueMs } from '../../../engine/state/index.ts';
 import {
   isStartRefused,
   lastAttempt,
   payloadBytes,
+  plannedTime,
   preparedStartOf,
   stepOptionsOf,
   type Transaction,
@@ -126,7 +128,7 @@ export function transactionView(transaction: Transaction, viewOptions: ViewOptio
   view['options'] = jsonText(options);
   putLong(view, 'custom_data', definition.customData);
   putNumber(view, 'next_cron_interval', seconds(state.intervalMs));
-  putTime(view, 'next_cron_time', state.dueMs ?? lastDueMs(state), time);
+  putTime(view, 'next_cron_time', indexedDueMs(state) ?? lastDueMs(state), time);
   Object.assign(view, options);
   const { name, labels, concurrencyKey } = definition.options.extensions ?? {};
   putOptional(view, 'name', name);
@@ -198,7 +200,7 @@ export function branchView(
   }
   putOptional(view, 'last_error', error);
   const isOpen = progress.status === 'prepared' && error !== undefined;
-  putTime(view, 'next_attempt_time', isOpen ? progress.retryAtMs : undefined, time);
+  putTime(view, 'next_attempt_time', isOpen ? plannedTime(progress.retryAtMs) : undefined, time);
   putOptional(view, 'name', stepOptionsOf(transaction.definition, row)?.name);
   const refusal = progress.status === 'failed' ? lastAttempt(progress) : undefined;
   putNumber(view, 'response_status', refusal?.status ?? 0);

@@ -303,7 +303,12 @@ function reportEventOf(event: JsonFields, limits: InputLimits): WorkflowEvent {
     case 'exhausted':
       return { type, name: nameOf(event), data: event.text('data', SHORT_RESULT_BYTES_MAX) };
     case 'continue':
-      return { type, input: data('input'), ...unreadOf(event) };
+      return {
+        type,
+        input: data('input'),
+        ...unreadOf(event),
+        ...(event.has('all_or_nothing') && { isAllOrNothing: event.isTrue('all_or_nothing') }),
+      };
     case 'attempt':
       return {
         type,

@@ -96,7 +96,10 @@ class Workflow extends Replica {
   }
 
   get view() {
-    return runView(this.get('g'), String(this.#run), 0)['run'] as {
+    return runView(this.get('g'), String(this.#run), 0, {
+      includesTime: false,
+      clusterVersion: 20,
+    })['run'] as {
       readonly open: readonly Open[];
       readonly compensation?: Open;
       readonly journal: readonly { op: string; status: string; data?: string }[];

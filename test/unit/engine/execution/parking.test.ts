@@ -80,7 +80,13 @@ describe('a parked transaction', () => {
       updateTimeMs: replica.nowMs,
       acceptedTerm: 0,
       dueMs: untilMs,
-      parked: { reason: 'next failed: no row 7', atMs: replica.nowMs, untilMs, count: 1 },
+      parked: {
+        cause: 'fault',
+        reason: 'next failed: no row 7',
+        atMs: replica.nowMs,
+        untilMs,
+        count: 1,
+      },
     });
     expect(dueTimes(replica)).toEqual([untilMs]);
   });

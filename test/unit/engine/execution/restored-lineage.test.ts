@@ -38,7 +38,9 @@ function restored(sleepMs: number, releaseMs: number): Workflows {
 /** Records a step with a key. Returns the time that the key has left, or else why there is none. */
 function keyLeftMs(node: Workflows, gid: string): number | string | undefined {
   const run = node.work(gid, [keyedStep('pay')]);
-  const { open } = runView(node.get(gid), run, 0)['run'] as {
+  const { open } = runView(node.get(gid), run, 0, { includesTime: false, clusterVersion: 20 })[
+    'run'
+  ] as {
     open: { name: string; idempotency?: { expires_in_ms: number } }[];
   };
   const key = open.find(({ name }) => name === 'pay')?.idempotency;

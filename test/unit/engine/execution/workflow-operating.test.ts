@@ -59,7 +59,9 @@ function cluster(clusterVersion = 13) {
       }),
     /** Whether the run is told to start its step. */
     isDue: (gid: string, run = 'r'): boolean => {
-      const view = runView(node.get(gid), run, 0) as { run: { open: { retry_in_ms: number }[] } };
+      const view = runView(node.get(gid), run, 0, { includesTime: false, clusterVersion: 20 }) as {
+        run: { open: { retry_in_ms: number }[] };
+      };
       return view.run.open[0]?.retry_in_ms === 0;
     },
   };

@@ -233,7 +233,15 @@ describe('records', () => {
     intervalMs: whole,
     result: fc.oneof(fc.constant(''), text),
     forced: maybe(fc.record({ by: text, reason: text })),
-    parked: maybe(fc.record({ reason: text, atMs: timeMs, untilMs: timeMs, count: whole })),
+    parked: maybe(
+      fc.record({
+        cause: fc.constant('fault'),
+        reason: text,
+        atMs: timeMs,
+        untilMs: timeMs,
+        count: whole,
+      }),
+    ),
     branches: fc.array(progress, { maxLength: 4 }),
   }) as fc.Arbitrary<Transaction['state']>;
 

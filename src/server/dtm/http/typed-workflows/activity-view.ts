@@ -1,11 +1,15 @@
 // What a typed workflow is doing and what it waits for, as fields that a program can read
 // (docs/workflow-protocol.md). Pure.
 
-import { activityOf, isFailing, rowError } from '../../../../engine/descriptions/index.ts';
+import {
+  activityOf,
+  isFailing,
+  nextTryOf,
+  rowError,
+} from '../../../../engine/descriptions/index.ts';
 import {
   awaitsReplay,
   CALLBACK_ROW,
-  isParkedCall,
   isRunning,
   isStep,
   isTimer,
@@ -16,7 +20,6 @@ import {
   timerEndMs,
 } from '../../../../engine/patterns/index.ts';
 import {
-  awaitsPermit,
   type BranchOp,
   concurrencyKeyOf,
   isQueued,
@@ -99,7 +102,7 @@ function rowView({ definition, state }: Transaction, row: number): Pending | und
   return {
     kind,
     name: isWorker ? (nameOfTransaction(definition) ?? '') : name,
-    until_ms: awaitsPermit(progress) || isParkedCall(progress) ? undefined : progress.retryAtMs,
+    until_ms: nextTryOf(progress),
     attempts: isWorker ? progress.unknownCount + progress.ongoingCount : progress.attemptCount,
     error: rowError(branch, progress),
   };

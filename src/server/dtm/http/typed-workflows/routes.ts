@@ -30,8 +30,13 @@ export function workflowRoutes(
 ): readonly Route[] {
   const { limits } = reader;
   const bodyOf = ({ text }: ApiRequest): JsonFields => new JsonFields(parseJson(text(), limits));
-  const viewFor = (run: string | undefined, known: number) => (workflow: Transaction) =>
-    runView(workflow, run, known, hasSkippedTime());
+  const viewFor =
+    ({ coordinator }: ApiRequest, run: string | undefined, known: number) =>
+    (workflow: Transaction) =>
+      runView(workflow, run, known, {
+        includesTime: hasSkippedTime(),
+        clusterVersion: coordinator.clusterVersion(),
+      });
 
   async function start(request: ApiRequest): Promise<ApiResponse> {
     const transaction = reader.readTransaction(request.text());
@@ -48,7 +53,7 @@ export function workflowRoutes(
     const first = raw === undefined || isOutdated === true ? leaseReleasingCheckpoint() : raw;
     const reply = await requests.start(request.coordinator, transaction, first);
     // The response omits the input and the first branch row (the callback), which the worker has.
-    return responseOf(request, reply, viewFor(raw?.run, 1));
+    return responseOf(request, reply, viewFor(request, raw?.run, 1));
   }
 
   /** A run's events are dropped, because it has made them without seeing the signal. */
@@ -58,7 +63,7 @@ export function workflowRoutes(
     const raw = signalIn(bodyOf(request).nested('signal'), limits);
     const first = leaseReleasingCheckpoint();
     const reply = await requests.start(request.coordinator, transaction, first, raw);
-    return responseOf(request, reply, viewFor(undefined, 0));
+    return responseOf(request, reply, viewFor(request, undefined, 0));
   }
 
   async function checkpoint(request: ApiRequest): Promise<ApiResponse> {
@@ -66,7 +71,7 @@ export function workflowRoutes(
     const gid = checkGid(body.text('gid'));
     const raw = checkpointOf(body, reader, gid);
     const reply = await requests.checkpoint(request.coordinator, gid, raw);
-    return responseOf(request, reply, viewFor(raw.run, raw.known));
+    return responseOf(request, reply, viewFor(request, raw.run, raw.known));
   }
 
   async function signal(request: ApiRequest): Promise<ApiResponse> {
@@ -86,7 +91,7 @@ export function workflowRoutes(
       knowsDefaults: knowsDefaults(body),
     };
     const reply = await requests.signal(request.coordinator, gid, raw);
-    return responseOf(request, reply, viewFor(run, 0));
+    return responseOf(request, reply, viewFor(request, run, 0));
   }
 
   return [

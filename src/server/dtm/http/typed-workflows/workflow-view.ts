@@ -37,6 +37,7 @@ import {
   workerKeyOf,
   workerRunsNext,
 } from '../../../../engine/patterns/index.ts';
+import { PARKED_CALL_DELAY_MS } from '../../../../engine/state/index.ts';
 import {
   defaultsOf,
   isFinal,
@@ -252,13 +253,18 @@ export function runView(
   transaction: Transaction,
   run: string | undefined,
   known: number,
-  includesTime = false,
+  {
+    includesTime,
+    clusterVersion,
+  }: { readonly includesTime: boolean; readonly clusterVersion: number },
 ): View {
   const { definition, state } = transaction;
   const view = statusView(transaction, known === 0);
   if (run === undefined || isFinal(state.status) || leaseHolder(transaction) !== run) return view;
   const inMs = (atMs: number | undefined): number | undefined =>
-    atMs === undefined ? undefined : Math.max(0, atMs - state.updateTimeMs);
+    atMs === undefined
+      ? undefined
+      : Math.min(Math.max(0, atMs - state.updateTimeMs), PARKED_CALL_DELAY_MS);
   const openView = (row: number): View => {
     const { attemptCount, retryAtMs, key, details } = state.branches[row] ?? {};
     const { waitMs, queued } = startDelayView(state.branches[row], inMs(retryAtMs) ?? 0);
@@ -298,6 +304,7 @@ export function runView(
     lease_ms: leaseMsOf(definition),
     input: known === 0 ? inputOf(transaction) : undefined,
     defaults: known === 0 ? defaultsOf(transaction) : undefined,
+    cluster_version: known === 0 ? clusterVersion : undefined,
     start_ms: known <= 1 ? startMsOf(transaction) : undefined,
     accepted_ms: known === 0 ? acceptedMsOf(transaction) : undefined,
     scheduled_ms: scheduleExtensionsOf(transaction).scheduledMs,

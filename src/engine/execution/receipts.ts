@@ -1,0 +1,52 @@
+// Learns which routes send receipts, and parks the calls to all others
+// (patterns/receipt-rule.ts has which calls need a receipt).
+//
+// Invariants
+//   NR1. A call is parked at its first success without a receipt, unless its route has sent a receipt
+//        before, or the call has no effect. Only an operator sends the call again, because a service
+//        without a barrier executes every attempt.
+//   NR2. A route's first receipt resumes no parked call. The service may have got its barrier after
+//        it executed that call.
+
+import { isEffectFree } from '../patterns/index.ts';
+import { addReceiptRoute, type MutableState, sendsReceipts } from '../state/index.ts';
+import { type Attempt, NO_RECEIPT_KIND, type Transaction } from '../transaction/index.ts';
+
+type State = Pick<MutableState, 'get' | 'put'>;
+type Evidence = Pick<Attempt, 'error' | 'receipt' | 'parkedFor'>;
+
+/** Adds the route of the row's call to those that send receipts, if the response had one. */
+export function noteReceipt(
+  state: State,
+  transaction: Transaction,
+  row: number,
+  receipt: string | undefined,
+): void {
+  if (receipt === undefined) return;
+  const { kind, protocol, branches } = transaction.definition;
+  const { op, url = '' } = branches[row] ?? {};
+  // The receipt of code in a worker is from the worker's own barrier.
+  const mayBeCode =
+    op === 'rollback' || (op === 'action' && !transaction.state.branches[row]?.details?.isCall);
+  if (kind !== 'typedWorkflow' || !mayBeCode) addReceiptRoute(state, protocol, url);
+}
+
+/** Notes the attempt's receipt, and marks the attempt if it parks the call (NR1). */
+export function withReceiptRule<T extends Evidence>(
+  state: State,
+  transaction: Transaction,
+  row: number,
+  attempt: T,
+): T {
+  noteReceipt(state, transaction, row, attempt.receipt);
+  if (attempt.error?.kind !== NO_RECEIPT_KIND || isExempt(transaction, row)) return attempt;
+  const { protocol, branches } = transaction.definition;
+  const isKnown = sendsReceipts(state, protocol, branches[row]?.url ?? '');
+  return isKnown ? attempt : { ...attempt, parkedFor: 'receipt' };
+}
+
+function isExempt(transaction: Transaction, row: number): boolean {
+  // A pivot without a barrier is never sent twice, so it goes on to wait for its resolution.
+  const isSentOnce = transaction.state.branches[row]?.key?.call.deduplication === 'none';
+  return isSentOnce || isEffectFree(transaction, row);
+}
