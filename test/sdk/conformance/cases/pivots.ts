@@ -53,7 +53,15 @@ function cancelledInFlight(kind: Kind, outcome: Outcome): Case {
     s.services.on('payout', held);
     s.services.on('read', NEVER);
     const read = { ...bareCode(s, 'read'), readOnly: true, async: true } as const;
-    const run = await s.run([s.call('debit'), read, payout(s, kind), s.call('book')]);
+    // The read begins later, because a pivot may not begin while another step is running.
+    const run = await s.run([
+      s.call('debit'),
+      { ...payout(s, kind), async: true },
+      { do: 'sleep', name: 'pause', ms: 1 },
+      read,
+      { do: 'await', name: 'payout' },
+      s.call('book'),
+    ]);
     await s.services.called('payout');
     const { dropped } = await s.services.called('read');
     const cancel = { ...run.address, reason: 'asked', viaWorker: true };
