@@ -10,7 +10,6 @@
 
 import { NondeterminismError } from '../../core/errors.ts';
 import { drainMicrotasks } from '../../core/promise-scope.ts';
-import { Insertions } from '../../legacy/lenient/insertions.ts';
 import type { Workflow } from '../definition.ts';
 import { isPivot } from '../steps/pivots.ts';
 import { whyUnrecorded } from '../steps/results.ts';
@@ -28,6 +27,7 @@ import {
 import { type Ending, endingOfError } from './ending.ts';
 import { type ExecutionHost, NO_HOST } from './host.ts';
 import { Journal, type JournalView } from './journal.ts';
+import { Insertions } from './lookahead/insertions.ts';
 import { isMarker, missedPatchMessage } from './patches.ts';
 import { Replayer } from './replayer.ts';
 import type { RequestedStep } from './requested-step.ts';

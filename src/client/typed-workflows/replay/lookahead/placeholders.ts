@@ -2,8 +2,8 @@
 // a renamed one (lookahead.ts). A new step has no recorded result, so each placeholder is a guess
 // at a value that lets the function continue, the likeliest first. Pure.
 
-import type { Workflow } from '../../typed-workflows/definition.ts';
-import { readResult } from '../../typed-workflows/values.ts';
+import type { Workflow } from '../../definition.ts';
+import { readResult } from '../../values.ts';
 
 /** The most literals that are tried. Each costs up to three replays. */
 const LITERALS_MAX = 12;

@@ -2,10 +2,10 @@
 // ones were inserted, and may run, or replace them. A strict workflow gets here only with steps that
 // are listed in `changedSteps`, and with `replayWorkflows`.
 
-import { skippedStepMessage } from '../../typed-workflows/replay/changes.ts';
-import type { Result } from '../../typed-workflows/replay/journal.ts';
-import type { Replayer } from '../../typed-workflows/replay/replayer.ts';
-import type { JournalRow } from '../../typed-workflows/wire-types.ts';
+import type { JournalRow } from '../../wire-types.ts';
+import { skippedStepMessage } from '../changes.ts';
+import type { Result } from '../journal.ts';
+import type { Replayer } from '../replayer.ts';
 import { skippedStep } from './lookahead.ts';
 import { trialReplay } from './trial.ts';
 

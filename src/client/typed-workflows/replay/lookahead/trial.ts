@@ -1,12 +1,12 @@
 // A replay with a placeholder for each missing result, until the function has requested every
 // recorded step. It tells an inserted step from a renamed one (lookahead.ts), and runs nothing.
 
-import { isListedAsChanged } from '../../typed-workflows/replay/changes.ts';
-import { endingOfError } from '../../typed-workflows/replay/ending.ts';
-import { NO_HOST } from '../../typed-workflows/replay/host.ts';
-import { Journal } from '../../typed-workflows/replay/journal.ts';
-import { Replayer, SKIPPED_MAX } from '../../typed-workflows/replay/replayer.ts';
-import type { JournalRow } from '../../typed-workflows/wire-types.ts';
+import type { JournalRow } from '../../wire-types.ts';
+import { isListedAsChanged } from '../changes.ts';
+import { endingOfError } from '../ending.ts';
+import { NO_HOST } from '../host.ts';
+import { Journal } from '../journal.ts';
+import { Replayer, SKIPPED_MAX } from '../replayer.ts';
 import { type Lookahead, nextForPlaceholder } from './lookahead.ts';
 
 export async function trialReplay(

@@ -5,10 +5,10 @@
 // that its journal (the recorded steps) lacks. After an insertion, some placeholder leads the
 // function to every recorded step. After a rename none does.
 
-import type { Workflow } from '../../typed-workflows/definition.ts';
-import { isListedAsChanged } from '../../typed-workflows/replay/changes.ts';
-import type { Step } from '../../typed-workflows/steps/steps.ts';
-import type { JournalRow } from '../../typed-workflows/wire-types.ts';
+import type { Workflow } from '../../definition.ts';
+import type { Step } from '../../steps/steps.ts';
+import type { JournalRow } from '../../wire-types.ts';
+import { isListedAsChanged } from '../changes.ts';
 import { placeholdersOf } from './placeholders.ts';
 
 /** How far one replay with placeholders has got. */
