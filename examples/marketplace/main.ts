@@ -18,7 +18,6 @@ import { batch, checkout, payout } from './workflows.ts';
 const token = process.env['ASSENT_TOKEN'];
 const client = createClient({
   endpoints: (process.env['ASSENT_URLS'] ?? 'http://127.0.0.1:36789').split(','),
-  defaults: '1.0',
   ...(token !== undefined && { token }),
   signingKeys: { file: 'shop-keys.json' },
   targets: [

@@ -61,7 +61,7 @@ class SeatService {
 
 @Injectable()
 class WorkflowService implements BeforeApplicationShutdown {
-  readonly worker = createClient({ endpoints, defaults: '1.0' }).worker({
+  readonly worker = createClient({ endpoints }).worker({
     queue: 'bookings',
     workflows: [booking],
   });

@@ -12,7 +12,6 @@ await createTables(pool);
 const cluster = process.env['ASSENT_URL'] ?? 'http://127.0.0.1:36789';
 const client = createClient({
   endpoints: [cluster],
-  defaults: '1.0',
   signingKeys: { file: 'orders-keys.json' },
 });
 const { app } = createApp(client, pool, {

@@ -36,7 +36,7 @@ async function totals(): Promise<unknown> {
 
 // excerpt: time
 await test('an order that is approved on the third day is charged', async (t) => {
-  const cluster = await startCluster({ defaults: '1.0' });
+  const cluster = await startCluster();
   t.after(() => cluster.close());
   const worker = await setup(cluster);
   const handle = await cluster.run(worker.start(order, BOOK));
@@ -47,7 +47,7 @@ await test('an order that is approved on the third day is charged', async (t) =>
 });
 
 await test('a reservation is released after three days without an approval', async (t) => {
-  const cluster = await startCluster({ defaults: '1.0' });
+  const cluster = await startCluster();
   t.after(() => cluster.close());
   const worker = await setup(cluster);
   const handle = await cluster.run(worker.start(order, BOOK));
@@ -62,7 +62,6 @@ await test('a reservation is released after three days without an approval', asy
 // excerpt: failures
 await test('whatever fails, an order is sold and paid once, or not at all', async (t) => {
   const { summary } = await explore({
-    defaults: '1.0',
     setup,
     async transaction(_cluster, worker) {
       const handle = await worker.start(order, BOOK, { gid: 'order-1' });

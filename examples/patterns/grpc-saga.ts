@@ -27,9 +27,7 @@ const { values } = given(() =>
     options: { url: { type: 'string', multiple: true, default: grpcAddresses() } },
   }),
 );
-const client = given(() =>
-  createClient({ endpoints: values.url, defaults: '1.0', protocol: 'grpc' }),
-);
+const client = given(() => createClient({ endpoints: values.url, protocol: 'grpc' }));
 await expectCluster(client, values.url);
 
 interface Transfer {

@@ -30,7 +30,7 @@ const { values } = given(() =>
     options: { url: { type: 'string', multiple: true, default: httpUrls() } },
   }),
 );
-const client = given(() => createClient({ endpoints: values.url, defaults: '1.0' }));
+const client = given(() => createClient({ endpoints: values.url }));
 await expectCluster(client, values.url);
 
 const STATEMENTS: Readonly<Record<string, string>> = {

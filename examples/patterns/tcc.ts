@@ -29,9 +29,7 @@ const { values } = given(() =>
   }),
 );
 // A slower try times out, and is retried.
-const client = given(() =>
-  createClient({ endpoints: values.url, defaults: '1.0', branchTimeoutMs: 1_000 }),
-);
+const client = given(() => createClient({ endpoints: values.url, branchTimeoutMs: 1_000 }));
 await expectCluster(client, values.url);
 
 // excerpt: statements

@@ -53,7 +53,7 @@ for (const url of values.database) {
   );
   process.exit(2);
 }
-const client = given(() => createClient({ endpoints: values.url, defaults: '1.0' }));
+const client = given(() => createClient({ endpoints: values.url }));
 await expectCluster(client, values.url);
 
 interface Connection {

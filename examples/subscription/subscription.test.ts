@@ -55,7 +55,7 @@ function withFee(isCharged: (flow: StrictFlow) => boolean): typeof subscription 
 }
 
 await test('three years, with dunning, a plan change, two deploys and a cancellation', async (t) => {
-  const cluster = await startCluster({ defaults: '1.0', withoutReceipts: [SHOP] });
+  const cluster = await startCluster({ withoutReceipts: [SHOP] });
   t.after(() => cluster.close());
   const { state, deploy } = setup(cluster);
   const start = cluster.now();
@@ -93,7 +93,6 @@ await test('three years, with dunning, a plan change, two deploys and a cancella
 
 await test('whatever fails, each month is paid at most once, and none is skipped', async (t) => {
   const { summary } = await explore({
-    defaults: '1.0',
     withoutReceipts: [SHOP],
     setup,
     async transaction(cluster, { deploy }) {

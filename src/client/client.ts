@@ -18,14 +18,14 @@ import {
   type Token,
 } from './coordinator/identity.ts';
 import { checkClientOptions, type FieldsOf, flagOf } from './core/arguments.ts';
-import { extendInstanceOf, rethrowCancelError, UsageError, warn } from './core/errors.ts';
+import { rethrowCancelError, UsageError, warn } from './core/errors.ts';
 import type { InputOf } from './core/schema.ts';
 import type { SecretSource } from './credentials/secret.ts';
 import { Targets } from './credentials/targets.ts';
-import { checkedRules, type Defaults } from './defaults.ts';
 import { type ClientDeps, SYSTEM_DEPS } from './deps.ts';
 import { WorkflowEngine, type WorkflowEngineOptions } from './dtm-workflows/engine.ts';
 import { type EraseOptions, type EraseResult, erase } from './erase.ts';
+import { checkedRules } from './rules.ts';
 import { ScheduleHandle } from './schedules/handle.ts';
 import { workerSignerOf } from './signature/worker-signer.ts';
 import { Msg, type MsgOptions } from './transactions/msg.ts';
@@ -72,12 +72,8 @@ import type { XaResource } from './xa/resource.ts';
 export interface ClientOptions extends Partial<FailoverOptions> {
   /** Nodes of the cluster, ideally all: `http://host:36789`, or `host:36790` for gRPC. */
   readonly endpoints: readonly string[];
-  /**
-   * Chooses every safe behaviour of that release: workflows end all or nothing, calls need a receipt,
-   * patches are strict, and more (docs/reference/defaults.md). A transaction keeps the defaults with
-   * which it began, so you can add this option in a rolling deploy.
-   */
-  readonly defaults?: Defaults;
+  /** Optional, and without effect. */
+  readonly defaults?: '1.0';
   /**
    * The URL prefixes of the services that use no SDK of Assent, and so send no receipts, such as
    * `['https://mail.example.com']`. A step with an idempotency key, or a read-only step, needs no entry.
@@ -120,13 +116,6 @@ export interface ClientOptions extends Partial<FailoverOptions> {
    * error masks it, such as a failed abort after a failed try. Default: a process warning.
    */
   readonly onHiddenError?: (error: unknown, operation: string) => void;
-  /**
-   * In handlers, steps and workflow functions, a transaction without a `gid` and a repeatable
-   * signal without an `id` throw a UsageError, and the cluster remembers the gids for 90 days.
-   * With false, they get an id from their position, which is deprecated.
-   * Default: true with `defaults` and in `createClient`, and otherwise false in `new AssentClient`. `new DtmClient` uses random ids.
-   */
-  readonly requireIds?: boolean;
 }
 
 const CLIENT_OPTIONS: FieldsOf<ClientOptions> = {
@@ -146,7 +135,6 @@ const CLIENT_OPTIONS: FieldsOf<ClientOptions> = {
   signingKeys: true,
   targets: true,
   onHiddenError: true,
-  requireIds: true,
 };
 
 const BRANCH_TIMEOUT_MS = 10_000;
@@ -164,11 +152,11 @@ const FOREIGN_MAX = 16;
  * ```
  */
 export function createClient(options: ClientOptions): AssentClient {
-  checkClientOptions(options, CLIENT_OPTIONS);
-  return new AssentClient({ ...options, requireIds: options.requireIds ?? true });
+  return new AssentClient(options, SYSTEM_DEPS);
 }
 
-export class DtmClient {
+/** The type of a client, and its token for dependency injection. `createClient` makes a client. */
+export class AssentClient {
   readonly #options: ClientOptions;
   readonly #deps: ClientDeps;
   readonly #channels: GrpcChannels;
@@ -176,11 +164,10 @@ export class DtmClient {
   readonly #context: Context;
   readonly #foreign = new Map<string, Context>();
 
-  /**
-   * `deps` is for `assent/testing`.
-   * @deprecated Use `createClient`. Here, a repeated handler starts a transaction without a gid again.
-   */
-  constructor(options: ClientOptions, deps: ClientDeps = SYSTEM_DEPS) {
+  /** `deps` lets tests replace the clock and the transport. @internal */
+  constructor(options: ClientOptions, deps: ClientDeps) {
+    if ((deps as unknown) === undefined)
+      throw new UsageError('AssentClient has no public constructor. Use createClient');
     checkClientOptions(options, CLIENT_OPTIONS);
     this.#options = options;
     this.#deps = deps;
@@ -198,22 +185,7 @@ export class DtmClient {
     const onHiddenError = options.onHiddenError ?? warn;
     const { clock, random, newRunId } = deps;
     const rules = checkedRules(options);
-    const isRequired = flagOf(options.requireIds ?? rules.defaults !== undefined, 'requireIds');
-    const missingIds = isRequired
-      ? 'required'
-      : options.requireIds === false
-        ? 'position'
-        : 'random';
-    this.#context = {
-      coordinator,
-      caller,
-      clock,
-      random,
-      newRunId,
-      missingIds,
-      rules,
-      onHiddenError,
-    };
+    this.#context = { coordinator, caller, clock, random, newRunId, rules, onHiddenError };
   }
 
   /**
@@ -526,16 +498,6 @@ export class DtmClient {
     return context;
   }
 }
-
-/** The type of every client, also as a token for dependency injection. */
-export class AssentClient extends DtmClient {
-  /** @deprecated Use `createClient`. Here, a missing gid in a handler follows from its position. */
-  constructor(options: ClientOptions, deps?: ClientDeps) {
-    super(options, deps);
-  }
-}
-
-extendInstanceOf(AssentClient, (value) => value instanceof DtmClient);
 
 /** A participant does not know the options of its transaction. */
 type NestedOptions = Pick<StartOptions, 'requireReceipt'>;

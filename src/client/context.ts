@@ -4,24 +4,21 @@ import type { BranchCaller } from './branches/branch-caller.ts';
 import type { CallOptions, Coordinator } from './coordinator/coordinator.ts';
 import { HttpCoordinator } from './coordinator/http-coordinator.ts';
 import { checkStartOptions, type FieldsOf } from './core/arguments.ts';
-import type { RequestId } from './core/attempt.ts';
+import type { Attempt } from './core/attempt.ts';
 import type { CallTracker } from './core/calls.ts';
 import type { Clock } from './core/clock.ts';
-import { type MissingIds, requestId } from './core/default-ids.ts';
 import { RefusedError, type Remains } from './core/errors.ts';
 import type { BranchIds } from './core/gid.ts';
-import { type RuleFields, type Rules, ruleFieldsOf } from './defaults.ts';
-import { claimOn } from './legacy/claim.ts';
-import type { Claim } from './legacy/positions.ts';
-import { type Prepared, prepareByPosition } from './legacy/restarts.ts';
-import { isStored } from './legacy/stored-gids.ts';
+import { type RequestId, requestId } from './core/request-id.ts';
+import { type RuleFields, type Rules, ruleFieldsOf } from './rules.ts';
 import {
   checkGid,
   concurrencyOptionsOf,
-  type NewTransaction,
   remembered,
   type TransactionOptions,
+  type TransactionRequest,
   withOptionHeaders,
+  withPositionalGid,
 } from './transactions/transaction.ts';
 import {
   leavesEffects,
@@ -42,14 +39,13 @@ export interface Context {
   readonly random: () => number;
   /** Returns a unique id for one execution of a workflow. */
   readonly newRunId: () => string;
-  readonly missingIds: MissingIds;
   readonly rules: Rules;
   /** Receives an error that no caller gets, such as a failed abort after a failure. */
   readonly onHiddenError: (error: unknown, operation: string) => void;
 }
 
 export interface StartOptions extends TransactionOptions, CallOptions {
-  /** The idempotency key. Default: a random one. A handler or a step must give one (`requireIds`). */
+  /** The idempotency key. Default: a random one. A handler or a step must give one. */
   readonly gid?: string;
 }
 
@@ -102,61 +98,43 @@ export interface BranchContext {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The application's gid, or else a default one. */
-export function gidOf(
-  { coordinator, missingIds }: Context,
-  given: string | undefined,
-  claim?: Claim,
-): RequestId {
+/** The application's gid, or else a random one. */
+export function gidOf(given: string | undefined): RequestId {
   if (given !== undefined && (given as unknown) !== null) checkGid(given);
-  return requestId(given, { claim, missingIds, exists: (gid) => isStored(coordinator, gid) });
+  return requestId(given);
 }
 
-/** A default gid is settled only when the transaction is sent, or the application reads it. */
 export function newTransaction(
   context: Context,
   transactionType: TransactionType,
   options: StartOptions,
-): readonly [Omit<TransactionSpec, 'gid'>, RequestId] {
+): readonly [TransactionSpec, RequestId] {
   checkStartOptions(options, START_OPTIONS);
   concurrencyOptionsOf(options);
-  const id = gidOf(context, options.gid, claimOn(context.coordinator));
+  const id = gidOf(options.gid);
   // A message's gid is used up by its barrier, and `sendOnCommit` goes on to another.
   const remembersRollback =
     typeof options.gid === 'string' && transactionType !== 'msg' && !options.gidRetention;
   const rules = ruleFieldsOf(context.rules, remembersRollback);
-  const { requireReceipt = rules?.defaults !== undefined } = options;
+  const { requireReceipt = true } = options;
   const all = withOptionHeaders(requireReceipt ? { ...options, requireReceipt } : options);
-  return [{ transactionType, options: all, rules }, id];
+  return [{ gid: id.value, transactionType, options: all, rules }, id];
 }
 
-/** Submits a transaction that was not prepared. */
-export async function submitNew(
+/** Sends the request that creates a transaction. */
+export async function sendNew(
   { coordinator }: Context,
-  id: RequestId,
-  request: NewTransaction,
+  change: 'submit' | 'prepare',
+  [request, id]: readonly [TransactionRequest, RequestId],
   options: CallOptions,
 ): Promise<void> {
-  await id.send((isRemembered, gid) =>
-    coordinator.submit(remembered({ ...request, gid }, isRemembered), options),
-  );
+  await id.send<unknown>((attempt) => coordinator[change](inAttempt(request, attempt), options));
 }
 
-/** Prepares a TCC, an XA transaction or a message. */
-export async function prepareNew(
-  context: Context,
-  id: RequestId,
-  request: NewTransaction,
-  options: CallOptions,
-  mayRestart = true,
-): Promise<Prepared> {
-  if (id.settle !== undefined) await id.settle();
-  if (id.attempt !== undefined)
-    return await prepareByPosition(context, [id, id.attempt], request, options, mayRestart);
-  return await id.send(async (isRemembered, gid) => {
-    await context.coordinator.prepare(remembered({ ...request, gid }, isRemembered), options);
-    return { gid, noteRollback: () => undefined, reportRollback: async (error) => error };
-  });
+/** A call can be retried for longer than the cluster keeps a finished transaction. */
+function inAttempt(request: TransactionRequest, attempt: Attempt | undefined): TransactionRequest {
+  if (attempt === undefined) return request;
+  return withPositionalGid(remembered(request), attempt.positionalGids.guardFor(request.gid));
 }
 
 /**
@@ -183,7 +161,7 @@ export async function abortAfter(
 }
 
 /**
- * dtm and older nodes state no outcome. `own` follows from the branches that this client knows.
+ * dtm states no outcome. `own` follows from the branches that this client knows.
  * Over HTTP, only the record shows the participants' branches, and a restore's doubt.
  */
 export async function remainsOfRollback(

@@ -38,7 +38,6 @@ export {
   AssentClient,
   type ClientOptions,
   createClient,
-  DtmClient,
 } from './client.ts';
 export type { StartOptions } from './context.ts';
 export type { CallOptions, Subscription } from './coordinator/coordinator.ts';
@@ -70,7 +69,6 @@ export type { InexactNumbers } from './core/exact-json.ts';
 export { newGid, scheduledTimeOf } from './core/gid.ts';
 export type { Payload } from './core/payload.ts';
 export { type Schema, type Serialized, typed } from './core/schema.ts';
-export type { Defaults } from './defaults.ts';
 export type {
   WorkflowEngine,
   WorkflowEngineOptions,
@@ -88,14 +86,11 @@ export type {
 export type { EraseOptions, EraseResult } from './erase.ts';
 export {
   type BranchHandler,
-  type BranchHandlerOptions,
   branchHandler,
 } from './handlers/branch-handler.ts';
 export { type AssentRouter, createRouter, type RouterOptions } from './handlers/create-router.ts';
-export { type ExpressMiddleware, expressMiddleware } from './handlers/express.ts';
-export { fastifyPlugin } from './handlers/fastify.ts';
-export { type FetchHandlerOptions, fetchHandler } from './handlers/fetch.ts';
-export type { CallbackServer, RouteOptions, Routes } from './handlers/routes.ts';
+export type { ExpressMiddleware } from './handlers/express.ts';
+export type { CallbackServer, Routes } from './handlers/routes.ts';
 export { adyen, paypal, square, stripe } from './providers/presets.ts';
 export type { Preset } from './providers/types.ts';
 export type { OverlapPolicy, ScheduleOptions } from './schedules/declare.ts';
@@ -140,7 +135,6 @@ export type {
   TransactionStatus,
   TransactionType,
 } from './transactions/transaction-record.ts';
-export { defineWorkflow } from './typed-workflows/check-definition.ts';
 export {
   createWorkflow,
   type ProviderStepOptions,
@@ -161,7 +155,6 @@ export {
   repeatable,
   type SignalOptions,
   type Workflow,
-  type WorkflowDefinition,
 } from './typed-workflows/definition.ts';
 export {
   ProgressNotReachedError,

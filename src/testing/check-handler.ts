@@ -28,7 +28,7 @@ interface Run {
 }
 
 async function run(check: HandlerCheck, when: string, ...scripts: readonly Script[]): Promise<Run> {
-  const cluster = new MemoryCluster({ requireIds: true, ...check });
+  const cluster = new MemoryCluster(check);
   let teardown: HandlerFixture['teardown'];
   try {
     await cluster.ready();

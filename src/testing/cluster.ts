@@ -4,7 +4,6 @@ import { type Duration, durationMs } from '../client/core/duration.ts';
 import {
   AssentClient,
   BranchError,
-  DtmClient,
   FailureError,
   type TransactionRecord,
 } from '../client/index.ts';
@@ -44,7 +43,6 @@ export const CLUSTER_OPTIONS = [
   'patience',
   'defaults',
   'withoutReceipts',
-  'requireIds',
 ];
 
 export class MemoryCluster implements TestCluster, ProcessDeps {
@@ -80,12 +78,11 @@ export class MemoryCluster implements TestCluster, ProcessDeps {
       return this.#isClosed ? Promise.resolve(CLOSED) : forward();
     });
     for (const [url, service] of Object.entries(options.services ?? {})) this.serve(url, service);
-    this.library = options.library ?? { AssentClient, DtmClient, FailureError, BranchError };
-    const { defaults, withoutReceipts, requireIds } = options;
+    this.library = options.library ?? { AssentClient, FailureError, BranchError };
+    const { defaults, withoutReceipts } = options;
     this.#clientDefaults = {
       ...(defaults !== undefined && { defaults }),
       ...(withoutReceipts !== undefined && { withoutReceipts }),
-      ...(requireIds !== undefined && { requireIds }),
     };
     this.client = this.newClient();
     const reader = this.newClient();
@@ -114,8 +111,7 @@ export class MemoryCluster implements TestCluster, ProcessDeps {
 
   newClient(options: TestClientOptions = {}, deps = new VirtualProcess(this)): AssentClient {
     const all = { ...this.#clientDefaults, ...options, endpoints: [CLUSTER_URL] };
-    const Client = this.library.AssentClient ?? this.library.DtmClient;
-    return new Client(all, deps as never);
+    return new this.library.AssentClient(all, deps as never);
   }
 
   serve(url: string, service: Service): () => void {

@@ -20,7 +20,7 @@ export type * from './types.ts';
  *
  * @example
  * ```ts
- * const cluster = await startCluster({ requireIds: true });
+ * const cluster = await startCluster({ withoutReceipts: ['http://mail'] });
  * cluster.serve('http://mail', () => Response.json({}));
  * await cluster.client.msg({ gid: 'hi', delaySeconds: 3600 }).add({ action: 'http://mail/hi' }).submit();
  * assert.equal((await cluster.ended('hi')).status, 'succeed');
@@ -45,7 +45,6 @@ export async function startCluster<Client = AssentClient>(
  * const debit = { action: 'http://bank/debit', compensate: 'http://bank/refund', payload: 30 };
  *
  * await explore({
- *   defaults: '1.0',
  *   setup(cluster) {
  *     const bank = openBank();
  *     cluster.serve('http://bank', bank);

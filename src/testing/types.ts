@@ -31,12 +31,7 @@ export type Service =
 
 /** What `import * as library from 'assent-client'` gives. */
 export interface ClientLibrary<Client = AssentClient> {
-  readonly DtmClient: new (options: ClientOptions, deps: never) => Client;
-  /** Without it, the test's clients are made by `DtmClient`. */
-  readonly AssentClient?: new (
-    options: ClientOptions,
-    deps: never,
-  ) => NoInfer<Client>;
+  readonly AssentClient: new (options: ClientOptions, deps: never) => Client;
   readonly FailureError: new (reason: string) => Error;
   readonly BranchError: new (message: string) => Error;
 }
@@ -54,15 +49,10 @@ export interface ClusterOptions<Client = AssentClient> {
   readonly library?: ClientLibrary<Client>;
   /** How long, in real time, a handler or a step may block time skipping. Default: '20s'. */
   readonly patience?: Duration;
-  /**
-   * Give the same as to your application's client. The test then also fails for a step that keeps
-   * succeeding without a receipt, and `checkHandler` looks for lost updates.
-   */
-  readonly defaults?: NonNullable<ClientOptions['defaults']>;
+  /** Optional, and without effect. */
+  readonly defaults?: '1.0';
   /** As for your application's client. */
   readonly withoutReceipts?: readonly string[];
-  /** Whether the test's clients require ids in handlers and steps. Default: true with `defaults`. */
-  readonly requireIds?: boolean;
 }
 
 export type TestClientOptions = Omit<

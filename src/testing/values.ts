@@ -3,7 +3,7 @@
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { types } from 'node:util';
-import { changedPath, isObject, jsonOf, transformedTwice } from '../client/core/changed-values.ts';
+import { changedPath, isObject, jsonOf } from '../client/core/changed-values.ts';
 import { outputAsOf } from '../client/core/past-validation.ts';
 import { type ValidatedValue, type ValueUse, valueUses } from '../client/core/value-channel.ts';
 
@@ -27,10 +27,6 @@ export function watchValues(): () => void {
 
 function check(message: unknown): void {
   const use = message as ValueUse;
-  if (use.kind === 'continued') {
-    use.problem = transformedTwice(use);
-    return;
-  }
   const loss = use.kind === 'serialized' ? lossOf(use.value, use.what) : driftOf(use);
   if (loss === undefined || reported.has(loss)) return;
   reported.add(loss);

@@ -31,7 +31,7 @@ const endpoints = (process.env['ASSENT_URLS'] ?? 'http://127.0.0.1:36789').split
 /** The options of a client with the token in this variable, if that is set. */
 function accessBy(variable: string) {
   const token = process.env[variable];
-  return { endpoints, defaults: '1.0', ...(token !== undefined && { token }) } as const;
+  return { endpoints, ...(token !== undefined && { token }) } as const;
 }
 
 const client = assent.createClient({

@@ -38,7 +38,7 @@ export class Orders implements BeforeApplicationShutdown {
 @Module({
   providers: [
     Orders,
-    { provide: AssentClient, useFactory: () => createClient({ endpoints, defaults: '1.0' }) },
+    { provide: AssentClient, useFactory: () => createClient({ endpoints }) },
     { provide: Pool, useFactory: () => new Pool({ connectionString }) },
   ],
 })

@@ -19,7 +19,7 @@ jest.setTimeout(120_000);
 beforeAll(() => createTables(pool));
 afterAll(() => pool.end());
 beforeEach(async () => {
-  cluster = await startCluster({ defaults: '1.0' });
+  cluster = await startCluster();
 });
 afterEach(() => cluster.close());
 
@@ -68,7 +68,6 @@ test('a reservation is released after three days without an approval', async () 
 
 test('whatever fails, an order is sold and paid once, or not at all', async () => {
   await explore({
-    defaults: '1.0',
     setup,
     async transaction(_cluster, worker) {
       const handle = await worker.start(order, BOOK, { gid: 'order-1' });

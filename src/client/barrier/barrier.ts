@@ -2,7 +2,7 @@
 // for databases with asynchronous transactions.
 
 import type { Branch } from '../branches/branch.ts';
-import { Attempt, noteBarrierError } from '../core/attempt.ts';
+import { Attempt } from '../core/attempt.ts';
 import { checkBarrierName } from '../queues/address.ts';
 import { announceCommit } from './commit-channel.ts';
 import { parseResult, resultText, rowToUndo, type StoredRow, storedResult } from './results.ts';
@@ -95,7 +95,7 @@ async function runHandler<Connection, T>(
   handler: (connection: Connection) => Promise<T>,
 ): Promise<T> {
   // No rollback undoes a transaction that the handler starts, so a retry must find the same one.
-  const attempt = new Attempt(attemptKeyOf(own), { isBarrier: true });
+  const attempt = new Attempt(attemptKeyOf(own), 'barrier');
   const watched = (connection: Connection): Promise<T> =>
     attempt.run(async () => await handler(connection));
   try {
@@ -105,7 +105,7 @@ async function runHandler<Connection, T>(
     attempt.end(false);
     return value;
   } catch (error) {
-    await attempt.fail(error);
+    attempt.fail(error);
     throw error;
   }
 }
@@ -185,11 +185,6 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
           storeRefusal: (own) => this.storeRefusal(own),
           read: (row) => this.readRow(row),
           remove: (row) => this.removeRow(row),
-          checkBack: () => this.queryPrepared(branch),
-          barrierName: this.name,
-        }).catch((error: unknown) => {
-          noteBarrierError(error);
-          throw error;
         }),
     );
   }

@@ -4,8 +4,6 @@
 /** The response header that lists the barrier calls which are on record. */
 export const RECEIPT_HEADER = 'assent-barrier';
 export const EMPTY_RECEIPT = 'none';
-/** The only barrier call was that of a two-phase message. */
-export const MESSAGE_RECEIPT = '00';
 const RECEIPT_IDS_MAX = 16;
 
 export interface BarrierHints {

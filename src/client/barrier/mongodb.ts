@@ -215,7 +215,7 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
   async #run<T>(
     session: Session,
     branch: Branch,
-    { origin, own, claim, message, isMessageTaken, outbox }: BarrierRows,
+    { origin, own, claim, message, outbox }: BarrierRows,
     work: (call: OpenCall<Session>) => Promise<T>,
   ): Promise<T> {
     try {
@@ -237,11 +237,7 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
           claimId({ insert: (row) => this.#insert(row, session), readReason }, claimed),
         );
       }
-      if (
-        why === undefined &&
-        message &&
-        (isMessageTaken === true || !(await this.#insert(message, session)))
-      )
+      if (why === undefined && message && !(await this.#insert(message, session)))
         throw messageDecidedError(message);
       const value = await work({ origin, own, why, rows });
       if (identity) await this.#complete(identity, session);

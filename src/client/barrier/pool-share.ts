@@ -16,7 +16,7 @@ export function withinShareOf<T>(pool: unknown, transaction: () => Promise<T>): 
   const size = sizeOf(pool);
   const outer = currentAttempt();
   // A nested call must not wait for the call around it.
-  if (size < POOL_SIZE_MIN || (outer?.isBarrier === true && !outer.isOver)) return transaction();
+  if (size < POOL_SIZE_MIN || (outer?.kind === 'barrier' && !outer.isOver)) return transaction();
   const share = shares.get(pool as object) ?? new PoolShare(size - 1);
   shares.set(pool as object, share);
   return share.run(transaction);

@@ -162,7 +162,6 @@ export class RedisBarrier {
 
   async #adjust(branch: Branch, call: Adjustment): Promise<BarrierResult<number>> {
     const { key, amount, own, origin } = call;
-    if (call.message) throw new UsageError('doAndSubmitWithin needs a barrier other than Redis');
     const needsRecord = branch.hints.ids.includes(own.barrierId) || this.#mayHaveExpired(branch);
     const adjustment = { needsRecord, ...call };
     if (!Number.isSafeInteger(amount)) throw new UsageError(`${amount} is not an integer amount`);
@@ -255,8 +254,6 @@ export class RedisBarrier {
           remove: async (row) => {
             await this.#eval(DELETE_IF_EQUAL, [this.#noteKeyOf(row, key)], [row.reason]);
           },
-          checkBack: () => this.queryPrepared(branch),
-          barrierName: this.name,
         }),
     );
   }

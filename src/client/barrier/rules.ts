@@ -98,10 +98,8 @@ export interface BarrierRows {
   readonly own: BarrierRow;
   /** Inserted just before `own`. If it exists, the call must not run (pending.ts). */
   readonly claim?: BarrierRow | undefined;
-  /** Inserted only if the call runs, which then commits that message (branch-message.ts). */
+  /** Inserted only if the call runs, which then commits that message (on-commit.ts). */
   readonly message?: BarrierRow | undefined;
-  /** Set if `message` was submitted with other content, so that only a repeat may succeed. */
-  readonly isMessageTaken?: boolean | undefined;
   /** Claimed only if the call runs, before `message` is inserted. */
   readonly outbox?: OutboxRows | undefined;
 }
@@ -253,7 +251,7 @@ export function checkBackResult(reason: unknown): void {
   if (typeof reason !== 'string') throw new Error('the barrier row of the check-back is missing');
 }
 
-/** A repeat skips the barrier calls that have committed, so each derives its own default ids. */
+/** A repeat skips the barrier calls that have committed, so each has a key of its own. */
 export function attemptKeyOf({ gid, branchId, op, barrierId }: BarrierRow): readonly string[] {
   return [gid, branchId, op, barrierId];
 }

@@ -18,7 +18,6 @@
 import type { Branch } from '../branches/branch.ts';
 import { FailureError, isRefusal, messageOf, UsageError } from '../core/errors.ts';
 import { isPromise } from '../core/realms.ts';
-import { checkAnsweringBarrier } from '../queues/address.ts';
 import { announceCommit, completedCommits } from './commit-channel.ts';
 import { blockFallback, requireNextCall, watchFallback, watchPivot } from './end-checks.ts';
 import type { RowStore } from './markers.ts';
@@ -50,8 +49,6 @@ import { type Awaitable, runSteps, type Steps, wait } from './steps.ts';
 
 export interface BarrierCall<T> extends RowStore {
   transact(rows: BarrierRows): T;
-  checkBack(): unknown;
-  readonly barrierName?: string | undefined;
   /** Set if `transact` returns no promise, so that the call cannot wait. */
   readonly isSynchronous?: true;
 }
@@ -68,13 +65,10 @@ interface Sequence {
   readonly refusedActions: Set<string>;
 }
 
-/** What the next barrier call of a branch commits along with its own rows (branch-message.ts, on-commit.ts). */
+/** What the next barrier call of a branch commits along with its own rows (on-commit.ts). */
 export interface PendingMessage {
   readonly row: BarrierRow | undefined;
-  readonly isTaken?: boolean;
-  readonly outbox?: OutboxRows;
-  /** The name of the barrier that answers a check-back through a queue. */
-  readonly barrierName?: string | undefined;
+  readonly outbox: OutboxRows;
   /** The store of the call that has taken the row, unless that call has failed. */
   store?: RowStore;
 }
@@ -95,15 +89,6 @@ function sequenceOf(branch: Branch): Sequence {
 
 /** Every barrier call of a handler runs through this. */
 export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
-  // A two-phase message's local transaction needs no such checks: it is never redelivered, and its
-  // retry gets the same barrier number.
-  if (branch.local !== undefined) {
-    return branch.local.follow(
-      () => call.transact(barrierRows(branch)),
-      () => call.checkBack(),
-      call.barrierName,
-    );
-  }
   const { error } = sequenceOf(branch);
   if (error !== undefined) throw failRequest(branch, earlierFailureError(error.cause));
   const message = pendingMessages.get(branch);
@@ -112,19 +97,16 @@ export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
   return runSteps(runWithMessage(branch, call, message)) as T;
 }
 
-/** A call that is refused leaves the message to the next call. */
 function* runWithMessage(
   branch: Branch,
   call: BarrierCall<unknown>,
   message: PendingMessage,
 ): Steps<unknown> {
-  checkAnsweringBarrier(message.barrierName, call.barrierName);
   message.store = call;
   try {
     return yield* run(branch, call, {
       ...barrierRows(branch),
       message: message.row,
-      isMessageTaken: message.isTaken,
       outbox: message.outbox,
     });
   } catch (error) {

@@ -100,7 +100,7 @@ export abstract class SqlTableBarrier<Connection> extends TransactionalBarrier<C
 
   async #transactOnce<T>(
     branch: Branch,
-    { origin, own, claim, message, isMessageTaken, outbox }: BarrierRows,
+    { origin, own, claim, message, outbox }: BarrierRows,
     work: (call: OpenCall<Connection>) => Promise<T>,
   ): Promise<T> {
     return await this.inTransaction(async (session) => {
@@ -118,8 +118,7 @@ export abstract class SqlTableBarrier<Connection> extends TransactionalBarrier<C
         if (isTaken) throw new ClaimTakenError();
         await session.mark?.(own);
         if (outbox) await runSteps(claimId(session, outbox));
-        if (message && (isMessageTaken === true || !(await session.insert(message))))
-          throw messageDecidedError(message);
+        if (message && !(await session.insert(message))) throw messageDecidedError(message);
       }
       try {
         return await work({ origin, own, why, rows: session });

@@ -119,8 +119,6 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
       storeRefusal: (own) => this.#storeRefusal(own),
       read: (row) => this.#readReason(row),
       remove: (row) => this.#remove(row),
-      checkBack: () => this.queryPrepared(branch),
-      barrierName: this.name,
       isSynchronous: true,
     });
   }
@@ -155,7 +153,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
   /** `own` is this call's barrier row. For a compensation, `origin` is the row of its action. */
   #inTransaction<T>(
     branch: Branch,
-    { origin, own, claim, message, isMessageTaken, outbox }: BarrierRows,
+    { origin, own, claim, message, outbox }: BarrierRows,
     work: Work<T>,
   ): T {
     this.#begin();
@@ -173,7 +171,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
       if (why === undefined && isTaken) throw new ClaimTakenError();
       if (why === undefined && outbox)
         void runSteps(claimId({ insert: (row) => this.#insert(row), readReason }, outbox));
-      if (why === undefined && message && (isMessageTaken === true || !this.#insert(message)))
+      if (why === undefined && message && !this.#insert(message))
         throw messageDecidedError(message);
       const result = asAttempt(attemptKeyOf(own), () => work(why, { origin, own }));
       if (why === undefined) announceCommit();

@@ -1,5 +1,4 @@
-// Branch calls that the initiating application makes itself: TCC tries, XA actions, workflow steps,
-// and the check-back, which asks whether a message's local transaction has committed.
+// Branch calls that the initiating application makes itself: TCC tries, XA actions and workflow steps.
 //
 // Source: docs/internals/protocol.md §10.4 (parameters), §3.4 (metadata), §4.1 (which protocol).
 
@@ -22,6 +21,7 @@ import type { ClientDeps } from '../deps.ts';
 import type { WorkerSigner } from '../signature/worker-signer.ts';
 import { grpcBranchError, httpBranchError, httpStepError } from './branch-outcome.ts';
 import { isHttpUrl, splitGrpcUrl } from './branch-url.ts';
+import { ReceiptRoutes } from './receipt-routes.ts';
 
 export const NO_GRPC = 'gRPC is not available in a test cluster';
 
@@ -116,6 +116,7 @@ interface CallSecrets {
 export class BranchCaller {
   readonly #channels: GrpcChannels;
   readonly timeoutMs: number;
+  readonly receiptRoutes = new ReceiptRoutes();
   readonly #deps: ClientDeps;
   readonly #sign: WorkerSigner | undefined;
   readonly #targets: Targets | undefined;
@@ -215,6 +216,7 @@ export class BranchCaller {
     });
     const errorOf = call.reading === 'status' ? httpStepError : httpBranchError;
     const error = errorOf(response, call.url);
+    if (isReceipt(response.receipt)) this.receiptRoutes.add(call.url);
     checkReceipt(call, response, error);
     if (error !== undefined) throw error;
     return new BranchReply(response.bytes);
@@ -237,6 +239,7 @@ export class BranchCaller {
     };
     const response = await (this.#targets?.sendGrpc(request, send) ?? send(request));
     const error = grpcBranchError(response);
+    if (isReceipt(response.receipt)) this.receiptRoutes.add(call.url);
     checkReceipt(call, response, error);
     if (error !== undefined || response.kind !== 'ok')
       throw error ?? new BranchError('no response');

@@ -2,13 +2,12 @@
 //
 // Source: docs/internals/protocol.md §4.2 and §10.4 (query parameters), §3.4 (metadata).
 
-import { type BarrierHints, hintsFrom, MESSAGE_RECEIPT, NO_HINTS } from '../barrier/evidence.ts';
+import { type BarrierHints, hintsFrom, NO_HINTS } from '../barrier/evidence.ts';
 import { checkString } from '../core/arguments.ts';
 import { asAttempt } from '../core/attempt.ts';
 import { CallTracker } from '../core/calls.ts';
 import { UsageError } from '../core/errors.ts';
 import { derivedGid } from '../core/gid.ts';
-import type { LocalTransaction } from '../transactions/local-transaction.ts';
 
 export interface BranchInfo {
   readonly gid: string;
@@ -31,11 +30,6 @@ export class Branch {
   readonly phase2Url: string;
   /** The calls that the handler has started, and must await before it responds. @internal */
   readonly calls = new CallTracker();
-  /**
-   * In `doAndSubmit`: the local database transaction whose commit decides whether the two-phase
-   * message is delivered. @internal
-   */
-  local: LocalTransaction | undefined;
   /**
    * The name of a query parameter that occurs twice with different values: the step's own URL has
    * it too, which hides the caller's value. A barrier rejects such a branch. @internal
@@ -99,29 +93,12 @@ export class Branch {
     return this.#barriers;
   }
 
-  /** Runs the code that serves this call, so that its default ids are those of every repeat. @internal */
+  /** Runs the code that serves this call, as code that can be repeated. @internal */
   attempt<T>(kind: string, code: () => T): T {
-    const problem = this.ambiguous && `the URL of its call has ${this.ambiguous} twice`;
-    const onMessageCommit = (): void => this.#reportMessage();
-    return asAttempt([this.gid, this.branchId, this.op, kind], code, { problem, onMessageCommit });
-  }
-
-  /**
-   * The work of `doAndSubmit` leaves no row of this branch. This receipt tells the cluster that a
-   * barrier in the compensation will not undo it (docs/internals/protocol.md §10.7).
-   */
-  #reportMessage(): void {
-    this.calls.checkAtEnd((failure) => {
-      if (failure === undefined && this.#barriers === 0 && this.recorded.length === 0)
-        this.recorded.push(MESSAGE_RECEIPT);
-    });
+    return asAttempt([this.gid, this.branchId, this.op, kind], code);
   }
 
   nextBarrierId(): string {
-    if (this.local?.takeFirstId() === true) {
-      this.#barriers = Math.max(1, this.#barriers);
-      return '01';
-    }
     this.#barriers += 1;
     return String(this.#barriers).padStart(2, '0');
   }

@@ -15,6 +15,7 @@ import {
   statedOutcome,
   UsageError,
 } from '../core/errors.ts';
+import { POSITIONAL_GID_EXISTS, PositionalGidError } from '../core/positional-gids.ts';
 import type { BranchRegistration, TransactionRequest } from '../transactions/transaction.ts';
 import {
   type AttemptOptions,
@@ -216,6 +217,8 @@ export class GrpcCoordinator extends Coordinator {
         const result = await this.#channels.call(call);
         if (result.kind === 'ok') return result;
         const { code, details } = result;
+        if (result.assentCode === POSITIONAL_GID_EXISTS)
+          throw new PositionalGidError(details, code);
         if (code === GrpcStatus.failedPrecondition) throw new OngoingError(details);
         if (code === GrpcStatus.aborted) throw refused(result, earlierOutcome);
         if (result.assentCode === 'KEY_HELD') throw new KeyHeldError(details, code, earlierOutcome);

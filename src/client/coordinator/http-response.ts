@@ -13,6 +13,7 @@ import {
   type Outcome,
   RefusedError,
 } from '../core/errors.ts';
+import { POSITIONAL_GID_EXISTS, PositionalGidError } from '../core/positional-gids.ts';
 import { isJsonObject, type JsonObject } from '../core/realms.ts';
 import { AttemptError, OverloadError } from './failover.ts';
 
@@ -81,15 +82,12 @@ const ENDINGS: ReadonlyMap<unknown, AlreadyEndedError['ending']> = new Map([
   ['ALREADY_FAILED', 'failed'],
 ]);
 
-/** How an older node rejects a queue. */
-const QUEUE_AS_URL = /query_prepared must be empty(?: or|,) an http.*, got \W?queue:/;
-
 /** The request is invalid or too large. */
 const INVALID_STATUSES: ReadonlySet<number> = new Set([400, 413, 431]);
 
 /**
- * Error codes with the outcome `none` (docs/reference/errors.md). Older nodes send them only in the body,
- * where a proxy's response may have its own `code`.
+ * Error codes with the outcome `none` (docs/reference/errors.md).
+ * A proxy's response may have a `code` of its own.
  */
 const NO_EFFECT_CODES: ReadonlySet<unknown> = new Set([
   'RECEIVE_TIMEOUT',
@@ -169,13 +167,12 @@ export function successText(response: HttpResponse, request: string, earlier: Ou
     if (code === 'OVERLOADED') throw new OverloadError(`${status}: ${message}`, outcome);
     throw new AttemptError(`${status}: ${message}`, outcome, undefined, true);
   }
+  if (code === POSITIONAL_GID_EXISTS) throw new PositionalGidError(message, status);
   if (code === 'KEY_HELD') throw new KeyHeldError(message, status, earlier);
   const ending = status === 500 ? ENDINGS.get(code) : undefined;
   if (ending !== undefined) throw new AlreadyEndedError(message, status, ending);
-  if (INVALID_STATUSES.has(status) || code === 'INVALID_REQUEST') {
-    const needs = QUEUE_AS_URL.test(message) ? 'queues need Assent 1.0.0-rc.5 or later: ' : '';
-    throw new InvalidRequestError(needs + message, earlier);
-  }
+  if (INVALID_STATUSES.has(status) || code === 'INVALID_REQUEST')
+    throw new InvalidRequestError(message, earlier);
   throw new CoordinatorError(
     message,
     status,

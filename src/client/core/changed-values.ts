@@ -2,7 +2,15 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { isPromise } from './realms.ts';
-import type { ContinuedValue } from './value-channel.ts';
+import type { Schema } from './schema.ts';
+
+/** The input that a workflow gives to `continueAsNew`. */
+interface ContinuedValue {
+  readonly schema: Schema;
+  /** The schema's output in this run. */
+  readonly current: unknown;
+  readonly json: string;
+}
 
 export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null;

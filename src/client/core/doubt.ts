@@ -7,7 +7,6 @@ import {
   GidTakenError,
   KeyHeldError,
   markOutcomeUnknown,
-  OngoingError,
   RefusedError,
   UnavailableError,
 } from './errors.ts';
@@ -20,13 +19,13 @@ export function isRolledBack(error: unknown): boolean {
   return isRefused && error.outcome === 'none' && !NOT_ROLLED_BACK.test(error.message);
 }
 
-/** Whether the error shows that the position holds this request, or one that has had no effect. */
-export function isPositionSafe(error: unknown): boolean {
-  if (!(error instanceof RefusedError)) return error instanceof OngoingError || isRolledBack(error);
-  return error.transaction !== undefined || !NOT_ROLLED_BACK.test(error.message);
+/** Without its record, the transaction that has this gid may be this request's, and may have paid. */
+function isUncompared(error: unknown): boolean {
+  if (!(error instanceof RefusedError)) return false;
+  return error.transaction === undefined && NOT_ROLLED_BACK.test(error.message);
 }
 
-export function isTaken(error: unknown): error is Error {
+function isTaken(error: unknown): boolean {
   return (
     error instanceof GidTakenError ||
     (error instanceof RefusedError && SIGNAL_CONFLICT.test(error.message))
@@ -35,8 +34,9 @@ export function isTaken(error: unknown): error is Error {
 
 /** Another attempt may have made this very payment, or may yet. */
 export function withDoubt(error: unknown): unknown {
-  const isRefused = error instanceof RefusedError && !isPositionSafe(error);
-  return isTaken(error) || isRefused || isUnanswered(error) ? markOutcomeUnknown(error) : error;
+  return isTaken(error) || isUncompared(error) || isUnanswered(error)
+    ? markOutcomeUnknown(error)
+    : error;
 }
 
 /** Whether the request has failed before the cluster could look at its id. */

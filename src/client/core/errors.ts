@@ -20,7 +20,7 @@ export type Remains = Outcome | 'uncompensated';
 /** Global, because a program may have two copies of the client. */
 const STILL_REFUSES = Symbol.for('assent.stillRefuses');
 
-/** Reads the outcome that the cluster has stated. dtm and older nodes state none. */
+/** Reads the outcome that the cluster has stated. dtm states none. */
 export function statedOutcome(value: unknown): Outcome | undefined {
   return value === 'none' || value === 'unknown' ? value : undefined;
 }
@@ -250,17 +250,7 @@ export class GidTakenError extends DtmError {
 export class InvalidRequestError extends DtmError {
   override readonly name = 'InvalidRequestError';
   readonly code = 'INVALID_REQUEST';
-
-  constructor(message: string, outcome: Outcome, cause?: unknown) {
-    super(UNKNOWN_DEFAULTS.test(message) ? OLD_CLUSTER + message : message, outcome, cause);
-  }
 }
-
-/** How a node before 1.0.0-rc.5 rejects the defaults of 1.0. */
-const UNKNOWN_DEFAULTS =
-  /^(?!the defaults).*Assent-Options has no field \W*(?:defaults|without_receipts)\b/;
-const OLD_CLUSTER =
-  'the defaults of 1.0 need Assent 1.0.0-rc.5 or later on all nodes, and a finalized upgrade: ';
 
 /** Any other error response, or a malformed one. It is not retried at another node. */
 export class CoordinatorError extends DtmError {
@@ -455,12 +445,12 @@ function codeOfAnyCopy(value: unknown): string | undefined {
 
 /**
  * Detects the class by the `Symbol.hasInstance` that `extendInstanceOf` defines, which survives a
- * minifier, or for older versions by its name.
+ * minifier.
  */
 function isDtmErrorClass(type: unknown): boolean {
   // Function.prototype, of any realm, has a Symbol.hasInstance too, but no `prototype`.
   if (typeof type !== 'function' || !Object.hasOwn(type, 'prototype')) return false;
-  if (Object.hasOwn(type, Symbol.hasInstance) || type.name.includes('DtmError')) return true;
+  if (Object.hasOwn(type, Symbol.hasInstance)) return true;
   return isDtmErrorClass(Object.getPrototypeOf(type));
 }
 

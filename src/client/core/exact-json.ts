@@ -52,19 +52,6 @@ function isUnsafe(value: unknown): boolean {
   return typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER;
 }
 
-export function hasUnsafeInteger(value: unknown): boolean {
-  let isFound = false;
-  guardValues(value, '', (one): undefined => {
-    isFound ||= isUnsafe(one);
-  });
-  return isFound;
-}
-
-/** `json` must be valid. */
-export function hasInexactNumber(json: string): boolean {
-  return MAY_BE_INEXACT.test(json) && withInexact(json, () => '') !== json;
-}
-
 /** `json` must be valid. */
 function withInexact(json: string, replace: (number: string) => string): string {
   const tokens = new RegExp(NUMBER_OR_QUOTE);

@@ -17,18 +17,7 @@ export interface ValidatedValue {
   readonly read: () => unknown;
 }
 
-/** The input that a workflow gives to `continueAsNew`. */
-export interface ContinuedValue {
-  readonly kind: 'continued';
-  readonly schema: Schema;
-  /** The schema's output in this run. */
-  readonly current: unknown;
-  readonly json: string;
-  /** A subscriber sets it to stop the workflow. */
-  problem?: string | undefined;
-}
-
-export type ValueUse = SerializedValue | ValidatedValue | ContinuedValue;
+export type ValueUse = SerializedValue | ValidatedValue;
 
 export const valueUses = channel('assent:value');
 

@@ -329,7 +329,7 @@ export class WorkflowEngine {
         asAttempt(
           [request.gid, 'workflow'],
           () => promises.run(async () => await workflow.execute(run, data)),
-          { isWorkflow: true },
+          'workflow',
         );
       result = stepBytes(await run.calls.within(execute));
       this.#checkAwaited(promises, request.gid);

@@ -18,10 +18,6 @@ export const PROBE = {
 };
 
 /**
- * The response of an older engine, which lacks the probe workflow. It shows that the URL is right.
- */
-const OLDER_ENGINE = new RegExp(`${PROBE.name}\\W+is not registered`);
-/**
  * How long to wait while callbacks fail: enough for three, because one may reach an instance that
  * is shutting down.
  */
@@ -52,7 +48,7 @@ export async function callbackProblem(
       ? await coordinator.query(probe.gid)
       : await coordinator.prepareWorkflow(probe, {});
     const error = record?.lastError;
-    if (record?.status === 'succeed' || OLDER_ENGINE.test(error ?? '')) return undefined;
+    if (record?.status === 'succeed') return undefined;
     const problem = probeProblem(clock.nowMs() - startedMs, error);
     if (problem !== undefined) return problem;
   }

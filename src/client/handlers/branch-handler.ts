@@ -3,7 +3,6 @@
 import { VERDICT_HEADER } from '../../shared/responses/receipts.ts';
 import type { Branch, QuerySource } from '../branches/branch.ts';
 import { type BranchHttpAnswer, httpAnswerOf, serveBranch } from '../branches/branch-response.ts';
-import { checkFields, flagOf } from '../core/arguments.ts';
 import { UsageError } from '../core/errors.ts';
 import { outputOfExpired, validateAsOf } from '../core/past-validation.ts';
 import { isSchema, type OutputOf, type Schema, typed, validate } from '../core/schema.ts';
@@ -13,11 +12,6 @@ const SECOND_PHASE = new Set(['compensate', 'rollback', 'cancel', 'confirm']);
 
 /** Receives what a handler threw, unless that is a FailureError or an OngoingError. */
 export type ErrorListener = (error: unknown) => void;
-
-export interface BranchHandlerOptions {
-  /** @deprecated It has no effect. */
-  readonly idempotent?: boolean;
-}
 
 export interface BranchHandler {
   /** `payload` is the parsed JSON body, or undefined if there is none. It does not reject. */
@@ -62,24 +56,21 @@ async function acceptedEarlier(
 export function branchHandler<Payload extends Schema>(
   payload: Payload,
   execute: (branch: Branch, payload: OutputOf<Payload>) => unknown,
-  options?: BranchHandlerOptions,
 ): BranchHandler;
 export function branchHandler(
   execute: (branch: Branch, payload: unknown) => unknown,
-  options?: BranchHandlerOptions,
 ): BranchHandler;
 export function branchHandler(...given: readonly unknown[]): BranchHandler {
-  const [schema, handler, options = {}] =
-    typeof given[1] === 'function' ? given : [typed(), ...given];
+  const [schema, handler, options] = typeof given[1] === 'function' ? given : [typed(), ...given];
   // ArkType's schemas are functions too.
   if (!isSchema(schema) || typeof handler !== 'function' || isSchema(handler)) {
     throw new UsageError(
       'branchHandler takes a Standard Schema, which is optional, and a function',
     );
   }
+  if (options !== undefined)
+    throw new UsageError('branchHandler takes no options. To test a handler, use checkHandler');
   const execute = handler as (branch: Branch, payload: unknown) => unknown;
-  const fields = checkFields(options, 'the options of branchHandler', { idempotent: true });
-  flagOf(fields['idempotent'], 'idempotent');
   return {
     async serve(query, payload, onError) {
       const invalid: string[] = [];

@@ -5,10 +5,10 @@ import { UsageError } from '../core/errors.ts';
 import type { SignatureOptions } from '../signature/verifier.ts';
 import { type ExpressMiddleware, expressAdapter } from './express.ts';
 import { fastifyAdapter } from './fastify.ts';
-import { type FetchHandlerOptions, fetchAdapter } from './fetch.ts';
-import { Router, type Routes } from './routes.ts';
+import { fetchAdapter } from './fetch.ts';
+import { type RouteOptions, Router, type Routes } from './routes.ts';
 
-export interface RouterOptions extends Omit<FetchHandlerOptions, 'signature'> {
+export interface RouterOptions extends Omit<RouteOptions, 'signature'> {
   /** Who may call these routes. With `false`, anybody who can reach them can have a refund made. */
   readonly signature: SignatureOptions | false;
 }
@@ -44,10 +44,9 @@ export function createRouter(routes: Routes, options: RouterOptions): AssentRout
       'createRouter needs the option signature, with the keys of the cluster. To serve unsigned calls, pass signature: false',
     );
   }
-  const { signature, inexactNumbers = 'throw', ...others } = options;
-  const rest = { ...others, inexactNumbers };
+  const { signature, ...rest } = options;
   const checked = signature === false ? rest : { ...rest, signature };
-  const router = new Router(routes, checked, { prefix: true });
+  const router = new Router(routes, checked);
   return {
     fastify: fastifyAdapter(router, checked),
     express: expressAdapter(router, checked),

@@ -12,8 +12,7 @@ import {
   NO_BODY,
   type RequestHead,
   type RouteOptions,
-  Router,
-  type Routes,
+  type Router,
 } from './routes.ts';
 
 interface App {
@@ -41,15 +40,7 @@ export type ExpressMiddleware = [
 /** The bodies of requests that a parser has rejected, while they are dispatched again. */
 const rejected = new WeakMap<IncomingMessage, Body>();
 
-/**
- * For `app.use('/prefix', expressMiddleware(routes))`. Other requests go on to the next middleware.
- * @deprecated Use `createRouter`, which verifies signatures by default.
- */
-export function expressMiddleware(routes: Routes, options: RouteOptions = {}): ExpressMiddleware {
-  return expressAdapter(new Router(routes, options), options);
-}
-
-/** @internal */
+/** Other requests go on to the next middleware. */
 export function expressAdapter(router: Router, options: RouteOptions): ExpressMiddleware {
   const routeOf = ({ method, url = '' }: IncomingMessage) =>
     router.find(method, url.replace(/\?.*/s, ''));

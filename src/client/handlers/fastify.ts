@@ -2,7 +2,7 @@
 // redeclared here, as far as they are used, so that it is not a dependency.
 
 import { SIGNATURE_HEADER } from '../../shared/signature/token.ts';
-import { METHODS, NO_BODY, type RouteOptions, Router, type Routes } from './routes.ts';
+import { METHODS, NO_BODY, type RouteOptions, type Router } from './routes.ts';
 
 interface FastifyRequest {
   readonly method: string;
@@ -35,18 +35,9 @@ interface FastifyInstance {
 }
 
 /**
- * For `app.register(fastifyPlugin(routes), { prefix })`. The application's hooks apply, and its
- * body parsers do not. Errors go to the request's log, unless there is an `onError`.
- * @deprecated Use `createRouter`, which verifies signatures by default.
+ * The application's hooks apply, and its body parsers do not. Errors go to the request's log,
+ * unless there is an `onError`.
  */
-export function fastifyPlugin(
-  routes: Routes,
-  options: RouteOptions = {},
-): (instance: unknown) => Promise<void> {
-  return fastifyAdapter(new Router(routes, options), options);
-}
-
-/** @internal */
 export function fastifyAdapter(
   router: Router,
   options: RouteOptions,

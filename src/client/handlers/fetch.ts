@@ -8,30 +8,13 @@ import {
   checkPath,
   NO_BODY,
   type RouteOptions,
-  Router,
-  type Routes,
+  type Router,
 } from './routes.ts';
 
-export interface FetchHandlerOptions extends RouteOptions {
-  /** For Fetch only: the path in front of all routes, such as `'/internal'`. */
-  readonly prefix?: string;
-}
-
-/**
- * Responds with 404 to a request for anything else.
- * @deprecated Use `createRouter`, which verifies signatures by default.
- */
-export function fetchHandler(
-  routes: Routes,
-  options: FetchHandlerOptions = {},
-): (request: Request) => Promise<Response> {
-  return fetchAdapter(new Router(routes, options, { prefix: true }), options);
-}
-
-/** @internal */
+/** Responds with 404 to a request for anything else. */
 export function fetchAdapter(
   router: Router,
-  options: FetchHandlerOptions,
+  options: RouteOptions,
 ): (request: Request) => Promise<Response> {
   const prefix = checkPath(options.prefix ?? '/', 'prefix');
   const bodyOf = async ({ body, bodyUsed }: Request): Promise<Body> => {

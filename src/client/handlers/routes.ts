@@ -6,12 +6,10 @@
 import type { QuerySource } from '../branches/branch.ts';
 import { type BranchHttpAnswer, httpAnswerOf, logError } from '../branches/branch-response.ts';
 import { checkFields, checkObject, invalidOption } from '../core/arguments.ts';
-import { messageOf, onceWarner, UsageError } from '../core/errors.ts';
+import { messageOf, UsageError } from '../core/errors.ts';
 import {
   checkInexactNumbers,
   guardUnsafeIntegers,
-  hasInexactNumber,
-  hasUnsafeInteger,
   type InexactNumbers,
   parseExactJson,
 } from '../core/exact-json.ts';
@@ -39,7 +37,6 @@ export interface RouteOptions {
   /**
    * What a handler gets for a number that JavaScript would round, such as a 64-bit id or a long
    * decimal. With the default, `'throw'`, reading that field throws, and the call is retried.
-   * Without `createRouter`, the default is to round with a warning.
    *
    * Behind a JSON parser the digits are already lost, and only integers above 2^53 are noticed.
    */
@@ -51,6 +48,8 @@ export interface RouteOptions {
   readonly onError?: ErrorListener;
   /** Serves only signed calls. Others get a 401, which the cluster retries. */
   readonly signature?: SignatureOptions;
+  /** For Fetch only: the path in front of all routes, such as `'/internal'`. */
+  readonly prefix?: string;
 }
 
 /** A request without its body. `url` is the whole path and the query. */
@@ -74,7 +73,6 @@ export const CONSUMED_BODY: Body = {
 
 const ALREADY_PARSED_MESSAGE =
   'a signature covers the bytes of the body, so these routes must come before the body parser';
-const ROUNDED = 'a number in a payload was rounded. Set inexactNumbers, or use createRouter';
 const BODY_BYTES_MAX = 4 * 1024 * 1024;
 /** A valid path has none of the characters that frameworks read as patterns. */
 const PATH = /^\/[\w.~/-]*$/;
@@ -97,26 +95,20 @@ function isRoute(value: Partial<BranchHandler & CallbackServer> | undefined): bo
 export class Router {
   readonly routes = new Map<string, Route>();
   readonly #bodyBytesMax: number;
-  readonly #inexactNumbers: InexactNumbers | undefined;
-  readonly #warnOnce = onceWarner();
+  readonly #inexactNumbers: InexactNumbers;
   readonly #onError: ErrorListener | undefined;
   readonly #verifier: SignatureVerifier | undefined;
 
-  /** `adapterOptions` names further valid options, which the adapter reads itself. */
-  constructor(
-    routes: Routes,
-    options: RouteOptions,
-    adapterOptions: Readonly<Record<string, true>> = {},
-  ) {
+  constructor(routes: Routes, options: RouteOptions) {
     const known = {
       bodyBytesMax: true,
       inexactNumbers: true,
       onError: true,
       signature: true,
-      ...adapterOptions,
+      prefix: true,
     } as const;
     checkFields(options, 'the options of the routes', known);
-    const { bodyBytesMax = BODY_BYTES_MAX, inexactNumbers, onError } = options;
+    const { bodyBytesMax = BODY_BYTES_MAX, inexactNumbers = 'throw', onError } = options;
     if (!Number.isSafeInteger(bodyBytesMax) || bodyBytesMax < 1) {
       throw invalidOption('bodyBytesMax', 'a positive integer', bodyBytesMax);
     }
@@ -124,8 +116,7 @@ export class Router {
     checkInexactNumbers(inexactNumbers);
     this.#inexactNumbers = inexactNumbers;
     this.#onError = onError;
-    // `signature: undefined` is probably a missing setting, so it must not leave the routes open.
-    if ('signature' in options) this.#verifier = new SignatureVerifier(options.signature);
+    if (options.signature !== undefined) this.#verifier = new SignatureVerifier(options.signature);
     checkObject(routes, 'routes');
     for (const [rawPath, route] of Object.entries(routes)) {
       const path = checkPath(rawPath, 'a route');
@@ -217,15 +208,10 @@ export class Router {
   #payloadOf(body: Exclude<Body, { readonly kind: 'lost' }>): unknown {
     const inexact = this.#inexactNumbers;
     if (body.kind === 'parsed') {
-      if (inexact === undefined && hasUnsafeInteger(body.value)) this.#warnOnce(ROUNDED);
-      return (inexact ?? 'round') === 'round'
-        ? body.value
-        : guardUnsafeIntegers(body.value, 'the payload');
+      return inexact === 'round' ? body.value : guardUnsafeIntegers(body.value, 'the payload');
     }
     const text = body.kind === 'text' ? body.text : UTF8.decode(body.bytes);
     if (text === '') return undefined;
-    const payload = parseExactJson(text, 'the payload', inexact ?? 'round');
-    if (inexact === undefined && hasInexactNumber(text)) this.#warnOnce(ROUNDED);
-    return payload;
+    return parseExactJson(text, 'the payload', inexact);
   }
 }

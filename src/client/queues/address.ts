@@ -43,14 +43,3 @@ export function checkNotQueued(url: string, option: string): void {
   if (QUEUED_CHECK_BACK.test(url))
     throw invalidOption(option, 'a URL. For a queue, give the options queue and barrier', url);
 }
-
-/** "Not committed" is final, so the barrier that answers must be the one that commits. */
-export function checkAnsweringBarrier(
-  answering: string | undefined,
-  committing: string | undefined,
-): void {
-  if (answering === undefined || answering === committing) return;
-  throw new UsageError(
-    `the message's check-back goes to the barrier ${answering}, so its local transaction must use that barrier, and not ${committing ?? 'one without a name'}`,
-  );
-}

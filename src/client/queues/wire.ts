@@ -54,7 +54,7 @@ export class QueueWire {
       .sendOnce('pollQueue', body, { signal, timeoutMs: POLL_TIMEOUT_MS })
       .catch((error: unknown) => {
         if (!(error instanceof CoordinatorError) || error.status !== 404) throw error;
-        const message = `queues need Assent 1.0.0-rc.5 or later (${error.message})`;
+        const message = `queues need an Assent cluster (${error.message})`;
         throw new CoordinatorError(message, error.status, 'none');
       });
     if (Array.isArray(work) && work.every(isWorkItem)) return work;

@@ -5,7 +5,7 @@ import type { CallOptions } from '../coordinator/coordinator.ts';
 import { transactionBody } from '../coordinator/http-body.ts';
 import { checkStep, type FieldsOf } from '../core/arguments.ts';
 import { type Duration, durationMs } from '../core/duration.ts';
-import { messageOf, UsageError } from '../core/errors.ts';
+import { UsageError } from '../core/errors.ts';
 import type { NewTransaction } from '../transactions/transaction.ts';
 import { type ScheduleDescription, ScheduleHandle, sendToSchedule } from './handle.ts';
 
@@ -23,11 +23,8 @@ export interface ScheduleOptions extends CallOptions {
   readonly every?: Duration;
   /** Shifts the occurrences of `every`. */
   readonly offset?: Duration;
-  /**
-   * With `'buffer_all'`, every occurrence runs, one after the other. It is required with the client's
-   * `defaults`, and otherwise defaults to `'skip'`.
-   */
-  readonly overlap?: OverlapPolicy;
+  /** With `'buffer_all'`, every occurrence runs, one after the other. */
+  readonly overlap: OverlapPolicy;
   /** An occurrence that cannot start within this time, as in an outage, is missed. Default: 1 day. */
   readonly catchupWindow?: Duration;
   /** Whether a new schedule begins paused. It changes no existing one. */
@@ -56,7 +53,7 @@ export async function declareSchedule(
 ): Promise<ScheduleHandle> {
   checkStep(options, 'the options of a schedule', SCHEDULE_OPTIONS);
   const { id, cron, timeZone, overlap, paused, version, signal } = options;
-  if (overlap === undefined && context.rules.defaults !== undefined)
+  if ((overlap as unknown) === undefined)
     throw new UsageError(
       "a schedule needs the option overlap, for an occurrence that comes while the last run has not ended. With 'buffer_all' it runs afterwards, and with 'skip' it never runs",
     );
@@ -74,17 +71,10 @@ export async function declareSchedule(
     catchupWindowMs: msOf('catchupWindow'),
     paused,
     version,
-    // `stable_gids` is in here because older nodes refuse unknown fields elsewhere.
+    // With `stable_gids`, the gid of a trigger's run follows from the trigger's id alone.
     transaction: { ...transactionBody({ ...request, gid: '' }), gid: undefined, stable_gids: true },
   };
-  const response = await sendToSchedule(context, id, '', body, { signal }).catch(
-    (error: unknown) => {
-      // An older node ignores this field in a start, but rejects it here.
-      if (!messageOf(error).includes('unknown field "all_or_nothing"')) throw error;
-      const older = { ...body, transaction: { ...body.transaction, all_or_nothing: undefined } };
-      return sendToSchedule(context, id, '', older, { signal });
-    },
-  );
+  const response = await sendToSchedule(context, id, '', body, { signal });
   const { warnings = [] } = response as { readonly warnings?: readonly string[] };
   for (const warning of warnings) process.emitWarning(`schedule ${id}: ${warning}`, 'DtmWarning');
   return handle;

@@ -4,9 +4,9 @@ import type { Context } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
 import { checkStep, invalidOption } from '../core/arguments.ts';
-import { requestId } from '../core/default-ids.ts';
 import { CoordinatorError, UsageError } from '../core/errors.ts';
 import { isDate } from '../core/realms.ts';
+import { requestId } from '../core/request-id.ts';
 
 /** What became of `count` consecutive occurrences, of which `scheduledMs` is the first. */
 export interface ScheduleEvent {
@@ -63,7 +63,7 @@ export interface ScheduleDescription {
 export interface TriggerOptions extends CallOptions {
   /**
    * The idempotency key, of up to 64 characters. A repeat within 90 days gets the first run's gid.
-   * With `defaults`, a handler or a step must give it.
+   * A handler or a step must give it.
    */
   readonly id?: string;
 }
@@ -99,7 +99,7 @@ export async function sendToSchedule(
   return await coordinator.send(route, body, { signal });
 }
 
-/** Turns the error for an unknown id into undefined. An older node's 404 stays an error. */
+/** Turns the error for an unknown id into undefined. Any other 404 stays an error. */
 function ifAbsent(error: unknown): undefined {
   if (error instanceof CoordinatorError && error.message.startsWith('there is no schedule '))
     return undefined;
@@ -142,13 +142,8 @@ export class ScheduleHandle {
     // An undefined id is a missing field of the caller's event, and each repeat would start a run.
     if ('id' in options && (typeof given !== 'string' || !/^.{1,64}$/s.test(given)))
       throw invalidOption('id', 'text of 1 to 64 characters', given);
-    const { missingIds, rules } = this.#context;
-    const id = requestId(given, {
-      ...(missingIds === 'required' && rules.defaults !== undefined && { missingIds }),
-      target: `trigger ${this.id}`,
-      // With this prefix, the run's gid has its time instead of the id's hash.
-      random: () => `assent-random:${this.#context.newRunId()}`,
-    });
+    // With this prefix, the run's gid has its time instead of the id's hash.
+    const id = requestId(given, () => `assent-random:${this.#context.newRunId()}`);
     const response = await id.send(() => this.#send('/trigger', { requestId: id.value }, options));
     return (response as { readonly gid: string }).gid;
   }

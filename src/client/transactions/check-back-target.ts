@@ -12,23 +12,17 @@ export interface QueuedCheckBack {
   readonly barrier: CheckBackBarrier;
 }
 
-export interface CheckBackTarget {
-  /** The value of `query_prepared`. Empty: there is no check-back. */
-  readonly address: string;
-  /** Only with a queue. */
-  readonly barrier?: CheckBackBarrier;
-}
-
-export function checkBackTarget(given: string | QueuedCheckBack): CheckBackTarget {
+/** The `query_prepared` of a message. Empty: there is no check-back. */
+export function checkBackAddressOf(given: string | QueuedCheckBack): string {
   if (typeof given === 'string' || !isJsonObject(given) || !('queue' in given)) {
     checkUrl(given, 'queryPrepared');
     checkNotQueued(given as string, 'queryPrepared');
-    return { address: given as string };
+    return given as string;
   }
   checkFields(given, 'a check-back through a queue', { queue: true, barrier: true });
   const { queue, barrier } = given;
   if (!isBarrier(barrier)) throw new UsageError('a check-back through a queue needs its barrier');
-  return { address: checkBackAddress(queue, barrier), barrier };
+  return checkBackAddress(queue, barrier);
 }
 
 /** The `query_prepared` of a transaction on commit. */

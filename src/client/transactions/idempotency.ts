@@ -109,7 +109,7 @@ export interface RefusalsOnWire {
   readonly refused_by_5xx?: string;
 }
 
-/** An older node rejects a 5xx in `refused_by`. It ignores this text instead, and repeats such a call. */
+/** The protocol has no 5xx in `refused_by`, so those travel as text. */
 export function refusalsOnWire(all: readonly ProviderRefusal[] | undefined): RefusalsOnWire {
   const is5xx = (one: unknown): boolean => {
     const { status = 0, values } = Object(one) as { status?: number; values?: unknown };

@@ -26,7 +26,7 @@ import { type Context, gidOf } from '../context.ts';
 import type { AttemptOptions, CallOptions } from '../coordinator/coordinator.ts';
 import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
 import { type FieldsOf, invalidOption } from '../core/arguments.ts';
-import { currentAttempt } from '../core/attempt.ts';
+import { currentAttempt, positionalGidFor } from '../core/attempt.ts';
 import {
   AlreadyEndedError,
   CancelledError,
@@ -41,6 +41,7 @@ import {
   UsageError,
 } from '../core/errors.ts';
 import { newGid } from '../core/gid.ts';
+import { PositionalGidError } from '../core/positional-gids.ts';
 import { checkGid, type TransactionOptions, type TransactionRequest } from './transaction.ts';
 
 export interface OnCommitOptions<Connection> extends CallOptions {
@@ -62,6 +63,12 @@ export const ON_COMMIT_OPTIONS: FieldsOf<OnCommitOptions<unknown>> = {
   signal: true,
 };
 
+/** The message of one attempt. */
+export interface AttemptMessage {
+  readonly gid: string;
+  readonly positionalGid: string | undefined;
+}
+
 /** What a message and a start do differently. */
 export interface Outgoing<Connection, T, Content> {
   readonly kind: 'message' | 'start';
@@ -70,7 +77,7 @@ export interface Outgoing<Connection, T, Content> {
   run(connection: Connection): T | Promise<T>;
   /** The content after the code has ended. On SQLite it is needed before, without `ended`. */
   content(ended?: { readonly value: T }): Content | Promise<Content>;
-  prepare(gid: string, content: Content, options: AttemptOptions): Promise<unknown>;
+  prepare(message: AttemptMessage, content: Content, options: AttemptOptions): Promise<unknown>;
   /** Default: only the gid. */
   submission?(gid: string, content: Content): TransactionRequest;
 }
@@ -103,12 +110,12 @@ export async function onCommit<Connection, T, Content>(
   checkGid(outgoing.id);
   if (typeof (barrier as Partial<typeof barrier> | undefined)?.call !== 'function')
     throw new UsageError(
-      'the option barrier must be a barrier on a SQL database, an ORM or MongoDB. Redis has no transaction that could wait for the cluster',
+      'the option barrier must be a barrier on a SQL database, an ORM or MongoDB. Redis has no transaction that could wait for the cluster, so use the prepare and the submit of a message there',
     );
   const run = (): Promise<Sent<T>> => new OutboxAttempt(context, options, outgoing).run();
   const attempt = currentAttempt();
-  const isInCall = attempt?.call?.hasEnded() === false;
-  if (isInCall && attempt.isBarrier === true)
+  const isInCall = attempt !== undefined && attempt.kind !== 'workflow' && !attempt.hasEnded;
+  if (isInCall && attempt.kind === 'barrier')
     throw new UsageError(
       'a transaction on commit cannot be nested in a barrier call or in another transaction on commit, because it would commit even if the outer one rolled back. Move the outer work into its function',
     );
@@ -142,6 +149,7 @@ class OutboxAttempt<Connection, T, Content> {
   /** Of the attempt's message, as its check-back gets it. */
   readonly #own: Branch;
   readonly #pending: PendingMessage;
+  readonly #positionalGid: string | undefined;
   #prepared: { readonly content: Content } | undefined;
   /** Set once only the commit is left. */
   #ended: { readonly value: T } | undefined;
@@ -158,6 +166,8 @@ class OutboxAttempt<Connection, T, Content> {
     this.#outgoing = outgoing;
     this.#rows = outboxRows(outgoing.kind, outgoing.id, token);
     this.#own = new Branch(row);
+    // The prepare runs in the barrier's function, but the position is one of the code around it.
+    this.#positionalGid = positionalGidFor(outgoing.id);
     // Without a handler, the attempt's row is the call's own.
     this.#pending = { row: options.branch && row, outbox: this.#rows };
   }
@@ -228,11 +238,10 @@ class OutboxAttempt<Connection, T, Content> {
     }
     const { gid } = this.#own;
     const { signal } = this.#options;
-    const prepare = (options: AttemptOptions) => this.#outgoing.prepare(gid, content, options);
+    const message = { gid, positionalGid: this.#positionalGid };
+    const prepare = (options: AttemptOptions) => this.#outgoing.prepare(message, content, options);
     try {
-      await gidOf(this.#context, gid).send(() =>
-        bounded(this.#context, REQUEST_MS_MAX, prepare, signal),
-      );
+      await gidOf(gid).send(() => bounded(this.#context, REQUEST_MS_MAX, prepare, signal));
     } catch (error) {
       const failure = this.#notPrepared(error);
       // Another attempt of the handler may commit, so the error must not justify a fallback.
@@ -245,6 +254,7 @@ class OutboxAttempt<Connection, T, Content> {
   #notPrepared(cause: unknown): Error {
     const { id } = this.#outgoing;
     const message = `nothing has committed, and a retry with the id ${id} is safe: ${messageOf(cause)}`;
+    if (cause instanceof PositionalGidError) return cause;
     if (cause instanceof GidTakenError || cause instanceof AlreadyEndedError)
       return new GidTakenError(`nothing has committed: ${cause.message}`, { cause });
     if (cause instanceof UsageError) return new UsageError(message, cause);

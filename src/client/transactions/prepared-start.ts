@@ -19,8 +19,9 @@ import {
   UsageError,
 } from '../core/errors.ts';
 import { isJsonObject } from '../core/realms.ts';
+import { DEFAULTS_MARK } from '../rules.ts';
 import { checkBackOnCommit } from './check-back-target.ts';
-import { type OnCommitOptions, type Outgoing, onCommit } from './on-commit.ts';
+import { type AttemptMessage, type OnCommitOptions, type Outgoing, onCommit } from './on-commit.ts';
 import { headersOnWire, type TransactionRequest } from './transaction.ts';
 
 const POLL_MS_MIN = 10;
@@ -43,14 +44,15 @@ export async function startOnCommit<Connection, T>(
   const { attemptGid } = await onCommit(context, options, {
     ...start,
     kind: 'start',
-    prepare: (gid, request, more) => prepareStart(coordinator, { gid, checkBack }, request, more),
+    prepare: (message, request, more) =>
+      prepareStart(coordinator, { ...message, checkBack }, request, more),
   });
   return new PreparedStart({ ...context, coordinator }, start.id, attemptGid);
 }
 
 async function prepareStart(
   coordinator: HttpCoordinator,
-  { gid, checkBack }: { readonly gid: string; readonly checkBack: string },
+  { gid, positionalGid, checkBack }: AttemptMessage & { readonly checkBack: string },
   request: TransactionRequest,
   options: AttemptOptions,
 ): Promise<void> {
@@ -58,7 +60,6 @@ async function prepareStart(
   const headers = Object.entries(request.options.branchHeaders ?? {}).filter(
     ([name]) => !/^assent-/i.test(name),
   );
-  const defaults = request.rules?.defaults;
   const route = request.transactionType === 'saga' ? 'submit' : 'startWorkflow';
   try {
     await coordinator.prepareStart(
@@ -68,7 +69,7 @@ async function prepareStart(
         // A stray 200 must not start what has never committed.
         branch_headers: headersOnWire(
           { branchHeaders: Object.fromEntries(headers), requireReceipt: true },
-          defaults && { defaults },
+          { defaults: DEFAULTS_MARK, positional_gid: positionalGid },
         ),
         start: { route, body: transactionBody(request) },
       },
@@ -80,7 +81,7 @@ async function prepareStart(
       throw new GidTakenError(message, { cause: error });
     }
     if (!(error instanceof CoordinatorError) || error.status !== 404) throw error;
-    const message = `startOnCommit needs Assent 1.0.0-rc.5 or later (${error.message})`;
+    const message = `startOnCommit needs an Assent cluster (${error.message})`;
     throw new CoordinatorError(message, error.status, 'none');
   }
 }

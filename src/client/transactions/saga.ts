@@ -6,7 +6,7 @@ import {
   type Context,
   newTransaction,
   type StartOptions,
-  submitNew,
+  sendNew,
   type TransactionSpec,
 } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
@@ -18,9 +18,9 @@ import {
   checkStepNumbers,
   checkUrl,
 } from '../core/arguments.ts';
-import type { RequestId } from '../core/attempt.ts';
 import { RefusedError, UsageError } from '../core/errors.ts';
 import { type Payload, payloadBytes } from '../core/payload.ts';
+import type { RequestId } from '../core/request-id.ts';
 import { declareSchedule, type ScheduleOptions } from '../schedules/declare.ts';
 import type { ScheduleHandle } from '../schedules/handle.ts';
 import { Draft } from './draft.ts';
@@ -29,7 +29,7 @@ import { startOnCommit } from './prepared-start.ts';
 import { SagaHandle } from './saga-handle.ts';
 import { awaitSaga, type RunOptions, type SagaResult } from './saga-result.ts';
 import { type SagaStepOptions, STEP_OPTIONS, stepOptionsOnWire } from './step-options.ts';
-import type { NewTransaction, Step } from './transaction.ts';
+import type { Step, TransactionRequest } from './transaction.ts';
 import type { TransactionRecord } from './transaction-record.ts';
 
 export interface SagaStep extends SagaStepOptions {
@@ -46,7 +46,7 @@ export interface SagaOptions extends StartOptions {
 
 export class Saga {
   readonly #context: Context;
-  readonly #transaction: Omit<TransactionSpec, 'gid'>;
+  readonly #transaction: TransactionSpec;
   readonly #id: RequestId;
   readonly #concurrent: boolean;
   readonly #steps: Step[] = [];
@@ -100,7 +100,7 @@ export class Saga {
   }
 
   async submit(options: CallOptions = {}): Promise<void> {
-    await submitNew(this.#context, this.#id, this.#request(), options);
+    await sendNew(this.#context, 'submit', [this.#request(), this.#id], options);
   }
 
   /**
@@ -119,7 +119,7 @@ export class Saga {
       // Submits without waiting, and then polls: a waiting submit that times out cannot distinguish
       // a slow service from a cluster that is down.
       const withoutWait = { ...request, options: { ...request.options, waitResult: false } };
-      await submitNew(this.#context, this.#id, withoutWait, { signal: options.signal });
+      await sendNew(this.#context, 'submit', [withoutWait, this.#id], { signal: options.signal });
     } catch (error) {
       known = error instanceof RefusedError ? error.transaction : undefined;
       // A refusal is this saga's result only if the stored transaction is rolling back or has
@@ -172,7 +172,7 @@ export class Saga {
       const start = await startOnCommit(this.#context, options, {
         id: gid,
         run: (connection) => draft.fill((saga) => business(connection, saga)),
-        content: () => ({ ...draft.take().#request(), gid }),
+        content: () => draft.take().#request(),
       });
       return new SagaHandle(start);
     });
@@ -183,7 +183,7 @@ export class Saga {
     return await declareSchedule(this.#context, this.#request(), options);
   }
 
-  #request(): NewTransaction {
+  #request(): TransactionRequest {
     if (this.#steps.length === 0) throw new UsageError('a saga needs at least one step');
     const ordered = this.#concurrent || this.#orders.size > 0;
     const orders = Object.fromEntries(this.#orders);

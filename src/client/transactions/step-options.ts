@@ -1,6 +1,6 @@
 // The step options that Assent has and dtm lacks, and their wire format. Pure.
 //
-// dtm and older versions of Assent ignore unknown fields of a transaction, but reject a step that
+// dtm ignores unknown fields of a transaction, but rejects a step that
 // contains an object. So the transaction's `outcome` rule is copied into its steps, where it cannot
 // be silently ignored.
 //
@@ -119,7 +119,7 @@ export function stepOptionsOnWire(
     require_receipt: step.requireReceipt !== false && flagOf(step.requireReceipt, 'requireReceipt'),
     idempotency: idempotencyOf(step),
     ...refusalsOnWire(step.refusedBy),
-    // As text, which an older node ignores.
+    // The protocol has this as text.
     unlisted_errors: step.unlistedErrors && JSON.stringify(step.unlistedErrors),
     compensate_undone_if: step.undoneIf && JSON.stringify(step.undoneIf),
     method: step.method,

@@ -15,7 +15,7 @@ import {
 } from '../core/arguments.ts';
 import { BranchIds } from '../core/gid.ts';
 import { type Payload, payloadBytes } from '../core/payload.ts';
-import { requiresReceipt } from '../defaults.ts';
+import { requiresReceipt } from '../rules.ts';
 import { retryPeriodMs, retryTry } from './try-retries.ts';
 
 export interface TccBranch extends CallOptions {
@@ -24,8 +24,9 @@ export interface TccBranch extends CallOptions {
   readonly cancel: string;
   /**
    * The try uses a barrier, so it is safe to retry. It is then retried while its outcome is unknown,
-   * within the transaction's timeout. Default: true if the client has `defaults` and the try needs a
-   * receipt. Otherwise it is sent once.
+   * within the transaction's timeout, even after a success without a receipt. By default, a try
+   * that needs a receipt is retried, but after such a success only if this client has seen a receipt
+   * from its route. Any other try is sent once.
    */
   readonly barrier?: boolean;
   readonly payload?: Payload;
@@ -104,9 +105,9 @@ export class Tcc extends TwoPhase {
       if (branch.cancel === '') this.branches.withoutCancel?.add(call.branchId);
       return await caller.call({ ...call, url: branch.try, op: 'try', dtm: coordinator.address });
     };
-    const byDefault = call.requireReceipt && this.context.rules.defaults !== undefined;
-    if (flagOf(branch.barrier ?? byDefault, 'barrier') !== true) return await attempt();
-    return await retryTry(this.context, { untilMs: this.untilMs, signal }, attempt);
+    if (flagOf(branch.barrier ?? call.requireReceipt, 'barrier') !== true) return await attempt();
+    const hasBarrier = (): boolean => branch.barrier ?? caller.receiptRoutes.has(branch.try);
+    return await retryTry(this.context, { untilMs: this.untilMs, signal, hasBarrier }, attempt);
   }
 }
 

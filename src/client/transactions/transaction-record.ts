@@ -151,7 +151,7 @@ export function parseTransactionRecord(
   };
 }
 
-/** dtm and older nodes state no outcome, so there it follows from the branches. */
+/** dtm states no outcome, so there it follows from the branches. */
 export function outcomeOfRollback(record: TransactionRecord): 'none' | 'unknown' {
   return record.outcome ?? (leavesEffects(record) ? 'unknown' : 'none');
 }

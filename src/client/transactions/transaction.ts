@@ -7,7 +7,7 @@ import { checkString } from '../core/arguments.ts';
 import { type Duration, durationMs } from '../core/duration.ts';
 import { UsageError } from '../core/errors.ts';
 import { asciiJson } from '../core/payload.ts';
-import type { RuleFields } from '../defaults.ts';
+import { DEFAULTS_MARK, type RuleFields } from '../rules.ts';
 import { type OutcomeRule, outcomeOnWire } from './outcome-rule.ts';
 import type { TransactionType } from './transaction-record.ts';
 
@@ -30,7 +30,7 @@ export interface TransactionOptions extends ConcurrencyOptions {
   /**
    * Assent only: a success or a refusal counts only with the receipt that Assent's handlers send,
    * and an error envelope or a login page does not. It covers all calls except those to providers,
-   * and a message's check-back. Default: true with the client's `defaults`.
+   * and a message's check-back. Default: true.
    */
   readonly requireReceipt?: boolean;
   /** Assent only: how long after its end the gid and the outcome are remembered, such as '400d'. */
@@ -85,7 +85,7 @@ export interface TransactionRequest {
   readonly requestExtra?: Readonly<Record<string, string>>;
 }
 
-/** One whose gid may not be settled yet. */
+/** One that gets its gid later, as each run of a schedule does. */
 export type NewTransaction = Omit<TransactionRequest, 'gid'>;
 
 export interface BranchRegistration {
@@ -130,9 +130,8 @@ export function concurrencyOptionsOf(options: ConcurrencyOptions): ConcurrencyOp
 }
 
 /**
- * The branch headers of a request, with `fields` in Assent-Options (docs/reference/extensions.md §13.5). The gid
- * retention, the concurrency key, `requireReceipt` and the defaults always travel there, because an older node
- * then rejects them instead of ignoring them.
+ * The branch headers of a request, with `fields` in Assent-Options (docs/reference/extensions.md §13.5).
+ * The gid retention, the concurrency key, `requireReceipt` and the rules always travel there.
  */
 export function headersOnWire(
   { branchHeaders, gidRetention, concurrencyKey, onConflict, requireReceipt }: TransactionOptions,
@@ -183,12 +182,21 @@ export function withHeaderOptions(
   return { ...headers, [name]: asciiJson(merged ?? own) };
 }
 
-/** With `isRemembered`, the request asks for that retention, unless it has its own. */
-export function remembered(request: TransactionRequest, isRemembered: boolean): TransactionRequest {
+/** The request asks for that retention, unless it has its own. */
+export function remembered(request: TransactionRequest): TransactionRequest {
   const { options } = request;
-  if (!isRemembered || options.gidRetention !== undefined) return request;
+  if (options.gidRetention !== undefined) return request;
   const branchHeaders = withGidRetentionMin(options.branchHeaders);
   return { ...request, options: { ...options, branchHeaders } };
+}
+
+/** See core/positional-gids.ts. */
+export function withPositionalGid<Request extends NewTransaction>(
+  request: Request,
+  gid: string | undefined,
+): Request {
+  if (gid === undefined) return request;
+  return { ...request, rules: { ...request.rules, defaults: DEFAULTS_MARK, positional_gid: gid } };
 }
 
 export function checkGid(gid: string): string {

@@ -1,8 +1,7 @@
-// Retries a try that is declared safe to retry, while its outcome is unknown.
+// Retries a try while its outcome is unknown.
 //
 // Source: docs/internals/protocol.md §10.9.
 
-import { NO_RECEIPT_ATTEMPTS_MAX } from '../../shared/responses/receipts.ts';
 import { UnprovenSuccessError } from '../branches/branch-caller.ts';
 import type { Context } from '../context.ts';
 import { pause } from '../core/clock.ts';
@@ -21,20 +20,25 @@ export function retryPeriodMs({ timeoutToFailSeconds = 0 }: TransactionOptions):
   return (timeoutToFailSeconds || TIMEOUT_SECONDS) * 1_000 * (1 - MARGIN_FRACTION);
 }
 
+interface TryRetries {
+  readonly untilMs: number;
+  readonly signal: AbortSignal | undefined;
+  /** Whether the service is declared or known to have a barrier. */
+  readonly hasBarrier: () => boolean;
+}
+
 export async function retryTry<T>(
-  { clock, random, rules }: Context,
-  { untilMs, signal }: { readonly untilMs: number; readonly signal: AbortSignal | undefined },
+  { clock, random }: Context,
+  { untilMs, signal, hasBarrier }: TryRetries,
   attempt: () => Promise<T>,
 ): Promise<T> {
-  let unprovenCount = 0;
   for (let backoffMs = BACKOFF_MS_MIN; ; backoffMs = Math.min(2 * backoffMs, BACKOFF_MS_MAX)) {
     const pauseMs = (backoffMs * (1 + random())) / 2;
     try {
       return await attempt();
     } catch (error) {
-      // A service without a barrier has executed each of these.
-      if (error instanceof UnprovenSuccessError && rules.defaults !== undefined) unprovenCount += 1;
-      if (unprovenCount === NO_RECEIPT_ATTEMPTS_MAX) throw error;
+      // A service without a barrier would execute every retry.
+      if (error instanceof UnprovenSuccessError && !hasBarrier()) throw error;
       const isUnknown = error instanceof BranchError || error instanceof OngoingError;
       if (!isUnknown || clock.nowMs() + pauseMs >= untilMs) throw error;
     }

@@ -5,12 +5,12 @@ import {
   type BranchContext,
   type Context,
   newTransaction,
-  prepareNew,
   remainsOfRollback,
   type StartOptions,
+  sendNew,
   type TransactionSpec,
 } from '../context.ts';
-import { isInAttempt, type RequestId } from '../core/attempt.ts';
+import { isInAttempt } from '../core/attempt.ts';
 import { CallTracker } from '../core/calls.ts';
 import { isRolledBack } from '../core/doubt.ts';
 import {
@@ -21,7 +21,7 @@ import {
   withOutcome,
 } from '../core/errors.ts';
 import { BranchIds } from '../core/gid.ts';
-import { inTurn } from '../legacy/turns.ts';
+import type { RequestId } from '../core/request-id.ts';
 
 const NOT_ABORTED = {
   submitted: 'another call with this gid has submitted it',
@@ -40,19 +40,18 @@ function branchCount(count: number): { readonly requestExtra: Record<string, str
 
 async function prepareAndRun<T>(
   context: Context,
-  [spec, id]: readonly [Omit<TransactionSpec, 'gid'>, RequestId],
+  [transaction, id]: readonly [TransactionSpec, RequestId],
   execute: Execute<T>,
   options: StartOptions,
 ): Promise<T> {
   const [calls, ids] = [new CallTracker(), new BranchIds()];
-  const prepared = await prepareNew(context, id, { ...spec, ...branchCount(0) }, options).catch(
+  await sendNew(context, 'prepare', [{ ...transaction, ...branchCount(0) }, id], options).catch(
     (error: unknown) => {
-      if (spec.transactionType === 'tcc' && isRolledBack(error))
+      if (transaction.transactionType === 'tcc' && isRolledBack(error))
         (error as Error).message += WAS_CANCELLED;
       throw error;
     },
   );
-  const transaction = { ...spec, gid: prepared.gid };
   const branches = { calls, ids, signal: options.signal, withoutCancel: new Set<string>() };
   let value: T;
   try {
@@ -64,12 +63,8 @@ async function prepareAndRun<T>(
     const own = branches.withoutCancel.size > 0 ? 'uncompensated' : 'none';
     if (end === 'aborted') {
       const remains = await remainsOfRollback(context, transaction, stated, own);
-      throw await prepared.reportRollback(withOutcome(error, remains));
+      throw withOutcome(error, remains);
     }
-    if (id.attempt !== undefined)
-      throw await prepared.reportRollback(withOutcome(error, own), () =>
-        context.coordinator.abort(transaction),
-      );
     // Only a handler or a step can be run again without the application's knowing.
     if (end === 'unknown' && !isInAttempt()) throw withOutcome(error, 'unknown');
     const message = `${transaction.gid} has failed in this call, but ${NOT_ABORTED[end]}`;
@@ -78,8 +73,7 @@ async function prepareAndRun<T>(
   try {
     await context.coordinator.submit({ ...transaction, ...branchCount(ids.count) }, options);
   } catch (error) {
-    if (isRolledBack(error)) throw await prepared.reportRollback(error);
-    prepared.noteRollback();
+    if (isRolledBack(error)) throw error;
     // Only a RefusedError says whether the branches were rolled back. They have already run, so any
     // other error must not claim that nothing took effect.
     throw error instanceof RefusedError ? error : markOutcomeUnknown(error);
@@ -100,8 +94,5 @@ export async function runAndSubmit<Handle, T>(
 ): Promise<T> {
   const created = newTransaction(context, transactionType, options);
   const execute: Execute<T> = (...args) => business(new Pattern(context, ...args));
-  const run = (): Promise<T> => prepareAndRun(context, created, execute, options);
-  if (created[1].settle !== undefined) await created[1].settle();
-  const { attempt } = created[1];
-  return await (attempt === undefined ? run() : inTurn(attempt, run));
+  return await prepareAndRun(context, created, execute, options);
 }

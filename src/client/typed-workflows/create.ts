@@ -1,11 +1,10 @@
-// `createWorkflow`, the entry point with safe defaults. Its workflows have the same journal as those
-// of `defineWorkflow`, so one in flight can move here.
+// `createWorkflow`, and the types that make each step declare its effect.
 
 import type { Branch } from '../branches/branch.ts';
 import type { Payload } from '../core/payload.ts';
 import type { HasBigint, InputOf, OutputOf, Schema, Serialized } from '../core/schema.ts';
 import { checkedDefinition } from './check-definition.ts';
-import type { Flow, NoSignals, Signals, Workflow, WorkflowDefinition } from './definition.ts';
+import type { Flow, NoSignals, Signals, Workflow, WorkflowSettings } from './definition.ts';
 import type {
   CallStep,
   CompensationCall,
@@ -20,7 +19,7 @@ export type StepEffect<Compensation> =
   | { readonly compensate: Compensation; readonly pivot?: false; readonly readOnly?: false }
   /** The step cannot be undone, like a payout, so a rollback first learns its outcome. */
   | { readonly pivot: true; readonly compensate?: undefined; readonly readOnly?: false }
-  /** The step has no effect. */
+  /** The step changes nothing. A step that pays needs `compensate` or `pivot`. */
   | { readonly readOnly: true; readonly compensate?: undefined; readonly pivot?: false }
   /** The step's effect may stay, like a log entry. A failed workflow lists it in `effects`. */
   | { readonly compensate: false; readonly pivot?: false; readonly readOnly?: false };
@@ -139,7 +138,11 @@ export interface StrictWorkflowDefinition<
   Declared extends Signals,
   Result,
   Progress extends Schema = Schema,
-> extends Omit<WorkflowDefinition<Input, Declared, Result, Progress>, 'run' | 'strict'> {
+> extends WorkflowSettings {
+  readonly input?: Input;
+  readonly signals?: Declared;
+  /** The schema of what `flow.setProgress` publishes. */
+  readonly progress?: Progress;
   /** The function is replayed, so it must be deterministic, and await nothing but its steps. */
   readonly run: (
     flow: StrictFlow<Declared, InputOf<Input>, InputOf<Progress>>,
@@ -175,5 +178,5 @@ export function createWorkflow<
 >(
   definition: StrictWorkflowDefinition<Input, Declared, Result, Progress>,
 ): Workflow<InputOf<Input>, Serialized<Result>, Declared, OutputOf<Progress>> {
-  return { ...checkedDefinition(definition, true), strict: true, hasSafeDefaults: true };
+  return checkedDefinition(definition);
 }

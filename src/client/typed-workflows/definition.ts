@@ -182,8 +182,7 @@ export interface Flow<Declared extends Signals = Signals, Input = unknown, Progr
   /**
    * Lets old and new workflows take different paths after a deploy, like Temporal's `patched`.
    * Returns false in a workflow that had passed this point before the deploy, and otherwise true.
-   * An id has one value for the whole workflow, so in a loop add the iteration to the id. Calling
-   * this makes the workflow `strict`.
+   * An id has one value for the whole workflow, so in a loop add the iteration to the id.
    *
    * @example
    * ```ts
@@ -218,7 +217,7 @@ export interface Flow<Declared extends Signals = Signals, Input = unknown, Progr
   ): Promise<OutputOf<Declared[Name]>>;
 }
 
-interface Settings {
+export interface WorkflowSettings {
   readonly name: string;
   /**
    * The time from the start after which the workflow is rolled back, rounded up to seconds.
@@ -228,8 +227,7 @@ interface Settings {
   /**
    * With `'tryCancel'`, nothing automatic ends the workflow once a pivot of its family may have
    * succeeded: neither its timeout, nor exhausted attempts, nor its parent's rollback. That is
-   * the default of 1.0. With `'cancel'`, each of those skips the remaining steps of a workflow that has paid.
-   * Before cluster version 19, `'tryCancel'` covers only the timeout.
+   * the default. With `'cancel'`, each of those skips the remaining steps of a workflow that has paid.
    */
   readonly onTimeout?: 'cancel' | 'tryCancel';
   /**
@@ -240,13 +238,13 @@ interface Settings {
   readonly retryInterval?: Duration;
   /**
    * How long after the workflow's end the cluster remembers its gid and outcome. Children inherit
-   * this. Default with `createWorkflow`: 90 days, or ten years if the workflow uses both
+   * this. Default: 90 days, or ten years if the workflow uses both
    * idempotency keys and barriers.
    */
   readonly gidRetention?: Duration;
   /**
    * What the function gets for a number in an input, a result or a signal that JavaScript would
-   * round, such as a 64-bit id. Default with `createWorkflow`: `'throw'`, so reading that field
+   * round, such as a 64-bit id. Default: `'throw'`, so reading that field
    * throws, and the workflow is stuck until you deploy a fix.
    */
   readonly inexactNumbers?: InexactNumbers;
@@ -256,37 +254,9 @@ interface Settings {
   readonly headers?: Readonly<Record<string, string>>;
   /**
    * Steps that a deploy has changed, removed or inserted on purpose. An older workflow does not get
-   * stuck at these steps.
+   * stuck at these steps. To remove a patch, list `patch:<id>`.
    */
   readonly changedSteps?: readonly string[];
-  /**
-   * A replay that meets a new step before recorded ones stops the workflow, instead of running that
-   * step late.
-   */
-  readonly strict?: boolean;
-  /**
-   * If true, a workflow gets stuck if it has taken a patch that this code lacks, as the earlier
-   * code does in a rolling deploy. To remove a patch, list `patch:<id>` in `changedSteps`. Default:
-   * true under the defaults of 1.0.
-   */
-  readonly strictPatches?: boolean;
-}
-
-export interface WorkflowDefinition<
-  Input extends Schema,
-  Declared extends Signals,
-  Result,
-  Progress extends Schema = Schema,
-> extends Settings {
-  readonly input?: Input;
-  readonly signals?: Declared;
-  /** The schema of what `flow.setProgress` publishes. */
-  readonly progress?: Progress;
-  /** The function is replayed, so it must be deterministic, and await nothing but its steps. */
-  readonly run: (
-    flow: Flow<Declared, InputOf<Input>, InputOf<Progress>>,
-    input: OutputOf<Input>,
-  ) => Promise<Result>;
 }
 
 export interface Workflow<
@@ -294,13 +264,11 @@ export interface Workflow<
   Result = unknown,
   Declared extends Signals = Signals,
   Progress = unknown,
-> extends Settings {
+> extends WorkflowSettings {
   readonly input?: Schema;
   readonly progress?: Schema;
   readonly signals?: Declared;
   readonly run: (flow: never, input: never) => Promise<unknown>;
-  /** Set by `createWorkflow`. */
-  readonly hasSafeDefaults?: true;
   /** For the compiler only. */
   readonly types?: { readonly input: Input; readonly result: Result; readonly progress?: Progress };
 }
@@ -315,6 +283,11 @@ export function workflowsByName(workflows: readonly Workflow[]): ReadonlyMap<str
     byName.set(workflow.name, workflow);
   }
   return byName;
+}
+
+/** Whether nothing automatic ends the workflow after a pivot. */
+export function isAllOrNothing({ onTimeout }: WorkflowSettings): boolean {
+  return onTimeout !== 'cancel';
 }
 
 export function checkWorkflow(workflow: Workflow): void {

@@ -173,7 +173,7 @@ export interface FailedView {
   readonly generation?: number;
   /** The steps that a commit point made final. Workers get them only with the status `failed`. */
   readonly committed?: readonly string[];
-  /** The structured failure. Nodes before 0.19 do not send it. */
+  /** The structured failure. */
   readonly failure?: Pick<WorkflowFailedError, 'kind' | 'reason'> & {
     readonly step?: string;
     readonly outcome: Outcome;

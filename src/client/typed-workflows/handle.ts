@@ -51,7 +51,7 @@ export interface Host {
 
 interface HandleDeps {
   readonly wire: WorkflowWire;
-  readonly context: Pick<Context, 'clock' | 'newRunId' | 'missingIds'>;
+  readonly context: Pick<Context, 'clock' | 'newRunId'>;
   readonly workflow: Workflow;
   readonly host?: Host;
   readonly run?: LocalRun;
@@ -101,7 +101,7 @@ export class WorkflowHandle<
     options: SignalOptions & CallOptions = {},
   ): Promise<void> {
     const { workflow, context } = this.#deps;
-    await sendSignal({ workflow, gid: this.gid, name: signal, data }, options, context, (request) =>
+    await sendSignal({ workflow, name: signal, data }, options, context.newRunId, (request) =>
       outsideAttempt(() => this.#signal(request, options)),
     );
   }
@@ -314,12 +314,12 @@ async function unlessCancelled<T>(
   });
 }
 
-/** An older node states no outcome. */
 function failureOf(gid: string, view: WorkflowView): Error {
   const error = workflowFailure(gid, view);
   // Loggers print the stack. `name` and `String(error)` keep FailureError, because programs compare
   // them, and a running workflow may have recorded them in a payload.
   if (typeof error.stack === 'string')
     error.stack = error.stack.replace(/^FailureError/, 'WorkflowFailedError');
+  // Without the structured failure, nothing shows that the rollback has undone every step.
   return view.failure === undefined ? markOutcomeUnknown(error) : error;
 }

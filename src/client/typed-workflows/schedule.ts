@@ -5,7 +5,6 @@ import { checkFields } from '../core/arguments.ts';
 import { declareSchedule, SCHEDULE_OPTIONS, type ScheduleOptions } from '../schedules/declare.ts';
 import type { ScheduleHandle } from '../schedules/handle.ts';
 import { checkWorkflow, type Workflow } from './definition.ts';
-import { underRules } from './rules.ts';
 import { checkInput } from './start.ts';
 import {
   checkDestination,
@@ -40,11 +39,15 @@ export async function scheduleWorkflow(
   const json = canonical(toJson(input));
   await checkInput(workflow, json);
   const serverless = isServerless(options.serverless);
-  const request = rootStartRequest(underRules(workflow, context.rules), json, {
+  const request = rootStartRequest(workflow, json, {
     ...options,
     gid: options.id,
     serverless,
   });
   const own = Object.entries(options).filter(([option]) => option in SCHEDULE_OPTIONS);
-  return await declareSchedule(context, request, { ...Object.fromEntries(own), id: options.id });
+  return await declareSchedule(context, request, {
+    ...Object.fromEntries(own),
+    id: options.id,
+    overlap: options.overlap,
+  });
 }

@@ -1,27 +1,25 @@
 // Checks a signal for a typed workflow, and gives it its id.
 
-import type { Context } from '../context.ts';
 import { checkString } from '../core/arguments.ts';
 import { doubtIfRepeated } from '../core/attempt.ts';
-import { requestId } from '../core/default-ids.ts';
 import { UsageError } from '../core/errors.ts';
+import { requestId } from '../core/request-id.ts';
 import { type SignalOptions, signalOf, type Workflow } from './definition.ts';
 import { validateTwice } from './validation.ts';
 import { canonical, fromJson, toJson } from './wire.ts';
 import type { SignalOnWire } from './wire-types.ts';
 
-interface Addressed {
+interface Signal {
   readonly workflow: Workflow;
-  readonly gid: string;
   readonly name: string;
   readonly data: unknown;
 }
 
 /** @throws UsageError */
 export async function sendSignal(
-  { workflow, gid, name: signal, data }: Addressed,
+  { workflow, name: signal, data }: Signal,
   { key, id }: SignalOptions,
-  { newRunId, missingIds }: Pick<Context, 'newRunId' | 'missingIds'>,
+  newId: () => string,
   send: (signal: SignalOnWire) => Promise<void>,
 ): Promise<void> {
   const { name, schema, isRepeatable } = signalOf(workflow, signal, key);
@@ -39,12 +37,7 @@ export async function sendSignal(
     await checkAndSend({ name }).catch(doubtIfRepeated);
     return;
   }
-  // A repeatable signal always gets an id, so that the cluster deduplicates our own retries. An id
-  // conflicts only among the signals of one name and workflow, so these are counted on their own.
-  const chosen = requestId(id, {
-    target: `signal ${name} ${gid}`,
-    random: newRunId,
-    missingIds,
-  });
+  // A repeatable signal always gets an id, so that the cluster deduplicates our own retries.
+  const chosen = requestId(id, newId);
   await chosen.send(() => checkAndSend({ name: `${name}#`, id: chosen.value }));
 }

@@ -13,7 +13,6 @@ import { startOnCommit } from '../transactions/prepared-start.ts';
 import { concurrencyOptionsOf } from '../transactions/transaction.ts';
 import { checkWorkflow, type Signals, type Workflow } from './definition.ts';
 import { type Host, WorkflowHandle } from './handle.ts';
-import { underRules } from './rules.ts';
 import { checkInput } from './start.ts';
 import {
   checkDestination,
@@ -78,7 +77,7 @@ export async function startWorkflowOnCommit<Connection, Result, Declared extends
     async content(ended = { value: options.input }) {
       const json = canonical(toJson(ended.value));
       await checkInput(workflow, json);
-      return rootStartRequest(underRules(workflow, context.rules), json, remote);
+      return rootStartRequest(workflow, json, remote);
     },
   });
   const wire = new WorkflowWire(context.coordinator);

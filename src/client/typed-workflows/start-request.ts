@@ -5,6 +5,7 @@ import { checkUrl, type FieldsOf, invalidOption } from '../core/arguments.ts';
 import { durationMs } from '../core/duration.ts';
 import { UsageError } from '../core/errors.ts';
 import { queueAddress } from '../queues/address.ts';
+import { DEFAULTS_MARK } from '../rules.ts';
 import {
   type ConcurrencyOptions,
   concurrencyOptionsOf,
@@ -13,12 +14,11 @@ import {
   withGidRetentionMin,
   withHeaderOptions,
 } from '../transactions/transaction.ts';
-import type { SignalOptions, Workflow } from './definition.ts';
-import { rulesOf } from './rules.ts';
+import { isAllOrNothing, type SignalOptions, type Workflow } from './definition.ts';
 import { CALLBACK_TIMEOUT_SECONDS } from './worker/serverless.ts';
 
 export interface WorkflowStartOptions extends CallOptions, ConcurrencyOptions {
-  /** The idempotency key. Default: a random one. A handler or a step must give one (`requireIds`). */
+  /** The idempotency key. Default: a random one. A handler or a step must give one. */
   readonly gid?: string;
   readonly labels?: Readonly<Record<string, string>>;
 }
@@ -59,9 +59,12 @@ export interface RemoteSignalWithStartOptions
 
 export interface ChosenGid {
   readonly gid: string;
-  /** The cluster must remember the gid, because it follows from a call that may be repeated. */
-  readonly isRemembered?: boolean;
+  /** See core/positional-gids.ts. */
+  readonly positionalGid?: string | undefined;
 }
+
+/** The workflow that checks a callback URL. Its gid is not worth remembering. */
+export const PROBE_NAME = 'assent.verify';
 
 export const START_OPTIONS: FieldsOf<WorkflowStartOptions> = {
   gid: true,
@@ -91,9 +94,7 @@ export function checkDestination({ callback, queue, serverless }: Destination): 
 export function rootStartRequest(
   ...[workflow, input, options]: Parameters<typeof startRequest>
 ): TransactionRequest {
-  const hasDefaults = workflow.hasSafeDefaults === true || rulesOf(workflow).defaults !== undefined;
-  const isRemembered = hasDefaults || options.isRemembered === true;
-  if (!isRemembered || workflow.gidRetention !== undefined)
+  if (workflow.gidRetention !== undefined || workflow.name === PROBE_NAME)
     return startRequest(workflow, input, options);
   const headers = withGidRetentionMin(workflow.headers);
   return startRequest({ ...workflow, headers }, input, options);
@@ -105,14 +106,13 @@ export function startRequest(
   options: WorkflowStartOptions & Destination & ChosenGid,
 ): TransactionRequest {
   const address = options.queue === undefined ? options.callback : queueAddress(options.queue);
-  const { defaults } = rulesOf(workflow);
   return {
     gid: options.gid,
-    rules: defaults && { defaults },
+    rules: { defaults: DEFAULTS_MARK, positional_gid: options.positionalGid },
     transactionType: 'workflow',
     options: transactionOptionsOf(workflow, options),
     ...(address === undefined ? {} : { queryPrepared: address }),
-    ...(workflow.onTimeout === 'tryCancel' && { isAllOrNothing: true }),
+    ...(isAllOrNothing(workflow) && { isAllOrNothing: true }),
     customData: JSON.stringify({
       data: Buffer.from(input).toString('base64'),
       name: workflow.name,
@@ -138,12 +138,12 @@ function transactionOptionsOf(
   };
 }
 
-/** The options that travel in the branch headers, where an older node rejects those that it lacks. */
+/** The options that travel in the branch headers. */
 function headerOptionsOf(
   workflow: Omit<Workflow, 'run'>,
 ): Pick<TransactionOptions, 'branchHeaders' | 'gidRetention'> {
-  const { headers, gidRetention, timeout, onTimeout } = workflow;
-  if (timeout === undefined || onTimeout !== 'tryCancel')
+  const { headers, gidRetention, timeout } = workflow;
+  if (timeout === undefined || !isAllOrNothing(workflow))
     return {
       ...(headers === undefined ? {} : { branchHeaders: headers }),
       ...(gidRetention === undefined ? {} : { gidRetention }),

@@ -2,12 +2,11 @@
 
 import { type Context, gidOf } from '../context.ts';
 import { checkFields, type FieldsOf } from '../core/arguments.ts';
-import { isInAttempt } from '../core/attempt.ts';
+import { positionalGidFor } from '../core/attempt.ts';
 import { UsageError } from '../core/errors.ts';
 import { checkGid } from '../transactions/transaction.ts';
 import { checkWorkflow, type Signals, type Workflow } from './definition.ts';
 import { WorkflowHandle } from './handle.ts';
-import { underRules } from './rules.ts';
 import { sendSignal } from './signal-request.ts';
 import {
   type ChosenGid,
@@ -44,24 +43,22 @@ export async function startRemotely<Result, Declared extends Signals, Progress>(
   checkWorkflow(workflow);
   checkDestination(options);
   const { coordinator, newRunId } = context;
-  const id = gidOf(context, options.gid);
+  const id = gidOf(options.gid);
   const serverless = isServerless(options.serverless);
   const wire = new WorkflowWire(coordinator);
   const json = canonical(toJson(input));
-  await id.send((isRemembered, gid) =>
-    startSuspended(wire, newRunId(), underRules(workflow, context.rules), json, {
-      ...options,
-      gid,
-      isRemembered,
-      serverless,
-    }),
-  );
-  return new WorkflowHandle(id.value, { wire, context, workflow });
+  const gid = id.value;
+  await id.send((attempt) => {
+    const positionalGid = attempt?.positionalGids.guardFor(gid);
+    const remote = { ...options, gid, positionalGid, serverless };
+    return startSuspended(wire, newRunId(), workflow, json, remote);
+  });
+  return new WorkflowHandle(gid, { wire, context, workflow });
 }
 
 /** The cluster calls a worker back if the workflow is new, or the signal wakes it. */
 export async function signalWithStart(
-  { coordinator, newRunId, missingIds, rules }: Context,
+  { coordinator, newRunId }: Context,
   workflow: Workflow,
   { input, name, data }: { readonly input: unknown; readonly name: string; readonly data: unknown },
   options: SignalWithStartOptions & Destination,
@@ -72,15 +69,9 @@ export async function signalWithStart(
   const gid = checkGid(options.gid);
   const json = canonical(toJson(input));
   const serverless = isServerless(options.serverless);
-  const isRemembered = missingIds === 'required' && isInAttempt();
-  const request = rootStartRequest(underRules(workflow, rules), json, {
-    ...options,
-    gid,
-    serverless,
-    isRemembered,
-  });
-  const ids = { newRunId, missingIds };
-  await sendSignal({ workflow, gid, name, data }, options, ids, async (signal) => {
+  const positionalGid = positionalGidFor(gid);
+  const request = rootStartRequest(workflow, json, { ...options, gid, positionalGid, serverless });
+  await sendSignal({ workflow, name, data }, options, newRunId, async (signal) => {
     await checkInput(workflow, json);
     const wire = new WorkflowWire(coordinator);
     await wire.signalWithStart(request, signal, { signal: options.signal });

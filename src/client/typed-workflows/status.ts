@@ -8,7 +8,7 @@ export interface WorkflowStatus {
   readonly status: 'running' | 'aborting' | 'succeed' | 'failed';
   /**
    * `queued`: it waits for its concurrency key. `waiting`: for a signal, a child or its parent.
-   * Absent after its end, and with nodes before 0.28.
+   * Absent after its end.
    */
   readonly activity?: NonNullable<WorkflowView['activity']>;
   /** What it waits for, at most 100 entries. Present with `activity`. */

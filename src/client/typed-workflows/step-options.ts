@@ -100,7 +100,7 @@ export interface CallStep extends ProviderRequestOptions, EffectOptions {
   readonly trustAnyPage?: boolean;
   /**
    * A success or a refusal of the step and of its compensation counts only with the receipt that
-   * Assent's handlers send, and an error envelope does not. Default: true under the defaults of 1.0,
+   * Assent's handlers send, and an error envelope does not. Default: true,
    * unless the step is read-only or has an idempotency key, or `withoutReceipts` lists its URL.
    */
   readonly requireReceipt?: boolean;
@@ -165,7 +165,7 @@ export interface StepOptions<Result> extends EffectOptions {
   /**
    * The URL that the code calls, such as `https://api.stripe.com`. The errors of the step, and of a
    * compensation that is a function, are attributed to that service instead of your program. The
-   * service's pauses and limits delay both. Below cluster version 13, this option is ignored.
+   * service's pauses and limits delay both.
    */
   readonly service?: string;
   /**
@@ -174,8 +174,6 @@ export interface StepOptions<Result> extends EffectOptions {
    * provider of every step that pays.
    */
   readonly provider?: Provider;
-  /** @deprecated It has no effect. */
-  readonly idempotent?: boolean;
   readonly retry?: RetryPolicy;
   /**
    * When `retry.maxAttempts` are used up, the step throws a `StepExhaustedError` that you can

@@ -8,9 +8,8 @@ import { transformedTwice } from '../core/changed-values.ts';
 import { messageOf, UsageError } from '../core/errors.ts';
 import { validateAsOf } from '../core/past-validation.ts';
 import { type Schema, validate, validateSync } from '../core/schema.ts';
-import { announceValue, type ContinuedValue } from '../core/value-channel.ts';
+import { announceValue } from '../core/value-channel.ts';
 import type { Workflow } from './definition.ts';
-import { rulesOf } from './rules.ts';
 import { fromJson } from './wire.ts';
 
 /** When the cluster accepted a value, and when the workflow took it, as far as those are known. */
@@ -80,14 +79,12 @@ export function checkInputSync({ name, input }: Workflow, json: string, what = '
 }
 
 /**
- * Rejects the input of a continue-as-new that its schema would transform again. Without the defaults
- * of 1.0, only the test kit does. `current` is the schema's output in this run. @throws UsageError
+ * Rejects the input of a continue-as-new that its schema would transform again.
+ * `current` is the schema's output in this run. @throws UsageError
  */
 export function checkNextInput(workflow: Workflow, current: unknown, json: string): void {
   const { input: schema } = workflow;
   if (schema === undefined) return;
-  const use: ContinuedValue = { kind: 'continued', schema, current, json };
-  if (rulesOf(workflow).defaults === undefined) announceValue(use);
-  else use.problem = transformedTwice(use);
-  if (use.problem !== undefined) throw new UsageError(use.problem);
+  const problem = transformedTwice({ schema, current, json });
+  if (problem !== undefined) throw new UsageError(problem);
 }

@@ -1,33 +1,15 @@
 // Reads the JSON that a workflow gets from others: its input, results and signals. Services and
 // workers in Go or Java send 64-bit ids and decimals, which JSON.parse would round.
 
-import { isDeepStrictEqual } from 'node:util';
 import { redactionProblem } from '../../shared/responses/redaction-mark.ts';
 import { UsageError } from '../core/errors.ts';
 import { parseExactJson } from '../core/exact-json.ts';
 import { guardRedacted, redactionProblemOf } from '../core/guarded-values.ts';
 import type { Workflow } from './definition.ts';
 
-const warned = new WeakSet<Workflow['run']>();
-
 /** @throws SyntaxError, or UsageError if the whole text is a number that must not be rounded. */
 export function readValue(workflow: Workflow, what: string, json = ''): unknown {
-  if (json === '') return undefined;
-  const { inexactNumbers, hasSafeDefaults, name } = workflow;
-  if (inexactNumbers !== undefined || hasSafeDefaults)
-    return parseExactJson(json, what, inexactNumbers);
-  // Workflows in flight may have a schema that reads such a number, and never use it.
-  const rounded: unknown = JSON.parse(json);
-  if (
-    !warned.has(workflow.run) &&
-    /\d[\d.]{15}/.test(json) &&
-    !isDeepStrictEqual(rounded, parseExactJson(json, what, 'string'))
-  ) {
-    warned.add(workflow.run);
-    const message = `workflow ${name}: a number in ${what} was rounded. Set the option inexactNumbers, or use createWorkflow`;
-    process.emitWarning(message, 'DtmWarning');
-  }
-  return rounded;
+  return json === '' ? undefined : parseExactJson(json, what, workflow.inexactNumbers);
 }
 
 /** As `readValue`. A service may have sent plain text, or a byte order mark. */

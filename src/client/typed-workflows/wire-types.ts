@@ -1,7 +1,6 @@
 // The events that a worker sends, and the state of a workflow that the cluster returns
 // (docs/workflow-protocol.md). test/unit/client/wire-types.check.ts compares them with src/contract.
 
-import type { Defaults } from '../defaults.ts';
 import type {
   IdempotencyOnWire,
   ProviderOutcome,
@@ -91,8 +90,6 @@ export interface ResultEvent {
   readonly receipt?: string;
   /** Set by `flow.now()`. The event is then sent with the type `timed_result`. */
   now_ms?: number;
-  /** The cluster has rejected this result's timestamp, so it is sent again without one. */
-  readonly isUntimed?: true;
 }
 
 export interface AttemptEvent extends TraceFields {
@@ -127,7 +124,7 @@ export type WorkflowEvent =
   | { readonly type: 'started'; readonly now_ms: number }
   | { readonly type: 'exhausted'; readonly name: string; readonly data: string }
   | { readonly type: 'complete'; readonly result: string }
-  | { readonly type: 'continue'; readonly input: string }
+  | { readonly type: 'continue'; readonly input: string; readonly all_or_nothing: boolean }
   | { readonly type: 'fail'; readonly reason: string }
   | ({
       readonly type: 'error';
@@ -148,15 +145,15 @@ export interface JournalRow {
   readonly name: string;
   readonly status: 'prepared' | 'succeed' | 'failed';
   readonly data?: string | undefined;
-  /** Whether an action has a compensation. Nodes before 0.15 do not send it. */
+  /** Whether an action has a compensation. */
   readonly has_compensation?: boolean;
   /** Set for an action that a `commit` event has made final. It then lacks `has_compensation`. */
   readonly committed?: true;
   /** A pivot has committed it. The next `commit` must list it, to show that it follows that pivot. */
   readonly awaits_commit?: true;
-  /** The time of a result. Nodes before 0.18 do not send it. */
+  /** The time of a result. */
   readonly now_ms?: number;
-  /** When the cluster accepted a signal. Nodes before 1.0.0-rc.4 do not send it. */
+  /** When the cluster accepted a signal. */
   readonly accepted_ms?: number;
 }
 
@@ -204,8 +201,10 @@ export interface IssuedIdempotencyKey {
 export interface RunView {
   readonly lease_ms: number;
   readonly input?: string;
-  /** The defaults with which the workflow began. They come with `input`. */
-  readonly defaults?: Defaults;
+  /** Absent if the workflow began without the mark. It comes with `input`. */
+  readonly defaults?: '1.0';
+  /** It comes with `input`, from nodes that know version 20. */
+  readonly cluster_version?: number;
   readonly start_ms?: number;
   /** When the cluster accepted the input, if that was before `start_ms`. */
   readonly accepted_ms?: number;
@@ -243,7 +242,7 @@ export interface WorkflowView extends FailedView {
     readonly rejected: number;
   }[];
   readonly error?: string;
-  /** These four come with a query, from nodes of 0.28 on. */
+  /** These four come with a query. */
   readonly progress?: { readonly data: string; readonly version: number };
   readonly cancelled?: true;
   readonly activity?: 'queued' | 'running' | 'sleeping' | 'waiting' | 'rolling_back';
@@ -278,7 +277,7 @@ export interface SignalOnWire {
 }
 
 export interface History {
-  readonly defaults?: Defaults;
+  readonly defaults?: '1.0';
   readonly input: string;
   readonly start_ms?: number;
   readonly accepted_ms?: number;

@@ -16,7 +16,7 @@ import {
 } from '../core/errors.ts';
 import { payloadBytes, payloadText } from '../core/payload.ts';
 import { isUint8Array } from '../core/realms.ts';
-import { NEWEST_DEFAULTS } from '../defaults.ts';
+import { DEFAULTS_MARK } from '../rules.ts';
 import type { TransactionRequest } from '../transactions/transaction.ts';
 import { WorkflowNotFoundError } from './errors.ts';
 import { toStepError } from './steps/step-errors.ts';
@@ -24,16 +24,9 @@ import type { SignalOnWire, WorkflowEvent, WorkflowView } from './wire-types.ts'
 
 const UNKNOWN_GID = /^no TransGlobal with gid: (.*) found$/s;
 const OTHER_TRANSACTION = /^current status '\w+', cannot prepare/;
-const SIGNAL_WITH_START = 'signalWithStartWorkflow';
 /** The cluster grants no lease on a workflow that needs more. */
-const KNOWN_FEATURES = { knows_generations: true, knows_defaults: NEWEST_DEFAULTS };
+const KNOWN_FEATURES = { knows_generations: true, knows_defaults: DEFAULTS_MARK };
 export type KnownFeatures = typeof KNOWN_FEATURES;
-const TRY_CANCEL = 'tryCancelWorkflow';
-/** What a 404 means on the routes that came later than typed workflows. */
-const NEEDED_RELEASES: Readonly<Record<string, string>> = {
-  [SIGNAL_WITH_START]: 'signalWithStart needs Assent 0.28',
-  [TRY_CANCEL]: 'tryCancel needs Assent 1.0.0-rc.3',
-};
 
 interface Page {
   readonly transactions?: readonly { readonly gid: string }[] | null;
@@ -80,14 +73,11 @@ export function canonical(json: string): string {
   );
 }
 
-/**
- * Gives an event with newer fields a type of its own. An older node rejects an unknown type, but
- * would silently ignore an unknown field.
- */
+/** On the wire, an event with further fields has a type of its own. */
 function eventOnWire(event: WorkflowEvent): object {
   if (event.type === 'result') {
     const type = event.now_ms === undefined ? 'result' : 'timed_result';
-    return { ...event, type, isUntimed: undefined };
+    return { ...event, type };
   }
   if ('until_ms' in event) return { ...event, type: `${event.type}_until` };
   if ('isClosing' in event) return { type: 'closing_wait', name: event.name };
@@ -125,14 +115,13 @@ export class WorkflowWire {
     }
   }
 
-  /** It has its own route, because an older node would ignore the signal of a start. */
   async signalWithStart(
     request: TransactionRequest,
     signal: SignalOnWire,
     options: AttemptOptions,
   ): Promise<void> {
     try {
-      await this.#send(SIGNAL_WITH_START, { signal, ...transactionBody(request) }, options);
+      await this.#send('signalWithStartWorkflow', { signal, ...transactionBody(request) }, options);
     } catch (error) {
       if (!(error instanceof RefusedError) || !OTHER_TRANSACTION.test(error.message)) throw error;
       const message = `gid ${request.gid} belongs to another transaction. Nothing was started or signalled`;
@@ -172,11 +161,9 @@ export class WorkflowWire {
     return this.#send(`${route}${waits}`, undefined, { ...options, retryRoute: `${route}false` });
   }
 
-  async history(gid: string, options: AttemptOptions): Promise<WorkflowView> {
+  history(gid: string, options: AttemptOptions): Promise<WorkflowView> {
     const route = `queryWorkflow?gid=${encodeURIComponent(gid)}&history=true`;
-    const view = await this.#send(route, undefined, options);
-    if (view.status !== 'prepared' || view.history !== undefined) return view;
-    throw new CoordinatorError('replayWorkflows needs Assent 0.17 or later', 200, 'none');
+    return this.#send(route, undefined, options);
   }
 
   /** The gids of the running workflows, both typed ones and dtm's, in pages. */
@@ -198,7 +185,7 @@ export class WorkflowWire {
     const rollbackReason = reason === '' ? 'cancelled' : `cancelled: ${reason}`;
     const body = { gid, rollback_reason: rollbackReason };
     const reply = isAllOrNothing
-      ? this.#send(TRY_CANCEL, body, options)
+      ? this.#send('tryCancelWorkflow', body, options)
       : this.#coordinator.send('abort', { ...body, trans_type: 'workflow' }, options);
     return await reply.catch(rethrowCancelError);
   }
@@ -213,8 +200,7 @@ export class WorkflowWire {
         error instanceof InvalidRequestError ? UNKNOWN_GID.exec(error.message)?.[1] : undefined;
       if (gid !== undefined) throw new WorkflowNotFoundError(gid, error as InvalidRequestError);
       if (!(error instanceof CoordinatorError) || error.status !== 404) throw error;
-      const needs = NEEDED_RELEASES[route] ?? 'typed workflows need Assent 0.14';
-      const message = `${needs} or later (${error.message})`;
+      const message = `typed workflows need an Assent cluster (${error.message})`;
       throw new CoordinatorError(message, error.status, error.outcome);
     });
     if (typeof reply['status'] === 'string') return reply as unknown as WorkflowView;

@@ -116,7 +116,9 @@ it("does not pay in another way after a library's error that looks like a refusa
     if (attempts === 1) throw new GatewayError('timed out');
     return 'first card';
   };
-  const handle = await begun(at, (flow) => flow.step('charge', charge).catch(() => 'second card'));
+  const handle = await begun(at, (flow) =>
+    flow.step('charge', charge, { compensate: false }).catch(() => 'second card'),
+  );
   expect(await at.cluster.run(handle.result())).toBe('first card');
 });
 
@@ -144,7 +146,7 @@ it("knows another test kit's error", async () => {
 
 it("reads Node's errors, so a refused connection has done nothing", async () => {
   const endpoints = [`http://127.0.0.1:${await freePort()}`];
-  const client = new other.DtmClient({ endpoints, ...ONE_ROUND });
+  const client = new other.AssentClient({ endpoints, ...ONE_ROUND });
   const submitted = client.saga().add({ action: `${S}/a`, compensate: '' });
   await expect(submitted.submit()).rejects.toMatchObject({ code: 'UNAVAILABLE', outcome: 'none' });
 });
@@ -154,25 +156,6 @@ it("takes another realm's Promise.any of refusals for a refusal", () => {
   expect(other.httpAnswerOf(all).status).toBe(409);
   const batch = Object.assign(new Error('half done'), { errors: [new own.FailureError('no')] });
   expect(other.httpAnswerOf(batch).status).toBe(500);
-});
-
-it("does not take another realm's promise for a local transaction that has committed", async () => {
-  const at = await world();
-  const pool = {
-    connect: async () => ({
-      query: async () => ({ rowCount: 1, rows: [{ mark: 'open' }], command: 'COMMIT' }),
-      release: () => undefined,
-    }),
-  };
-  const barrier = other.postgresBarrier(pool);
-  const message = at.cluster.client.msg({ gid: 'g' }).add({ action: `${S}/pay` });
-  const sent = message.doAndSubmit(`${S}/check`, (branch) =>
-    // The application swallows the refusal, so only the barrier knows of it.
-    barrier.call(branch, () => Promise.reject(new other.FailureError('no'))).catch(() => undefined),
-  );
-  await at.cluster.run(sent.catch(() => undefined));
-  expect((await at.cluster.ended('g')).status).toBe('failed');
-  expect(at.calls()).not.toContain('action 01');
 });
 
 it("runs the other copy's workflow, handlers and barrier, and takes its dates", async () => {
@@ -187,8 +170,8 @@ it("runs the other copy's workflow, handlers and barrier, and takes its dates", 
       paid.push(cents);
     }),
   );
-  at.cluster.serve('http://bank', other.fetchHandler({ '/pay': pay }));
-  const workflow = other.defineWorkflow({
+  at.cluster.serve('http://bank', other.createRouter({ '/pay': pay }, { signature: false }).fetch);
+  const workflow = other.createWorkflow({
     name: 'w',
     signals: { bill: other.repeatable(other.typed<number>()) },
     async run(flow) {
@@ -196,7 +179,11 @@ it("runs the other copy's workflow, handlers and barrier, and takes its dates", 
       for (let count = 0; ; count += 1) {
         const payload = await flow.waitFor('bill');
         try {
-          await flow.call(other.stepName('pay', count), { url: 'http://bank/pay', payload });
+          await flow.call(other.stepName('pay', count), {
+            url: 'http://bank/pay',
+            payload,
+            compensate: false,
+          });
         } catch (error) {
           if (error instanceof other.StepRefusedError) return count;
           throw error;
@@ -213,7 +200,7 @@ it("runs the other copy's workflow, handlers and barrier, and takes its dates", 
 it('keeps the rejections of its workflows from the process, beside the other copy', async () => {
   const at = await world();
   at.answers.set('/no', status(409)).set('/slow', () => at.cluster.sleep('2s').then(status(200)));
-  const run = async (flow: own.Flow): Promise<string> => {
+  const run = async (flow: own.StrictFlow): Promise<string> => {
     const early = (async () => await flow.call('no', undoable('no')))();
     await flow.call('slow', undoable('slow'));
     return early.then(String, () => 'caught');

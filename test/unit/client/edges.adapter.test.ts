@@ -13,7 +13,7 @@ import {
   BranchError,
   branchFromMetadata,
   branchFromQuery,
-  DtmClient,
+  createClient,
   FailureError,
   grpcBranchHandler,
   grpcStatusOf,
@@ -40,7 +40,7 @@ describe('gids', () => {
   });
 
   it.each(['', 'a;b', 'a\nb', 'a\rb'])('%j is refused before anything is sent', (gid) => {
-    const client = new DtmClient({ endpoints: ['http://127.0.0.1:1'] });
+    const client = createClient({ endpoints: ['http://127.0.0.1:1'] });
     const refused = { code: 'USAGE', outcome: 'none' };
     for (const start of [() => client.saga({ gid }), () => client.msg({ gid })]) {
       expect(start).toThrow(expect.objectContaining(refused));
@@ -51,7 +51,7 @@ describe('gids', () => {
     const dtm = await startServer(({ route }) =>
       route === 'query' ? { body: { branches: [], transaction: null } } : SUCCESS,
     );
-    const client = new DtmClient({ endpoints: [dtm.url] });
+    const client = createClient({ endpoints: [dtm.url] });
     const gid = `ä/%?&#+ "'\\<😀>`;
     await client.saga({ gid }).add({ action: '', compensate: '' }).submit();
     expect(dtm.one('submit').body['gid']).toBe(gid);
@@ -185,7 +185,7 @@ describe('what the answer of a branch means', () => {
   it.each(tries)('a try: %o', async (reply, expected) => {
     const service = await startServer(() => reply);
     const dtm = await startServer();
-    const client = new DtmClient({ endpoints: [dtm.url] });
+    const client = createClient({ endpoints: [dtm.url] });
     const branch = { try: `${service.url}/try`, confirm: '', cancel: '' };
     const run = client.tcc((tcc) => tcc.callBranch(branch));
     if (expected === undefined) expect((await run).text).toBe('fine');
@@ -205,7 +205,7 @@ describe('what the answer of a branch means', () => {
         ? { body: { progresses: [], transaction: { status: 'prepared' } } }
         : SUCCESS,
     );
-    const workflows = new DtmClient({ endpoints: [dtm.url] })
+    const workflows = createClient({ endpoints: [dtm.url] })
       .workflows({ callback: 'http://me' })
       .register('w', async (run) => (await run.newBranch().call({ url: service.url })).text);
     await workflows.execute('w', 'g').catch(() => undefined);
@@ -221,7 +221,7 @@ describe('what the answer of a branch means', () => {
 describe('a workflow that ended', () => {
   const workflowsOf = async (transaction: object) => {
     const dtm = await startServer(() => ({ body: { progresses: [], transaction } }));
-    const client = new DtmClient({ endpoints: [dtm.url] });
+    const client = createClient({ endpoints: [dtm.url] });
     const run = () => Promise.reject(new Error('it ran again'));
     return client.workflows({ callback: 'http://me' }).register('w', run);
   };
@@ -254,7 +254,7 @@ describe('an attempt of unknown outcome', () => {
   ])('is not undone by a later %i', async (status, code) => {
     const losing = await startServer(() => ({ drop: true }));
     const second = await startServer(() => ({ status, body: { message: 'no' } }));
-    const client = new DtmClient({ endpoints: [losing.url, second.url], pauseMs: 1 });
+    const client = createClient({ endpoints: [losing.url, second.url], pauseMs: 1 });
     const run = client.saga().add({ action: '', compensate: '' }).submit();
     await expect(run).rejects.toMatchObject({ code, outcome: 'unknown' });
   });
@@ -262,7 +262,7 @@ describe('an attempt of unknown outcome', () => {
   it('is not undone by a later refusal whose transaction is still open', async () => {
     const losing = await startServer(() => ({ drop: true }));
     const dead = await deadUrl();
-    const client = new DtmClient({ endpoints: [losing.url, dead], ...ONE_ROUND });
+    const client = createClient({ endpoints: [losing.url, dead], ...ONE_ROUND });
     const run = client.tcc(() => Promise.resolve());
     await expect(run).rejects.toMatchObject({ code: 'UNAVAILABLE', outcome: 'unknown' });
   });

@@ -8,8 +8,6 @@ import {
   type BranchHandler,
   branchHandler,
   createRouter,
-  expressMiddleware,
-  fetchHandler,
   type RouteOptions,
   typed,
 } from '../../../src/client/index.ts';
@@ -66,7 +64,10 @@ describe('a handler with a 64-bit id in its payload', () => {
   };
   const path = '/credit?gid=g&trans_type=saga&branch_id=01&op=compensate';
   const serve = async (handler: BranchHandler, options: RouteOptions = {}) => {
-    const fetch = fetchHandler({ '/credit': handler }, { onError: vi.fn(), ...options });
+    const fetch = createRouter(
+      { '/credit': handler },
+      { signature: false, onError: vi.fn(), ...options },
+    ).fetch;
     const response = await fetch(new Request(`http://bank${path}`, request));
     return { status: response.status, text: await response.text() };
   };
@@ -102,28 +103,22 @@ describe('a handler with a 64-bit id in its payload', () => {
   });
 
   it("is retried behind Express's JSON parser too", async () => {
-    const routes = expressMiddleware(
+    const routes = createRouter(
       { '/credit': echo },
-      { inexactNumbers: 'throw', onError: vi.fn() },
-    );
+      { signature: false, inexactNumbers: 'throw', onError: vi.fn() },
+    ).express;
     const origin = await listen(express().use(express.json(), routes));
     expect(await (await fetch(origin + path, request)).text()).toContain(ROUNDED);
   });
 });
 
-it('a long decimal stops a handler of createRouter, and only warns behind an older adapter', async () => {
+it('a long decimal stops a handler', async () => {
   const routes = { '/r': branchHandler(typed<object>(), (_, payload) => ({ ...payload })) };
   const request = () =>
     new Request('http://bank/r?gid=g&trans_type=saga&branch_id=01&op=action', {
       method: 'POST',
       body: '{"rate":0.33333333333333333333}',
     });
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-  const old = fetchHandler(routes);
-  await old(request());
-  expect(await (await old(request())).json()).toEqual({ rate: 1 / 3 });
-  expect(warn).toHaveBeenCalledOnce();
-  warn.mockRestore();
   const router = createRouter(routes, { signature: false, onError: vi.fn() });
   expect((await router.fetch(request())).status).toBe(500);
 });

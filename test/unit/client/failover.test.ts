@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { DtmClient, defineWorkflow } from '../../../src/client/index.ts';
+import { createClient, createWorkflow } from '../../../src/client/index.ts';
 import { holdTimers } from '../../support/held-timers.ts';
 import { deadUrl, refusal, SUCCESS, startServer, stopServers } from './lib/fake-dtm.ts';
 import { LONG_TIMEOUTS, ONE_ROUND } from './lib/timeouts.ts';
@@ -14,7 +14,7 @@ const ON_RECORD = {
 };
 
 function submit(endpoints: readonly string[], limits: object = {}, signal?: AbortSignal) {
-  const client = new DtmClient({ endpoints, ...LONG_TIMEOUTS, ...limits });
+  const client = createClient({ endpoints, ...LONG_TIMEOUTS, ...limits });
   const saga = client.saga({ gid: 'g1' }).add(STEP);
   return saga.submit(signal === undefined ? {} : { signal });
 }
@@ -51,8 +51,8 @@ describe('failover', () => {
       const status = query.get('wait') === 'true' ? 'succeed' : 'prepared';
       return { body: { workflow: 'w', status, result: '7' } };
     });
-    const client = new DtmClient({ endpoints: [dropping.url, alive.url], ...LONG_TIMEOUTS });
-    const workflow = defineWorkflow({ name: 'w', run: async () => 7 });
+    const client = createClient({ endpoints: [dropping.url, alive.url], ...LONG_TIMEOUTS });
+    const workflow = createWorkflow({ name: 'w', run: async () => 7 });
     expect(await client.workflow(workflow, 'g').result()).toBe(7);
     expect(alive.received.map(({ query }) => query.get('wait'))).toEqual(['false', 'true']);
   });
@@ -60,7 +60,7 @@ describe('failover', () => {
   it('stays with the endpoint that answered last', async () => {
     const alive = await startServer();
     const refusing = await startServer(() => ({ status: 503, body: { message: '', code: 'X' } }));
-    const client = new DtmClient({ endpoints: [refusing.url, alive.url], ...LONG_TIMEOUTS });
+    const client = createClient({ endpoints: [refusing.url, alive.url], ...LONG_TIMEOUTS });
     await client.saga().add(STEP).submit();
     await client.saga().add(STEP).submit();
     expect(refusing.routes).toEqual(['submit']);
@@ -157,10 +157,10 @@ describe('failover', () => {
   });
 
   it('refuses endpoints that are none', () => {
-    expect(() => new DtmClient({ endpoints: [] })).toThrow('at least one');
-    expect(() => new DtmClient({ endpoints: ['localhost:36789'] })).toThrow('no HTTP endpoint');
+    expect(() => createClient({ endpoints: [] })).toThrow('at least one');
+    expect(() => createClient({ endpoints: ['localhost:36789'] })).toThrow('no HTTP endpoint');
     const protocol = 'grpc';
-    expect(() => new DtmClient({ endpoints: ['nonsense'], protocol })).toThrow('no gRPC endpoint');
-    expect(() => new DtmClient({ endpoints: ['http://a:1'], protocol })).toThrow('no gRPC');
+    expect(() => createClient({ endpoints: ['nonsense'], protocol })).toThrow('no gRPC endpoint');
+    expect(() => createClient({ endpoints: ['http://a:1'], protocol })).toThrow('no gRPC');
   });
 });

@@ -4,8 +4,9 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { MongoBarrier } from '../../../src/client/barrier/mongodb.ts';
 import {
+  type AssentClient,
   type Branch,
-  DtmClient,
+  createClient,
   FailureError,
   serveBranch,
   UsageError,
@@ -22,7 +23,7 @@ import { MemoryMongo } from './lib/memory-mongo.ts';
 
 let dtm: FakeServer;
 let service: FakeServer;
-let client: DtmClient;
+let client: AssentClient;
 const unhandled: unknown[] = [];
 const note = (error: unknown) => void unhandled.push(error);
 
@@ -34,7 +35,7 @@ beforeEach(async () => {
       : SUCCESS,
   );
   service = await startServer(({ route }) => replies[route] ?? SUCCESS);
-  client = new DtmClient({ endpoints: [dtm.url] });
+  client = createClient({ endpoints: [dtm.url] });
 });
 afterEach(async () => {
   await stopServers();
@@ -48,7 +49,7 @@ const replies: Readonly<Record<string, Reply>> = {
 };
 /** Only a call that is never answered may run out of time. */
 const clientFor = (route: string, branchTimeoutMs = 50) =>
-  route === '/silent' ? new DtmClient({ endpoints: [dtm.url], branchTimeoutMs }) : client;
+  route === '/silent' ? createClient({ endpoints: [dtm.url], branchTimeoutMs }) : client;
 const branch = (route: string) => ({
   try: service.url + route,
   confirm: 'http://svc/confirm',
@@ -166,17 +167,5 @@ describe('a local transaction that nobody waits for', () => {
       serveBranch(query, async (served) => work(served));
     const { status, body } = await serve((served) => void barrier().call(served, poor));
     expect([status, body]).toEqual([500, expect.stringContaining('an `await` is missing')]);
-  });
-
-  it('lets no message be sent', async () => {
-    service.respond = () => refusal('it did not commit');
-    const run = client
-      .msg()
-      .add({ action: 'http://s/mail' })
-      .doAndSubmit(`${service.url}/check`, async (local) => {
-        void barrier().call(local, poor);
-      });
-    await expect(run).rejects.toBeInstanceOf(UsageError);
-    expect(dtm.routes).toEqual(['prepare', 'abort']);
   });
 });

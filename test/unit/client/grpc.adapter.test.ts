@@ -4,7 +4,7 @@
 import { status as Status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
 import { GrpcChannels } from '../../../src/client/coordinator/grpc-channels.ts';
-import { DtmClient, UsageError } from '../../../src/client/index.ts';
+import { type AssentClient, createClient, UsageError } from '../../../src/client/index.ts';
 import { freePort } from '../../support/free-ports.ts';
 import { startGrpcService } from '../../support/grpc-service.ts';
 import { EMPTY_REPLY, FakeGrpcDtm, type GrpcReply } from './lib/fake-grpc-dtm.ts';
@@ -25,8 +25,8 @@ async function deadAddress(): Promise<string> {
   return `127.0.0.1:${await freePort()}`;
 }
 
-function clientOf(endpoints: readonly string[], more = {}): DtmClient {
-  const client = new DtmClient({ endpoints, protocol: 'grpc', ...LONG_TIMEOUTS, ...more });
+function clientOf(endpoints: readonly string[], more = {}): AssentClient {
+  const client = createClient({ endpoints, protocol: 'grpc', ...LONG_TIMEOUTS, ...more });
   closers.push(() => client.close());
   return client;
 }
@@ -35,7 +35,7 @@ function submit(endpoints: readonly string[], options = {}, signal?: AbortSignal
   return submitBy(clientOf(endpoints), options, signal);
 }
 
-function submitBy(client: DtmClient, options: object, signal?: AbortSignal): Promise<void> {
+function submitBy(client: AssentClient, options: object, signal?: AbortSignal): Promise<void> {
   const saga = client.saga({ gid: 'g1', ...options });
   saga.add({ action: 'svc:1/a.B/Do', compensate: 'svc:1/a.B/Undo', payload: { amount: 30 } });
   return saga.submit(signal === undefined ? {} : { signal });

@@ -7,10 +7,8 @@ import { httpAnswerOf } from '../../../src/client/branches/branch-response.ts';
 import {
   branchHandler,
   type CallbackServer,
-  expressMiddleware,
+  createRouter,
   FailureError,
-  fastifyPlugin,
-  fetchHandler,
   OngoingError,
   UsageError,
 } from '../../../src/client/index.ts';
@@ -120,7 +118,10 @@ describe.each(EXPRESS_VERSIONS)('%s', (_version, express) => {
       if (request.headers.authorization === 'yes') next();
       else response.status(401).end();
     });
-    inner.use('/b', expressMiddleware({ '/c': branchHandler(() => (runs += 1)) }));
+    inner.use(
+      '/b',
+      createRouter({ '/c': branchHandler(() => (runs += 1)) }, { signature: false }).express,
+    );
     const app = express().use('/a', inner);
     const url = `${await listen((request, response) => void app(request, response))}/a/b/c`;
     expect(await send(url, 'null')).toEqual([401, '']);
@@ -132,7 +133,7 @@ describe.each(EXPRESS_VERSIONS)('%s', (_version, express) => {
       throw new Error('wrong signature');
     };
     const app = express().set('env', 'test').use(express.json({ verify }));
-    app.use(expressMiddleware({ '/echo': echo }));
+    app.use(createRouter({ '/echo': echo }, { signature: false }).express);
     const origin = await listen((request, response) => void app(request, response));
     expect((await send(`${origin}/echo`, '{}'))[0]).toBe(403);
   });
@@ -140,7 +141,7 @@ describe.each(EXPRESS_VERSIONS)('%s', (_version, express) => {
   it("leaves the application's other routes and errors alone", async () => {
     const app = express().set('env', 'test').use(express.json());
     app.use('/broken', (_request, _response, next) => next(new Error('no database')));
-    app.use(expressMiddleware({ '/broken': echo }));
+    app.use(createRouter({ '/broken': echo }, { signature: false }).express);
     app.post('/orders', (request, response) => void response.json(request.body));
     const origin = await listen((request, response) => void app(request, response));
     expect(await send(`${origin}/orders`, '{"a":1}')).toEqual([200, '{"a":1}']);
@@ -150,7 +151,7 @@ describe.each(EXPRESS_VERSIONS)('%s', (_version, express) => {
 
   it('says so if other middleware has consumed the body', async () => {
     const app = express().use((request, _response, next) => void request.resume().on('end', next));
-    app.use(expressMiddleware({ '/echo': echo }));
+    app.use(createRouter({ '/echo': echo }, { signature: false }).express);
     const origin = await listen((request, response) => void app(request, response));
     expect(await send(`${origin}/echo`, '{}')).toEqual(saying(500, 'has consumed the body'));
   });
@@ -164,7 +165,7 @@ it("Fastify keeps its parsers for the application's routes, applies its hooks, a
   app.addHook('onRequest', async (request, reply) => {
     if (request.headers.authorization === undefined) await reply.code(401).send();
   });
-  await app.register(fastifyPlugin({ '/charge': charge }));
+  await app.register(createRouter({ '/charge': charge }, { signature: false }).fastify);
   app.post('/orders', async (request) => request.body);
   const post = (url: string, headers = { authorization: 'yes' } as Record<string, string>) =>
     app.inject({ method: 'POST', url, headers, payload: { cents: 500 } });
@@ -177,18 +178,30 @@ it("Fastify keeps its parsers for the application's routes, applies its hooks, a
 it('a Fetch handler says so if the body was read before', async () => {
   const request = new Request(`http://app/echo${QUERY}`, { method: 'POST', body: '{}' });
   await request.json();
-  const response = await fetchHandler({ '/echo': echo })(request);
+  const response = await createRouter({ '/echo': echo }, { signature: false }).fetch(request);
   expect([response.status, await response.text()]).toEqual(saying(500, 'has consumed the body'));
 });
 
 it.each<readonly [string, () => unknown]>([
-  ['a route must be a path', () => fetchHandler({ echo })],
-  ['a route must be a path', () => fastifyPlugin({ '/:id': echo })],
-  ['the route /a must be a branchHandler', () => expressMiddleware({ '/a': (() => 1) as never })],
-  ['the route /a/ is given twice', () => fetchHandler({ '/a': echo, '/a/': echo })],
-  ['unknown field "prefix"', () => fastifyPlugin({}, { prefix: '/a' } as never)],
-  ['prefix must be a path', () => fetchHandler({}, { prefix: 'api' })],
-  ['bodyBytesMax must be a positive', () => fetchHandler({}, { bodyBytesMax: '1mb' as never })],
+  ['a route must be a path', () => createRouter({ echo }, { signature: false }).fetch],
+  ['a route must be a path', () => createRouter({ '/:id': echo }, { signature: false }).fastify],
+  [
+    'the route /a must be a branchHandler',
+    () => createRouter({ '/a': (() => 1) as never }, { signature: false }).express,
+  ],
+  [
+    'the route /a/ is given twice',
+    () => createRouter({ '/a': echo, '/a/': echo }, { signature: false }).fetch,
+  ],
+  [
+    'unknown field "path"',
+    () => createRouter({}, { signature: false, ...({ path: '/a' } as never) }).fastify,
+  ],
+  ['prefix must be a path', () => createRouter({}, { signature: false, prefix: 'api' }).fetch],
+  [
+    'bodyBytesMax must be a positive',
+    () => createRouter({}, { signature: false, bodyBytesMax: '1mb' as never }).fetch,
+  ],
   ['takes a Standard Schema', () => branchHandler({} as never, () => 1)],
   ['takes a Standard Schema', () => branchHandler(z.string() as never)],
 ])('misuse: %s', (message, misuse) => {

@@ -2,7 +2,7 @@
 
 import { status as Status } from '@grpc/grpc-js';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
-import { branchFromQuery, type ClientOptions, DtmClient } from '../../../src/client/index.ts';
+import { branchFromQuery, type ClientOptions, createClient } from '../../../src/client/index.ts';
 import { startServer, stopServers } from './lib/fake-dtm.ts';
 import { EMPTY_REPLY, FakeGrpcDtm } from './lib/fake-grpc-dtm.ts';
 
@@ -11,7 +11,7 @@ afterEach(stopServers);
 it('the present token goes to the endpoints, and neither to a branch nor to a coordinator that a request names', async () => {
   const [own, stranger] = [await startServer(), await startServer()];
   let count = 0;
-  const client = new DtmClient({ endpoints: [own.url], token: () => `secret-${++count}\n` });
+  const client = createClient({ endpoints: [own.url], token: () => `secret-${++count}\n` });
   const branch = { try: stranger.url, confirm: stranger.url, cancel: stranger.url };
   await client.tcc((tcc) => tcc.callBranch(branch));
   const query = { dtm: stranger.url, gid: 'g', trans_type: 'tcc', branch_id: '01', op: 'try' };
@@ -31,7 +31,7 @@ it.each([401, 403])('429 is tried again, and %i is final', async (status) => {
     status: server.received.length === 1 ? 429 : status,
     body: { message: 'why' },
   });
-  const client = new DtmClient({ endpoints: [server.url], pauseMs: 0 });
+  const client = createClient({ endpoints: [server.url], pauseMs: 0 });
   await expect(client.newGid()).rejects.toMatchObject({ status, outcome: 'none', message: 'why' });
   expect(server.received).toHaveLength(2);
 });
@@ -48,7 +48,7 @@ it.each([
     const next = refusals.shift();
     return next === undefined ? EMPTY_REPLY : { kind: 'status', details: 'why', ...next };
   });
-  const client = new DtmClient({
+  const client = createClient({
     protocol: 'grpc',
     endpoints: [server.address],
     token: 't',
@@ -75,7 +75,7 @@ it.each([
   [{ tls: {}, endpoints: ['http://127.0.0.1:1'] }, 'must be https://'],
 ])('%j is refused without being quoted', async (options, words) => {
   const use = async () =>
-    new DtmClient({ endpoints: ['https://127.0.0.1:1'], ...options } as ClientOptions).newGid();
+    createClient({ endpoints: ['https://127.0.0.1:1'], ...options } as ClientOptions).newGid();
   const said = await use().catch(String);
   expect(said).toContain(words);
   expect(said).not.toContain('secret');

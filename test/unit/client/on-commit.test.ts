@@ -4,7 +4,7 @@
 import Database from 'libsql';
 import { expect, it, onTestFinished } from 'vitest';
 import {
-  type Branch,
+  Branch,
   barrierSchema,
   branchFromQuery,
   createRouter,
@@ -31,7 +31,7 @@ async function shop() {
   database.exec(`${barrierSchema('sqlite').join(';')}; CREATE TABLE orders (id)`);
   const barrier = sqliteBarrier(database);
   const cluster = await startCluster({
-    requireIds: true,
+    withoutReceipts: ['http://mail'],
     services: {
       'http://mail': () => Response.json({}),
       [checkBack]: handlerOf((branch) => barrier.queryPrepared(branch)),
@@ -69,10 +69,11 @@ it('OI1, OM2: on SQLite, a failed attempt is aborted and uses up nothing', async
   expect(cluster.calls.filter(({ url }) => url.startsWith(checkBack))).toEqual([]);
 });
 
-it('OI3: an id under which doAndSubmit has committed is done', async () => {
+it('OI3: an id under which a prepared message has committed is done', async () => {
   const { cluster, barrier, options, save, counts } = await shop();
   const old = cluster.client.msg({ gid: 'm' }).add(MAIL);
-  await cluster.run(old.doAndSubmit(checkBack, async (branch) => barrier.call(branch, save)));
+  await cluster.run(old.prepare(checkBack));
+  barrier.call(new Branch({ gid: 'm', transactionType: 'msg', branchId: '00', op: 'msg' }), save);
   const sent = cluster.client.msg().add(MAIL).sendOnCommit(options, save);
   expect(await cluster.run(sent)).toMatchObject({ kind: 'skipped' });
   expect(await counts()).toEqual([1, 1]);

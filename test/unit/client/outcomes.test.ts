@@ -3,7 +3,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { HttpCoordinator } from '../../../src/client/coordinator/http-coordinator.ts';
 import {
-  DtmClient,
+  createClient,
   FailureError,
   InvalidRequestError,
   UnavailableError,
@@ -89,7 +89,7 @@ it('a positional workflow that was stopped by force has made its steps', async (
     body: { progresses: [], transaction: { status: 'failed', rollback_reason } },
   }));
   onTestFinished(stopServers);
-  const engine = new DtmClient({ endpoints: [dtm.url] })
+  const engine = createClient({ endpoints: [dtm.url] })
     .workflows({ callback: 'http://program/' })
     .register('w', async () => undefined);
   expect(await errorOf(engine.execute('w', 'g'))).toMatchObject({

@@ -1,18 +1,24 @@
 // A handler with gids of its own, which falls back to another payment after the outcome `none`.
 
+import { status as Status } from '@grpc/grpc-js';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { HttpCoordinator } from '../../../src/client/coordinator/http-coordinator.ts';
 import {
+  CancelledError,
+  CoordinatorError,
+  createClient,
+  createWorkflow,
   type DtmError,
-  defineWorkflow,
   FailureError,
-  mongoBarrier,
+  InvalidRequestError,
+  KeyHeldError,
   serveBranch,
   typed,
   UnavailableError,
 } from '../../../src/client/index.ts';
-import { MemoryMongo } from './lib/memory-mongo.ts';
+import { EMPTY_REPLY, FakeGrpcDtm } from './lib/fake-grpc-dtm.ts';
 import { gate, QUERY, started, TCC } from './lib/repeated-calls.ts';
+import { LONG_TIMEOUTS } from './lib/timeouts.ts';
 import { S } from './typed-workflows/world.ts';
 
 const gid = 'pay-17';
@@ -23,9 +29,9 @@ function failOnce(method: 'abort' | 'prepareWorkflow' | 'registerBranch' | 'send
   spy.mockRejectedValueOnce(new UnavailableError('no endpoint was available', 'none'));
 }
 
-describe.each([true, false])('with requireIds %s', (requireIds) => {
+describe('a handler', () => {
   async function withFallback() {
-    const world = await started({ requireIds });
+    const world = await started();
     const fallback = async (error: unknown) => {
       if ((error as DtmError).outcome !== 'none') throw error;
       await world.pay('fallback', { gid: 'fallback-17' });
@@ -51,13 +57,13 @@ describe.each([true, false])('with requireIds %s', (requireIds) => {
 
   it('does not fall back when it repeats a sent message', async () => {
     const { client, deliver, paid, fallback } = await withFallback();
-    const barrier = mongoBarrier(new MemoryMongo());
-    const handler = () =>
-      client
-        .msg({ gid })
-        .add({ action: `${S}/bob` })
-        .doAndSubmit(`${S}/check`, (branch) => barrier.call(branch, () => Promise.resolve()))
+    const handler = async () => {
+      const message = client.msg({ gid }).add({ action: `${S}/bob` });
+      await message
+        .prepare(`${S}/check`)
+        .then(() => message.submit())
         .catch(fallback);
+    };
     await deliver(handler);
     await deliver(handler);
     expect(await paid()).toEqual(['bob']);
@@ -95,32 +101,6 @@ describe.each([true, false])('with requireIds %s', (requireIds) => {
     expect(await paid()).toEqual(['confirm', 'try']);
   });
 
-  it('does not fall back when the timeout will deliver a message whose abort is lost', async () => {
-    const { cluster, client, deliver, paid, fallback } = await withFallback();
-    const message = () => client.msg({ gid }).add({ action: `${S}/bob` });
-    failOnce('abort');
-    const refuse = () => Promise.reject(new FailureError('no funds'));
-    await deliver(() => message().doAndSubmit('', refuse).catch(fallback));
-    await cluster.skip('5m');
-    expect(await paid()).toEqual(['bob']);
-  });
-
-  it('does not fall back either if a barrier has refused that message', async () => {
-    const { cluster, client, deliver, paid, fallback } = await withFallback();
-    const barrier = mongoBarrier(new MemoryMongo());
-    const refuse = () => Promise.reject(new FailureError('no funds'));
-    failOnce('abort');
-    await deliver(() =>
-      client
-        .msg({ gid })
-        .add({ action: `${S}/bob` })
-        .doAndSubmit('', (branch) => barrier.call(branch, refuse))
-        .catch(fallback),
-    );
-    await cluster.skip('5m');
-    expect(await paid()).toEqual(['bob']);
-  });
-
   it("does not fall back when one of dtm's workflows finds no cluster", async () => {
     const { client, deliver, paid, fallback } = await withFallback();
     const engine = client.workflows({ callback: `${S}/callback` });
@@ -133,7 +113,7 @@ describe.each([true, false])('with requireIds %s', (requireIds) => {
   it("does not fall back when a worker's first signalWithStart finds no cluster", async () => {
     const { client, deliver, paid, fallback } = await withFallback();
     const signals = { approval: typed<null>() };
-    const workflow = defineWorkflow({ name: 'w', signals, run: () => Promise.resolve(null) });
+    const workflow = createWorkflow({ name: 'w', signals, run: () => Promise.resolve(null) });
     const worker = client.worker({ callback: `${S}/callback`, workflows: [workflow] });
     failOnce('send');
     const start = () => worker.signalWithStart(workflow, undefined, 'approval', null, { gid });
@@ -144,7 +124,7 @@ describe.each([true, false])('with requireIds %s', (requireIds) => {
   it('does not fall back when a one-time signal finds no cluster', async () => {
     const { client, deliver, paid, fallback } = await withFallback();
     const signals = { approval: typed<null>() };
-    const workflow = defineWorkflow({ name: 'w', signals, run: () => Promise.resolve(null) });
+    const workflow = createWorkflow({ name: 'w', signals, run: () => Promise.resolve(null) });
     failOnce('send');
     const handler = () => client.workflow(workflow, 'w').signal('approval', null).catch(fallback);
     expect(await deliver(handler)).toContain('no endpoint');
@@ -154,7 +134,7 @@ describe.each([true, false])('with requireIds %s', (requireIds) => {
   it('does not fall back when it repeats a one-time signal with other data', async () => {
     const { cluster, client, deploy, deliver, paid, fallback } = await withFallback();
     const signals = { approval: typed<number>() };
-    const workflow = defineWorkflow({ name: 'w', signals, run: (flow) => flow.sleep('s', '1d') });
+    const workflow = createWorkflow({ name: 'w', signals, run: (flow) => flow.sleep('s', '1d') });
     await cluster.run(deploy(workflow).start(workflow, undefined, { gid: 'w' }));
     const approve = (amount: number) => () =>
       client.workflow(workflow, 'w').signal('approval', amount).catch(fallback);
@@ -202,3 +182,42 @@ it.each([
     await expect(cluster.run(first)).rejects.toMatchObject({ outcome: 'unknown', cause });
   },
 );
+
+it.each([
+  [new UnavailableError('no route', 'none'), 'unknown'],
+  [new CancelledError('cancelled', 'none'), 'unknown'],
+  [new CoordinatorError('the token has expired', 401, 'none'), 'unknown'],
+  [new KeyHeldError('the key is held', 423, 'none'), 'none'],
+  [new InvalidRequestError('the name is too long', 'none'), 'none'],
+])('in a handler, a start that fails with %s has the outcome %s', async (failure, outcome) => {
+  const { pay, deliver } = await started();
+  const submit = vi.spyOn(HttpCoordinator.prototype, 'submit').mockRejectedValueOnce(failure);
+  onTestFinished(() => submit.mockRestore());
+  const errors: unknown[] = [];
+  await deliver(() => pay('ann', { gid }).catch((error: unknown) => errors.push(error)));
+  expect(errors).toMatchObject([{ code: failure.code, outcome }]);
+});
+
+const TAKEN =
+  '(this gid belongs to another transaction: its payloads differ. Nothing was done for this request)';
+
+it.each([
+  ['prepare', "current status 'prepared', cannot prepare. FAILURE"],
+  ['submit', "current status 'failed', cannot sumbmit. FAILURE"],
+] as const)('over gRPC, a %s does not take another transaction for its own', async (call, text) => {
+  const refusal = { kind: 'status', code: Status.ABORTED, details: `${text} ${TAKEN}` } as const;
+  const dtm: FakeGrpcDtm = await FakeGrpcDtm.start(() =>
+    dtm.received.length === 1 ? refusal : EMPTY_REPLY,
+  );
+  onTestFinished(() => dtm.stop());
+  const client = createClient({ endpoints: [dtm.address], protocol: 'grpc', ...LONG_TIMEOUTS });
+  onTestFinished(() => client.close());
+  const errors: unknown[] = [];
+  await serveBranch(QUERY, async () => {
+    const msg = client.msg({ gid }).add({ action: 'bank:1/a.B/Pay' });
+    const sent = call === 'prepare' ? msg.prepare('bank:1/a.B/Check') : msg.submit();
+    await sent.catch((error: unknown) => errors.push(error));
+  });
+  expect(errors).toMatchObject([{ code: 'GID_TAKEN', outcome: 'unknown' }]);
+  expect(dtm.received).toHaveLength(1);
+});

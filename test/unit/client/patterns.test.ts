@@ -1,20 +1,25 @@
 // What the patterns send, against dtm's own description of its wire (docs/internals/protocol.md §1.3, §10.4).
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { branchFromQuery, DtmClient, FailureError } from '../../../src/client/index.ts';
+import {
+  type AssentClient,
+  branchFromQuery,
+  createClient,
+  FailureError,
+} from '../../../src/client/index.ts';
 import { type FakeServer, refusal, SUCCESS, startServer, stopServers } from './lib/fake-dtm.ts';
 import { ONE_ROUND } from './lib/timeouts.ts';
 
 let dtm: FakeServer;
 let service: FakeServer;
-let client: DtmClient;
+let client: AssentClient;
 let hidden: string[];
 
 beforeEach(async () => {
   dtm = await startServer();
   service = await startServer();
   hidden = [];
-  client = new DtmClient({
+  client = createClient({
     endpoints: [dtm.url],
     ...ONE_ROUND,
     onHiddenError: (_, doing) => hidden.push(doing),
@@ -206,7 +211,7 @@ describe('headers for the coordinator', () => {
   it('go to its own endpoints, and to no other that the request for a branch names', async () => {
     const other = await startServer();
     const headers = { authorization: 'secret' };
-    const own = new DtmClient({ endpoints: [dtm.url], headers });
+    const own = createClient({ endpoints: [dtm.url], headers });
     const within = (address: string) =>
       own.tccWithin(
         branchFromQuery(`?gid=t5&trans_type=tcc&branch_id=02&op=try&dtm=${address}/api/dtmsvr`),
@@ -271,19 +276,12 @@ describe('msg', () => {
       .add({ action: 'http://s/mail', payload: { to: 'x' } });
   const checkBack = () => `${service.url}/check`;
 
-  it('prepares, commits locally, and submits', async () => {
-    const order: string[] = [];
-    dtm.respond = ({ route }) => {
-      order.push(route);
-      return SUCCESS;
-    };
-    await message()
-      .addTopic('orders', 7)
-      .doAndSubmit(checkBack(), async (branch) => {
-        order.push(`${branch.branchId} ${branch.op}`);
-      });
-    expect(order).toEqual(['prepare', '00 msg', 'submit']);
-    expect(dtm.one('submit').body).toEqual({
+  it('prepares and submits', async () => {
+    const msg = message().addTopic('orders', 7);
+    await msg.prepare(checkBack());
+    await msg.submit();
+    expect(dtm.routes).toEqual(['prepare', 'submit']);
+    expect(dtm.one('prepare').body).toEqual({
       gid: 'm1',
       trans_type: 'msg',
       steps: [{ action: 'http://s/mail' }, { action: 'topic://orders' }],
@@ -295,48 +293,11 @@ describe('msg', () => {
     });
   });
 
-  it('aborts, and throws, when the business fails', async () => {
-    service.respond = () => refusal('it did not commit');
-    const business = async () => {
-      throw new FailureError('poor');
-    };
-    await expect(message().doAndSubmit(checkBack(), business)).rejects.toThrow('poor');
-    expect(dtm.routes).toEqual(['prepare', 'abort']);
-    expect(service.one('/check').method).toBe('GET');
-  });
-
-  it.each([
-    ['submits when the check-back knows of a commit', SUCCESS, ['prepare', 'submit']],
-    ['aborts when the check-back knows of none', refusal('x'), ['prepare', 'abort']],
-    ['leaves it when the check-back does not know', { status: 500 }, ['prepare']],
-    ['leaves it while the business goes on', { status: 425 }, ['prepare']],
-  ])('after an unclear error %s', async (_, reply, routes) => {
-    service.respond = () => reply;
-    const business = async () => {
-      throw new Error('connection lost at commit');
-    };
-    await expect(message().doAndSubmit(checkBack(), business)).rejects.toThrow('connection lost');
-    expect(dtm.routes).toEqual(routes);
-    const asked = service.one('/check');
-    expect(asked.method).toBe('GET');
-    expect(Object.fromEntries(asked.query)).toEqual({
-      dtm: `${dtm.url}/api/dtmsvr`,
-      gid: 'm1',
-      trans_type: 'msg',
-      branch_id: '00',
-      op: 'msg',
-    });
-  });
-
-  it('runs no business when the prepare is refused', async () => {
+  it('does not say that nothing was done when the prepare is refused', async () => {
     dtm.respond = () => refusal("current status 'succeed', cannot prepare.");
-    let ran = false;
-    const run = message().doAndSubmit(checkBack(), async () => {
-      ran = true;
-    });
+    const run = message().prepare(checkBack());
     // The message may have been sent: by an earlier call with this gid.
     await expect(run).rejects.toMatchObject({ code: 'REFUSED', outcome: 'unknown' });
-    expect(ran).toBe(false);
   });
 });
 

@@ -3,12 +3,12 @@
 
 import { afterEach, describe, expect, it } from 'vitest';
 import { payloadBytes } from '../../../src/client/core/payload.ts';
-import { DtmClient, UsageError } from '../../../src/client/index.ts';
+import { createClient, UsageError } from '../../../src/client/index.ts';
 import { startServer, stopServers } from './lib/fake-dtm.ts';
 
 afterEach(stopServers);
 
-const client = new DtmClient({ endpoints: ['http://127.0.0.1:1'] });
+const client = createClient({ endpoints: ['http://127.0.0.1:1'] });
 const textOf = (payload: unknown) => Buffer.from(payloadBytes({ payload })).toString();
 
 class Money {
@@ -39,7 +39,7 @@ describe('a payload that JSON cannot hold is refused, with its place', () => {
   it('neither registers nor calls a branch with it', async () => {
     const dtm = await startServer();
     const branch = { try: '', confirm: '', cancel: '', payload: { amount: Number.NaN } };
-    const run = new DtmClient({ endpoints: [dtm.url] }).tcc((tcc) => tcc.callBranch(branch));
+    const run = createClient({ endpoints: [dtm.url] }).tcc((tcc) => tcc.callBranch(branch));
     await expect(run).rejects.toThrow('payload.amount is NaN');
     expect(dtm.routes).toEqual(['prepare', 'abort', 'query']);
   });

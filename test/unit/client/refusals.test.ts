@@ -2,7 +2,7 @@
 // done. Otherwise a program would take a payment for made that never was.
 
 import { afterEach, describe, expect, it } from 'vitest';
-import { DtmClient, GidTakenError, type SagaOptions } from '../../../src/client/index.ts';
+import { createClient, GidTakenError, type SagaOptions } from '../../../src/client/index.ts';
 import {
   type Received,
   type Reply,
@@ -40,7 +40,7 @@ async function submitTo(
   amount = 30,
 ): Promise<void> {
   const { url } = await startServer(respond);
-  const client = new DtmClient({ endpoints: [url], ...LONG_TIMEOUTS });
+  const client = createClient({ endpoints: [url], ...LONG_TIMEOUTS });
   const payload = { amount };
   await client
     .saga({ gid: 'order-1', ...options })
@@ -135,7 +135,7 @@ describe('a submit that is refused because its gid is in use', () => {
       controller.abort();
       return { hang: true };
     });
-    const saga = new DtmClient({ endpoints: [url], ...LONG_TIMEOUTS })
+    const saga = createClient({ endpoints: [url], ...LONG_TIMEOUTS })
       .saga({ waitResult: true })
       .add(PAYMENT);
     await expect(saga.submit({ signal: controller.signal })).rejects.toMatchObject({
@@ -169,7 +169,7 @@ describe('a saga that goes on after its first attempt', () => {
 
   it('says what the coordinator says beside its answer: why, and when it is tried next', async () => {
     const { url } = await startServer(stuck);
-    const saga = new DtmClient({ endpoints: [url] }).saga({ gid: 'order-1', waitResult: true });
+    const saga = createClient({ endpoints: [url] }).saga({ gid: 'order-1', waitResult: true });
     const error: unknown = await saga
       .add(PAYMENT)
       .submit()
@@ -229,7 +229,7 @@ describe('a prepare that is refused because its gid is in use', () => {
         ? { body: { branches, transaction: { trans_type: 'tcc', status } } }
         : refusal(`current status '${status}', cannot prepare.`),
     );
-    const client = new DtmClient({ endpoints: [url], ...LONG_TIMEOUTS });
+    const client = createClient({ endpoints: [url], ...LONG_TIMEOUTS });
     let ran = false;
     const repeated = client.tcc(
       async () => {
@@ -281,7 +281,7 @@ describe('a workflow whose gid is in use', () => {
   });
   const execute = async (record: object, data?: string) => {
     const { url } = await startServer(() => ({ body: record }));
-    const workflows = new DtmClient({ endpoints: [url], ...LONG_TIMEOUTS })
+    const workflows = createClient({ endpoints: [url], ...LONG_TIMEOUTS })
       .workflows({ callback: 'http://me' })
       .register('pay', async () => 'second');
     return Buffer.from(await workflows.execute('pay', 'order-1', data)).toString();
@@ -314,7 +314,7 @@ describe('a workflow whose gid is in use', () => {
       const { transaction } = ended('pay', null);
       return { body: { progresses: [], transaction: { ...transaction, status } } };
     });
-    const workflows = new DtmClient({ endpoints: [url], ...LONG_TIMEOUTS })
+    const workflows = createClient({ endpoints: [url], ...LONG_TIMEOUTS })
       .workflows({ callback: 'http://me' })
       .register('pay', async () => 'second');
     expect(Buffer.from(await workflows.execute('pay', 'order-1')).toString()).toBe('first');
@@ -344,7 +344,7 @@ describe('an answer that is not the coordinator’s', () => {
       status: 302,
       headers: { location: `${elsewhere.url}/login` },
     }));
-    const client = new DtmClient({ endpoints: [dtm.url], ...LONG_TIMEOUTS });
+    const client = createClient({ endpoints: [dtm.url], ...LONG_TIMEOUTS });
     const tried = client.tcc((tcc) =>
       tcc.callBranch({ try: service.url, confirm: '', cancel: '' }),
     );

@@ -1,22 +1,19 @@
-// A handler or step that may skip a transaction: the warning, and the option requireIds.
+// Code that can be retried must give its transactions, signals and triggers ids.
 
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { asAttempt } from '../../../src/client/core/attempt.ts';
-import type * as DefaultIds from '../../../src/client/core/default-ids.ts';
 import {
-  AssentClient,
-  createClient,
-  type DtmClient,
-  defineWorkflow,
+  type AssentClient,
+  Branch,
+  createWorkflow,
   repeatable,
   typed,
 } from '../../../src/client/index.ts';
-import { startCluster } from '../../../src/testing/index.ts';
 import { gate, started, TCC } from './lib/repeated-calls.ts';
 import { S } from './typed-workflows/world.ts';
 
 const step = { action: `${S}/ann`, compensate: '' };
-const workflow = defineWorkflow({
+const workflow = createWorkflow({
   name: 'w',
   input: typed<null>(),
   signals: { deposit: repeatable(typed<number>()) },
@@ -24,37 +21,7 @@ const workflow = defineWorkflow({
 });
 const callback = `${S}/callback`;
 
-it('without requireIds, a start without a gid in a call gets one warning', async () => {
-  // A module warns once, and the tests of a worker share theirs.
-  const fresh = '../../../src/client/core/default-ids.ts?fresh';
-  const ids = (await import(fresh)) as typeof DefaultIds;
-  const warning = vi.spyOn(process, 'emitWarning').mockReturnValue();
-  onTestFinished(() => warning.mockRestore());
-  const send = () => Promise.resolve();
-  const start = (gid?: string) => ids.requestId(gid, { missingIds: 'position' }).send(send);
-  const trigger = () => ids.requestId(undefined, { target: 'trigger' }).send(send);
-  await start();
-  await asAttempt(['g'], () => trigger().then(() => start('own')));
-  expect(warning.mock.calls).toEqual([]);
-  await asAttempt(['g'], () => start());
-  await asAttempt(['h'], () => start());
-  expect(warning.mock.calls).toEqual([[expect.stringContaining('createClient'), 'DtmWarning']]);
-});
-
-it.each([
-  ['createClient', createClient, {}, 'USAGE'],
-  ['createClient with an undefined requireIds', createClient, { requireIds: undefined }, 'USAGE'],
-  ['createClient without requireIds', createClient, { requireIds: false }, 'CANCELLED'],
-  ['new AssentClient', (options) => new AssentClient(options), {}, 'CANCELLED'],
-])('a start without a gid in a call of %s', async (_, create, options, code) => {
-  const client = create({ endpoints: ['http://127.0.0.1:1'], ...options });
-  // A start that passes the check ends at this signal, before it connects.
-  const signal = AbortSignal.abort();
-  const submitted = asAttempt(['g'], () => client.saga().add(step).submit({ signal }));
-  await expect(submitted).rejects.toMatchObject({ code, outcome: 'unknown' });
-});
-
-it.each<[string, (client: DtmClient) => Promise<unknown>]>([
+it.each<[string, (client: AssentClient) => Promise<unknown>]>([
   ['a saga', (client) => client.saga().add(step).submit()],
   ['a message', (client) => client.msg().add({ action: step.action }).submit()],
   ['a TCC', (client) => client.tcc((tcc) => tcc.callBranch(TCC))],
@@ -68,20 +35,20 @@ it.each<[string, (client: DtmClient) => Promise<unknown>]>([
     'a signal with a start',
     (client) => client.signalWithStart(workflow, null, 'deposit', 1, { gid: 'w', callback }),
   ],
-])('with requireIds, a handler cannot send %s without an id', async (_, start) => {
+])('a handler cannot send %s without an id', async (_, start) => {
   const { cluster, paid, deliver } = await started();
   let error: unknown;
   await deliver(async () => {
-    error = await start(cluster.newClient({ requireIds: true })).catch((thrown: unknown) => thrown);
+    error = await start(cluster.client).catch((thrown: unknown) => thrown);
   });
-  expect(String(error)).toContain('can be retried');
+  expect(String(error)).toMatch(/can be retried.*let its open calls and workflows finish/);
   expect(error).toMatchObject({ code: 'USAGE', outcome: 'unknown' });
   expect(await paid()).toEqual([]);
 });
 
-it('with requireIds, a loop over equal unpaid items pays each once after a crash', async () => {
+it('a loop over equal unpaid items pays each once after a crash', async () => {
   const { cluster, paid, deliver } = await started();
-  const client = cluster.newClient({ requireIds: true });
+  const client = cluster.client;
   const unpaid = ['item-1', 'item-2'];
   const payNext = async () => {
     await client.saga({ gid: unpaid[0] }).add(step).submit();
@@ -92,28 +59,19 @@ it('with requireIds, a loop over equal unpaid items pays each once after a crash
   expect(await paid()).toEqual(['ann', 'ann']);
 });
 
-it('with requireIds, code that is not repeated still gets random gids', async () => {
+it('code that is not repeated still gets random gids', async () => {
   const { cluster, paid } = await started();
-  const client = cluster.newClient({ requireIds: true });
+  const client = cluster.client;
   await cluster.run(client.saga().add(step).submit());
   await cluster.run(client.saga().add(step).submit());
   expect(await paid()).toEqual(['ann', 'ann']);
 });
 
-it('with requireIds, a handler can trigger a schedule', async () => {
-  const { cluster, deliver } = await started();
-  const saga = cluster.newClient({ requireIds: true }).saga().add(step);
-  const schedule = await cluster.run(saga.schedule({ id: 's', every: '1h', paused: true }));
-  expect(await deliver(() => schedule.trigger())).toContain('s@trigger-');
-});
-
-it('with the defaults, a trigger needs an id in a handler, and only there', async () => {
+it('a trigger needs an id in a handler, and only there', async () => {
   const { cluster, deliver } = await started();
   const saga = cluster.client.saga().add(step);
-  await cluster.run(saga.schedule({ id: 's', every: '1h', paused: true }));
-  const scheduleOf = (options = {}) =>
-    cluster.newClient({ defaults: '1.0', ...options }).schedule('s');
-  const schedule = scheduleOf();
+  await cluster.run(saga.schedule({ id: 's', every: '1h', overlap: 'skip', paused: true }));
+  const schedule = cluster.client.schedule('s');
   const unnamed = asAttempt(['g'], () => schedule.trigger());
   await expect(unnamed).rejects.toMatchObject({ code: 'USAGE', outcome: 'unknown' });
   expect(await cluster.run(schedule.describe())).toMatchObject({
@@ -122,13 +80,12 @@ it('with the defaults, a trigger needs an id in a handler, and only there', asyn
   });
 
   expect(await deliver(() => schedule.trigger({ id: 'a' }))).toContain('s@trigger-');
-  expect(await deliver(() => scheduleOf({ requireIds: false }).trigger())).toContain('s@trigger-');
   expect(await cluster.run(schedule.trigger())).toMatch(/Z-t\d+$/);
 });
 
 it('work that outlives its call needs no gid, and its gids are not remembered', async () => {
   const { cluster, paid, deliver } = await started();
-  const client = cluster.newClient({ requireIds: true });
+  const client = cluster.client;
   const pay = (options = {}) => client.saga(options).add(step).submit();
   const job = gate();
   const consume = async () => {
@@ -146,7 +103,7 @@ it('work that outlives its call needs no gid, and its gids are not remembered', 
 });
 
 it.each<
-  [string, (client: DtmClient, options: { gid: string; callback: string }) => Promise<unknown>]
+  [string, (client: AssentClient, options: { gid: string; callback: string }) => Promise<unknown>]
 >([
   ['startWorkflow', (client, options) => client.startWorkflow(workflow, null, options)],
   [
@@ -157,7 +114,7 @@ it.each<
 ])("the gid of a handler's %s is remembered", async (_, start) => {
   const { cluster, deploy, deliver } = await started();
   deploy(workflow);
-  const client = cluster.newClient({ requireIds: true });
+  const client = cluster.client;
   const handler = () =>
     start(client, { gid: 'w', callback: 'http://program/assent' }).then(() => 'started');
   expect(await deliver(handler)).toContain('started');
@@ -165,24 +122,10 @@ it.each<
   expect(await deliver(handler)).toContain('Its retention is over');
 });
 
-it("without requireIds, a handler's signalWithStart can reuse its gid after the retention", async () => {
-  const { cluster, client, deploy, deliver } = await started();
-  deploy(workflow);
-  const options = { gid: 'w', callback: 'http://program/assent', id: 'a' };
-  const handler = () =>
-    client.signalWithStart(workflow, null, 'deposit', 1, options).then(() => 'started');
-  expect(await deliver(handler)).toContain('started');
-  await cluster.skip('3d');
-  expect(await cluster.run(client.query('w'))).toBeUndefined();
-  expect(await deliver(handler)).toContain('started');
-});
-
-it("the test kit's requireIds is the default of its clients", async () => {
-  const cluster = await startCluster({ requireIds: true });
-  onTestFinished(() => cluster.close());
-  const start = (client: DtmClient) =>
-    cluster.run(asAttempt(['g'], () => client.saga().add(step).submit()));
-  for (const client of [cluster.client, cluster.newClient()])
-    await expect(start(client)).rejects.toMatchObject({ code: 'USAGE' });
-  await expect(start(cluster.newClient({ requireIds: false }))).resolves.toBeUndefined();
+it('derives the same gid as the other SDKs, and cuts its prefix between characters', () => {
+  const derive = (gid: string, op = 'action') =>
+    new Branch({ gid, transactionType: 'saga', branchId: '01', op }).deriveGid('fee');
+  expect(derive('order-1')).toBe('order-1-24900af8c08195ef0fabcf8aedccb58e');
+  expect(derive('order-1', 'compensate')).not.toBe(derive('order-1'));
+  expect(derive(`a${'😀'.repeat(20)}`)).toMatch(/^a😀{15}-[\da-f]{32}$/u);
 });

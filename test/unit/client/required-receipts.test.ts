@@ -34,7 +34,7 @@ it("a cleanup and the cluster's repeat of a pivot count only with a receipt", as
       const pay = { url: 'http://bank/pay', pivot: true, barrier: true, retry };
       flow.onRollback('tell', { url: 'http://bank/tell', requireReceipt: true });
       if (flow.gid === 'refused') throw new FailureError('no');
-      await flow.call('pay', { ...pay, requireReceipt: true });
+      await flow.call('pay', { ...pay, requireReceipt: true, compensate: false });
     },
   });
   const worker = cluster.client.worker({ callback: 'http://app/callback', workflows: [workflow] });
@@ -88,18 +88,6 @@ it('a compensation that a deploy adds counts only with a receipt', async () => {
   deploy({ url: 'http://bank/refund' });
   await cluster.skip('2d');
   expect(callsOf('/refund')).toHaveLength(3);
-});
-
-it("the sender's own check-back counts only with a receipt", async () => {
-  const { cluster } = await behindEnvelope();
-  const message = cluster.client
-    .msg({ gid: 'g', requireReceipt: true })
-    .add({ action: 'http://bank/credit' });
-  const crash = () => Promise.reject(new Error('the connection is lost'));
-  await expect(cluster.run(message.doAndSubmit('http://bank/check', crash))).rejects.toThrow(
-    'lost',
-  );
-  expect((await cluster.run(cluster.client.query('g')))?.status).toBe('prepared');
 });
 
 it('a nested try counts only with a receipt', async () => {

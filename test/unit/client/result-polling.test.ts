@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { defineWorkflow } from '../../../src/client/index.ts';
+import { createWorkflow } from '../../../src/client/index.ts';
 import { WorkflowHandle } from '../../../src/client/typed-workflows/handle.ts';
 
 /** The pauses of `result()`, when its polls take `pollsMs` and the next finds the result. */
@@ -22,7 +22,7 @@ async function pausesAfter(pollsMs: number[]) {
       return { workflow: 'w', status: tookMs === undefined ? 'succeed' : 'prepared', result: '7' };
     },
   };
-  const workflow = defineWorkflow({ name: 'w', run: async () => 7 });
+  const workflow = createWorkflow({ name: 'w', run: async () => 7 });
   expect(
     await new WorkflowHandle('g', { wire, context: { clock }, workflow } as never).result(),
   ).toBe(7);

@@ -6,7 +6,12 @@ import type { AddressInfo } from 'node:net';
 import { Agent, getGlobalDispatcher, setGlobalDispatcher } from 'undici';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { SYSTEM_CLOCK } from '../../../src/client/core/clock.ts';
-import { DtmClient, RefusedError, UsageError } from '../../../src/client/index.ts';
+import {
+  type AssentClient,
+  createClient,
+  RefusedError,
+  UsageError,
+} from '../../../src/client/index.ts';
 import { deadUrl, startServer, stopServers } from './lib/fake-dtm.ts';
 import { ONE_ROUND } from './lib/timeouts.ts';
 
@@ -16,9 +21,9 @@ afterEach(stopServers);
 type Untyped = (...given: readonly unknown[]) => unknown;
 
 const endpoints = ['http://127.0.0.1:1'];
-const client = new DtmClient({ endpoints });
+const client = createClient({ endpoints });
 const make = (...given: readonly unknown[]): unknown =>
-  Reflect.construct(DtmClient, given as unknown[]);
+  Reflect.construct(AssentClient, given as unknown[]);
 const saga: Untyped = (options) => client.saga(options as never);
 const add: Untyped = (step) => client.saga().add(step as never);
 const send: Untyped = (step) => client.msg().add(step as never);
@@ -117,7 +122,7 @@ describe('misuse is told at once, before anything is sent', () => {
 
   it('a branch of TCC or XA without its URLs is neither registered nor called', async () => {
     const dtm = await startServer();
-    const on = new DtmClient({ endpoints: [dtm.url] });
+    const on = createClient({ endpoints: [dtm.url] });
     const tcc = on.tcc((transaction) => transaction.callBranch({} as never));
     await expect(tcc).rejects.toThrow("try must be a URL, or '' for nothing to call");
     const xa = on.xa((transaction) => transaction.callBranch({} as never));
@@ -128,7 +133,7 @@ describe('misuse is told at once, before anything is sent', () => {
   it('a branch that the coordinator could not call is not tried', async () => {
     const dtm = await startServer();
     const service = await startServer();
-    const on = new DtmClient({ endpoints: [dtm.url] });
+    const on = createClient({ endpoints: [dtm.url] });
     const url = '127.0.0.1:1/bank.Bank/Cancel';
     const branch = { try: service.url, confirm: '', cancel: url };
     const help = "must be an HTTP URL, unless the transaction has branchProtocol: 'grpc', got";
@@ -156,7 +161,7 @@ describe('misuse is told at once, before anything is sent', () => {
 describe('the status of a transaction', () => {
   const showing = async (transaction: object | null) => {
     const dtm = await startServer(() => ({ body: { branches: [], transaction } }));
-    return new DtmClient({ endpoints: [dtm.url] }).queryStatus('g');
+    return createClient({ endpoints: [dtm.url] }).queryStatus('g');
   };
 
   it('has a type that no misspelt status fits', async () => {
@@ -182,7 +187,7 @@ describe('when nobody answers', () => {
       body: { code: 'NO_LEADER', message: text },
     }));
     const dead = await deadUrl();
-    const on = new DtmClient({ endpoints: [refusing.url, dead], ...ONE_ROUND });
+    const on = createClient({ endpoints: [refusing.url, dead], ...ONE_ROUND });
     const submit = on.saga().add({ action: 'http://a', compensate: '' }).submit();
     const error: unknown = await submit.catch((failed: unknown) => failed);
     expect(error).toMatchObject({ code: 'UNAVAILABLE', outcome: 'none' });
@@ -207,7 +212,7 @@ describe('when a node is slow to answer that it has no leader', () => {
       return { status: 503, body: { code: 'NO_LEADER', message: 'a majority may be down' } };
     });
     const limits = { attemptTimeoutMs: 2 * answerMs, totalTimeoutMs: 1.9 * answerMs };
-    const on = new DtmClient({ endpoints: [slow.url], ...limits });
+    const on = createClient({ endpoints: [slow.url], ...limits });
     const submitted = on.saga().add({ action: '', compensate: '' }).submit();
     await expect(submitted).rejects.toMatchObject({
       outcome: 'none',
@@ -221,7 +226,7 @@ describe('an endpoint with https:// whose port speaks no TLS', () => {
   it('is named as that, and was certainly sent nothing', async () => {
     const { url } = await startServer();
     const endpoints = [url.replace('http:', 'https:')];
-    const submitted = new DtmClient({ endpoints, ...ONE_ROUND })
+    const submitted = createClient({ endpoints, ...ONE_ROUND })
       .saga()
       .add({ action: '', compensate: '' })
       .submit();
@@ -235,9 +240,9 @@ describe('an endpoint with the port of the other protocol', () => {
     const grpcPort = createHttp2Server().listen(0, '127.0.0.1');
     await once(grpcPort, 'listening');
     const url = `http://127.0.0.1:${(grpcPort.address() as AddressInfo).port}`;
-    const overHttp = new DtmClient({ endpoints: [url], ...ONE_ROUND });
+    const overHttp = createClient({ endpoints: [url], ...ONE_ROUND });
     const address = (await startServer()).url.replace('http://', '');
-    const overGrpc = new DtmClient({ endpoints: [address], protocol: 'grpc', ...ONE_ROUND });
+    const overGrpc = createClient({ endpoints: [address], protocol: 'grpc', ...ONE_ROUND });
     await Promise.all([
       expect(overHttp.newGid()).rejects.toThrow('Is this the gRPC port?'),
       expect(overGrpc.newGid()).rejects.toThrow('Is this the HTTP port?'),
@@ -254,7 +259,7 @@ describe('an endpoint with the port of the other protocol', () => {
     const grpcPort = createHttp2Server().listen(0, '127.0.0.1');
     await once(grpcPort, 'listening');
     const url = `http://127.0.0.1:${(grpcPort.address() as AddressInfo).port}`;
-    const overHttp = new DtmClient({ endpoints: [url], ...ONE_ROUND });
+    const overHttp = createClient({ endpoints: [url], ...ONE_ROUND });
     await expect(overHttp.newGid()).rejects.toThrow('Is this the gRPC port?');
     setGlobalDispatcher(before);
     await own.close();

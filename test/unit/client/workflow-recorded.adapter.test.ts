@@ -6,7 +6,12 @@
 import { readFileSync } from 'node:fs';
 import { status as Status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { DtmClient, FailureError, type WorkflowRun } from '../../../src/client/index.ts';
+import {
+  type AssentClient,
+  createClient,
+  FailureError,
+  type WorkflowRun,
+} from '../../../src/client/index.ts';
 import { type GrpcTestService, startGrpcService } from '../../support/grpc-service.ts';
 import { type FakeServer, SUCCESS, startServer, stopServers } from './lib/fake-dtm.ts';
 import { EMPTY_REPLY, FakeGrpcDtm } from './lib/fake-grpc-dtm.ts';
@@ -109,7 +114,7 @@ async function refusals(run: WorkflowRun): Promise<never> {
 }
 
 interface FakeDtm {
-  readonly client: DtmClient;
+  readonly client: AssentClient;
   readonly callback: string;
   prepared(): string;
   registered(): string[];
@@ -127,7 +132,7 @@ async function overHttp(stored: readonly RecordedStep[]): Promise<FakeDtm> {
       : SUCCESS,
   );
   return {
-    client: new DtmClient({ endpoints: [dtm.url], ...LONG_TIMEOUTS }),
+    client: createClient({ endpoints: [dtm.url], ...LONG_TIMEOUTS }),
     callback: 'http://callback/resume',
     prepared: () => dtm.one('prepareWorkflow').text,
     registered: () =>
@@ -153,7 +158,7 @@ async function overGrpc(stored: readonly RecordedStep[]): Promise<FakeDtm> {
       ? { kind: 'reply', message: { Transaction: { Status: 'prepared' }, Progresses } }
       : EMPTY_REPLY,
   );
-  const client = new DtmClient({ endpoints: [dtm.address], protocol: 'grpc', ...LONG_TIMEOUTS });
+  const client = createClient({ endpoints: [dtm.address], protocol: 'grpc', ...LONG_TIMEOUTS });
   return {
     client,
     callback: 'callback:1',

@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
-  DtmClient,
+  createClient,
   FailureError,
   NondeterminismError,
   type WorkflowRun,
@@ -59,7 +59,7 @@ const [charge, reserve, ship] = [call('/charge'), call('/reserve'), call('/ship'
 const pay = (amount: number) => call('/pay', { payload: amount });
 
 function deploy(...steps: readonly Step[]) {
-  const client = new DtmClient({ endpoints: [dtm.url] });
+  const client = createClient({ endpoints: [dtm.url] });
   return client.workflows({ callback: 'http://me' }).register('w', async (run) => {
     for (const step of steps) await step(run);
     return 'done';
@@ -83,7 +83,7 @@ describe('steps of one helper, without names', () => {
   it('stop when a deploy inserts one, and go on with the old code', async () => {
     let isCrashing = true;
     const workflows = () =>
-      new DtmClient({ endpoints: [dtm.url] }).workflows({ callback: 'http://me' });
+      createClient({ endpoints: [dtm.url] }).workflows({ callback: 'http://me' });
     const before = workflows().register('w', async (run) => {
       await step(run, 'charge');
       if (isCrashing) throw new Error('crash');

@@ -1,7 +1,7 @@
 // `explore` cancels a workflow in the way that the workflow has chosen.
 
 import { expect, it } from 'vitest';
-import { createWorkflow, fetchHandler } from '../../../src/client/index.ts';
+import { createRouter, createWorkflow } from '../../../src/client/index.ts';
 import { explore, type Failure, type TestCluster } from '../../../src/testing/index.ts';
 
 function payThenBook(onTimeout: 'cancel' | 'tryCancel', isChild: boolean) {
@@ -32,7 +32,7 @@ function payThenBook(onTimeout: 'cancel' | 'tryCancel', isChild: boolean) {
     transaction(cluster: TestCluster) {
       const workflows = [payout, nightly];
       const worker = cluster.client.worker({ callback: 'http://app/resume', workflows });
-      cluster.serve('http://app', fetchHandler({ '/resume': worker }));
+      cluster.serve('http://app', createRouter({ '/resume': worker }, { signature: false }).fetch);
       return worker.start(isChild ? nightly : payout, undefined, { gid: 'g' });
     },
     invariant: (paths: Set<string>) => paths.has('/pay') === paths.has('/book'),

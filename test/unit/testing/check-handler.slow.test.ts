@@ -209,7 +209,7 @@ it('passes a message on commit', async () => {
   await expect(checked).resolves.toBeUndefined();
 });
 
-it("passes a message in the handler's barrier call, and a remembered result", async () => {
+it("passes a message in the handler's barrier call", async () => {
   const checked = checkHandler({
     setup(cluster) {
       const { barrier, insert, state } = bankIn(cluster);
@@ -217,18 +217,14 @@ it("passes a message in the handler's barrier call, and a remembered result", as
       cluster.serve('http://shop', createRouter({ '/check': checkBack }, { signature: false }));
       const action = branchHandler((branch) =>
         cluster.client
-          .msg({ gid: branch.deriveGid('receipt') })
+          .msg()
           .add({ action: 'http://mail' })
-          .doAndSubmitWithin(branch, 'http://shop/check', async () =>
-            barrier.remember(branch, () => {
-              insert(5);
-              return 5;
-            }),
+          .sendOnCommit(
+            { id: branch.deriveGid('receipt'), barrier, branch, checkBack: 'http://shop/check' },
+            () => insert(5),
           ),
       );
-      const compensate = branchHandler((branch) =>
-        barrier.undo<number>(branch, (_, cents) => insert(-cents)),
-      );
+      const compensate = branchHandler((branch) => barrier.call(branch, () => insert(-5)));
       return { action, compensate, state };
     },
   });

@@ -1,10 +1,10 @@
 // `explore` on workflows with children, and on one that never ends by itself.
 
 import { expect, it } from 'vitest';
-import { defineWorkflow, type Flow, fetchHandler, typed } from '../../../src/client/index.ts';
+import { createRouter, createWorkflow, type StrictFlow, typed } from '../../../src/client/index.ts';
 import { explore, type Failure, type TestCluster } from '../../../src/testing/index.ts';
 
-const pay = defineWorkflow({
+const pay = createWorkflow({
   name: 'pay',
   input: typed<string>(),
   signals: { never: typed<null>() },
@@ -20,8 +20,8 @@ const pay = defineWorkflow({
   },
 });
 
-function payout(run: (flow: Flow) => Promise<unknown>) {
-  const workflow = defineWorkflow({ name: 'payout', run });
+function payout(run: (flow: StrictFlow) => Promise<unknown>) {
+  const workflow = createWorkflow({ name: 'payout', run });
   return {
     depth: 1,
     allow: ({ kind }: Pick<Failure, 'kind'>) => kind === 'key-expiry',
@@ -39,7 +39,7 @@ function payout(run: (flow: Flow) => Promise<unknown>) {
         callback: 'http://app/resume',
         workflows: [workflow, pay],
       });
-      cluster.serve('http://app', fetchHandler({ '/resume': worker }));
+      cluster.serve('http://app', createRouter({ '/resume': worker }, { signature: false }).fetch);
       return worker.start(workflow, undefined, { gid: 'payout' });
     },
     invariant: (paid: unknown[]) => new Set(paid).size === paid.length,

@@ -1,7 +1,7 @@
 import { setTimeout as realDelay } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import {
-  defineWorkflow,
+  createWorkflow,
   FailureError,
   InvalidRequestError,
   typed,
@@ -159,11 +159,14 @@ describe('time', () => {
 
   it('VT3: lets a typed workflow wait three days', async () => {
     const { cluster, client, paths } = await started();
-    const order = defineWorkflow({
+    const order = createWorkflow({
       name: 'order',
       signals: { approval: typed<boolean>() },
       async run(flow) {
-        await flow.step('slow', () => realDelay(20), { retry: { maxAttempts: 1 } });
+        await flow.step('slow', () => realDelay(20), {
+          retry: { maxAttempts: 1 },
+          compensate: false,
+        });
         await flow.call('a', { url: 'http://bank/a', compensate: { url: 'http://bank/undo' } });
         if (await flow.waitFor('approval', { timeout: '3d' })) return 'approved';
         throw new FailureError('not approved');

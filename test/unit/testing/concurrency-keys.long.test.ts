@@ -2,20 +2,20 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import {
-  defineWorkflow,
-  type Flow,
-  fetchHandler,
+  createRouter,
+  createWorkflow,
   KeyHeldError,
   RefusedError,
+  type StrictFlow,
   typed,
   UsageError,
 } from '../../../src/client/index.ts';
 import { startCluster } from '../../../src/testing/index.ts';
 
 const concurrencyKey = 'account:42';
-const step = (flow: Flow, name: string) =>
+const step = (flow: StrictFlow, name: string) =>
   flow.call(name, { url: `http://s/${name}`, payload: {}, compensate: { url: 'http://s/undo' } });
-const waiting = defineWorkflow({
+const waiting = createWorkflow({
   name: 'waiting',
   signals: { go: typed<null>() },
   async run(flow) {
@@ -25,17 +25,17 @@ const waiting = defineWorkflow({
     return flow.now().getTime();
   },
 });
-const impatient = defineWorkflow({
+const impatient = createWorkflow({
   name: 'impatient',
   timeout: '1m',
   run: (flow) => step(flow, 'x'),
 });
-const keyedChild = defineWorkflow({
+const keyedChild = createWorkflow({
   name: 'keyed',
   headers: { 'Assent-Options': '{"concurrency_key":"k"}' },
   run: () => Promise.resolve(),
 });
-const parent = defineWorkflow({
+const parent = createWorkflow({
   name: 'parent',
   run: (flow) => flow.executeChild('child', keyedChild, undefined),
 });
@@ -47,7 +47,7 @@ async function shop() {
   const workflows = [waiting, impatient, parent, keyedChild];
   const options = { callback: 'http://app/resume', workflows, onError: () => undefined };
   const worker = cluster.client.worker(options);
-  cluster.serve('http://app', fetchHandler({ '/resume': worker }));
+  cluster.serve('http://app', createRouter({ '/resume': worker }, { signature: false }).fetch);
   const saga = (gid: string, more = {}) =>
     cluster.client
       .saga({ gid, concurrencyKey, ...more })

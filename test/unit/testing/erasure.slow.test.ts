@@ -3,21 +3,21 @@
 import { expect, it, onTestFinished } from 'vitest';
 import {
   AlreadyEndedError,
-  defineWorkflow,
-  fetchHandler,
+  createRouter,
+  createWorkflow,
   typed,
 } from '../../../src/client/index.ts';
 import { startCluster } from '../../../src/testing/index.ts';
 
 const labels = { customer: 'c-17' };
 const label = 'customer=c-17';
-const pay = defineWorkflow({
+const pay = createWorkflow({
   name: 'pay',
   input: typed<string>(),
   run: (flow, path) =>
     flow.call('pay', { url: `http://s/${path}`, compensate: { url: 'http://s/undo' } }),
 });
-const monthly = defineWorkflow({
+const monthly = createWorkflow({
   name: 'monthly',
   input: typed<number>(),
   signals: { go: typed<null>() },
@@ -27,12 +27,12 @@ const monthly = defineWorkflow({
     await flow.waitFor('go');
   },
 });
-const wide = defineWorkflow({
+const wide = createWorkflow({
   name: 'wide',
   input: typed<number>(),
   run: (flow, length) => flow.fanOut('n', nothing, Array.from({ length }, String)),
 });
-const nothing = defineWorkflow({
+const nothing = createWorkflow({
   name: 'nothing',
   input: typed<string>(),
   run: () => Promise.resolve(),
@@ -52,7 +52,7 @@ async function shop() {
     workflows,
     onError: () => undefined,
   });
-  cluster.serve('http://app', fetchHandler({ '/resume': worker }));
+  cluster.serve('http://app', createRouter({ '/resume': worker }, { signature: false }).fetch);
   const saga = (gid: string, action: string, more = {}) =>
     client
       .saga({ gid, labels, ...more })

@@ -2,10 +2,10 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import Database from 'libsql';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import {
-  type Branch,
+  Branch,
   barrierSchema,
   branchFromQuery,
-  defineWorkflow,
+  createWorkflow,
   sqliteBarrier,
 } from '../../../src/client/index.ts';
 import {
@@ -67,13 +67,15 @@ const TRANSACTIONS = {
       for (const payload of [1, 10])
         await tcc.callBranch({ try: ADD, confirm: 'http://bank/confirm', cancel: UNDO, payload });
     }),
-  message: ({ client }, bank) =>
-    client
-      .msg()
-      .add({ action: ADD, payload: 10 })
-      .doAndSubmit('http://bank/check', async (branch) => {
-        bank.barrier.call(branch, () => bank.insert(1));
-      }),
+  message: async ({ client }, bank) => {
+    const message = client.msg().add({ action: ADD, payload: 10 });
+    await message.prepare('http://bank/check');
+    bank.barrier.call(
+      new Branch({ gid: message.gid, transactionType: 'msg', branchId: '00', op: 'msg' }),
+      () => bank.insert(1),
+    );
+    await message.submit();
+  },
   'message on commit': ({ client }, bank) =>
     client
       .msg()
@@ -123,10 +125,10 @@ const reportOf = (exploring: Promise<unknown>): Promise<ExplorationError> =>
   );
 const kindsOf = ({ failures }: ExplorationError) => failures.map(({ kind }) => kind);
 
-type Body = Parameters<typeof defineWorkflow>[0]['run'];
+type Body = Parameters<typeof createWorkflow>[0]['run'];
 
 function workflowOn(cluster: TestCluster, run: Body, options: { gid?: string } = { gid: 'g' }) {
-  const workflow = defineWorkflow({ name: 'w', run });
+  const workflow = createWorkflow({ name: 'w', run });
   const worker = cluster.client.worker({ callback: 'http://app/resume', workflows: [workflow] });
   cluster.serve('http://app', async ({ url }) => {
     const answer = await worker.serveCallback(url);
@@ -239,9 +241,13 @@ describe('the failures', () => {
     const transaction: Transaction = (cluster, bank) =>
       workflowOn(cluster, async (flow) => {
         const share = Math.floor(Math.random() * 2 ** 40);
-        await flow.step('a', (branch) => Promise.resolve().then(() => bank.move(branch, share)));
-        await flow.step('b', (branch) =>
-          Promise.resolve().then(() => bank.move(branch, 11 - share)),
+        await flow.step('a', (branch) => Promise.resolve().then(() => bank.move(branch, share)), {
+          compensate: false,
+        });
+        await flow.step(
+          'b',
+          (branch) => Promise.resolve().then(() => bank.move(branch, 11 - share)),
+          { compensate: false },
         );
       });
     const allow = ({ kind }: { kind: FailureKind }) => kind === 'program-crash';
@@ -274,13 +280,19 @@ describe('a typed workflow', () => {
   const undone = { url: ADD, payload: 11, compensate: { url: UNDO } };
 
   it.each<[string, (bank: Bank) => Body]>([
-    ['during the action', () => (flow) => flow.call('a', { url: ADD, payload: 11 })],
-    ['during the code of step a', (bank) => (flow) => flow.step('a', adding(bank, 11))],
+    [
+      'during the action',
+      () => (flow) => flow.call('a', { url: ADD, payload: 11, compensate: false }),
+    ],
+    [
+      'during the code of step a',
+      (bank) => (flow) => flow.step('a', adding(bank, 11), { compensate: false }),
+    ],
     [
       'while it waits',
       (bank) => async (flow) => {
         await flow.sleep('first', '1h');
-        await flow.step('a', adding(bank, 11));
+        await flow.step('a', adding(bank, 11), { compensate: false });
       },
     ],
   ])('is cancelled %s', async (words, bodyOf) => {
@@ -298,13 +310,13 @@ describe('a typed workflow', () => {
 
   it('needs a compensation for its last step, unless it is never cancelled', async () => {
     const transaction: Transaction = (cluster) =>
-      workflowOn(cluster, (flow) => flow.call('a', { url: ADD, payload: 11 }));
+      workflowOn(cluster, (flow) => flow.call('a', { url: ADD, payload: 11, compensate: false }));
     expect(kindsOf(await reportOf(explore(scenario(transaction))))).toEqual(['cancel']);
     await explore(scenario(transaction, { depth: 1, allow: ({ kind }) => kind !== 'cancel' }));
   });
 
   it.each<[string, Body]>([
-    ['step', (flow) => flow.step('a', () => Promise.resolve(1))],
+    ['step', (flow) => flow.step('a', () => Promise.resolve(1), { compensate: false })],
     ['sleep', (flow) => flow.sleep('a', '1h')],
   ])('repeats the code behind its last %s after a crash', async (_name, last) => {
     const transaction: Transaction = (cluster, bank) =>

@@ -3,36 +3,36 @@
 import { expect, it, onTestFinished } from 'vitest';
 import {
   AlreadyEndedError,
-  defineWorkflow,
+  createRouter,
+  createWorkflow,
   FailureError,
-  type Flow,
-  fetchHandler,
+  type StrictFlow,
 } from '../../../src/client/index.ts';
 import { type ClusterOptions, startCluster } from '../../../src/testing/index.ts';
 import { operatorOf } from '../client/typed-workflows/operator.ts';
 
-const charge = (flow: Flow): Promise<unknown> =>
+const charge = (flow: StrictFlow): Promise<unknown> =>
   flow.call('charge', {
     url: 'http://pay/charges',
     payload: {},
     idempotency: 'key',
     compensate: { url: 'http://pay/refunds' },
   });
-const credit = (flow: Flow): Promise<unknown> =>
+const credit = (flow: StrictFlow): Promise<unknown> =>
   flow.call('credit', {
     url: 'http://wallet/credit',
     payload: {},
     compensate: { url: 'http://wallet/debit' },
   });
-const paying = defineWorkflow({ name: 'paying', run: charge });
-const crediting = defineWorkflow({ name: 'crediting', run: credit });
-const both = async (flow: Flow) => {
+const paying = createWorkflow({ name: 'paying', run: charge });
+const crediting = createWorkflow({ name: 'crediting', run: credit });
+const both = async (flow: StrictFlow) => {
   await charge(flow);
   await credit(flow);
 };
 
 async function shop(
-  run: (flow: Flow) => Promise<unknown>,
+  run: (flow: StrictFlow) => Promise<unknown>,
   {
     settings = {},
     ...options
@@ -41,14 +41,14 @@ async function shop(
   const cluster = await startCluster({ settings });
   onTestFinished(() => cluster.close());
   for (const url of ['http://pay', 'http://wallet']) cluster.serve(url, () => Response.json({}));
-  const plan = defineWorkflow({ name: 'plan', run, ...options });
+  const plan = createWorkflow({ name: 'plan', run, ...options });
   const workflows = [plan, paying, crediting];
   const worker = cluster.client.worker({
     callback: 'http://app/resume',
     workflows,
     onError: () => undefined,
   });
-  cluster.serve('http://app', fetchHandler({ '/resume': worker }));
+  cluster.serve('http://app', createRouter({ '/resume': worker }, { signature: false }).fetch);
   const start = (gid = 'g') => worker.start(plan, undefined, { gid });
   const calls = (path: string) => cluster.calls.filter(({ url }) => url.includes(path)).length;
   const skipDays = async (days: number) => {
@@ -62,7 +62,7 @@ async function shop(
 }
 
 let runCount = 0;
-it.each<[string, (flow: Flow) => Promise<unknown>]>([
+it.each<[string, (flow: StrictFlow) => Promise<unknown>]>([
   ['one workflow', both],
   [
     'a child with the key',
@@ -88,7 +88,8 @@ it.each<[string, (flow: Flow) => Promise<unknown>]>([
   [
     'an earlier run with the key',
     async (flow) => {
-      if ((await flow.step('count', () => (runCount += 1))) > 1) return credit(flow);
+      if ((await flow.step('count', () => (runCount += 1), { compensate: false })) > 1)
+        return credit(flow);
       await charge(flow);
       return flow.continueAsNew(undefined);
     },
@@ -133,7 +134,7 @@ it.each([
   expect(calls(path)).toBe(2);
 });
 
-it.each<[string, (flow: Flow) => Promise<unknown>]>([
+it.each<[string, (flow: StrictFlow) => Promise<unknown>]>([
   ['g', charge],
   ['g~c', (flow) => flow.executeChild('c', paying, undefined)],
 ])('GR2: stops %s before a key that the first workflow has not reached', async (gid, pay) => {
@@ -162,7 +163,7 @@ it("GR1: remembers a child's own gid if its parent uses a key later", async () =
 });
 
 it('remembers a workflow and its children for its gidRetention', async () => {
-  const run = (flow: Flow) => flow.executeChild('c', crediting, undefined);
+  const run = (flow: StrictFlow) => flow.executeChild('c', crediting, undefined);
   const { cluster, start, calls, skipDays } = await shop(run, {
     gidRetention: '90d',
     settings: { 'retention.purgeBatchMax': 1 },
@@ -196,7 +197,7 @@ it('remembers a saga with a gidRetention, and rejects one of zero', async () => 
   await expect(submit('9d')).rejects.toMatchObject({ ending: 'succeeded' });
 });
 
-it.each<[string, (flow: Flow) => Promise<unknown>]>([
+it.each<[string, (flow: StrictFlow) => Promise<unknown>]>([
   ['g', credit],
   ['g~c', (flow) => flow.executeChild('c', crediting, undefined)],
 ])('GR4: the rollback of %s tells the barrier that its gid is reused', async (_, first) => {

@@ -1,10 +1,10 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import {
   type CallStep,
-  defineWorkflow,
+  createRouter,
+  createWorkflow,
   FailureError,
-  type Flow,
-  fetchHandler,
+  type StrictFlow,
 } from '../../../src/client/index.ts';
 import { explore, startCluster, type TestCluster } from '../../../src/testing/index.ts';
 import { type Account, CHARGES, ordering, sceneOf } from './payment-scenes.ts';
@@ -32,7 +32,8 @@ const sagaStep = (more: object = {}) => ({
   ...more,
 });
 
-const ship = (flow: Flow) => flow.call('ship', { url: 'http://shop/ship' });
+const ship = (flow: StrictFlow) =>
+  flow.call('ship', { url: 'http://shop/ship', compensate: false });
 
 async function withSdk({ provider }: Account, path: string, key: string | undefined) {
   const response = await provider.fetch(CHARGES + path, {
@@ -104,10 +105,13 @@ async function started(
     });
   const stop = serve();
   cluster.serve('http://shop/refuse', () => new Response('no', { status: 409 }));
-  const start = async (run: (flow: Flow) => Promise<unknown>) => {
-    const order = defineWorkflow({ name: 'order', run });
+  const start = async (run: (flow: StrictFlow) => Promise<unknown>) => {
+    const order = createWorkflow({ name: 'order', run });
     const worker = cluster.client.worker({ callback: 'http://shop/resume', workflows: [order] });
-    const down = cluster.serve('http://shop/resume', fetchHandler({ '/resume': worker }));
+    const down = cluster.serve(
+      'http://shop/resume',
+      createRouter({ '/resume': worker }, { signature: false }).fetch,
+    );
     return { handle: await cluster.run(worker.start(order, undefined, { gid: 'g' })), down };
   };
   const lines = () => calls().map(({ from, method, url }) => `${from} ${method} ${url}`);

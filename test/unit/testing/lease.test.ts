@@ -1,16 +1,16 @@
 // A leap in time ends the leader's lease. Time must not leap again while a call waits for the next one.
 
 import { expect, it } from 'vitest';
-import { defineWorkflow, fetchHandler, typed } from '../../../src/client/index.ts';
+import { createRouter, createWorkflow, typed } from '../../../src/client/index.ts';
 import { explore } from '../../../src/testing/index.ts';
 
-const order = defineWorkflow({
+const order = createWorkflow({
   name: 'order',
   signals: { approval: typed<boolean>() },
   async run(flow) {
-    await flow.call('reserve', { url: 'http://shop/reserve' });
+    await flow.call('reserve', { url: 'http://shop/reserve', compensate: false });
     await flow.waitFor('approval', { timeout: '3d' });
-    await flow.call('charge', { url: 'http://shop/charge' });
+    await flow.call('charge', { url: 'http://shop/charge', compensate: false });
   },
 });
 
@@ -24,7 +24,10 @@ it.each(['g107', 'g251', 'g339'])(
       setup(cluster) {
         const worker = cluster.client.worker({ callback: 'http://shop/back', workflows: [order] });
         cluster.serve('http://shop', () => Response.json({}));
-        cluster.serve('http://shop/back', fetchHandler({ '/back': worker }));
+        cluster.serve(
+          'http://shop/back',
+          createRouter({ '/back': worker }, { signature: false }).fetch,
+        );
         return worker;
       },
       async transaction(_cluster, worker) {

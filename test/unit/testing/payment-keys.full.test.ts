@@ -1,7 +1,7 @@
 // The scenes of payment-mistakes.slow.test.ts, written with `idempotency`, keep the balance.
 
 import { expect, it } from 'vitest';
-import { FailureError, type Flow, type StepContext } from '../../../src/client/index.ts';
+import { FailureError, type StepContext, type StrictFlow } from '../../../src/client/index.ts';
 import { explore } from '../../../src/testing/index.ts';
 import {
   CHARGES,
@@ -22,7 +22,7 @@ const paying = (cards: string[]) =>
       flow.call(card, { ...keyed, payload: { card }, compensate: { url: REFUNDS } }),
     ),
   );
-const outOfStock = (charge: (flow: Flow) => Promise<unknown>): Scene => ({
+const outOfStock = (charge: (flow: StrictFlow) => Promise<unknown>): Scene => ({
   ...sceneOf(
     ordering(async (flow) => {
       await charge(flow);

@@ -1,7 +1,7 @@
 // The obvious code against a provider moves money wrongly. The kit must find each mistake.
 
 import { describe, expect, it } from 'vitest';
-import { FailureError, type Flow } from '../../../src/client/index.ts';
+import { FailureError, type StrictFlow } from '../../../src/client/index.ts';
 import { explore } from '../../../src/testing/index.ts';
 import {
   CHARGES,
@@ -15,7 +15,7 @@ import {
   withAnyCard,
 } from './payment-scenes.ts';
 
-const ownKey = (flow: Flow, name: string) => ({ 'Idempotency-Key': `${flow.gid}:${name}` });
+const ownKey = (flow: StrictFlow, name: string) => ({ 'Idempotency-Key': `${flow.gid}:${name}` });
 const refund = { url: REFUNDS };
 const refunded = ordering((flow) =>
   flow.call('charge', {
@@ -35,6 +35,7 @@ describe('a key in a header of its own', () => {
           payload: { card },
           headers: ownKey(flow, card),
           refusedBy: [402],
+          compensate: false,
         }),
       ),
     );
@@ -99,10 +100,14 @@ it("fails the calls of a provider's SDK in a step", async () => {
   const charging = (headers: Record<string, string>): Scene => ({
     ...sceneOf(
       ordering((flow, { provider }) =>
-        flow.step('charge', async () => {
-          const response = await provider.fetch(CHARGES, { method: 'POST', headers });
-          if (!response.ok) throw new Error(`status ${response.status}`);
-        }),
+        flow.step(
+          'charge',
+          async () => {
+            const response = await provider.fetch(CHARGES, { method: 'POST', headers });
+            if (!response.ok) throw new Error(`status ${response.status}`);
+          },
+          { compensate: false },
+        ),
       ),
     ),
     ...only('slow', 'server-error', 'late'),
@@ -114,7 +119,7 @@ it("fails the calls of a provider's SDK in a step", async () => {
 
 describe("a secret in a workflow's headers", () => {
   const headers = { 'X-Secret': 'old' };
-  const charging = (flow: Flow) => flow.call('charge', { url: CHARGES, compensate: refund });
+  const charging = (flow: StrictFlow) => flow.call('charge', { url: CHARGES, compensate: refund });
 
   it('reaches the provider', async () => {
     const { message } = await findingOf({

@@ -2,10 +2,10 @@
 
 import { expect } from 'vitest';
 import {
-  defineWorkflow,
-  type Flow,
-  fetchHandler,
+  createRouter,
+  createWorkflow,
   StepRefusedError,
+  type StrictFlow,
 } from '../../../src/client/index.ts';
 import {
   ExplorationError,
@@ -69,13 +69,13 @@ export function sceneOf(
 }
 
 export function ordering(
-  run: (flow: Flow, account: Account) => Promise<unknown>,
+  run: (flow: StrictFlow, account: Account) => Promise<unknown>,
   more: { headers?: Record<string, string> } = {},
 ) {
   return (cluster: TestCluster, account: Account) => {
-    const order = defineWorkflow({ name: 'order', ...more, run: (flow) => run(flow, account) });
+    const order = createWorkflow({ name: 'order', ...more, run: (flow) => run(flow, account) });
     const worker = cluster.client.worker({ callback: 'http://shop/resume', workflows: [order] });
-    cluster.serve('http://shop', fetchHandler({ '/resume': worker }));
+    cluster.serve('http://shop', createRouter({ '/resume': worker }, { signature: false }).fetch);
     return worker.start(order, undefined, { gid: 'order-1' });
   };
 }

@@ -1,7 +1,7 @@
 // An exploration tries its failures on a signal-with-start, and on a client that waits for progress.
 
 import { expect, it } from 'vitest';
-import { createWorkflow, fetchHandler, repeatable, typed } from '../../../src/client/index.ts';
+import { createRouter, createWorkflow, repeatable, typed } from '../../../src/client/index.ts';
 import { explore } from '../../../src/testing/index.ts';
 
 const cart = createWorkflow({
@@ -22,7 +22,10 @@ it('no failure sends the signal twice, or loses the last value', async () => {
     setup(cluster) {
       cluster.serve('http://stock', () => Response.json({}));
       const options = { callback: 'http://shop/resume', workflows: [cart], verifyCallback: false };
-      cluster.serve('http://shop', fetchHandler({ '/resume': cluster.client.worker(options) }));
+      cluster.serve(
+        'http://shop',
+        createRouter({ '/resume': cluster.client.worker(options) }, { signature: false }).fetch,
+      );
     },
     async transaction({ client }) {
       const options = { gid: 'g', callback: 'http://shop/resume', id: 'event' };

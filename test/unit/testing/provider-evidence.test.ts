@@ -40,7 +40,7 @@ const workflow = ({ alreadyUndone = [], ...options }: Options) =>
       compensate,
       ...options,
     });
-    await flow.call('ship', { url: SHIP });
+    await flow.call('ship', { url: SHIP, compensate: false });
   });
 
 describe.each([

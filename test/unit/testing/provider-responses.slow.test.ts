@@ -61,7 +61,7 @@ const workflow = ({ refund, ...rules }: Rules, more: Partial<CallStep> = {}) =>
   ordering(async (flow) => {
     const compensate = { url: REFUNDS, ...(refund && { outcome: refund }) };
     await flow.call('charge', { url: CHARGES, idempotency: 'key', compensate, ...rules, ...more });
-    await flow.call('ship', { url: SHIP });
+    await flow.call('ship', { url: SHIP, compensate: false });
   });
 
 type Reply = readonly [status: number, body: unknown, headers?: Record<string, string>];
@@ -220,7 +220,9 @@ it.each<[Partial<CallStep>, RegExp]>([
   [{ compensate: { url: REFUNDS, outcome: RESULT_CODE } }, /need a call with idempotency/],
   [{ refusedBy: [DECLINED] }, /refusedBy must be a list of statuses/],
 ])('a call without a key rejects %j', async (more, message) => {
-  const paying = ordering((flow) => flow.call('charge', { url: CHARGES, ...more }));
+  const paying = ordering((flow) =>
+    flow.call('charge', { url: CHARGES, compensate: false, ...more }),
+  );
   await expect(ordered(paying, [])).rejects.toThrow(message);
 });
 
@@ -255,8 +257,13 @@ it('so does that about a later step, as the error of its workflow', async () => 
   const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
   onTestFinished(() => warn.mockRestore());
   const paying = ordering(async (flow) => {
-    await flow.call('first', { url: CHARGES });
-    await flow.call('second', { url: CHARGES, idempotency: 'key', refusedBy: [409] });
+    await flow.call('first', { url: CHARGES, compensate: false });
+    await flow.call('second', {
+      url: CHARGES,
+      idempotency: 'key',
+      refusedBy: [409],
+      compensate: false,
+    });
   });
   const { record } = await ordered(paying, [AUTHORISED]);
   expect((await record()).lastError).toContain('step second: refusedBy must be a list');

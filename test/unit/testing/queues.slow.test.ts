@@ -24,7 +24,7 @@ const reminder = createWorkflow({
 const workflows = [reminder];
 
 async function start() {
-  const cluster = await startMemoryCluster({ requireIds: true });
+  const cluster = await startMemoryCluster();
   const logged = vi.spyOn(console, 'error');
   onTestFinished(async () => {
     await cluster.close();
@@ -115,7 +115,6 @@ function shop(cluster: TestCluster, isIdempotent: boolean) {
 
 function exploreShop(isIdempotent: boolean, seen = new Set<string>()) {
   return explore({
-    requireIds: true,
     depth: 2,
     allow: ({ kind, url }) =>
       kind === 'early-program-crash' || (url === 'queue:shop' && kind === 'lost-response'),
@@ -157,7 +156,6 @@ it('rolls back the open transaction of a start that crashes, and renews its hand
   });
   const crashes = new Set<string | undefined>();
   await explore({
-    defaults: '1.0',
     depth: 1,
     allow: ({ kind }) => kind === 'program-crash',
     setup({ client }) {

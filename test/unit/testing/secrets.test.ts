@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { defineWorkflow, type Flow, typed } from '../../../src/client/index.ts';
+import { createWorkflow, type StrictFlow, typed } from '../../../src/client/index.ts';
 import { explore } from '../../../src/testing/index.ts';
 import { CHARGES, findingOf, only, ordering, type Scene, sceneOf } from './payment-scenes.ts';
 
@@ -14,10 +14,11 @@ const saga =
       .saga({ gid: 'order-1' })
       .add({ action: CHARGES, compensate: '', ...more })
       .submit();
-const calling = (more: object) => ordering((flow) => flow.call('pay', { url: CHARGES, ...more }));
+const calling = (more: object) =>
+  ordering((flow) => flow.call('pay', { url: CHARGES, compensate: false, ...more }));
 const withInput: Scene['transaction'] = ({ client }) => {
-  const run = (flow: Flow) => flow.call('pay', { url: CHARGES });
-  const order = defineWorkflow({ name: 'order', input: typed<{ key: string }>(), run });
+  const run = (flow: StrictFlow) => flow.call('pay', { url: CHARGES, compensate: false });
+  const order = createWorkflow({ name: 'order', input: typed<{ key: string }>(), run });
   const worker = client.worker({
     callback: 'http://shop',
     workflows: [order],
@@ -27,7 +28,7 @@ const withInput: Scene['transaction'] = ({ client }) => {
 };
 
 const publishing: Scene['transaction'] = ({ client }) => {
-  const order = defineWorkflow({
+  const order = createWorkflow({
     name: 'order',
     progress: typed<string>(),
     run(flow) {
@@ -47,7 +48,10 @@ it.each<[string, Scene['transaction']]>([
   ['the input', withInput],
   ['a payload, signal or result', saga({ payload: { key: SECRET } })],
   ['a payload, signal or result', saga({ payload: { more: 'x'.repeat(200_000), key: SECRET } })],
-  ['a payload, signal or result', ordering((flow) => flow.step('login', () => SECRET))],
+  [
+    'a payload, signal or result',
+    ordering((flow) => flow.step('login', () => SECRET, { compensate: false })),
+  ],
   ['the progress', publishing],
   ['the record', saga({ name: SECRET })],
 ])('finds a secret in %s', async (place, transaction) => {
@@ -57,10 +61,14 @@ it.each<[string, Scene['transaction']]>([
 
 it('finds a secret that only a failure stores', async () => {
   const paying = ordering((flow, { provider }) =>
-    flow.step('pay', async () => {
-      const request = { method: 'POST', headers: { 'Idempotency-Key': 'a' } };
-      if (!(await provider.fetch(CHARGES, request)).ok) throw new Error(`failed with ${SECRET}`);
-    }),
+    flow.step(
+      'pay',
+      async () => {
+        const request = { method: 'POST', headers: { 'Idempotency-Key': 'a' } };
+        if (!(await provider.fetch(CHARGES, request)).ok) throw new Error(`failed with ${SECRET}`);
+      },
+      { compensate: false },
+    ),
   );
   const { message } = await findingOf({ ...sceneOf(paying), ...only('server-error'), secrets });
   expect(message).toMatch(/^After 1 failure, secrets\[1\] is stored in a response or an error/);

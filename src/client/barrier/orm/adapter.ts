@@ -32,8 +32,6 @@ export interface OrmAdapter<Handle> {
    * reports a read-only error, so that the pool reaches the new primary after a failover.
    */
   readonly survivesDisconnect?: boolean;
-  /** @deprecated It has no effect. */
-  readonly hasLazyQueries?: boolean;
   /**
    * Runs `work` in a new transaction on a connection of its own. Commits if it resolves, and rolls
    * back if it rejects. Every statement of the handle must pass through `gate`.

@@ -75,6 +75,8 @@ export function ormBarrier<Handle>(
   adapter: OrmAdapter<Handle>,
   options: BarrierOptions = {},
 ): Barrier<Handle> {
+  if ('hasLazyQueries' in adapter)
+    throw new UsageError('an adapter has no option hasLazyQueries. Remove it');
   if (!['postgres', 'mysql'].includes(adapter.dialect)) {
     throw new UsageError(`an adapter's dialect is postgres or mysql, got ${adapter.dialect}`);
   }

@@ -3,9 +3,8 @@
 // message, or undefined. Pure.
 //
 // A new step that comes before recorded ones may be an insertion, which is safe. It may also be a
-// recorded step under a new name, which a barrier would treat as new work. So it runs only if
-// nothing suggests that a recorded step is gone (see also lenient/), and never in strict mode,
-// which `flow.patched()` also turns on.
+// recorded step under a new name, which a barrier would treat as new work. So it runs only if it
+// is listed in `changedSteps`, and nothing suggests that a recorded step is gone (see also lookahead/).
 
 import { messageOf } from '../../core/errors.ts';
 import type { Workflow } from '../definition.ts';
@@ -86,7 +85,7 @@ export function stepMismatch(
   if (begin.type === 'child' && !isRollingBack) return childMismatch(workflow, step, recorded);
   if (begin.type !== 'step') return undefined;
   const hasAddedCompensation = addedCompensationOf(step, recorded) !== undefined;
-  const isToRun = recorded.status === 'prepared' && !isRollingBack && !keepsKind(workflow, step);
+  const isToRun = recorded.status === 'prepared' && !isRollingBack && !keepsKind(step);
   const keyChange = isToRun || hasAddedCompensation ? keyMismatch(begin, recorded) : undefined;
   if (keyChange !== undefined) return keyChange;
   if (!hasAddedCompensation && (isRollingBack || isListedAsChanged(workflow, name)))
@@ -108,9 +107,9 @@ function keyMismatch(
   return `step ${name} has begun ${keyed ? 'without' : 'with'} an idempotency key, and a retry with${keyed ? '' : 'out'} the key could do its work twice. Deploy the earlier code until the step has ended`;
 }
 
-/** Code of `createWorkflow` always gets a key, so it keeps the kind with which it was recorded. */
-function keepsKind({ hasSafeDefaults }: Workflow, { work }: Step): boolean {
-  return hasSafeDefaults === true && typeof work?.action === 'function';
+/** Code always gets a key, so it keeps the kind with which it was recorded. */
+function keepsKind({ work }: Step): boolean {
+  return typeof work?.action === 'function';
 }
 
 function childMismatch(workflow: Workflow, step: Step, recorded: JournalRow): string | undefined {
@@ -136,12 +135,11 @@ export function newStepProblem(
   workflow: Workflow,
   added: readonly Step[],
   unreached: readonly JournalRow[],
-  isStrict: boolean,
 ): string | undefined {
   for (const step of added) {
     const change =
       renamedStepProblem(workflow, step, unreached) ??
-      (isStrict ? insertedStepProblem(workflow, step, unreached[0]) : undefined);
+      insertedStepProblem(workflow, step, unreached[0]);
     if (change !== undefined) return change;
   }
   return undefined;
@@ -169,7 +167,7 @@ function renamedStepProblem(
 }
 
 /**
- * Rejects an insertion in strict mode. `next` is the first recorded step that the function has not
+ * Rejects an insertion that is not listed. `next` is the first recorded step that the function has not
  * requested so far.
  */
 function insertedStepProblem(
@@ -178,8 +176,7 @@ function insertedStepProblem(
   next: JournalRow | undefined,
 ): string | undefined {
   if (next === undefined || isListedAsChanged(workflow, name)) return undefined;
-  const why = workflow.strict === true ? '' : ', and a patch has made the workflow strict';
-  return `the new step ${name} comes before the recorded step ${next.name}${why}. Put it behind flow.patched(), or deploy the code that recorded ${next.name}`;
+  return `the new step ${name} comes before the recorded step ${next.name}. Put it behind flow.patched(), or deploy the code that recorded ${next.name}`;
 }
 
 /** The error for a recorded step that the function skips. */
@@ -201,7 +198,6 @@ export function missingStepProblem(
 
 /** Why the current code cannot compensate the step, or undefined. */
 export function whyNotCompensable(
-  workflow: Workflow,
   { name, idempotency, resolve }: OpenStep,
   step: Step | undefined,
 ): string | undefined {
@@ -211,7 +207,7 @@ export function whyNotCompensable(
   return idempotency !== undefined &&
     step.begin.type === 'step' &&
     !step.begin.keyed &&
-    !keepsKind(workflow, step)
+    !keepsKind(step)
     ? `step ${name} has begun with an idempotency key, and has none now`
     : undefined;
 }

@@ -164,7 +164,6 @@ export class CommitPoints {
   branchBesidePivot(
     pivot: RequestedStep,
     requested: readonly RequestedStep[],
-    { hasSafeDefaults }: Workflow,
   ): UsageError | undefined {
     const undoable = new Set(
       requested.flatMap(({ step }) =>
@@ -178,7 +177,7 @@ export class CommitPoints {
       if (
         mattersToRollback(step.begin) ||
         // A branch that reads goes on to act on the result, which may be the pivot's debit.
-        (hasSafeDefaults && step.begin.type === 'step' && step.begin.read_only) ||
+        (step.begin.type === 'step' && step.begin.read_only) ||
         this.#stepsUpTo(step.name).some((name) => others.has(name))
       )
         return new UsageError(
@@ -254,10 +253,10 @@ export function addedCommitProblem(
   const rows = [...recorded.values()];
   const at = rows.findIndex(isNotYetReplayed);
   if (at < 0) return undefined;
-  // No error if the function may be waiting for a step that the deploy has inserted. Strict mode
-  // runs inserted steps only if they are listed in `changedSteps`.
+  // No error if the function may be waiting for a step that the deploy has inserted. Such a step
+  // runs only if it is listed in `changedSteps`.
   const isOld = (name: string, row: number): boolean =>
-    row < at || (workflow.strict === true && !isListedAsChanged(workflow, name));
+    row < at || !isListedAsChanged(workflow, name);
   const old = new Set(rows.flatMap(({ name }, row) => (isOld(name, row) ? [name] : [])));
   for (const { step, isDelivered } of requested.values())
     if (!isDelivered && !old.has(step.name)) return undefined;

@@ -305,10 +305,9 @@ export class Execution {
 
   /** Like a commit, a pivot must not follow a refusal that nothing has awaited. */
   #mayBeginPivot(pivot: RequestedStep): boolean {
-    const { commits, workflow } = this.#replayer;
+    const { commits } = this.#replayer;
     const error =
-      commits.branchBesidePivot(pivot, this.#replayer.steps(), workflow) ??
-      this.#replayer.unhandled()[0];
+      commits.branchBesidePivot(pivot, this.#replayer.steps()) ?? this.#replayer.unhandled()[0];
     if (error !== undefined) this.end(endingOfError(error));
     return error === undefined;
   }
@@ -327,7 +326,7 @@ export class Execution {
     if (marker !== undefined) return missedPatchMessage(marker);
     const names = added.map(({ name }) => name);
     return (
-      newStepProblem(workflow, added, unreached, this.#replayer.isStrict) ??
+      newStepProblem(workflow, added, unreached) ??
       (await this.#insertions.problem(names, unreached))
     );
   }

@@ -4,7 +4,7 @@
 //   FO1. A slice begins when all earlier ones have ended or stalled, and gets only the slots that
 //        their stragglers do not hold.
 //   FO2. The function sees only the end of the whole fan-out. So the moment at which a slice begins
-//        need not be replayed, and an older worker, which runs one slice at a time, can take over.
+//        need not be replayed, and a worker that runs one slice at a time can take over.
 
 import { failureIn, NondeterminismError } from '../../core/errors.ts';
 import { checkName, type FanOutOptions, type Workflow } from '../definition.ts';

@@ -6,7 +6,6 @@ import { messageOf, RefusedError } from '../../core/errors.ts';
 import { checkGid } from '../../transactions/transaction.ts';
 import { type Workflow, workflowsByName } from '../definition.ts';
 import { WorkflowNotFoundError } from '../errors.ts';
-import { rulesOf, underRules } from '../rules.ts';
 import { PATCH } from '../steps/fingerprint.ts';
 import type { WorkflowWire } from '../wire.ts';
 import type { BeginEvent, History, WorkflowEvent } from '../wire-types.ts';
@@ -36,7 +35,7 @@ export interface ReplayReport {
   readonly omittedCount: number;
   /**
    * The first 1,000 patches that a workflow has taken, and that the code does not reach. They are no
-   * findings, because the code may have kept their new paths. Under the defaults of 1.0, also those
+   * findings, because the code may have kept their new paths. It also has those
    * that `changedSteps` lists and a workflow has not taken, so that it may be on their old path.
    */
   readonly unreachedPatches: readonly {
@@ -81,7 +80,7 @@ export async function replayWorkflows(
     const workflow = byName.get(view?.workflow ?? '');
     if (view?.history === undefined || workflow === undefined) return undefined;
     counts.replayedCount += 1;
-    return replay(underRules(workflow, { defaults: '1.0' }), gid, view.history, view.generation);
+    return replay(workflow, gid, view.history, view.generation);
   }
 
   for await (const page of gids === undefined ? wire.running({ signal }) : [gids.map(checkGid)]) {
@@ -138,8 +137,7 @@ async function replay(
 
 /** The patches that this code has removed, and whose old path the workflow may be on. */
 function untakenPatches(workflow: Workflow, journal: History['journal']): readonly string[] {
-  if (rulesOf(workflow).defaults === undefined || journal.every(({ op }) => op === 'signal'))
-    return [];
+  if (journal.every(({ op }) => op === 'signal')) return [];
   return (workflow.changedSteps ?? [])
     .filter((name) => name.startsWith('patch:') && journal.every((row) => row.name !== name))
     .map((name) => name.slice('patch:'.length));

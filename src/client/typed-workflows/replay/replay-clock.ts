@@ -9,7 +9,7 @@ import type { Journal } from './journal.ts';
 
 const RANDOM_BYTES = 6;
 const NO_TIME =
-  'the time is not on record. flow.now() needs Assent 0.18 or later, and a function that awaits nothing but its steps';
+  'the time is not on record. flow.now() needs a function that awaits nothing but its steps';
 
 /** Provides `flow.now()` and `flow.random()`, with the same values in every replay. */
 export class ReplayClock {
@@ -72,7 +72,7 @@ export class ReplayClock {
     const { event, isSent } = this.#freshResult ?? {};
     // Never goes below a recorded time: this worker's clock may lag the cluster's, which may have
     // timestamped the end of an earlier sleep.
-    if (event !== undefined && isSent === false && event.isUntimed !== true)
+    if (event !== undefined && isSent === false)
       event.now_ms ??= Math.max(this.#latestMs, this.#journal.latestMs, Math.floor(this.#wallMs()));
     return event?.now_ms ?? this.#journal.times.get(name);
   }

@@ -1,6 +1,6 @@
-// The strict replayer: runs a workflow's function against its journal (the recorded steps and
+// The replayer: runs a workflow's function against its journal (the recorded steps and
 // results), and matches the steps that it requests by name. It does no I/O, and guesses nothing.
-// execution.ts adds what is new in a run, and lenient/ the guessing of non-strict workflows.
+// execution.ts adds what is new in a run.
 //
 // A step that the function has requested is *begun* once its start is in a checkpoint, and
 // *delivered* when the function receives its result. An *inserted* step is one that a deploy has
@@ -83,15 +83,6 @@ export class Replayer {
     return this.#ending;
   }
 
-  /**
-   * Whether insertions are forbidden. A patch implies that, or workers with and without it would
-   * mistake each other's steps for insertions.
-   */
-  get isStrict(): boolean {
-    if (this.workflow.strict === true || this.#patches.size > 0) return true;
-    return [...this.journal.recorded.values()].some(isMarker);
-  }
-
   /** The steps that the function has requested, in that order. */
   steps(): readonly RequestedStep[] {
     return [...this.#requested.values()];
@@ -116,9 +107,10 @@ export class Replayer {
       resultJson(await run(this.#flow(input.value) as never, input.value as never));
     // The flag stays set until the first `advance` is over.
     this.isAdvancing = true;
-    this.#attempt = new Attempt([this.gid, `run ${this.journal.generation} of ${name}`], {
-      isWorkflow: true,
-    });
+    this.#attempt = new Attempt(
+      [this.gid, `run ${this.journal.generation} of ${name}`],
+      'workflow',
+    );
     this.#attempt
       .run(() => this.#scope.run(execute))
       .then(
@@ -344,7 +336,7 @@ export class Replayer {
 
   /** Code has no fingerprint, so its repeat or its compensation would get the other path's values. */
   #checkPatchesBefore(step: JournalRow): void {
-    const [missed] = this.workflow.strictPatches === true ? this.missedMarkers(step) : [];
+    const [missed] = this.missedMarkers(step);
     if (missed !== undefined) throw new NondeterminismError(this.gid, missedPatchMessage(missed));
   }
 
@@ -403,15 +395,9 @@ export class Replayer {
     return requested?.step.name === name ? requested : undefined;
   }
 
-  /**
-   * The recorded steps that were not requested. Without `strictPatches`, patch markers are left
-   * out, so that a deploy can remove `flow.patched`.
-   */
+  /** The recorded steps and patch markers that were not requested. */
   unreached(): readonly JournalRow[] {
-    const hasMarkers = this.workflow.strictPatches === true;
-    return [...this.journal.recorded.values()].filter(
-      (row) => (hasMarkers || !isMarker(row)) && this.find(row.name) === undefined,
-    );
+    return [...this.journal.recorded.values()].filter((row) => this.find(row.name) === undefined);
   }
 
   /** Completes a commit or delivers a recorded result (EX1). Returns false if there is neither. */

@@ -6,7 +6,6 @@ import { transactionBody } from '../../coordinator/http-body.ts';
 import { checkFields, type FieldsOf, invalidOption } from '../../core/arguments.ts';
 import { checkGid } from '../../transactions/transaction.ts';
 import { type ChildOptions, checkWorkflow, type Workflow } from '../definition.ts';
-import { rulesOf, underRules } from '../rules.ts';
 import { checkDestination, rootStartRequest, startRequest } from '../start-request.ts';
 import { fingerprintOf } from './fingerprint.ts';
 import type { Step } from './steps.ts';
@@ -47,9 +46,7 @@ export function childStep(
   const fingerprint = fingerprintOf(parent.workflow, name, 'child', `${child.name} ${input}`);
   // Another parent can name the same gid, so this parent's does not cover it.
   const requestOf = options.gid === undefined ? startRequest : rootStartRequest;
-  const start = transactionBody(
-    requestOf(underRules(child, rulesOf(parent.workflow)), input, { ...options, gid }),
-  );
+  const start = transactionBody(requestOf(child, input, { ...options, gid }));
   return {
     name,
     begin: { type: 'child', name, fingerprint, start, concurrency: options[SLICE_CONCURRENCY] },

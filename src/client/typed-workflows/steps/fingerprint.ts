@@ -7,10 +7,7 @@ import type { Workflow } from '../definition.ts';
 
 /** The suffix of a fingerprint's kind, for a step with an idempotency key. */
 export const IDEMPOTENCY_KEY_SUFFIX = '+key';
-/**
- * The fingerprint of a patch marker. A client older than 0.17 mistakes it for a removed step, and
- * stops.
- */
+/** The fingerprint of a patch marker. */
 export const PATCH = 'patch::named';
 
 export function fingerprintOf(

@@ -2,15 +2,13 @@
 
 import { flagOf } from '../../core/arguments.ts';
 import { UsageError } from '../../core/errors.ts';
-import type { Workflow } from '../definition.ts';
 import type { CallStep, StepOptions } from '../step-options.ts';
 import type { BeginEvent, PivotRequest } from '../wire-types.ts';
 
 type Fields = Pick<Extract<BeginEvent, { readonly type: 'step' }>, 'pivot' | 'read_only'>;
 
-/** Checks that a step of `createWorkflow` declares its effect, and drops `compensate: false`. */
+/** Checks that a step declares its effect, and drops `compensate: false`. */
 export function withEffectChecked<Options extends CallStep | StepOptions<unknown>>(
-  { hasSafeDefaults }: Workflow,
   options: Options,
 ): Options {
   const { pivot, readOnly } = options;
@@ -18,9 +16,9 @@ export function withEffectChecked<Options extends CallStep | StepOptions<unknown
   const count = [compensate !== undefined, pivot === true, readOnly === true].filter(
     Boolean,
   ).length;
-  if (hasSafeDefaults && count !== 1) {
+  if (count !== 1) {
     throw new UsageError(
-      'a step needs exactly one of: compensate, to undo it; pivot: true, if it cannot be undone; readOnly: true, if it has no effect; compensate: false, if its effect may stay',
+      'a step needs exactly one of compensate, pivot and readOnly. If it pays or changes anything, give it compensate, to undo it, or pivot: true, if it cannot be undone. compensate: false is for an effect that may stay, like a log entry. Never mark a step that pays as readOnly: its failure would report that nothing was done, and the caller would pay again',
     );
   }
   return compensate === false ? { ...options, compensate: undefined } : options;
@@ -44,8 +42,6 @@ export function effectFields(
     flagOf(options.pivot, 'pivot'),
     flagOf(options.readOnly, 'readOnly'),
   ];
-  if ([isPivot, isReadOnly, options.compensate].filter(Boolean).length > 1)
-    throw new UsageError('a step can have only one of compensate, pivot and readOnly');
   return {
     ...(isPivot && { pivot: { ...request, barrier } }),
     ...(isReadOnly && { read_only: true }),

@@ -31,7 +31,7 @@ import type { Step } from './steps.ts';
 
 /** The names of the built-in workflows that run one slice. */
 export const FAN_OUT = 'assent.fanOut';
-/** An older worker does not know it, and so cannot take its items for dependent ones. */
+/** Running fan-outs have this name, so it must never change. */
 const FAN_OUT_INDEPENDENT = 'assent.fanOutIndependent';
 
 const OPTIONS: FieldsOf<FanOutOptions> = { concurrency: true, labels: true, independent: true };
@@ -168,7 +168,6 @@ export function resultsOfSlice(name: string, slice: Slice, values: unknown): unk
 export function sliceWorkflows(workflows: readonly Workflow[]): readonly Workflow[] {
   return [FAN_OUT, FAN_OUT_INDEPENDENT].map((name) => ({
     name,
-    strict: true,
     // Items and results of workers in Go pass through here, and would change.
     inexactNumbers: 'throw',
     run: (flow: Flow, slice: Slice) => {

@@ -15,7 +15,7 @@ import {
   signalOf,
   type Workflow,
 } from '../definition.ts';
-import { needsReceipt, rulesOf } from '../rules.ts';
+import { needsReceipt } from '../receipts.ts';
 import type { CallStep, RetryPolicy, StepContext, StepOptions } from '../step-options.ts';
 import { canonical, toJson } from '../wire.ts';
 import type { BeginEvent, Compensation } from '../wire-types.ts';
@@ -35,8 +35,8 @@ export interface HttpCall extends ResponseRule {
   readonly url: string;
   readonly method: string;
   readonly body: string;
-  /** The cluster then parks a call that keeps succeeding without a receipt. */
-  readonly hasDefaults?: boolean;
+  /** A repeat does no harm, so a success without a receipt does not park the call. */
+  readonly isReadOnly?: boolean;
   readonly headers: Readonly<Record<string, string>> | undefined;
 }
 
@@ -104,7 +104,6 @@ const STEP_FIELDS: FieldsOf<StepOptions<unknown>> = {
   readOnly: true,
   service: true,
   provider: true,
-  idempotent: true,
   timeout: true,
 };
 const COMPENSATION_FIELDS: FieldsOf<CompensationOptions> = {
@@ -136,7 +135,7 @@ export function callStep(
   given: CallStep & { readonly result?: Schema },
 ): Step {
   checkFields(given, 'its options', CALL_FIELDS);
-  const options = withEffectChecked(workflow, given);
+  const options = withEffectChecked(given);
   const { url, method = 'POST', headers, refusedBy = [], result, compensate, timeout } = options;
   const path = pathOf(url);
   if (!METHODS.includes(method))
@@ -182,7 +181,7 @@ export function callStep(
         refusedBy,
         trustAnyPage: options.trustAnyPage === true,
         requireReceipt,
-        hasDefaults: rulesOf(workflow).defaults !== undefined,
+        isReadOnly: options.readOnly === true,
       },
       compensate: undefined,
       retries: options.retry === undefined ? DEFAULT_RETRIES : retriesOf(options.retry),
@@ -193,7 +192,7 @@ export function callStep(
 }
 
 /**
- * An older node reads only the event's field, so that is set if either call needs a receipt.
+ * The event's field is set if either call needs a receipt, and a compensation can opt out.
  * `option` is the compensation's own, or else its step's.
  */
 function withReceiptFields<Undo extends Compensation | undefined>(
@@ -274,12 +273,12 @@ export function codeStep(
 ): Step {
   if (typeof execute !== 'function') throw invalidOption('its code', 'a function', execute);
   checkFields(given, 'its options', STEP_FIELDS);
-  const options = withProviderApplied(withEffectChecked(workflow, given));
+  const options = withProviderApplied(withEffectChecked(given));
   const { compensate, retry, timeout = CODE_TIMEOUT_MS } = options;
   const isCode = typeof compensate === 'function';
   const call =
     isCode || compensate === undefined ? undefined : compensationOf(compensate, '{}', undefined);
-  if (call && workflow.hasSafeDefaults && !Object.hasOwn(compensate ?? {}, 'payload'))
+  if (call && !Object.hasOwn(compensate ?? {}, 'payload'))
     throw new UsageError(
       'compensate needs a payload, because a step in code has no payload to reuse',
     );

@@ -101,7 +101,6 @@ const KEY_EXPIRED = "was not sent, because its idempotency key has expired by th
 const OTHER_ROUTE =
   'was not sent, because its idempotency key is on record with another method, origin or path than the code has. Deploy the earlier code, or list the step in changedSteps to retry the recorded call';
 
-/** Nodes before 0.22 take the kind from the prefix of the description. */
 const NETWORK_ERRORS: readonly (readonly [RegExp, prefix: string, kind: string])[] = [
   [/ECONNREFUSED/, 'connection refused: ', 'connection_refused'],
   [/ENOTFOUND|EAI_AGAIN/, 'host name not found: ', 'dns'],
@@ -169,10 +168,14 @@ export async function attempt(
   };
 }
 
-/** An empty receipt is worth its record only if a compensation, a poll or a pivot's repeat can follow. */
+/**
+ * The cluster learns from every receipt of a call that its route sends receipts. Code's empty
+ * receipt is worth its record only if a compensation, a poll or a pivot's repeat can follow.
+ */
 function receiptFieldOf({ kind, receipt }: Reported, task: Task): { receipt: string } | undefined {
   const isUseful =
     receipt !== EMPTY_RECEIPT ||
+    typeof task.action !== 'function' ||
     task.hasCompensation === true ||
     task.isPivot === true ||
     kind === 'ongoing';
@@ -280,7 +283,6 @@ function withIdempotencyKey(http: HttpCall, key: IssuedIdempotencyKey | undefine
     field,
     trustAnyPage: false,
     isProvider: true,
-    hasDefaults: http.hasDefaults === true,
   } as const;
   return { ...request, headers: sent, ...rule };
 }
@@ -331,10 +333,10 @@ async function call(
 async function doubtOf(
   { status, text = '' }: ServiceResponse,
   data: string,
-  { hasDefaults, isProvider, field }: HttpCall,
+  { isProvider, field }: HttpCall,
   { misfitOf }: Task,
 ): Promise<Outcome | undefined> {
-  if (hasDefaults !== true || isProvider !== true || field !== undefined) return undefined;
+  if (isProvider !== true || field !== undefined) return undefined;
   const misfit = whyUnrecorded(data) === undefined ? await misfitOf?.(data) : undefined;
   if (misfit === undefined) return undefined;
   const detail = `answered ${status} with a body that does not fit the schema (${misfit}): ${text.trim()}`;
@@ -388,7 +390,8 @@ function outcomeOf(response: ServiceResponse, http: HttpCall, keepsBody: boolean
 }
 
 function errorKindOf(response: ServiceResponse, http: HttpCall): string {
-  if (http.hasDefaults === true && isUnprovenSuccess(response, http)) return NO_RECEIPT_KIND;
+  if (isUnprovenSuccess(response, http))
+    return http.isReadOnly === true ? 'bad_answer' : NO_RECEIPT_KIND;
   const { status } = response;
   return status === 200 || isSuccessDenied(response, http) ? 'bad_answer' : `http_${status}`;
 }

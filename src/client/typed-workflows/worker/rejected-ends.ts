@@ -12,11 +12,7 @@ export function substituteFor(
   { message }: InvalidRequestError,
 ): readonly AttemptEnd[] {
   if (end.type !== 'result') return [];
-  // A cluster below version 13 rejects only the timestamp, so try again without it.
-  const { now_ms: nowMs, ...untimed } = end;
-  if (nowMs !== undefined) return [{ ...untimed, isUntimed: true }];
-  // Nodes before 0.15 accept no result at all once the workflow is over its size limits. Then
-  // record an attempt that only an operator retries.
+  // If no shorter result is left, record an attempt that only an operator retries.
   return [
     shortenedResult(end, message) ?? {
       type: 'attempt',

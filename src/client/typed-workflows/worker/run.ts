@@ -18,11 +18,13 @@
 //   RU7. The replay before a cancellation starts nothing, and says so in each checkpoint. Otherwise
 //        its lease would put a due pivot or keyed step in doubt, and a rollback would send that step.
 //        It keeps the lease until the cancellation is sent, because a suspension wakes a worker.
+//   RU8. A workflow that began without the mark `defaults` runs only from cluster version 20 on. An
+//        earlier leader would not park its calls that lack a receipt, and would repeat them for ever.
 
 import type { Context } from '../../context.ts';
 import { InvalidRequestError, NondeterminismError, UsageError } from '../../core/errors.ts';
 import type { TransactionRequest } from '../../transactions/transaction.ts';
-import type { Workflow } from '../definition.ts';
+import { isAllOrNothing, type Workflow } from '../definition.ts';
 import { WorkflowNotFoundError } from '../errors.ts';
 import { Batch, EVENTS_MAX } from '../replay/batch.ts';
 import { whyNotCompensable } from '../replay/changes.ts';
@@ -30,7 +32,7 @@ import type { Ending } from '../replay/ending.ts';
 import { Execution } from '../replay/execution.ts';
 import { hasEffect, type Step } from '../steps/steps.ts';
 import type { WorkflowWire } from '../wire.ts';
-import type { OpenStep, WorkflowEvent, WorkflowView } from '../wire-types.ts';
+import type { OpenStep, RunView, WorkflowEvent, WorkflowView } from '../wire-types.ts';
 import { type AttemptEnd, attempt, needsResult, type Task, thrownText } from './attempt.ts';
 import { isDueSoon, OpenSteps } from './open-steps.ts';
 import { substituteFor } from './rejected-ends.ts';
@@ -60,6 +62,15 @@ const BLOCKED_MS_MAX = 60_000;
  * suspending, because a replay would be expensive.
  */
 const CHILD_POLL = { rowsMin: 100, msMin: 20, forMsPerRow: 10 };
+
+const PARKS_ALL_CALLS_VERSION = 20;
+const NOT_FINALIZED =
+  'this workflow began under earlier rules, and its calls are safe only from cluster version 20 on. Upgrade all nodes, and run "assent upgrade finalize"';
+
+/** See RU8. Only a response with the input has these fields. */
+function needsUpgrade({ input, defaults, cluster_version: version = 0 }: RunView): boolean {
+  return input !== undefined && defaults === undefined && version < PARKS_ALL_CALLS_VERSION;
+}
 
 /** Drives a workflow under one lease: executes its steps, and checkpoints them to the cluster. */
 export class Run {
@@ -189,6 +200,7 @@ export class Run {
 
   /** Restarts the function. Call it after a response with the input and the whole journal. */
   async #replay(): Promise<void> {
+    if (this.#view?.run !== undefined && needsUpgrade(this.#view.run)) return;
     await this.#execution.start(this.#view?.run?.input ?? '').catch((error: unknown) => {
       this.#execution.end({ kind: 'broken', error });
     });
@@ -332,11 +344,7 @@ export class Run {
   }
 
   async #stopUnlessCompensable(due: OpenStep): Promise<readonly WorkflowEvent[]> {
-    const what = whyNotCompensable(
-      this.#deps.workflow,
-      due,
-      (await this.#execution.reach(due.name))?.step,
-    );
+    const what = whyNotCompensable(due, (await this.#execution.reach(due.name))?.step);
     if (what === undefined) return [];
     const { ending } = this.#execution;
     const difference = `${what}. Deploy the earlier code, or do it by hand and mark it as done`;
@@ -360,7 +368,8 @@ export class Run {
   #eventsOf(ending: Ending): readonly WorkflowEvent[] {
     if (ending.kind === 'returned') {
       const { result, nextInput: input } = ending;
-      return [input === undefined ? { type: 'complete', result } : { type: 'continue', input }];
+      if (input === undefined) return [{ type: 'complete', result }];
+      return [{ type: 'continue', input, all_or_nothing: isAllOrNothing(this.#deps.workflow) }];
     }
     if (ending.kind === 'failed')
       return [{ type: 'fail', reason: ending.reason }, this.#suspension()];
@@ -521,6 +530,8 @@ export class Run {
     this.#open = new OpenSteps(this.#execution, run.open);
     this.#trace ??= run.trace;
     this.#execution.merge(view);
+    if (needsUpgrade(run))
+      this.#execution.end({ kind: 'broken', error: new UsageError(NOT_FINALIZED) });
     if (status !== 'aborting') return;
     // In a rollback, abort only code steps without an idempotency key. An HTTP call must finish, so
     // that it does not arrive after its compensation. The rollback needs the result of a code step

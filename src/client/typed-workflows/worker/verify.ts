@@ -7,12 +7,14 @@ import { UsageError } from '../../core/errors.ts';
 import { probeProblem } from '../../dtm-workflows/verify.ts';
 import type { Flow, Workflow } from '../definition.ts';
 import type { WorkflowHandle } from '../handle.ts';
+import { PROBE_NAME } from '../start-request.ts';
 
 export const PROBE_WORKFLOW: Workflow = {
-  name: 'assent.verify',
+  name: PROBE_NAME,
   retryInterval: '1s',
   // The timeout cleans up after a worker that dies meanwhile.
   timeout: '1m',
+  onTimeout: 'cancel',
   run: (flow: Flow) => flow.sleep('callback', 1),
 };
 

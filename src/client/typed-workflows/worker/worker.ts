@@ -17,7 +17,7 @@ import type { ScheduleHandle } from '../../schedules/handle.ts';
 import { trackedBy } from '../../transactions/on-commit.ts';
 import { type Signals, type Workflow, workflowsByName } from '../definition.ts';
 import { type Host, type LocalRun, WorkflowHandle } from '../handle.ts';
-import { underRules } from '../rules.ts';
+import { underRules } from '../receipts.ts';
 import { scheduleWorkflow, type WorkflowScheduleOptions } from '../schedule.ts';
 import { signalWithStart, startSuspended } from '../start.ts';
 import {
@@ -161,11 +161,13 @@ export class Worker {
   ): Promise<WorkflowHandle<Result, Declared, Progress>> {
     checkFields(options, 'the options of start', START_OPTIONS);
     this.#checkRegistered(workflow);
-    const id = gidOf(this.#context, options.gid);
+    const id = gidOf(options.gid);
     const json = canonical(toJson(input));
-    return await id.send(async (isRemembered, gid) => {
+    return await id.send(async (attempt) => {
+      const gid = id.value;
+      const positionalGid = attempt?.positionalGids.guardFor(gid);
       await this.#verifyOnce();
-      return await this.#create(workflow, json, { ...options, gid, isRemembered });
+      return await this.#create(workflow, json, { ...options, gid, positionalGid });
     });
   }
 
@@ -392,16 +394,13 @@ export class Worker {
   ): Promise<WorkflowHandle<Result, Declared, Progress>> {
     if (this.#state === 'halted') throw new UnavailableError('this worker has halted', 'none');
     const { gid, signal } = options;
-    // The probe may reach an instance of an earlier release, which could not run it with defaults.
-    const ruled =
-      workflow.name === PROBE_WORKFLOW.name ? workflow : underRules(workflow, this.#context.rules);
     const remote = { ...options, ...destination };
     if (this.#isServerless || this.#state === 'closed') {
-      await startSuspended(this.#wire, this.#context.newRunId(), ruled, input, remote);
+      await startSuspended(this.#wire, this.#context.newRunId(), workflow, input, remote);
       return this.handle(workflow, gid);
     }
-    const request = rootStartRequest(ruled, input, remote);
-    const run = this.#newRun(ruled, gid, this.#context.newRunId());
+    const request = rootStartRequest(workflow, input, remote);
+    const run = this.#newRun(workflow, gid, this.#context.newRunId());
     const created = run.create(request, input, signal);
     const ended = this.#drive(gid, run, created);
     await created;
@@ -448,18 +447,19 @@ export class Worker {
     }
     const workflow = this.#workflows.get(view.workflow ?? '');
     if (id === undefined || view.run === undefined || workflow === undefined) return undefined;
-    const run = this.#newRun(underRules(workflow, this.#context.rules), gid, id);
+    const run = this.#newRun(workflow, gid, id);
     if (afterReplay !== undefined) run.onlyReplay(afterReplay);
     return { ended: this.#drive(gid, run, run.resume(view, requestedMs)) };
   }
 
-  #newRun(workflow: Workflow, gid: string, id: string): Run {
+  #newRun(definition: Workflow, gid: string, id: string): Run {
     const { onError: report } = this.#options;
     const context = this.#context;
     const onError = (error: unknown): void =>
       report === undefined
         ? context.onHiddenError(error, `running workflow ${gid}`)
         : report(error, gid);
+    const workflow = underRules(definition, context.rules);
     const sliceMs = this.#isServerless ? SLICE_MS : undefined;
     const run = new Run({ context, wire: this.#wire, workflow, gid, id, sliceMs, onError });
     if (this.#state === 'closed') run.close();

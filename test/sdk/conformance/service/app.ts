@@ -1,11 +1,12 @@
 // One deployment: a client, a worker and the handlers.
 
 import {
+  type AssentClient,
   Branch,
   branchHandler,
-  DtmClient,
+  createClient,
+  createRouter,
   type ExpressMiddleware,
-  expressMiddleware,
   FailureError,
   type SignatureOptions,
   typed,
@@ -47,7 +48,7 @@ function destinationOf({ queue, callback }: { queue?: string; callback?: string 
 export class App {
   readonly routes: ExpressMiddleware;
   readonly #handlerUrl: string;
-  readonly #client: DtmClient;
+  readonly #client: AssentClient;
   readonly #workflows: Workflows;
   readonly #worker: Worker;
   readonly #database: Database;
@@ -142,10 +143,7 @@ export class App {
     },
     saga: (given) => saga(this.#client, given),
     tcc: (given) => tcc(this.#client, given),
-    message: (given) =>
-      message(this.#client, given, (branch) =>
-        this.#database.barrier.call(branch, this.#business(branch, null)),
-      ),
+    message: (given) => message(this.#client, given),
     sendOnCommit: async ({ id, action, labels, checkBack, queue, argument }) => {
       const options = defined({ id, checkBack, queue, barrier: this.#database.barrier });
       const result = await this.#client
@@ -188,9 +186,9 @@ export class App {
     const { endpoints, totalTimeoutMs, signingKeysFile: file, signature } = deployment;
     const signingKeys = file === undefined ? undefined : { file };
     this.#handlerUrl = deployment.handlerUrl;
-    const { defaults, withoutReceipts } = deployment;
-    this.#client = new DtmClient(
-      defined({ endpoints, defaults, withoutReceipts, totalTimeoutMs, signingKeys }),
+    const { withoutReceipts } = deployment;
+    this.#client = createClient(
+      defined({ endpoints, withoutReceipts, totalTimeoutMs, signingKeys }),
     );
     this.#workflows = workflowsOf(deployment.workflows);
     this.#database = openDatabase(deployment.database, defined({ name: deployment.barrier }));
@@ -225,17 +223,6 @@ export class App {
           await runCode(this.#handlerUrl, branch, 'fallback');
         }
       }),
-      '/message': branchHandler(
-        typed<{ action: string; checkBack: string }>(),
-        async (branch, { action, checkBack }) => {
-          await this.#client
-            .msg({ gid: branch.deriveGid('message') })
-            .add({ action, payload: {} })
-            .doAndSubmitWithin(branch, checkBack, () =>
-              barrier.call(branch, this.#business(branch, null)),
-            );
-        },
-      ),
       '/send-on-commit': branchHandler(
         typed<{ id?: string; action: string; checkBack: string }>(),
         async (branch, { id = branch.deriveGid('message'), action, checkBack }) => {
@@ -248,7 +235,9 @@ export class App {
       ),
       '/check-back': branchHandler((branch) => barrier.queryPrepared(branch)),
     };
-    this.routes = expressMiddleware(routes, signature && { signature: signatureOf(signature) });
+    this.routes = createRouter(routes, {
+      signature: signature === undefined ? false : signatureOf(signature),
+    }).express;
   }
 
   async close(): Promise<void> {

@@ -5,7 +5,6 @@ import { z } from 'zod';
 import {
   type Branch,
   createWorkflow,
-  defineWorkflow,
   FailureError,
   type Flow,
   type ItemOutcome,
@@ -45,24 +44,27 @@ export function workflowNamed(name: string, workflows: Workflows): Workflow {
 }
 
 function workflowOf(definition: Definition, workflows: Workflows): Workflow {
-  const { name, body, timeoutMs, retryIntervalMs, headers, changedSteps } = definition;
+  const { name, body, timeoutMs, retryIntervalMs, headers, changedSteps, onTimeout } = definition;
   const signals = Object.entries(definition.signals ?? {}).map(([signal, declared]) => {
     const schema = declared.isText === true ? z.string() : typed();
     return [signal, declared.repeatable === true ? repeatable(schema) : schema] as const;
   });
-  const common = {
+  return createWorkflow({
     name,
+    input: CHECKED,
+    inexactNumbers: 'string',
     signals: Object.fromEntries(signals),
     progress: CHECKED,
-    ...(definition.allOrNothing && { onTimeout: 'tryCancel' as const }),
-    ...defined({ timeout: timeoutMs, retryInterval: retryIntervalMs, headers, changedSteps }),
+    ...defined({
+      timeout: timeoutMs,
+      retryInterval: retryIntervalMs,
+      headers,
+      changedSteps,
+      onTimeout,
+    }),
     run: async (flow: unknown, input: unknown) =>
-      (await new Interpreter(flow as Flow, definition, workflows, input).block(body))?.value ??
-      null,
-  };
-  return definition.safe === true
-    ? createWorkflow({ ...common, input: CHECKED, inexactNumbers: 'string' })
-    : defineWorkflow({ ...common, strict: true, input: typed() });
+      (await new Interpreter(flow as Flow, workflows, input).block(body))?.value ?? null,
+  });
 }
 
 function failureOf({ message, joined }: Extract<Statement, { do: 'fail' }>): Error {
@@ -112,13 +114,11 @@ function isReading(it: Statement): it is Extract<Statement, { do: keyof typeof R
 
 class Interpreter {
   readonly #flow: Flow;
-  readonly #isSafe: boolean;
   readonly #workflows: Workflows;
   readonly #variables: Record<string, unknown>;
   readonly #futures = new Map<string, Promise<unknown>>();
 
-  constructor(flow: Flow, { safe }: Definition, workflows: Workflows, input: unknown) {
-    this.#isSafe = safe === true;
+  constructor(flow: Flow, workflows: Workflows, input: unknown) {
     this.#flow = flow;
     this.#workflows = workflows;
     this.#variables = { input };
@@ -237,9 +237,9 @@ class Interpreter {
     return outcomes.map(outcomeOf);
   }
 
-  /** A safe step must say that it needs no compensation. */
+  /** A step must say that it needs no compensation. */
   #effectOf({ compensate, pivot, readOnly }: CallStatement | CodeStatement): object {
-    return this.#isSafe && !(compensate ?? pivot ?? readOnly) ? { compensate: false } : {};
+    return (compensate ?? pivot ?? readOnly) ? {} : { compensate: false };
   }
 
   #call(it: CallStatement): Promise<unknown> {
@@ -277,7 +277,7 @@ class Interpreter {
     return it.result === true
       ? this.#flow.call(it.name, {
           ...step,
-          result: this.#isSafe && it.unchecked !== true ? CHECKED : typed(),
+          result: it.unchecked === true ? typed() : CHECKED,
         })
       : this.#flow.call(it.name, step);
   }

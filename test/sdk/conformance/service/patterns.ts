@@ -1,6 +1,6 @@
 // The commands that start sagas, TCCs and messages, and operate schedules.
 
-import { type Branch, type DtmClient, FailureError } from '../../../../src/client/index.ts';
+import { type AssentClient, FailureError } from '../../../../src/client/index.ts';
 import type { Commands, SagaEnd, ScheduleState } from '../language.ts';
 import { defined } from './defined.ts';
 
@@ -33,7 +33,7 @@ function optionsOf(given: Commands['saga' | 'tcc' | 'message']) {
 }
 
 export async function saga(
-  client: DtmClient,
+  client: AssentClient,
   given: Commands['saga'],
 ): Promise<SagaEnd | undefined> {
   const { concurrent, retryLimit } = given;
@@ -57,7 +57,7 @@ export async function saga(
   return undefined;
 }
 
-export function tcc(client: DtmClient, given: Commands['tcc']): Promise<unknown[]> {
+export function tcc(client: AssentClient, given: Commands['tcc']): Promise<unknown[]> {
   return client.tcc(async (transaction) => {
     const responses: unknown[] = [];
     for (const branch of given.branches) {
@@ -73,22 +73,17 @@ export function tcc(client: DtmClient, given: Commands['tcc']): Promise<unknown[
   }, optionsOf(given));
 }
 
-export async function message(
-  client: DtmClient,
-  given: Commands['message'],
-  local: (branch: Branch) => Promise<unknown>,
-): Promise<void> {
+export async function message(client: AssentClient, given: Commands['message']): Promise<void> {
   const built = client.msg({
     ...optionsOf(given),
     ...defined({ delaySeconds: secondsOf(given.delayMs) }),
   });
   for (const step of given.steps) built.add(step);
-  if (given.checkBack === undefined) await built.submit();
-  else await built.doAndSubmit(given.checkBack, local);
+  await built.submit();
 }
 
 export async function operateSchedule(
-  client: DtmClient,
+  client: AssentClient,
   { id, action, fromMs = 0, toMs = 0 }: Commands['operateSchedule'],
 ): Promise<unknown> {
   const schedule = client.schedule(id);

@@ -1,7 +1,7 @@
 // A value that redaction has changed is never used as data.
 
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { defineWorkflow, FailureError, fetchHandler, typed } from '../../../../src/client/index.ts';
+import { createRouter, createWorkflow, FailureError, typed } from '../../../../src/client/index.ts';
 import { startCluster } from '../../../../src/testing/index.ts';
 import { folderWith } from '../../server/participants/credentials/fixture.ts';
 
@@ -27,9 +27,8 @@ async function pay(
   response: unknown = { id: ID, state: 'paid' },
 ) {
   const { cluster, refunds } = await provider(response);
-  const workflow = defineWorkflow({
+  const workflow = createWorkflow({
     name: 'pay',
-    strict: true,
     run: async (flow) =>
       use(
         await flow.call('charge', {
@@ -48,7 +47,7 @@ async function pay(
     workflows: [workflow],
     onError,
   });
-  cluster.serve('http://shop', fetchHandler({ '/callback': worker }));
+  cluster.serve('http://shop', createRouter({ '/callback': worker }, { signature: false }).fetch);
   const handle = await cluster.run(worker.start(workflow, undefined, { gid: 'g' }));
   await cluster.skip('1m');
   const record = await cluster.run(client.query('g'));

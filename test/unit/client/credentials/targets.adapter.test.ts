@@ -13,9 +13,9 @@ import { Targets } from '../../../../src/client/credentials/targets.ts';
 import { SYSTEM_DEPS } from '../../../../src/client/deps.ts';
 import {
   BranchError,
-  DtmClient,
-  defineWorkflow,
-  fetchHandler,
+  createClient,
+  createRouter,
+  createWorkflow,
   type TargetCredentials,
 } from '../../../../src/client/index.ts';
 import { exchange } from '../../../../src/client/typed-workflows/worker/exchange.ts';
@@ -227,13 +227,14 @@ it("retries a workflow's step after a 401 until the key is rotated, and stores n
     const key = request.headers.get('authorization');
     return Response.json({ key }, { status: key === 'Bearer the-next-key' ? 200 : 401 });
   });
-  const pay = defineWorkflow({
+  const pay = createWorkflow({
     name: 'pay',
-    run: (flow) => flow.call('charge', { url: 'http://pay/charges', refusedBy: [401] }),
+    run: (flow) =>
+      flow.call('charge', { url: 'http://pay/charges', refusedBy: [401], compensate: false }),
   });
   const client = cluster.newClient({ targets: [{ target: 'http://pay', headers }] });
   const worker = client.worker({ callback: 'http://shop/callback', workflows: [pay] });
-  cluster.serve('http://shop', fetchHandler({ '/callback': worker }));
+  cluster.serve('http://shop', createRouter({ '/callback': worker }, { signature: false }).fetch);
   const handle = await cluster.run(worker.start(pay, undefined, { gid: 'g' }));
   await cluster.skip('1m');
   expect((await client.query('g'))?.status).toBe('prepared');
@@ -251,7 +252,7 @@ it('a rollback neither repeats nor compensates a keyed call that never had a tok
   const provider = vi.fn(() => Response.json({}));
   cluster.serve('http://pay', provider);
   const compensate = { url: 'http://pay/refunds' };
-  const pay = defineWorkflow({
+  const pay = createWorkflow({
     name: 'pay',
     run: (flow) =>
       flow.call('charge', {
@@ -264,7 +265,7 @@ it('a rollback neither repeats nor compensates a keyed call that never had a tok
   const oauth2 = { tokenUrl: 'http://id/token', clientId: 'shop', clientSecret };
   const client = cluster.newClient({ targets: [{ target: 'http://pay', oauth2 }] });
   const worker = client.worker({ callback: 'http://shop/callback', workflows: [pay] });
-  cluster.serve('http://shop', fetchHandler({ '/callback': worker }));
+  cluster.serve('http://shop', createRouter({ '/callback': worker }, { signature: false }).fetch);
   const handle = await cluster.run(worker.start(pay, undefined, { gid: 'g' }));
   // Longer than the lifetime of the key, had it been sent.
   await cluster.skip('5m');
@@ -297,7 +298,7 @@ it.each([
   [[...header({ value: 'a' }), ...header({ value: 'b' })], 'of an earlier one'],
   [[{ target, oauth2: { tokenUrl: 'id' } }], 'tokenUrl must be'],
 ])('rejects %j without quoting a secret', (targets, message) => {
-  const create = () => new DtmClient({ endpoints: ['http://127.0.0.1:1'], targets } as never);
+  const create = () => createClient({ endpoints: ['http://127.0.0.1:1'], targets } as never);
   expect(create).toThrow(message);
   expect(create).not.toThrow(KEY);
 });

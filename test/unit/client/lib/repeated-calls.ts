@@ -6,10 +6,10 @@ import { S, world } from '../typed-workflows/world.ts';
 export const QUERY = 'gid=g&trans_type=saga&branch_id=01&op=action';
 export const TCC = { try: `${S}/try`, confirm: `${S}/confirm`, cancel: `${S}/cancel` };
 
-export async function started({ requireIds = false } = {}) {
+export async function started() {
   const at = await world();
   const { cluster } = at;
-  const client = requireIds ? cluster.newClient({ requireIds }) : cluster.client;
+  const { client } = cluster;
   return {
     ...at,
     at,

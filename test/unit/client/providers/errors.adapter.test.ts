@@ -54,7 +54,7 @@ it.each(OPERATIONS)('%s.%s', async (provider, operation) => {
     },
   });
   const worker = cluster.client.worker({ callback: 'http://shop/resume', workflows: [order] });
-  cluster.serve('http://shop', sdk.fetchHandler({ '/resume': worker }));
+  cluster.serve('http://shop', sdk.createRouter({ '/resume': worker }, { signature: false }).fetch);
   const scenes = scenesOf(cases).flatMap((scene, at) =>
     ['saga', 'workflow'].map((pattern) => ({ ...scene, gid: `${pattern}-${at}` })),
   );

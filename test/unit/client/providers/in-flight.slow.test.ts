@@ -2,8 +2,8 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import {
+  createRouter,
   createWorkflow,
-  fetchHandler,
   type SagaStep,
   stripe,
 } from '../../../../src/client/index.ts';
@@ -56,11 +56,11 @@ it.each(
     name: 'order',
     async run(flow) {
       const step = (requests.length === 0 ? before : after)({ ...PAYMENT, ...more });
-      await flow.call('pay', { ...step, retry: { initialInterval: '1h' } });
+      await flow.call('pay', { compensate: false, ...step, retry: { initialInterval: '1h' } });
     },
   });
   const worker = cluster.client.worker({ callback: 'http://shop/resume', workflows: [order] });
-  cluster.serve('http://shop', fetchHandler({ '/resume': worker }));
+  cluster.serve('http://shop', createRouter({ '/resume': worker }, { signature: false }).fetch);
   await cluster.run(worker.start(order, undefined, { gid: 'order' }));
   expect(await cluster.ended('order')).toMatchObject({ status: 'succeed' });
   expect(requests).toEqual([requests[0], requests[0]]);
@@ -113,7 +113,7 @@ it.each([
     run: (flow) => flow.call('pay', current(PAYMENT)),
   });
   const worker = cluster.client.worker({ callback: 'http://shop/resume', workflows: [order] });
-  cluster.serve('http://shop', fetchHandler({ '/resume': worker }));
+  cluster.serve('http://shop', createRouter({ '/resume': worker }, { signature: false }).fetch);
   const saga = cluster.client
     .saga({ gid: 'order' })
     .add(preset.saga.paymentIntent({ payload: PAYMENT }));

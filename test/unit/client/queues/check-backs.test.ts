@@ -113,42 +113,13 @@ it('gets its room back from check-backs that fail, or whose database never respo
   expect(cluster.answers.slice(1)).toMatchObject([timedOut, timedOut, timedOut, timedOut]);
 });
 
-it('a two-phase message commits only through the barrier that gets its check-back', async () => {
+it('a prepared message can name a queue and a barrier for its check-back', async () => {
   const cluster = acceptingCluster();
-  const [orders, users] = [barrierNamed('orders'), barrierNamed('users')];
-  let commits = 0;
-  const send = (gid: string, used: typeof orders) =>
-    cluster.client
-      .msg({ gid })
-      .add(MAIL)
-      .doAndSubmit({ queue: 'shop', barrier: orders }, async (branch) =>
-        used.call(branch, () => ++commits),
-      );
-  await expect(send('wrong', users)).rejects.toThrow(/must use that barrier, and not users/);
-  await send('right', orders);
-  expect(commits).toBe(1);
-  expect(cluster.sent('abort')).toMatchObject([{ body: { gid: 'wrong' } }]);
-  expect(cluster.sent('submit')).toMatchObject([
-    { body: { gid: 'right', query_prepared: 'queue:shop?barrier=orders' } },
+  const message = cluster.client.msg({ gid: 'm' }).add(MAIL);
+  await message.prepare({ queue: 'shop', barrier: barrierNamed('orders') });
+  expect(cluster.sent('prepare')).toMatchObject([
+    { body: { gid: 'm', query_prepared: 'queue:shop?barrier=orders' } },
   ]);
-});
-
-it('a message within a handler commits only through that barrier too', async () => {
-  const cluster = acceptingCluster();
-  const [orders, unnamed] = [barrierNamed('orders'), barrierNamed()];
-  let commits = 0;
-  const send = (used: typeof orders) => {
-    const branch = branchFromQuery('gid=g&trans_type=saga&branch_id=01&op=action');
-    return cluster.client
-      .msg({ gid: 'm' })
-      .add(MAIL)
-      .doAndSubmitWithin(branch, { queue: 'shop', barrier: orders }, async () =>
-        used.call(branch, () => ++commits),
-      );
-  };
-  await expect(send(unnamed)).rejects.toThrow(/not one without a name/);
-  await send(orders);
-  expect([commits, cluster.sent('submit').length]).toEqual([1, 1]);
 });
 
 it("a start on commit names its workflow's queue for the check-back, unless it has a URL", async () => {

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { branchHandler, fetchHandler, SignatureVerifier } from '../../../../src/client/index.ts';
+import { branchHandler, createRouter, SignatureVerifier } from '../../../../src/client/index.ts';
 import { generateKey, parseKeys, serviceKeys } from '../../../../src/shared/signature/keys.ts';
 import { signerOf } from '../../../../src/shared/signature/token.ts';
 
@@ -40,7 +40,10 @@ it("a child's call reaches a Fetch handler whose host has written the query anew
   const path = '/pay?gid=o~1&trans_type=workflow&branch_id=pay~2&op=action';
   const url = new URL(path, ORIGIN);
   url.searchParams.sort();
-  const handler = fetchHandler({ '/pay': branchHandler(({ gid }) => gid) }, { signature: OPTIONS });
+  const handler = createRouter(
+    { '/pay': branchHandler(({ gid }) => gid) },
+    { signature: OPTIONS },
+  ).fetch;
   const headers = { 'assent-signature': signatureOf(path) };
   const response = await handler(new Request(url, { method: 'POST', headers }));
   expect([response.status, await response.text()]).toEqual([200, expect.stringContaining('o~1')]);

@@ -2,11 +2,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { BranchCaller } from '../../../../src/client/branches/branch-caller.ts';
 import { GrpcChannels } from '../../../../src/client/coordinator/grpc-channels.ts';
 import { SYSTEM_DEPS } from '../../../../src/client/deps.ts';
-import {
-  branchHandler,
-  expressMiddleware,
-  generateWorkerKeys,
-} from '../../../../src/client/index.ts';
+import { branchHandler, createRouter, generateWorkerKeys } from '../../../../src/client/index.ts';
 import { workerSignerOf } from '../../../../src/client/signature/worker-signer.ts';
 import { exchange } from '../../../../src/client/typed-workflows/worker/exchange.ts';
 import { verdictOf } from '../../../../src/client/typed-workflows/worker/response.ts';
@@ -28,10 +24,10 @@ async function bank() {
   const origin: string = await listen((request, response) =>
     serve(request, response, () => undefined),
   );
-  const [serve] = expressMiddleware(
+  const [serve] = createRouter(
     { '/refund': branchHandler((_branch, cents) => void served.push(cents)) },
     { signature: { workerKeys: { orders: publicKeys }, audience: origin, callers: ['orders'] } },
-  );
+  ).express;
   const sign = workerSignerOf({ env: 'WORKER_KEYS' }, SYSTEM_DEPS.clock);
   const caller = new BranchCaller(new GrpcChannels(), 5_000, SYSTEM_DEPS, { sign });
   return { url: `${origin}/refund`, served, caller };

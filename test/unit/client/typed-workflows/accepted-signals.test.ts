@@ -2,13 +2,13 @@
 
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { defineWorkflow, repeatable } from '../../../../src/client/index.ts';
+import { createWorkflow, repeatable } from '../../../../src/client/index.ts';
 import { operatorOf } from './operator.ts';
 import { world } from './world.ts';
 
 async function billing(closes: boolean) {
   const at = await world();
-  const workflow = defineWorkflow({
+  const workflow = createWorkflow({
     name: 'w',
     signals: { item: repeatable(z.int()) },
     async run(flow) {
@@ -36,7 +36,7 @@ it('closing a signal returns the queue, refuses later senders, and still accepts
 
 it('closing a signal also returns those without data', async () => {
   const at = await world();
-  const workflow = defineWorkflow({
+  const workflow = createWorkflow({
     name: 'w',
     signals: { tick: repeatable(z.unknown().transform(() => undefined)) },
     run: (flow) =>
@@ -53,7 +53,7 @@ it.each([
   ['an asynchronous check', z.void().refine(() => Promise.resolve(true)), null],
 ])('a signal without data fits %s, also in a replay', async (_name, schema, expected) => {
   const at = await world();
-  const workflow = defineWorkflow({
+  const workflow = createWorkflow({
     name: 'w',
     signals: { cancel: schema },
     async run(flow) {
@@ -78,7 +78,7 @@ it('the status reports what no wait has taken', async () => {
 
 describe.each(['paid', 'paid#1'])('the signal %s from newer code', (slot) => {
   const reading = (schema: z.ZodType<string, string>) =>
-    defineWorkflow({
+    createWorkflow({
       name: 'w',
       signals: { paid: slot === 'paid' ? schema : repeatable(schema) },
       run: (flow) => flow.waitFor('paid', { timeout: '10m' }),

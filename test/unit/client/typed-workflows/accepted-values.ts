@@ -173,7 +173,7 @@ export async function checkAcceptedValues<Of>(
     fc.string({ unit: 'grapheme', minLength: 1 }),
   );
   const property = fc.asyncProperty(records, keys, async (record, key) => {
-    const cluster = await startCluster({ requireIds: true });
+    const cluster = await startCluster();
     follow(cluster);
     const chosen = Object.entries(fields).filter(([name]) => name in record);
     const schema = objectOf(Object.fromEntries(chosen.map(([name, one]) => [name, one.schema])));

@@ -1,12 +1,12 @@
 // A deploy gives a compensation to a step that a running workflow has recorded without one.
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { defineWorkflow, FailureError, type Flow } from '../../../../src/client/index.ts';
+import { createWorkflow, FailureError, type StrictFlow } from '../../../../src/client/index.ts';
 import { Admin } from '../../../../src/engine/operations/index.ts';
 import { begun, S, status, undoable, workflowOf, world } from './world.ts';
 
 async function deployed(
-  version: (isFixed: boolean) => (flow: Flow) => Promise<unknown>,
+  version: (isFixed: boolean) => (flow: StrictFlow) => Promise<unknown>,
   changedSteps: string[] = [],
 ) {
   const at = await world();
@@ -24,8 +24,11 @@ async function deployed(
   };
 }
 
-const charge = (flow: Flow, isFixed: boolean, path = 'charge', payload = 5) =>
-  flow.call('charge', isFixed ? undoable(path, payload) : { url: `${S}/${path}`, payload: 5 });
+const charge = (flow: StrictFlow, isFixed: boolean, path = 'charge', payload = 5) =>
+  flow.call(
+    'charge',
+    isFixed ? undoable(path, payload) : { url: `${S}/${path}`, payload: 5, compensate: false },
+  );
 
 it('a call and code are recorded at the next replay, and run in the order of their steps', async () => {
   const undone: unknown[] = [];
@@ -35,7 +38,9 @@ it('a call and code are recorded at the next replay, and run in the order of the
     await flow.step(
       'code',
       () => 7,
-      isFixed ? { compensate: (_, result) => undone.push(result, at.later()) } : {},
+      isFixed
+        ? { compensate: (_, result) => undone.push(result, at.later()) }
+        : { compensate: false },
     );
     await flow.call('last', undoable('last'));
     await flow.sleep('nap', '1h');
@@ -95,19 +100,19 @@ it('a rollback stops rather than refund another amount than was charged', async 
 });
 
 describe('a step in changedSteps', () => {
-  const order = (step: (flow: Flow) => Promise<unknown>) => async (flow: Flow) => {
+  const order = (step: (flow: StrictFlow) => Promise<unknown>) => async (flow: StrictFlow) => {
     await step(flow);
     await flow.sleep('nap', '1h');
     throw new FailureError('sold out');
   };
-  const changedTo = (step: (flow: Flow) => Promise<unknown>) =>
+  const changedTo = (step: (flow: StrictFlow) => Promise<unknown>) =>
     deployed((isFixed) => order(isFixed ? step : (flow) => charge(flow, false)), ['charge']);
 
   describe.each([
     ['a wake-up', 'running'],
     ['a rollback', 'aborting'],
   ])('in %s', (_, stoppedAs) => {
-    it.each<[string, (flow: Flow) => Promise<unknown>]>([
+    it.each<[string, (flow: StrictFlow) => Promise<unknown>]>([
       ['payload', (flow) => charge(flow, true, 'charge', 6)],
       ['path', (flow) => charge(flow, true, 'debit')],
       ['method', (flow) => flow.call('charge', { ...undoable('charge', 5), method: 'PUT' })],
@@ -129,9 +134,13 @@ describe('a step in changedSteps', () => {
     });
   });
 
-  it.each<[string, (flow: Flow) => Promise<unknown>, string[]]>([
+  it.each<[string, (flow: StrictFlow) => Promise<unknown>, string[]]>([
     ['a compensation', (flow) => charge(flow, true), ['compensate charge']],
-    ['another payload', (flow) => flow.call('charge', { url: `${S}/charge`, payload: 6 }), []],
+    [
+      'another payload',
+      (flow) => flow.call('charge', { url: `${S}/charge`, payload: 6, compensate: false }),
+      [],
+    ],
   ])('goes on with only %s', async (_, step, calls) => {
     const at = await changedTo(step);
     expect(await at.failure(at.handle)).toMatchObject({ kind: 'failed' });
@@ -159,9 +168,14 @@ describe('a step in changedSteps', () => {
 
 it('a rollback stops rather than make it of the result of a step that never ran', async () => {
   const at = await deployed((isFixed) => async (flow) => {
-    const account = isFixed ? await flow.step('inserted', () => 'alice') : undefined;
+    const account = isFixed
+      ? await flow.step('inserted', () => 'alice', { compensate: false })
+      : undefined;
     const compensate = { url: `${S}/refund`, payload: { account } };
-    await flow.call('charge', { url: `${S}/charge`, ...(isFixed ? { compensate } : {}) });
+    await flow.call('charge', {
+      url: `${S}/charge`,
+      ...(isFixed ? { compensate } : { compensate: false }),
+    });
     await flow.step('code', () => 7, { compensate: () => undefined });
     await flow.sleep('nap', '1d');
   });
@@ -174,7 +188,7 @@ it('a rollback stops rather than make it of the result of a step that never ran'
 it('a worker’s handle records it before a cancellation, and runs no step for that', async () => {
   const at = await deployed((isFixed) => async (flow) => {
     await charge(flow, isFixed);
-    if (isFixed) await flow.call('inserted', { url: S });
+    if (isFixed) await flow.call('inserted', { url: S, compensate: false });
     await flow.sleep('nap', '1d');
   });
   await at.cluster.run(at.workerHandle.cancel());
@@ -207,13 +221,13 @@ describe.each(['cancel', 'timeout'] as const)(
   (cause) => {
     /** Deploys the fixed version, or none, and starts the rollback. */
     async function rolledBack(
-      run: (flow: Flow, isFixed: boolean) => Promise<unknown>,
+      run: (flow: StrictFlow, isFixed: boolean) => Promise<unknown>,
       isUp = true,
     ) {
       // So that a callback which hangs does not fail in time.
       const at = await world({ 'transactions.requestTimeoutMs': 3_600_000 });
       const versionOf = (isFixed: boolean) =>
-        defineWorkflow({ name: 'w', timeout: '1h', run: (flow) => run(flow, isFixed) });
+        createWorkflow({ name: 'w', timeout: '1h', run: (flow) => run(flow, isFixed) });
       const [old, fixed] = [versionOf(false), versionOf(true)];
       await at.cluster.run(at.deploy(old).start(old, undefined, { gid: 'g' }));
       await at.cluster.skip('1m');
@@ -234,7 +248,7 @@ describe.each(['cancel', 'timeout'] as const)(
       };
     }
 
-    const order = async (flow: Flow, isFixed: boolean) => {
+    const order = async (flow: StrictFlow, isFixed: boolean) => {
       await flow.call('first', undoable('first'));
       await charge(flow, isFixed);
       await flow.call('last', undoable('last'));
@@ -252,7 +266,7 @@ describe.each(['cancel', 'timeout'] as const)(
       const undone: unknown[] = [];
       const at = await rolledBack(async (flow, isFixed) => {
         const compensate = (_: unknown, result: unknown) => undone.push(result);
-        await flow.step('code', () => 7, isFixed ? { compensate } : {});
+        await flow.step('code', () => 7, isFixed ? { compensate } : { compensate: false });
         await flow.sleep('nap', '1d');
       });
       await at.begin();
@@ -287,7 +301,11 @@ describe.each(['cancel', 'timeout'] as const)(
     });
 
     it.each([
-      ['an inserted step', (flow: Flow) => flow.step('inserted', () => 1), 'never ran'],
+      [
+        'an inserted step',
+        (flow: StrictFlow) => flow.step('inserted', () => 1, { compensate: false }),
+        'never ran',
+      ],
       [
         'a bug',
         () => Promise.reject(new Error('bug')),
@@ -313,7 +331,7 @@ describe.each(['cancel', 'timeout'] as const)(
 
     it('ends if the step behind an inserted one still has no compensation', async () => {
       const at = await rolledBack(async (flow, isFixed) => {
-        if (isFixed) await flow.step('inserted', () => 1);
+        if (isFixed) await flow.step('inserted', () => 1, { compensate: false });
         await order(flow, false);
       });
       await at.begin();
@@ -332,7 +350,8 @@ describe.each(['cancel', 'timeout'] as const)(
 
 it('a rollback that an inserted step starts by its last attempt stops at an added compensation', async () => {
   const at = await deployed((isFixed) => async (flow) => {
-    if (isFixed) await flow.call('new', { url: `${S}/down`, retry: { maxAttempts: 1 } });
+    if (isFixed)
+      await flow.call('new', { url: `${S}/down`, retry: { maxAttempts: 1 }, compensate: false });
     await charge(flow, isFixed);
     await flow.sleep('nap', '1h');
   });
@@ -351,7 +370,7 @@ it('a compensation in code sees nothing of the search for a removed step', async
       let fee = 0;
       for (const name of ['a', 'b'])
         await flow.step(name, () => 1, { compensate: () => refunds.push(100 - fee) });
-      if (!isFixed) await flow.call('mail', { url: S });
+      if (!isFixed) await flow.call('mail', { url: S, compensate: false });
       await flow.sleep('nap', '1d');
       fee = 30;
     },
@@ -368,7 +387,7 @@ it('the search for removed steps in an endless loop has one bound for all of the
     (isFixed) => async (flow) => {
       for (let round = 0; ; round += 1) {
         roundsMax = Math.max(roundsMax, round);
-        if (!isFixed) await flow.call(`mail-${round}`, { url: S });
+        if (!isFixed) await flow.call(`mail-${round}`, { url: S, compensate: false });
         await flow.sleep(`nap-${round}`, '25s');
       }
     },
@@ -383,7 +402,7 @@ it('a rollback waits a moment for a function that awaits something else than a s
   const at = await world();
   const handle = await begun(at, async (flow) => {
     await at.cluster.sleep('1s');
-    await flow.call('mail', { url: S });
+    await flow.call('mail', { url: S, compensate: false });
     await flow.sleep('nap', '1d');
   });
   await at.cluster.skip('1m');
@@ -394,7 +413,7 @@ it('a rollback waits a moment for a function that awaits something else than a s
 
 it('a rollback stops if it does not get to a step of a helper function', async () => {
   const at = await deployed((isFixed) => async (flow) => {
-    const isDue = !isFixed || (await flow.step('inserted', () => true));
+    const isDue = !isFixed || (await flow.step('inserted', () => true, { compensate: false }));
     if (isDue) await charge(flow, isFixed);
     await flow.sleep('nap', '1d');
   });
@@ -410,7 +429,8 @@ it('a rollback ends without a step whose name has left the function', async () =
   const at = await deployed((isFixed) =>
     isFixed
       ? (flow) => flow.sleep('nap', '1d')
-      : (flow) => flow.call('mail', { url: S }).then(() => flow.sleep('nap', '1d')),
+      : (flow) =>
+          flow.call('mail', { url: S, compensate: false }).then(() => flow.sleep('nap', '1d')),
   );
   await at.cluster.run(at.handle.cancel());
   await at.cluster.skip('1m');
@@ -419,7 +439,7 @@ it('a rollback ends without a step whose name has left the function', async () =
 
 it('the wait for a replay begins when the lease of a crashed run has expired', async () => {
   const at = await world();
-  const version = (isFixed: boolean) => async (flow: Flow) => {
+  const version = (isFixed: boolean) => async (flow: StrictFlow) => {
     await flow.call('first', undoable('first'));
     await charge(flow, isFixed);
     await flow.call('last', undoable('last'));
@@ -436,7 +456,7 @@ it('the wait for a replay begins when the lease of a crashed run has expired', a
 });
 
 it('a rollback stops if a bug after the step keeps its compensation from being recorded', async () => {
-  const version = (isFixed: boolean, hasBug: boolean) => async (flow: Flow) => {
+  const version = (isFixed: boolean, hasBug: boolean) => async (flow: StrictFlow) => {
     await charge(flow, isFixed);
     if (hasBug) throw new Error('bug');
     await flow.sleep('nap', '1d');
@@ -455,7 +475,7 @@ it('a rollback stops if a bug after the step keeps its compensation from being r
 
 it('a worker that closes before its replay gets to the step leaves the replay to the next', async () => {
   const at = await world();
-  const version = (isFixed: boolean) => async (flow: Flow) => {
+  const version = (isFixed: boolean) => async (flow: StrictFlow) => {
     await at.cluster.sleep('2s');
     await charge(flow, isFixed);
     await flow.sleep('nap', '1d');

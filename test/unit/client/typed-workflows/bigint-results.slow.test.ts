@@ -30,7 +30,6 @@ export const generic = <T>(code: () => Promise<T>) => flow.step('generic', code,
 
 function compile(): ts.Program {
   const options = {
-    strict: true,
     noEmit: true,
     allowImportingTsExtensions: true,
     module: ts.ModuleKind.NodeNext,

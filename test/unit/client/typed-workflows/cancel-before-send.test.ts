@@ -1,16 +1,16 @@
 // A step is recorded and due, but its worker has shut down before the first attempt.
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { defineWorkflow, type Flow, typed } from '../../../../src/client/index.ts';
+import { createWorkflow, type StrictFlow, typed } from '../../../../src/client/index.ts';
 import { WorkflowWire } from '../../../../src/client/typed-workflows/wire.ts';
 import { Admin } from '../../../../src/engine/operations/index.ts';
 import { bank, named, PAYOUT, PIVOT } from './payouts.ts';
 import { S, undoable } from './world.ts';
 
-type Pay = (flow: Flow, options: object, code: () => void) => Promise<unknown>;
+type Pay = (flow: StrictFlow, options: object, code: () => void) => Promise<unknown>;
 
 const call =
-  (request: Parameters<Flow['call']>[1]): Pay =>
+  (request: Parameters<StrictFlow['call']>[1]): Pay =>
   (flow, options) =>
     flow.call('payout', { ...request, ...options });
 const step =
@@ -28,14 +28,14 @@ const STEPS: Record<string, Pay> = {
 };
 
 /** The same workflow, for the sender of a signal. */
-const NOTED = defineWorkflow({
+const NOTED = createWorkflow({
   name: 'w',
   input: typed<unknown>(),
   signals: { note: typed<null>() },
   run: () => Promise.resolve(),
 });
 
-async function handedOver(run: (flow: Flow) => Promise<unknown>) {
+async function handedOver(run: (flow: StrictFlow) => Promise<unknown>) {
   const at = await bank();
   at.respond(200);
   const workflow = named('w', async (flow) => {

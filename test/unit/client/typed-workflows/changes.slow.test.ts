@@ -1,10 +1,10 @@
 // The table of docs/changing-workflows.md: each case deploys new code while the workflow sleeps.
 
 import { expect, it } from 'vitest';
-import { defineWorkflow, type Flow, typed } from '../../../../src/client/index.ts';
+import { createWorkflow, type StrictFlow, typed } from '../../../../src/client/index.ts';
 import { S, undoable, world } from './world.ts';
 
-type Run = (flow: Flow) => Promise<unknown>;
+type Run = (flow: StrictFlow) => Promise<unknown>;
 
 const first: Run = async (flow) => {
   await flow.call('reserve', undoable('reserve'));
@@ -14,11 +14,11 @@ const first: Run = async (flow) => {
 
 async function deployed(run: Run, changedSteps: string[] = [], before = first) {
   const at = await world();
-  const old = defineWorkflow({ name: 'w', run: before });
+  const old = createWorkflow({ name: 'w', run: before });
   const handle = await at.cluster.run(at.deploy(old).start(old, undefined, { gid: 'g' }));
   await at.cluster.skip('1m');
   const known = at.calls().length;
-  at.deploy(defineWorkflow({ name: 'w', run, changedSteps }));
+  at.deploy(createWorkflow({ name: 'w', run, changedSteps }));
   const after = async () => {
     await at.cluster.skip('3h');
     return { ...(await at.cluster.run(handle.status())), calls: at.calls().slice(known) };
@@ -47,6 +47,7 @@ it.each<[string, Run, string[], string[]?]>([
       await flow.call('charge', {
         url: 'http://elsewhere/charge?v=2',
         payload: { currency: 'EUR', cents: 5 },
+        compensate: false,
       });
       await flow.call('reserve', undoable('reserve'));
     },
@@ -75,13 +76,16 @@ it.each<[string, Run]>([
     'charge is on record with another method, path, payload',
     (flow) => flow.call('charge', { ...CHARGE, result: typed() }),
   ],
-  ['charge is on record as call, but is now code', (flow) => flow.step('charge', () => 1)],
+  [
+    'charge is on record as call, but is now code',
+    (flow) => flow.step('charge', () => 1, { compensate: false }),
+  ],
   ['charge is on record as a step, but is now a sleep', (flow) => flow.sleep('charge', 1)],
   [
     'charge is on record, but is missing from the code',
     async (flow) => {
       await flow.call('reserve', undoable('reserve'));
-      await flow.call('pay', { url: `${S}/v2/pay` });
+      await flow.call('pay', { url: `${S}/v2/pay`, compensate: false });
     },
   ],
   [

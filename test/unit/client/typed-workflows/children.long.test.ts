@@ -4,9 +4,9 @@
 import { assert, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import {
-  defineWorkflow,
+  createWorkflow,
   FailureError,
-  type Flow,
+  type StrictFlow,
   typed,
   type Workflow,
   WorkflowFailedError,
@@ -22,7 +22,7 @@ const undone = (at: World) => calls(at).filter((call) => !call.startsWith('actio
 const statusOf = async (at: World, gid: string) =>
   (await at.cluster.run(at.cluster.client.query(gid)))?.status;
 
-const charge = defineWorkflow({
+const charge = createWorkflow({
   name: 'charge',
   input: z.object({ cents: z.int(), waits: z.boolean().optional() }),
   async run(flow, { cents, waits }) {
@@ -35,7 +35,7 @@ const charge = defineWorkflow({
 
 async function started<Result>(
   at: World,
-  run: (flow: Flow) => Promise<Result>,
+  run: (flow: StrictFlow) => Promise<Result>,
   ...others: Workflow[]
 ) {
   const parent = workflowOf(run);
@@ -66,7 +66,7 @@ describe('a child', () => {
 
   it('CS1: starts once, whatever crashes', async () => {
     const at = await world();
-    const run = (flow: Flow) => flow.executeChild('first', charge, { cents: 5, waits: true });
+    const run = (flow: StrictFlow) => flow.executeChild('first', charge, { cents: 5, waits: true });
     const handle = await started(at, run);
     at.crash();
     await at.cluster.run(at.cluster.crashLeader());
@@ -158,7 +158,7 @@ describe('a child', () => {
 
   it('makes the outcome of its parent unknown if it has committed a step', async () => {
     const at = await world();
-    const keeper = defineWorkflow({
+    const keeper = createWorkflow({
       name: 'keeper',
       async run(flow) {
         await flow.call('pay', undoable('pay'));
@@ -184,7 +184,7 @@ describe('a child', () => {
     'that has failed after a commit is caught only if it is optional: %s',
     async (optional, expected) => {
       const at = await world();
-      const halfway = defineWorkflow({
+      const halfway = createWorkflow({
         name: 'halfway',
         async run(flow) {
           await flow.call('pay', undoable('pay'));
@@ -192,7 +192,7 @@ describe('a child', () => {
           throw new FailureError('no');
         },
       });
-      const run = (flow: Flow) =>
+      const run = (flow: StrictFlow) =>
         flow
           .executeChild('first', halfway, undefined, { optional })
           .catch(() => flow.call('wallet', undoable('wallet')));
@@ -204,7 +204,7 @@ describe('a child', () => {
 
   it('cannot be cancelled or time out once it has returned', async () => {
     const at = await world();
-    const brief = defineWorkflow({ ...charge, name: 'brief', timeout: '1h' } as never);
+    const brief = createWorkflow({ ...charge, name: 'brief', timeout: '1h' } as never);
     const handle = await started(
       at,
       async (flow) => {
@@ -236,12 +236,12 @@ describe('a child', () => {
 
   it('wins or loses a race by its time, even if the program was down', async () => {
     const at = await world();
-    const quick = defineWorkflow({
+    const quick = createWorkflow({
       name: 'quick',
       timeout: '1h',
       run: (flow) => flow.sleep('s', '9d'),
     });
-    const run = (flow: Flow) =>
+    const run = (flow: StrictFlow) =>
       Promise.race([
         flow.sleep('deadline', '2h').then(() => 'deadline'),
         flow.executeChild('first', quick, undefined).catch(() => 'child'),
@@ -276,7 +276,7 @@ describe('a child', () => {
   // children.ts CS2.
   it('never adopts a transaction that has its gid', async () => {
     const at = await world();
-    const run = async (flow: Flow) => {
+    const run = async (flow: StrictFlow) => {
       await flow.sleep('nap', '1h');
       await flow.executeChild('first', charge, { cents: 5 }, { gid: 'taken' });
     };
@@ -292,7 +292,7 @@ describe('a child', () => {
 
   it('stops a recursion, with gids that a barrier holds', async () => {
     const at = await world();
-    const deep: Workflow<undefined> = defineWorkflow({
+    const deep: Workflow<undefined> = createWorkflow({
       name: 'deep',
       async run(flow) {
         await flow.call('mark', undoable('mark'));
@@ -308,7 +308,7 @@ describe('a child', () => {
 
   it('stops its parent if a deploy changes its input, or the input is invalid', async () => {
     const at = await world();
-    const runWith = (cents: number) => (flow: Flow) =>
+    const runWith = (cents: number) => (flow: StrictFlow) =>
       flow.executeChild('first', charge, { cents, waits: true });
     await expect(started(at, runWith(0.5))).rejects.toThrow(
       'step first: the input of workflow charge is invalid',
@@ -384,7 +384,7 @@ describe('a fan-out', () => {
 
   it('checks all items before it starts one', async () => {
     const at = await world();
-    const run = (flow: Flow) => flow.fanOut('all', charge, [...items(300), { cents: 0.5 }]);
+    const run = (flow: StrictFlow) => flow.fanOut('all', charge, [...items(300), { cents: 0.5 }]);
     await expect(started(at, run)).rejects.toThrow(
       'step all: item 300 of workflow charge is invalid',
     );
@@ -395,13 +395,13 @@ describe('a fan-out', () => {
 
   it('takes no items, large ones, and another concurrency after a deploy', async () => {
     const at = await world();
-    const echo = defineWorkflow({
+    const echo = createWorkflow({
       name: 'echo',
       input: typed<string>(),
       run: (flow, text) => flow.sleep('s', '1h').then(() => text.length),
     });
     const texts = Array.from({ length: 5 }, (_, length) => 'é'.repeat(60_000 + length));
-    const runWith = (concurrency: number) => async (flow: Flow) => [
+    const runWith = (concurrency: number) => async (flow: StrictFlow) => [
       await flow.fanOut('none', echo, []),
       await flow.fanOut('all', echo, texts, { concurrency }),
     ];

@@ -1,7 +1,7 @@
 // `flow.commit()`: what a rollback compensates afterwards (commit-points.ts CM1 to commit-points.ts CM4).
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { FailureError, type Flow } from '../../../../src/client/index.ts';
+import { FailureError, type StrictFlow } from '../../../../src/client/index.ts';
 import { Admin } from '../../../../src/engine/operations/index.ts';
 import { begun, S, status, undoable, type World, workflowOf, world } from './world.ts';
 
@@ -9,7 +9,7 @@ const undone = (at: World) => at.calls().filter((call) => !call.startsWith('acti
 
 const billing =
   (commits = true, allBranches = false) =>
-  async (flow: Flow) => {
+  async (flow: StrictFlow) => {
     for (let month = 1; month <= 4; month += 1) {
       await flow.call(`charge-${month}`, undoable('charge'));
       await flow.call(`receipt-${month}`, undoable('receipt'));
@@ -41,7 +41,7 @@ describe('a rollback after a commit', () => {
   it('needs no program, even if committed steps have no compensation or one in code', async () => {
     const at = await world();
     const workflow = workflowOf(async (flow) => {
-      await flow.call('mail', { url: `${S}/mail` });
+      await flow.call('mail', { url: `${S}/mail`, compensate: false });
       await flow.step('book', () => 1, { compensate: () => undefined });
       await flow.commit();
       await flow.call('hold', undoable('hold'));
@@ -122,12 +122,12 @@ it('a commit needs no option after parallel reads', async () => {
 });
 
 describe('beside a parallel branch', () => {
-  const transfer = async (flow: Flow) => {
+  const transfer = async (flow: StrictFlow) => {
     await flow.call('debit', undoable('debit'));
     await flow.call('check', undoable('check'));
     await flow.call('credit', undoable('credit'));
   };
-  const beside = async (flow: Flow) => {
+  const beside = async (flow: StrictFlow) => {
     const other = transfer(flow);
     await flow.call('fee', undoable('fee'));
     await flow.commit({ allBranches: true });
@@ -150,7 +150,7 @@ describe('beside a parallel branch', () => {
     expect(undone(at)).toHaveLength(4);
   });
 
-  it.each<[string, (flow: Flow) => Promise<unknown>]>([
+  it.each<[string, (flow: StrictFlow) => Promise<unknown>]>([
     ['was refused', (flow) => flow.call('credit', undoable('refused'))],
     ['has thrown', () => Promise.reject(new FailureError('no'))],
     ['sleeps', (flow) => flow.sleep('clearing', '1d')],
@@ -203,7 +203,7 @@ describe('beside a parallel branch', () => {
 });
 
 describe('a commit without await stops the workflow', () => {
-  it.each<[string, (flow: Flow) => Promise<unknown>]>([
+  it.each<[string, (flow: StrictFlow) => Promise<unknown>]>([
     ['before a step', (flow) => flow.call('ship', undoable('ship'))],
     ['before a failure', () => Promise.reject(new FailureError('no'))],
   ])('%s', async (_, next) => {
@@ -220,11 +220,11 @@ describe('a commit without await stops the workflow', () => {
 });
 
 describe('a deploy', () => {
-  async function deployed(before: boolean, run: (flow: Flow) => Promise<unknown>) {
+  async function deployed(before: boolean, run: (flow: StrictFlow) => Promise<unknown>) {
     const at = await world();
     const handle = await begun(at, billing(before));
     await at.cluster.skip('90m');
-    at.deploy({ ...workflowOf(run), strict: true });
+    at.deploy({ ...workflowOf(run) });
     at.answers.set('/receipt', status(409));
     return { at, handle };
   }
@@ -251,12 +251,14 @@ describe('a deploy', () => {
 });
 
 describe('a deploy adds a commit beside a running step', () => {
-  type Added = (flow: Flow) => Promise<void> | undefined;
+  type Added = (flow: StrictFlow) => Promise<void> | undefined;
 
-  async function raced(added: Added, strict: boolean) {
+  async function raced(added: Added) {
     const at = await world();
-    const race = (commit?: Added) => async (flow: Flow) => {
-      const slow = flow.step('slow', () => at.cluster.sleep('2m')).then(() => 'slow');
+    const race = (commit?: Added) => async (flow: StrictFlow) => {
+      const slow = flow
+        .step('slow', () => at.cluster.sleep('2m'), { compensate: false })
+        .then(() => 'slow');
       await flow.call('charge', undoable('charge'));
       await commit?.(flow);
       const fast = flow.call('fast', undoable('fast')).then(() => 'fast');
@@ -266,37 +268,35 @@ describe('a deploy adds a commit beside a running step', () => {
     };
     const handle = await begun(at, race());
     await at.cluster.skip('10m');
-    const workflow = { ...workflowOf(race(added)), strict };
+    const workflow = workflowOf(race(added));
     at.deploy(workflow);
     return { at, handle, workflow };
   }
 
-  it.each([true, false])(
-    'CM3: it stops rather than turn a race round (strict: %s)',
-    async (strict) => {
-      const { at, handle, workflow } = await raced((flow) => flow.commit(), strict);
-      const why = 'a new flow.commit() waits for step slow, but the recorded step fast did not';
-      const error = expect.stringContaining(why) as unknown;
-      const check = at.cluster.client.replayWorkflows([workflow], { gids: ['g'] });
-      expect((await at.cluster.run(check)).findings).toMatchObject([{ error }]);
-      await at.cluster.skip('1h');
-      expect(await at.cluster.run(handle.status())).toMatchObject({ status: 'running', error });
-      await at.cluster.run(handle.cancel());
-      expect(await at.failure(handle)).toMatchObject({ committed: [] });
-      expect(undone(at)).toEqual(['compensate fast', 'compensate charge']);
-    },
-  );
+  it('CM3: it stops rather than turn a race round', async () => {
+    const { at, handle, workflow } = await raced((flow) => flow.commit());
+    const why = 'a new flow.commit() waits for step slow, but the recorded step fast did not';
+    const error = expect.stringContaining(why) as unknown;
+    const check = at.cluster.client.replayWorkflows([workflow], { gids: ['g'] });
+    expect((await at.cluster.run(check)).findings).toMatchObject([{ error }]);
+    await at.cluster.skip('1h');
+    expect(await at.cluster.run(handle.status())).toMatchObject({ status: 'running', error });
+    await at.cluster.run(handle.cancel());
+    expect(await at.failure(handle)).toMatchObject({ committed: [] });
+    expect(undone(at)).toEqual(['compensate fast', 'compensate charge']);
+  });
 
   it('behind a patch, the race ends as it did', async () => {
-    const { at, handle } = await raced((f) => (f.patched('c') ? f.commit() : undefined), true);
+    const { at, handle } = await raced((f) => (f.patched('c') ? f.commit() : undefined));
     expect(await at.cluster.run(handle.result())).toBe('fast');
   });
 
   it('an older commit still waits for a step that is inserted in another branch', async () => {
     const at = await world();
-    const version = (inserts: boolean) => async (flow: Flow) => {
+    const version = (inserts: boolean) => async (flow: StrictFlow) => {
       const other = async () => {
-        if (inserts) await flow.step('inserted', () => at.cluster.sleep('1m'));
+        if (inserts)
+          await flow.step('inserted', () => at.cluster.sleep('1m'), { compensate: false });
         await flow.call('hold', undoable('hold'));
         await flow.waitFor('go');
       };
@@ -304,7 +304,7 @@ describe('a deploy adds a commit beside a running step', () => {
     };
     const handle = await begun(at, version(false));
     await at.cluster.skip('30m');
-    at.deploy(workflowOf(version(true)));
+    at.deploy(workflowOf(version(true), ['inserted']));
     await at.cluster.skip('2h');
     expect(at.errors).toEqual([]);
     expect((await at.cluster.run(handle.status())).committed).toContain('receipt-3');

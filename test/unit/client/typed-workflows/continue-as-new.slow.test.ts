@@ -4,9 +4,9 @@
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import {
-  defineWorkflow,
-  type Flow,
+  createWorkflow,
   repeatable,
+  type StrictFlow,
   typed,
   type Workflow,
 } from '../../../../src/client/index.ts';
@@ -14,10 +14,10 @@ import { operatorOf } from './operator.ts';
 import { S, status, undoable, type World, world } from './world.ts';
 
 const signals = { note: repeatable(z.number()), once: typed<string>() };
-type Run<Result> = (flow: Flow<typeof signals, number>, count: number) => Promise<Result>;
+type Run<Result> = (flow: StrictFlow<typeof signals, number>, count: number) => Promise<Result>;
 
 const loopOf = <Result>(run: Run<Result>) =>
-  defineWorkflow({ name: 'loop', strict: true, input: z.int(), signals, run });
+  createWorkflow({ name: 'loop', input: z.int(), signals, run });
 
 async function started<Result>(at: World, run: Run<Result>, ...others: Workflow[]) {
   const workflow = loopOf(run);
@@ -162,7 +162,7 @@ describe('continueAsNew', () => {
 
   it('makes the children final', async () => {
     const at = await world();
-    const child = defineWorkflow({
+    const child = createWorkflow({
       name: 'child',
       run: (flow) => flow.call('pay', undoable('pay')),
     });
@@ -185,12 +185,12 @@ describe('continueAsNew', () => {
 
   it('works in a child, and for a journal that is stored in parts', async () => {
     const at = await world();
-    const child = defineWorkflow({
+    const child = createWorkflow({
       name: 'child',
       input: z.int(),
       async run(flow, count): Promise<number> {
         for (let step = 0; step < (count % 2) * 90; step += 1)
-          await flow.step(`s${step}`, () => 'x'.repeat(3_000));
+          await flow.step(`s${step}`, () => 'x'.repeat(3_000), { compensate: false });
         return count < 4 ? await flow.continueAsNew(count + 1) : count;
       },
     });
@@ -240,7 +240,8 @@ describe('a repeatable signal', () => {
     async (flow, count) => {
       for (let step = 0; step < perRun; step += 1) {
         const note = await flow.waitFor('note', { timeout: '1h' });
-        if (note !== undefined) await flow.step(`take-${step}`, () => seen.push(note));
+        if (note !== undefined)
+          await flow.step(`take-${step}`, () => seen.push(note), { compensate: false });
       }
       await flow.continueAsNew(count + 1);
     };
@@ -341,9 +342,13 @@ describe('dates and random numbers', () => {
       const seen = [[flow.now(), flow.random(), flow.random()]];
       for (let day = 1; day <= 3; day += 1) {
         await flow.sleepUntil(`day-${day}`, new Date(startMs + day * 86_400_000));
-        await flow.call(`a-${day}`, { url: `${S}/a`, payload: [seen, flow.now()] });
+        await flow.call(`a-${day}`, {
+          url: `${S}/a`,
+          payload: [seen, flow.now()],
+          compensate: false,
+        });
         seen.push([flow.now(), flow.random()]);
-        await flow.call(`b-${day}`, { url: `${S}/b`, payload: seen });
+        await flow.call(`b-${day}`, { url: `${S}/b`, payload: seen, compensate: false });
       }
       await flow.sleepUntil('past', new Date(0));
       await flow.waitFor('once', { timeout: new Date(startMs + 4 * 86_400_000) });
@@ -359,10 +364,10 @@ describe('dates and random numbers', () => {
   });
 
   it.each([
-    ['an invalid date', (flow: Flow) => flow.sleepUntil('s', new Date('x')), 'a valid Date'],
+    ['an invalid date', (flow: StrictFlow) => flow.sleepUntil('s', new Date('x')), 'a valid Date'],
     [
       'a date in the far future',
-      (flow: Flow) => flow.sleepUntil('s', new Date('2900-01-01')),
+      (flow: StrictFlow) => flow.sleepUntil('s', new Date('2900-01-01')),
       'ten years',
     ],
   ])('refuses %s', async (_, run, message) => {

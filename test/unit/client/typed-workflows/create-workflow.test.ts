@@ -1,4 +1,4 @@
-// The entry point with safe defaults, and workflows in flight that move to it.
+// What `createWorkflow` demands of its steps, and steps in flight that change their kind.
 
 import { describe, expect, expectTypeOf, it } from 'vitest';
 import { z } from 'zod';
@@ -7,7 +7,6 @@ import {
   branchHandler,
   createRouter,
   createWorkflow,
-  defineWorkflow,
   FailureError,
   type StrictFlow,
   typed,
@@ -27,9 +26,9 @@ const provider = { url: 'https://pay.example' };
 describe('a step says what a rollback does with it', () => {
   it.each<[string, (flow: StrictFlow) => Promise<unknown>]>([
     // @ts-expect-error -- It has no effect option.
-    ['a call', (flow) => flow.call('a', { url: `${S}/a` })],
+    ['a call', (flow) => flow.call('a', { url: `${S}/a`, compensate: false })],
     // @ts-expect-error -- It has no options.
-    ['code', (flow) => flow.step('a', () => 1)],
+    ['code', (flow) => flow.step('a', () => 1, { compensate: false })],
     // @ts-expect-error -- It has two.
     ['two options', (flow) => flow.step('a', () => 1, { pivot: true, compensate: false })],
     // @ts-expect-error -- False says nothing.
@@ -89,10 +88,10 @@ describe('the idempotency key of code', () => {
     );
   });
 
-  it.each([createWorkflow, defineWorkflow])('survives a crash, with %o', async (define) => {
+  it.each([createWorkflow, createWorkflow])('survives a crash, with %o', async (define) => {
     const at = await world();
     const keys: unknown[] = [];
-    const workflow = (define as typeof defineWorkflow)({
+    const workflow = (define as typeof createWorkflow)({
       name: 'w',
       input: typed<number>(),
       async run(flow, round): Promise<never> {
@@ -151,17 +150,17 @@ describe('a workflow in flight', () => {
   it.each([
     [{}, { provider }],
     [{ idempotency: 'key' as const }, {}],
-  ])('moves to it, and its open step keeps its kind: %o to %o', async (before, after) => {
+  ])('keeps the kind of its open step: %o to %o', async (before, after) => {
     const at = await world();
     const keys: unknown[] = [];
     const charge = (_: unknown, { idempotencyKey }: { idempotencyKey?: string }) => {
       if (keys.push(idempotencyKey) === 1) throw new Error('the response is lost');
     };
     const options = { compensate: () => keys.push('undone'), retry: { initialInterval: 60_000 } };
-    const old = defineWorkflow({
+    const old = createWorkflow({
       name: 'w',
       async run(flow) {
-        await flow.call('mail', { url: `${S}/mail` });
+        await flow.call('mail', { url: `${S}/mail`, compensate: false });
         await flow.step('charge', charge, { ...options, ...before });
       },
     });
@@ -265,14 +264,14 @@ describe('continueAsNew', () => {
   it.each([
     [createWorkflow, 1, [900]],
     [createWorkflow, 1 / 100, [900, 900]],
-    [defineWorkflow, 1, [900]],
-    [defineWorkflow, 1 / 100, [900, 900]],
+    [createWorkflow, 1, [900]],
+    [createWorkflow, 1 / 100, [900, 900]],
   ])(
     'the test kit stops only a value that would be transformed twice: %o, times %d',
     async (define, factor, expected) => {
       const at = await world();
       const charges: number[] = [];
-      const workflow = (define as typeof defineWorkflow)({
+      const workflow = (define as typeof createWorkflow)({
         name: 'w',
         input,
         async run(flow, { month, price }): Promise<null> {

@@ -2,20 +2,20 @@
 
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { defineWorkflow, type Flow, repeatable } from '../../../../src/client/index.ts';
+import { createWorkflow, repeatable, type StrictFlow } from '../../../../src/client/index.ts';
 import { status, undoable, type World, workflowOf, world } from './world.ts';
 
 const signals = { topUp: repeatable(z.number()) };
-type LoopFlow = Flow<typeof signals, number>;
+type LoopFlow = StrictFlow<typeof signals, number>;
 
-const item = defineWorkflow({
+const item = createWorkflow({
   name: 'item',
   input: z.int(),
   run: (flow) => flow.call('pay', undoable('pay')),
 });
 
 async function started(at: World, run: (flow: LoopFlow, count: number) => Promise<unknown>) {
-  const workflow = defineWorkflow({ name: 'loop', strict: true, input: z.int(), signals, run });
+  const workflow = createWorkflow({ name: 'loop', input: z.int(), signals, run });
   await at.cluster.run(at.deploy(workflow, item).start(workflow, 1, { gid: 'g' }));
   return at.cluster.client.workflow(workflow, 'g');
 }
@@ -123,7 +123,7 @@ it('a child that has returned still retries the compensation in code of an optio
     if (refunds < 3) throw new Error('down');
   };
   const options = { optional: true, retry: { maxAttempts: 1 }, compensate };
-  const child = defineWorkflow({
+  const child = createWorkflow({
     name: 'child',
     run: (flow) =>
       flow.step('pay', () => Promise.reject(new Error('lost')), options).catch(() => 0),

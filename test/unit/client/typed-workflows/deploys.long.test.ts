@@ -2,16 +2,19 @@
 
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { defineWorkflow, FailureError, type Flow, typed } from '../../../../src/client/index.ts';
-import { newStepProblem } from '../../../../src/client/typed-workflows/replay/changes.ts';
-import { patchStep, sleepStep } from '../../../../src/client/typed-workflows/steps/steps.ts';
+import {
+  createWorkflow,
+  FailureError,
+  type StrictFlow,
+  typed,
+} from '../../../../src/client/index.ts';
 import { S, status, undoable, world } from './world.ts';
 
-type Month = (flow: Flow, month: number) => Promise<unknown>;
-type Settings = { strict?: boolean; changedSteps?: string[] };
+type Month = (flow: StrictFlow, month: number) => Promise<unknown>;
+type Settings = { changedSteps?: string[] };
 
 const plan = (each: Month, settings: Settings = {}) =>
-  defineWorkflow({
+  createWorkflow({
     name: 'plan',
     signals: { go: typed<{ price: { cents: number } }>() },
     ...settings,
@@ -23,6 +26,9 @@ const plan = (each: Month, settings: Settings = {}) =>
     },
   });
 
+const listing = (...names: string[]): Settings => ({
+  changedSteps: names.flatMap((name) => [1, 2, 3, 4, 5].map((month) => `${name}-${month}`)),
+});
 const containing = (text: string): unknown => expect.stringContaining(text);
 const RECEIPT = z.object({ receipt: z.object({ id: z.string() }) });
 const charge: Month = (flow, month) => flow.call(`charge-${month}`, undoable('charge', { month }));
@@ -83,46 +89,63 @@ describe('a rename in a loop', () => {
         return RECEIPT.parse(await flow.call(`invoice-${month}`, step));
       },
     ],
-    ['to code', charge, (flow, month) => flow.step(`pay-${month}`, () => fetch(`${S}/charge`))],
+    [
+      'to code',
+      charge,
+      (flow, month) => flow.step(`pay-${month}`, () => fetch(`${S}/charge`), { compensate: false }),
+    ],
     ['beside an inserted step', charge, both(fee, invoice)],
   ])('%s stops before any effect, and goes on with the earlier code', async (_name, old, next) => {
     const at = await subscribed(plan(old));
     at.deploy(plan(next));
     expect(await at.after('61m')).toMatchObject({
       status: 'running',
-      error: containing('step charge-1 is on record, but the function skips it'),
+      error: containing('comes before the recorded step charge-1'),
       calls: '',
     });
     at.deploy(plan(old));
     expect(await at.after()).toMatchObject({ status: 'succeed', calls: 'charge-4 charge-5' });
   });
 
+  it.each<[string, Month, Month]>([
+    ['with another payload', charge, invoice],
+    ['whose result is used', used('charge'), used('invoice')],
+    ['beside an inserted step', charge, both(fee, invoice)],
+  ])('%s stops although its new name is listed', async (_name, old, next) => {
+    const at = await subscribed(plan(old));
+    at.deploy(plan(next, listing('invoice', 'fee')));
+    expect(await at.after('61m')).toMatchObject({
+      error: containing('step charge-1 is on record, but the function skips it'),
+      calls: '',
+    });
+  });
+
   it('stops if the new names only extend the old ones, in a loop without an end', async () => {
-    const old = defineWorkflow({
+    const old = createWorkflow({
       name: 'plan',
       async run(flow) {
         for (let month = 1; ; month += 1) {
-          await flow.step(`charge-${month}`, () => month);
+          await flow.step(`charge-${month}`, () => month, { compensate: false });
           await flow.sleep(`month-${month}`, '30d');
         }
       },
     });
     const at = await subscribed(old as never);
     let repeats = 0;
-    const run = async (flow: Flow) => {
+    const run = async (flow: StrictFlow) => {
       for (let month = 1; ; month += 1) {
-        await flow.step(`charge-2026-${month}`, () => (repeats += 1));
+        await flow.step(`charge-2026-${month}`, () => (repeats += 1), { compensate: false });
         await flow.sleep(`month-${month}`, '30d');
       }
     };
-    at.deploy(defineWorkflow({ name: 'plan', run }));
+    at.deploy(createWorkflow({ name: 'plan', run, ...listing('charge-2026') }));
     expect((await at.after('61m')).error).toContain('step charge-1 is on record');
     expect(repeats).toBe(0);
   });
 
   it('stops although another text in the function begins the old name', async () => {
     const at = await subscribed(plan(used('charge')));
-    const run = async (flow: Flow) => {
+    const run = async (flow: StrictFlow) => {
       for (let month = 1; month <= 5; month += 1) {
         const step = { ...undoable('charge', { month }), result: RECEIPT };
         // No placeholder gets past this, so only the source can tell.
@@ -131,9 +154,9 @@ describe('a rename in a loop', () => {
         await flow.sleep(`month-${month}`, '30d');
       }
     };
-    at.deploy(defineWorkflow({ name: 'plan', run }));
+    at.deploy(createWorkflow({ name: 'plan', run }));
     expect(await at.after('61m')).toMatchObject({
-      error: containing('step charge-1 is on record'),
+      error: containing('the recorded step charge-1'),
       calls: '',
     });
   });
@@ -141,10 +164,13 @@ describe('a rename in a loop', () => {
   it('stops where only the real result of an inserted step leads to it', async () => {
     const at = await subscribed();
     at.deploy(
-      plan(async (flow, month) => {
-        const version = await flow.step(`version-${month}`, () => 2);
-        await (version === 2 ? invoice : charge)(flow, month);
-      }),
+      plan(
+        async (flow, month) => {
+          const version = await flow.step(`version-${month}`, () => 2, { compensate: false });
+          await (version === 2 ? invoice : charge)(flow, month);
+        },
+        listing('version', 'invoice'),
+      ),
     );
     expect(await at.after('61m')).toMatchObject({
       error: containing('the new step invoice-1 may repeat its work'),
@@ -162,28 +188,19 @@ describe('a rename in a loop', () => {
         return (signal as { price: { cents: number } }).price.cents;
       };
     const at = await subscribed(plan(waiting(charge)));
-    const { findings } = await at.replayed(plan(waiting(invoice)));
+    const { findings } = await at.replayed(plan(waiting(invoice), listing('invoice')));
     expect(findings).toMatchObject([{ error: containing('function skips it') }]);
   });
 });
 
-describe('an inserted step', () => {
-  it('runs for the past months too, unless the workflow is strict', async () => {
-    const at = await subscribed();
-    at.deploy(plan(both(charge, fee)));
-    expect(await at.after()).toMatchObject({
-      status: 'succeed',
-      calls: 'fee-1 fee-2 fee-3 charge-4 fee-4 charge-5 fee-5',
-    });
-  });
-
+describe('an inserted step that is listed', () => {
   it('costs one lookahead, not one for each past month', async () => {
     const at = await subscribed();
     let replayCount = 0;
     const counted: Month = async (_flow, month) => {
       if (month === 1) replayCount += 1;
     };
-    at.deploy(plan(both(counted, both(charge, fee))));
+    at.deploy(plan(both(counted, both(charge, fee)), listing('fee')));
     expect((await at.after('61m')).calls).toBe('fee-1 fee-2 fee-3 charge-4 fee-4');
     expect(replayCount).toBe(2);
   });
@@ -195,10 +212,12 @@ describe('an inserted step', () => {
   ])('runs if the recorded steps need a result that %s', async (_name, verdict, allows) => {
     const at = await subscribed();
     at.deploy(
-      plan(async (flow, month) =>
-        allows((await flow.step(`check-${month}`, () => verdict)) as never)
-          ? await charge(flow, month)
-          : 'quit',
+      plan(
+        async (flow, month) =>
+          allows((await flow.step(`check-${month}`, () => verdict, { compensate: false })) as never)
+            ? await charge(flow, month)
+            : 'quit',
+        listing('check'),
       ),
     );
     expect(await at.after()).toMatchObject({ status: 'succeed', calls: 'charge-4 charge-5' });
@@ -206,24 +225,26 @@ describe('an inserted step', () => {
 
   it('runs if no placeholder passes it, but the recorded names are still in the code', async () => {
     const at = await subscribed();
-    const run = async (flow: Flow) => {
-      if ((await flow.step('check', () => 'clear')) !== 'clear') return;
+    const run = async (flow: StrictFlow) => {
+      if ((await flow.step('check', () => 'clear', { compensate: false })) !== 'clear') return;
       for (let month = 1; month <= 4; month += 1) {
         await flow.call(`charge-${month}`, undoable('charge', { month }));
         await flow.sleep(`month-${month}`, '30d');
       }
     };
-    at.deploy(defineWorkflow({ name: 'plan', run }));
+    at.deploy(createWorkflow({ name: 'plan', run, changedSteps: ['check'] }));
     expect(await at.after()).toMatchObject({ status: 'succeed', calls: 'charge-4' });
   });
 
-  it.each<[string, boolean, (flow: Flow) => Promise<unknown>]>([
+  it.each<[string, boolean, (flow: StrictFlow) => Promise<unknown>]>([
     ['a recorded timer', true, (flow) => flow.sleep('term', '999d')],
     ['a recorded wait', true, (flow) => flow.waitFor('go')],
     ['an inserted timer', false, (flow) => flow.sleep('term', '999d')],
   ])('runs in a loop that races %s', async (_name, isRecorded, rival) => {
     const raced = (each: Month, hasRival: boolean): ReturnType<typeof plan> => ({
-      ...plan(each),
+      ...plan(each, {
+        changedSteps: [...listing('fee', 'pause').changedSteps!, ...(isRecorded ? [] : ['term'])],
+      }),
       async run(flow: never, input: never) {
         await Promise.race([...(hasRival ? [rival(flow)] : []), plan(each).run(flow, input)]);
       },
@@ -237,14 +258,14 @@ describe('an inserted step', () => {
     });
   });
 
-  it('stops a strict workflow before any effect, unless it is listed', async () => {
+  it('runs for the past months too, and stops the workflow until it is listed', async () => {
     const at = await subscribed();
-    at.deploy(plan(both(charge, fee), { strict: true }));
+    at.deploy(plan(both(charge, fee)));
     expect(await at.after('61m')).toMatchObject({
       error: containing('the new step fee-1 comes before the recorded step month-1'),
       calls: '',
     });
-    at.deploy(plan(both(charge, fee), { strict: true, changedSteps: ['fee-1', 'fee-2', 'fee-3'] }));
+    at.deploy(plan(both(charge, fee), { changedSteps: ['fee-1', 'fee-2', 'fee-3'] }));
     expect((await at.after()).calls).toBe('fee-1 fee-2 fee-3 charge-4 fee-4 charge-5 fee-5');
   });
 });
@@ -252,12 +273,12 @@ describe('an inserted step', () => {
 describe('flow.patched', () => {
   it('adds a fee from the next month on, through a crash and the removal of the patch', async () => {
     const at = await subscribed();
-    at.deploy(plan(both(charge, patchedFee), { strict: true }));
+    at.deploy(plan(both(charge, patchedFee)));
     expect((await at.after('30d')).calls).toBe('charge-4 fee-4');
-    at.deploy(plan(both(charge, patchedFee), { strict: true }));
+    at.deploy(plan(both(charge, patchedFee)));
     expect((await at.after('30d')).calls).toBe('charge-4 fee-4 charge-5 fee-5');
     const unpatched: Month = async (flow, month) => month > 3 && (await fee(flow, month));
-    at.deploy(plan(both(charge, unpatched), { strict: true }));
+    at.deploy(plan(both(charge, unpatched), listing('patch:fee')));
     expect(await at.after()).toMatchObject({ status: 'succeed', error: undefined });
     expect(at.errors).toEqual([]);
   });
@@ -266,7 +287,7 @@ describe('flow.patched', () => {
     const moved: Month = async (flow, month) =>
       await (flow.patched('invoices') ? invoice : charge)(flow, month);
     const at = await subscribed();
-    const workflow = plan(moved, { strict: true });
+    const workflow = plan(moved);
     const worker = at.deploy(workflow);
     expect((await at.after('61m')).calls).toBe('charge-4');
     expect((await at.after()).calls).toBe('charge-4 charge-5');
@@ -281,7 +302,7 @@ describe('flow.patched', () => {
     await at.after('30d');
     at.deploy(plan(charge));
     expect(await at.after('61m')).toMatchObject({
-      error: containing('the recorded step invoice-4'),
+      error: containing('patch:v4'),
       calls: 'invoice-4',
     });
   });
@@ -293,30 +314,30 @@ describe('flow.patched', () => {
     await at.after('30d');
     at.deploy(old);
     expect(await at.after('61m')).toMatchObject({
-      error: containing('the new step fee-4 comes before'),
+      error: containing('patch:free-4'),
       calls: 'charge-4',
     });
   });
 
   it('stops a worker that still has it, in a workflow that was started after its removal', async () => {
     const paid = (name: string) => ({ ...undoable('charge', { name }), result: RECEIPT });
-    const withPatch = async (flow: Flow) => {
+    const withPatch = async (flow: StrictFlow) => {
       if (flow.patched('invoices')) await flow.call('invoice', paid('invoice'));
       else await flow.call('charge', paid('charge'));
       await flow.sleep('term', '90d');
     };
-    const without = async (flow: Flow) => {
+    const without = async (flow: StrictFlow) => {
       await flow.call('invoice', paid('invoice'));
       await flow.sleep('term', '90d');
     };
-    const at = await subscribed(defineWorkflow({ name: 'plan', run: without }) as never);
-    at.deploy(defineWorkflow({ name: 'plan', run: withPatch }));
+    const at = await subscribed(createWorkflow({ name: 'plan', run: without }) as never);
+    at.deploy(createWorkflow({ name: 'plan', run: withPatch }));
     expect(await at.after('61m')).toMatchObject({
       status: 'running',
-      error: containing('a patch has made the workflow strict'),
+      error: containing('the new step charge comes before'),
       calls: '',
     });
-    at.deploy(defineWorkflow({ name: 'plan', run: without }));
+    at.deploy(createWorkflow({ name: 'plan', run: without }));
     expect(await at.after('1h')).toMatchObject({ status: 'succeed', calls: '' });
   });
 
@@ -338,22 +359,15 @@ describe('flow.patched', () => {
       expect.objectContaining({ branchId: 'patch:v4', status: 'prepared' }),
     );
     at.answers.clear();
-    at.deploy(plan(charge));
+    at.deploy(plan(charge, { changedSteps: ['patch:v4'] }));
     expect(await at.after()).toMatchObject({ status: 'succeed', error: undefined });
   });
 
-  it('has a marker that a client before 0.17 takes for a step that has left the code', () => {
-    const { name, begin } = patchStep('p');
-    const marker = { op: 'action', name, data: (begin as { fingerprint: string }).fingerprint };
-    expect(newStepProblem(plan(charge), [sleepStep('s', 1)], [marker as never], false)).toContain(
-      'step patch:p is on record, but is missing from the code',
-    );
-  });
-
   it('turns true although an earlier deploy has removed a step', async () => {
-    const welcome: Month = async (flow, month) => month === 1 && flow.step('welcome', () => 0);
+    const welcome: Month = async (flow, month) =>
+      month === 1 && flow.step('welcome', () => 0, { compensate: false });
     const at = await subscribed(plan(both(charge, welcome)));
-    at.deploy(plan(both(charge, patchedFee), { strict: true, changedSteps: ['welcome'] }));
+    at.deploy(plan(both(charge, patchedFee), { changedSteps: ['welcome'] }));
     expect(await at.after()).toMatchObject({
       status: 'succeed',
       calls: 'charge-4 fee-4 charge-5 fee-5',
@@ -369,7 +383,7 @@ describe('flow.patched', () => {
       if (month === 4) await fee(flow, month);
       await (flow.patched(`v${month}`) ? invoice : charge)(flow, month);
     };
-    at.deploy(plan(moved, { strict: true, changedSteps: ['charge-4', 'fee-4'] }));
+    at.deploy(plan(moved, { changedSteps: ['charge-4', 'fee-4'] }));
     expect((await at.after()).calls).toMatch(/^(charge-4 )+fee-4 charge-4 invoice-5$/);
   });
 
@@ -391,7 +405,11 @@ describe('flow.patched', () => {
 
   it.each<[string, Month, string]>([
     ['a bad id', async (flow) => flow.patched('a b'), 'the id of a patch'],
-    ['a call by a step', (flow) => flow.step('s', () => flow.patched('p')), 'cannot take steps'],
+    [
+      'a call by a step',
+      (flow) => flow.step('s', () => flow.patched('p'), { compensate: false }),
+      'cannot take steps',
+    ],
   ])('stops at %s, even if the function catches that', async (_name, each, message) => {
     const at = await subscribed();
     at.deploy(
@@ -406,13 +424,17 @@ describe('replayWorkflows', () => {
 
   it.each<[string, Month, object[], Settings?]>([
     ['the same code', charge, []],
-    ['a patch', both(charge, patchedFee), [], { strict: true }],
-    ['an insertion', both(charge, fee), [{ error: undefined, newSteps: ['fee-1'] }]],
+    ['a patch', both(charge, patchedFee), []],
     [
-      'an insertion in strict mode',
+      'a listed insertion',
+      both(charge, fee),
+      [{ error: undefined, newSteps: ['fee-1'] }],
+      listing('fee'),
+    ],
+    [
+      'an insertion',
       both(charge, fee),
       [{ error: containing('fee-1 comes before'), newSteps: [] }],
-      { strict: true },
     ],
     ['a rename', invoice, [{ error: containing('charge-1'), newSteps: [] }]],
     ['a removal', async () => 0, [{ error: containing('the function skips it') }]],
@@ -457,22 +479,21 @@ describe('replayWorkflows', () => {
     ]);
   });
 
-  it.each([
-    [false, []],
-    [true, [{ error: containing('step charge-3 is on record') }]],
-  ])('foresees a new step before a postponed one, with strict: %s', async (strict, findings) => {
+  it('foresees a new step before a postponed one', async () => {
     const at = await subscribed();
     const late: Month = async (flow, month) => {
       if (month < 3) await charge(flow, month);
       if (month === 4) await both(fee, (flow) => charge(flow, 3))(flow, month);
     };
-    expect((await at.replayed(plan(late, { strict }))).findings).toMatchObject(findings);
+    expect((await at.replayed(plan(late))).findings).toMatchObject([
+      { error: containing('step charge-3 is on record') },
+    ]);
   });
 
   it('reads every page, and leaves out other and finished workflows', async () => {
     const at = await subscribed();
     const old = plan(charge);
-    const other = defineWorkflow({ name: 'other', run: (flow) => flow.sleep('nap', '9d') });
+    const other = createWorkflow({ name: 'other', run: (flow) => flow.sleep('nap', '9d') });
     const worker = at.deploy(old, other);
     const starts = Array.from({ length: 120 }, (_, n) =>
       worker.start(old, undefined, { gid: `p${n}` }),

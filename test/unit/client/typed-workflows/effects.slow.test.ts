@@ -2,7 +2,11 @@
 
 import { inspect } from 'node:util';
 import { expect, it } from 'vitest';
-import { FailureError, type Flow, type WorkflowFailedError } from '../../../../src/client/index.ts';
+import {
+  FailureError,
+  type StrictFlow,
+  type WorkflowFailedError,
+} from '../../../../src/client/index.ts';
 import { matches } from '../../../../src/engine/descriptions/index.ts';
 import { stepsOf } from '../../../../src/engine/patterns/index.ts';
 import { bank, named, PAYOUT, withdraw } from './payouts.ts';
@@ -17,8 +21,10 @@ it('SD1, SD2: each step has one state, and those that remain are reported and ca
     named('w', async (flow) => {
       flow.patched('new');
       await flow.step('read', () => 1, { readOnly: true });
-      await flow.call('mail', { url: `${S}/mail` });
-      await flow.call('card', { ...PAYOUT, url: `${S}/card` }).catch(() => undefined);
+      await flow.call('mail', { url: `${S}/mail`, compensate: false });
+      await flow
+        .call('card', { ...PAYOUT, url: `${S}/card`, compensate: false })
+        .catch(() => undefined);
       await withdraw(flow, { ...PAYOUT, ...ONCE });
     }),
   );
@@ -44,19 +50,21 @@ it('SD1, SD2: each step has one state, and those that remain are reported and ca
 it('an optional step that was given up without a compensation is in doubt', async () => {
   const at = await bank();
   const handle = await at.start(
-    named('w', (flow) => flow.call('payout', { url: PAYOUT.url, optional: true, ...ONCE })),
+    named('w', (flow) =>
+      flow.call('payout', { url: PAYOUT.url, optional: true, ...ONCE, compensate: false }),
+    ),
   );
   expect(await at.failure(handle)).toMatchObject({
     effects: [{ step: 'payout', state: 'in_doubt' }],
   });
 });
 
-async function withFallback(run: (flow: Flow) => Promise<unknown>) {
+async function withFallback(run: (flow: StrictFlow) => Promise<unknown>) {
   const at = await bank();
   const child = named('child', run);
   const parent = named('w', (flow) =>
     flow.executeChild('first', child, null).catch(async (error: unknown) => {
-      await flow.call('second', { url: `${S}/second` });
+      await flow.call('second', { url: `${S}/second`, compensate: false });
       return (error as WorkflowFailedError).outcome;
     }),
   );
@@ -64,7 +72,9 @@ async function withFallback(run: (flow: Flow) => Promise<unknown>) {
 }
 
 it("no fallback repeats a child's payout that is in doubt", async () => {
-  expect(await withFallback((flow) => flow.call('payout', { ...PAYOUT, ...ONCE }))).toMatchObject({
+  expect(
+    await withFallback((flow) => flow.call('payout', { ...PAYOUT, ...ONCE, compensate: false })),
+  ).toMatchObject({
     end: { outcome: 'unknown', effects: [{ gid: 'g~first', step: 'payout', state: 'in_doubt' }] },
     fallbacks: 0,
   });
@@ -85,7 +95,11 @@ it('a long list of effects ends with an entry for the rest', async () => {
   const at = await bank();
   const handle = await at.start(
     named('w', async (flow) => {
-      await Promise.all(Array.from({ length: 101 }, (_, id) => flow.step(`mail-${id}`, () => id)));
+      await Promise.all(
+        Array.from({ length: 101 }, (_, id) =>
+          flow.step(`mail-${id}`, () => id, { compensate: false }),
+        ),
+      );
       throw new FailureError('no');
     }),
   );
@@ -100,7 +114,7 @@ it("a failed workflow's error is printed with its class and its effects, and kee
   const at = await bank();
   const handle = await at.start(
     named('w', async (flow) => {
-      await flow.step('mail', () => 1);
+      await flow.step('mail', () => 1, { compensate: false });
       throw new FailureError('no');
     }),
   );

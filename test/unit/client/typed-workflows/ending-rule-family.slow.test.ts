@@ -1,19 +1,19 @@
 // The rule for endings, where a child's ending meets another ending, another run or a relative's pivot.
 
 import { describe, expect, it } from 'vitest';
-import { createWorkflow, type Flow, typed } from '../../../../src/client/index.ts';
+import { createWorkflow, type StrictFlow, typed } from '../../../../src/client/index.ts';
 import { problemsOf } from './endings.ts';
 import { bank, named, PIVOT } from './payouts.ts';
 import { S, undoable } from './world.ts';
 
 const TWICE = { retry: { maxAttempts: 2 } } as const;
 
-function safe(name: string, run: (flow: Flow, input: unknown) => Promise<unknown>) {
+function safe(name: string, run: (flow: StrictFlow, input: unknown) => Promise<unknown>) {
   return createWorkflow({ name, input: typed<unknown>(), onTimeout: 'tryCancel', run });
 }
 
 function parentOf(child: ReturnType<typeof safe>) {
-  const run = (flow: Flow) => flow.executeChild('c', child, null);
+  const run = (flow: StrictFlow) => flow.executeChild('c', child, null);
   return createWorkflow({ name: 'w', input: typed<unknown>(), timeout: '5m', run });
 }
 

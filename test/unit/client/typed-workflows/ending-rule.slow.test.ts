@@ -1,7 +1,12 @@
 // The rule for endings, in the programs that the generated test of endings.ts does not have.
 
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { createWorkflow, FailureError, type Flow, typed } from '../../../../src/client/index.ts';
+import {
+  createWorkflow,
+  FailureError,
+  type StrictFlow,
+  typed,
+} from '../../../../src/client/index.ts';
 import { Execution } from '../../../../src/client/typed-workflows/replay/execution.ts';
 import { WorkflowWire } from '../../../../src/client/typed-workflows/wire.ts';
 import { problemsOf } from './endings.ts';
@@ -12,18 +17,22 @@ type Bank = Awaited<ReturnType<typeof bank>>;
 
 const TWICE = { retry: { maxAttempts: 2 } } as const;
 
-function safe(name: string, run: (flow: Flow, input: unknown) => Promise<unknown>, timeout?: '1h') {
+function safe(
+  name: string,
+  run: (flow: StrictFlow, input: unknown) => Promise<unknown>,
+  timeout?: '1h',
+) {
   const options = { name, input: typed<unknown>(), onTimeout: 'tryCancel' } as const;
   return createWorkflow({ ...options, ...(timeout && { timeout }), run });
 }
 
-const plain = (name: string, run: (flow: Flow, input: unknown) => Promise<unknown>) =>
+const plain = (name: string, run: (flow: StrictFlow, input: unknown) => Promise<unknown>) =>
   createWorkflow({ name, input: typed<unknown>(), run });
 const statusOf = async (at: Bank, gid = 'g') => (await at.operator.read(gid)).state.status;
 const listed = async (at: Bank) =>
   (await problemsOf(at)).map(({ kind, subject }) => `${kind} ${subject}`).sort();
 
-async function payAndBook(flow: Flow) {
+async function payAndBook(flow: StrictFlow) {
   await flow.call('debit', undoable('debit'));
   await flow.call('payout', { ...PIVOT, ...TWICE });
   await flow.call('book', { ...undoable('book'), ...TWICE });
@@ -109,8 +118,9 @@ it.each([
 
 const payer = safe('payer', (flow) => flow.call('payout', PIVOT));
 const PAYMENTS = {
-  'its own pivot': (flow: Flow, month: number) => flow.call(`payout-${month}`, PIVOT),
-  "a child's pivot": (flow: Flow, month: number) => flow.executeChild(`pay-${month}`, payer, null),
+  'its own pivot': (flow: StrictFlow, month: number) => flow.call(`payout-${month}`, PIVOT),
+  "a child's pivot": (flow: StrictFlow, month: number) =>
+    flow.executeChild(`pay-${month}`, payer, null),
 };
 
 it.each(Object.entries(PAYMENTS))(
@@ -219,7 +229,7 @@ it("a parent's rollback ends a subscription at its next commit", async () => {
       await flow.commit();
     }
   });
-  const child = (flow: Flow) => flow.executeChild('c', subscription, null);
+  const child = (flow: StrictFlow) => flow.executeChild('c', subscription, null);
   const root = createWorkflow({ name: 'w', input: typed<unknown>(), timeout: '1m', run: child });
   await at.start(root, subscription);
   expect(await at.cluster.ended('g')).toMatchObject({ status: 'failed' });

@@ -1,7 +1,7 @@
 // Timeouts and aborts that meet a pivot. endings.full.test.ts has all combinations.
 
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { createWorkflow, type Flow, typed } from '../../../../src/client/index.ts';
+import { createWorkflow, type StrictFlow, typed } from '../../../../src/client/index.ts';
 import { interruptedBy } from '../../../../src/engine/execution/index.ts';
 import { Admin } from '../../../../src/engine/operations/index.ts';
 import type { Transaction } from '../../../../src/engine/transaction/index.ts';
@@ -92,7 +92,7 @@ it.each(['child', 'grandchild'])(
   async (who) => {
     const at = await bank();
     at.respond(200, '/other');
-    const pay = (flow: Flow) =>
+    const pay = (flow: StrictFlow) =>
       flow.call('payout', PIVOT).catch(() => flow.call('second', { ...PIVOT, url: `${S}/second` }));
     const payer = named('payer', pay);
     const timed = createWorkflow({

@@ -6,9 +6,9 @@ import { expect } from 'vitest';
 import {
   createWorkflow,
   FailureError,
-  type Flow,
   repeatable,
   StepRefusedError,
+  type StrictFlow,
   typed,
 } from '../../../../src/client/index.ts';
 import { ENDING_CAUSES, type EndingCause } from '../../../../src/engine/transaction/index.ts';
@@ -24,7 +24,7 @@ interface Trigger {
   readonly isAbove?: true;
   readonly isDeliberate?: true;
   /** What the function does when it gets a signal. */
-  readonly inFunction?: (flow: Flow) => Promise<unknown>;
+  readonly inFunction?: (flow: StrictFlow) => Promise<unknown>;
   readonly request?: (at: Bank, gid: string) => Promise<unknown>;
 }
 
@@ -100,7 +100,7 @@ export const ENDINGS: readonly Ending[] = ENDING_CAUSES.flatMap((cause) =>
 
 export const TITLE = 'PV6 to PV9: $by of the $target; $family; $stand; option: $hasOption';
 
-async function pay(flow: Flow) {
+async function pay(flow: StrictFlow) {
   await flow.sleep('review', '10m');
   try {
     await flow.call('payout', PIVOT);
@@ -110,7 +110,7 @@ async function pay(flow: Flow) {
   }
 }
 
-async function book(flow: Flow) {
+async function book(flow: StrictFlow) {
   await flow.sleep('settlement', '3h');
   await flow.call('book', undoable('book'));
 }
@@ -121,7 +121,7 @@ const triggerOf = ({ cause, by }: Ending) => TRIGGERS[cause][by]!;
 function workflowsOf(ending: Ending) {
   const { cause, hasOption, stand, family, target } = ending;
   const { isAbove, inFunction } = triggerOf(ending);
-  const define = (role: string, run: (flow: Flow, input: unknown) => Promise<unknown>) => {
+  const define = (role: string, run: (flow: StrictFlow, input: unknown) => Promise<unknown>) => {
     const isTarget = role === (isAbove ? 'outer' : target);
     return createWorkflow({
       name: role === (isAbove ? 'outer' : 'root') ? 'top' : role,

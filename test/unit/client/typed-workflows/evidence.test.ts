@@ -25,7 +25,7 @@ const workflow = (at: World, pivot = false): Promise<unknown> =>
       retry,
       ...(pivot ? { pivot } : { compensate: { url: UNDO } }),
     });
-    await flow.call('ship', { url: SHIP, retry });
+    await flow.call('ship', { url: SHIP, retry, compensate: false });
   });
 
 /** The hints of the calls of a URL, which gives the responses in turn. An age is shown as `old`. */
@@ -158,13 +158,13 @@ describe('a step without a key', () => {
     expect(await cluster.ended('g')).toMatchObject({ status: 'succeed' });
   });
 
-  it.each([{ payload }, { compensate: { url: UNDO, payload } }])(
+  it.each([{ payload, compensate: false } as const, { compensate: { url: UNDO, payload } }])(
     'is not sent by a workflow with %j',
     async (options) => {
       const at = await world();
       const paid = hintsAt(at, PAY);
       await begun(at, async (flow) => {
-        await flow.call('ship', { url: SHIP });
+        await flow.call('ship', { url: SHIP, compensate: false });
         await flow.call('pay', { url: PAY, ...options });
       });
       await at.cluster.skip('1m');

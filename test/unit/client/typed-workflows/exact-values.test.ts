@@ -2,7 +2,7 @@
 
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
-import { createWorkflow, defineWorkflow, type Flow, typed } from '../../../../src/client/index.ts';
+import { createWorkflow, type StrictFlow, typed } from '../../../../src/client/index.ts';
 import { S, world } from './world.ts';
 
 const ID = '616581622363398143';
@@ -16,7 +16,7 @@ async function credited(
   const at = await world();
   at.answers.set('/account', () => new Response(body));
   const ids: string[] = [];
-  const run = async (flow: Flow) => {
+  const run = async (flow: StrictFlow) => {
     const step = {
       url: `${S}/account`,
       readOnly: true,
@@ -25,7 +25,7 @@ async function credited(
     const id = String((await flow.call('account', step)).id);
     await flow.step('credit', () => ids.push(id), { pivot: true });
   };
-  const workflow = (define as typeof defineWorkflow)({ name: 'w', run, ...options });
+  const workflow = (define as typeof createWorkflow)({ name: 'w', run, ...options });
   await at.cluster.run(at.deploy(workflow).start(workflow, undefined));
   await at.cluster.skip('1s');
   return { ids, error: at.errors[0] };
@@ -51,10 +51,10 @@ it('gets the digits as text', async () => {
   expect(ids).toEqual([ID]);
 });
 
-it('rounds with a warning under defineWorkflow', async () => {
+it('rounds with a warning under createWorkflow', async () => {
   const warning = vi.spyOn(process, 'emitWarning').mockReturnValue();
   onTestFinished(() => warning.mockRestore());
-  expect((await credited(defineWorkflow, {}, typed())).ids).toEqual(['616581622363398100']);
+  expect((await credited(createWorkflow, {}, typed())).ids).toEqual(['616581622363398100']);
   expect(warning.mock.calls).toEqual([
     [expect.stringContaining('step account was rounded'), 'DtmWarning'],
   ]);
@@ -63,8 +63,11 @@ it('rounds with a warning under defineWorkflow', async () => {
 it("reads a customer's text that looks like the mark of a redaction", async () => {
   const at = await world();
   const note = '[redacted header x]';
-  const child = defineWorkflow({ name: 'c', run: (flow) => flow.step('a', () => ({ note })) });
-  const workflow = defineWorkflow({
+  const child = createWorkflow({
+    name: 'c',
+    run: (flow) => flow.step('a', () => ({ note }), { compensate: false }),
+  });
+  const workflow = createWorkflow({
     name: 'w',
     signals: { go: z.object({ note: z.string() }) },
     async run(flow) {

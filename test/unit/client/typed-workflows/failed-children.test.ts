@@ -2,14 +2,14 @@
 
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { defineWorkflow, FailureError, type Flow } from '../../../../src/client/index.ts';
+import { createWorkflow, FailureError, type StrictFlow } from '../../../../src/client/index.ts';
 import { operatorOf } from './operator.ts';
 import { S, undoable, workflowOf, world } from './world.ts';
 
 const Plan = z.enum(['fail', 'continue', 'commit', 'wait', 'continued']);
 type Plan = z.infer<typeof Plan>;
 
-const payer = defineWorkflow({
+const payer = createWorkflow({
   name: 'payer',
   input: Plan,
   async run(flow, plan) {
@@ -21,7 +21,7 @@ const payer = defineWorkflow({
   },
 });
 
-const middle = defineWorkflow({
+const middle = createWorkflow({
   name: 'middle',
   input: Plan,
   run: (flow, plan) => flow.executeChild('inner', payer, plan),
@@ -33,7 +33,7 @@ describe.each([
 ])('the failure of a parent whose %s', (_, first, payerGid) => {
   async function failed(plan: Plan) {
     const at = await world();
-    const parent = workflowOf((flow: Flow) => flow.executeChild('first', first, plan));
+    const parent = workflowOf((flow: StrictFlow) => flow.executeChild('first', first, plan));
     await at.cluster.run(at.deploy(parent, middle, payer).start(parent, undefined, { gid: 'g' }));
     if (plan === 'wait') {
       await at.cluster.skip('1m');

@@ -1,7 +1,7 @@
 // Under a target's limit, the names of workflows and sagas take turns (admission.ts PA5, fair-queue.ts).
 
 import { expect, it } from 'vitest';
-import { defineWorkflow } from '../../../../src/client/index.ts';
+import { createWorkflow } from '../../../../src/client/index.ts';
 import { operatorOf } from './operator.ts';
 import { S, world } from './world.ts';
 
@@ -12,7 +12,7 @@ async function limited(kind: 'workflow' | 'saga', names: readonly string[]) {
   const { cluster } = at;
   await operatorOf(at).limit({ callsPerSecond: 10 });
   const workflows = names.map((name) =>
-    defineWorkflow({ name, run: (flow) => flow.call('pay', { url: URL }) }),
+    createWorkflow({ name, run: (flow) => flow.call('pay', { url: URL, compensate: false }) }),
   );
   const worker = at.deploy(...workflows);
   const start = (name: string, gid: string) =>
@@ -65,7 +65,10 @@ it('PL3: a program that is down blocks the others once, and not once for each na
   for (const name of names) for (const copy of [1, 2]) await start(name, `${name}-${copy}`);
   await cluster.skip('5s');
   at.crash();
-  const other = defineWorkflow({ name: 'other', run: (flow) => flow.call('pay', { url: URL }) });
+  const other = createWorkflow({
+    name: 'other',
+    run: (flow) => flow.call('pay', { url: URL, compensate: false }),
+  });
   const options = { callback: 'http://other/', workflows: [other], verifyCallback: false };
   const worker = cluster.newClient().worker(options);
   cluster.serve('http://other', async ({ url }) => {

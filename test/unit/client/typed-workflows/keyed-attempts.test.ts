@@ -6,7 +6,7 @@ import { AttemptError } from '../../../../src/client/coordinator/failover.ts';
 import type { Transport } from '../../../../src/client/coordinator/http-request.ts';
 import type { HttpResponse } from '../../../../src/client/coordinator/http-response.ts';
 import { SYSTEM_CLOCK } from '../../../../src/client/core/clock.ts';
-import { defineWorkflow } from '../../../../src/client/index.ts';
+import { createWorkflow } from '../../../../src/client/index.ts';
 import { callStep } from '../../../../src/client/typed-workflows/steps/steps.ts';
 import { attempt } from '../../../../src/client/typed-workflows/worker/attempt.ts';
 
@@ -17,7 +17,7 @@ const OK: HttpResponse = { status: 200, assentCode: undefined, bytes: Buffer.all
 const REFUSED = new AttemptError('ECONNREFUSED', 'none');
 
 function charge(send: Transport, { waitedMs = 0, headers = {} } = {}) {
-  const workflow = defineWorkflow({ name: 'order', run: async () => undefined });
+  const workflow = createWorkflow({ name: 'order', run: async () => undefined });
   const work = callStep(workflow, 'a', { url: CHARGES, idempotency: 'key', headers }).work!;
   const request = { url: CHARGES, method: 'POST', headers: RECORDED, body: '{}' };
   const key = { key: 'recorded', expires_in_ms: EXPIRES_MS, header: 'Idempotency-Key', request };

@@ -1,7 +1,7 @@
 // Keyed steps through the real client and server: large workflows, deploys and old clusters.
 
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { defineWorkflow, type Flow, fetchHandler } from '../../../../src/client/index.ts';
+import { createRouter, createWorkflow, type StrictFlow } from '../../../../src/client/index.ts';
 import * as steps from '../../../../src/client/typed-workflows/steps/steps.ts';
 import { Admin } from '../../../../src/engine/operations/index.ts';
 import { startMemoryCluster } from '../../../../src/testing/cluster.ts';
@@ -11,16 +11,19 @@ import { S, workflowOf } from './world.ts';
 
 const CHARGE = { url: 'http://pay/charges', idempotency: 'key' } as const;
 
-async function served(run: (flow: Flow) => Promise<unknown>, changedSteps: string[] = []) {
+async function served(run: (flow: StrictFlow) => Promise<unknown>, changedSteps: string[] = []) {
   const cluster = await startCluster();
   onTestFinished(() => cluster.close());
-  const order = defineWorkflow({ name: 'order', run, changedSteps });
+  const order = createWorkflow({ name: 'order', run, changedSteps });
   const worker = cluster.client.worker({
     callback: 'http://shop/resume',
     workflows: [order],
     onError: () => undefined,
   });
-  cluster.serve('http://shop/resume', fetchHandler({ '/resume': worker }));
+  cluster.serve(
+    'http://shop/resume',
+    createRouter({ '/resume': worker }, { signature: false }).fetch,
+  );
   return { cluster, start: () => cluster.run(worker.start(order, undefined, { gid: 'g' })) };
 }
 
@@ -103,7 +106,7 @@ it.each([
     let charge = { url: 'http://pay/charges', headers: { 'X-Key': 'old' } };
     const retry = { initialInterval: '1h' } as const;
     const { cluster, start } = await served(
-      (flow) => flow.call('charge', { ...CHARGE, ...charge, retry }),
+      (flow) => flow.call('charge', { ...CHARGE, ...charge, retry, compensate: false }),
       changedSteps,
     );
     const keys: unknown[] = [];
@@ -127,7 +130,9 @@ it('a forged record does not choose the path that a worker calls', async () => {
     return { ...step, begin: { ...step.begin, url: 'http://pay/payouts' } };
   });
   onTestFinished(() => forgery.mockRestore());
-  const { cluster, start } = await served((flow) => flow.call('charge', CHARGE));
+  const { cluster, start } = await served((flow) =>
+    flow.call('charge', { ...CHARGE, compensate: false }),
+  );
   const provider = vi.fn(() => Response.json({}));
   cluster.serve('http://pay', provider);
   const handle = await start();
@@ -143,8 +148,8 @@ it('below cluster version 12, only steps with a key are rejected', async () => {
   onTestFinished(() => version.mockRestore());
   let isLater = false;
   const { cluster, start } = await served(async (flow) => {
-    if (isLater) await flow.step('plain', () => 1);
-    await flow.call('charge', CHARGE);
+    if (isLater) await flow.step('plain', () => 1, { compensate: false });
+    await flow.call('charge', { ...CHARGE, compensate: false });
   });
   const { client } = cluster;
   const message = 'a step has an idempotency key';
@@ -175,7 +180,7 @@ it.each([
       offsetMs = sleptMs;
     });
   const workflow = workflowOf((flow) =>
-    flow.call('charge', { url: `${S}/charge`, idempotency: 'key' }),
+    flow.call('charge', { url: `${S}/charge`, idempotency: 'key', compensate: false }),
   );
   const worker = cluster
     .newClient({}, Object.assign(Object.create(ports) as VirtualProcess, { clock, transport }))

@@ -2,12 +2,12 @@
 // run.ts RU5).
 
 import { expect, it } from 'vitest';
-import { defineWorkflow, typed } from '../../../../src/client/index.ts';
+import { createWorkflow, typed } from '../../../../src/client/index.ts';
 import { MemoryCluster } from '../../../../src/testing/cluster.ts';
 import { connectionReset, type SentRequest } from '../../../../src/testing/messages.ts';
 import { undoable, world } from './world.ts';
 
-const billing = defineWorkflow({
+const billing = createWorkflow({
   name: 'billing',
   input: typed<number>(),
   async run(flow, month): Promise<number> {

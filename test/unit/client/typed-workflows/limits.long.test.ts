@@ -3,7 +3,12 @@
 // test/cluster/integration/client/workflow-limits.test.ts has real processes and failovers.
 
 import { describe, expect, it } from 'vitest';
-import { defineWorkflow, FailureError, type Flow, typed } from '../../../../src/client/index.ts';
+import {
+  createWorkflow,
+  FailureError,
+  type StrictFlow,
+  typed,
+} from '../../../../src/client/index.ts';
 import { operatorOf } from './operator.ts';
 import { begun, S, status, workflowOf, world } from './world.ts';
 
@@ -24,7 +29,7 @@ async function measured(durationMs = 100) {
   };
   for (const path of ['/pay', '/mail'])
     at.answers.set(path, () => work().then(() => Response.json({})));
-  const startAll = async (count: number, run: (flow: Flow) => Promise<unknown>) => {
+  const startAll = async (count: number, run: (flow: StrictFlow) => Promise<unknown>) => {
     const workflow = workflowOf(run);
     const worker = at.deploy(workflow);
     for (const one of times(count))
@@ -41,7 +46,8 @@ async function measured(durationMs = 100) {
   return { ...at, ...operatorOf(at), load, work, startAll, ends, spanMs, world: at };
 }
 
-const pay = (flow: Flow, name = 'pay') => flow.call(name, { url: `${S}/pay`, retry: ONCE });
+const pay = (flow: StrictFlow, name = 'pay') =>
+  flow.call(name, { url: `${S}/pay`, retry: ONCE, compensate: false });
 
 describe('a concurrency limit', () => {
   it('holds over all workflows, in their order, with one callback for each (admission.ts PA3)', async () => {
@@ -76,7 +82,9 @@ describe('a concurrency limit', () => {
     await at.limit({ concurrency: 1 }, '/pay');
     await at.limit({ concurrency: 3 });
     await at.startAll(60, (flow) =>
-      Number(flow.gid.slice(1)) < 20 ? pay(flow) : flow.call('mail', { url: `${S}/mail` }),
+      Number(flow.gid.slice(1)) < 20
+        ? pay(flow)
+        : flow.call('mail', { url: `${S}/mail`, compensate: false }),
     );
     expect(await at.ends(60)).toEqual(['succeed']);
     expect(at.load.peak).toBe(3);
@@ -89,7 +97,9 @@ describe('a concurrency limit', () => {
   it('keeps the permit of a slow step through a failover (step-limiter.ts PL1)', async () => {
     const at = await measured(60_000);
     await at.limit({ concurrency: 1 });
-    await at.startAll(3, (flow) => flow.step('slow', () => at.work(), { service: S }));
+    await at.startAll(3, (flow) =>
+      flow.step('slow', () => at.work(), { service: S, compensate: false }),
+    );
     await at.cluster.skip('30s');
     await at.cluster.crashLeader();
     expect(await at.ends(3)).toEqual(['succeed']);
@@ -99,8 +109,11 @@ describe('a concurrency limit', () => {
   it('gets the permits of a crashed worker back, and counts no attempt for a queued step', async () => {
     const at = await measured(3_000);
     await at.limit({ concurrency: 1 });
-    const run = (flow: Flow) =>
-      Promise.all([flow.call('first', { url: `${S}/pay` }), pay(flow, 'second')]);
+    const run = (flow: StrictFlow) =>
+      Promise.all([
+        flow.call('first', { url: `${S}/pay`, compensate: false }),
+        pay(flow, 'second'),
+      ]);
     await at.startAll(2, run);
     await at.cluster.skip('1s');
     at.deploy(workflowOf(run));
@@ -130,7 +143,7 @@ describe('a concurrency limit', () => {
     for (const one of times(30))
       await at.cluster.run(at.cluster.client.workflow(workflowOf(pay), `g${one + 1}`).cancel());
     at.crash();
-    const other = defineWorkflow({ name: 'other', run: (flow) => pay(flow) });
+    const other = createWorkflow({ name: 'other', run: (flow) => pay(flow) });
     const worker = at.cluster
       .newClient()
       .worker({ callback: 'http://other/', workflows: [other], verifyCallback: false });
@@ -150,7 +163,7 @@ describe('a concurrency limit', () => {
   it('is not blocked by an open step that a deploy has removed (admission.ts PA4)', async () => {
     const at = await measured();
     at.answers.set('/old', status(503));
-    await begun(at.world, (flow) => flow.call('old', { url: `${S}/old` }));
+    await begun(at.world, (flow) => flow.call('old', { url: `${S}/old`, compensate: false }));
     await at.cluster.skip(100);
     await at.limit({ concurrency: 1 });
     at.deploy(workflowOf(pay, ['old', 'pay']));
@@ -162,7 +175,7 @@ it('a limit holds for the compensation of an optional step, and across runs', as
   const at = await measured();
   await at.limit({ concurrency: 2 });
   const fail = (): Promise<never> => at.work().then(() => Promise.reject(new Error('no')));
-  const workflow = defineWorkflow({
+  const workflow = createWorkflow({
     name: 'loop',
     input: typed<number>(),
     async run(flow, left): Promise<void> {
@@ -221,7 +234,7 @@ describe('a rate limit', () => {
     at.answers.set('/pay', status(503));
     await at.limit({ callsPerSecond: 1 });
     const retry = { initialInterval: 10_000, backoffCoefficient: 1, maxAttempts: 3 };
-    await at.startAll(4, (flow) => flow.call('pay', { url: `${S}/pay`, retry }));
+    await at.startAll(4, (flow) => flow.call('pay', { url: `${S}/pay`, retry, compensate: false }));
     expect(await at.ends(4)).toEqual(['failed']);
     const calls = at.cluster.calls.filter(({ url }) => url.startsWith(S));
     expect(calls).toHaveLength(12);
@@ -322,7 +335,9 @@ describe('one budget for sagas and steps (shared-budget.ts, step-limiter.ts PL4)
   it('a new leader counts the permits that it inherits, until nobody has renewed them', async () => {
     const at = await measured(600_000);
     await at.limit({ concurrency: 1 });
-    await at.startAll(1, (flow) => flow.step('slow', () => at.work(), { service: S }));
+    await at.startAll(1, (flow) =>
+      flow.step('slow', () => at.work(), { service: S, compensate: false }),
+    );
     at.answers.set('/mail', status(200));
     await at.cluster.skip('1s');
     await submitSagas(at, 1, '/mail');
@@ -340,7 +355,7 @@ describe('one budget for sagas and steps (shared-budget.ts, step-limiter.ts PL4)
       const service = 'http://program';
       await operatorOf(at, service).limit(limits);
       await at.startAll(5, (flow) =>
-        flow.step('a', () => at.work(), { service: `${service}/pay` }),
+        flow.step('a', () => at.work(), { service: `${service}/pay`, compensate: false }),
       );
       await keepTimersPunctual(at, 5);
       expect(await at.ends(5)).toEqual(['succeed']);
@@ -402,7 +417,9 @@ it('blames the service of a step and of its compensation', async () => {
 it.each(['api.stripe.com', 'https://sk_1@api.stripe.com', 'https://a.example/?key=sk_1', 7])(
   'refuses the service %s, without repeating it',
   async (service) => {
-    const start = begun(await world(), (flow) => flow.step('a', () => 1, { service } as never));
+    const start = begun(await world(), (flow) =>
+      flow.step('a', () => 1, { ...({ service } as never), compensate: false }),
+    );
     await expect(start).rejects.toThrow(/^step a: service must be an HTTP URL without credentials/);
     await expect(start).rejects.not.toThrow('sk_1');
   },

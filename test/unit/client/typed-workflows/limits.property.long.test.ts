@@ -3,7 +3,7 @@
 
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { FailureError, type Flow } from '../../../../src/client/index.ts';
+import { FailureError, type StrictFlow } from '../../../../src/client/index.ts';
 import { operatorOf } from './operator.ts';
 import { S, workflowOf, world } from './world.ts';
 
@@ -48,7 +48,7 @@ async function play({ programs, concurrency, callsPerSecond, faults }: Scenario)
     await cluster.sleep(workMs);
     running.splice(running.indexOf(path), 1);
   };
-  const workflow = workflowOf(async (flow: Flow) => {
+  const workflow = workflowOf(async (flow: StrictFlow) => {
     const { stages = [], fails } = programs[Number(flow.gid)] ?? {};
     for (const [stage, steps] of stages.entries()) {
       const taken = steps.map(({ path, workMs, failures, isKeyed }, one) =>

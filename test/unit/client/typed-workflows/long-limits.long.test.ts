@@ -3,18 +3,23 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
 import { HttpCoordinator } from '../../../../src/client/coordinator/http-coordinator.ts';
-import { defineWorkflow, type Flow, repeatable, typed } from '../../../../src/client/index.ts';
+import {
+  createWorkflow,
+  repeatable,
+  type StrictFlow,
+  typed,
+} from '../../../../src/client/index.ts';
 import { Admin } from '../../../../src/engine/operations/index.ts';
 import { begun, S, undoable, workflowOf, world } from './world.ts';
 
 describe('a fan-out in changedSteps', () => {
   const paid: number[] = [];
-  const item = defineWorkflow({
+  const item = createWorkflow({
     name: 'item',
     input: z.object({ seller: z.int(), note: z.string().optional() }),
     async run(flow, { seller }) {
       await flow.sleep('clearing', '1h');
-      return await flow.step('pay', () => paid.push(seller) && seller);
+      return await flow.step('pay', () => paid.push(seller) && seller, { compensate: false });
     },
   });
   const payout = (items: { seller: number; note?: string }[], changedSteps: string[] = []) =>
@@ -60,7 +65,7 @@ describe('a burst of repeatable signals', () => {
   ])('leaves the workflow room to take %s ones', async (_, data, settings) => {
     const at = await world(settings);
     const taken: string[] = [];
-    const workflow = defineWorkflow({
+    const workflow = createWorkflow({
       name: 'inbox',
       input: z.int(),
       signals: { note: repeatable(typed<string>()) },
@@ -94,7 +99,7 @@ describe('below cluster version 13', () => {
     onTestFinished(() => send.mockRestore());
     const at = await world();
     at.answers.set('/charge', () => Response.json('x'.repeat(length)));
-    const handle = await begun(at, async (flow: Flow) => {
+    const handle = await begun(at, async (flow: StrictFlow) => {
       const id = await flow.call('charge', { ...undoable('charge'), result: typed<string>() });
       await flow.call('receipt', undoable('receipt', { at: flow.now().getTime() }));
       await flow.sleep('rest', '2h');

@@ -6,7 +6,6 @@ import { createWorkflow } from '../../../../src/client/index.ts';
 import { world } from './world.ts';
 
 interface Settings {
-  readonly strictPatches?: boolean;
   readonly changedSteps?: string[];
 }
 
@@ -41,35 +40,31 @@ async function debited(settings: Settings, patchAt: 'debit' | 'credit' = 'debit'
   return { ...at, moves, transfer, handle, replayed };
 }
 
-it('the replay check lists the patch, which is a finding only with strictPatches', async () => {
+it('the replay check lists the patch, which is a finding unless it is listed', async () => {
   const at = await debited({});
   const unreachedPatches = [{ gid: 'g', workflow: 'transfer', id: 'discount' }];
-  expect(await at.replayed(1_000)).toMatchObject({ findings: [], unreachedPatches });
-  const strict = { strictPatches: true };
-  expect((await at.replayed(1_000, strict)).findings[0]?.error).toContain('patch:discount');
-  expect(await at.replayed(900, { ...strict, changedSteps: ['patch:discount'] })).toMatchObject({
+  const error = expect.stringContaining('patch:discount') as unknown;
+  expect(await at.replayed(1_000)).toMatchObject({ findings: [{ error }], unreachedPatches });
+  expect(await at.replayed(900, { changedSteps: ['patch:discount'] })).toMatchObject({
     findings: [],
     unreachedPatches: [],
   });
 });
 
-it.each<Settings>([{}, { strictPatches: true, changedSteps: ['patch:discount'] }])(
-  'a patch can be removed with %j',
-  async (settings) => {
-    const at = await debited(settings);
-    at.deploy(at.transfer(900));
-    await at.cluster.skip('2h');
-    expect([at.moves, at.errors]).toEqual([[-900, 900], []]);
-  },
-);
+it('a patch can be removed if it is listed', async () => {
+  const at = await debited({ changedSteps: ['patch:discount'] });
+  at.deploy(at.transfer(900));
+  await at.cluster.skip('2h');
+  expect([at.moves, at.errors]).toEqual([[-900, 900], []]);
+});
 
-describe('with strictPatches', () => {
+describe('a patch that is not listed', () => {
   it.each([
     ['debit', 'goes on'],
     ['credit', 'goes on'],
     ['debit', 'is cancelled'],
   ] as const)('earlier code moves nothing after a patch of the %s, if it %s', async (step, how) => {
-    const at = await debited({ strictPatches: true }, step);
+    const at = await debited({}, step);
     at.deploy(at.transfer(1_000));
     if (how === 'is cancelled')
       await at.cluster.run(at.cluster.client.workflow(at.transfer(0), 'g').cancel());

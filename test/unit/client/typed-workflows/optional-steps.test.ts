@@ -3,9 +3,9 @@
 import { describe, expect, it } from 'vitest';
 import {
   FailureError,
-  type Flow,
   StepExhaustedError,
   StepRefusedError,
+  type StrictFlow,
 } from '../../../../src/client/index.ts';
 import { begun, S, status, undoable, workflowOf, world } from './world.ts';
 
@@ -69,7 +69,7 @@ describe('an optional step', () => {
     at.answers.set('/mail', status(503));
     const handle = await begun(at, async (flow) => {
       await flow.call('charge', undoable('charge'));
-      await flow.call('mail', { url: `${S}/mail`, ...OPTIONAL });
+      await flow.call('mail', { url: `${S}/mail`, ...OPTIONAL, compensate: false });
     });
     expect(await at.failure(handle)).toMatchObject({
       kind: 'exhausted',
@@ -81,7 +81,7 @@ describe('an optional step', () => {
 
   it('is given up also if its runs are lost', async () => {
     const at = await world();
-    const run = (flow: Flow) =>
+    const run = (flow: StrictFlow) =>
       flow.call('mail', { ...undoable('mail'), ...OPTIONAL }).catch(attemptsOf);
     at.answers.set('/mail', () => {
       at.deploy(workflowOf(run));
@@ -91,7 +91,7 @@ describe('an optional step', () => {
     expect(await at.cluster.run(handle.result())).toBe(2);
   });
 
-  const paying = (url: string) => async (flow: Flow) => {
+  const paying = (url: string) => async (flow: StrictFlow) => {
     const card = {
       url,
       idempotency: 'key',
@@ -119,13 +119,13 @@ describe('an optional step', () => {
 
   it('needs a number of attempts', async () => {
     await expect(
-      begun(await world(), (flow) => flow.call('a', { url: S, optional: true })),
+      begun(await world(), (flow) => flow.call('a', { url: S, optional: true, compensate: false })),
     ).rejects.toThrow('step a: an optional step needs retry.maxAttempts');
   });
 });
 
 describe('onRollback', () => {
-  const subscription = async (flow: Flow) => {
+  const subscription = async (flow: StrictFlow) => {
     flow.onRollback('close', { url: `${S}/close`, payload: { account: 7 } });
     await flow.call('first', undoable('first'));
     await flow.commit();
@@ -173,7 +173,7 @@ describe('onRollback', () => {
     at.answers.set('/undo-mail', status(500));
     let runs = 0;
     const handle = await begun(at, async (flow) => {
-      if ((await flow.step('count', () => ++runs)) === 1) {
+      if ((await flow.step('count', () => ++runs, { compensate: false })) === 1) {
         await flow.call('mail', { ...undoable('mail'), ...OPTIONAL }).catch(attemptsOf);
         await flow.continueAsNew(undefined);
       }
@@ -192,8 +192,8 @@ describe('onRollback', () => {
   it.each(['before', 'after'])('runs once if cancelled %s the next run has begun', async (when) => {
     const at = await world();
     let runs = 0;
-    const run = async (flow: Flow) => {
-      const count = await flow.step('count', () => ++runs);
+    const run = async (flow: StrictFlow) => {
+      const count = await flow.step('count', () => ++runs, { compensate: false });
       flow.onRollback('close', { url: `${S}/close`, payload: count });
       await flow.commit();
       if (count > 1) await flow.waitFor('go');

@@ -1,26 +1,26 @@
 // What a workflow makes of the time in which its program was down, or kept dying.
 
 import { describe, expect, it } from 'vitest';
-import type { Flow } from '../../../../src/client/index.ts';
+import type { StrictFlow } from '../../../../src/client/index.ts';
 import { begun, S, undoable, workflowOf, world } from './world.ts';
 
-const signal = (flow: Flow, key: string) => flow.waitFor('go', { key }).then(() => key);
-const sleep = (flow: Flow, hours: number) =>
+const signal = (flow: StrictFlow, key: string) => flow.waitFor('go', { key }).then(() => key);
+const sleep = (flow: StrictFlow, hours: number) =>
   flow.sleep(`h${hours}`, `${hours}h`).then(() => `h${hours}`);
 
 describe.each([true, false])(
   'signals and timers arrive in the order of their times; down: %s',
   (isDown) => {
-    const gather = (flow: Flow) =>
+    const gather = (flow: StrictFlow) =>
       Promise.race([
         Promise.all(['a', 'b'].map((key) => signal(flow, key))).then(() => 'all'),
         sleep(flow, 4),
       ]);
-    const inTurn = (flow: Flow) =>
+    const inTurn = (flow: StrictFlow) =>
       Promise.race([signal(flow, 'a').then(() => signal(flow, 'b')), sleep(flow, 4)]);
-    const afterSleep = (flow: Flow) =>
+    const afterSleep = (flow: StrictFlow) =>
       Promise.race([sleep(flow, 2).then(() => signal(flow, 'a')), sleep(flow, 4)]);
-    const afterFullCheckpoint = (flow: Flow) =>
+    const afterFullCheckpoint = (flow: StrictFlow) =>
       Promise.race([
         signal(flow, 'a').then(() => {
           const next = signal(flow, 'b');
@@ -30,7 +30,7 @@ describe.each([true, false])(
         sleep(flow, 4),
       ]);
 
-    it.each<[string, (flow: Flow) => Promise<string>, Record<string, number>, string]>([
+    it.each<[string, (flow: StrictFlow) => Promise<string>, Record<string, number>, string]>([
       ['the last of all is late', gather, { a: 1, b: 5 }, 'h4'],
       ['the last of all is in time', gather, { a: 1, b: 3 }, 'all'],
       ['the second wait gets a late one', inTurn, { a: 1, b: 5 }, 'h4'],
@@ -41,7 +41,7 @@ describe.each([true, false])(
       ['a full checkpoint comes before one in time', afterFullCheckpoint, { a: 1, b: 3 }, 'b'],
     ])('%s', async (_, race, hours, succeeded) => {
       const at = await world();
-      const run = async (flow: Flow) => (await Promise.all([race(flow), sleep(flow, 9)]))[0];
+      const run = async (flow: StrictFlow) => (await Promise.all([race(flow), sleep(flow, 9)]))[0];
       await begun(at, run);
       await at.cluster.skip('1m');
       if (isDown) at.crash();
@@ -58,10 +58,10 @@ describe.each([true, false])(
 );
 
 describe('a step that takes its worker down', () => {
-  async function deadly(options: Parameters<Flow['step']>[2]) {
+  async function deadly(options: Parameters<StrictFlow['step']>[2]) {
     const at = await world();
     const starts: { attempt: number; atMs: number }[] = [];
-    const run = (flow: Flow) =>
+    const run = (flow: StrictFlow) =>
       flow.step(
         'render',
         (_, { attempt }) => {
@@ -101,7 +101,9 @@ it('a cancelled workflow does not end before its running step', async () => {
   const at = await world();
   const log: string[] = [];
   at.answers.set('/slow', () => at.cluster.sleep('4s').then(() => Response.json(log.push('step'))));
-  const handle = await begun(at, (flow) => flow.call('slow', { url: undoable('slow').url }));
+  const handle = await begun(at, (flow) =>
+    flow.call('slow', { url: undoable('slow').url, compensate: false }),
+  );
   await at.cluster.skip('1s');
   await at.cluster.run(handle.cancel());
   await at.cluster.ended('g');

@@ -1,19 +1,25 @@
 // A world with a wallet, and a bank whose payouts cannot be undone.
 
-import { defineWorkflow, type Flow, typed } from '../../../../src/client/index.ts';
+import { createWorkflow, type StrictFlow, typed } from '../../../../src/client/index.ts';
 import { operatorOf } from './operator.ts';
 import { S, undoable, world } from './world.ts';
 
 export const PAYOUT = { url: `${S}/payout`, idempotency: 'key', refusedBy: [402] } as const;
 export const PIVOT = { ...PAYOUT, pivot: true } as const;
 
-export async function withdraw(flow: Flow, payout: Parameters<Flow['call']>[1] = PIVOT) {
+export async function withdraw(
+  flow: StrictFlow,
+  payout: Parameters<StrictFlow['call']>[1] = PIVOT,
+) {
   await flow.call('debit', undoable('debit'));
   await flow.call('payout', payout);
 }
 
-export function named<Result>(name: string, run: (flow: Flow, input: unknown) => Promise<Result>) {
-  return defineWorkflow({ name, strict: true, input: typed<unknown>(), run });
+export function named<Result>(
+  name: string,
+  run: (flow: StrictFlow, input: unknown) => Promise<Result>,
+) {
+  return createWorkflow({ name, input: typed<unknown>(), run });
 }
 
 /** The bank's gateway responds with 504 until a test says otherwise. */

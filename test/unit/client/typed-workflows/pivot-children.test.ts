@@ -30,7 +30,7 @@ it('a failure names the steps of a child that has paid and returned', async () =
   at.respond(200);
   const pay = named('pay', async (flow) => {
     await flow.call('payout', PIVOT);
-    await flow.call('mail', { url: `${S}/mail` });
+    await flow.call('mail', { url: `${S}/mail`, compensate: false });
   });
   const parent = named('w', async (flow) => {
     await flow.executeChild('pay', pay, null);

@@ -82,7 +82,7 @@ it('no fallback repeats a pivot whose join an operator has closed', async () => 
   const root = named('w', (flow) =>
     flow
       .executeChild('first', middle, null)
-      .catch(() => flow.call('second', { url: `${S}/second` })),
+      .catch(() => flow.call('second', { url: `${S}/second`, compensate: false })),
   );
   const handle = await at.start(root, middle, pay);
   await at.operator.repair('g~first', 'resolve-branch', { branchId: 'pay', op: 'join' });

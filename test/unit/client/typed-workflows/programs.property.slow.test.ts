@@ -124,7 +124,7 @@ async function play(code: Program, outages: readonly Outage[]) {
   const retryInterval = outages.some(({ downMs }) => downMs > HOUR_MS) ? '2h' : '10s';
   const ledger = new Ledger();
   const { run, signals } = compile(code, ledger);
-  const workflow = { ...workflowOf(run), retryInterval, strict: true } as const;
+  const workflow = { ...workflowOf(run), retryInterval } as const;
   const cluster = await startMemoryCluster({
     services: { [SERVICE]: ledger.serve },
     // The last signal can be due days after the end.

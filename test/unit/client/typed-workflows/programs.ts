@@ -5,10 +5,10 @@
 
 import fc from 'fast-check';
 import {
-  defineWorkflow,
+  createWorkflow,
   FailureError,
-  type Flow,
   StepRefusedError,
+  type StrictFlow,
   typed,
 } from '../../../../src/client/index.ts';
 
@@ -78,7 +78,12 @@ export interface Effects {
   undo(step: string): void;
 }
 
-function callOf(flow: Flow, name: string, fails: boolean, payload: unknown = {}): Promise<string> {
+function callOf(
+  flow: StrictFlow,
+  name: string,
+  fails: boolean,
+  payload: unknown = {},
+): Promise<string> {
   return flow.call(name, {
     url: `${SERVICE}/${fails ? 'refuse' : 'do'}`,
     payload,
@@ -87,7 +92,7 @@ function callOf(flow: Flow, name: string, fails: boolean, payload: unknown = {})
   });
 }
 
-export const CHILD = defineWorkflow({
+export const CHILD = createWorkflow({
   name: 'child',
   input: typed<{ ms: number; fails: boolean; stamp: unknown }>(),
   retryInterval: '10s',
@@ -103,7 +108,7 @@ export function compile({ part: program, continues }: Program, effects: Effects)
   const msOf = (leaf: Leaf): number => HOUR_MS * 2 ** leaves.indexOf(leaf);
 
   /** `first`: what the first run has found. */
-  async function run(flow: Flow, first?: unknown): Promise<unknown> {
+  async function run(flow: StrictFlow, first?: unknown): Promise<unknown> {
     const seen: string[] = [];
     // The signals come in the time of the first run.
     const kindOf = ({ kind }: Leaf) => (kind === 'wait' && first !== undefined ? 'deadline' : kind);

@@ -4,10 +4,9 @@ import { describe, expect, expectTypeOf, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
 import {
   createWorkflow,
-  defineWorkflow,
   FailureError,
-  type Flow,
   ProgressNotReachedError,
+  type StrictFlow,
   typed,
   UsageError,
   WorkflowFailedError,
@@ -18,10 +17,10 @@ import { publishedProgressOf } from '../../../../src/engine/transaction/index.ts
 import { operatorOf } from './operator.ts';
 import { status, undoable, type World, world } from './world.ts';
 
-type Run = (flow: Flow, input: number) => Promise<unknown>;
+type Run = (flow: StrictFlow, input: number) => Promise<unknown>;
 
 const publishing = (run: Run, name = 'w', progress: z.ZodType = z.string()) =>
-  defineWorkflow({
+  createWorkflow({
     name,
     input: typed<number>(),
     signals: { go: typed<unknown>() },
@@ -130,9 +129,11 @@ describe('a value', () => {
       return stored;
     };
     const { handle } = await begun(async (flow) => {
-      await flow.step('pay', async () => `${String(await read())} ${'x'.repeat(300_000)}`);
+      await flow.step('pay', async () => `${String(await read())} ${'x'.repeat(300_000)}`, {
+        compensate: false,
+      });
       flow.setProgress('paid');
-      await flow.step('ship', read);
+      await flow.step('ship', read, { compensate: false });
     }, at);
     await at.cluster.run(handle.result());
     expect(seen).toEqual([undefined, 'paid']);
@@ -172,11 +173,15 @@ describe('a value', () => {
   it("from a step's code is an error that does not repeat the step", async () => {
     let count = 0;
     const at = await begun((flow) =>
-      flow.step('pay', async () => {
-        count += 1;
-        await Promise.resolve();
-        flow.setProgress('paying');
-      }),
+      flow.step(
+        'pay',
+        async () => {
+          count += 1;
+          await Promise.resolve();
+          flow.setProgress('paying');
+        },
+        { compensate: false },
+      ),
     );
     await at.cluster.run(at.handle.result());
     expect([count, await at.stored()]).toEqual([1, [null, 0]]);
@@ -263,7 +268,7 @@ describe('a client', () => {
     const { client } = at.cluster;
     const missing = client.workflow(publishing(stages), 'other').waitForProgress();
     await expect(at.cluster.run(missing)).rejects.toThrow(WorkflowNotFoundError);
-    const bare = defineWorkflow({ name: 'w', run: () => Promise.resolve() });
+    const bare = createWorkflow({ name: 'w', run: () => Promise.resolve() });
     await expect(client.workflow(bare, 'g').progress()).rejects.toThrow(UsageError);
     const other = client.workflow(publishing(stages, 'w', z.number()), 'g').progress();
     await expect(at.cluster.run(other)).rejects.toThrow('does not fit its schema');
@@ -367,7 +372,7 @@ describe('status()', () => {
 
 it('has no progress without the option, and refuses to wait for any', async () => {
   const at = await world();
-  const workflow = defineWorkflow({
+  const workflow = createWorkflow({
     name: 'w',
     input: typed<number>(),
     run: () => Promise.resolve(),

@@ -2,7 +2,7 @@
 // a limit of the workflow.
 
 import { describe, expect, it } from 'vitest';
-import { FailureError, type Flow, typed } from '../../../../src/client/index.ts';
+import { FailureError, type StrictFlow, typed } from '../../../../src/client/index.ts';
 import { begun, S, status, undoable, workflowOf, world } from './world.ts';
 
 const range = (count: number) => Array.from({ length: count }, (_, at) => at);
@@ -31,9 +31,13 @@ describe('a result that cannot be recorded', () => {
     async (...[, value, settings]) => {
       const at = await world({ ...settings });
       let mails = 0;
-      const run = async (flow: Flow) => {
-        const slow = flow.step('slow', () => at.cluster.sleep('3s').then(() => (mails += 100)));
-        const result = await flow.step('mail', () => (++mails > 0 ? value : undefined));
+      const run = async (flow: StrictFlow) => {
+        const slow = flow.step('slow', () => at.cluster.sleep('3s').then(() => (mails += 100)), {
+          compensate: false,
+        });
+        const result = await flow.step('mail', () => (++mails > 0 ? value : undefined), {
+          compensate: false,
+        });
         await flow.call('next', undoable('next'));
         return [result, await slow];
       };
@@ -64,7 +68,8 @@ describe('a result that cannot be recorded', () => {
     const at = await world();
     at.answers.set('/big', status(200, 'x'.repeat(2.5 * 2 ** 20)));
     const handle = await begun(at, async (flow) => {
-      for (const name of ['a', 'b']) await flow.call(name, { url: `${S}/big`, result: typed() });
+      for (const name of ['a', 'b'])
+        await flow.call(name, { url: `${S}/big`, result: typed(), compensate: false });
     });
     await at.cluster.skip('15s');
     expect((await at.cluster.run(handle.status())).error).toMatch(
@@ -77,7 +82,7 @@ describe('a result that cannot be recorded', () => {
 it('steps that were begun within the row limit get their results beyond it', async () => {
   const at = await world({ 'transactions.rowsMax': 10 });
   const handle = await begun(at, (flow) =>
-    Promise.all(range(9).map((n) => flow.call(`s${n}`, { url: S }))),
+    Promise.all(range(9).map((n) => flow.call(`s${n}`, { url: S, compensate: false }))),
   );
   expect(await at.failure(handle)).toEqual({ succeeded: range(9).map(() => null) });
   expect(at.calls()).toHaveLength(9);
@@ -87,7 +92,9 @@ it('RU4: a step that the cluster rejects does not cut a running one short', asyn
   const at = await world();
   let runs = 0;
   const handle = await begun(at, async (flow) => {
-    void flow.step('slow', () => at.cluster.sleep('3s').then(() => (runs += 1)));
+    void flow.step('slow', () => at.cluster.sleep('3s').then(() => (runs += 1)), {
+      compensate: false,
+    });
     await flow.call('first', undoable('first'));
     await flow.call('bad', { url: S, compensate: { url: 'undefined/undo' } });
   });
@@ -107,7 +114,7 @@ describe('what exceeds one checkpoint', () => {
         flow.step(
           `s${n}`,
           (_, { attempt }) => (++runs > 0 && attempt === 1 ? Promise.reject(new Error('busy')) : n),
-          { retry: { initialInterval: 1, maxInterval: 1 } },
+          { retry: { initialInterval: 1, maxInterval: 1 }, compensate: false },
         ),
       );
       return await Promise.all(steps);

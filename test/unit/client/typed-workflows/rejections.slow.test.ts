@@ -5,9 +5,9 @@ import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { PromiseScope } from '../../../../src/client/core/promise-scope.ts';
 import {
   FailureError,
-  type Flow,
   httpAnswerOf,
   StepRefusedError,
+  type StrictFlow,
   typed,
 } from '../../../../src/client/index.ts';
 import { begun, S, status, undoable, workflowOf, world } from './world.ts';
@@ -26,7 +26,7 @@ async function shop() {
   at.answers.set('/no', status(409)).set('/slow', () => at.cluster.sleep('2s').then(status(200)));
   return at;
 }
-const refused = (flow: Flow, name = 'no') => flow.call(name, undoable('no'));
+const refused = (flow: StrictFlow, name = 'no') => flow.call(name, undoable('no'));
 
 /** As an old copy of the package defines them. */
 class DtmError extends Error {
@@ -52,7 +52,7 @@ async function drain(steps: AsyncIterable<unknown> | Iterable<unknown>): Promise
   for await (const step of steps) expect(step).toBeUndefined();
 }
 
-const DERIVED: readonly [string, (flow: Flow) => Promise<unknown>][] = [
+const DERIVED: readonly [string, (flow: StrictFlow) => Promise<unknown>][] = [
   ['a helper', (flow) => pass(() => refused(flow))],
   ['a helper that is given the step', (flow) => settle(refused(flow))],
   ['a helper that returns the step', async (flow) => refused(flow)],
@@ -71,7 +71,7 @@ const DERIVED: readonly [string, (flow: Flow) => Promise<unknown>][] = [
   [
     'a helper that judges a success',
     async (flow) => {
-      await flow.call('ask', { url: `${S}/ask`, result: typed() });
+      await flow.call('ask', { url: `${S}/ask`, result: typed(), compensate: false });
       throw new FailureError('not good enough');
     },
   ],
@@ -116,7 +116,7 @@ it.each(DERIVED)('the rejection of %s rolls back if nothing awaits it', async (_
   expect(at.calls()).toContain('compensate slow');
 });
 
-it.each<[string, (flow: Flow) => Promise<unknown>]>([
+it.each<[string, (flow: StrictFlow) => Promise<unknown>]>([
   [
     'a helper that nothing awaits',
     async (flow) => void flow.sleep('s', 1).then(() => JSON.parse('{') as unknown),
@@ -141,7 +141,7 @@ it.each<[string, (flow: Flow) => Promise<unknown>]>([
   expect(at.calls()).not.toContain('compensate pay');
 });
 
-it.each<[string, (flow: Flow) => Promise<unknown>, string]>([
+it.each<[string, (flow: StrictFlow) => Promise<unknown>, string]>([
   [
     'an any of refused steps',
     (flow) => Promise.any([refused(flow, 'a'), refused(flow, 'b')]),
@@ -149,12 +149,15 @@ it.each<[string, (flow: Flow) => Promise<unknown>, string]>([
   ],
   [
     'an any in the code of a step',
-    (flow) => flow.step('a', () => Promise.any([Promise.reject(new FailureError('no'))])),
+    (flow) =>
+      flow.step('a', () => Promise.any([Promise.reject(new FailureError('no'))]), {
+        compensate: false,
+      }),
     'refused',
   ],
   [
     'the failure of another copy in a step',
-    (flow) => flow.step('a', () => Promise.reject(new ForeignFailure('no'))),
+    (flow) => flow.step('a', () => Promise.reject(new ForeignFailure('no')), { compensate: false }),
     'refused',
   ],
   [
@@ -186,6 +189,7 @@ it('a step may throw what has no text', async () => {
   const handle = await begun(at, (flow) =>
     flow.step('a', () => Promise.reject(Object.create(null) as Error), {
       retry: { maxAttempts: 1 },
+      compensate: false,
     }),
   );
   expect(await at.failure(handle)).toMatchObject({ kind: 'exhausted' });
@@ -243,7 +247,7 @@ it('what the code of a step leaves behind is rejected as in any other code, in b
     .workflows({ callback: 'http://program/' })
     .register('w', async (run) => (await run.newBranch().do(connect)).bytes);
   await at.cluster.run(engine.execute('w', 'positional'));
-  await at.failure(await begun(at, (flow) => flow.step('connect', connect)));
+  await at.failure(await begun(at, (flow) => flow.step('connect', connect, { compensate: false })));
   const errors = [new Error('positional'), new Error('typed')];
   for (const [index, error] of errors.entries()) connections[index]?.(error);
   await setImmediate();

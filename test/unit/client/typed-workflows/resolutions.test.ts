@@ -2,19 +2,19 @@
 
 import { describe, expect, it } from 'vitest';
 import {
-  defineWorkflow,
-  type Flow,
+  createWorkflow,
   StepRefusedError,
+  type StrictFlow,
   typed,
 } from '../../../../src/client/index.ts';
 import { operatorOf } from './operator.ts';
 import { begun, S, status, undoable, type World, workflowOf, world } from './world.ts';
 
 const HOURLY = { initialInterval: '1h' } as const;
-const charge = (flow: Flow) =>
+const charge = (flow: StrictFlow) =>
   flow.call('charge', { ...undoable('charge'), result: typed<string>(), retry: HOURLY });
 
-async function stuck<Result>(run: (flow: Flow, at: World) => Promise<Result>) {
+async function stuck<Result>(run: (flow: StrictFlow, at: World) => Promise<Result>) {
   const at = await world();
   at.answers.set('/charge', status(503));
   const handle = await begun(at, (flow) => run(flow, at));
@@ -73,7 +73,7 @@ describe('of a suspended workflow', () => {
     const { pause, resolve } = operatorOf(at);
     await pause();
     const keyed = { url: `${S}/charge`, idempotency: 'key', result: typed<string>() } as const;
-    const handle = await begun(at, (flow) => flow.call('charge', keyed));
+    const handle = await begun(at, (flow) => flow.call('charge', { ...keyed, compensate: false }));
     await at.cluster.skip('1s');
     await resolve('charge', { response: '"ch_1"' });
     expect(await at.cluster.run(handle.result())).toBe('ch_1');
@@ -85,7 +85,9 @@ describe('while a run holds the lease', () => {
   it('RU2: the function and its replay agree on the winner of a race (resolutions.ts RS1)', async () => {
     const winners: string[] = [];
     const at = await stuck(async (flow, { cluster }) => {
-      const slow = flow.step('slow', () => cluster.sleep(1_100).then(() => 'slow'));
+      const slow = flow.step('slow', () => cluster.sleep(1_100).then(() => 'slow'), {
+        compensate: false,
+      });
       winners.push(await Promise.race([charge(flow), slow]));
       await flow.sleep('replayed', '1d');
     });
@@ -98,7 +100,7 @@ describe('while a run holds the lease', () => {
   it('a step in its backoff does not wait for a slow one', async () => {
     const at = await stuck((flow, { cluster }) =>
       Promise.all([
-        flow.step('slow', () => cluster.sleep('4m')),
+        flow.step('slow', () => cluster.sleep('4m'), { compensate: false }),
         charge(flow).then((id) => flow.call('ship', undoable('ship', id))),
       ]),
     );
@@ -121,7 +123,7 @@ describe('while a run holds the lease', () => {
           if (own === undefined) throw new Error('lost');
           return own;
         },
-        { retry: { initialInterval: 1 } },
+        { retry: { initialInterval: 1 }, compensate: false },
       ),
     );
     await at.resolve('charge', { response: '"recorded"' });
@@ -134,12 +136,16 @@ describe('while a run holds the lease', () => {
   it('it beats the exhaustion of an optional step, also after continueAsNew', async () => {
     const at = await world();
     const fail = (): Promise<string> => at.cluster.sleep('1m').then(() => JSON.parse('{') as never);
-    const workflow = defineWorkflow({
+    const workflow = createWorkflow({
       name: 'w',
       input: typed<boolean>(),
       async run(flow, isFirst): Promise<string> {
         if (isFirst) await flow.continueAsNew(false);
-        return await flow.step('charge', fail, { retry: { maxAttempts: 1 }, optional: true });
+        return await flow.step('charge', fail, {
+          retry: { maxAttempts: 1 },
+          optional: true,
+          compensate: false,
+        });
       },
     });
     const handle = await at.cluster.run(at.deploy(workflow).start(workflow, true, { gid: 'g' }));
@@ -150,12 +156,16 @@ describe('while a run holds the lease', () => {
 
   it('the next run gets it if that one is lost, and repeats nothing', async () => {
     let attempts = 0;
-    const run = (flow: Flow, { cluster }: World) =>
-      flow.step('charge', async () => {
-        attempts += 1;
-        await cluster.sleep('4m');
-        return 'real';
-      });
+    const run = (flow: StrictFlow, { cluster }: World) =>
+      flow.step(
+        'charge',
+        async () => {
+          attempts += 1;
+          await cluster.sleep('4m');
+          return 'real';
+        },
+        { compensate: false },
+      );
     const at = await stuck(run);
     await at.resolve('charge', { response: '"recorded"' });
     const workflow = workflowOf((flow) => run(flow, at.world));

@@ -102,9 +102,9 @@ const CALL = `${S}/call`;
 /** Each has the call made once, and returns its op. */
 const READERS = {
   step: (at: World) =>
-    begun(at, (flow) => flow.call('a', { url: CALL, retry: { initialInterval: '10s' } })).then(
-      () => 'action',
-    ),
+    begun(at, (flow) =>
+      flow.call('a', { url: CALL, retry: { initialInterval: '10s' }, compensate: false }),
+    ).then(() => 'action'),
   compensation: (at: World) =>
     begun(at, async (flow) => {
       await flow.call('a', { url: `${S}/other`, compensate: { url: CALL } });
@@ -160,7 +160,12 @@ it.each<[string, Reply, unknown]>([
 ])('the result is read behind %s', async (_, reply, succeeded) => {
   const at = await serving(reply);
   const handle = await begun(at, (flow) =>
-    flow.call('a', { url: CALL, result: typed(), trustAnyPage: succeeded === PAGE }),
+    flow.call('a', {
+      url: CALL,
+      result: typed(),
+      trustAnyPage: succeeded === PAGE,
+      compensate: false,
+    }),
   );
   expect(await at.failure(handle)).toEqual({ succeeded });
 });
@@ -172,7 +177,9 @@ it('the headers of a step do not follow a redirect to another host', async () =>
     Response.json(keys.push(headers.get('x-key')) && {}),
   );
   await at.failure(
-    await begun(at, (flow) => flow.call('a', { url: CALL, headers: { 'x-key': 'secret' } })),
+    await begun(at, (flow) =>
+      flow.call('a', { url: CALL, headers: { 'x-key': 'secret' }, compensate: false }),
+    ),
   );
   expect(keys).toEqual([null]);
 });

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { SYSTEM_CLOCK } from '../../../../src/client/core/clock.ts';
-import { defineWorkflow } from '../../../../src/client/index.ts';
+import { createWorkflow } from '../../../../src/client/index.ts';
 import type { WorkflowView } from '../../../../src/client/typed-workflows/wire-types.ts';
 import { Run } from '../../../../src/client/typed-workflows/worker/run.ts';
 
@@ -28,7 +28,10 @@ it.each([
   const run = new Run({
     context: { clock: { ...SYSTEM_CLOCK, nowMs: () => nowMs } } as never,
     wire: { checkpoint } as never,
-    workflow: defineWorkflow({ name: 'w', run: (flow) => flow.step('pay', () => log.push('pay')) }),
+    workflow: createWorkflow({
+      name: 'w',
+      run: (flow) => flow.step('pay', () => log.push('pay'), { compensate: false }),
+    }),
     gid: 'g',
     id: 'run',
     onError: (error) => log.push(String(error)),

@@ -2,9 +2,9 @@
 
 import { expect, it, onTestFinished, vi } from 'vitest';
 import {
-  defineWorkflow,
+  createRouter,
+  createWorkflow,
   FailureError,
-  fetchHandler,
   type Workflow,
 } from '../../../../src/client/index.ts';
 import { explore } from '../../../../src/testing/index.ts';
@@ -20,7 +20,9 @@ async function host(...workflows: Workflow[]) {
   const instance = () => cluster.newClient().worker({ callback, workflows, serverless: true });
   cluster.serve('http://program', async (request) => {
     const [worker, beganMs] = [instance(), cluster.now().getTime()];
-    const response = await fetchHandler({ '/callback': worker })(request);
+    const response = await createRouter({ '/callback': worker }, { signature: false }).fetch(
+      request,
+    );
     worker.halt();
     durationsMs.push(cluster.now().getTime() - beganMs);
     return response;
@@ -108,9 +110,13 @@ it('SL2: makes progress although a replay takes longer than a slice', async () =
 });
 
 it('SL2: does not hold a request to poll for a child', async () => {
-  const child = defineWorkflow({ name: 'child', run: (flow) => flow.sleep('long', '1m') });
+  const child = createWorkflow({ name: 'child', run: (flow) => flow.sleep('long', '1m') });
   const workflow = workflowOf(async (flow) => {
-    await Promise.all(Array.from({ length: 110 }, (_, count) => flow.step(`s${count}`, () => 1)));
+    await Promise.all(
+      Array.from({ length: 110 }, (_, count) =>
+        flow.step(`s${count}`, () => 1, { compensate: false }),
+      ),
+    );
     await flow.executeChild('child', child, undefined);
   });
   const at = await host(workflow, child);
@@ -131,12 +137,12 @@ it('SL3: other workflows keep the short timeout of their calls', async () => {
 it.each(['worker', 'client'])(
   'SL3: the cluster waits for a slow step, also of a child, if a %s has started it',
   async (starter) => {
-    const child = defineWorkflow({
+    const child = createWorkflow({
       name: 'child',
-      run: (flow) => flow.call('slow', { url: `${S}/slow`, timeout: '2m' }),
+      run: (flow) => flow.call('slow', { url: `${S}/slow`, timeout: '2m', compensate: false }),
     });
     const workflow = workflowOf(async (flow) => {
-      await flow.call('slow', { url: `${S}/slow`, timeout: '2m' });
+      await flow.call('slow', { url: `${S}/slow`, timeout: '2m', compensate: false });
       await flow.executeChild('child', child, undefined);
     });
     const at = await host(workflow, child);
@@ -178,7 +184,10 @@ it('ends a workflow whatever fails', async () => {
   await explore({
     setup(cluster) {
       const worker = cluster.client.worker({ callback, workflows: [workflow], serverless: true });
-      cluster.serve('http://program', fetchHandler({ '/callback': worker }));
+      cluster.serve(
+        'http://program',
+        createRouter({ '/callback': worker }, { signature: false }).fetch,
+      );
       cluster.serve(S, () => Response.json({}));
       return worker;
     },
@@ -198,7 +207,7 @@ it("only warns of a host's variable, so a worker goes on running what it starts"
     vi.unstubAllEnvs();
   });
   const at = await world();
-  const workflow = workflowOf((flow) => flow.step('a', () => 1));
+  const workflow = workflowOf((flow) => flow.step('a', () => 1, { compensate: false }));
   const worker = (options: { readonly serverless?: boolean } = {}) =>
     at.cluster.client.worker({
       callback,

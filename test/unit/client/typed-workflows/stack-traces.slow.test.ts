@@ -86,6 +86,7 @@ it('does not stand for a later error of another kind', async () => {
   await begun(at, (flow) =>
     flow.step('a', (_, { attempt }) => (attempt === 1 ? decline() : at.cluster.sleep('1h')), {
       timeout: '1s',
+      compensate: false,
     }),
   );
   await at.cluster.skip('10s');
@@ -98,7 +99,11 @@ it('does not stand for a later error of another kind', async () => {
 it('is kept whole for 16 rows of a fan-out, and as one frame for the others (stack-traces.ts TC1)', async () => {
   const at = await world();
   await begun(at, (flow) =>
-    Promise.all(Array.from({ length: 40 }, (_, one) => flow.step(`s${one}`, () => decline()))),
+    Promise.all(
+      Array.from({ length: 40 }, (_, one) =>
+        flow.step(`s${one}`, () => decline(), { compensate: false }),
+      ),
+    ),
   );
   await at.cluster.skip('10s');
   const { branches } = (await operatorOf(at).read()).state;

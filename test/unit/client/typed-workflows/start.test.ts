@@ -2,10 +2,10 @@
 
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { defineWorkflow, GidTakenError, stepName } from '../../../../src/client/index.ts';
+import { createWorkflow, GidTakenError, stepName } from '../../../../src/client/index.ts';
 import { undoable, world } from './world.ts';
 
-const payout = defineWorkflow({
+const payout = createWorkflow({
   name: 'payout',
   input: z.array(z.string()),
   async run(flow, sellers) {

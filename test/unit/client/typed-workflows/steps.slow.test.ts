@@ -1,22 +1,22 @@
 import { describe, expect, expectTypeOf, it } from 'vitest';
 import { z } from 'zod';
 import {
-  defineWorkflow,
+  createWorkflow,
   FailureError,
-  type Flow,
   GidTakenError,
   StepRefusedError,
+  type StrictFlow,
   typed,
 } from '../../../../src/client/index.ts';
 import { S, status, undoable, world } from './world.ts';
 
 async function running<Result>(
-  run: (flow: Flow) => Promise<Result>,
+  run: (flow: StrictFlow) => Promise<Result>,
   prepare?: (at: Awaited<ReturnType<typeof world>>) => void,
 ) {
   const at = await world();
   prepare?.(at);
-  const workflow = defineWorkflow({ name: 'w', run });
+  const workflow = createWorkflow({ name: 'w', run });
   const worker = at.deploy(workflow);
   const handle = await at.cluster.run(worker.start(workflow, undefined, { gid: 'g' }));
   return { ...at, handle, workflow, worker };
@@ -26,7 +26,7 @@ describe('a workflow', () => {
   it('is typed from input to result, as JSON carries them', async () => {
     const { cluster, deploy, answers } = await world();
     answers.set('/pay', () => Response.json({ id: 'p1', at: '2026-01-02' }));
-    const workflow = defineWorkflow({
+    const workflow = createWorkflow({
       name: 'w',
       input: z.object({ cents: z.number().default(5) }),
       async run(flow, { cents }) {
@@ -35,8 +35,9 @@ describe('a workflow', () => {
           url: `${S}/pay`,
           payload: { cents, note: undefined },
           result,
+          compensate: false,
         });
-        const made = await flow.step('now', () => new Date(0));
+        const made = await flow.step('now', () => new Date(0), { compensate: false });
         expectTypeOf(made).toEqualTypeOf<string>();
         return { year: payment.at.getUTCFullYear(), made };
       },
@@ -54,7 +55,7 @@ describe('a workflow', () => {
 
   it('starts once for a gid, and refuses another input', async () => {
     const { cluster, deploy, calls } = await world();
-    const workflow = defineWorkflow({
+    const workflow = createWorkflow({
       name: 'w',
       input: typed<number>(),
       run: (flow, cents) => flow.call('pay', undoable('pay', { cents })).then(() => cents),
@@ -96,7 +97,7 @@ describe('a workflow', () => {
 
   it('is stuck at the bound of its rows, and can be cancelled', async () => {
     const { cluster, deploy, calls, failure } = await world({ 'transactions.rowsMax': 10 });
-    const workflow = defineWorkflow({
+    const workflow = createWorkflow({
       name: 'w',
       async run(flow) {
         for (let at = 0; ; at++) await flow.call(`s${at}`, undoable('s'));
@@ -130,7 +131,7 @@ describe('a workflow', () => {
 });
 
 describe('the response to a call', () => {
-  const pay = (flow: Flow) =>
+  const pay = (flow: StrictFlow) =>
     flow.call('pay', { ...undoable('pay'), refusedBy: [402], retry: { maxAttempts: 2 } });
 
   it.each([
@@ -271,7 +272,7 @@ describe('a step in code', () => {
   it('keeps the lease while it is slow, and is retried after its timeout', async () => {
     const attempts: number[] = [];
     const at = await world();
-    const workflow = defineWorkflow({
+    const workflow = createWorkflow({
       name: 'w',
       run: (flow) =>
         flow.step(
@@ -281,7 +282,7 @@ describe('a step in code', () => {
             await at.cluster.sleep(attempt === 1 ? '3m' : '1m');
             return attempt;
           },
-          { timeout: '2m' },
+          { timeout: '2m', compensate: false },
         ),
     });
     const handle = await at.cluster.run(at.deploy(workflow).start(workflow, undefined));
@@ -290,22 +291,31 @@ describe('a step in code', () => {
   });
 });
 
-it.each<[string, (flow: Flow) => Promise<unknown>]>([
+it.each<[string, (flow: StrictFlow) => Promise<unknown>]>([
   ['another step has this name', (flow) => flow.sleep('FIRST', 1)],
   ['its name must be a letter, then', (flow) => flow.sleep('two words', 1)],
   ['its duration must be', (flow) => flow.sleep('s', '3 days' as never)],
-  ['unknown field "compensation"', (flow) => flow.call('s', { url: S, compensation: {} } as never)],
+  [
+    'unknown field "compensation"',
+    (flow) => flow.call('s', { ...({ url: S, compensation: {} } as never), compensate: false }),
+  ],
   [
     'compensate must be { url, payload }',
     (flow) => flow.call('s', { url: S, compensate: () => 0 } as never),
   ],
   ['payload.cents is NaN', (flow) => flow.call('s', undoable('s', { cents: Number.NaN }))],
-  ['url must be an HTTP URL', (flow) => flow.call('s', { url: 'undefined/pay' })],
-  ['retry.maxAttempts must be', (flow) => flow.call('s', { url: S, retry: { maxAttempts: 0 } })],
+  [
+    'url must be an HTTP URL',
+    (flow) => flow.call('s', { url: 'undefined/pay', compensate: false }),
+  ],
+  [
+    'retry.maxAttempts must be',
+    (flow) => flow.call('s', { url: S, retry: { maxAttempts: 0 }, compensate: false }),
+  ],
   ['one that the workflow declares', (flow) => flow.waitFor('nothing' as never)],
   [
     'the code of a step cannot take steps',
-    (flow) => flow.step('outer', () => flow.sleep('inner', 1)),
+    (flow) => flow.step('outer', () => flow.sleep('inner', 1), { compensate: false }),
   ],
   [
     'step s: compensate.url must',
@@ -325,16 +335,16 @@ it.each<[string, (flow: Flow) => Promise<unknown>]>([
 
 it('does not compile with a signal that the workflow has not declared, or with other data', () => {
   // @ts-expect-error It declares none.
-  defineWorkflow({ name: 'w', run: (flow) => flow.waitFor('approval') });
+  createWorkflow({ name: 'w', run: (flow) => flow.waitFor('approval') });
   const signals = { approval: typed<boolean>() };
-  const timed = defineWorkflow({
+  const timed = createWorkflow({
     name: 'w',
     signals,
     run: (flow) => flow.waitFor('approval', { timeout: '1d' }),
   });
   expectTypeOf(timed.types?.result).toEqualTypeOf<boolean | undefined>();
   expect(() =>
-    defineWorkflow({ name: 'w', signals: { approval: Boolean as never }, run: async () => 0 }),
+    createWorkflow({ name: 'w', signals: { approval: Boolean as never }, run: async () => 0 }),
   ).toThrow('signals.approval must be a Standard Schema');
 });
 

@@ -1,7 +1,7 @@
 // The all-or-nothing cancellation.
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { FailureError, type Flow } from '../../../../src/client/index.ts';
+import { FailureError, type StrictFlow } from '../../../../src/client/index.ts';
 import { Admin } from '../../../../src/engine/operations/index.ts';
 import { bank, named, PIVOT } from './payouts.ts';
 import { S, undoable } from './world.ts';
@@ -10,8 +10,8 @@ const pay = named('pay', (flow) => flow.call('payout', PIVOT));
 const middle = named('middle', (flow) => flow.executeChild('pay', pay, null));
 
 describe.each([
-  ['its own pivot', (flow: Flow) => flow.call('payout', PIVOT)],
-  ["a grandchild's pivot", (flow: Flow) => flow.executeChild('middle', middle, null)],
+  ['its own pivot', (flow: StrictFlow) => flow.call('payout', PIVOT)],
+  ["a grandchild's pivot", (flow: StrictFlow) => flow.executeChild('middle', middle, null)],
 ])('with %s', (_whose, payOut) => {
   const checkout = named('w', async (flow) => {
     await flow.call('debit', undoable('debit'));

@@ -2,19 +2,19 @@
 
 import { describe, expect, it } from 'vitest';
 import {
-  defineWorkflow,
+  createWorkflow,
   FailureError,
-  type Flow,
   repeatable,
+  type StrictFlow,
   typed,
   WorkflowFailedError,
 } from '../../../../src/client/index.ts';
 import { world } from './world.ts';
 
-type Program = (flow: Flow, wait: () => Promise<unknown>) => Promise<unknown>;
+type Program = (flow: StrictFlow, wait: () => Promise<unknown>) => Promise<unknown>;
 
-const timer = (flow: Flow, name = 'timer') => flow.sleep(name, '1m');
-const last = (flow: Flow) => flow.sleep('last', '1h');
+const timer = (flow: StrictFlow, name = 'timer') => flow.sleep(name, '1m');
+const last = (flow: StrictFlow) => flow.sleep('last', '1h');
 
 const LOST: Record<string, Program> = {
   'a race': (flow, wait) => Promise.race([wait(), timer(flow)]),
@@ -78,7 +78,7 @@ describe.each([
 ])('%s', (_kind, schema) => {
   async function untakenAfter(program: Program, continues = false) {
     const at = await world();
-    const workflow = defineWorkflow({
+    const workflow = createWorkflow({
       name: 'w',
       input: typed<boolean>(),
       signals: { deposit: schema },
@@ -110,7 +110,7 @@ describe.each([
     ['is cancelled after it has read the signal', 'read', undefined],
   ] as const)('with a workflow that %s', async (_, how, count) => {
     const at = await world();
-    const workflow = defineWorkflow({
+    const workflow = createWorkflow({
       name: 'w',
       signals: { deposit: schema },
       async run(flow): Promise<void> {
@@ -140,7 +140,7 @@ describe.each([
 
 it('a queued signal that the next run takes is not reported', async () => {
   const at = await world();
-  const workflow = defineWorkflow({
+  const workflow = createWorkflow({
     name: 'w',
     input: typed<boolean>(),
     signals: { deposit: repeatable(typed<unknown>()) },

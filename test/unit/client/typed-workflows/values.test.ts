@@ -1,15 +1,15 @@
 import { randomUUID } from 'node:crypto';
 import { expect, it } from 'vitest';
 import { z } from 'zod';
-import { defineWorkflow, FailureError, typed } from '../../../../src/client/index.ts';
+import { createWorkflow, FailureError, typed } from '../../../../src/client/index.ts';
 import { status, undoable, world } from './world.ts';
 
 const keyed = z.object({ key: z.string().default(() => randomUUID()) });
 
 it('rejects a schema that would give every replay another value', async () => {
   const { cluster, deploy } = await world();
-  const byInput = defineWorkflow({ name: 'a', input: keyed, run: () => Promise.resolve() });
-  const bySignal = defineWorkflow({
+  const byInput = createWorkflow({ name: 'a', input: keyed, run: () => Promise.resolve() });
+  const bySignal = createWorkflow({
     name: 'b',
     signals: { go: keyed },
     run: (flow) => flow.waitFor('go'),
@@ -27,7 +27,7 @@ it('rejects a schema that would give every replay another value', async () => {
 it('takes an input or a signal with its keys in another order for a repeat', async () => {
   const { cluster, deploy } = await world();
   const pair = typed<{ a: number; b: number }>();
-  const sum = defineWorkflow({
+  const sum = createWorkflow({
     name: 'sum',
     input: pair,
     signals: { more: pair },
@@ -52,7 +52,7 @@ it.each([
 ])('reads %i %s from a compensation as it would from a step', async (code, body, expected) => {
   const { cluster, deploy, answers } = await world();
   answers.set('/undo-charge', status(code, body));
-  const order = defineWorkflow({
+  const order = createWorkflow({
     name: 'order',
     async run(flow) {
       await flow.call('charge', undoable('charge'));

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import {
-  defineWorkflow,
+  createWorkflow,
   FailureError,
   RefusedError,
   typed,
@@ -16,7 +16,7 @@ const definition = {
 };
 
 function orderWith(more: { timeout?: '1d' } = {}) {
-  return defineWorkflow({
+  return createWorkflow({
     ...definition,
     ...more,
     async run(flow) {
@@ -127,7 +127,7 @@ describe('a signal', () => {
 
   it('with a key is one of several, and may race with a reminder', async () => {
     const { cluster, deploy, calls } = await world();
-    const workflow = defineWorkflow({
+    const workflow = createWorkflow({
       ...definition,
       async run(flow) {
         const both = Promise.all(['cfo', 'ceo'].map((key) => flow.waitFor('approval', { key })));
@@ -152,7 +152,7 @@ describe('a race that is decided while the program is down', () => {
     ['2d', ['approval'], 'deadline'],
   ] as const)('is won by what came first: after %s, %j', async (delay, signals, winner) => {
     const { cluster, deploy, crash } = await world();
-    const workflow = defineWorkflow({
+    const workflow = createWorkflow({
       name: 'w',
       signals: { approval: typed<string>(), veto: typed<string>() },
       async run(flow) {
@@ -180,7 +180,7 @@ describe('a race that is decided while the program is down', () => {
 describe('a rollback', () => {
   it('does not wait for the backoff of a step, if its compensation is code', async () => {
     const { cluster, deploy } = await world();
-    const workflow = defineWorkflow({
+    const workflow = createWorkflow({
       name: 'w',
       run: (flow) =>
         flow.step('book', () => Promise.reject(new Error('down')), {
@@ -197,7 +197,7 @@ describe('a rollback', () => {
 
   it('backs off while the program with its compensation is down', async () => {
     const { cluster, deploy, crash, callbacks } = await world();
-    const workflow = defineWorkflow({
+    const workflow = createWorkflow({
       name: 'w',
       async run(flow) {
         await flow.step('book', () => 1, { compensate: () => undefined });
@@ -214,7 +214,7 @@ describe('a rollback', () => {
 
   it('sends a compensation the payload of its step, unless it has its own', async () => {
     const { cluster, deploy, failure } = await world();
-    const workflow = defineWorkflow({
+    const workflow = createWorkflow({
       name: 'w',
       async run(flow) {
         await flow.call('a', undoable('a', { cents: 5 }));

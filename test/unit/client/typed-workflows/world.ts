@@ -1,7 +1,12 @@
 // The real engine in memory, one service that answers as a test says, and deploys of a workflow.
 
 import { assert, expect, onTestFinished } from 'vitest';
-import { defineWorkflow, type Flow, typed, type Workflow } from '../../../../src/client/index.ts';
+import {
+  createWorkflow,
+  type StrictFlow,
+  typed,
+  type Workflow,
+} from '../../../../src/client/index.ts';
 import { MemoryCluster } from '../../../../src/testing/cluster.ts';
 import {
   type ClientLibrary,
@@ -16,6 +21,8 @@ export async function world(settings: ClusterOptions['settings'] = {}, library?:
   const answers = new Map<string, () => Response | Promise<Response>>();
   const cluster = await startCluster({
     settings,
+    // A test that needs receipts asks for them with requireReceipt.
+    withoutReceipts: [S],
     ...(library && { library }),
     services: {
       [S]: (request) => answers.get(new URL(request.url).pathname)?.() ?? Response.json({}),
@@ -80,7 +87,7 @@ export async function world(settings: ClusterOptions['settings'] = {}, library?:
 /** Starts `run` as the workflow `g`. */
 export async function begun<Result>(
   at: World,
-  run: (flow: Flow) => Promise<Result>,
+  run: (flow: StrictFlow) => Promise<Result>,
   changedSteps: string[] = [],
 ) {
   const workflow = workflowOf(run, changedSteps);
@@ -88,10 +95,10 @@ export async function begun<Result>(
 }
 
 export function workflowOf<Result>(
-  run: (flow: Flow) => Promise<Result>,
+  run: (flow: StrictFlow) => Promise<Result>,
   changedSteps: string[] = [],
 ) {
-  return defineWorkflow({ name: 'w', signals: { go: typed<unknown>() }, changedSteps, run });
+  return createWorkflow({ name: 'w', signals: { go: typed<unknown>() }, changedSteps, run });
 }
 
 export type World = Awaited<ReturnType<typeof world>>;

@@ -1,6 +1,5 @@
-// The guessing behind the strict replayer. It decides whether new steps that come before recorded
-// ones were inserted, and may run, or replace them. A strict workflow gets here only with steps that
-// are listed in `changedSteps`, and with `replayWorkflows`.
+// Decides whether the new steps that `changedSteps` lists were inserted before recorded steps, and
+// may run, or replace them. For `replayWorkflows`, it also finds the steps that new code will skip.
 
 import type { JournalRow } from '../../wire-types.ts';
 import { skippedStepMessage } from '../changes.ts';
@@ -24,7 +23,7 @@ export class Insertions {
     unreached: readonly JournalRow[],
   ): Promise<string | undefined> {
     if (added.length > 0 && added.every((name) => this.#inserted.has(name))) return undefined;
-    const { workflow, journal, isStrict } = this.#replayer;
+    const { workflow, journal } = this.#replayer;
     const results = unreached.map(({ name }) => journal.results.get(name));
     const skipped = await skippedStep({
       workflow,
@@ -37,11 +36,7 @@ export class Insertions {
         [...journal.results.values()].findLast(hasValue)?.data,
       ],
       replayWith: async (placeholder) => {
-        const ahead = await trialReplay(
-          this.#replayer,
-          placeholder,
-          isStrict && added.length === 0,
-        );
+        const ahead = await trialReplay(this.#replayer, placeholder, added.length === 0);
         if (unreached.every(({ name }) => !ahead.unreached.has(name)))
           for (const name of ahead.requested) this.#inserted.add(name);
         return ahead;

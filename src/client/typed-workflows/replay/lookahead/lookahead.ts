@@ -8,7 +8,6 @@
 import type { Workflow } from '../../definition.ts';
 import type { Step } from '../../steps/steps.ts';
 import type { JournalRow } from '../../wire-types.ts';
-import { isListedAsChanged } from '../changes.ts';
 import { placeholdersOf } from './placeholders.ts';
 
 /** How far one replay with placeholders has got. */
@@ -28,7 +27,7 @@ export interface LookaheadDeps {
   /** The recorded steps that the function has not reached so far, in the order of the journal. */
   readonly unreached: readonly JournalRow[];
   /**
-   * The new steps that are about to run. If there are none, a report blocks no step, so every
+   * The new steps that are about to run, all listed in `changedSteps`. If there are none, a report blocks no step, so every
    * recorded step that may be skipped is reported.
    */
   readonly newNames: readonly string[];
@@ -39,8 +38,6 @@ export interface LookaheadDeps {
 
 /**
  * Returns the first recorded step that the function skips, which suggests a rename.
- * The next recorded step counts as skipped unless a replay has reached it, or the new steps are listed
- * in `changedSteps`.
  */
 export async function skippedStep(deps: LookaheadDeps): Promise<JournalRow | undefined> {
   const { workflow, unreached, newNames, likelyResults, replayWith } = deps;
@@ -58,9 +55,7 @@ export async function skippedStep(deps: LookaheadDeps): Promise<JournalRow | und
     if (suspects.length === 0 || !replay.isGuessed) break;
   }
   // Later steps are checked when the function gets closer to them.
-  const isAllowed =
-    newNames.length > 0 && newNames.every((name) => isListedAsChanged(workflow, name));
-  return suspects.find((row) => bypassed.has(row) || (row === unreached[0] && !isAllowed));
+  return suspects.find((row) => bypassed.has(row));
 }
 
 interface StepState {

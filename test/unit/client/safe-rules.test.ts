@@ -1,25 +1,24 @@
-// The rule of `defaults`: each safe behaviour is on exactly if its single option says so, or else if
-// the client has the line.
+// Each safe behaviour is on, unless its single option turns it off.
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { z } from 'zod';
 import {
-  type AssentClient,
+  AssentClient,
   branchHandler,
   createClient,
   createRouter,
   createWorkflow,
   FailureError,
+  ormBarrier,
   type Workflow,
 } from '../../../src/client/index.ts';
 import { type MemoryCluster, startMemoryCluster } from '../../../src/testing/cluster.ts';
 import type { TestClientOptions } from '../../../src/testing/index.ts';
 import { operatorOf } from './typed-workflows/operator.ts';
 
-const LINE = { defaults: '1.0' } as const;
 const RECEIPT = { 'assent-barrier': 'none' };
 
-/** `http://bank/late…` sends a receipt from its second response on, and `/flaky…` fails twice. */
+/** `http://bank/bare…` sends no receipt, `/late…` sends one from its second response on, and `/flaky…` fails twice. */
 class World {
   readonly cluster: MemoryCluster;
   readonly #options: TestClientOptions;
@@ -41,7 +40,7 @@ class World {
     });
   }
 
-  static async start(options: TestClientOptions): Promise<World> {
+  static async start(options: TestClientOptions = {}): Promise<World> {
     const cluster = await startMemoryCluster();
     onTestFinished(() => cluster.close());
     return new World(cluster, options);
@@ -76,8 +75,11 @@ class World {
   }
 
   async needsReceipt(work: PromiseLike<unknown>): Promise<boolean> {
-    await this.after(work);
-    return this.calls('/late') > 1;
+    this.cluster.node.failsWithoutReceipt = false;
+    const status = await this.after(work);
+    const isOpen = status !== undefined && status !== 'succeed' && status !== 'failed';
+    // A call without a required receipt is parked, or else retried.
+    return isOpen || this.calls('/late') > 1;
   }
 }
 
@@ -94,8 +96,10 @@ const receipt = (override: boolean | undefined) => option('requireReceipt', over
 type Body = Parameters<typeof createWorkflow<unknown>>[0]['run'];
 
 async function workflowNeedsReceipt(world: World, run: Body): Promise<boolean> {
-  await world.run(createWorkflow({ name: 'w', run }));
-  return world.calls('/late') > 1;
+  const workflow = createWorkflow({ name: 'w', run });
+  return await world.needsReceipt(
+    world.deploy([workflow]).start(workflow, undefined, { gid: 'g' }),
+  );
 }
 
 function payer(override: boolean | undefined) {
@@ -168,7 +172,10 @@ const WITH_OPTION: Readonly<Record<string, Probe>> = {
   "a scheduled saga's action needs a receipt": async (world, override) => {
     const saga = world.client.saga(receipt(override)).add({ action: LATE, compensate: '' });
     const declared = saga.schedule({ id: 's', every: '365d', overlap: 'skip' });
-    return await world.needsReceipt(declared.then((schedule) => schedule.trigger()));
+    world.cluster.node.failsWithoutReceipt = false;
+    const gid = await world.cluster.run(declared.then((schedule) => schedule.trigger()));
+    await world.cluster.skip('1h');
+    return (await world.cluster.run(world.client.queryStatus(gid))) !== 'succeed';
   },
   "a workflow's call needs a receipt": (world, override) =>
     workflowNeedsReceipt(world, (flow) =>
@@ -213,11 +220,13 @@ const WITH_OPTION: Readonly<Record<string, Probe>> = {
     });
     return (await world.run(parent, item)) === 'succeed';
   },
-  'patches are strict': async (world, override) => {
+};
+
+const WITHOUT_OPTION: Readonly<Record<string, Probe>> = {
+  'patches are strict': async (world) => {
     const version = (isPatched: boolean) =>
       createWorkflow({
         name: 'w',
-        ...option('strictPatches', override),
         async run(flow) {
           if (isPatched) flow.patched('fee');
           await flow.sleep('wait', '90m');
@@ -227,18 +236,20 @@ const WITH_OPTION: Readonly<Record<string, Probe>> = {
     world.deploy([version(false)]);
     return (await world.after(Promise.resolve())) === 'prepared';
   },
-  'a handler must give ids': async (world, override) => {
-    const client = world.newClient(option('requireIds', override));
+  'a handler must give ids': async (world) => {
+    const client = world.client;
     const handler = branchHandler(() => client.msg().add({ action: FINE }).submit());
     const query = { gid: 'g', trans_type: 'saga', branch_id: '01', op: 'action' };
     return (await world.cluster.run(() => handler.serve(query, null))).status === 500;
   },
-};
-
-const WITHOUT_OPTION: Readonly<Record<string, Probe>> = {
   'a schedule must choose its overlap': (world) =>
     world.cluster
-      .run(world.client.saga().add(NO).schedule({ id: 's', every: '1d', paused: true }))
+      .run(
+        world.client
+          .saga()
+          .add(NO)
+          .schedule({ id: 's', every: '1d', paused: true } as never),
+      )
       .then(
         () => false,
         (error: unknown) => String(error).includes('overlap'),
@@ -262,7 +273,7 @@ const WITHOUT_OPTION: Readonly<Record<string, Probe>> = {
     },
 };
 
-describe.each([false, true])('with the line: %s', (hasLine) => {
+describe('a client', () => {
   const cases = [
     ...Object.entries(WITH_OPTION).flatMap(([what, probe]) =>
       [undefined, true, false].map((override) => ({ what, probe, override })),
@@ -274,35 +285,10 @@ describe.each([false, true])('with the line: %s', (hasLine) => {
     })),
   ];
   it.each(cases)('$what, with the option $override', async ({ probe, override }) => {
-    const world = await World.start(hasLine ? LINE : {});
-    expect(await probe(world, override)).toBe(override ?? hasLine);
+    const world = await World.start();
+    expect(await probe(world, override)).toBe(override ?? true);
   });
 });
-
-it.each([
-  [{}, LINE, 1],
-  [LINE, {}, 2],
-])(
-  'DF1: a workflow from %j keeps its rules on a worker with %j, also in its next run',
-  async (before, after, calls) => {
-    const world = await World.start({});
-    const workflow = createWorkflow({
-      name: 'w',
-      input: z.boolean(),
-      async run(flow, isFirst) {
-        await flow.sleep('wait', '1m');
-        if (isFirst) await flow.continueAsNew(false);
-        await flow.call('a', { url: LATE, compensate: false });
-      },
-    });
-    world.deploy([workflow], world.newClient(after));
-    const options = { gid: 'g', callback: 'http://app/callback' };
-    expect(await world.after(world.newClient(before).startWorkflow(workflow, true, options))).toBe(
-      'succeed',
-    );
-    expect(world.calls('/late')).toBe(calls);
-  },
-);
 
 function actAsEarlierRelease({ network }: MemoryCluster): void {
   network.intercept = (sent) =>
@@ -312,8 +298,8 @@ function actAsEarlierRelease({ network }: MemoryCluster): void {
     });
 }
 
-it('a worker of an earlier release gets no lease on a workflow with the defaults', async () => {
-  const world = await World.start(LINE);
+it('a worker of an earlier release gets no lease', async () => {
+  const world = await World.start();
   actAsEarlierRelease(world.cluster);
   const workflow = createWorkflow({ name: 'w', run: (flow) => flow.sleep('wait', '1m') });
   expect(await world.run(workflow)).toBe('prepared');
@@ -324,7 +310,7 @@ it('a worker of an earlier release gets no lease on a workflow with the defaults
 });
 
 it('a worker of an earlier release gets no lease by sending a signal', async () => {
-  const world = await World.start(LINE);
+  const world = await World.start();
   const signals = { go: z.null() };
   const workflow = createWorkflow({ name: 'w', signals, run: (flow) => flow.waitFor('go') });
   const worker = world.deploy([workflow]);
@@ -349,14 +335,14 @@ it.each<[string, Body]>([
       }),
   ],
 ])('the kit fails a %s whose service sends no receipt, and names both fixes', async (_, run) => {
-  const world = await World.start(LINE);
+  const world = await World.start();
   await expect(world.run(createWorkflow({ name: 'w', run }))).rejects.toThrow(
     /http:\/\/bank\/bare has reported a success without a receipt.*Assent-Barrier.*withoutReceipts/,
   );
 });
 
-it("a worker's call is parked after three attempts, and its timeout still rolls it back", async () => {
-  const world = await World.start(LINE);
+it("a worker's call is parked at its first success, and its timeout still rolls it back", async () => {
+  const world = await World.start();
   world.cluster.node.failsWithoutReceipt = false;
   const call = { url: 'http://bank/bare', compensate: { url: FINE } };
   const workflow = createWorkflow({
@@ -366,14 +352,11 @@ it("a worker's call is parked after three attempts, and its timeout still rolls 
   });
   await world.run(workflow);
   expect((await world.cluster.ended('g')).status).toBe('failed');
-  expect([world.calls('/bare'), world.calls('/fine')]).toEqual([3, 1]);
+  expect([world.calls('/bare'), world.calls('/fine')]).toEqual([1, 1]);
 });
 
-it.each([
-  ['is retried', LINE, 'succeed', 2],
-  ['is recorded without the line', {}, 'prepared', 1],
-])("a provider's 200 that does not fit the schema %s", async (_, options, status, count) => {
-  const world = await World.start(options);
+it("a provider's 200 that does not fit the schema is retried", async () => {
+  const world = await World.start();
   const keys: (string | null)[] = [];
   world.cluster.serve('http://provider', ({ headers }) =>
     Response.json(
@@ -388,12 +371,12 @@ it.each([
     result: z.object({ id: z.string() }),
   } as const;
   const workflow = createWorkflow({ name: 'w', run: (flow) => flow.call('a', payout) });
-  expect(await world.run(workflow)).toBe(status);
-  expect([keys.length, new Set(keys).size]).toEqual([count, 1]);
+  expect(await world.run(workflow)).toBe('succeed');
+  expect([keys.length, new Set(keys).size]).toEqual([2, 1]);
 });
 
 it("NR1: resolving one of a worker's parked calls sends no other", async () => {
-  const world = await World.start(LINE);
+  const world = await World.start();
   world.cluster.node.failsWithoutReceipt = false;
   const names = ['bare-mail', 'bare-text'];
   const run: Body = (flow) =>
@@ -402,7 +385,7 @@ it("NR1: resolving one of a worker's parked calls sends no other", async () => {
     );
   await world.run(createWorkflow({ name: 'w', run }));
   for (const name of names) await world.after(operatorOf(world).resolve(name, { response: '{}' }));
-  expect(names.map((name) => world.calls(`/${name}`))).toEqual([3, 3]);
+  expect(names.map((name) => world.calls(`/${name}`))).toEqual([1, 1]);
   expect((await world.cluster.ended('g')).status).toBe('succeed');
 });
 
@@ -412,7 +395,7 @@ it.each([
 ])(
   'continueAsNew stops only a price that would be converted again: times %d',
   async (factor, paid) => {
-    const world = await World.start(LINE);
+    const world = await World.start();
     const charges: number[] = [];
     const workflow = createWorkflow({
       name: 'w',
@@ -445,10 +428,44 @@ it('accepts only prefixes that name one service', () => {
 
 it.each([
   [{ defaults: '2.0' }, "defaults must be '1.0'"],
+  [{ requireIds: false }, 'unknown field "requireIds"'],
   [{ withoutReceipts: 'http://mail' }, 'withoutReceipts must be a list'],
   [{ withoutReceipts: [''] }, 'withoutReceipts must be a list'],
 ])('rejects %j', (options, message) => {
   expect(() => createClient({ endpoints: ['http://127.0.0.1:1'], ...(options as object) })).toThrow(
     message,
   );
+});
+
+it("accepts defaults: '1.0', which selects nothing", async () => {
+  const world = await World.start({ defaults: '1.0' });
+  expect(await WITH_OPTION["a saga's action needs a receipt"]?.(world, undefined)).toBe(true);
+});
+
+const run = () => Promise.resolve();
+
+it.each<[string, () => unknown]>([
+  ['Use createClient', () => Reflect.construct(AssentClient, [{ endpoints: [FINE] }]) as unknown],
+  ['unknown field "strict"', () => createWorkflow({ name: 'w', run, strict: true } as never)],
+  [
+    'unknown field "strictPatches"',
+    () => createWorkflow({ name: 'w', run, strictPatches: false } as never),
+  ],
+  ['takes no options', () => branchHandler(run as never, { idempotent: true } as never)],
+  ['hasLazyQueries', () => ormBarrier({ dialect: 'mysql', hasLazyQueries: true } as never)],
+])('a form that does not exist gets the error %s', (message, create) => {
+  expect(create).toThrow(message);
+});
+
+it.each([
+  [{}, /If it pays or changes anything, give it compensate, to undo it, or pivot: true/],
+  [{ readOnly: true, idempotent: true }, /unknown field "idempotent"/],
+])('a step with %j does not run', async (options, message) => {
+  const { cluster, client } = await World.start();
+  const workflow = createWorkflow({
+    name: 'w',
+    run: (flow) => flow.step('a', run, options as never),
+  });
+  const worker = client.worker({ callback: FINE, workflows: [workflow], verifyCallback: false });
+  await expect(cluster.run(worker.start(workflow, undefined))).rejects.toThrow(message);
 });
