@@ -852,7 +852,7 @@ data:
     }
     /** A terminating pod still serves for a while, but its member is as good as down. */
     function healthOf({ addresses }: DesiredState, pods: Pods, { members, tolerance }: Cluster) {
-      const works = ({ state }: Member): boolean => state === 'well' || state === 'older';
+      const works = ({ state }: Member): boolean => state === 'well';
       const unready = pods.filter(({ isReady }) => !isReady).map(({ ordinal }) => addresses[ordinal]);
       const doomed = members.filter((member) => works(member) && unready.includes(member.address));
       return {

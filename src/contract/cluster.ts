@@ -38,7 +38,7 @@ function change<Fields extends z.ZodRawShape>(
 }
 
 /** `well`: healthy. `older`: connected, but its version is too old to report a status. */
-export const memberState = z.enum(['well', 'behind', 'recovering', 'unreachable', 'older']);
+export const memberState = z.enum(['well', 'behind', 'recovering', 'unreachable']);
 
 export const leaderLoad = z
   .object({

@@ -61,7 +61,6 @@ const migrationId = z.string().regex(/^[0-9a-f]{32}$/, 'must be 32 hexadecimal d
 
 const migration = z.object({
   id: migrationId.nullable().optional().describe("dtm's store has it too. Null: none is recorded."),
-  canRecordId: z.boolean().optional().describe('False until the upgrade to 0.15 is finalized.'),
   clusterId: z.string().optional(),
   phase,
   router: routerReport.extend({ isLive: z.boolean(), seenMs: time }).nullable(),

@@ -152,9 +152,7 @@ export const SCHEDULE_ENDPOINTS = {
       paused: z.boolean().default(false).describe('Whether a new schedule begins paused.'),
       transaction: z
         .record(z.string(), z.unknown())
-        .describe(
-          'The body of a submit or of startWorkflow, without gid, run and events. With `stable_gids: true`, no program needs a time in the gid of a trigger with an id.',
-        ),
+        .describe('The body of a submit or of startWorkflow, without gid, run and events.'),
       ...changeFields,
     }),
     response: z.object({

@@ -2,6 +2,7 @@ export { assertThat, defined, InvariantViolation } from './core/assert.ts';
 export {
   CLOCK_AGREEMENT_MS,
   CLUSTER_VERSION_MAX,
+  CLUSTER_VERSION_MIN,
   clusterVersionOf,
   DivergedLogError,
   highestId,

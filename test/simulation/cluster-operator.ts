@@ -17,6 +17,7 @@ import type {
 import type { LocalReplica } from '../../src/engine/replica/index.ts';
 import {
   CLUSTER_VERSION_MAX,
+  CLUSTER_VERSION_MIN,
   type Configuration,
   clusterVersionOf,
   isJoint,
@@ -200,7 +201,7 @@ export class ClusterOperator implements Operator {
       await this.#pause(random.exponential(700));
       const old = hosts.filter((host) => host.clusterVersionMax < CLUSTER_VERSION_MAX);
       if (this.#mayGoBack && random.chance(0.15)) {
-        this.#install(random.pick(hosts), 1);
+        this.#install(random.pick(hosts), CLUSTER_VERSION_MIN);
       } else if (old.length > 0 && (old.length === hosts.length || random.chance(0.5))) {
         this.#install(random.pick(old), CLUSTER_VERSION_MAX);
       } else {
@@ -263,8 +264,7 @@ export class ClusterOperator implements Operator {
     const host = this.#random.pick(this.#world.hosts);
     const { nodeId, replica } = host;
     const unanswered = { kind: 'unfinished', message: 'no answer' } as const;
-    if (replica === undefined || host.process.paused || host.clusterVersionMax < 2)
-      return unanswered;
+    if (replica === undefined || host.process.paused) return unanswered;
     this.#world.note(nodeId, 'wish', JSON.stringify(request));
     const checkDone = this.#watch.asked(request);
     const outcome = await Promise.race([

@@ -31,7 +31,6 @@ export function drawHistoryOptions(
   const isPeriodic = name === 'replica' && more.chance(0.25);
   const drawn: ReplicaOptions = {
     ...options,
-    hasNewestVersion: true,
     workload: {
       ...options.workload,
       paddingProbability: random.split('padding').pick([0, 0.05, 0.3]),

@@ -20,7 +20,6 @@ export function drawManagedOptions(random: Prng, nodes: number | undefined): Rep
   const options = drawReplicaOptions(random, Math.max(3, nodes ?? random.pick([3, 3, 5])));
   return {
     ...options,
-    hasNewestVersion: true,
     durationMs: 2 * options.durationMs,
     workload: { ...options.workload, sagaMeanMs: 400 },
     managed: {

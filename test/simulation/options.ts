@@ -9,7 +9,7 @@ import type { AlertsConfig } from '../../src/engine/alerts/index.ts';
 import type { HistoryConfig } from '../../src/engine/history/index.ts';
 import type { SchedulerConfig } from '../../src/engine/scheduler/index.ts';
 import type { StoreConfig } from '../../src/engine/store/index.ts';
-import { CLUSTER_VERSION_MAX, type RaftConfig } from '../../src/raft/index.ts';
+import { CLUSTER_VERSION_MAX, CLUSTER_VERSION_MIN, type RaftConfig } from '../../src/raft/index.ts';
 import type { ManagedOptions } from './managed-options.ts';
 import type { Prng } from './prng.ts';
 import {
@@ -45,7 +45,7 @@ export function drawClusterOptions(random: Prng, nodes: number | undefined): Rep
     workload: { ...options.workload, sagaMeanMs: random.pick([100, 300, 1_000]) },
     yesterdayMs: random.pick([0, 3_000]),
     operator: {
-      firstVersion: random.pick([1, CLUSTER_VERSION_MAX, CLUSTER_VERSION_MAX]),
+      firstVersion: random.pick([CLUSTER_VERSION_MIN, CLUSTER_VERSION_MAX, CLUSTER_VERSION_MAX]),
       operators: random.pick([1, 2]),
       requestMeanMs: random.pick([300, 1_000, 3_000]),
       votersMin: options.nodes < 3 ? 1 : random.pick([1, 3, 3]),
@@ -183,10 +183,8 @@ export interface HistoryOptions {
 }
 
 export interface ReplicaOptions {
-  /** Absent: finished transactions stay in the live state, as below cluster version 6. */
+  /** Absent: finished transactions stay in the live state. */
   readonly history?: HistoryOptions;
-  /** The cluster is bootstrapped at the newest cluster version, which a feature may need. */
-  readonly hasNewestVersion?: boolean;
   /** Absent: no backups are taken, and none of these faults happens. */
   readonly integrity?: IntegrityOptions;
   /** Absent: there are no alerts, and no service is paused or dead. */

@@ -5,29 +5,16 @@ import { CLUSTER_VERSION_MAX, type Member } from '../../src/raft/index.ts';
 import type { ReplicaOptions } from './options.ts';
 import { addressOf } from './replica-host.ts';
 
-function firstVersionOf({
-  operator,
-  repair,
-  integrity,
-  alerts,
-  hasNewestVersion,
-}: ReplicaOptions): number {
-  return (
-    operator?.firstVersion ??
-    ((repair ?? integrity ?? alerts ?? hasNewestVersion) ? CLUSTER_VERSION_MAX : 1)
-  );
-}
-
 export function foundersOf(options: ReplicaOptions): Member[] {
   return Array.from({ length: options.nodes }, (_, at) => ({
     nodeId: at + 1,
     birthId: `birth${at + 1}`,
-    ...(firstVersionOf(options) > 1 ? { address: addressOf(at + 1) } : {}),
+    address: addressOf(at + 1),
   }));
 }
 
 export function identityOf({ nodeId, birthId }: Member, options: ReplicaOptions): Identity {
-  const version = firstVersionOf(options);
+  const version = options.operator?.firstVersion ?? CLUSTER_VERSION_MAX;
   const voters = foundersOf(options);
-  return { clusterId: 'simulated', nodeId, birthId, voters, ...(version > 1 ? { version } : {}) };
+  return { clusterId: 'simulated', nodeId, birthId, voters, version };
 }

@@ -281,7 +281,6 @@ export class ReplicaHost {
           this.#world.transport,
           process,
           random.split('transport'),
-          this.clusterVersionMax,
         );
         this.transport.onOutdated = () => {
           if (isCurrent()) this.replica?.startCheck.onLaterBootSeen();

@@ -23,10 +23,7 @@ import { laneOf } from './describe-message.ts';
 import type { Prng } from './prng.ts';
 import type { SimProcess } from './sim-clock.ts';
 import type { Lane, SimNetwork } from './sim-network.ts';
-import { InvariantViolated } from './violation.ts';
 
-/** The only first byte of a forwarded request that versions 0.3 and 0.4 know. */
-const OLD_FORWARD_FORMAT = 1;
 const FORWARD_TIMEOUT_MS = 2_000;
 const CHUNK_TIMEOUT_MS = 1_000;
 const SILENCE_MS = 3_000;
@@ -51,7 +48,6 @@ type ChunkItem =
 export class SimTransport implements Transport, ForwardTransport {
   onOutdated: () => void = () => undefined;
   readonly #newestBoots = new Map<NodeId, number>();
-  readonly clusterVersionMax: number;
   readonly #world: TransportWorld;
   readonly #process: SimProcess;
   readonly #life: number;
@@ -60,8 +56,7 @@ export class SimTransport implements Transport, ForwardTransport {
   #onForward: ForwardHandler | undefined;
   #onNotify: ((from: NodeId, bytes: Uint8Array) => void) | undefined;
 
-  constructor(world: TransportWorld, process: SimProcess, random: Prng, clusterVersionMax: number) {
-    this.clusterVersionMax = clusterVersionMax;
+  constructor(world: TransportWorld, process: SimProcess, random: Prng) {
     this.#world = world;
     this.#process = process;
     this.#life = process.life;
@@ -197,12 +192,6 @@ export class SimTransport implements Transport, ForwardTransport {
     const cancel = this.#process.clock().after(FORWARD_TIMEOUT_MS, () => end({ kind: 'lost' }));
     const bytes = request.slice();
     this.#once(to, 'forward', () => {
-      if (this.clusterVersionMaxOf(to) === 1 && bytes[0] !== OLD_FORWARD_FORMAT) {
-        throw new InvariantViolated(
-          'VERSION',
-          `n${from} sends n${to} a request of format ${bytes[0]}, which would end its old program`,
-        );
-      }
       let replied = false;
       this.#world.peer(to)?.handler?.(from, bytes, (reply) => {
         if (!replied) {
@@ -233,10 +222,6 @@ export class SimTransport implements Transport, ForwardTransport {
 
   notified(from: NodeId, bytes: Uint8Array): void {
     this.#onNotify?.(from, bytes);
-  }
-
-  clusterVersionMaxOf(to: NodeId): number | undefined {
-    return this.#world.peer(to)?.clusterVersionMax;
   }
 
   onNotify(handler: (from: NodeId, bytes: Uint8Array) => void): void {

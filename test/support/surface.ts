@@ -7,7 +7,6 @@ import type * as Commands from '../../src/cli/commands/index.ts';
 import type * as Definitions from '../../src/cli/definition.ts';
 import type * as Options from '../../src/cli/parameters.ts';
 import type * as Access from '../../src/server/access/table.ts';
-import type * as Deprecated from '../../src/server/config/deprecated-keys.ts';
 import type * as DtmKeys from '../../src/server/config/dtm-keys.ts';
 import type * as Schema from '../../src/server/config/schema.ts';
 import type * as CommandLine from '../../src/server/node/command-line.ts';
@@ -52,17 +51,7 @@ const commands: Names = async (root) => {
 const settings: Names = async (root) => {
   const { SETTINGS } = await load<typeof Schema>(root, 'src/server/config/schema.ts');
   const { DTM_KEYS } = await load<typeof DtmKeys>(root, 'src/server/config/dtm-keys.ts');
-  const { DEPRECATED_KEYS } = await load<typeof Deprecated>(
-    root,
-    'src/server/config/deprecated-keys.ts',
-  );
-  // An old name counts only if it still sets something.
-  const aliases = [...DEPRECATED_KEYS].filter(([, { path }]) => SETTINGS.has(path ?? ''));
-  return [
-    ...SETTINGS.keys(),
-    ...aliases.map(([name]) => name),
-    ...DTM_KEYS.map(({ key }) => `dtm ${key}`),
-  ];
+  return [...SETTINGS.keys(), ...DTM_KEYS.map(({ key }) => `dtm ${key}`)];
 };
 
 const metrics: Names = async (root) => {

@@ -53,7 +53,6 @@ const BADGES: readonly (readonly [Tone, LucideIcon, readonly string[]])[] = [
       'degraded',
       'behind',
       'recovering',
-      'older',
       'open',
       'circuit_open',
       'audited',

@@ -29,7 +29,6 @@ const STATUSES: Pairs = {
   behind: ['Behind', '落后'],
   recovering: ['Recovering', '恢复中'],
   unreachable: ['Unreachable', '不可达'],
-  older: ['Older version', '版本较旧'],
   leader: ['Leader', '主节点'],
   voter: ['Voter', '投票节点'],
   learner: ['Learner', '学习节点'],

@@ -25,7 +25,6 @@ unsafeUpgrade: false
 # Lets an upgrade delete pods that are not known to have been removed from the cluster.
 unsafeScaleDown: false
 # Whether the pods may bootstrap a cluster when all are empty. With the hooks, they do so only once.
-# `founding` is a deprecated alias: false under either name turns it off.
 bootstrap: true
 # Stops the cluster: the pods keep their volumes, but run no node. See "Restore or recover" in README.md.
 maintenance: false

@@ -3,9 +3,8 @@
 import type { ResponseOf } from '../../contract/index.ts';
 import { type NodeResult, problemAt } from '../cluster.ts';
 import { command } from '../definition.ts';
-import { checkOlderNode } from '../legacy/check.ts';
 import { duration, orElse, text } from '../parameters.ts';
-import { type Finding, finding, readProblems, showFindings } from '../problems.ts';
+import { type Finding, finding, showFindings } from '../problems.ts';
 import { pluralize, timeText } from '../text.ts';
 
 type NodeCertificates = NodeResult<ResponseOf<'GET /v1/certificates'>>;
@@ -79,10 +78,8 @@ const check = command({
   },
   prints: ['check'],
   async run({ patience: patienceMs }, { cluster, terminal }) {
-    const list = await readProblems(cluster, { patienceMs, limit: 1 });
-    const areas =
-      list?.areas.map(({ area, state, message }) => ({ name: area, state, message })) ??
-      (await checkOlderNode(cluster, patienceMs, terminal.nowMs()));
+    const list = await cluster.call('GET /v1/problems', { patienceMs, limit: 1 });
+    const areas = list.areas.map(({ area, state, message }) => ({ name: area, state, message }));
     const nodes = await cluster.each((node) => node.call('GET /v1/certificates', {}));
     const checks = [
       checkEndpoints(nodes),

@@ -21,22 +21,8 @@ import { leaderText, loadText, toleranceText } from './members.ts';
 type Membership = ResponseOf<'GET /v1/membership'>;
 
 const POLL_MS = 500;
-const UNMANAGED: Membership = {
-  managed: false,
-  generation: 0,
-  addresses: [],
-  settled: true,
-  pending: [],
-};
-
-/** A node of version 0.11 or earlier lacks the endpoint, and counts as unmanaged. */
-async function membershipOf({ cluster }: Session): Promise<Membership> {
-  try {
-    return await cluster.call('GET /v1/membership', {});
-  } catch (error) {
-    if (error instanceof Failure && error.code === 'NOT_FOUND') return UNMANAGED;
-    throw error;
-  }
+function membershipOf({ cluster }: Session): Promise<Membership> {
+  return cluster.call('GET /v1/membership', {});
 }
 
 /** Polls until `missingOf` returns nothing. Elections and restarts do not end the wait. */
@@ -226,7 +212,7 @@ const wait = command({
       () => session.cluster.call('GET /v1/members', {}),
       ({ members, tolerance, leaderId }) => {
         const unhealthy = members
-          .filter(({ state }) => state !== 'well' && state !== 'older')
+          .filter(({ state }) => state !== 'well')
           .map(({ id, state, empty }) => `node ${id} is ${empty ? 'empty' : stateText(state)}`);
         if (leaderId === undefined) return ['there is no leader', ...unhealthy];
         if (tolerance >= needed) return healthy ? unhealthy : [];

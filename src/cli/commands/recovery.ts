@@ -5,7 +5,6 @@
 import type { ResponseOf } from '../../contract/index.ts';
 import type { Cluster } from '../cluster.ts';
 import { command } from '../definition.ts';
-import { Failure } from '../failure.ts';
 import { CHANGE_OPTIONS, flag, list, optional, REASON, text } from '../parameters.ts';
 import { numberText, pluralize } from '../text.ts';
 import { GID } from './filter.ts';
@@ -74,13 +73,7 @@ const save = command({
 });
 
 async function openPlainBackup(cluster: Cluster, reason: string | undefined) {
-  try {
-    return await cluster.open('/v1/backup', { reason, plain: true }, BACKUP_IDLE_TIMEOUT_MS);
-  } catch (error) {
-    // A node before 0.12 rejects the field `plain`, and never compresses or encrypts a backup.
-    if (!(error instanceof Failure && error.message.includes('plain'))) throw error;
-    return cluster.open('/v1/backup', { reason }, BACKUP_IDLE_TIMEOUT_MS);
-  }
+  return await cluster.open('/v1/backup', { reason, plain: true }, BACKUP_IDLE_TIMEOUT_MS);
 }
 
 const keygen = command({

@@ -4,14 +4,13 @@ import type { OutputOf } from '../../contract/command.ts';
 import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { integer, orElse } from '../parameters.ts';
-import { readProblems, showFindings } from '../problems.ts';
+import { showFindings } from '../problems.ts';
 import { durationText, operand, pathOption, pluralize, shellQuote } from '../text.ts';
 import { columnIfUsed, type Lines, type View } from '../view.ts';
 import { keyHints, keysTable } from './concurrency-keys.ts';
 import { START_TARGET } from './filter.ts';
 
-/** The names of a group's transactions. A node of an older version does not send them. */
-function namesOf({ names = [] }: { readonly names?: readonly string[] }): string {
+function namesOf({ names }: { readonly names: readonly string[] }): string {
   return names.join(', ');
 }
 
@@ -144,7 +143,7 @@ export const STUCK_COMMAND = command({
   prints: ['stuck'],
   run: async (input, { cluster }) => ({
     ...(await cluster.call('GET /v1/stuck', input)),
-    problems: (await readProblems(cluster, input))?.problems,
+    problems: (await cluster.call('GET /v1/problems', input)).problems,
   }),
   show: (stuck, view) => [showStuck(stuck, view), showOthers(stuck, view)],
 });

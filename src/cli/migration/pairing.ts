@@ -137,7 +137,7 @@ export async function pair(
   const marker = await store.readMarker();
   if (marker === undefined || pairingByMarker(migration, marker) !== 'fits')
     throw mismatch('otherCluster', marker);
-  if (marker.isConfirmed || migration.canRecordId !== true) return marker;
+  if (marker.isConfirmed) return marker;
   await cluster.call('POST /v1/migration/id', { id: marker.id }, { effect: 'idempotent' });
   await store.writeMarker({ ...marker, isConfirmed: true }, 'replace');
   return marker;

@@ -12,7 +12,7 @@ export interface AdminCommand<Input = never, Result = unknown> {
   readonly name: string;
   /** The required permission, which the leader checks again. Null: no permission is needed. */
   readonly needs: Permission | null;
-  /** The lowest cluster version (docs/reference/glossary.md) that allows it. Default: `ADMIN_VERSION`. */
+  /** The cluster version that it needs, if the previous release does not know it. */
   readonly since?: number;
   /**
    * Deterministic and synchronous. If it refuses the command, it must not have written anything.

@@ -4,7 +4,6 @@ import { type AdminOutcome, refuse } from '../commands/index.ts';
 import { type AdminContext, passKeyOn, withKeptKey } from '../execution/index.ts';
 import { type KeyLock, lockOf } from '../state/index.ts';
 import {
-  CONCURRENCY_KEYS_VERSION,
   concurrencyKeyOf,
   isFinal,
   isKeyKept,
@@ -23,7 +22,6 @@ interface KeyRelease {
 export const releaseConcurrencyKey = adminCommand({
   name: 'releaseConcurrencyKey',
   needs: 'txn:operate',
-  since: CONCURRENCY_KEYS_VERSION,
   run(context: AdminContext, release: KeyRelease): AdminOutcome<string | null> {
     const { state, table } = context;
     const { key, holder } = release;

@@ -16,13 +16,11 @@ import {
   WATERMARK_KEY,
   watermarkOf,
 } from '../state/index.ts';
-import {
-  HISTORY_VERSION,
-  LARGE_HISTORY_VERSION,
-  LONG_WORKFLOWS_VERSION,
-} from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 import { hasArchive } from './settings.ts';
+
+/** Marks a migration that includes large transactions, which the first one of a cluster may not have. */
+const MIGRATION_VERSION = 11;
 
 interface Migration {
   /** The last key of the expiry index that was examined. Null: all were. */
@@ -62,11 +60,9 @@ export function raiseWatermark({ state, timeMs }: AdminContext, untilMs: number)
 export const expireHistory = adminCommand({
   name: 'expireHistory',
   needs: 'cluster:admin',
-  since: HISTORY_VERSION,
   run(context: AdminContext, { untilMs }: { readonly untilMs: number }): AdminOutcome<null> {
     raiseWatermark(context, hasArchive(context.state) ? 0 : untilMs);
-    if ((context.clusterVersion ?? 0) >= LONG_WORKFLOWS_VERSION)
-      startSearchIndex(context.state, context.timeMs);
+    startSearchIndex(context.state, context.timeMs);
     return { kind: 'done', result: null };
   },
 });
@@ -88,11 +84,10 @@ function restartCursorOf(state: ReadableState): string | null {
 export const restartHistoryMigration = adminCommand({
   name: 'restartHistoryMigration',
   needs: 'cluster:admin',
-  since: LARGE_HISTORY_VERSION,
   run({ state }: AdminContext): AdminOutcome<null> {
     const after = restartCursorOf(state);
     clearDeferredHistory(state);
-    HISTORY_MIGRATION.put(state, 'migration', { after, version: LARGE_HISTORY_VERSION });
+    HISTORY_MIGRATION.put(state, 'migration', { after, version: MIGRATION_VERSION });
     return { kind: 'done', result: null };
   },
 });
@@ -111,7 +106,6 @@ interface MigrationBatch extends Pick<Migration, 'version'> {
 export const migrateHistory = adminCommand({
   name: 'migrateHistory',
   needs: 'cluster:admin',
-  since: HISTORY_VERSION,
   run({ state, table }: AdminContext, { candidates, version }: MigrationBatch): AdminOutcome<null> {
     // A command from before the restart would move the cursor past large transactions.
     if (version !== migrationVersionOf(state)) return { kind: 'done', result: null };

@@ -10,7 +10,6 @@
 import { type AdminOutcome, refuse } from '../commands/index.ts';
 import type { AdminContext } from '../execution/index.ts';
 import { Catalog, type ReadableState } from '../state/index.ts';
-import { ROUTES_VERSION } from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 
 const MINUTE_MS = 60_000;
@@ -53,7 +52,6 @@ export function whyTransferMustWait(
 export const recordLeaderMove = adminCommand({
   name: 'recordLeaderMove',
   needs: 'cluster:operate',
-  since: ROUTES_VERSION,
   run(
     { state, timeMs }: AdminContext,
     transfer: Transfer & { readonly to: number },
@@ -84,7 +82,6 @@ export const recordLeaderMove = adminCommand({
 export const holdLeader = adminCommand({
   name: 'holdLeader',
   needs: 'cluster:operate',
-  since: ROUTES_VERSION,
   run(
     { state, timeMs }: AdminContext,
     { leaderId }: Pick<Transfer, 'leaderId'>,

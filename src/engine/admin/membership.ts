@@ -10,7 +10,6 @@
 import { type AdminOutcome, refuse } from '../commands/index.ts';
 import type { AdminContext } from '../execution/index.ts';
 import { Catalog, type ReadableState } from '../state/index.ts';
-import { MANAGEMENT_VERSION } from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 
 /** The last time that an empty node (one without data) was found at the address of a member. */
@@ -55,7 +54,6 @@ interface DeclareInput extends Pick<Declaration, 'clusterId' | 'addresses'> {
 export const declareMembers = adminCommand({
   name: 'declareMembers',
   needs: 'cluster:admin',
-  since: MANAGEMENT_VERSION,
   run({ state }: AdminContext, input: DeclareInput): AdminOutcome<null> {
     const { clusterId, addresses } = input;
     const old = declarationOf(state, clusterId);
@@ -91,7 +89,6 @@ interface StepInput extends Pick<Declaration, 'clusterId' | 'generation'> {
 export const recordMemberStep = adminCommand({
   name: 'recordMemberStep',
   needs: 'cluster:admin',
-  since: MANAGEMENT_VERSION,
   run({ state, timeMs }: AdminContext, input: StepInput): AdminOutcome<null> {
     const { action, address, reason, generation, replacedBy: birthId } = input;
     const declaration = declarationOf(state, input.clusterId);

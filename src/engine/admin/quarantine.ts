@@ -3,7 +3,6 @@
 
 import { type AdminOutcome, refuse } from '../commands/index.ts';
 import { restorePointOf, revokeCopyQuarantine } from '../state/index.ts';
-import { COPY_QUARANTINE_VERSION } from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 
 /**
@@ -14,7 +13,6 @@ export const endQuarantineAfterMove = adminCommand<null, null>({
   // Nodes of other releases know the command by this name.
   name: 'releaseMoved',
   needs: 'cluster:admin',
-  since: COPY_QUARANTINE_VERSION,
   run({ state }): AdminOutcome<null> {
     if (restorePointOf(state)?.isQuarantined !== true) return { kind: 'done', result: null };
     if (!revokeCopyQuarantine(state)) {

@@ -4,7 +4,6 @@
 import type { AdminOutcome, OperationId } from '../commands/index.ts';
 import type { AdminContext } from '../execution/index.ts';
 import { getUnexpired, historyKey, type ReadableState, stateKey } from '../state/index.ts';
-import { ERASURE_VERSION } from '../transaction/index.ts';
 import { ALERTS, type Alert } from './alerts.ts';
 import { adminCommand } from './command.ts';
 
@@ -26,7 +25,6 @@ interface Quotes {
 export const dropQuotes = adminCommand({
   name: 'dropQuotes',
   needs: 'cluster:admin',
-  since: ERASURE_VERSION,
   run({ state, sessions, opId }: AdminContext, quotes: Quotes): AdminOutcome<null> {
     for (const alert of quotes.alertIds.flatMap((id) => ALERTS.get(state, id) ?? []))
       ALERTS.put(state, alert.id, { ...alert, example: { ...alert.example, url: '', detail: '' } });

@@ -23,12 +23,7 @@ import {
   repairReport,
 } from '../repairs/index.ts';
 import { restorePointOf } from '../state/index.ts';
-import {
-  calledTargetOf,
-  isFinal,
-  LONG_WORKFLOWS_VERSION,
-  type Transaction,
-} from '../transaction/index.ts';
+import { calledTargetOf, isFinal, type Transaction } from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 
 const EXTRA_PERMISSIONS: Partial<Record<RepairRequest['action'], Permission>> = {
@@ -53,7 +48,7 @@ export const repairTransaction = adminCommand({
     context: AdminContext,
     request: RepairRequest & { readonly gid: string; readonly planHash?: string | undefined },
   ): AdminOutcome<RepairReport> {
-    const { state, timeMs, aheadOfWallMs, behindMs, actor, reason, clusterVersion } = context;
+    const { state, timeMs, aheadOfWallMs, behindMs, actor, reason } = context;
     const { gid, action } = request;
     const roleDenial = permissionDenial(actor, EXTRA_PERMISSIONS[action] ?? 'txn:operate');
     if (roleDenial !== undefined) return refuse('FORBIDDEN', roleDenial);
@@ -67,7 +62,6 @@ export const repairTransaction = adminCommand({
       behindMs,
       by: actor.name,
       reason,
-      clusterVersion,
     };
     const plan = planRepair(stored, request, repairContext);
     if (plan.kind === 'refused') return plan;
@@ -100,7 +94,6 @@ export const repairTransaction = adminCommand({
 export const propagateForceStops = adminCommand<'mark' | 'split', null>({
   name: 'propagateForceStops',
   needs: 'cluster:admin',
-  since: LONG_WORKFLOWS_VERSION,
   run(context, step): AdminOutcome<null> {
     if (step === 'split') splitQueuedChildren(context.state);
     else orphanQueuedChildren(context);
@@ -149,13 +142,13 @@ export const suspendRestored = adminCommand({
  * scheduler would not evaluate one that is `prepared`.
  */
 export function saveRepaired(
-  { table, opId, timeMs, clusterVersion }: AdminContext,
+  { table, opId, timeMs }: AdminContext,
   stored: Transaction,
   after: Transaction,
 ): void {
   table.save(
     plannerOf(stored) === undefined ? stored : undefined,
-    withReplayPlanned(stored, after, { timeMs, clusterVersion }),
+    withReplayPlanned(stored, after, { timeMs }),
     isFinal(after.state.status) || isHeld(after) ? { opId } : { opId, dueMs: timeMs },
   );
 }

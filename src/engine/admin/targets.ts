@@ -20,7 +20,6 @@ import {
   targetAsOf,
 } from '../execution/index.ts';
 import { Catalog, type ReadableState } from '../state/index.ts';
-import { ROUTES_VERSION } from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 
 export interface TargetEvent {
@@ -173,7 +172,6 @@ export const changeTarget = adminCommand({
 export const changeTargetPath = adminCommand({
   name: 'changeTargetPath',
   needs: 'txn:operate',
-  since: ROUTES_VERSION,
   run: runChange,
 });
 

@@ -16,7 +16,6 @@ import {
   TOMBSTONE_SWEEP,
   watermarkOf,
 } from '../state/index.ts';
-import { EVIDENCE_VERSION } from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 
 /** A cluster that never mixes keys with barriers does not pay for years of tombstones. */
@@ -64,7 +63,6 @@ interface SweepBatch {
 export const sweepTombstones = adminCommand({
   name: 'sweepTombstones',
   needs: 'cluster:admin',
-  since: EVIDENCE_VERSION,
   run(context: AdminContext, { expired, after, settingMs }: SweepBatch): AdminOutcome<null> {
     const { state, timeMs } = context;
     const hasExpired = tombstoneExpiry(state, context, settingMs);

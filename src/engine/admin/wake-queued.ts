@@ -16,7 +16,7 @@ import {
   WorkflowDraft,
 } from '../execution/index.ts';
 import { isWorkerFailing, leaseHolder } from '../patterns/index.ts';
-import { isFinal, LONG_WORKFLOWS_VERSION } from '../transaction/index.ts';
+import { isFinal } from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 
 /** The most queue entries that one command examines for each target. */
@@ -26,7 +26,6 @@ export const wakeQueuedWorkflows = adminCommand({
   // Nodes of other releases know the command by this name.
   name: 'inviteWorkflows',
   needs: 'cluster:admin',
-  since: LONG_WORKFLOWS_VERSION,
   run(
     context: AdminContext,
     { targets }: { readonly targets: readonly string[] },

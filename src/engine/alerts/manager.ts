@@ -8,14 +8,12 @@
 //        may not have arrived.
 //   AM3. A leader neither updates nor resolves an alert before its recovery scan has seen all
 //        unfinished transactions.
-//   AM4. Until the cluster version supports admin commands (`admin.isAvailable`), alerts cannot be
-//        replicated. They are still sent, and are kept only in the leader's memory.
 
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { ALERTS, type Alert, recordAlerts } from '../admin/index.ts';
 import { CLUSTER_ACTOR } from '../commands/index.ts';
 import { isConnectFailure } from '../descriptions/index.ts';
-import type { Admin, PeerRpc } from '../operations/index.ts';
+import type { Admin } from '../operations/index.ts';
 import type { TargetThrottle } from '../targets/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 import {
@@ -43,8 +41,7 @@ interface AlertManagerDeps {
   readonly logger: Pick<Logger, 'debug' | 'warn'>;
   /** The sender is undefined if no webhook is configured. */
   readonly sender: AlertSender | undefined;
-  readonly admin: Pick<Admin, 'isAvailable' | 'state' | 'propose' | 'watch'>;
-  readonly rpc: Pick<PeerRpc, 'handleAsLeader' | 'callLeader'>;
+  readonly admin: Pick<Admin, 'state' | 'propose' | 'watch'>;
   readonly scheduler: () => {
     readonly throttle: TargetThrottle;
     readonly isRecoveryScanComplete: boolean;
@@ -76,20 +73,14 @@ export class AlertManager {
       this.#onDeliveryEnded(alert, outcome);
     this.#notifier =
       sender === undefined ? undefined : new Notifier({ clock, sender, ended }, config);
-    deps.rpc.handleAsLeader('alerts', () => [...this.#alerts.values()]);
     deps.admin.watch(ALERTS, () => {
       this.#recorded = undefined;
     });
   }
 
-  /**
-   * Lists the alerts on any node, oldest first. Returns undefined if only the leader has them (AM4)
-   * and it does not respond.
-   */
-  async list(): Promise<readonly Alert[] | undefined> {
-    const { admin, rpc } = this.#deps;
-    if (admin.isAvailable) return this.#readRecorded();
-    return (await rpc.callLeader({ kind: 'alerts' })) as Alert[] | undefined;
+  /** Lists the alerts on any node, oldest first. */
+  list(): readonly Alert[] {
+    return this.#readRecorded();
   }
 
   becomeLeader(term: number): void {
@@ -226,10 +217,9 @@ export class AlertManager {
   }
 
   #deliver(): void {
-    const { isAvailable } = this.#deps.admin;
     for (const alert of this.#alerts.values()) {
-      const maySend = !isAvailable || !this.#unrecorded.has(alert.id);
-      if (alert.delivery === 'pending' && maySend) this.#notifier?.deliver(alert);
+      if (alert.delivery === 'pending' && !this.#unrecorded.has(alert.id))
+        this.#notifier?.deliver(alert);
     }
   }
 
@@ -248,13 +238,7 @@ export class AlertManager {
   async #record(): Promise<void> {
     const { admin } = this.#deps;
     const term = this.#term;
-    if (
-      term === undefined ||
-      this.#isRecording ||
-      this.#unrecorded.size === 0 ||
-      !admin.isAvailable
-    )
-      return;
+    if (term === undefined || this.#isRecording || this.#unrecorded.size === 0) return;
     const ids = [...this.#unrecorded].slice(0, ALERTS_PER_COMMAND_MAX);
     const alerts = ids.flatMap((id) => this.#alerts.get(id) ?? []);
     this.#isRecording = true;

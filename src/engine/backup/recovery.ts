@@ -32,7 +32,6 @@ import {
 import { readListed, readTransaction, StoreError } from '../store/index.ts';
 import {
   error,
-  INTEGRITY_VERSION,
   success,
   type Transaction,
   type TransactionDefaults,
@@ -166,21 +165,15 @@ export class Recovery {
   }
 
   /**
-   * Releases the quarantine. If there is none, resolves to undefined and proposes nothing, because
-   * the leader may be too old to know the command.
+   * Releases the quarantine. If there is none, resolves to undefined and proposes nothing.
    */
   async release(timeoutMs: number, requester: Requester): Promise<OperationOutcome | undefined> {
     const { coordinator, quarantine } = this.#replica;
     const read = await coordinator.readNewest(async () => quarantine.isActive);
     if (read.kind !== 'value') return read;
     if (!read.value) return undefined;
-    const failed = this.#canHold ? await this.#holdUncertain(requester) : undefined;
+    const failed = await this.#holdUncertain(requester);
     return failed ?? this.#repair(requester, { kind: 'releaseQuarantine' }, timeoutMs);
-  }
-
-  /** Whether the cluster version supports holds. Only a cluster restored by 0.8 can lack them. */
-  get #canHold(): boolean {
-    return this.#replica.admin.isAtLeast(INTEGRITY_VERSION);
   }
 
   #inherited(
@@ -190,7 +183,7 @@ export class Recovery {
   ): InheritedTransaction {
     return {
       ...forecastOf(isHeld(transaction) ? unparked(transaction) : transaction, nowMs),
-      uncertain: this.#canHold && isUncertain(restorePoint, transaction),
+      uncertain: isUncertain(restorePoint, transaction),
       uncommitted: mayBeUncommitted(restorePoint, transaction),
     };
   }
@@ -236,9 +229,8 @@ export class Recovery {
     request: OperationRequest,
     timeoutMs: number,
   ): Promise<OperationOutcome> {
-    const { coordinator, admin } = this.#replica;
-    return coordinator.repair(
-      admin.withRequester(request, { ...requester, isRescue: true }),
+    return this.#replica.coordinator.repair(
+      { requester: { ...requester, isRescue: true }, ...request },
       timeoutMs,
     );
   }
@@ -257,8 +249,7 @@ export class Recovery {
       return { kind: 'applied', result: error('the cluster is not in quarantine') };
     if (read.value === undefined) return { kind: 'applied', result: unknownGid(gid) };
     const decided = await decide(read.value);
-    if (decided.kind !== 'applied' || decided.result.kind !== 'success' || !this.#canHold)
-      return decided;
+    if (decided.kind !== 'applied' || decided.result.kind !== 'success') return decided;
     // Releases the hold too, because the operator has checked the transaction against the services.
     const released = await admin.propose(repairTransaction, { gid, action: 'release' }, requester);
     return released.kind === 'done'

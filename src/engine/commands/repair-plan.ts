@@ -81,7 +81,6 @@ export interface RepairContext {
   readonly aheadOfWallMs?: number | undefined;
   /** How far `timeMs` is behind wall-clock time. Only the leader knows. */
   readonly behindMs?: number | undefined;
-  readonly clusterVersion?: number | undefined;
 }
 
 export interface PlannedRepair {

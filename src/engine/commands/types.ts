@@ -251,11 +251,8 @@ export interface CommandEntry {
   readonly aheadOfWallUntilMs?: number | undefined;
   /** How far `timeMs` is behind the wall clocks, or behind the leader's own. */
   readonly behindMs?: number;
-  /**
-   * The cluster version that the leader has applied. Absent: no rule that depends on it is in
-   * force.
-   */
-  readonly clusterVersion?: number | undefined;
+  /** The cluster is below the previous release's version, so no operation is executed. */
+  readonly isOutdated?: boolean | undefined;
   /** The target services that are at their limit of unfinished transactions. Absent: none. */
   readonly fullTargets?: ReadonlySet<string> | undefined;
   /** What the leader's own calls use of a target's limits. Absent: nothing. */

@@ -35,7 +35,6 @@ import {
   isStartRow,
   preparedStartOf,
   REASON_BYTES_MAX,
-  SKIPPED_WORK_VERSION,
   type Transaction,
   truncateText,
 } from '../transaction/index.ts';
@@ -61,7 +60,6 @@ export interface AdvanceContext {
   /** How far `timeMs`, the log's timestamp, is ahead of wall-clock time. */
   readonly aheadOfWallMs?: number;
   readonly term: number;
-  readonly clusterVersion?: number | undefined;
 }
 
 type AdvanceCommand = Extract<Command, { readonly kind: 'advance' }>;
@@ -154,7 +152,7 @@ function recordResults(
   pattern: Pattern,
   context: AdvanceContext,
 ): Transaction {
-  const { timeMs, term, clusterVersion = 0 } = context;
+  const { timeMs, term } = context;
   const { definition, state } = stored;
   const branches = [...state.branches];
   let intervalMs = state.intervalMs;
@@ -180,8 +178,7 @@ function recordResults(
     );
     if (next === undefined) continue;
     changed = true;
-    branches[result.row] =
-      clusterVersion >= SKIPPED_WORK_VERSION ? withSkippedWork(stored, result, next) : next;
+    branches[result.row] = withSkippedWork(stored, result, next);
     intervalMs = next.status === 'prepared' ? next.intervalMs : definition.baseIntervalMs;
     if (state.status === 'aborting')
       markUndoRequired(branches, pattern.compensationOf(stored, result.row));

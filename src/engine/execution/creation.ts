@@ -57,7 +57,6 @@ export interface OperationContext {
   /** The log index of the entry. */
   readonly index: number;
   readonly opId: OperationId;
-  readonly clusterVersion?: number | undefined;
   /** The target services that have too many unfinished transactions to accept more. */
   readonly fullTargets?: ReadonlySet<string> | undefined;
   /** What the leader's own calls use of a target's limits. */

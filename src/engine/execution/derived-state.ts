@@ -5,9 +5,7 @@ import { blocksTransaction } from '../descriptions/index.ts';
 import { isHeldBack, type Patterns, withReplayPlanned } from '../patterns/index.ts';
 import {
   draftOf,
-  EVIDENCE_VERSION,
   isFinal,
-  KEPT_HOLDERS_VERSION,
   lastAttempt,
   NEVER_MS,
   type Transaction,
@@ -22,7 +20,6 @@ import { withUnprovenCompensationsHeld } from './typed-workflows/reused-gids.ts'
 import { isHeld } from './uncertain.ts';
 
 export interface SaveContext extends EndingContext {
-  readonly clusterVersion: number;
   readonly patterns: Patterns;
 }
 
@@ -67,7 +64,6 @@ function markRestoreDoubt(
   after: Transaction,
   { before }: Change,
 ): Transaction {
-  if (context.clusterVersion < EVIDENCE_VERSION) return after;
   return withRestoreDoubt(context.state, before, after);
 }
 
@@ -104,7 +100,7 @@ function keepConcurrencyKey(
   after: Transaction,
   { before }: Change,
 ): Transaction {
-  if (context.clusterVersion < KEPT_HOLDERS_VERSION || before === undefined) return after;
+  if (before === undefined) return after;
   return keepsKey(context.state, before, after) ? withKeptKey(after, true) : after;
 }
 

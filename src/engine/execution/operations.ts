@@ -107,9 +107,7 @@ function registerBranch(context: OperationContext, request: RegisterRequest): Op
       ? context.patterns[stored.definition.kind]
       : undefined;
   const outcome =
-    stored === undefined
-      ? undefined
-      : pattern?.register?.(stored, request, context.timeMs, context.clusterVersion);
+    stored === undefined ? undefined : pattern?.register?.(stored, request, context.timeMs);
   if (outcome === undefined) return failure(`no trans with gid: ${gid} status: prepared found`);
   // The limits on a target service's load do not apply to a workflow's branches: they only record
   // what its client has done, and are never called.

@@ -130,8 +130,8 @@ function guard(type: TransactionType, pattern: Pattern | undefined): Pattern | u
       run('compensationOf', () => pattern.compensationOf(transaction, row)),
     abort: (stored, request, timeMs) =>
       run('abort', () => pattern.abort?.(stored, request, timeMs)),
-    register: (stored, request, timeMs, clusterVersion) =>
-      run('register', () => pattern.register?.(stored, request, timeMs, clusterVersion)),
+    register: (stored, request, timeMs) =>
+      run('register', () => pattern.register?.(stored, request, timeMs)),
     dueMs(transaction, nowMs) {
       const dueMs = run('dueMs', () => pattern.dueMs(transaction, nowMs));
       if (dueMs !== undefined && (dueMs === NEVER_MS || Number.isFinite(dueMs))) return dueMs;

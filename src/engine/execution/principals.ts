@@ -19,7 +19,6 @@ import type {
   TransactionDefinition,
   TransactionOptions,
 } from '../transaction/index.ts';
-import { PROVIDERS_VERSION } from '../transaction/index.ts';
 
 export const PRINCIPALS_MAX = 16;
 /** Stands for all principals beyond the limit. None of these three is a valid token name. */
@@ -29,7 +28,6 @@ const ADMIN = ':admin';
 
 export interface AuthorContext {
   readonly actor?: Actor | undefined;
-  readonly clusterVersion?: number | undefined;
   /** For a prepared start, those of its message, which stand in for the actor. */
   readonly principals?: readonly string[] | undefined;
 }
@@ -42,11 +40,9 @@ function principalOf(actor: Actor | undefined): string {
 
 export function initialPrincipals({
   actor,
-  clusterVersion = 0,
   principals,
 }: AuthorContext): readonly string[] | undefined {
   if (principals !== undefined) return principals;
-  if (clusterVersion < PROVIDERS_VERSION) return undefined;
   const principal = principalOf(actor);
   return principal === ANONYMOUS ? undefined : [principal];
 }

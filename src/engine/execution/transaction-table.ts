@@ -47,12 +47,9 @@ import {
   watermarkOf,
 } from '../state/index.ts';
 import {
-  CONCURRENCY_KEYS_VERSION,
   concurrencyKeyOf,
-  EVIDENCE_VERSION,
   isFinal,
   isKeyKept,
-  LARGE_HISTORY_VERSION,
   type Transaction,
   type TransactionDefinition,
 } from '../transaction/index.ts';
@@ -84,7 +81,7 @@ export interface TableDeps {
   readonly budget: CommandBudget;
 }
 
-type Position = Pick<CommandEntry, 'timeMs' | 'aheadOfWallMs' | 'clusterVersion'> & {
+type Position = Pick<CommandEntry, 'timeMs' | 'aheadOfWallMs'> & {
   readonly term?: number;
 };
 
@@ -105,11 +102,6 @@ export class TransactionTable {
   readonly #term: number;
   readonly #timeMs: number;
   readonly #aheadOfWallMs: number;
-  readonly #hasLargeHistory: boolean;
-  /** Whether the cluster version allows storing the effects of workflows. */
-  readonly storesEffects: boolean;
-  readonly hasConcurrencyKeys: boolean;
-  readonly #hasTombstones: boolean;
   readonly #context: SaveContext & { readonly state: MutableState; readonly table: Relatives };
   #lastKeys: RecordKeys | undefined;
   /**
@@ -122,7 +114,7 @@ export class TransactionTable {
   constructor(
     state: MutableState,
     deps: TableDeps,
-    { term = 0, timeMs, aheadOfWallMs = 0, clusterVersion = 0 }: Position,
+    { term = 0, timeMs, aheadOfWallMs = 0 }: Position,
     changes: TransactionChange[],
   ) {
     this.#changes = changes;
@@ -132,11 +124,7 @@ export class TransactionTable {
     this.#term = term;
     this.#timeMs = timeMs;
     this.#aheadOfWallMs = aheadOfWallMs;
-    this.storesEffects = clusterVersion >= EVIDENCE_VERSION;
-    this.hasConcurrencyKeys = clusterVersion >= CONCURRENCY_KEYS_VERSION;
-    this.#context = { state, table: this, patterns: deps.patterns, timeMs, clusterVersion };
-    this.#hasLargeHistory = clusterVersion >= LARGE_HISTORY_VERSION;
-    this.#hasTombstones = clusterVersion >= EVIDENCE_VERSION;
+    this.#context = { state, table: this, patterns: deps.patterns, timeMs };
   }
 
   /** A command that spans transactions must then stop (command-budget.ts CB1). */
@@ -219,7 +207,6 @@ export class TransactionTable {
     const stored = this.#records(gid);
     if (stored === undefined) return;
     const { definition, state } = stored;
-    if (isInParts(state) && !this.#hasLargeHistory) return;
     if (this.#historyRecords(gid) !== undefined) return;
     const { writtenBytes } = this.#deps.budget;
     if (isInParts(state)) {
@@ -265,8 +252,7 @@ export class TransactionTable {
     saved: Transaction,
     opId: OperationId | undefined,
   ): void {
-    if (this.#hasTombstones && isFinal(saved.state.status))
-      writeTombstone(this.#state, this, saved);
+    if (isFinal(saved.state.status)) writeTombstone(this.#state, this, saved);
     if (before?.state.status !== saved.state.status) {
       for (const listener of this.#deps.statusListeners)
         listener.statusChanged(this.#state, before?.state.status, saved, this.#timeMs);
@@ -312,7 +298,7 @@ export class TransactionTable {
       this.#enterHistory(before, after, { definition, state: encodeState(after.state) });
       return after;
     }
-    if (entersHistory && this.#hasLargeHistory) {
+    if (entersHistory) {
       if (isDeferred(after)) markDeferredHistory(this.#state, expiresMs(after) ?? 0);
       else {
         const whole = this.#enterHistoryFromParts(before, after);

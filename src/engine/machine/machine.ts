@@ -58,8 +58,8 @@ import {
 import {
   ACCEPTED_BEFORE,
   error,
+  NOT_FINALIZED,
   type OperationResult,
-  PROVIDERS_VERSION,
 } from '../transaction/index.ts';
 import { sizeOfCommand } from '../wire/index.ts';
 import { commandsByName } from './admin-commands.ts';
@@ -154,10 +154,7 @@ export class Execution {
     if (position.timeJump !== undefined) recordTimeJump(state, position.timeJump);
     if (position.clockCheck !== undefined)
       recordClockCheck(state, position.timeMs, position.clockCheck);
-    if (
-      position.aheadOfWallUntilMs !== undefined &&
-      (position.clusterVersion ?? 0) >= PROVIDERS_VERSION
-    )
+    if (position.aheadOfWallUntilMs !== undefined && position.isOutdated !== true)
       recordAheadOfWall(state, position.aheadOfWallUntilMs);
     if (position.copied !== undefined) quarantineCopy(state, position.copied);
   }
@@ -211,7 +208,7 @@ export class Execution {
   }
 
   get #context() {
-    const { timeMs, aheadOfWallMs = 0, term, clusterVersion, fullTargets } = this.#position;
+    const { timeMs, aheadOfWallMs = 0, term, fullTargets } = this.#position;
     const { patterns } = this.#deps;
     return {
       state: this.#state,
@@ -221,7 +218,6 @@ export class Execution {
       timeMs,
       aheadOfWallMs,
       term,
-      clusterVersion,
       fullTargets,
     };
   }
@@ -245,7 +241,7 @@ export class Execution {
     if (admission.kind === 'repeat') this.#operations.push({ opId, result: admission.result });
     if (admission.kind !== 'run') return;
     const { state, table, topics, patterns, timeMs, aheadOfWallMs, term } = this.#context;
-    const { index, behindMs = 0, fullTargets, ownCallsOf, clusterVersion } = this.#position;
+    const { index, behindMs = 0, fullTargets, ownCallsOf } = this.#position;
     const context = {
       state,
       table,
@@ -259,14 +255,16 @@ export class Execution {
       opId,
       fullTargets,
       ownCallsOf,
-      clusterVersion,
       actor: request.requester?.actor,
       sessions: this.#sessions,
       findPlanned: this.#deps.findPlanned,
     };
-    const isRefused = this.#position.isQuarantined === true && isFromClient(request);
-    const run = (): OperationResult =>
-      isRefused ? QUARANTINED : runIfAllowed(context, request, this.#deps.commands);
+    const { isOutdated = false, isQuarantined = false } = this.#position;
+    const run = (): OperationResult => {
+      if (isOutdated) return NOT_FINALIZED;
+      if (isQuarantined && isFromClient(request)) return QUARANTINED;
+      return runIfAllowed(context, request, this.#deps.commands);
+    };
     const result = this.#try(gidsOf(request)[0] ?? '', run) ?? this.#resultOfFault();
     // A `directive` is an admin command.
     if (request.kind === 'directive') forgetCaches(this.#deps);

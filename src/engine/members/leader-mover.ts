@@ -6,8 +6,7 @@ import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { isJoint, type LogIndex, type NodeId, type RaftNode } from '../../raft/index.ts';
 import { recordLeaderMove, whyTransferMustWait } from '../admin/index.ts';
 import { CLUSTER_ACTOR } from '../commands/index.ts';
-import { type Admin, notFinalized, type PeerRpc } from '../operations/index.ts';
-import { ROUTES_VERSION } from '../transaction/index.ts';
+import { type Admin, type PeerRpc } from '../operations/index.ts';
 import {
   type Candidacy,
   type Candidate,
@@ -102,11 +101,10 @@ export class LeaderMover {
 
   /** Returns undefined if this node need not transfer leadership for `zone`. */
   async #poll(zone: string): Promise<Choice | undefined> {
-    const { raft, admin, clock, zones, eligibleMsMin = ELIGIBLE_MS_MIN } = this.#deps;
+    const { raft, clock, zones, eligibleMsMin = ELIGIBLE_MS_MIN } = this.#deps;
     const earlier = this.#candidates;
     this.#candidates = [];
     if (!this.#isOutsideZone) return undefined;
-    if (!admin.isAtLeast(ROUTES_VERSION)) return { reason: notFinalized(ROUTES_VERSION) };
     const voters = await this.#pollVoters(raft.members.view().current.voters);
     if (this.#isStopped || zones.preferredZone !== zone) return undefined;
     const { current, committed } = raft.members.view();

@@ -5,7 +5,6 @@
 import type { BootId, NodeId } from '../../raft/index.ts';
 import { holdLeader } from '../admin/index.ts';
 import { CLUSTER_ACTOR } from '../commands/index.ts';
-import { ROUTES_VERSION } from '../transaction/index.ts';
 import type { Candidacy } from './candidates.ts';
 import { LeaderMover, type LeaderMoverDeps, type PreferenceStatus } from './leader-mover.ts';
 
@@ -37,8 +36,7 @@ export class LeaderPreference {
    */
   async hold(leaderId: NodeId): Promise<void> {
     const { admin } = this.#deps;
-    if (admin.isAtLeast(ROUTES_VERSION))
-      await admin.propose(holdLeader, { leaderId }, { actor: CLUSTER_ACTOR });
+    await admin.propose(holdLeader, { leaderId }, { actor: CLUSTER_ACTOR });
   }
 
   /** Returns the leader's view, or undefined if no zone is preferred. */

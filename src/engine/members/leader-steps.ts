@@ -230,9 +230,8 @@ export class LeaderSteps {
   }
 }
 
-/** `well`: healthy. `older`: connected, but its version is too old to report a status. */
 function canLead({ role, state }: MemberDescription): boolean {
-  return role === 'voter' && (state === 'well' || state === 'older');
+  return role === 'voter' && state === 'well';
 }
 
 function unfinished(message: string): UnfinishedOutcome {

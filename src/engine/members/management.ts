@@ -8,10 +8,12 @@ import { DECLARATION, type Declaration, declarationOf, declareMembers } from '..
 import { CLUSTER_ACTOR } from '../commands/index.ts';
 import type { Identity } from '../log/index.ts';
 import type { Admin, PeerRpc } from '../operations/index.ts';
-import { MANAGEMENT_VERSION } from '../transaction/index.ts';
 import { differencesOf, type PendingAddress, validateAddressList } from './declared.ts';
 import type { MembersConsensus } from './leader-steps.ts';
 import { type PlanReport, Reconciler, type ReconcilerDeps } from './reconciler.ts';
+
+/** The operators of a cluster that was bootstrapped below this cluster version change its members by hand. */
+const MANAGEMENT_VERSION = 7;
 
 export interface ManagementDeps extends Omit<ReconcilerDeps, 'nodeId' | 'declaration' | 'admin'> {
   readonly identity: Identity;

@@ -15,7 +15,7 @@ import type { PeerRpc } from '../operations/index.ts';
 import { type ClockSample, clockErrorsOf } from './clocks.ts';
 import { DiskQuorum } from './disk-quorum.ts';
 import { confirmedConfiguration, LeaderSteps, type MembersConsensus } from './leader-steps.ts';
-import { refused, subjectOf } from './next-step.ts';
+import { subjectOf } from './next-step.ts';
 import type {
   ClusterDescription,
   MemberDescription,
@@ -97,11 +97,8 @@ export class Members {
     const configuration =
       (await this.configuration(electionTimeoutMs)) ?? raft.members.view().current;
     const members = await this.pollStatus(memberIds(configuration));
-    // In the API, `well` means healthy, and `older` connected but too old to report a status.
     const isHealthy = (id: NodeId): boolean =>
-      members.some(
-        (member) => member.id === id && (member.state === 'well' || member.state === 'older'),
-      );
+      members.some((member) => member.id === id && member.state === 'well');
     const voterSets = [configuration.voters, configuration.outgoing].filter(
       (ids) => ids.length > 0,
     );
@@ -167,18 +164,6 @@ export class Members {
     const { raft, electionTimeoutMs } = this.#deps;
     const { leaderId } = raft.leadership();
     if (leaderId === undefined) return { kind: 'unfinished', message: 'no leader is known' };
-    // A leader whose version is too old to serve RPCs cannot take the request.
-    if (this.#rpc.isOlder(leaderId)) {
-      const isFulfilled =
-        request.kind === 'lead'
-          ? request.id === leaderId
-          : request.kind === 'resign' && request.id !== leaderId;
-      if (!isFulfilled) {
-        return refused(`node ${leaderId} leads, and its version cannot do this: upgrade it first`);
-      }
-      const { voters, learners } = raft.members.view().committed;
-      return { kind: 'done', leaderId, clusterVersion: 1, voters, learners };
-    }
     const timeoutMs = STEP_TIMEOUTS * electionTimeoutMs;
     const rpcRequest = { kind: 'step', wish: request, leftMs: remainingMs };
     const outcome = (await this.#rpc.call(leaderId, rpcRequest, timeoutMs)) as
@@ -226,13 +211,12 @@ export class Members {
     const clockErrors = clockErrorsOf(polls.map(({ sample }) => sample));
     return members.map(({ nodeId: id, address }, at): MemberDescription => {
       const report = polls[at]?.report;
-      const isOlder = this.#rpc.isOlder(id);
       return {
         id,
         address: address ?? addresses.get(id),
         role: isVoter(current, id) ? 'voter' : 'learner',
-        state: isOlder ? 'older' : stateOf(report, ownIndex),
-        clusterVersionMax: isOlder ? 1 : report?.clusterVersionMax,
+        state: stateOf(report, ownIndex),
+        clusterVersionMax: report?.clusterVersionMax,
         appliedIndex: report?.appliedIndex,
         version: report?.version,
         disk: report?.disk,

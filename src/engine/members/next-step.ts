@@ -3,6 +3,7 @@
 import {
   type Amendment,
   type ChangeRefusal,
+  CLUSTER_VERSION_MIN,
   type Configuration,
   clusterVersionOf,
   type FailureTolerance,
@@ -14,7 +15,6 @@ import {
   type NodeId,
   wasRemoved,
 } from '../../raft/index.ts';
-import { MEMBERS_VERSION } from '../transaction/index.ts';
 import type { Finalization, MembershipRequest, RefusedOutcome } from './types.ts';
 
 export type RolesChange = Omit<MembersChange, 'catchUpMsMax'>;
@@ -42,7 +42,7 @@ export function nextStep(
   if (request.kind === 'finalize') return version >= request.clusterVersion ? NONE : request;
   if (request.kind === 'lead' || request.kind === 'resign')
     return lead(request, configuration, leaderId);
-  if (version < MEMBERS_VERSION) {
+  if (version < CLUSTER_VERSION_MIN) {
     return refused(
       `the members cannot change while the cluster has version ${version}: upgrade all nodes, and then finalize the upgrade (POST /v1/upgrade/finalize)`,
     );

@@ -75,11 +75,11 @@ interface DiskStats {
   readonly isLow: boolean;
 }
 
-/** Details of a node that only operators need. Nodes up to version 0.6 do not report them. */
+/** Details of a node that only operators need. */
 export interface NodeDetails {
   readonly version?: string | undefined;
   readonly disk?: DiskStats | undefined;
-  /** How many files of finished transactions await repair. Not reported before version 0.15. */
+  /** How many files of finished transactions await repair. */
   readonly damagedFileCount?: number | undefined;
   /** A write of its log has been pending for an election timeout. Not reported before 1.0.0-rc.5. */
   readonly isDiskHung?: true | undefined;
@@ -93,7 +93,7 @@ export interface SelfReport extends NodeDetails {
   readonly appliedIndex: LogIndex;
   /** The node may have lost acknowledged entries, and does not vote until it has caught up. */
   readonly isRecovering: boolean;
-  /** Its wall clock. Not reported before 1.0.0-rc.4. */
+  /** Its wall clock. */
   readonly wallMs?: number | undefined;
 }
 
@@ -102,7 +102,7 @@ export interface MemberDescription extends NodeDetails {
   readonly address: string | undefined;
   readonly role: 'voter' | 'learner';
   /** `well` means healthy. `older` means connected, but of a version too old to report a status. */
-  readonly state: 'well' | 'behind' | 'recovering' | 'unreachable' | 'older';
+  readonly state: 'well' | 'behind' | 'recovering' | 'unreachable';
   readonly clusterVersionMax: number | undefined;
   readonly appliedIndex: LogIndex | undefined;
   /** How far its wall clock is ahead of the other members'. Undefined: no difference is known. */

@@ -1,13 +1,13 @@
-// Proposes admin commands once every member supports them, and notifies watchers of changes.
+// Proposes admin commands, and notifies watchers of changes.
 
 import type { Cancel } from '../../base/ports.ts';
-import { clusterVersionOf } from '../../raft/index.ts';
+import { CLUSTER_VERSION_MIN, clusterVersionOf } from '../../raft/index.ts';
 import { type AdminCommand, decodeAdminResult } from '../admin/index.ts';
-import type { Actor, AdminRefusal, OperationRequest, Requester } from '../commands/index.ts';
+import type { Actor, AdminRefusal } from '../commands/index.ts';
 import type { ReadableState } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
-import { ADMIN_VERSION } from '../transaction/index.ts';
-import { type LocalCoordinator, notFinalized } from './coordinator.ts';
+import { notFinalized } from '../transaction/index.ts';
+import { type LocalCoordinator } from './coordinator.ts';
 import type { RefusalCode } from './types.ts';
 
 export type ProposalOutcome<Result> =
@@ -15,7 +15,7 @@ export type ProposalOutcome<Result> =
   | { readonly kind: 'done'; readonly index: number; readonly result: Result }
   | {
       readonly kind: 'failed';
-      readonly code: AdminRefusal | RefusalCode | 'OUTCOME_UNKNOWN' | 'INTERNAL';
+      readonly code: AdminRefusal | RefusalCode | 'NOT_FINALIZED' | 'OUTCOME_UNKNOWN' | 'INTERNAL';
       readonly message: string;
     };
 
@@ -38,9 +38,9 @@ export class Admin {
     this.#deps = deps;
   }
 
-  /** False until this node has applied a cluster version that supports admin commands. */
-  get isAvailable(): boolean {
-    return this.isAtLeast(ADMIN_VERSION);
+  /** Whether the cluster changes nothing until its upgrade is finalized, or this node is still empty. */
+  get isOutdated(): boolean {
+    return !this.isAtLeast(CLUSTER_VERSION_MIN);
   }
 
   /**
@@ -61,11 +61,6 @@ export class Admin {
     return this.#deps.store.apply;
   }
 
-  /** Attaches the actor for authorization and auditing, if the cluster version allows. */
-  withRequester(request: OperationRequest, requester: Requester): OperationRequest {
-    return this.isAvailable ? { requester, ...request } : request;
-  }
-
   /**
    * Resolves when the command is applied on this node. Unlike client requests, admin commands also
    * run during a post-restore quarantine.
@@ -76,8 +71,8 @@ export class Admin {
     { actor, reason = '' }: { readonly actor: Actor; readonly reason?: string | undefined },
   ): Promise<ProposalOutcome<Result>> {
     const coordinator = this.#deps.coordinator();
-    const { name, since = ADMIN_VERSION } = command;
-    if (!this.isAtLeast(since)) {
+    const { name, since } = command;
+    if (since !== undefined && !this.isAtLeast(since)) {
       const read = await coordinator.readNewest(() => Promise.resolve(this.isAtLeast(since)));
       if (read.kind === 'refused')
         return { kind: 'failed', code: read.code, message: read.message };

@@ -7,7 +7,7 @@ import { CLUSTER_VERSION_MAX } from '../../raft/index.ts';
 import type { AppliedEntry, OperationRequest } from '../commands/index.ts';
 import { IncompleteTransactionError, type RememberedGid, type TopicPage } from '../state/index.ts';
 import { isHistoryDamaged, isStateDamaged, StoreError } from '../store/index.ts';
-import { ADMIN_VERSION, FROZEN, headerOptionsOf, type Transaction } from '../transaction/index.ts';
+import { notFinalized, type Transaction } from '../transaction/index.ts';
 import type { AdmissionStatus } from './admission-queue.ts';
 import { AdmittedOperations } from './admitted-operations.ts';
 import {
@@ -33,7 +33,7 @@ import type {
   TopicFilter,
   WaitOutcome,
 } from './types.ts';
-import { VERSION_GATES } from './version-gates.ts';
+import { VERSION_GATES, type VersionGate } from './version-gates.ts';
 import { Waits } from './waits.ts';
 
 /** Reads this node's applied state. The reads are linearizable after a ReadIndex. */
@@ -65,19 +65,9 @@ export interface CoordinatorDeps {
   readonly logTimeNowMs: () => number;
   /** Whether the cluster is in post-restore quarantine, in which it refuses clients' writes. */
   readonly isQuarantined: () => boolean;
-  /**
-   * Whether the cluster version supports Assent's options in `branch_headers`. That version is the
-   * replicated number that enables new features; finalizing an upgrade raises it.
-   */
-  readonly supportsHeaderOptions: () => boolean;
-  /** Whether sagas submitted here get `commitEachResult`. Every possible leader must support it. */
+  /** Whether sagas submitted here get `commitEachResult`. */
   readonly commitsEachResult?: () => boolean;
-  /**
-   * Whether the cluster version supports leases, which let one run at a time work on a workflow.
-   */
-  readonly supportsLeases: () => boolean;
   readonly clusterVersion: () => number;
-  readonly isAtLeast: (clusterVersion: number) => boolean;
   /** Whether this node's applied state has the transaction. */
   readonly isStored?: (gid: string) => boolean;
   /** The placeholder of a transaction that a feature creates later (patterns/planned.ts). */
@@ -197,27 +187,12 @@ export class LocalCoordinator implements Coordinator {
 
   #execute(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome> {
     if (request.kind === 'forceStop') return this.repair(request, timeoutMs);
-    if (
-      'transaction' in request &&
-      request.transaction.workflowRun !== undefined &&
-      !this.#deps.supportsLeases()
-    )
-      return this.#executeWithLeaseIfUpgraded(request, timeoutMs);
-    if (usesHeaderOptions(request) && !this.#deps.supportsHeaderOptions())
-      return this.#executeIfUpgraded(
-        request,
-        timeoutMs,
-        this.#deps.supportsHeaderOptions,
-        NO_HEADER_OPTIONS,
-      );
-    const gate = this.#deps.isAtLeast(CLUSTER_VERSION_MAX)
-      ? undefined
-      : VERSION_GATES.find((one) => !this.#deps.isAtLeast(one.version) && one.isUsedBy(request));
-    if (gate !== undefined) {
-      const message = `${gate.feature}, and ${notFinalized(gate.version)}`;
-      const isUpgraded = (): boolean => this.#deps.isAtLeast(gate.version);
-      return this.#executeIfUpgraded(request, timeoutMs, isUpgraded, message);
-    }
+    const version = this.#deps.clusterVersion();
+    const gate =
+      version >= CLUSTER_VERSION_MAX
+        ? undefined
+        : VERSION_GATES.find((one) => version < one.version && one.isUsedBy(request));
+    if (gate !== undefined) return this.#executeIfUpgraded(request, timeoutMs, gate);
     const mayRunSaga = request.kind === 'submit' || request.kind === 'prepareStart';
     const sent =
       mayRunSaga && this.#deps.commitsEachResult?.() === true
@@ -227,31 +202,18 @@ export class LocalCoordinator implements Coordinator {
   }
 
   /**
-   * Until the upgrade is finalized, a workflow run gets no lease, and sees that in the response.
-   */
-  async #executeWithLeaseIfUpgraded(
-    request: Extract<OperationRequest, { readonly transaction: unknown }>,
-    timeoutMs: number,
-  ): Promise<OperationOutcome> {
-    const read = await this.readNewest(async () => this.#deps.supportsLeases());
-    if (read.kind === 'refused') return read;
-    const transaction = { ...request.transaction, workflowRun: undefined };
-    return this.#execute(read.value ? request : { ...request, transaction }, timeoutMs);
-  }
-
-  /**
    * Executes the request only if the cluster version supports its feature, which an older leader
    * would ignore. This node may just lag, so it catches up before it checks.
    */
   async #executeIfUpgraded(
     request: OperationRequest,
     timeoutMs: number,
-    isUpgraded: () => boolean,
-    message: string,
+    { version, feature }: VersionGate,
   ): Promise<OperationOutcome> {
-    const read = await this.readNewest(async () => isUpgraded());
+    const read = await this.readNewest(async () => this.#deps.clusterVersion() >= version);
     if (read.kind === 'refused') return read;
     if (read.value) return this.#execute(request, timeoutMs);
+    const message = `${feature}, and ${notFinalized(version)}`;
     return { kind: 'applied', result: { kind: 'error', message } };
   }
 
@@ -333,15 +295,6 @@ export class LocalCoordinator implements Coordinator {
   }
 }
 
-const NO_HEADER_OPTIONS = `branch_headers has an option of Assent, and ${notFinalized(ADMIN_VERSION)}`;
-
-function usesHeaderOptions(request: OperationRequest): boolean {
-  return (
-    'transaction' in request &&
-    headerOptionsOf(request.transaction.options.branchHeaders).isUsed === true
-  );
-}
-
 // ------------------------------------------------------------------------------------------------
 // The error for an unreadable state. The client may retry elsewhere; this node rebuilds or stops.
 
@@ -373,8 +326,4 @@ function readRefusal(error: unknown): {
     return { code: 'DRAINING', message: 'this node is stopping; ask another node' };
   }
   throw error;
-}
-
-export function notFinalized(version: number): string {
-  return `${FROZEN.needsVersion(version)}; upgrade all nodes, and then run "assent upgrade finalize"`;
 }

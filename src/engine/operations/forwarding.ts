@@ -40,8 +40,6 @@ export interface ForwardTransport {
   /** Best effort, without a reply. Ordered with everything else forwarded to this node. */
   notify(to: NodeId, bytes: Uint8Array): void;
   onNotify(handler: (from: NodeId, bytes: Uint8Array) => void): void;
-  /** The highest cluster version that the peer supports, or undefined if it is not connected. */
-  clusterVersionMaxOf(to: NodeId): number | undefined;
 }
 
 // ------------------------------------------------------------------------------------------------

@@ -3,7 +3,6 @@ export type { AdmissionStatus } from './admission-queue.ts';
 export {
   type CoordinatorConfig,
   LocalCoordinator,
-  notFinalized,
   type TransactionReads,
 } from './coordinator.ts';
 export {

@@ -1,14 +1,10 @@
 // RPCs between nodes, for node-local information. They share the channel that forwards client
 // requests to the leader, and are distinguished by their first byte. They are rare, so the rest is
 // JSON.
-//
-// Invariant: no RPC is sent to a node of version 0.3 or 0.4, whose process would exit at an unknown
-// first byte. Later versions refuse an unknown RPC, and keep running.
 
 import { Buffer } from 'node:buffer';
 import type { Clock } from '../../base/ports.ts';
 import type { NodeId } from '../../raft/index.ts';
-import { RPC_VERSION } from '../transaction/index.ts';
 import { type ForwardTransport, RPC_FORMAT } from './forwarding.ts';
 import type { Consensus } from './types.ts';
 
@@ -55,19 +51,13 @@ export class PeerRpc {
     );
   }
 
-  /** Whether a node is connected, and too old to serve RPCs. */
-  isOlder(id: NodeId): boolean {
-    return (this.#deps.forward.clusterVersionMaxOf(id) ?? RPC_VERSION) < RPC_VERSION;
-  }
-
   /**
-   * Returns undefined if the peer is not connected, is too old, or does not respond in time. If its
+   * Returns undefined if the peer is not connected, or does not respond in time. If its
    * handler is missing or returns undefined, the response is `UNKNOWN_RPC_RESPONSE`.
    */
   async call(id: NodeId, rpcRequest: RpcRequest, timeoutMs: number): Promise<unknown> {
     const { nodeId, forward, clock } = this.#deps;
     if (id === nodeId) return this.#respondTo(rpcRequest);
-    if ((forward.clusterVersionMaxOf(id) ?? 0) < RPC_VERSION) return undefined;
     return new Promise((resolve) => {
       const cancel = clock.after(timeoutMs, () => resolve(undefined));
       forward.forward(id, encode(rpcRequest), (result) => {

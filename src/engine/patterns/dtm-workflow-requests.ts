@@ -22,7 +22,6 @@ import {
   failure,
   REASON_BYTES_MAX,
   type RegisterRequest,
-  STEP_END_VERSION,
   success,
   type Transaction,
   type TransactionInput,
@@ -100,7 +99,6 @@ export function registerStep(
   stored: Transaction,
   request: RegisterRequest,
   timeMs: number,
-  clusterVersion = 0,
 ): RequestOutcome {
   const { branchId, payload, registration } = request;
   if (registration.kind !== 'workflow') throw new Error('not the registration of a step');
@@ -127,7 +125,7 @@ export function registerStep(
     return { result: error(`no trans with gid: ${request.gid} status: prepared found`) };
   }
   const postponed = postponeCallback(stored, timeMs, 'progress');
-  const isExempt = clusterVersion >= STEP_END_VERSION && endsStartedStep(stored, request, op);
+  const isExempt = endsStartedStep(stored, request, op);
   return (isExempt ? appendRows : addRows)(postponed, request, [{ op, url: '', status }], timeMs);
 }
 

@@ -138,7 +138,7 @@ export {
 export {
   deadlineOf,
   dueJoins,
-  hasAllOrNothingTimeout,
+  isAllOrNothing,
   returnedText,
   rollingBack,
   withReplayPlanned,
@@ -172,6 +172,5 @@ export {
   causeForChildren,
   decideEnding,
   type EndingFacts,
-  protectionOf,
   type Verdict,
 } from './typed-workflows/ending-rule.ts';

@@ -94,7 +94,6 @@ export interface Pattern {
     stored: Transaction,
     request: RegisterRequest,
     timeMs: number,
-    clusterVersion?: number,
   ): RequestOutcome | undefined;
   /** When the scheduler must next evaluate the transaction. Undefined once finished. */
   dueMs(transaction: Transaction, nowMs: number): number | undefined;

@@ -1,6 +1,6 @@
 // What the timeout of a transaction will do, for its explanation. Pure.
 
-import { deadlineOf, hasAllOrNothingTimeout, ignoresLimits, pivotsOf } from '../patterns/index.ts';
+import { deadlineOf, ignoresLimits, isAllOrNothing, pivotsOf } from '../patterns/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 
 const ROLLS_BACK = 'its timeout rolls it back';
@@ -16,7 +16,7 @@ export function timeoutEvent(transaction: Transaction): string | undefined {
 
 function workflowTimeoutEvent(workflow: Transaction): string | undefined {
   const { isInDoubt, hasPassed } = pivotsOf(workflow.state);
-  if (!hasAllOrNothingTimeout(workflow)) {
+  if (!isAllOrNothing(workflow)) {
     if (hasPassed) return 'its timeout ends it, and skips the remaining steps after its pivot';
     return isInDoubt
       ? 'its timeout ends it, and skips the remaining steps even if its pivot succeeds'

@@ -5,7 +5,6 @@ import type { Clock } from '../../base/ports.ts';
 import { hasValidCredentials } from '../authorization/index.ts';
 import type { Actor } from '../commands/index.ts';
 import type { Admin, Consensus, PeerRpc } from '../operations/index.ts';
-import { needsVersionText, QUEUES_VERSION } from '../transaction/index.ts';
 import { type LiveSources, liveQueuesOf, liveWaitOf } from './live.ts';
 import {
   type Answer,
@@ -43,14 +42,13 @@ const NOT_SERVING = { kind: 'notServing' } as const;
 const NO_LEADER = refusal('NO_LEADER', 'this node reaches no leader that serves queues');
 const REVOKED = refusal('UNAUTHENTICATED', 'the credentials have expired or were revoked');
 const TOO_MANY_WORKERS = refusal('OVERLOADED', 'the leader has too many workers of queues');
-const TOO_OLD = refusal('INVALID_REQUEST', needsVersionText('a queue', QUEUES_VERSION));
 
 interface QueuesDeps extends LiveSources {
   readonly clock: Clock;
   /** Cluster time. */
   readonly nowMs: () => number;
   readonly aheadOfWallMs: () => number;
-  readonly admin: Pick<Admin, 'state' | 'isAtLeast'>;
+  readonly admin: Pick<Admin, 'state' | 'isOutdated'>;
   readonly raft: Pick<Consensus, 'leadership'>;
   readonly rpc: Pick<PeerRpc, 'handle' | 'handleAsLeader' | 'call' | 'callLeader'>;
 }
@@ -104,8 +102,8 @@ export class Queues {
 
   /** Undefined if no leader responds. */
   async live(name?: string): Promise<readonly LiveQueue[] | undefined> {
-    // A leader of an earlier release would not know the request.
-    if (!this.#deps.admin.isAtLeast(QUEUES_VERSION)) return [];
+    // No scheduler runs, so the leader would not respond.
+    if (this.#deps.admin.isOutdated) return [];
     return (await this.#deps.rpc.callLeader({ kind: 'queues', name })) as LiveQueue[] | undefined;
   }
 
@@ -174,14 +172,10 @@ export class Queues {
   #refusalOf(actor: Actor): LeaderResponse | undefined {
     const { dispatcher, admin, nowMs, aheadOfWallMs } = this.#deps;
     if (!dispatcher.isLeading) return NOT_SERVING;
-    if (!admin.isAtLeast(QUEUES_VERSION)) return TOO_OLD;
     return hasValidCredentials(admin.state, actor, nowMs() - aheadOfWallMs()) ? undefined : REVOKED;
   }
 }
 
 function leaderResponseOf(response: unknown): LeaderResponse {
-  if (response === undefined) return NOT_SERVING;
-  // A leader of an earlier release does not know the request.
-  const isUnknown = (response as { readonly code?: string }).code === 'CHANGE_REFUSED';
-  return isUnknown ? TOO_OLD : (response as LeaderResponse);
+  return (response as LeaderResponse | undefined) ?? NOT_SERVING;
 }

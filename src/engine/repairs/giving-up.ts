@@ -92,8 +92,7 @@ export function planAbort(
   if (risk !== undefined && context.jobId !== undefined) {
     return impossible(`${risk}; find that out, and abort it on its own`);
   }
-  const marked =
-    after.definition.kind === 'typedWorkflow' ? interruptedBy('abort', after, context) : after;
+  const marked = after.definition.kind === 'typedWorkflow' ? interruptedBy('abort', after) : after;
   return abortPlan(withKeysUpdated(context.state, marked, context.timeMs), risk);
 }
 

@@ -35,7 +35,7 @@ import {
   keyTextOf,
   type Transaction,
 } from '../transaction/index.ts';
-import { hasStepOutcomes, openStepRows } from './typed-workflows/steps.ts';
+import { openStepRows } from './typed-workflows/steps.ts';
 
 /** Revokes a workflow's lease when set as its holder, because no run can have this id. */
 const REVOKED_RUN_ID = '(revoked)';
@@ -136,8 +136,7 @@ function outcomeRefusal(
   context: RepairContext,
 ): RefusedRepair | undefined {
   const isDue = (): boolean =>
-    (hasStepOutcomes(context) && openStepRows(stored).includes(row)) ||
-    queuedRows(stored, context.timeMs).includes(row);
+    openStepRows(stored).includes(row) || queuedRows(stored, context.timeMs).includes(row);
   if (!rowsInDoubt(stored).includes(row) && (outcome === 'not-done' || !isDue()))
     return impossible(`the ${name} has ended, or was never sent`);
   if (context.timeMs < leasedUntilMs(stored))

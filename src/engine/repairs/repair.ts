@@ -41,7 +41,7 @@ import { planBeforeStart } from './planned.ts';
 import { planAddBranch, planRelease, planReverse } from './restored.ts';
 import { editableRows, planEdit, planResolve, resolvableRows } from './rows.ts';
 import { withFamily, withPassedPivot } from './typed-workflows/family.ts';
-import { hasStepOutcomes, openStepRows } from './typed-workflows/steps.ts';
+import { openStepRows } from './typed-workflows/steps.ts';
 
 /**
  * The list of repairs is rewritten with every change of the transaction, so it is kept small. The
@@ -298,10 +298,7 @@ export function possibleRepairs(stored: Transaction, context: RepairContext) {
     rowRepairs('edit-branch', editableRows(stored), 'no call is to be made in its present status'),
     rowRepairs(
       'resolve-branch',
-      [
-        ...resolvableRows(stored, context.timeMs),
-        ...(hasStepOutcomes(context) ? openStepRows(stored) : []),
-      ],
+      [...resolvableRows(stored, context.timeMs), ...openStepRows(stored)],
       'it does not wait for the success of a call',
     ),
   ];

@@ -37,7 +37,6 @@ import { restorePointOf } from '../state/index.ts';
 import {
   type BranchOp,
   isFinal,
-  LONG_WORKFLOWS_VERSION,
   type Registration,
   type Transaction,
 } from '../transaction/index.ts';
@@ -50,7 +49,7 @@ const PATTERNS = createPatterns();
 const LAG_MS_MAX = 2_000;
 
 export function planRelease(stored: Transaction, context: RepairContext): Plan {
-  const { timeMs, behindMs = 0, clusterVersion = 0 } = context;
+  const { timeMs, behindMs = 0 } = context;
   const restorePoint = restorePointOf(context.state);
   if (!isUncertain(restorePoint, stored))
     return unchanged(stored, 'it does not wait for a release');
@@ -60,10 +59,6 @@ export function planRelease(stored: Transaction, context: RepairContext): Plan {
     restorePoint !== undefined &&
     stored.definition.kind === 'typedWorkflow' &&
     behindMs > LAG_MS_MAX;
-  if (isClusterTimeBehind && clusterVersion < LONG_WORKFLOWS_VERSION)
-    return impossible(
-      'cluster time is behind the clocks, so the age of its idempotency keys would be wrong. Release it when that has caught up, usually within 15 minutes',
-    );
   const { type, status } = stored.state;
   // Compensate every step if the rollback decision may be uncommitted: the old cluster's majority
   // may have run steps that the recovered node did not know of when it decided.

@@ -15,7 +15,6 @@
 import type { Cancel, Clock } from '../../base/ports.ts';
 import {
   type Configuration,
-  clusterVersionOf,
   isMember,
   MEMBERS_MAX,
   majorityOf,
@@ -27,7 +26,6 @@ import { sessionBootOf } from '../execution/index.ts';
 import type { Consensus } from '../operations/index.ts';
 import { type CopiedState, restorePointOf } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
-import { COPY_QUARANTINE_VERSION } from '../transaction/index.ts';
 
 /** One boot (process start) of a node whose data directory is marked as a copy. */
 export interface Copy {
@@ -113,10 +111,7 @@ export class Copies {
     const { clusterId, store } = this.#deps;
     const { appliedIndex: index, appliedTimeMs: timeMs, configuration } = store.apply;
     this.#forgetVerified();
-    const needsQuarantine =
-      areQuorum([...this.#reports.values()], configuration) &&
-      clusterVersionOf(configuration) >= COPY_QUARANTINE_VERSION;
-    if (!needsQuarantine) {
+    if (!areQuorum([...this.#reports.values()], configuration)) {
       this.#checkedTerm = term;
       return undefined;
     }

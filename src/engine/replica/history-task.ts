@@ -18,20 +18,13 @@ import {
 } from '../admin/index.ts';
 import { CLUSTER_ACTOR } from '../commands/index.ts';
 import { hasDeferredHistory } from '../execution/index.ts';
-import type { Admin } from '../operations/index.ts';
 import { expiryRange, gidOfExpiryKey, hasSearchIndex, watermarkOf } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
-import {
-  HISTORY_VERSION,
-  LARGE_HISTORY_VERSION,
-  LONG_WORKFLOWS_VERSION,
-} from '../transaction/index.ts';
 import { firstExpiredMs, historyHorizonMs } from './history-horizon.ts';
 import type { Leader, LeaderTask, RunningTask } from './leader-tasks.ts';
 
 export interface HistoryTaskDeps {
   readonly store: Store;
-  readonly admin: Pick<Admin, 'isAtLeast'>;
   /** How far cluster time is ahead of wall-clock time. */
   readonly aheadOfWallMs: () => number;
   readonly config: { readonly purgeIntervalMs: number; readonly purgeBatchMax: number };
@@ -45,8 +38,8 @@ const BUSY_INTERVAL_MS = 100;
  */
 const PAUSE_FACTOR = 3;
 const PAUSE_MS_MAX = 5_000;
-/** The polling interval for the cluster version, so an upgrade is noticed within this time. */
-const START_INTERVAL_MS = 1_000;
+/** The pause after a command that has failed. */
+const RETRY_INTERVAL_MS = 1_000;
 /** Keeps a migration command below a megabyte, even with the longest gids. */
 const CANDIDATE_BYTES_MAX = 64 * 1024;
 
@@ -93,9 +86,8 @@ class HistoryTask implements RunningTask {
   }
 
   async #begin(): Promise<number | undefined> {
-    const { store, admin, config } = this.#deps;
-    if (!admin.isAtLeast(HISTORY_VERSION)) return START_INTERVAL_MS;
-    const mustStart = watermarkOf(store.apply) === undefined || this.#lacksSearchIndex;
+    const { store, config } = this.#deps;
+    const mustStart = watermarkOf(store.apply) === undefined || !hasSearchIndex(store.apply);
     if (mustStart && !(await this.#expireUntil(0))) return BUSY_INTERVAL_MS;
     // The migration starts only after the history is enabled. Transactions that end from now on go
     // there directly or are marked as deferred, so its scan cannot miss them.
@@ -104,19 +96,14 @@ class HistoryTask implements RunningTask {
     return undefined;
   }
 
-  get #lacksSearchIndex(): boolean {
-    const { store, admin } = this.#deps;
-    return admin.isAtLeast(LONG_WORKFLOWS_VERSION) && !hasSearchIndex(store.apply);
-  }
-
   async #migrate(): Promise<number | undefined> {
     const { store, config } = this.#deps;
     const version = migrationVersionOf(store.apply);
-    if (version === undefined) this.#migration = 'upgrade';
-    if (version === undefined && this.#deps.admin.isAtLeast(LARGE_HISTORY_VERSION))
+    if (version === undefined) {
+      this.#migration = 'upgrade';
       return this.#restartMigration();
+    }
     const after = migrationCursorOf(store.apply);
-    if (after === null && version === undefined) return START_INTERVAL_MS;
     if (after === null) {
       this.#migration = 'done';
       return undefined;
@@ -134,7 +121,7 @@ class HistoryTask implements RunningTask {
     const startedMs = clock.monotonicMs();
     const step = { candidates, version };
     const result = await admin.propose(migrateHistory, step, { actor: CLUSTER_ACTOR });
-    if (result.kind === 'failed') return START_INTERVAL_MS;
+    if (result.kind === 'failed') return RETRY_INTERVAL_MS;
     if (this.#migration === 'deferred')
       return Math.min(
         PAUSE_MS_MAX,
@@ -148,7 +135,7 @@ class HistoryTask implements RunningTask {
   async #restartMigration(): Promise<number> {
     const requester = { actor: CLUSTER_ACTOR };
     const result = await this.#leader.admin.propose(restartHistoryMigration, null, requester);
-    return result.kind === 'done' ? 0 : START_INTERVAL_MS;
+    return result.kind === 'done' ? 0 : RETRY_INTERVAL_MS;
   }
 
   #migrateDeferred(): void {
@@ -163,7 +150,6 @@ class HistoryTask implements RunningTask {
   async #expire(): Promise<number> {
     const { store, aheadOfWallMs, config } = this.#deps;
     this.#migrateDeferred();
-    if (this.#lacksSearchIndex) await this.#expireUntil(0);
     if (hasArchive(store.apply)) return config.purgeIntervalMs;
     const nowMs = this.#leader.nowMs();
     const firstMs = await firstExpiredMs(store, { timeMs: nowMs, aheadOfWallMs: aheadOfWallMs() });

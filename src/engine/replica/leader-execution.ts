@@ -69,7 +69,7 @@ export class LeaderExecution implements EntryBuilder<Command> {
   /** A hook for tests. */
   readonly #executed: ((entry: CommandEntry, applied: AppliedEntry) => void) | undefined;
   readonly #isQuarantined: (() => boolean) | undefined;
-  readonly #clusterVersion: (() => number) | undefined;
+  readonly #isOutdated: (() => boolean) | undefined;
   #term: Term | undefined;
   /**
    * Set if the next entry must begin a quarantine, in which the cluster calls no service, because a
@@ -92,7 +92,7 @@ export class LeaderExecution implements EntryBuilder<Command> {
       readonly fullTargets?: () => ReadonlySet<string> | undefined;
       readonly throttle?: () => Throttle;
       readonly isQuarantined?: () => boolean;
-      readonly clusterVersion?: () => number;
+      readonly isOutdated?: () => boolean;
       readonly executed?: ((entry: CommandEntry, applied: AppliedEntry) => void) | undefined;
     },
     limits: LeaderExecutionLimits,
@@ -103,7 +103,7 @@ export class LeaderExecution implements EntryBuilder<Command> {
     this.#fullTargets = deps.fullTargets;
     this.#throttle = deps.throttle;
     this.#isQuarantined = deps.isQuarantined;
-    this.#clusterVersion = deps.clusterVersion;
+    this.#isOutdated = deps.isOutdated;
     this.#executed = deps.executed;
     this.#limits = limits;
     this.#view = new LeaderView(deps.read);
@@ -170,7 +170,7 @@ export class LeaderExecution implements EntryBuilder<Command> {
       clockCheck,
       copied,
       isQuarantined,
-      clusterVersion: this.#clusterVersion?.(),
+      isOutdated: this.#isOutdated?.(),
     };
     const execution = this.#machine.begin(position, view);
     let includedCount = 0;

@@ -6,6 +6,8 @@
 //   LT2. During a post-restore quarantine (docs/reference/glossary.md), only tasks with `runsInQuarantine`
 //        run. The others start when it is released.
 //   LT3. Tasks start in the order of their list, and stop in the order in which they started.
+//   LT4. No task runs while the cluster is below the previous release's version, so the release that
+//        wrote its data can still open that data.
 
 import type { Cancel, Clock, Fatal, Logger } from '../../base/ports.ts';
 import type { Term } from '../../raft/index.ts';
@@ -22,7 +24,7 @@ export interface Leader {
   readonly nowMs: () => number;
   /** How far cluster time is ahead of the wall clocks. */
   readonly aheadOfWallMs?: () => number;
-  readonly admin: Pick<Admin, 'state' | 'isAvailable' | 'propose'>;
+  readonly admin: Pick<Admin, 'state' | 'propose'>;
   /** As `Admin.watch`, until the term ends. */
   readonly watch: (collection: { readonly name: string }, listener: () => void) => void;
   /** For range reads. Installing a Raft snapshot replaces the reader, so do not keep it. */
@@ -49,7 +51,7 @@ export interface RunningTask {
 }
 
 interface LeaderTasksDeps extends Omit<Leader, 'term' | 'watch' | 'admin'> {
-  readonly admin: Leader['admin'] & Pick<Admin, 'watch'>;
+  readonly admin: Leader['admin'] & Pick<Admin, 'watch' | 'isOutdated'>;
   readonly isQuarantined: () => boolean;
 }
 
@@ -78,10 +80,10 @@ export class LeaderTasks {
     this.startWaiting();
   }
 
-  /** To be called when an operator releases the cluster from quarantine. */
+  /** To be called when an operator releases the cluster from quarantine, or finalizes an upgrade. */
   startWaiting(): void {
     const leader = this.#leader;
-    if (leader === undefined) return;
+    if (leader === undefined || this.#deps.admin.isOutdated) return;
     const isQuarantined = this.#deps.isQuarantined();
     const due = this.#waiting.filter((task) => !isQuarantined || task.runsInQuarantine === true);
     this.#waiting = this.#waiting.filter((task) => !due.includes(task));

@@ -8,14 +8,12 @@ import { HISTORY_MIGRATION, migrationCursorOf, migrationVersionOf } from '../adm
 import type { Admin } from '../operations/index.ts';
 import { type ReadableState, transactionsRange } from '../state/index.ts';
 import { type Store, StoreError } from '../store/index.ts';
-import { LARGE_HISTORY_VERSION } from '../transaction/index.ts';
 
 export class MigrationWatch {
   readonly #store: Store;
   readonly #logger: Logger;
   #hasEnded = false;
   #version: number | undefined;
-  #admin: Pick<Admin, 'isAtLeast'> | undefined;
 
   constructor(store: Store, logger: Logger) {
     this.#store = store;
@@ -27,12 +25,10 @@ export class MigrationWatch {
    * it has been restarted to include large transactions.
    */
   get isPending(): boolean {
-    if (!this.#hasEnded) return true;
-    return this.#version === undefined && this.#admin?.isAtLeast(LARGE_HISTORY_VERSION) === true;
+    return !this.#hasEnded || this.#version === undefined;
   }
 
-  start(admin: Pick<Admin, 'watch' | 'isAtLeast'>): void {
-    this.#admin = admin;
+  start(admin: Pick<Admin, 'watch'>): void {
     admin.watch(HISTORY_MIGRATION, (state) => this.#onChange(state));
   }
 
@@ -45,7 +41,7 @@ export class MigrationWatch {
       if (!(error instanceof StoreError)) throw error;
     }
     if (this.isPending) return;
-    const tag = String(this.#version ?? '');
+    const tag = String(this.#version);
     this.#store.compactOnce(transactionsRange(), tag).catch((error: unknown) => {
       this.#logger.warn({ error: messageOf(error) }, 'the live state could not be compacted');
     });

@@ -8,12 +8,11 @@ import { lastOperationWithText } from '../execution/index.ts';
 import type { Admin } from '../operations/index.ts';
 import { DamagedRecordError } from '../state/index.ts';
 import { type Store, StoreError } from '../store/index.ts';
-import { ERASURE_VERSION } from '../transaction/index.ts';
 import type { LeaderTask } from './leader-tasks.ts';
 
 interface Deps {
   readonly store: Store;
-  readonly admin: Pick<Admin, 'isAtLeast' | 'state' | 'propose'>;
+  readonly admin: Pick<Admin, 'state' | 'propose'>;
 }
 
 /** `intervalMs` must exceed the timeout of operations, because each look closes those of the last. */
@@ -26,7 +25,6 @@ export function quotesTask({ store, admin }: Deps, intervalMs: number): LeaderTa
 
       function look(): void {
         cancel = clock.after(intervalMs, look);
-        if (!admin.isAtLeast(ERASURE_VERSION)) return;
         try {
           const operations = seen;
           const ids = Array.from({ length: highestId(store.apply.configuration) }, (_, n) => n + 1);

@@ -9,7 +9,6 @@
 
 import type { Fatal, Logger } from '../../base/ports.ts';
 import {
-  clusterVersionOf,
   DivergedLogError,
   type LogIndex,
   type NodeId,
@@ -55,7 +54,6 @@ import {
   StoreError,
 } from '../store/index.ts';
 import type { Targets } from '../targets/index.ts';
-import { COPY_QUARANTINE_VERSION, INTEGRITY_VERSION } from '../transaction/index.ts';
 import { sizeOfCommand } from '../wire/index.ts';
 import type { Copies } from './copies.ts';
 import { manageDiskSpace } from './disk-space.ts';
@@ -342,6 +340,7 @@ export class LocalReplica {
         this.quarantine.read();
         this.#copies.restorePointChanged();
       },
+      onConfiguration: () => this.tasks.startWaiting(),
       onNoop: (term) => {
         if (term !== this.#leadingTerm) return;
         this.#execution.lead(term, this.#copies.lead(term));
@@ -387,12 +386,8 @@ export class LocalReplica {
         reads: new StateQueries(() => this.store.reader, clock),
         clock,
         logTimeNowMs: () => this.raft.logTimeNowMs(),
-        commitsEachResult: () =>
-          this.#config.scheduler.commitEachResult && this.admin.isAtLeast(INTEGRITY_VERSION),
-        supportsHeaderOptions: () => this.admin.isAvailable,
+        commitsEachResult: () => this.#config.scheduler.commitEachResult,
         clusterVersion: () => this.admin.clusterVersion,
-        supportsLeases: () => clusterVersionOf(this.store.apply.configuration) >= INTEGRITY_VERSION,
-        isAtLeast: (version) => this.admin.isAtLeast(version),
         isQuarantined: () => this.quarantine.isActive,
         isStored: (gid) => this.store.apply.hasDefinition(definitionKey(gid)),
         findPlanned: (gid) => findPlanned(this.admin.state, gid),
@@ -446,9 +441,8 @@ export class LocalReplica {
         read: (key) => this.store.apply.get(key),
         fullTargets: () => this.scheduler.backlog.fullTargets(),
         throttle: () => this.scheduler.throttle,
-        isQuarantined: () =>
-          this.quarantine.isActive && this.admin.isAtLeast(COPY_QUARANTINE_VERSION),
-        clusterVersion: () => this.admin.clusterVersion,
+        isQuarantined: () => this.quarantine.isActive,
+        isOutdated: () => this.admin.isOutdated,
         executed: this.#deps.onExecuted,
       },
       {

@@ -51,6 +51,8 @@ export interface ReplicatedMachineDeps {
    * Called before `onApplied`.
    */
   readonly onRestorePoint?: () => void;
+  /** An entry has changed the members or the cluster version. */
+  readonly onConfiguration?: () => void;
   /** A leader's first entry (a no-op) is applied, and with it all earlier commits. */
   readonly onNoop: (term: Term) => void;
 }
@@ -125,6 +127,7 @@ export class ReplicatedMachine implements StateMachine {
       this.#hasRestorePointChanged = false;
       this.#deps.onRestorePoint?.();
     }
+    if (entry.kind === 'configuration') this.#deps.onConfiguration?.();
     if (applied !== undefined) onApplied(applied);
     if (entry.kind === 'noop') onNoop(term);
   }

@@ -253,7 +253,7 @@ export class StartCheck {
     const reportedCopies = this.#copies();
     const lastEntry = mustCompare ? this.#lastEntry : undefined;
     const request = { kind: REQUEST_KIND, nodeId, copies: reportedCopies, lastEntry };
-    const reply = rpc.isOlder(id) ? {} : await rpc.call(id, request, electionTimeoutMs / 2);
+    const reply = await rpc.call(id, request, electionTimeoutMs / 2);
     this.#querying.delete(id);
     if (typeof reply !== 'object' || reply === null) return;
     const response = reply as Fields;
@@ -275,7 +275,7 @@ export class StartCheck {
     if (mustCompare) this.#onLogComparison(response['comparison']);
   }
 
-  /** Handles the leader's comparison of the logs (SK4). An older leader sends none. */
+  /** Handles the leader's comparison of the logs (SK4). */
   #onLogComparison(comparison: unknown): void {
     if (comparison === 'diverged') {
       this.stop();

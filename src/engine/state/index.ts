@@ -61,7 +61,14 @@ export {
   WATERMARK_KEY,
   watermarkOf,
 } from './history.ts';
-export { packDefaults, packInput, packSteps, unpackDefaults, unpackInput } from './input-codec.ts';
+export {
+  decodedExtensions,
+  packDefaults,
+  packInput,
+  packSteps,
+  unpackDefaults,
+  unpackInput,
+} from './input-codec.ts';
 export {
   activeRange,
   collectionOfKey,

@@ -136,7 +136,16 @@ const PRINCIPALS_AT = 11;
 const SUBSCRIBED_BY_AT = 12;
 
 function unpackExtensions(fields: readonly unknown[]): Extensions {
-  return JSON.parse(fields[EXTENSIONS_AT] as string) as Extensions;
+  return decodedExtensions(JSON.parse(fields[EXTENSIONS_AT] as string) as StoredExtensions);
+}
+
+type StoredExtensions = Extensions & { readonly isTimeoutAllOrNothing?: true };
+
+/** At cluster version 18, only a workflow's timeout could be all or nothing. */
+export function decodedExtensions(stored: StoredExtensions): Extensions {
+  if (stored.isTimeoutAllOrNothing === undefined) return stored;
+  const { isTimeoutAllOrNothing, ...extensions } = stored;
+  return { ...extensions, isAllOrNothing: isTimeoutAllOrNothing };
 }
 
 type OptionFields = readonly [

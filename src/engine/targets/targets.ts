@@ -36,7 +36,7 @@ interface TargetsDeps {
   readonly caller: Pick<ParticipantCaller, 'addresses'>;
   readonly clock: Clock;
   readonly nowMs: () => number;
-  readonly admin: Pick<Admin, 'isAvailable' | 'state' | 'propose' | 'watch'>;
+  readonly admin: Pick<Admin, 'state' | 'propose' | 'watch'>;
   readonly rpc: Pick<PeerRpc, 'handleAsLeader' | 'callLeader'>;
   readonly throttle: () => TargetThrottle;
   /** The leader's state, including what it has executed and not applied yet. */
@@ -84,10 +84,8 @@ export class Targets {
 
   /** Returns the records as they are stored, so a pause in them may have expired. */
   records(): ReadonlyMap<string, TargetRecord> {
-    const { isAvailable, state } = this.#deps.admin;
-    this.#records ??= new Map(
-      (isAvailable ? TARGETS.all(state) : []).map((one) => [one.target, one]),
-    );
+    const { state } = this.#deps.admin;
+    this.#records ??= new Map(TARGETS.all(state).map((one) => [one.target, one]));
     return this.#records;
   }
 
@@ -108,7 +106,7 @@ export class Targets {
 
   /**
    * Asks the leader for the target's addresses. Returns undefined if the leader does not respond,
-   * runs version 0.7, or has not called the target.
+   * or has not called the target.
    */
   async addresses(target: string): Promise<TargetAddresses | undefined> {
     const rows = await this.#deps.rpc.callLeader({ kind: 'targets', target });
@@ -184,7 +182,7 @@ export class Targets {
       .map((queue) => queue.reachability)
       .filter(({ sinceMs }) => nowMs() - sinceMs >= DEBOUNCE_MS / 2)
       .slice(0, CHANGES_PER_COMMAND_MAX);
-    if (changes.length > 0 && admin.isAvailable) {
+    if (changes.length > 0) {
       const { kind } = await admin.propose(
         recordReachability,
         { term, reaches: changes },

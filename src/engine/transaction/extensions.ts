@@ -30,18 +30,8 @@ export function extensionsLength({ extensions }: Partial<TransactionOptions>): n
   return extensions === undefined ? 0 : extensionsText(extensions).length;
 }
 
-/** Whether the transaction, or one of its steps, requires receipts. */
-export function requiresAnyReceipt({ extensions }: Partial<TransactionOptions>): boolean {
-  return [extensions, ...(extensions?.steps ?? [])].some((one) => one?.requiresReceipt === true);
-}
-
 export function defaultsOf({ definition }: Transaction): Extensions['defaults'] {
   return definition.options.extensions?.defaults;
-}
-
-/** Whether the options need `DEFAULTS_VERSION`. */
-export function usesDefaults({ extensions: given }: Partial<TransactionOptions>): boolean {
-  return (given?.defaults ?? given?.withoutReceipts ?? given?.remembersRollback) !== undefined;
 }
 
 export function publishedProgressOf({ definition }: Transaction): Extensions['progress'] {

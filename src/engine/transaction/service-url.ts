@@ -235,9 +235,3 @@ function queryOf(scope: Scope): string {
   );
   return pairs.length === 0 ? '' : `?${pairs.sort().join('&')}`;
 }
-
-/** Whether version 0.12 can call the URL and name its target. */
-export function isSupportedByVersion012(text: string): boolean {
-  const isEtcd = ETCD.test(text) && parseServiceUrl(text)?.transport === 'grpc';
-  return isEtcd || !text.includes('://') || /^(?:https?:\/\/|dns:\/\/\/)/.test(text);
-}

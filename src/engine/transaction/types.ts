@@ -97,9 +97,7 @@ export interface Extensions {
   readonly isRefusedIfHeld?: true;
   /** A payload. Requires cluster version 16. */
   readonly progress?: WorkflowProgress;
-  /** A typed workflow's timeout respects its pivots. Requires cluster version 18. */
-  readonly isTimeoutAllOrNothing?: true;
-  /** So does every other automatic ending. It takes effect from cluster version 19 on. */
+  /** Nothing automatic ends a typed workflow once its pivot may have succeeded. */
   readonly isAllOrNothing?: true;
   /** A response counts only with a receipt (patterns/receipt-rule.ts). Requires cluster version 18. */
   readonly requiresReceipt?: true;

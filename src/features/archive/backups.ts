@@ -10,8 +10,6 @@
 import { addAbortListener } from 'node:events';
 import { itemsOf } from '../../base/parse.ts';
 import { type Packing, packed, suffixOf } from '../../engine/backup/index.ts';
-import { MANAGEMENT_VERSION } from '../../engine/transaction/index.ts';
-import { clusterVersionOf } from '../../raft/index.ts';
 import type { ExportContext } from './context.ts';
 import { DestinationError, type StoredFile, stampOf } from './destination.ts';
 import { deleteUnusedParts, isEncrypted, writeManifest } from './parts.ts';
@@ -66,15 +64,9 @@ async function discard({ destination }: ExportContext, { name }: StoredFile): Pr
   });
 }
 
-function packingOf({ deps: { config, replica } }: ExportContext): Packing {
+function packingOf({ deps: { config } }: ExportContext): Packing {
   const { compression, recipients } = config.backup;
-  // Compresses only once the cluster version allows it: a leader of an older version would overlook
-  // compressed backups, and delete their parts. Encryption needs no such check, because recipients
-  // (public keys) are accepted only after the upgrade is finalized.
-  const mayCompress =
-    compression !== 'none' &&
-    clusterVersionOf(replica.store.apply.configuration) >= MANAGEMENT_VERSION;
-  return { compression: mayCompress ? compression : 'none', recipients: itemsOf(recipients) };
+  return { compression, recipients: itemsOf(recipients) };
 }
 
 async function deleteOld(context: ExportContext): Promise<void> {

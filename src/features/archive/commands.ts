@@ -14,7 +14,7 @@ import { adminCommand, OTHER_TERM, raiseWatermark } from '../../engine/admin/ind
 import type { AdminOutcome } from '../../engine/commands/index.ts';
 import { type AdminContext, purge, timeJumpsOf } from '../../engine/execution/index.ts';
 import { Catalog, type ReadableState } from '../../engine/state/index.ts';
-import { HISTORY_VERSION, hashPayload, PLATFORM_VERSION } from '../../engine/transaction/index.ts';
+import { hashPayload } from '../../engine/transaction/index.ts';
 
 /** The kind of export: the archive of expired transactions, or scheduled backups. */
 export type ExportKind = 'archive' | 'backup';
@@ -58,7 +58,6 @@ interface RecordExportInput {
 export const recordExport = adminCommand({
   name: 'recordSafekeeping',
   needs: 'cluster:admin',
-  since: PLATFORM_VERSION,
   run(context: AdminContext, { term, use, change }: RecordExportInput): AdminOutcome<null> {
     if (term !== context.term) return OTHER_TERM;
     RECORDS.put(context.state, use, { ...exportRecordOf(context.state, use), ...change });
@@ -73,7 +72,6 @@ export const recordExport = adminCommand({
 export const purgeArchived = adminCommand({
   name: 'purgeArchived',
   needs: 'cluster:admin',
-  since: PLATFORM_VERSION,
   run(
     context: AdminContext,
     { archived }: { readonly archived: readonly ArchivedRef[] },
@@ -97,7 +95,6 @@ export const purgeArchived = adminCommand({
 export const expireArchived = adminCommand({
   name: 'expireArchived',
   needs: 'cluster:admin',
-  since: HISTORY_VERSION,
   run(context: AdminContext, { untilMs }: { readonly untilMs: number }): AdminOutcome<null> {
     raiseWatermark(context, untilMs);
     return { kind: 'done', result: null };

@@ -44,8 +44,5 @@ export function registerExportMetrics(
         }
       },
     });
-  for (const [suffix, help, read] of GAUGES) {
-    register(`assent_export_${suffix}`, help, read);
-    register(`assent_safekeeping_${suffix}`, `Deprecated alias of assent_export_${suffix}.`, read);
-  }
+  for (const [suffix, help, read] of GAUGES) register(`assent_export_${suffix}`, help, read);
 }

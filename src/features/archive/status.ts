@@ -4,8 +4,6 @@
 import type { ResponseOf } from '../../contract/index.ts';
 import { firstExpiredMs, type LocalReplica } from '../../engine/replica/index.ts';
 import { historyExpiryRange } from '../../engine/state/index.ts';
-import { PLATFORM_VERSION } from '../../engine/transaction/index.ts';
-import { clusterVersionOf } from '../../raft/index.ts';
 import { readSchedule } from '../../server/config/archive.ts';
 import type { Config } from '../../server/config/index.ts';
 import { exportRecordOf } from './commands.ts';
@@ -21,8 +19,8 @@ type Status = ResponseOf<'GET /v1/backup/status'>;
  * Why no archive or backup is written at present: the upgrade is not finalized, or the cluster is
  * in post-restore quarantine. Otherwise null.
  */
-export function exportBlockerOf({ store, quarantine }: LocalReplica): Status['hold'] {
-  if (clusterVersionOf(store.apply.configuration) < PLATFORM_VERSION) return 'upgrade';
+export function exportBlockerOf({ admin, quarantine }: LocalReplica): Status['hold'] {
+  if (admin.isOutdated) return 'upgrade';
   return quarantine.isActive ? 'quarantine' : null;
 }
 

@@ -9,7 +9,7 @@ import { adminCommand } from '../../engine/admin/index.ts';
 import { type AdminOutcome, refuse } from '../../engine/commands/index.ts';
 import { type AdminContext, load } from '../../engine/execution/index.ts';
 import { outcomeOf } from '../../engine/patterns/index.ts';
-import { ERASURE_VERSION, isFinal, type Transaction } from '../../engine/transaction/index.ts';
+import { isFinal, type Transaction } from '../../engine/transaction/index.ts';
 
 /** The creation time tells the transaction from a later one with its gid. */
 export type Member = readonly [gid: string, createTimeMs: number];
@@ -41,7 +41,6 @@ interface Erasure {
 export const eraseTransactions = adminCommand({
   name: 'eraseTransactions',
   needs: 'txn:erase',
-  since: ERASURE_VERSION,
   run(context: AdminContext, { members, force }: Erasure): AdminOutcome<number> {
     const { table } = context;
     const gids: string[] = [];

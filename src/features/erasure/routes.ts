@@ -5,7 +5,6 @@ import { searchTransactions } from '../../engine/queries/index.ts';
 import { gidProblem, isErasedGid } from '../../engine/state/index.ts';
 import { readTransaction } from '../../engine/store/index.ts';
 import type { Transaction } from '../../engine/transaction/index.ts';
-import { ERASURE_VERSION, needsVersionText } from '../../engine/transaction/index.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
 import { ConcurrencyLimit, requestSlice } from '../../server/http/pacing.ts';
 import { eraseTransactions, obstacleText } from './commands.ts';
@@ -26,8 +25,6 @@ export function erasureHandlers() {
       if ((input.gids === undefined) === (input.label === undefined))
         throw new ApiError('BAD_REQUEST', 'give either gids or a label');
       await call.read(() => undefined);
-      if (!call.replica.admin.isAtLeast(ERASURE_VERSION))
-        throw new ApiError('NOT_POSSIBLE', needsVersionText('erasure', ERASURE_VERSION));
       return erasures.serve(call.request, () => erase(input, call));
     },
   } satisfies Partial<Handlers>;

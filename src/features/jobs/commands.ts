@@ -36,11 +36,7 @@ import {
   type ReadableState,
   restorePointOf,
 } from '../../engine/state/index.ts';
-import {
-  LONG_WORKFLOWS_VERSION,
-  needsVersionText,
-  type Transaction,
-} from '../../engine/transaction/index.ts';
+import { type Transaction } from '../../engine/transaction/index.ts';
 import { JOB_MEMBERS, type JobMembers, membershipOf } from './members.ts';
 import { type JobWork, planJob } from './plan.ts';
 
@@ -124,8 +120,6 @@ export const startJob = adminCommand({
     if (action === 'release') {
       const denial = permissionDenial(actor, 'cluster:admin');
       if (denial !== undefined) return refuse('FORBIDDEN', denial);
-      if ((context.clusterVersion ?? 0) < LONG_WORKFLOWS_VERSION)
-        return impossible(needsVersionText('a bulk release', LONG_WORKFLOWS_VERSION));
     }
     const known = jobOf(state, id);
     if (known !== undefined) {
@@ -230,11 +224,11 @@ function repairOne(
   stored: Transaction,
   members: JobMembers | undefined,
 ): Job {
-  const { state, timeMs, behindMs, clusterVersion } = context;
+  const { state, timeMs, behindMs } = context;
   const { id: jobId, action, by, reason, countMax } = job;
   const skipped = { ...job, skipped: job.skipped + 1 };
   if (!matches(scopeOf(job), stored, timeMs)) return skipped;
-  const plan = planJob(stored, job, { state, timeMs, behindMs, clusterVersion, by, reason, jobId });
+  const plan = planJob(stored, job, { state, timeMs, behindMs, by, reason, jobId });
   const failed = (message: string): Job => {
     const failure = { jobId, gid: stored.state.gid, message, previous: job.lastFailure };
     const { seq } = JOB_FAILURES.append(state, (next) => ({ seq: next, ...failure }));

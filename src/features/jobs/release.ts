@@ -5,10 +5,8 @@
 
 import { type JobAction, permissionDenial } from '../../engine/commands/index.ts';
 import type { TransactionFilter } from '../../engine/descriptions/index.ts';
-import { notFinalized } from '../../engine/operations/index.ts';
 import type { ReleaseOptions } from '../../engine/repairs/index.ts';
 import { type RestorePoint, restorePointOf } from '../../engine/state/index.ts';
-import { LONG_WORKFLOWS_VERSION } from '../../engine/transaction/index.ts';
 import { ApiError, type Call } from '../../server/admin/call.ts';
 
 /** Returns undefined if the job has another action. @throws ApiError */
@@ -25,16 +23,7 @@ export async function checkRelease(
   }
   const denial = permissionDenial(call.actor, 'cluster:admin');
   if (denial !== undefined) throw new ApiError('FORBIDDEN', denial);
-  const { isUpgraded, origin: restorePoint } = await call.read((state) => ({
-    isUpgraded: call.replica.admin.isAtLeast(LONG_WORKFLOWS_VERSION),
-    origin: restorePointOf(state),
-  }));
-  // A leader of an older version would release every matching transaction, asleep or not.
-  if (!isUpgraded)
-    throw new ApiError(
-      'NOT_POSSIBLE',
-      `this is a bulk release, and ${notFinalized(LONG_WORKFLOWS_VERSION)}`,
-    );
+  const restorePoint = await call.read((state) => restorePointOf(state));
   if (restorePoint === undefined)
     throw new ApiError(
       'NOT_POSSIBLE',

@@ -4,16 +4,10 @@
 
 import { randomBytes } from 'node:crypto';
 import type { CheckedInputOf, ResponseOf } from '../../contract/index.ts';
-import { notFinalized } from '../../engine/operations/index.ts';
 import type { ReadableState, RestorePoint } from '../../engine/state/index.ts';
-import {
-  AUTHORING_VERSION,
-  INTEGRITY_VERSION,
-  ROUTES_VERSION,
-} from '../../engine/transaction/index.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
 import { Previews, previewKey } from '../../server/admin/previews.ts';
-import { repairContextOf, requireAllOrNothing } from '../../server/admin/repairs.ts';
+import { repairContextOf } from '../../server/admin/repairs.ts';
 import { withTargetName } from '../../server/admin/targets.ts';
 import { requestSlice } from '../../server/http/pacing.ts';
 import {
@@ -102,7 +96,7 @@ async function start(
     ...rawFilter
   } = input;
   checkFilter(rawFilter, all);
-  if (allOrNothing === true) await checkAllOrNothing(action, call);
+  if (allOrNothing === true) checkAllOrNothing(action);
   const restored = await checkRelease({ action, oldClusterStoppedMs, includeWaiting }, call);
   const release = restored?.options;
   const filter = await resolveFilter(action, rawFilter, call);
@@ -144,27 +138,24 @@ async function start(
     action !== 'retry' && jobOf(call.replica.admin.state, id) === undefined;
   const seen = planHash === hash ? preview : previews.get(planHash ?? key);
   const members = isLimitedToPreview
-    ? previewedMembers({ seen, preview, planHash, filter }, call)
+    ? previewedMembers({ seen, preview, planHash, filter })
     : undefined;
   const { result } = await call.propose(startJob, { ...spec, members }, reason);
   previews.delete(key);
   return { ...report, job: jobView(result), index: result.index };
 }
 
-async function checkAllOrNothing(action: JobSpec['action'], call: Call): Promise<void> {
+function checkAllOrNothing(action: JobSpec['action']): void {
   if (action !== 'abort')
     throw new ApiError('BAD_REQUEST', 'allOrNothing is only for the action abort');
-  await requireAllOrNothing('an all-or-nothing abort', call);
 }
 
-/** Checks that the cluster and the action support the filter, and names its target. */
+/** Checks that the action supports the filter, and names its target. */
 async function resolveFilter(
   action: JobSpec['action'],
   rawFilter: JobSpec['filter'],
   call: Call,
 ): Promise<JobSpec['filter']> {
-  await checkNameFilterIsSupported(rawFilter, call);
-  if (action !== 'retry') await checkPathFilterIsSupported(rawFilter, call);
   const filter = await withTargetName(rawFilter, call);
   // Reject a target with a path. `target` matches a whole service, but the operator may expect
   // transactions on other paths to be spared, and these actions are irreversible.
@@ -190,13 +181,16 @@ interface PreviewComparison {
  * The transactions that the operator saw in the preview, to which the job is limited. Undefined if
  * they are too many to store, or the cluster version is too old. @throws ApiError
  */
-function previewedMembers(
-  { seen, preview, planHash, filter }: PreviewComparison,
-  call: Call,
-): JobMembers | undefined {
+function previewedMembers({
+  seen,
+  preview,
+  planHash,
+  filter,
+}: PreviewComparison): JobMembers | undefined {
   const { members, hash } = seen ?? preview;
-  const canKeep = members !== undefined && call.replica.admin.isAtLeast(INTEGRITY_VERSION);
-  if (seen === undefined ? planHash !== undefined : !canKeep && hash !== preview.hash) {
+  if (
+    seen === undefined ? planHash !== undefined : members === undefined && hash !== preview.hash
+  ) {
     throw new ApiError(
       'NOT_POSSIBLE',
       "other transactions match than in the dry run, or planHash is not from this job's dry run, so nothing was started; make a new dry run",
@@ -212,7 +206,7 @@ function previewedMembers(
       `transactions can come to match this filter, so the job takes at most ${formatCount(JOB_MEMBERS_MAX)}; divide them by createdFromMs and createdToMs`,
     );
   }
-  return canKeep ? members : undefined;
+  return members;
 }
 
 function checkFilter(filter: JobSpec['filter'], all: boolean): void {
@@ -234,28 +228,6 @@ function checkFilter(filter: JobSpec['filter'], all: boolean): void {
       `statuses of a job must be prepared, submitted or aborting, got ${final}`,
     );
   }
-}
-
-/**
- * Rejects a filter by name or labels until the cluster version supports it. An older leader would
- * ignore these fields, and change transactions that do not match.
- */
-async function checkNameFilterIsSupported(
-  { name, labels }: JobSpec['filter'],
-  call: Call,
-): Promise<void> {
-  if ((name ?? labels) === undefined) return;
-  if (await call.read(() => call.replica.admin.isAtLeast(AUTHORING_VERSION))) return;
-  throw new ApiError(
-    'NOT_POSSIBLE',
-    `the filter has a name or labels, and ${notFinalized(AUTHORING_VERSION)}`,
-  );
-}
-
-async function checkPathFilterIsSupported({ path }: JobSpec['filter'], call: Call): Promise<void> {
-  if (path === undefined) return;
-  if (await call.read(() => call.replica.admin.isAtLeast(ROUTES_VERSION))) return;
-  throw new ApiError('NOT_POSSIBLE', `the filter has a path, and ${notFinalized(ROUTES_VERSION)}`);
 }
 
 async function previewOf(

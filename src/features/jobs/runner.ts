@@ -43,7 +43,6 @@ export class JobRunner implements RunningTask {
 
   #startNewJobs(): void {
     const { admin } = this.#leader;
-    if (!admin.isAvailable) return;
     for (const id of RUNNING_JOBS.names(admin.state)) {
       if (this.#activeJobs.has(id)) continue;
       const active = { id };

@@ -25,13 +25,7 @@ import {
   type Patterns,
 } from '../../engine/patterns/index.ts';
 import { Catalog, isErasedGid, type ReadableState, type Topic } from '../../engine/state/index.ts';
-import {
-  dtmKindOf,
-  IMPORT_VERSION,
-  isFinal,
-  MIGRATION_ID_VERSION,
-  type Transaction,
-} from '../../engine/transaction/index.ts';
+import { dtmKindOf, isFinal, type Transaction } from '../../engine/transaction/index.ts';
 import { CLOCK_SKEW_MS_MIN, differenceOf } from './comparison.ts';
 
 /**
@@ -123,7 +117,6 @@ export interface ImportInput extends Pick<ImportContext, 'defaults' | 'hasLateRe
 export const importTransactions = adminCommand({
   name: 'importTransactions',
   needs: 'cluster:admin',
-  since: IMPORT_VERSION,
   run(context: AdminContext, input: ImportInput): AdminOutcome<readonly (string | null)[]> {
     const { state, table, patterns, timeMs, aheadOfWallMs = 0 } = context;
     let migration = migrationOf(state);
@@ -165,7 +158,6 @@ export const importTransactions = adminCommand({
 export const importTopic = adminCommand({
   name: 'importTopic',
   needs: 'cluster:admin',
-  since: IMPORT_VERSION,
   run(
     { topics }: AdminContext,
     input: Pick<Topic, 'name' | 'subscribers'> & { readonly keepOthers: boolean },
@@ -225,7 +217,6 @@ function phaseChangeError(migration: Migration, phase: Phase, nowMs: number): st
 export const setMigrationPhase = adminCommand({
   name: 'setMigrationPhase',
   needs: 'cluster:admin',
-  since: IMPORT_VERSION,
   run(
     { state, timeMs }: AdminContext,
     { phase, isSealed }: { readonly phase: Phase; readonly isSealed: boolean },
@@ -253,7 +244,6 @@ export const setMigrationPhase = adminCommand({
 export const reportRouter = adminCommand({
   name: 'reportRouter',
   needs: 'cluster:admin',
-  since: IMPORT_VERSION,
   run({ state, timeMs }: AdminContext, report: RouterReport): AdminOutcome<null> {
     const migration = migrationOf(state);
     const other = migration.router?.name ?? report.name;
@@ -269,7 +259,6 @@ export const reportRouter = adminCommand({
 export const setMigrationId = adminCommand({
   name: 'setMigrationId',
   needs: 'cluster:admin',
-  since: MIGRATION_ID_VERSION,
   run({ state, timeMs }: AdminContext, { id }: { readonly id: string | null }): AdminOutcome<null> {
     const migration = migrationOf(state);
     const before = migration.id ?? null;

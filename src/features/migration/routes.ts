@@ -5,7 +5,6 @@ import type { CheckedInputOf, ResponseOf } from '../../contract/index.ts';
 import { subscribersProblem } from '../../engine/execution/index.ts';
 import { createPatterns, type ImportedRecord } from '../../engine/patterns/index.ts';
 import type { Transaction } from '../../engine/transaction/index.ts';
-import { MIGRATION_ID_VERSION } from '../../engine/transaction/index.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
 import { checkAllowed } from '../../server/dtm/allowed-urls.ts';
 import { TransactionInputs, validateGid } from '../../server/dtm/index.ts';
@@ -69,7 +68,6 @@ function migrationView({ replica }: Call): ResponseOf<'GET /v1/migration'> {
   const live = isLive(migration, replica.raft.logTimeNowMs());
   return {
     id,
-    canRecordId: replica.admin.isAtLeast(MIGRATION_ID_VERSION),
     clusterId: replica.identity.clusterId,
     phase,
     router: router && { ...router, isLive: live },

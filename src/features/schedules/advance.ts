@@ -16,12 +16,7 @@ import { adminCommand } from '../../engine/admin/index.ts';
 import type { AdminOutcome } from '../../engine/commands/index.ts';
 import { type AdminContext, load } from '../../engine/execution/index.ts';
 import { IncompleteTransactionError } from '../../engine/state/index.ts';
-import {
-  isFinal,
-  isQueued,
-  SCHEDULES_VERSION,
-  type TransactionDefaults,
-} from '../../engine/transaction/index.ts';
+import { isFinal, isQueued, type TransactionDefaults } from '../../engine/transaction/index.ts';
 import { assertThat } from '../../raft/index.ts';
 import { stateAt, withSpan } from './gaps.ts';
 import { withDropped, withMissed } from './losses.ts';
@@ -143,7 +138,6 @@ export function omissionOf(
 export const advanceSchedules = adminCommand({
   name: 'advanceSchedules',
   needs: 'cluster:admin',
-  since: SCHEDULES_VERSION,
   run(
     context: AdminContext,
     input: { readonly steps: readonly Step[]; readonly defaults: TransactionDefaults },

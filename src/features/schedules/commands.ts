@@ -19,20 +19,7 @@ import {
   scheduleTemplateKey,
   writeDocument,
 } from '../../engine/state/index.ts';
-import {
-  ALL_OR_NOTHING_TIMEOUT_VERSION,
-  DEFAULTS_VERSION,
-  DERIVED_GIDS_VERSION,
-  FROZEN,
-  needsVersionText,
-  QUEUES_VERSION,
-  queueAddressOf,
-  REQUIRED_RECEIPTS_VERSION,
-  requiresAnyReceipt,
-  SCHEDULE_LOSSES_VERSION,
-  SCHEDULES_VERSION,
-  usesDefaults,
-} from '../../engine/transaction/index.ts';
+import { FROZEN } from '../../engine/transaction/index.ts';
 import { RESTORED } from './advance.ts';
 import { stateAt, withSpan } from './gaps.ts';
 import {
@@ -102,8 +89,6 @@ interface Trigger extends ById, Pick<QueuedRun, 'retentionMs'> {
   readonly requestId: string;
   /** That of `requestId`, unless the caller has drawn it at random. */
   readonly hash?: string | undefined;
-  /** Only a leader of 1.0.0-rc.3 reads it. */
-  readonly mayBeRandom?: boolean;
 }
 
 export interface Backfill extends ById, Pick<QueuedRun, 'retentionMs'> {
@@ -138,46 +123,12 @@ function done<Result>(
   return isOperator(actor) ? { kind: 'done', result, auditEvent } : { kind: 'done', result };
 }
 
-/** The features of a template that an older leader would ignore. */
-const TEMPLATE_GATES: readonly {
-  readonly version: number;
-  readonly feature: string;
-  readonly isUsedBy: (template: Declaration['template']) => boolean;
-}[] = [
-  {
-    version: DEFAULTS_VERSION,
-    feature: 'using the defaults of 1.0',
-    isUsedBy: ({ options }) => usesDefaults(options),
-  },
-  {
-    version: QUEUES_VERSION,
-    feature: 'a queue',
-    isUsedBy: ({ queryPrepared }) => queueAddressOf(queryPrepared) !== undefined,
-  },
-  {
-    version: ALL_OR_NOTHING_TIMEOUT_VERSION,
-    feature: 'an all-or-nothing timeout',
-    isUsedBy: ({ options }) => options.extensions?.isTimeoutAllOrNothing === true,
-  },
-  {
-    version: REQUIRED_RECEIPTS_VERSION,
-    feature: 'a required receipt',
-    isUsedBy: ({ options }) => requiresAnyReceipt(options),
-  },
-];
-
 export const declareSchedule: ScheduleCommand<Declaration, Change> = {
   name: 'declareSchedule',
   needs: 'txn:write',
-  since: SCHEDULES_VERSION,
   run(context, declaration) {
-    const { state, actor, clusterVersion = 0 } = context;
+    const { state, actor } = context;
     const { id, version, template } = declaration;
-    const unsupported = TEMPLATE_GATES.find(
-      (gate) => clusterVersion < gate.version && gate.isUsedBy(template),
-    );
-    if (unsupported !== undefined)
-      return refuse('NOT_POSSIBLE', needsVersionText(unsupported.feature, unsupported.version));
     if (!isAllowedGid(actor, id)) return refuse('FORBIDDEN', prefixDenial(actor, 'ids'));
     if (isQuarantined(state)) return refuse('NOT_POSSIBLE', IN_QUARANTINE);
     const stored = scheduleOf(state, id);
@@ -344,7 +295,6 @@ function operation<Input extends ById, Result>(
   return {
     name,
     needs: 'schedule:operate',
-    since: SCHEDULES_VERSION,
     run(context, input) {
       const { state, actor } = context;
       const schedule = visibleSchedule(state, actor, input.id);
@@ -407,7 +357,6 @@ export const acknowledgeSchedule: ScheduleCommand<ById, null> = {
     saveSchedule(context.state, id, { ...schedule, ...cleared });
     return done(context, null, 'acknowledge', id);
   }),
-  since: SCHEDULE_LOSSES_VERSION,
 };
 
 /** Why these runs cannot be queued, or undefined. */
@@ -426,7 +375,7 @@ function queueProblemOf(
 export const triggerSchedule = operation<Trigger, string>(
   'triggerSchedule',
   (context, stored, { id, requestId, hash, retentionMs }) => {
-    const { state, index, clusterVersion = 0 } = context;
+    const { state, index } = context;
     if (isQuarantined(state)) return refuse('NOT_POSSIBLE', IN_QUARANTINE);
     const schedule = withoutRestoredRuns(context, stored);
     const known =
@@ -440,7 +389,6 @@ export const triggerSchedule = operation<Trigger, string>(
     const triggerCount = schedule.triggerCount + 1;
     const isDerived =
       hash !== undefined &&
-      clusterVersion >= DERIVED_GIDS_VERSION &&
       (schedule.hasStableGids === true || hasDerivedGid(context, { id, hash }));
     const gid = isDerived
       ? recordUse(context, { id, hash })

@@ -59,11 +59,10 @@ export function declarationOf(input: Input, deps: Deps, nowMs: number): Declarat
   const name =
     (type === 'workflow' ? workflowNameIn(customData) : options.extensions?.name) ?? null;
   const keySeed = newKeySeed();
-  const hasStableGids = input.transaction['stable_gids'] === true || undefined;
   return {
     id,
     version,
-    hasStableGids,
+    hasStableGids: true,
     spec,
     overlap,
     catchupWindowMs,

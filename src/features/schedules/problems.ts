@@ -4,7 +4,6 @@
 import { spanText } from '../../engine/queries/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import { type ReadableState, readDocument, scheduleRange } from '../../engine/state/index.ts';
-import { SCHEDULE_LOSSES_VERSION } from '../../engine/transaction/index.ts';
 import {
   countText,
   type Problem,
@@ -35,7 +34,6 @@ interface Present {
   /** By the wall clocks. */
   readonly nowMs: number;
   readonly clusterTimeMs: number;
-  readonly canAcknowledge: boolean;
 }
 
 /** The text follows the schedule's id. */
@@ -69,7 +67,6 @@ function presentOf({ admin, raft }: LocalReplica): Present {
     state: admin.state,
     nowMs: clusterTimeMs - raft.aheadOfWallMs(),
     clusterTimeMs,
-    canAcknowledge: admin.clusterVersion >= SCHEDULE_LOSSES_VERSION,
   };
 }
 
@@ -143,9 +140,8 @@ function waitingSinceMs(
   return Math.min(occurrenceMs, trigger?.scheduledMs ?? nowMs);
 }
 
-/** No entry may fail the check for days while no command can remove it. */
-function severityOf({ atMs }: Loss, { nowMs, canAcknowledge }: Present): Problem['severity'] {
-  return canAcknowledge && nowMs - atMs < LOSS_MS ? 'problem' : 'warning';
+function severityOf({ atMs }: Loss, { nowMs }: Present): Problem['severity'] {
+  return nowMs - atMs < LOSS_MS ? 'problem' : 'warning';
 }
 
 function missedRuns({ missed, createdMs }: Schedule, present: Present): Finding | undefined {

@@ -27,7 +27,6 @@ import {
   visibleSchedule,
 } from './commands.ts';
 import { declarationOf, requireUnambiguous } from './declaration.ts';
-import { impliesStableGids, mayBeRandomId } from './legacy/timed-gids.ts';
 import { listSchedules } from './listing.ts';
 import { isOwnedBy, notOwnedText } from './owner.ts';
 import { repeatsOf } from './repeats.ts';
@@ -59,13 +58,8 @@ export const scheduleHandlers = {
 
   'POST /v1/schedules/{id}': async (input, call) => {
     requireReleased(call);
-    const given = declarationOf(input, call.deps, nowMsOf(call));
-    const { declaration, preview } = await call.read((stored) => {
-      const isNew = scheduleOf(stored, input.id) === undefined;
-      const isStable = isNew && impliesStableGids(given.type, userAgentOf(call));
-      const full: Declaration = isStable ? { ...given, hasStableGids: true } : given;
-      return { declaration: full, preview: previewOf(stored, input, full, call) };
-    });
+    const declaration = declarationOf(input, call.deps, nowMsOf(call));
+    const preview = await call.read((stored) => previewOf(stored, input, declaration, call));
     const { result, state, index } = await change(call, declareSchedule, declaration, input);
     return { schedule: viewOf(state, input.id, call), change: result, ...preview, index };
   },
@@ -91,8 +85,7 @@ export const scheduleHandlers = {
   ) => {
     requireReleased(call);
     const hash = requestId.startsWith(RANDOM) ? undefined : hashOf(requestId);
-    const mayBeRandom = mayBeRandomId(requestId, userAgentOf(call));
-    const trigger = { id, requestId, hash, mayBeRandom, retentionMs: retentionMsOf(call) };
+    const trigger = { id, requestId, hash, retentionMs: retentionMsOf(call) };
     const { result, index } = await change(call, triggerSchedule, trigger, options);
     return { gid: result, index };
   },
@@ -122,10 +115,6 @@ function previewOf(
   const affected = affectedBy(before, after, presentOf(state, after.updatedMs));
   const surprises = 'cron' in spec ? warningsOfTimes(spec.cron, spec.timeZone) : [];
   return { affected, warnings: [...affected.map(affectedText), ...surprises] };
-}
-
-function userAgentOf({ request }: Call): string {
-  return request.head.headers['user-agent'] ?? '';
 }
 
 function hashOf(requestId: string): string {
@@ -235,14 +224,11 @@ function dryRunOf<Input, Result>(
 ): { result: Result; state: ReadableState } {
   const {
     actor,
-    replica: { admin, raft },
+    replica: { raft },
   } = call;
   const state = scratchCopyOf(stored);
   const time = { timeMs: raft.logTimeNowMs(), aheadOfWallMs: raft.aheadOfWallMs() };
-  const outcome = command.run(
-    { state, ...time, index: 0, actor, reason, clusterVersion: admin.clusterVersion },
-    input,
-  );
+  const outcome = command.run({ state, ...time, index: 0, actor, reason }, input);
   if (outcome.kind === 'refused') throw new ApiError(outcome.code, outcome.message);
   return { result: outcome.result, state };
 }

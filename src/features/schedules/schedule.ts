@@ -7,6 +7,7 @@ import type { Actor } from '../../engine/commands/index.ts';
 import type { AdminContext } from '../../engine/execution/index.ts';
 import {
   Catalog,
+  decodedExtensions,
   type MutableState,
   type ReadableState,
   readDocument,
@@ -148,7 +149,7 @@ export interface Schedule {
   /** A run's idempotency keys derive from this and its gid, so they are the same after a restore. */
   readonly keySeed: string;
   readonly owner: Owner;
-  /** A program has declared it that needs no time in a trigger's gid (legacy/timed-gids.ts). */
+  /** Every declaration sets it. A stored schedule without it has the time in the gids of its triggers. */
   readonly hasStableGids?: true | undefined;
   readonly createdMs: number;
   readonly updatedMs: number;
@@ -225,14 +226,7 @@ export const SCHEDULE_TOTALS = new Catalog<Totals>('schedules', 1);
 /** What the commands that create no run need. A dry run can provide it. */
 export type ScheduleContext = Pick<
   AdminContext,
-  | 'state'
-  | 'timeMs'
-  | 'aheadOfWallMs'
-  | 'behindMs'
-  | 'index'
-  | 'actor'
-  | 'reason'
-  | 'clusterVersion'
+  'state' | 'timeMs' | 'aheadOfWallMs' | 'behindMs' | 'index' | 'actor' | 'reason'
 >;
 
 export function wallMsOf({ timeMs, aheadOfWallMs = 0 }: ScheduleContext): number {
@@ -287,7 +281,13 @@ export function scheduleOf(state: ReadableState, id: string): Schedule | undefin
 }
 
 export function templateOf(state: ReadableState, id: string): Template {
-  return readDocument(state, scheduleTemplateKey(id)) as Template;
+  const template = readDocument(state, scheduleTemplateKey(id)) as Template;
+  const { options } = template;
+  if (options.extensions === undefined) return template;
+  return {
+    ...template,
+    options: { ...options, extensions: decodedExtensions(options.extensions) },
+  };
 }
 
 /** A violation undoes the command. Each compares two versions, so no stored data can cause one. */

@@ -7,8 +7,6 @@ import { systemClock, systemRandom } from '../../base/system.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import { recordedTraceOf } from '../../engine/state/index.ts';
 import type { TransactionTrace } from '../../engine/transaction/index.ts';
-import { PLATFORM_VERSION } from '../../engine/transaction/index.ts';
-import { clusterVersionOf } from '../../raft/index.ts';
 import type { FeatureDeps } from '../../server/admin/feature.ts';
 import { readContext } from './context.ts';
 import type { SpanDeps } from './span.ts';
@@ -61,14 +59,7 @@ export class Tracing {
     await this.#queue?.stop();
   }
 
-  /**
-   * Returns undefined until the rolling upgrade to `PLATFORM_VERSION` is finalized, because an
-   * older node would lose the trace context when it rewrites a transaction.
-   */
-  request(engine: Coordinator, header: (name: string) => unknown): TracedRequest | undefined {
-    const state = this.#deps.replica()?.store.apply;
-    if (state === undefined || clusterVersionOf(state.configuration) < PLATFORM_VERSION)
-      return undefined;
+  request(engine: Coordinator, header: (name: string) => unknown): TracedRequest {
     return new TracedRequest(
       engine,
       this.#spanDeps,

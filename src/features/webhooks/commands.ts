@@ -8,11 +8,7 @@ import { adminCommand } from '../../engine/admin/index.ts';
 import { type AdminOutcome, refuse } from '../../engine/commands/index.ts';
 import type { AdminContext } from '../../engine/execution/index.ts';
 import { Catalog, type ReadableState } from '../../engine/state/index.ts';
-import {
-  MANAGEMENT_VERSION,
-  PLATFORM_VERSION,
-  redactedUrl,
-} from '../../engine/transaction/index.ts';
+import { redactedUrl } from '../../engine/transaction/index.ts';
 import { DEAD_QUEUE, NEW_QUEUE, Outbox, WEBHOOKS, type Webhook } from './outbox.ts';
 
 /**
@@ -77,7 +73,6 @@ export function refusalToAddWebhook(state: ReadableState, name: string): string 
 export const addWebhook = adminCommand({
   name: 'addWebhook',
   needs: 'security:admin',
-  since: PLATFORM_VERSION,
   run({ state }: AdminContext, hook: Webhook): AdminOutcome<null> {
     const refusal = refusalToAddWebhook(state, hook.name);
     if (refusal !== undefined) return refuse('NOT_POSSIBLE', refusal);
@@ -155,7 +150,6 @@ function replace(
 export const editWebhook = adminCommand({
   name: 'editWebhook',
   needs: 'security:admin',
-  since: MANAGEMENT_VERSION,
   run(context: AdminContext, edit: WebhookRef & WebhookEdit): AdminOutcome<WebhookView> {
     const hook = hookOf(context.state, edit);
     if (hook === undefined) return GONE;
@@ -174,7 +168,6 @@ function pause(context: AdminContext, hook: Webhook, isGone: boolean) {
 export const pauseWebhook = adminCommand({
   name: 'pauseWebhook',
   needs: 'txn:operate',
-  since: MANAGEMENT_VERSION,
   run(context: AdminContext, ref: WebhookRef): AdminOutcome<WebhookView> {
     const hook = hookOf(context.state, ref);
     if (hook === undefined) return GONE;
@@ -186,7 +179,6 @@ export const pauseWebhook = adminCommand({
 export const resumeWebhook = adminCommand({
   name: 'resumeWebhook',
   needs: 'txn:operate',
-  since: MANAGEMENT_VERSION,
   run(context: AdminContext, ref: WebhookRef): AdminOutcome<WebhookView> {
     const hook = hookOf(context.state, ref);
     if (hook === undefined) return GONE;
@@ -279,7 +271,6 @@ export const recordDeliveries = adminCommand({
 export const recordGoneReceiver = adminCommand({
   name: 'recordGoneReceiver',
   needs: 'cluster:admin',
-  since: MANAGEMENT_VERSION,
   run: (context: AdminContext, progress: Progress) => record(context, progress, true),
 });
 

@@ -29,7 +29,7 @@ export class WebhookDispatcher implements RunningTask {
     this.#receiverOf = receiverOf;
     for (const catalog of [WEBHOOKS, ABANDONED_OUTBOXES]) {
       leader.watch(catalog, () => {
-        this.#mustReadHooks = admin.isAvailable;
+        this.#mustReadHooks = true;
       });
     }
     this.applied();

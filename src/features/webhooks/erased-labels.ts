@@ -8,7 +8,6 @@ import { type AdminOutcome, CLUSTER_ACTOR } from '../../engine/commands/index.ts
 import type { AdminContext } from '../../engine/execution/index.ts';
 import type { Leader, RunningTask } from '../../engine/replica/index.ts';
 import { ERASURES, hasErasures, isErasedGid } from '../../engine/state/index.ts';
-import { ERASURE_VERSION } from '../../engine/transaction/index.ts';
 import { Outbox, WEBHOOKS } from './outbox.ts';
 
 interface Events {
@@ -26,7 +25,6 @@ const REPEAT_MS = 3_600_000;
 export const dropEventLabels = adminCommand({
   name: 'dropEventLabels',
   needs: 'cluster:admin',
-  since: ERASURE_VERSION,
   run({ state }: AdminContext, { id, queue, numbers }: Events): AdminOutcome<null> {
     const outbox = new Outbox(state, id);
     for (const number of numbers) outbox.dropLabels(queue, number);

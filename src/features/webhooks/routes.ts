@@ -3,8 +3,6 @@
 
 import { randomBytes } from 'node:crypto';
 import type { CheckedInputOf } from '../../contract/index.ts';
-import { MANAGEMENT_VERSION, PLATFORM_VERSION } from '../../engine/transaction/index.ts';
-import { clusterVersionOf } from '../../raft/index.ts';
 import { withAudit } from '../../server/admin/audited.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
 import { isPostableUrl } from '../../server/config/index.ts';
@@ -38,7 +36,6 @@ export const webhookHandlers = {
     const { name, url, statuses = null, types = null, gidPrefix = null } = fields;
     checkUrl(url, call);
     const refusal = await call.read((state) => refusalToAddWebhook(state, name));
-    requireVersion('webhooks need', PLATFORM_VERSION, call);
     if (refusal !== undefined) throw new ApiError('NOT_POSSIBLE', refusal);
     const [id, secret] = [randomBytes(9).toString('base64url'), newSigningSecret()];
     const hook = { ...fields, statuses, types, gidPrefix, id, secret, previous: null };
@@ -52,7 +49,7 @@ export const webhookHandlers = {
     if (Object.values<unknown>(edit).every((value) => value === undefined))
       throw new ApiError('BAD_REQUEST', 'an edit needs at least one field to change');
     if (edit.url !== undefined) checkUrl(edit.url, call);
-    const hook = await requireEditableWebhook(name, call);
+    const hook = await requireWebhook(name, call);
     const changed = edited(call.replica.admin.state, hook, edit);
     if (typeof changed === 'string') throw new ApiError('NOT_POSSIBLE', changed);
     if (dryRun) return { webhook: viewOf(changed, call), index: null };
@@ -128,27 +125,12 @@ async function requireWebhook(name: string, call: Call): Promise<Webhook> {
   return hook;
 }
 
-/** @throws ApiError */
-function requireVersion(what: string, version: number, { replica }: Call): void {
-  if (clusterVersionOf(replica.store.apply.configuration) >= version) return;
-  throw new ApiError(
-    'NOT_POSSIBLE',
-    `${what} cluster version ${version}; upgrade all nodes, and then run "assent upgrade finalize"`,
-  );
-}
-
-async function requireEditableWebhook(name: string, call: Call): Promise<Webhook> {
-  const hook = await requireWebhook(name, call);
-  requireVersion('editing and pausing webhooks need', MANAGEMENT_VERSION, call);
-  return hook;
-}
-
 async function pauseOrResume(
   command: typeof pauseWebhook,
   { name, reason, dryRun }: CheckedInputOf<'POST /v1/webhooks/{name}/pause'>,
   call: Call,
 ) {
-  const hook = await requireEditableWebhook(name, call);
+  const hook = await requireWebhook(name, call);
   if (dryRun) return { webhook: viewOf(hook, call), index: null };
   const { result, index } = await call.propose(command, { id: hook.id, name }, reason);
   return { webhook: result, index };

@@ -16,7 +16,7 @@ import { assertThat } from './assert.ts';
 import { becomeFollower } from './become-follower.ts';
 import { checkAgainstCommitted, checkAppend } from './divergence.ts';
 import { entryBytes } from './log/window.ts';
-import { clusterVersionOf, isMember } from './membership.ts';
+import { isMember } from './membership.ts';
 import { repeatForwardedReads } from './read-index.ts';
 import type { CoreState } from './state.ts';
 import { noteEndedTransfers } from './transfer.ts';
@@ -31,9 +31,6 @@ import type {
   SnapshotMeta,
   Term,
 } from './types.ts';
-
-/** The first cluster version with the `recovering` flag. Older versions reject unknown flags. */
-const RECOVERING_FLAG_VERSION = 5;
 
 // ------------------------------------------------------------------------------------- the leader
 
@@ -78,8 +75,7 @@ function respondToHeartbeat(state: CoreState, message: Heartbeat): void {
     round: message.round,
     wallMs: state.now.wallMs,
     ...(state.lowSpaceSinceMs !== undefined && { isSpaceLow: true }),
-    ...(state.recovering &&
-      clusterVersionOf(state.configuration) >= RECOVERING_FLAG_VERSION && { recovering: true }),
+    ...(state.recovering && { recovering: true }),
   });
 }
 

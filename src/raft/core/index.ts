@@ -4,6 +4,7 @@ export { LEASE_FRACTION } from './leader.ts';
 export { MEMBERS_MAX, VOTERS_MAX } from './members/plan.ts';
 export {
   CLUSTER_VERSION_MAX,
+  CLUSTER_VERSION_MIN,
   clusterVersionOf,
   highestId,
   isJoint,

@@ -10,7 +10,6 @@ import {
   type Requester,
 } from '../../engine/commands/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
-import type { LocalReplica } from '../../engine/replica/index.ts';
 
 /**
  * Generates a gid with the actor's prefix. So a service that gets its gids from the cluster can be
@@ -21,17 +20,13 @@ export function newGidFor({ gidPrefix = '' }: Actor): string {
 }
 
 /** Wraps the engine so that it acts in the requester's name, and within its permissions. */
-export function actingAs(
-  engine: Coordinator,
-  replica: LocalReplica | undefined,
-  requester: Requester,
-): Coordinator {
+export function actingAs(engine: Coordinator, requester: Requester): Coordinator {
   const { actor } = requester;
   const withRequester = (request: OperationRequest): OperationRequest => {
     // dtm's forceStop request has its own reason field.
     const reason =
       requester.reason === '' && request.kind === 'forceStop' ? request.reason : requester.reason;
-    return replica?.admin.withRequester(request, { actor, reason }) ?? request;
+    return { requester: { actor, reason }, ...request };
   };
   return {
     execute: (request, timeoutMs) => {

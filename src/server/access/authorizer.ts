@@ -121,7 +121,7 @@ export class Authorizer {
    */
   engineFor({ rule, actor }: Permit, engine: Coordinator): Coordinator {
     if (actor.method === 'anonymous' && rule.needs === 'txn:write') return engine;
-    const acting = actingAs(engine, this.#replica, { actor, reason: '' });
+    const acting = actingAs(engine, { actor, reason: '' });
     if (actor.method !== 'anonymous' || !rule.allowsAnonymous || !rule.isMutating) return acting;
     return {
       ...acting,

@@ -21,7 +21,7 @@ export async function auditAction(
   const recording = replica.admin
     .propose(recordNote, auditEvent, { actor, reason })
     .then((proposed) => {
-      if (proposed.kind === 'done' || !replica.admin.isAvailable) return;
+      if (proposed.kind === 'done' || replica.admin.isOutdated) return;
       if (
         auditEvent.outcome === 'begun' &&
         ['FORBIDDEN', 'UNAUTHENTICATED'].includes(proposed.code)

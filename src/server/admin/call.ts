@@ -103,7 +103,6 @@ export class Call {
 
   /** Await this before returning payloads. @throws ApiError if the read cannot be audited. */
   async auditPayloadRead(gid: string, reason: string | undefined): Promise<void> {
-    if (!this.replica.admin.isAvailable) return;
     const waitMs = this.deps.authorizer.auditThrottle.takePayloadRead();
     if (waitMs > 0) {
       throw new ApiError(
@@ -135,7 +134,7 @@ export class Call {
   coordinator(reason = ''): Coordinator {
     const { replica, actor, request } = this;
     const own = new ClientCoordinator(replica.coordinator, () => false, request.writes);
-    return actingAs(own, replica, { actor, reason });
+    return actingAs(own, { actor, reason });
   }
 
   /**

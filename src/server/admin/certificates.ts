@@ -4,20 +4,16 @@
 import type { X509Certificate } from 'node:crypto';
 import type { ResponseOf } from '../../contract/index.ts';
 import { recordNote } from '../../engine/admin/index.ts';
-import { INTEGRITY_VERSION } from '../../engine/transaction/index.ts';
-import { clusterVersionOf } from '../../raft/index.ts';
-import { isLoopback } from '../config/checks.ts';
 import { exposureWarnings } from '../config/index.ts';
-import { trustOf } from '../peer/index.ts';
 import { type Certificates, expiryMsOf, namesOf } from '../tls/index.ts';
-import type { Handlers, V1Deps } from './call.ts';
+import type { Handlers } from './call.ts';
 
 type CertificatesByUse = ResponseOf<'GET /v1/certificates'>['uses'];
 
 export const certificatesHandlers = {
   'GET /v1/certificates': (_input, { deps }) => {
     const uses = certificatesByUse(deps.certificates);
-    const warnings = warningsOf(deps);
+    const warnings = exposureWarnings(deps.settings.started);
     return warnings.length === 0 ? { uses } : { uses, warnings };
   },
 
@@ -45,15 +41,6 @@ export const certificatesHandlers = {
     return { uses };
   },
 } satisfies Partial<Handlers>;
-
-function warningsOf({ settings: { started }, status }: V1Deps): readonly string[] {
-  const warnings = exposureWarnings(started);
-  const configuration = status.raft()?.configuration;
-  const isOld = configuration !== undefined && clusterVersionOf(configuration) < INTEGRITY_VERSION;
-  if (!isOld || isLoopback(started.listen.peerHost) || trustOf(started).isCertified)
-    return warnings;
-  return [...warnings, 'nodes that prove no secret are accepted until the upgrade is finalized'];
-}
 
 function certificatesByUse({ keyrings, others }: Certificates): CertificatesByUse {
   const callCertificates = others.map(({ use, certificates, loadedAtMs, problem }) => ({

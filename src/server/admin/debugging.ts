@@ -65,7 +65,7 @@ function fanOut<N extends DebuggingName>(kind: N) {
         | undefined;
       if (reply?.answer !== undefined) return { nodeId, answer: reply.answer, problem: null };
       const problem =
-        reply === undefined && !rpc.isOlder(nodeId)
+        reply === undefined
           ? `it does not answer node ${call.replica.identity.nodeId}`
           : 'its release does not know this request';
       return { nodeId, answer: null, problem: reply?.problem ?? problem };

@@ -5,6 +5,8 @@ import { differencesOf } from '../../engine/members/index.ts';
 import type { Count, QueryContext } from '../../engine/queries/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import { readListed } from '../../engine/store/index.ts';
+import { NOT_FINALIZED } from '../../engine/transaction/index.ts';
+import { CLUSTER_VERSION_MIN } from '../../raft/index.ts';
 import { requestSlice } from '../http/pacing.ts';
 import { ApiError, type Handlers } from './call.ts';
 import { blockedKeys } from './concurrency-keys.ts';
@@ -117,7 +119,9 @@ function clusterView(
 ): Overview['cluster'] {
   const { term, clockSuspect } = raft.status();
   const self = `node ${identity.nodeId}`;
+  const isOutdated = !isStale && clusterVersion < CLUSTER_VERSION_MIN;
   const problems = [
+    isOutdated && NOT_FINALIZED.message,
     isStale && `${self} reaches no leader that has a majority`,
     quarantine.isActive && 'the cluster is in quarantine',
     // `well` is the API's word for healthy.
@@ -146,7 +150,7 @@ function clusterView(
   ].filter((problem) => problem !== false);
   const healthIfAvailable = problems.length === 0 ? 'well' : 'degraded';
   return {
-    health: isStale || quarantine.isActive ? 'unavailable' : healthIfAvailable,
+    health: isStale || isOutdated || quarantine.isActive ? 'unavailable' : healthIfAvailable,
     problems,
     leaderId: leaderId ?? null,
     term,

@@ -13,23 +13,9 @@ import {
 } from '../../engine/admin/index.ts';
 import type { RepairContext, RepairRequest } from '../../engine/commands/index.ts';
 import { findLeftoverKeys } from '../../engine/queries/index.ts';
-import {
-  planMismatch,
-  planRepair,
-  possibleRepairs,
-  repairReport,
-} from '../../engine/repairs/index.ts';
+import { planRepair, possibleRepairs, repairReport } from '../../engine/repairs/index.ts';
 import { readTransaction } from '../../engine/store/index.ts';
-import {
-  ALL_OR_NOTHING_TIMEOUT_VERSION,
-  INTEGRITY_VERSION,
-  needsVersionText,
-  PROVIDERS_VERSION,
-  QUEUES_VERSION,
-  queueAddressOf,
-  redactedUrl,
-  type Transaction,
-} from '../../engine/transaction/index.ts';
+import { queueAddressOf, redactedUrl, type Transaction } from '../../engine/transaction/index.ts';
 import { checkCorrection, checkHeaderChanges, lostRegistration, shownValue } from '../dtm/index.ts';
 import { inputLimits } from '../dtm/input-defaults.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
@@ -40,12 +26,9 @@ const PREVIEWS_MAX = 1_000;
 
 const listRepairs: Handlers['GET /v1/transactions/{gid}/repairs'] = async ({ gid }, call) => {
   const stored = await find(gid, call);
-  const editsHeaders = call.replica.admin.isAtLeast(PROVIDERS_VERSION);
   return {
     gid,
-    actions: possibleRepairs(stored, repairContextOf(call)).filter(
-      ({ action }) => editsHeaders || action !== 'edit-headers',
-    ),
+    actions: possibleRepairs(stored, repairContextOf(call)),
     repairs: repairViews(stored),
   };
 };
@@ -57,7 +40,6 @@ export const repairHandlers = (repair = repairHandler(new Previews<string>(PREVI
     'POST /v1/transactions/{gid}/retry': (input, call) =>
       repair({ ...input, action: 'retry' }, call),
     'POST /v1/transactions/{gid}/abort': async (input, call) => {
-      if (input.allOrNothing === true) await requireAllOrNothing('an all-or-nothing abort', call);
       return repair({ ...input, action: 'abort' }, call);
     },
     'POST /v1/transactions/{gid}/acknowledge': async ({ gid, reason }, call) => {
@@ -89,8 +71,6 @@ export const repairHandlers = (repair = repairHandler(new Previews<string>(PREVI
       return repair({ ...input, registration, action: 'add-branch' }, call);
     },
     'POST /v1/transactions/{gid}/edit-headers': async (input, call) => {
-      if (!(await call.read(() => call.replica.admin.isAtLeast(PROVIDERS_VERSION))))
-        throw new ApiError('NOT_POSSIBLE', needsVersionText('this', PROVIDERS_VERSION));
       const { definition } = await find(input.gid, call);
       orBadRequest(() => checkHeaderChanges(input.headers, definition.protocol));
       return repair({ ...input, action: 'edit-headers' }, call);
@@ -98,7 +78,7 @@ export const repairHandlers = (repair = repairHandler(new Previews<string>(PREVI
     'POST /v1/transactions/{gid}/edit-branch': async (input, call) => {
       const stored = await find(input.gid, call);
       orBadRequest(() => checkCorrection(input, stored, inputLimits(call.deps.settings.current)));
-      if (input.url !== undefined) await requireCallable(input.url, call);
+      if (input.url !== undefined) requireCallable(input.url, call);
       const result = await repair({ ...input, action: 'edit-branch' }, call);
       const old =
         stored.definition.branches.find(
@@ -111,18 +91,10 @@ export const repairHandlers = (repair = repairHandler(new Previews<string>(PREVI
     },
   }) satisfies Partial<Handlers>;
 
-async function requireCallable(url: string, call: Call): Promise<void> {
-  if (queueAddressOf(url) === undefined) {
-    const refusal = call.deps.egress.refusalOfUrl(url);
-    if (refusal !== undefined) throw new ApiError('BAD_REQUEST', `url ${refusal}`);
-  } else if (!(await call.read(() => call.replica.admin.isAtLeast(QUEUES_VERSION))))
-    throw new ApiError('NOT_POSSIBLE', needsVersionText('a queue', QUEUES_VERSION));
-}
-
-/** An older leader would ignore the option, and end the workflow after its pivot. */
-export async function requireAllOrNothing(subject: string, call: Call): Promise<void> {
-  if (await call.read(() => call.replica.admin.isAtLeast(ALL_OR_NOTHING_TIMEOUT_VERSION))) return;
-  throw new ApiError('NOT_POSSIBLE', needsVersionText(subject, ALL_OR_NOTHING_TIMEOUT_VERSION));
+function requireCallable(url: string, call: Call): void {
+  if (queueAddressOf(url) !== undefined) return;
+  const refusal = call.deps.egress.refusalOfUrl(url);
+  if (refusal !== undefined) throw new ApiError('BAD_REQUEST', `url ${refusal}`);
 }
 
 /** Runs a validator of dtm's API, and turns its error into a `BAD_REQUEST` of the admin API. */
@@ -141,23 +113,12 @@ type RepairInput = RepairRequest & {
   readonly dryRun: boolean;
 };
 
-/** The repairs for a cluster restored from a backup. `release` ends a transaction's quarantine. */
-const RESTORE_ACTIONS: ReadonlySet<string> = new Set(['add-branch', 'reverse', 'release']);
-
 function repairHandler(previews: Previews<string>) {
   return async (
     { reason, dryRun, planHash: requestedHash, ...request }: RepairInput,
     call: Call,
   ): Promise<ResponseOf<'POST /v1/transactions/{gid}/retry'>> => {
     const { gid, action } = request;
-    const hasVersion = () => call.replica.admin.isAtLeast(INTEGRITY_VERSION);
-    const isUpgraded = hasVersion() || (await call.read(hasVersion));
-    if (!isUpgraded && RESTORE_ACTIONS.has(action))
-      throw new ApiError('NOT_POSSIBLE', needsVersionText('this', INTEGRITY_VERSION));
-    // A leader of an older version would ignore `outcome`, and mark the call as succeeded.
-    const knowsOutcomes = () => call.replica.admin.isAtLeast(PROVIDERS_VERSION);
-    if ('outcome' in request && request.outcome !== undefined && !(await call.read(knowsOutcomes)))
-      throw new ApiError('NOT_POSSIBLE', needsVersionText('outcome', PROVIDERS_VERSION));
     const key = previewKey(call.actor, { ...request, rollBackParent: true });
     if (dryRun) {
       // The preview shows what `rollBackParent` would allow.
@@ -166,12 +127,6 @@ function repairHandler(previews: Previews<string>) {
       return { gid, action, ...report, index: null };
     }
     const planHash = requestedHash ?? previews.get(key);
-    // A leader of an older version ignores the plan hash, so this node compares it first.
-    const mismatch =
-      isUpgraded || planHash === undefined
-        ? undefined
-        : planMismatch(await reportOf(request, call), planHash);
-    if (mismatch !== undefined) throw new ApiError(mismatch.code, mismatch.message);
     const { result, index } = await call.propose(
       repairTransaction,
       { ...request, planHash },
@@ -223,7 +178,6 @@ export function repairContextOf({ replica, actor }: Call): RepairContext {
     behindMs: replica.raft.clockSkew()?.behindMs,
     by: actor.name,
     reason: '',
-    clusterVersion: replica.admin.clusterVersion,
   };
 }
 

@@ -13,13 +13,6 @@ import { isInvalidRecipient } from '../../engine/backup/index.ts';
 import { settingsDenial } from '../../engine/commands/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import type { ReadableState } from '../../engine/state/index.ts';
-import {
-  MANAGEMENT_VERSION,
-  needsVersionText,
-  PLATFORM_VERSION,
-  ROUTES_VERSION,
-} from '../../engine/transaction/index.ts';
-import { clusterVersionOf } from '../../raft/index.ts';
 import { configProblems } from '../config/checks.ts';
 import { type Config, SETTINGS } from '../config/schema.ts';
 import { parseSetting, type Setting, type SettingValue } from '../config/values.ts';
@@ -117,7 +110,6 @@ async function change(
   const changes = settingChanges(before.values, values);
   const denial = settingsDenial(call.actor, changes);
   if (denial !== undefined) throw new ApiError('FORBIDDEN', denial);
-  requireClusterVersion(call.replica, changes);
   for (const recipient of itemsOf(String(values['backup.recipients'] ?? ''))) {
     if (await isInvalidRecipient(recipient))
       throw new ApiError('BAD_REQUEST', `backup.recipients: ${recipient} has a typo`);
@@ -134,29 +126,6 @@ async function change(
     reason,
   );
   return { version: result, changes, index };
-}
-
-/**
- * The cluster version (raised by finalizing an upgrade) that a setting needs. A leader of an older
- * release would ignore the setting, and for example write unencrypted backups or delete
- * transactions that are not archived.
- */
-const MIN_CLUSTER_VERSIONS = [
-  [/^backup\.(compression|recipients)$/, MANAGEMENT_VERSION],
-  [/^(archive|backup)\./, PLATFORM_VERSION],
-  [/^(cluster\.preferredLeaderZone|targets\.adaptiveConcurrency)$/, ROUTES_VERSION],
-] as const;
-
-function requireClusterVersion(
-  { store }: LocalReplica,
-  changes: readonly { readonly name: string }[],
-): void {
-  for (const [names, version] of MIN_CLUSTER_VERSIONS) {
-    const unsupported = changes.find(({ name }) => names.test(name));
-    if (unsupported === undefined || clusterVersionOf(store.apply.configuration) >= version)
-      continue;
-    throw new ApiError('NOT_POSSIBLE', needsVersionText(unsupported.name, version));
-  }
 }
 
 /** Returns the setting if it can be changed at runtime ("live"), or else throws. */

@@ -86,13 +86,7 @@ export const targetHandlers = {
     return change(call, input, { kind: 'limits', limits });
   },
   'GET /v1/alerts': async ({ state, limit }, call) => {
-    const all = await call.read(() => call.replica.alerts?.list());
-    if (all === undefined) {
-      throw new ApiError(
-        'NOT_POSSIBLE',
-        'until the upgrade is finalized only the leader has the alerts, and it has an older version or does not answer',
-      );
-    }
+    const all = await call.read(() => call.replica.alerts?.list() ?? []);
     const views = all.map(alertView).reverse();
     const states = state === undefined ? ['open', 'ended'] : [state];
     const alerts = states.flatMap((wanted) => views.filter((alert) => alert.state === wanted));

@@ -13,6 +13,7 @@
 
 import { addressText, type HostPort } from '../../base/addresses.ts';
 import type { Member } from '../../raft/index.ts';
+import { CLUSTER_VERSION_MIN } from '../../raft/index.ts';
 import type { JoiningNode, Probe } from '../peer/index.ts';
 
 export interface BootstrapDeps {
@@ -89,6 +90,8 @@ export class BootstrapRounds {
       if (result.node.expect !== expect) {
         return wait(`cluster.expect is ${expect} here, and ${result.node.expect} at ${address}`);
       }
+      if (result.node.clusterVersionMax < CLUSTER_VERSION_MIN)
+        return wait(`${address} runs a release that cannot run beside this one`);
       voters.push({
         nodeId: voters.length + 1,
         birthId: result.node.birthId,

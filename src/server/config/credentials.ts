@@ -3,7 +3,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { decodeTextFile } from '../../shared/text-file.ts';
-import { DEPRECATED_KEYS } from './deprecated-keys.ts';
 import { ConfigError } from './index.ts';
 import { SETTINGS } from './schema.ts';
 
@@ -11,9 +10,8 @@ import { SETTINGS } from './schema.ts';
 export function readCredentials(directory: string | undefined): ReadonlyMap<string, string> {
   const credentials = new Map<string, string>();
   if (!directory) return credentials;
-  for (const path of [...SETTINGS.keys(), ...DEPRECATED_KEYS.keys()]) {
-    const setting = SETTINGS.get(DEPRECATED_KEYS.get(path)?.path ?? path);
-    if (setting === undefined || !('isSecret' in setting)) continue;
+  for (const [path, setting] of SETTINGS) {
+    if (!('isSecret' in setting)) continue;
     try {
       const value = decodeTextFile(readFileSync(join(directory, path))).trim();
       if (value !== '') credentials.set(path, value);

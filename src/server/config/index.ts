@@ -7,7 +7,6 @@
 
 import { nodeLocalArchiveProblems, readAwsEnvironment } from './archive.ts';
 import { configProblems } from './checks.ts';
-import { GRPC_CERTIFICATES_KEY } from './deprecated-keys.ts';
 import { discoveryDefaults, discoveryWarnings, isUnknownDriver } from './discovery.ts';
 import { DTM_KEYS } from './dtm-keys.ts';
 import { readGoEnvironment } from './proxies.ts';
@@ -100,13 +99,7 @@ function winners(findings: Findings): ReadonlyMap<string, Assignment> {
 function applyDerivedDefaults(
   values: Map<string, SettingValue>,
   chosen: ReadonlyMap<string, Assignment>,
-  all: readonly Assignment[],
 ): void {
-  // The deprecated gRPC key alone enables TLS only for gRPC. If the current key is set too, the
-  // leftover must not disable TLS on the HTTP API.
-  const names = all.filter(({ path }) => path === 'tls.certificatesFile').map(({ name }) => name);
-  const isGrpcOnly = names.length > 0 && names.every((name) => name === GRPC_CERTIFICATES_KEY);
-  if (isGrpcOnly && !chosen.has('tls.apis')) values.set('tls.apis', 'grpc');
   // With an IPv4-only address list, listen on IPv4 only. Over IPv6, a client would bypass a
   // denylist, and not match an allowlist or a trusted proxy.
   const hasIpv4List = ADDRESS_LISTS.some((path) => /^[^:]+$/.test(values.get(path) as string));
@@ -167,7 +160,7 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
       findings.problems.push(`${assignment.origin}: ${assignment.name} ${parsed.problem}`);
     }
   }
-  applyDerivedDefaults(values, chosen, findings.assignments);
+  applyDerivedDefaults(values, chosen);
   // A dtm configuration formats an empty data directory by itself only with BoltDB. With a shared
   // store, dtm may have replicas, and each would become a cluster of its own.
   const hasClusterSettings = [...chosen.keys()].some((path) =>

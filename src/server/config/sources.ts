@@ -1,7 +1,6 @@
-// Reads settings from the environment and from flags, and resolves dtm's keys and deprecated names.
+// Reads settings from the environment and from flags, and resolves dtm's keys.
 // An assignment remembers where it was made, so that an error can point there.
 
-import { DEPRECATED_KEYS } from './deprecated-keys.ts';
 import { DTM_KEYS, type DtmKey, dtmEnvironmentName, isInEnvironment } from './dtm-keys.ts';
 import { convertDtmValue } from './dtm-values.ts';
 import { SETTINGS } from './schema.ts';
@@ -32,26 +31,19 @@ type SourceLocation = Pick<Assignment, 'rank' | 'name' | 'origin'>;
 
 const DTM_BY_KEY = new Map(DTM_KEYS.map((entry) => [entry.key, entry]));
 
-/** Whether this name, which may be dtm's or a deprecated one, sets a text setting. */
+/** Whether this name, which may be dtm's, sets a text setting. */
 export function isTextKey(name: string): boolean {
   const dtmKey = DTM_BY_KEY.get(name);
-  const path = dtmKey?.kind === 'sets' ? dtmKey.path : DEPRECATED_KEYS.get(name)?.path;
-  return SETTINGS.get(path ?? name)?.kind === 'text';
+  const path = dtmKey?.kind === 'sets' ? dtmKey.path : name;
+  return SETTINGS.get(path)?.kind === 'text';
 }
 
 /** Adds one setting to `findings`. Returns false if its name is unknown. */
 export function record(findings: Findings, at: SourceLocation, value: unknown): boolean {
   const dtmKey = DTM_BY_KEY.get(at.name);
-  const deprecated = DEPRECATED_KEYS.get(at.name);
   if (SETTINGS.has(at.name)) findings.assignments.push({ ...at, path: at.name, value });
   else if (dtmKey !== undefined) recordDtmKey(findings, at, dtmKey, value);
-  else if (deprecated === undefined) return false;
-  else {
-    findings.warnings.push(`${at.origin}: ${at.name} is deprecated: ${deprecated.advice}`);
-    const { path, convert } = deprecated;
-    if (path !== undefined && value !== '')
-      findings.assignments.push({ ...at, path, value: convert?.(value) ?? value });
-  }
+  else return false;
   return true;
 }
 
@@ -79,10 +71,7 @@ function recordDtmKey(
 }
 
 const PATH_BY_ENVIRONMENT = new Map([
-  ...[...SETTINGS.keys(), ...DEPRECATED_KEYS.keys()].map((path): [string, string] => [
-    environmentName(path),
-    path,
-  ]),
+  ...[...SETTINGS.keys()].map((path): [string, string] => [environmentName(path), path]),
   ...DTM_KEYS.filter(isInEnvironment).map(({ key }): [string, string] => [
     dtmEnvironmentName(key),
     key,

@@ -22,8 +22,7 @@ import { fullPathSuggestion, nearest, suggestion } from './suggestions.ts';
 
 const FILE_BYTES_MAX = 1_048_576;
 const HINTS_MAX = 5;
-/** `etcd` has only deprecated keys. */
-const OUR_SECTIONS = [...Object.keys(SCHEMA), 'etcd'];
+const OUR_SECTIONS = Object.keys(SCHEMA);
 const DTM_NAMES = DTM_KEYS.map(({ key }) => key);
 const DTM_SECTIONS = DTM_NAMES.flatMap((key) => key.split('.').slice(0, -1));
 const TOP_LEVEL_NAMES = [...OUR_SECTIONS, ...DTM_NAMES.map((key) => key.replace(/\..*/, ''))];

@@ -23,16 +23,11 @@ export function checkAllowed(egress: Egress, url: string, field: string): void {
 
 /** Which of the transaction's URLs is forbidden and why, or undefined. */
 export function forbiddenUrlOf(
-  egress: Pick<Egress, 'refusalOfUrl' | 'refusalOfHost'>,
+  egress: Pick<Egress, 'refusalOfUrl'>,
   input: Pick<TransactionInput, 'type' | 'queryPrepared' | 'options'> & Partial<TransactionInput>,
 ): string | undefined {
   const { type, protocol = 'http', steps = [], queryPrepared = '' } = input;
   const refusalOf = (url: string) => egress.refusalOfUrl(unambiguousUrl(protocol, url));
-  const { branchHeaders } = input.options;
-  for (const name in branchHeaders) {
-    const hostRefusal = name.toLowerCase() === 'host' ? egress.refusalOfHost() : undefined;
-    if (hostRefusal !== undefined) return `branch_headers.${name} ${hostRefusal}`;
-  }
   let at = 0;
   for (const { action, compensate } of steps) {
     const actionRefusal = refusalOf(action);
@@ -54,7 +49,6 @@ export function forbiddenUrlOf(
  */
 export async function refusalIfNew(
   coordinator: Coordinator,
-  egress: Egress,
   input: TransactionInput,
   forbidden: string,
 ): Promise<ErrorReply | undefined> {
@@ -62,18 +56,7 @@ export async function refusalIfNew(
   if (outcome.remembered) return errorReply(undefined, rememberedText(outcome.remembered));
   const found = readReply(outcome);
   if (found.kind !== 'success') return found;
-  if (found.value === undefined) return invalidReply(forbidden);
-  // Even for an existing gid, refuse a `Host` header that is forbidden, or a URL form that needs a
-  // finalized upgrade. Such a URL cannot have been accepted before, and the submit after a prepare
-  // would record it.
-  const upgradeRefusal = forbiddenUrlOf(
-    {
-      refusalOfUrl: (url) => egress.refusalUntilUpgrade(url),
-      refusalOfHost: () => egress.refusalOfHost(),
-    },
-    input,
-  );
-  return upgradeRefusal === undefined ? undefined : invalidReply(upgradeRefusal);
+  return found.value === undefined ? invalidReply(forbidden) : undefined;
 }
 
 /** @throws InvalidRequestError */

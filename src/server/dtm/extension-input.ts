@@ -100,12 +100,11 @@ export function extensionsOf(
     throw new InvalidRequestError('outcome is not for a workflow, whose client calls the steps');
   }
   const steps = stepsOf(raw, inHeader['steps'] ?? [], context);
-  // For these options the header wins, because older nodes read only that.
+  // For these options the header wins.
   const sourceOf = (name: string): OptionSource =>
     inHeader[name] === undefined && raw.extensions?.[name] !== undefined
       ? { options: { ...raw.extensions, ...inHeader }, prefix: '' }
       : { options: inHeader, prefix: `${OPTIONS_HEADER}.` };
-  // An older node ignores this field of the body, so a new SDK can start workflows before the upgrade.
   const isAllOrNothing =
     type === 'workflow' ? flagOf(raw.extensions?.['all_or_nothing'], 'all_or_nothing') : undefined;
   const extensions = withoutUndefined<Extensions>({
@@ -120,8 +119,7 @@ export function extensionsOf(
     gidRetentionMs: gidRetentionOf(sourceOf('gid_retention_ms'), 'gid_retention_ms'),
     gidRetentionMsMin: gidRetentionOf(sourceOf('gid_retention_ms_min'), 'gid_retention_ms_min'),
     ...concurrencyOf(sourceOf('concurrency_key')),
-    isTimeoutAllOrNothing: isTimeoutAllOrNothing(inHeader['on_timeout'], type),
-    isAllOrNothing,
+    isAllOrNothing: hasTryCancelTimeout(inHeader['on_timeout'], type) ?? isAllOrNothing,
     requiresReceipt: requiresReceipt(inHeader['require_receipt'], type),
     defaults: defaultsIn(inHeader['defaults']),
     withoutReceipts: withoutReceiptsIn(inHeader['without_receipts'], type),
@@ -191,8 +189,7 @@ function gidRetentionOf({ options, prefix }: OptionSource, field: string): numbe
   throw wrongType(prefix + field, expected, value);
 }
 
-/** The option exists only in the header, where an older node rejects it instead of ignoring it. */
-function isTimeoutAllOrNothing(value: unknown, type: TransactionType): true | undefined {
+function hasTryCancelTimeout(value: unknown, type: TransactionType): true | undefined {
   const field = `${OPTIONS_HEADER}.on_timeout`;
   if (value === undefined) return undefined;
   if (type !== 'workflow') throw new InvalidRequestError(`${field} is only for a workflow`);
@@ -201,7 +198,6 @@ function isTimeoutAllOrNothing(value: unknown, type: TransactionType): true | un
   return value === 'try_cancel' || undefined;
 }
 
-/** Likewise only in the header. */
 function requiresReceipt(value: unknown, type: TransactionType): true | undefined {
   const field = `${OPTIONS_HEADER}.require_receipt`;
   const isRequired = flagOf(value, field);
@@ -210,7 +206,6 @@ function requiresReceipt(value: unknown, type: TransactionType): true | undefine
   return isRequired;
 }
 
-/** Likewise only in the header. */
 function defaultsIn(value: unknown): Extensions['defaults'] {
   if (value === undefined || value === '1.0') return value;
   throw wrongType(`${OPTIONS_HEADER}.defaults`, '"1.0"', value);
@@ -362,7 +357,7 @@ function stepOf(
   );
 }
 
-/** Takes no text, which dtm and older nodes would ignore. They reject a boolean. */
+/** Takes no text, which dtm would ignore. dtm rejects a boolean. */
 function flagOf(value: unknown, field: string): true | undefined {
   if (value === true) return true;
   if ((value ?? false) === false) return undefined;

@@ -83,9 +83,7 @@ export class TransactionRequests {
   async prepare(coordinator: Coordinator, transaction: TransactionInput): Promise<Reply> {
     const forbidden = forbiddenUrlOf(this.#egress, transaction);
     const refusal =
-      forbidden === undefined
-        ? undefined
-        : await refusalIfNew(coordinator, this.#egress, transaction, forbidden);
+      forbidden === undefined ? undefined : await refusalIfNew(coordinator, transaction, forbidden);
     if (refusal !== undefined) return refusal;
     const problem = problemOf(transaction);
     if (problem !== undefined) return problem;
@@ -106,8 +104,7 @@ export class TransactionRequests {
     const ofStart = forbiddenUrlOf(this.#egress, start);
     const forbidden =
       forbiddenUrlOf(this.#egress, message) ?? (ofStart && `start.body: ${ofStart}`);
-    const refusal =
-      forbidden && (await refusalIfNew(coordinator, this.#egress, message, forbidden));
+    const refusal = forbidden && (await refusalIfNew(coordinator, message, forbidden));
     if (refusal) return refusal;
     const outcome = await this.#execute(coordinator, {
       kind: 'prepareStart',
@@ -140,9 +137,7 @@ export class TransactionRequests {
     // The submit of a workflow ends it, so there are no more callbacks.
     const forbidden = isWorkflow ? undefined : forbiddenUrlOf(this.#egress, transaction);
     const refusal =
-      forbidden === undefined
-        ? undefined
-        : await refusalIfNew(coordinator, this.#egress, transaction, forbidden);
+      forbidden === undefined ? undefined : await refusalIfNew(coordinator, transaction, forbidden);
     if (refusal !== undefined) return refusal;
     // After a prepare, a submit may have no steps. Then its custom_data can only be checked
     // together with the stored transaction, when the command is executed.
@@ -211,9 +206,7 @@ export class TransactionRequests {
     }
     const forbidden = forbiddenUrlOf(this.#egress, transaction);
     const refusal =
-      forbidden === undefined
-        ? undefined
-        : await refusalIfNew(coordinator, this.#egress, transaction, forbidden);
+      forbidden === undefined ? undefined : await refusalIfNew(coordinator, transaction, forbidden);
     if (refusal !== undefined) return refusal;
     const problem = problemOf(transaction);
     if (problem !== undefined) return problem;

@@ -8,14 +8,7 @@ import { addressText } from '../../base/addresses.ts';
 import { itemsOf } from '../../base/parse.ts';
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { EGRESS_REFUSAL, type EgressPolicy } from '../../engine/targets/index.ts';
-import {
-  IMPORT_VERSION,
-  isHttpUrl,
-  isSupportedByVersion012,
-  PLATFORM_VERSION,
-  parseServiceUrl,
-  withoutPlainScheme,
-} from '../../engine/transaction/index.ts';
+import { isHttpUrl, parseServiceUrl, withoutPlainScheme } from '../../engine/transaction/index.ts';
 import { serviceTrustOf } from '../../shared/service-trust.ts';
 import { addressOf, normalizeHost } from '../config/egress-hosts.ts';
 import { rulesOf } from '../config/egress-rules.ts';
@@ -40,8 +33,6 @@ export interface EgressDeps {
   readonly lookup: LookupFunction;
   /** Whether loopback names in URLs mean the container's host, as they do in branch calls. */
   readonly dockerHost: boolean;
-  /** Whether the cluster version is below this one, so that an older node may still lead. */
-  readonly awaitsUpgrade?: (version: number) => boolean;
   /** Called when the policy has changed, so allowed destinations may now be refused. */
   readonly changed?: () => void;
   readonly clock: Clock;
@@ -131,34 +122,7 @@ export class Egress implements EgressPolicy {
       remember(this.#byText, text, violation);
     }
     const refusal = this.#report(violation, 'registration');
-    return refusal === undefined ? this.refusalUntilUpgrade(text) : `is ${refusal}`;
-  }
-
-  /**
-   * Refuses newer URL forms while an older node may lead, which could not call such a URL and would
-   * misname its target service.
-   */
-  refusalUntilUpgrade(text: string): string | undefined {
-    if (isHttpUrl(text) || !(text.startsWith('_') || text.includes('://'))) return undefined;
-    const isOlderForm = isSupportedByVersion012(text);
-    if (this.#deps.awaitsUpgrade?.(isOlderForm ? PLATFORM_VERSION : IMPORT_VERSION) !== true)
-      return undefined;
-    const isUrl =
-      typeof parseGrpcUrl(text, false) !== 'string' || parseServiceUrl(text) !== undefined;
-    if (!isUrl) return undefined;
-    return isOlderForm
-      ? 'must be host:port/package.Service/Method, without a scheme or an SRV name, until the upgrade of the cluster is finalized'
-      : 'has a form that version 0.12 cannot call, and is refused until the upgrade of the cluster is finalized';
-  }
-
-  /**
-   * Refuses a Host header while an older node may lead, which would not send it. The result is
-   * appended to the header's name in an error message.
-   */
-  refusalOfHost(): string | undefined {
-    return this.#deps.awaitsUpgrade?.(IMPORT_VERSION) === true
-      ? 'must not be set until the upgrade of the cluster is finalized'
-      : undefined;
+    return refusal === undefined ? undefined : `is ${refusal}`;
   }
 
   /** The cached context for `trustedCas`, which take tens of milliseconds to parse. */

@@ -119,6 +119,14 @@ export const ERROR_CODES = {
     meaning:
       'The cluster was restored from older data. It changes nothing until an operator releases it.',
   },
+  NOT_FINALIZED: {
+    http: 503,
+    grpc: 14,
+    retryable: true,
+    outcome: 'none',
+    meaning:
+      'The data is older than that of the previous release. The cluster changes nothing until an operator finalizes the upgrade.',
+  },
   READ_TIMEOUT: {
     http: 503,
     grpc: 14,

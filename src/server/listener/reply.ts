@@ -132,7 +132,11 @@ function resultReply(result: OperationResult): Reply {
       // to blame, and every released SDK retries STARTING too.
       if (result.message === RUN_NOT_STARTED)
         return errorReply('STARTING', result.message, RETRY_LATER);
-      if (result.code === 'QUARANTINED' || result.code === 'OVERLOADED')
+      if (
+        result.code === 'QUARANTINED' ||
+        result.code === 'NOT_FINALIZED' ||
+        result.code === 'OVERLOADED'
+      )
         return errorReply(result.code, result.message, RETRY_LATER);
       return result.code === 'FORBIDDEN' ||
         result.code === 'UNAUTHENTICATED' ||

@@ -208,11 +208,6 @@ const SCHEDULER: readonly Metric<SchedulerStatus>[] = [
     'Bytes of the transactions in memory.',
     (status) => status.memoryBytes,
   ),
-  metric(
-    'scheduler_payload_bytes',
-    'Deprecated alias of assent_scheduler_memory_bytes.',
-    (status) => status.memoryBytes,
-  ),
 ];
 const OPERATIONS: readonly Metric<OperationsStatus>[] = [
   metric('api_open_operations', 'Requests waiting to be committed.', (status) => status.operations),

@@ -9,7 +9,6 @@ import type { Fatal } from '../../base/ports.ts';
 import { systemClock } from '../../base/system.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
-import { clusterVersionOf } from '../../raft/index.ts';
 import { Authorizer, SocketOwners } from '../access/index.ts';
 import { handleDebugging } from '../admin/debugging-handlers.ts';
 import type { Feature } from '../admin/feature.ts';
@@ -205,7 +204,6 @@ export class Node {
       clock: systemClock,
       metrics: this.#metrics,
       changed: () => gate.policyChanged(),
-      awaitsUpgrade: (version) => awaitsUpgrade(this.#replica.engine, version),
       logger: this.#deps.logger.of('egress'),
     });
   }
@@ -326,13 +324,4 @@ function ioThreadsOf(deps: NodeDeps, gate: WriteGate): IoThreads | undefined {
     const error = new Error('an I/O thread has ended, or is stuck', { cause });
     fatal(Object.assign(error, { code: 'THREAD_ENDED' }), {});
   });
-}
-
-/**
- * Whether the cluster version is still below `version`. False while there is no replica: requests
- * are then rejected as STARTING, so clients retry.
- */
-function awaitsUpgrade(replica: LocalReplica | undefined, version: number): boolean {
-  const state = replica?.store.apply;
-  return state !== undefined && clusterVersionOf(state.configuration) < version;
 }

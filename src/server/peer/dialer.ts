@@ -127,8 +127,7 @@ class Attempt {
         this.#unreachable(whyUnreadable(chunk, cause));
       }
     });
-    const { hello, secrets } = this.#target;
-    this.#socket.write(this.#handshake.opening(secrets().allowsUnsealed ? hello() : undefined));
+    this.#socket.write(this.#handshake.opening());
   }
 
   #received(type: number, payload: Buffer): void {

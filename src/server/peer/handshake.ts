@@ -12,7 +12,13 @@
 
 import { Buffer } from 'node:buffer';
 import { parseAddress } from '../../base/addresses.ts';
-import { type BootId, CLUSTER_VERSION_MAX, type Member, type NodeId } from '../../raft/index.ts';
+import {
+  type BootId,
+  CLUSTER_VERSION_MAX,
+  CLUSTER_VERSION_MIN,
+  type Member,
+  type NodeId,
+} from '../../raft/index.ts';
 import type { Listeners } from '../network/members.ts';
 
 const MAGIC = 0x41534e54;
@@ -28,7 +34,7 @@ export interface SelfIdentity {
   readonly birthId: string;
   readonly clusterId: string;
   readonly bootId: BootId;
-  /** The highest cluster version that the node supports. Nothing newer is sent to it. Absent: 1. */
+  /** The highest cluster version that the node supports. */
   readonly clusterVersionMax?: number;
   /**
    * The node's address. This and `origin`, the checksum of its cluster's initial members, are sent
@@ -111,12 +117,9 @@ export function encodeWelcome(self: SelfIdentity): Buffer {
   return encodePrefixed(self);
 }
 
-/**
- * The first frame of a handshake that a shared secret authenticates (sealing.ts). Version 0.8
- * ignores the nonce, and responds to any hello.
- */
-export function encodeOpening(nonce: string, hello: Buffer | undefined): Buffer {
-  return encodePrefixed({ ...(hello && parseObject(hello.subarray(PREFIX_BYTES))), nonce });
+/** The first frame of a handshake that a shared secret authenticates (sealing.ts). */
+export function encodeOpening(nonce: string): Buffer {
+  return encodePrefixed({ nonce });
 }
 
 export function nonceOfOpening(payload: Buffer): string | undefined {
@@ -259,6 +262,12 @@ function validateSender(
     return {
       code: 'foreignCluster',
       message: `cluster ${sender.clusterId} is not cluster ${self.clusterId}`,
+    };
+  }
+  if ((sender.clusterVersionMax ?? CLUSTER_VERSION_MIN) < CLUSTER_VERSION_MIN) {
+    return {
+      code: 'unknownVersion',
+      message: `the release of node ${sender.nodeId} is too old for a rolling upgrade: stop all nodes, and start them on the same release`,
     };
   }
   if (known === undefined || sender.nodeId === self.nodeId) {

@@ -51,8 +51,7 @@ const AUTH_REFUSALS = {
   },
   unsealed: {
     code: 'unknownVersion',
-    message:
-      'this cluster accepts only nodes that prove its secret, which needs version 0.9: upgrade it',
+    message: 'this cluster accepts only nodes that prove its secret',
   },
 } as const;
 

@@ -129,11 +129,9 @@ export class PeerNetwork implements Transport, ForwardTransport {
    */
   secrets(emptyBirthId?: string): Secrets {
     const { self, peerTable, trust = DEFAULT_TRUST } = this.#deps;
-    const { clusterVersion } = this.#peerTable;
     const membership = {
       clusterId: self.clusterId,
       initialConfig: peerTable.initialConfig,
-      clusterVersion,
     };
     return memberSecrets(trust, membership, emptyBirthId);
   }
@@ -212,10 +210,6 @@ export class PeerNetwork implements Transport, ForwardTransport {
 
   onNotify(handler: (from: NodeId, bytes: Uint8Array) => void): void {
     this.#notifyHandler = handler;
-  }
-
-  clusterVersionMaxOf(to: NodeId): number | undefined {
-    return this.#peers.get(to)?.clusterVersionMax;
   }
 
   /** Whether the last dial unexpectedly found an empty data directory at the member's address. */

@@ -70,11 +70,6 @@ export class PeerTable {
     return this.#members().get(this.#nodeId)?.address;
   }
 
-  get clusterVersion(): number {
-    const committed = this.#view === undefined ? 1 : clusterVersionOf(this.#view.committed);
-    return Math.max(committed, this.#settings.initialConfig.version ?? 1);
-  }
-
   /** A node's known hosts. Its announced address counts only while it is not a known member. */
   hostsOf({ nodeId, address }: SelfIdentity): readonly string[] {
     const member = this.#members().get(nodeId);

@@ -93,11 +93,6 @@ export class Peer {
   readonly #inbound = new Set<Hello>();
   /** The peer has closed an inbound connection, and has opened none since. */
   #hasClosedGracefully = false;
-  /**
-   * The highest cluster version (docs/reference/glossary.md) that the peer supports. It is kept per lane,
-   * because for a moment after the peer's restart the lanes lead to different processes.
-   */
-  readonly #versionMax = { control: 1, append: 1, forward: 1 };
   /** The address at which the peer last responded. */
   #lastAddress: HostPort | undefined;
   /** The peer has reported that it waits to be admitted. */
@@ -138,10 +133,6 @@ export class Peer {
     return this.#forwarding.inflight;
   }
 
-  get clusterVersionMax(): number | undefined {
-    return this.#lanes.forward.isOpen ? this.#versionMax.forward : undefined;
-  }
-
   start(): void {
     for (const lane of Object.values(this.#lanes)) lane.start();
   }
@@ -152,10 +143,7 @@ export class Peer {
 
   send(message: Message): void {
     const lane = laneOf(message);
-    const frame = writeFrameHeader(
-      FRAME.message,
-      encodeMessage(this.#downgraded(message), FRAME_HEADER_BYTES),
-    );
+    const frame = writeFrameHeader(FRAME.message, encodeMessage(message, FRAME_HEADER_BYTES));
     if (frame.length > this.#deps.limits.frameBytesMax) {
       throw new PeerError('frameTooLarge', `a ${message.kind} of ${frame.length} bytes`);
     }
@@ -216,13 +204,6 @@ export class Peer {
     this.#forwarding.disconnected();
   }
 
-  /** Strips the fields that the peer's version does not know. */
-  #downgraded(message: Message): Message {
-    if (message.kind !== 'heartbeatResponse' || this.#versionMax.control > 1) return message;
-    const { kind, from, to, term, fromBoot, round, wallMs } = message;
-    return { kind, from, to, term, fromBoot, round, wallMs };
-  }
-
   #lane(name: PersistentLane, queueBytesMax: number): OutboundLane {
     const { nodeId } = this.contact;
     const { observer } = this.#deps;
@@ -241,7 +222,6 @@ export class Peer {
         this.#isWaiting = false;
         this.isEmpty = false;
         this.#loggedRefusals.clear();
-        this.#versionMax[name] = identity.clusterVersionMax ?? 1;
         this.#bootId = Math.max(identity.bootId, this.#bootId ?? identity.bootId);
         observer.connected(nodeId, name);
       },

@@ -22,7 +22,7 @@ import { encodeOpening, nonceOfOpening } from './handshake.ts';
 export interface Secrets {
   /** The two sides need one key in common. */
   readonly keys: readonly string[];
-  /** Whether to accept a node that cannot prove a secret, because it runs version 0.8 or older. */
+  /** Whether to accept a message from a node that has proved no secret. */
   readonly allowsUnsealed: boolean;
 }
 
@@ -59,9 +59,8 @@ export class DialerHandshake {
   readonly #nonce = randomBytes(NONCE_BYTES).toString('hex');
   #key: Buffer | undefined;
 
-  /** The first frame. `unsealed` is a plaintext hello, for an older node that ignores the nonce. */
-  opening(unsealed: Buffer | undefined): Buffer {
-    return makeFrame(FRAME.hello, encodeOpening(this.#nonce, unsealed));
+  opening(): Buffer {
+    return makeFrame(FRAME.hello, encodeOpening(this.#nonce));
   }
 
   /** @throws PeerError */

@@ -7,7 +7,6 @@
 // connection.
 
 import { itemsOf } from '../../base/parse.ts';
-import { INTEGRITY_VERSION } from '../../engine/transaction/index.ts';
 import type { Config } from '../config/index.ts';
 import type { InitialConfig } from './handshake.ts';
 import type { Secrets } from './sealing.ts';
@@ -47,7 +46,6 @@ export interface Membership {
   readonly clusterId: string;
   /** The initial members. */
   readonly initialConfig: InitialConfig;
-  readonly clusterVersion: number;
 }
 
 /**
@@ -56,7 +54,7 @@ export interface Membership {
  */
 export function memberSecrets(
   { secrets, isSecretOptional, isCertified }: PeerTrust,
-  { clusterId, initialConfig, clusterVersion }: Membership,
+  { clusterId, initialConfig }: Membership,
   emptyBirthId?: string,
 ): Secrets {
   const voterIdentities = initialConfig.voters
@@ -67,8 +65,8 @@ export function memberSecrets(
   if (emptyBirthId !== undefined) derived.push(`birth ${emptyBirthId}`);
   return {
     keys: isSecretOptional ? [...secrets, ...derived] : secrets,
-    // Whether to accept a node of Assent 0.8 or older, which proves no secret.
-    allowsUnsealed: clusterVersion < INTEGRITY_VERSION || (isCertified && isSecretOptional),
+    // The certificate is proof enough.
+    allowsUnsealed: isCertified && isSecretOptional,
   };
 }
 

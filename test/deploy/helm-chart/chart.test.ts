@@ -35,23 +35,20 @@ it.each([
   expect(() => new Manifests(values)).toThrow(message);
 });
 
-it('bootstraps no cluster if bootstrap or its alias founding is false', () => {
+it('bootstraps no cluster if bootstrap is false', () => {
   const bootstraps = (values: object) =>
     JSON.stringify(new Manifests(values).get('ConfigMap')).includes('expect: 3');
-  const all = [
-    {},
-    { founding: true },
-    { bootstrap: false },
-    { founding: false },
-    { bootstrap: false, founding: true },
-  ];
-  expect(all.map(bootstraps)).toEqual([true, true, false, false, false]);
+  expect([{}, { bootstrap: true }, { bootstrap: false }].map(bootstraps)).toEqual([
+    true,
+    true,
+    false,
+  ]);
 });
 
 it('new settings restart the pods, but more pods and the end of the bootstrap do not', () => {
   const podOf = (manifests: Manifests) => manifests.get('StatefulSet').spec.template;
   const usual = podOf(new Manifests());
-  const grown = new Manifests({ replicas: 5, founding: false });
+  const grown = new Manifests({ replicas: 5, bootstrap: false });
   expect(podOf(grown)).toEqual(usual);
   expect(parse(grown.get('ConfigMap').data['node.yaml']!)).toHaveProperty('cluster', {
     join: true,
@@ -106,7 +103,7 @@ it('a deleted pod serves for as long as CoreDNS may keep the old address of the 
 });
 
 it('in maintenance the pods run no node, and have no probe that would kill them', () => {
-  const made = new Manifests({ maintenance: true, founding: false });
+  const made = new Manifests({ maintenance: true, bootstrap: false });
   const [container] = made.get('StatefulSet').spec.template.spec.containers;
   expect(container.command).toEqual(['sleep', 'infinity']);
   expect(Object.keys(container).join()).not.toMatch(/Probe|lifecycle/);

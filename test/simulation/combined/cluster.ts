@@ -11,7 +11,6 @@ import {
 } from '../../../src/engine/backup/index.ts';
 import { formatDirectory } from '../../../src/engine/log/index.ts';
 import { COPY_MARKER, setMarker } from '../../../src/engine/replica/markers.ts';
-import { CLUSTER_VERSION_MAX } from '../../../src/raft/index.ts';
 import { singleNodeIdentity } from '../../../src/server/node/in-memory/single-node.ts';
 import type { ReceivedResponse, SentRequest } from '../../../src/testing/messages.ts';
 import { SEGMENT_BYTES, type Settings, settingsOf } from '../../../src/testing/settings.ts';
@@ -189,12 +188,7 @@ export class Cluster {
       sent: () => undefined,
       received: () => undefined,
     };
-    const transport = new SimTransport(
-      peers,
-      node.process,
-      this.#deps.world.random.split('peers'),
-      CLUSTER_VERSION_MAX,
-    );
+    const transport = new SimTransport(peers, node.process, this.#deps.world.random.split('peers'));
     this.#nodes.set(nodeId, node);
     this.#transports.set(nodeId, transport);
     return node.start(() => ({ transport, forward: transport }));

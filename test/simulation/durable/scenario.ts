@@ -21,7 +21,6 @@ export function drawDurableOptions(random: Prng, nodes: number | undefined): Rep
   const options = drawReplicaOptions(random, nodes);
   return {
     ...options,
-    hasNewestVersion: true,
     durationMs: Math.round(options.durationMs / 2),
     workload: { ...options.workload, sagaMeanMs: 2_000 },
   };

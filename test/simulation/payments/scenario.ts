@@ -26,7 +26,6 @@ export function drawPaymentOptions(random: Prng, nodes: number | undefined): Rep
   };
   return {
     ...options,
-    hasNewestVersion: true,
     durationMs: Math.round(options.durationMs / 2),
     faults: {
       ...options.faults,

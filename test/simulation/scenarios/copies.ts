@@ -18,7 +18,6 @@ export function drawCopiesOptions(random: Prng, nodes: number | undefined): Repl
   return {
     ...options,
     faults: { ...options.faults, damageProbability: 0 },
-    hasNewestVersion: true,
     voteLossProbability: 0,
     ambushMeanMs: undefined,
     diskErrorMeanMs: undefined,

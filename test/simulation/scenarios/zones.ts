@@ -14,7 +14,6 @@ export function drawZonesOptions(random: Prng, nodes: number | undefined): Repli
   const latencyMinMs = random.pick([2, 10, 30]);
   return {
     ...options,
-    hasNewestVersion: true,
     candidateEligibleMsMin: random.pick([0, 1_000]),
     config: { ...options.config, pacedAppendsMax: random.pick([3, 64, 64]) },
     network: {

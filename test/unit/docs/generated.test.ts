@@ -6,7 +6,6 @@ import { expect, it } from 'vitest';
 import { DEV_ENDPOINTS, ENDPOINTS } from '../../../src/contract/index.ts';
 import { hasPermission, PERMISSIONS } from '../../../src/engine/commands/index.ts';
 import { CONSOLE_PAGES, DEV_RULES, RULES } from '../../../src/server/access/index.ts';
-import { DEPRECATED_KEYS } from '../../../src/server/config/deprecated-keys.ts';
 import { dtmKeysTable, settingsTable } from '../../../src/server/config/text.ts';
 import { errorsTable } from '../../../src/server/listener/errors.ts';
 import { allMetrics } from '../../support/all-metrics.ts';
@@ -123,10 +122,6 @@ const PAGES: Readonly<Record<string, () => Tables>> = {
   'configuration.md': () => ({
     settings: settingsTable((path) => USUAL_SETTINGS.includes(path)),
     tuning: settingsTable((path) => !USUAL_SETTINGS.includes(path)),
-    deprecated: table(
-      ['name', 'advice'],
-      [...DEPRECATED_KEYS].map(([name, { advice }]) => [code(name), advice]),
-    ),
     'dtm-keys': dtmKeysTable(),
   }),
   'reference/errors.md': () => ({ errors: errorsTable() }),

@@ -3,7 +3,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { DEPRECATED_KEYS } from '../../../src/server/config/deprecated-keys.ts';
 import { SCHEMA, SETTINGS } from '../../../src/server/config/schema.ts';
 import { allMetrics } from '../../support/all-metrics.ts';
 import { ROOT } from '../../support/pattern-pages.ts';
@@ -60,7 +59,7 @@ describe('pages name only existing', () => {
     const sections = Object.keys(SCHEMA).join('|');
     // Names of one word are left out: they look like files, audit actions and calls of the client.
     const setting = new RegExp(`(?<=\`)(?:${sections})\\.[a-z]+[A-Z]\\w*(?=[\`:=])`, 'g');
-    expect(unknown(setting, (name) => SETTINGS.has(name) || DEPRECATED_KEYS.has(name))).toEqual([]);
+    expect(unknown(setting, (name) => SETTINGS.has(name))).toEqual([]);
   });
 
   it('metrics', () => {

@@ -28,8 +28,7 @@ interface Props {
   readonly onClose: () => void;
 }
 
-export const isAvailable = ({ state }: Pick<Member, 'state'>) =>
-  state === 'well' || state === 'older';
+export const isAvailable = ({ state }: Pick<Member, 'state'>) => state === 'well';
 export const votersOf = ({ members }: Cluster) => members.filter(({ role }) => role === 'voter');
 export const majorityOf = (count: number) => Math.floor(count / 2) + 1;
 

@@ -114,9 +114,9 @@ securityContext:
 {{- toYaml $all }}
 {{- end }}
 
-{{/* Not empty unless bootstrap, or its deprecated alias founding, is false. */}}
+{{/* Not empty unless bootstrap is false. */}}
 {{- define "assent.bootstraps" -}}
-{{- if not (has "false" (list (toString .Values.bootstrap) (toString .Values.founding))) }}true{{ end -}}
+{{- if ne (toString .Values.bootstrap) "false" }}true{{ end -}}
 {{- end }}
 
 {{/* These have defaults of their own, because `helm upgrade --reuse-values` keeps the defaults of the old chart. */}}

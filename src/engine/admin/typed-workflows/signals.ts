@@ -12,7 +12,7 @@ import {
 } from '../../execution/index.ts';
 import { openTimers } from '../../patterns/index.ts';
 import { restorePointOf } from '../../state/index.ts';
-import { AUTHORING_VERSION, withoutFailure } from '../../transaction/index.ts';
+import { withoutFailure } from '../../transaction/index.ts';
 import { adminCommand } from '../command.ts';
 
 interface SignalInput {
@@ -26,7 +26,6 @@ interface SignalInput {
 export const signalWorkflow = adminCommand({
   name: 'signalWorkflow',
   needs: 'txn:operate',
-  since: AUTHORING_VERSION,
   run(
     context: AdminContext,
     { gid, name, data, rowsMax }: SignalInput,

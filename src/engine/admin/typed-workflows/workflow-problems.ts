@@ -2,13 +2,11 @@
 
 import { type AdminOutcome, refuse } from '../../commands/index.ts';
 import { hasProblemExpired, workflowProblemOf, writeWorkflowProblem } from '../../state/index.ts';
-import { ALL_OR_NOTHING_TIMEOUT_VERSION, ENDING_RULE_VERSION } from '../../transaction/index.ts';
 import { adminCommand } from '../command.ts';
 
 export const acknowledgeWorkflow = adminCommand({
   name: 'acknowledgeWorkflow',
   needs: 'txn:operate',
-  since: ALL_OR_NOTHING_TIMEOUT_VERSION,
   run({ state }, { gid }: { readonly gid: string }): AdminOutcome<null> {
     const problem = workflowProblemOf(state, gid);
     if (problem === undefined)
@@ -30,7 +28,6 @@ interface Acknowledged {
 export const acknowledgeWorkflows = adminCommand({
   name: 'acknowledgeWorkflows',
   needs: 'txn:operate',
-  since: ENDING_RULE_VERSION,
   run({ state }, input: { readonly gids: readonly string[] }): AdminOutcome<Acknowledged> {
     const gids = [...new Set(input.gids)];
     const acknowledged = gids.filter((gid) => workflowProblemOf(state, gid) !== undefined);
@@ -46,7 +43,6 @@ export const acknowledgeWorkflows = adminCommand({
 export const expireWorkflowProblems = adminCommand({
   name: 'expireWorkflowProblems',
   needs: 'cluster:admin',
-  since: ALL_OR_NOTHING_TIMEOUT_VERSION,
   run({ state, timeMs }, { gids }: { readonly gids: readonly string[] }): AdminOutcome<null> {
     for (const gid of gids) {
       // The gid may have been reused since the leader read the entry.

@@ -2,16 +2,14 @@
 
 import {
   cancellationOf,
-  hasAllOrNothingTimeout,
   hasPassedPivot,
+  isAllOrNothing,
   isRunning,
-  protectionOf,
   type RequestOutcome,
   returnedText,
   withReplayPlanned,
 } from '../../patterns/index.ts';
 import {
-  ALL_OR_NOTHING_TIMEOUT_VERSION,
   error,
   failure,
   isRollback,
@@ -83,30 +81,23 @@ export function isCancellationPending(state: TransactionState): boolean {
 }
 
 export function timedOut(context: EndingContext, stored: Transaction, reason: string): Transaction {
-  const overdue = hasAllOrNothingTimeout(stored)
-    ? withDetails(stored, { hasTimedOut: true })
-    : stored;
+  const overdue = isAllOrNothing(stored) ? withDetails(stored, { hasTimedOut: true }) : stored;
   const after = withEnding(context, overdue, { cause: 'timeout', reason });
   if (after.state.status === 'aborting')
-    return interruptedBy('timeout', withReplayPlanned(stored, after, context), context);
+    return interruptedBy('timeout', withReplayPlanned(stored, after, context));
   const { parent, pendingCancellation, pendingCause } = after.state.lineage ?? {};
   const polls =
     parent !== undefined &&
     pendingCancellation !== undefined &&
     pendingCause !== 'parentRollback' &&
-    protectionOf(stored, context.clusterVersion) === 'all';
+    isAllOrNothing(stored);
   return withDetails(after, {
     recheckMs: polls ? context.timeMs + RECHECK_INTERVAL_MS : undefined,
   });
 }
 
 /** Marks a rollback that is listed even after a commit (workflow-problems.ts PV9). */
-export function interruptedBy(
-  cause: 'timeout' | 'abort',
-  workflow: Transaction,
-  { clusterVersion = 0 }: Pick<EndingContext, 'clusterVersion'>,
-): Transaction {
-  if (workflow.state.status !== 'aborting' || clusterVersion < ALL_OR_NOTHING_TIMEOUT_VERSION)
-    return workflow;
+export function interruptedBy(cause: 'timeout' | 'abort', workflow: Transaction): Transaction {
+  if (workflow.state.status !== 'aborting') return workflow;
   return withDetails(workflow, { interruptedBy: cause });
 }

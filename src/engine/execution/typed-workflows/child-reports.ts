@@ -34,8 +34,6 @@ const EFFECTS_LISTED_MAX = 20;
 /** The part of the transaction table through which a workflow changes its relatives. */
 export interface Relatives {
   readonly isBudgetSpent: boolean;
-  readonly storesEffects: boolean;
-  readonly hasConcurrencyKeys: boolean;
   load(gid: string): Transaction | undefined;
   loadIfIntact(gid: string): Transaction | undefined;
   save(before: Transaction, after: Transaction): void;
@@ -63,7 +61,7 @@ export function reportToParent(
   const draft = new WorkflowDraft(parent, { timeMs, term: 0 });
   if (hasPivotChanged) draft.addDetails(join, { pivot });
   if (stragglers !== undefined) noteStall(draft, rowOf(parent, after, 'child'), stragglers);
-  if (hasOutcome) report(draft, join, after, table);
+  if (hasOutcome) report(draft, join, after);
   table.save(parent, draft.transaction);
 }
 
@@ -81,19 +79,14 @@ function rowOf(
   );
 }
 
-function report(
-  draft: WorkflowDraft,
-  join: number,
-  child: Transaction,
-  { storesEffects, hasConcurrencyKeys }: Relatives,
-): void {
+function report(draft: WorkflowDraft, join: number, child: Transaction): void {
   const { status, result } = child.state;
   const step = rowOf(draft.transaction, child, 'child');
   const { pivot, knowsEffects } = draft.progressOf(join)?.details ?? {};
   const isFailed = status === 'failed';
   const flags = familyFlagsOf(child);
   if (flags !== undefined) draft.state.lineage = { ...draft.state.lineage, ...flags };
-  if (hasConcurrencyKeys) noteForceStop(draft, child);
+  noteForceStop(draft, child);
   if (isFailed && pivot !== 'passed') noteInterruption(draft, child);
   if (isFinal(status)) draft.close(join, 'succeed');
   if (isFailed || pivot === 'passed') recordEffects(draft, join, child);
@@ -101,9 +94,7 @@ function report(
   // marked as never to be compensated.
   if (status === 'failed' && leavesEffects(child)) draft.change(step, { isCommitted: true });
   if (draft.isOpen(step) && draft.progressOf(step)?.details?.report === undefined) {
-    const data = isFailed
-      ? failureOf(child, storesEffects, knowsEffects)
-      : bounded(draft, bytesOfBase64(result));
+    const data = isFailed ? failureOf(child, knowsEffects) : bounded(draft, bytesOfBase64(result));
     const payload = draft.addPayload(data);
     draft.addDetails(step, {
       report: { status: isFailed ? 'failed' : 'succeed', atMs: draft.at.timeMs, payload },
@@ -153,16 +144,12 @@ function bounded(draft: WorkflowDraft, result: Uint8Array): Uint8Array | string 
 }
 
 /** A child's failure as JSON, with the fields that the API shows for a failed workflow. */
-function failureOf(child: Transaction, storesEffects: boolean, knowsEffects = false): string {
+function failureOf(child: Transaction, knowsEffects = false): string {
   const { gid, rollbackReason, forced, lineage } = child.state;
   const isCatchable = !leavesEffects(child);
-  // An older SDK cannot catch a failure with effects, and an older node sees only `committed`.
-  const effects =
-    storesEffects && (knowsEffects || !isCatchable) ? effectsOf(child, EFFECTS_LISTED_MAX) : [];
-  const keyed = storesEffects ? [] : notUndone(child, 'keyed');
-  const committed = [...committedSteps(child), ...keyed]
-    .slice(-COMMITTED_STEPS_LISTED_MAX)
-    .map(stepNameOf);
+  // An older SDK cannot catch a failure with effects.
+  const effects = knowsEffects || !isCatchable ? effectsOf(child, EFFECTS_LISTED_MAX) : [];
+  const committed = committedSteps(child).slice(-COMMITTED_STEPS_LISTED_MAX).map(stepNameOf);
   return JSON.stringify({
     gid,
     reason: rollbackReason.slice(0, REASON_CHARS_MAX),

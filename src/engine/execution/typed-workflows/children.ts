@@ -17,7 +17,6 @@ import {
 } from '../../patterns/index.ts';
 import {
   ALL_STEPS,
-  ENDING_RULE_VERSION,
   error,
   isFinal,
   keyTextOf,
@@ -43,7 +42,7 @@ const NOTIFY_BATCH_SIZE = 32;
 
 type ChildEvent = WorkflowEvent & { readonly type: 'child' };
 type Change = readonly [before: Transaction, after: Transaction];
-type Context = Pick<OperationContext, 'state' | 'table' | 'timeMs' | 'term' | 'clusterVersion'>;
+type Context = Pick<OperationContext, 'state' | 'table' | 'timeMs' | 'term'>;
 
 /**
  * Builds the child workflows whose steps are in the parent's branch rows from `firstRow` on,
@@ -148,8 +147,7 @@ function newChild(
   if ('kind' in created) return created;
   const draft = new WorkflowDraft(created, context);
   draft.planCallback(timeMs);
-  const isIndependent =
-    (context.clusterVersion ?? 0) >= ENDING_RULE_VERSION && hasIndependentItems(parent);
+  const isIndependent = hasIndependentItems(parent);
   const link = { gid, branchId: branches[row]?.branchId ?? '', depth: depthOf(parent) + 1 };
   draft.state.lineage = {
     ...created.state.lineage,

@@ -10,17 +10,16 @@ import {
   causeForChildren,
   decideEnding,
   type EndingFacts,
+  isAllOrNothing,
   isRunning,
   pivotStateOf,
   pivotsOf,
-  protectionOf,
   rollingBack,
   stepsOf,
   type Verdict,
 } from '../../patterns/index.ts';
 import type { ReadableState } from '../../state/index.ts';
 import {
-  ENDING_RULE_VERSION,
   type EndingCause,
   isRollback,
   REASON_BYTES_MAX,
@@ -47,20 +46,16 @@ export interface EndingContext {
   readonly state: ReadableState;
   readonly table: Loader;
   readonly timeMs: number;
-  readonly clusterVersion?: number | undefined;
 }
 
-function factsOf(
-  { state, table, clusterVersion }: EndingContext,
-  workflow: Transaction,
-): EndingFacts {
-  const protection = protectionOf(workflow, clusterVersion);
+function factsOf({ state, table }: EndingContext, workflow: Transaction): EndingFacts {
+  const isProtected = isAllOrNothing(workflow);
   return {
-    protection,
+    isAllOrNothing: isProtected,
     own: pivotsOf(workflow.state),
     relatives() {
       const all = ancestorsOf(table, workflow);
-      return pivotsAbove(workflow, protection === 'all' ? withinFamily(workflow, all) : all);
+      return pivotsAbove(workflow, isProtected ? withinFamily(workflow, all) : all);
     },
     mayLackPivot: () => mayLackPivot(state, workflow),
     hasReturned: workflow.state.lineage?.hasReturned === true,
@@ -85,16 +80,14 @@ export function withEnding(
 }
 
 function withVerdict(
-  { timeMs, clusterVersion = 0 }: EndingContext,
+  { timeMs }: EndingContext,
   workflow: Transaction,
   { cause, reason }: Ending,
   verdict: Verdict,
 ): Transaction {
   switch (verdict) {
-    case 'end': {
-      const ended = rollingBack(withoutPending(workflow), reason, timeMs);
-      return clusterVersion < ENDING_RULE_VERSION ? ended : withDetails(ended, { endedBy: cause });
-    }
+    case 'end':
+      return withDetails(rollingBack(withoutPending(workflow), reason, timeMs), { endedBy: cause });
     case 'wait': {
       const earlier = pendingEndingOf(workflow)?.cause;
       if (earlier !== undefined && !outlasts(cause, earlier)) return workflow;

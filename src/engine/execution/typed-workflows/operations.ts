@@ -17,13 +17,10 @@ import {
 import {
   type Checkpoint,
   draftOf,
-  EVIDENCE_VERSION,
   FROZEN,
   failure,
   isFinal,
-  LONG_WORKFLOWS_VERSION,
   type OperationResult,
-  REPLAY_ONLY_VERSION,
   success,
   type Transaction,
   unknownGid,
@@ -43,7 +40,6 @@ import { withKeysIssued } from './keyed.ts';
 import { recordSignal } from './signal.ts';
 import { signalWithStart } from './signal-with-start.ts';
 import { withTargetRulesApplied } from './target-rules.ts';
-import { checkpointAsOf } from './versions.ts';
 
 /** Clients match this text, which has the protocol's name for a typed workflow. */
 export const NOT_TYPED_WORKFLOW = 'this transaction is not a durable workflow';
@@ -86,7 +82,7 @@ export function startTypedWorkflow(
   const { definition, state } = created;
   const draft = draftOf(state);
   draft.lease = { run, untilMs: timeMs + leaseMsOf(definition), term, seq: 0 };
-  const first = checkpointAsOf({ run, seq: 1, known: 1, events }, context.clusterVersion);
+  const first = { run, seq: 1, known: 1, events };
   const outcome = recordCheckpoint(
     context,
     { definition, state: draft },
@@ -115,10 +111,7 @@ export function changeTypedWorkflow(
   let outcome =
     'checkpoint' in change
       ? checkpointOutcome(context, stored, change.checkpoint, at)
-      : recordSignal(stored, change.signal, {
-          ...at,
-          keepsValidated: (context.clusterVersion ?? 0) >= EVIDENCE_VERSION,
-        });
+      : recordSignal(stored, change.signal, at);
   const events = recordedEvents(change, outcome);
   // A rollback needs a replay to find compensations that a deploy has added. The run that starts
   // the rollback counts as that replay, unless it reports `unchecked`
@@ -156,10 +149,9 @@ function resultIfAbsent(
 function checkpointOutcome(
   context: OperationContext,
   stored: Transaction,
-  sent: Checkpoint,
+  checkpoint: Checkpoint,
   at: ReturnType<typeof logTimeOf>,
 ): RequestOutcome {
-  const checkpoint = checkpointAsOf(sent, context.clusterVersion);
   return withAuthorRecorded(context, stored, recordCheckpoint(context, stored, checkpoint, at));
 }
 
@@ -177,13 +169,8 @@ function logTimeOf(
   context: OperationContext,
   rowsMax: number,
 ): LogTime & { readonly rowsMax: number } {
-  const { timeMs, term, aheadOfWallMs = 0, clusterVersion = 0 } = context;
-  return {
-    timeMs,
-    term,
-    rowsMax,
-    aheadOfWallMs: clusterVersion >= LONG_WORKFLOWS_VERSION ? aheadOfWallMs : 0,
-  };
+  const { timeMs, term, aheadOfWallMs = 0 } = context;
+  return { timeMs, term, rowsMax, aheadOfWallMs };
 }
 
 /** The run that has sent a request, if any. */
@@ -234,12 +221,11 @@ function withRunnableRows(
   outcome: RequestOutcome,
   { run, isReplayOnly }: Sender,
 ): RequestOutcome {
-  const { state, timeMs, term, behindMs = 0, clusterVersion = 0 } = context;
+  const { state, timeMs, term, behindMs = 0 } = context;
   if (outcome.after === undefined) return outcome;
   const paused = withTargetRulesApplied(context, outcome.after, run);
   // An issued key counts as sent, so only a request of a run that will send it may issue it.
-  const willSend = run === leaseHolder(paused) && isReplayOnly !== true;
-  const mayIssue = willSend || clusterVersion < REPLAY_ONLY_VERSION;
+  const mayIssue = run === leaseHolder(paused) && isReplayOnly !== true;
   const after = withKeysIssued(state, paused, { timeMs, term }, { behindMs, mayIssue });
   return after === outcome.after ? outcome : { result: success(after), after };
 }

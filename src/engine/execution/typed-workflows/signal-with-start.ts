@@ -28,7 +28,7 @@ export function signalWithStart(
 ): OperationResult {
   const { timeMs, term, aheadOfWallMs = 0 } = context;
   const { rowsMax = REGISTERED_ROWS_MAX } = defaults;
-  const at = { timeMs, term, aheadOfWallMs, rowsMax, keepsValidated: true };
+  const at = { timeMs, term, aheadOfWallMs, rowsMax };
   const workflow = workflowNameIn(input.customData ?? '') ?? '';
   const signal = { name, data, id, workflow };
   const stored = load(context, input.gid);

@@ -8,7 +8,7 @@
 
 import {
   deadlineOf,
-  hasAllOrNothingTimeout,
+  isAllOrNothing,
   isRunning,
   isWorkerFailing,
   leaseHolder,
@@ -52,12 +52,10 @@ export function recordSignal(
   {
     rowsMax,
     acceptsLateSignal = false,
-    keepsValidated,
     ...at
   }: LogTime & {
     readonly rowsMax: number;
     readonly acceptsLateSignal?: boolean;
-    readonly keepsValidated?: boolean;
   },
 ): RequestOutcome {
   const { data, workflow } = signal;
@@ -79,7 +77,7 @@ export function recordSignal(
   const wait = draft.find(name, 'wait');
   const refusal = refusalIfTooLate(draft, wait, name, acceptsLateSignal);
   if (refusal !== undefined) return { result: failure(refusal) };
-  const details = detailsOf(signal, identity, keepsValidated);
+  const details = detailsOf(signal, identity);
   draft.add({ op: 'signal', name, data, status: 'succeed', details });
   const excess = queueOverflowOf(draft.transaction, name, rowsMax) ?? draft.excess(rowsMax);
   if (excess !== undefined) return { result: error(excess) };
@@ -139,12 +137,8 @@ function slotOf(
 }
 
 /** Only SDKs name the workflow, and they check a signal before they send it. */
-function detailsOf(
-  { workflow }: Signal,
-  signalId: string | undefined,
-  keepsValidated = false,
-): RowDetails | undefined {
-  if (keepsValidated && workflow !== undefined) return { signalId, isValidated: true };
+function detailsOf({ workflow }: Signal, signalId: string | undefined): RowDetails | undefined {
+  if (workflow !== undefined) return { signalId, isValidated: true };
   return signalId === undefined ? undefined : { signalId };
 }
 
@@ -163,7 +157,7 @@ function refusalIfTooLate(
   if (acceptsLateSignal && draft.progressOf(wait)?.status !== 'failed') return undefined;
   const { timeMs } = draft.at;
   const deadlineMs = deadlineOf(draft.transaction) ?? Number.POSITIVE_INFINITY;
-  if (timeMs >= deadlineMs && !hasAllOrNothingTimeout(draft.transaction))
+  if (timeMs >= deadlineMs && !isAllOrNothing(draft.transaction))
     return 'the workflow has timed out';
   const progress = draft.progressOf(wait);
   const endMs = progress && timerEndMs(progress);

@@ -5,7 +5,7 @@
 
 import { targetOfRow } from '../../descriptions/index.ts';
 import { leaseHolder } from '../../patterns/index.ts';
-import { LONG_WORKFLOWS_VERSION, type Transaction } from '../../transaction/index.ts';
+import { type Transaction } from '../../transaction/index.ts';
 import type { OperationContext } from '../creation.ts';
 import { TARGETS, type TargetRecord, targetAsOf } from '../target-records.ts';
 import { rowsOfWorker } from './keyed.ts';
@@ -18,12 +18,10 @@ export function withTargetRulesApplied(
   transaction: Transaction,
   run: string | undefined,
 ): Transaction {
-  const { state, clusterVersion = 0 } = context;
-  const hasLimits = clusterVersion >= LONG_WORKFLOWS_VERSION;
+  const { state } = context;
   const holder = leaseHolder(transaction);
-  const rulesApply = holder !== undefined && (hasLimits || transaction.state.status === 'prepared');
   // A step whose outcome an operator has recorded by hand does not start again.
-  const runnable = (rulesApply ? rowsOfWorker(transaction) : []).filter(
+  const runnable = (holder === undefined ? [] : rowsOfWorker(transaction)).filter(
     (row) => transaction.state.branches[row]?.details?.resolution === undefined,
   );
   const withRules = rowsWithRules(context, transaction, runnable);
@@ -33,7 +31,7 @@ export function withTargetRulesApplied(
   )
     return transaction;
   const limited =
-    hasLimits && (holder === undefined || holder === run)
+    holder === undefined || holder === run
       ? withLimitsApplied(state, transaction, { runnable, withRules }, context)
       : transaction;
   return withPausesApplied(limited, withRules, context);

@@ -14,17 +14,17 @@ import {
   workflowProblemOf,
   writeWorkflowProblem,
 } from '../../state/index.ts';
-import { ENDING_RULE_VERSION, type Transaction } from '../../transaction/index.ts';
+import { type Transaction } from '../../transaction/index.ts';
 import { ancestorsOf } from './ancestors.ts';
 import { type EndingContext, isRetryingPastMaxAttempts } from './endings.ts';
 import { isSlice } from './stalled-slices.ts';
 
 type Cause = WorkflowProblem['cause'] | undefined;
 
-function causeOf(workflow: Transaction | undefined, clusterVersion: number): Cause {
+function causeOf(workflow: Transaction | undefined): Cause {
   if (workflow === undefined) return undefined;
   if (isRunning(workflow.state)) return delayOf(workflow);
-  return workflow.state.status === 'failed' ? interruptionOf(workflow, clusterVersion) : undefined;
+  return workflow.state.status === 'failed' ? interruptionOf(workflow) : undefined;
 }
 
 function delayOf(workflow: Transaction): Cause {
@@ -37,12 +37,12 @@ function delayOf(workflow: Transaction): Cause {
   return isRetrying ? 'retrying' : undefined;
 }
 
-function interruptionOf(workflow: Transaction, clusterVersion: number): Cause {
+function interruptionOf(workflow: Transaction): Cause {
   const { state } = workflow;
   const { interruptedBy, endedBy } = state.lineage ?? {};
   if (interruptedBy !== undefined && hasPassedPivot(state)) return interruptedBy;
   // A slice has no steps of its own, and the workflow of its fan-out fails with it.
-  if (clusterVersion < ENDING_RULE_VERSION || isSlice(workflow)) return undefined;
+  if (isSlice(workflow)) return undefined;
   const { hasUncommitted, isInDoubt } = pivotsOf(state);
   if (!hasUncommitted && !isInDoubt) return undefined;
   if (state.forced !== undefined) return 'forceStop';
@@ -51,12 +51,12 @@ function interruptionOf(workflow: Transaction, clusterVersion: number): Cause {
 
 /** Writes only when the cause changes, so a late result does not undo an acknowledgement. */
 export function updateWorkflowProblem(
-  { state, table, timeMs, clusterVersion = 0 }: EndingContext & { readonly state: MutableState },
+  { state, table, timeMs }: EndingContext & { readonly state: MutableState },
   before: Transaction | undefined,
   after: Transaction,
 ): void {
-  const cause = causeOf(after, clusterVersion);
-  if (cause === causeOf(before, clusterVersion)) return;
+  const cause = causeOf(after);
+  if (cause === causeOf(before)) return;
   const { gid } = after.state;
   if (cause === undefined) {
     writeWorkflowProblem(state, gid, undefined);

@@ -9,19 +9,11 @@
 //   PV8. The failure of a child can end its parent, so the pivots of its relatives hold back its
 //        timeout and its exhausted attempts too.
 
-import {
-  ENDING_RULE_VERSION,
-  type EndingCause,
-  type Transaction,
-} from '../../transaction/index.ts';
+import { type EndingCause, type Transaction } from '../../transaction/index.ts';
 import type { PivotSummary } from '../pivots.ts';
-import { hasAllOrNothingTimeout } from './pattern.ts';
-
-/** Which automatic endings the workflow has made all or nothing. */
-export type Protection = 'none' | 'timeout' | 'all';
 
 export interface EndingFacts {
-  readonly protection: Protection;
+  readonly isAllOrNothing: boolean;
   /** The pivots of the workflow, its descendants and its earlier runs. */
   readonly own: PivotSummary;
   /** The other pivots of the family that its failure could end. */
@@ -36,7 +28,7 @@ export interface EndingFacts {
 export type Verdict = 'end' | 'wait' | 'drop' | 'succeed';
 
 export function decideEnding(cause: EndingCause, facts: EndingFacts): Verdict {
-  const { protection, own, relatives, mayLackPivot, hasReturned } = facts;
+  const { isAllOrNothing, own, relatives, mayLackPivot, hasReturned } = facts;
   // A subscription must be able to end in a later month, so a commit releases some endings.
   const heldBy = (passed: 'hasPassed' | 'hasUncommitted', ...pivots: PivotSummary[]): Verdict => {
     if (hasReturned || pivots.some((one) => one[passed]) || mayLackPivot()) return 'drop';
@@ -53,13 +45,11 @@ export function decideEnding(cause: EndingCause, facts: EndingFacts): Verdict {
     case 'tryCancel':
       return heldBy('hasPassed', own);
     case 'timeout':
-      if (protection === 'none') return 'end';
-      if (protection === 'timeout' && relatives().isInDoubt) return 'drop';
-      return heldBy('hasPassed', own, relatives());
+      return isAllOrNothing ? heldBy('hasPassed', own, relatives()) : 'end';
     case 'exhausted':
-      return protection === 'all' ? heldBy('hasUncommitted', own, relatives()) : 'end';
+      return isAllOrNothing ? heldBy('hasUncommitted', own, relatives()) : 'end';
     case 'parentRollback':
-      if (protection !== 'all') return 'end';
+      if (!isAllOrNothing) return 'end';
       if (hasReturned) return own.hasPassed ? 'succeed' : 'end';
       return heldBy('hasUncommitted', own) === 'end' ? 'end' : 'wait';
   }
@@ -85,10 +75,4 @@ export function causeForChildren({ state: { lineage } }: Transaction): EndingCau
     case 'parentRollback':
       return 'parentRollback';
   }
-}
-
-export function protectionOf(workflow: Transaction, clusterVersion = 0): Protection {
-  const isAllOrNothing = workflow.definition.options.extensions?.isAllOrNothing === true;
-  if (isAllOrNothing && clusterVersion >= ENDING_RULE_VERSION) return 'all';
-  return hasAllOrNothingTimeout(workflow) ? 'timeout' : 'none';
 }

@@ -21,7 +21,6 @@
 //        That is the exception to DW1 and DW2: none of its attempts is running.
 
 import {
-  ADDED_COMPENSATION_VERSION,
   BAD_ANSWER,
   type BranchResult,
   type Decision,
@@ -279,9 +278,8 @@ function timeoutDueMs(transaction: Transaction): number | undefined {
   return deadlineOf(transaction) ?? (isRunning(state) ? state.lineage?.recheckMs : undefined);
 }
 
-export function hasAllOrNothingTimeout({ definition }: Transaction): boolean {
-  const { isTimeoutAllOrNothing, isAllOrNothing } = definition.options.extensions ?? {};
-  return (isTimeoutAllOrNothing ?? isAllOrNothing) === true;
+export function isAllOrNothing({ definition }: Transaction): boolean {
+  return definition.options.extensions?.isAllOrNothing === true;
 }
 
 /** The decision that follows from the state and the time alone. */
@@ -360,14 +358,13 @@ export function rollingBack(
 export function withReplayPlanned(
   before: Transaction,
   after: Transaction,
-  at: { readonly timeMs: number; readonly clusterVersion?: number | undefined },
+  at: { readonly timeMs: number },
 ): Transaction {
   const { definition, state } = after;
   const callbackProgress = state.branches[CALLBACK_ROW];
   const hasBegun = before.state.status === 'prepared' && state.status === 'aborting';
   if (!hasBegun || definition.kind !== 'typedWorkflow' || callbackProgress === undefined)
     return after;
-  if ((at.clusterVersion ?? 0) < ADDED_COMPENSATION_VERSION) return after;
   const compensated = new Set(compensatedRows(definition).map(([, step]) => step));
   const mayLackCompensation = definition.branches.some(
     ({ op }, row) => op === 'action' && !compensated.has(row) && isUndoable(state.branches[row]),

@@ -14,10 +14,8 @@ import {
   type BranchProgress,
   isFinal,
   isReadableJson,
-  LONG_WORKFLOWS_VERSION,
   lastAttempt,
   NEVER_MS,
-  needsVersionText,
   type StepResolution,
   type Transaction,
 } from '../../transaction/index.ts';
@@ -34,11 +32,6 @@ const SCHEMA_WARNING =
   'The function gets the response as the result of the step. One that does not fit its schema leaves the workflow stuck, until you record another.';
 const BARRIER_WARNING =
   'Its work must have been done, and be noted in the barrier of the service, or a compensation finds nothing to undo.';
-
-/** Whether the cluster version lets an operator record the outcome of any typed workflow step. */
-export function hasStepOutcomes({ clusterVersion = 0 }: RepairContext): boolean {
-  return clusterVersion >= LONG_WORKFLOWS_VERSION;
-}
 
 /**
  * The action rows of the steps that can still be given a result. A step with an idempotency key
@@ -69,10 +62,6 @@ export function planStepOutcome(
   context: RepairContext,
 ): Plan {
   const { timeMs, aheadOfWallMs = 0 } = context;
-  if (!hasStepOutcomes(context))
-    return impossible(
-      needsVersionText('the outcome of a step without an idempotency key', LONG_WORKFLOWS_VERSION),
-    );
   const progress = stored.state.branches[row];
   if (progress === undefined || !openStepRows(stored).includes(row))
     return impossible(`the ${name} has ended, or has been compensated`);

@@ -3,7 +3,6 @@
 import type { Cancel } from '../../../base/ports.ts';
 import type { Condition } from '../../../engine/alerts/index.ts';
 import type { LeaderTask, LocalReplica } from '../../../engine/replica/index.ts';
-import { PROBLEM_ALERTS_VERSION } from '../../../engine/transaction/index.ts';
 import {
   type AreaReport,
   CHECK_FAILED,
@@ -35,7 +34,7 @@ export function problemAlertsTask(
       };
       const report = async (): Promise<void> => {
         const replica = replicaOf();
-        if (replica?.admin.isAtLeast(PROBLEM_ALERTS_VERSION) !== true) return;
+        if (replica === undefined) return;
         const conditions = (await checkAll(sources, replica)).flatMap(conditionsOf);
         const unknownAreas = conditions
           .filter(({ kind }) => kind === CHECK_FAILED)

@@ -4,8 +4,8 @@ import { countText, type ProblemSource, reportOf } from './source.ts';
 
 export const ALERT_PROBLEMS: ProblemSource = {
   area: 'alerts',
-  async check({ alerts, admin }) {
-    const all = admin.isAvailable ? await alerts?.list() : undefined;
+  check({ alerts }) {
+    const all = alerts?.list();
     const failed = all?.filter(
       ({ endedMs, delivery }) => endedMs === null && delivery === 'failed',
     );

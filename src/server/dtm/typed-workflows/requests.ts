@@ -71,8 +71,7 @@ export class WorkflowRequests {
     const invalid = workflowProblemOf(transaction);
     if (invalid !== undefined) return invalid;
     const forbidden = forbiddenUrlOf(this.#egress, transaction) ?? this.#forbiddenUrlOf(first);
-    const refusal =
-      forbidden && (await refusalIfNew(coordinator, this.#egress, transaction, forbidden));
+    const refusal = forbidden && (await refusalIfNew(coordinator, transaction, forbidden));
     if (refusal) return refusal;
     const problem = validateInput(transaction, 'typedWorkflow');
     if (problem?.kind === 'error') return invalidReply(problem.message);

@@ -27,6 +27,5 @@ export const NO_PEERS: ReturnType<ReplicaDeps['connect']> = {
     onForward: ignore,
     notify: ignore,
     onNotify: ignore,
-    clusterVersionMaxOf: ignore,
   },
 };

@@ -11,7 +11,6 @@ function drawOptions(random: Prng, nodes: number | undefined): ReplicaOptions {
   const options = drawReplicaOptions(random, nodes);
   return {
     ...options,
-    hasNewestVersion: true,
     durationMs: Math.round(options.durationMs / 2),
     yesterdayMs: 2_000,
     // The checks read the states of the nodes, and must not be the first to meet damage.

@@ -25,7 +25,6 @@ import {
 import type { MutableState } from '../../../state/index.ts';
 import {
   awaitsPermit,
-  NAMED_PERMIT_QUEUES_VERSION,
   nameOfTransaction,
   type Throttle,
   type Transaction,
@@ -49,7 +48,6 @@ interface AdmissionContext {
   readonly gid: string;
   readonly run: string;
   readonly untilMs: number;
-  readonly queuesByName: boolean;
 }
 
 /** A live run cannot be called back, so near the front of a queue it polls briefly instead. */
@@ -70,7 +68,7 @@ export function withLimitsApplied(
     runnable,
     withRules,
   }: { readonly runnable: readonly number[]; readonly withRules: readonly RowWithRules[] },
-  at: LogTime & { readonly clusterVersion?: number | undefined },
+  at: LogTime,
 ): Transaction {
   const rows = new Set<number>();
   for (const { row, record } of withRules)
@@ -91,7 +89,6 @@ export function withLimitsApplied(
       gid,
       run,
       untilMs,
-      queuesByName: (at.clusterVersion ?? 0) >= NAMED_PERMIT_QUEUES_VERSION,
     };
     context.limiter.release(gid);
     if (run !== '') context.limiter.endReservations(gid);
@@ -153,7 +150,7 @@ function admit(context: AdmissionContext, rows: readonly number[]): void {
 
 /** The queue of the workflow's name (PA5). Rows that already wait keep their queue. */
 function queueFor(
-  { draft, limiter, queuesByName }: AdmissionContext,
+  { draft, limiter }: AdmissionContext,
   prefixes: readonly string[],
   rows: readonly number[],
 ): Queue {
@@ -162,7 +159,7 @@ function queueFor(
   const waitsIn = ({ id }: Queue): boolean =>
     rows.some((row) => throttleOf(draft, row)?.queue === id);
   const shared = limiter.queueOf(worker, prefixes);
-  if (!queuesByName || waitsIn(shared)) return shared;
+  if (waitsIn(shared)) return shared;
   const own = limiter.namedQueueOf(shared, nameOfTransaction(transaction.definition) ?? '');
   return waitsIn(own) || lengthOf(own) > 0 || limiter.hasRoomForName ? own : shared;
 }
