@@ -14,7 +14,7 @@ _QUEUE = "shop"
 
 @asynccontextmanager
 async def connect(endpoints: Sequence[str]) -> AsyncIterator[StartOrder]:
-    client = AsyncClient(endpoints, defaults="1.0")
+    client = AsyncClient(endpoints)
 
     async def start(order: Order) -> StartedOrder:
         handle = await client.start_workflow(order_workflow, order.id, order, queue=_QUEUE)

@@ -24,7 +24,9 @@ def _response(effect: Effect, order: Order) -> bytes:
     is_declined = effect == "charge" and order.card == "declined"
     body = f'{{"payment_id":"pay-{order.id}"}}' if effect == "charge" and not is_declined else "{}"
     status = "409 Conflict" if is_declined else "200 OK"
-    headers = f"Content-Type: application/json\r\nAssent-Barrier: none\r\nContent-Length: {len(body)}"
+    headers = (
+        f"Content-Type: application/json\r\nAssent-Barrier: none\r\nContent-Length: {len(body)}"
+    )
     return f"HTTP/1.1 {status}\r\n{headers}\r\n\r\n{body}".encode()
 
 

@@ -30,7 +30,7 @@ async def sleeper(flow: Flow, text: str) -> str:
 
 
 queue, *endpoints = sys.argv[1:]
-with Client(endpoints, defaults="1.0") as client, Worker(client, queue=queue, workflows=[sleeper]):
+with Client(endpoints) as client, Worker(client, queue=queue, workflows=[sleeper]):
     for _ in sys.stdin:
         gc.collect()
         usage = {

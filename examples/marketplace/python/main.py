@@ -28,7 +28,6 @@ WORKFLOWS: list[Definition[Any, Any]] = [checkout, payout, batch]
 
 client = AsyncClient(
     os.environ.get("ASSENT_URLS", "http://127.0.0.1:36789"),
-    defaults="1.0",
     token=os.environ.get("ASSENT_TOKEN"),
 )
 worker = Worker(

@@ -13,7 +13,7 @@ from assent.workflows import Worker
 
 
 def worker_of(*workflows, url="http://127.0.0.1:1", queue=None, **options):
-    client = Client(url, defaults="1.0", without_receipts=options.pop("without_receipts", ()))
+    client = Client(url, without_receipts=options.pop("without_receipts", ()))
     return Worker(client, queue=queue or f"q{uuid.uuid4().hex}", workflows=workflows, **options)
 
 

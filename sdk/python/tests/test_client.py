@@ -15,6 +15,7 @@ from bank import Entry, amounts
 from pydantic import BaseModel
 from sqlalchemy import create_engine, event
 from sqlalchemy.orm import Session
+from stage import until
 
 import assent
 from assent import AsyncClient, Client, Idempotency, Match, OutcomeRule, State, Step, UsageError
@@ -22,7 +23,7 @@ from assent.sqlalchemy import Barrier
 
 
 class Service(ThreadingHTTPServer):
-    """Refuses at /refuse, and succeeds elsewhere."""
+    """Refuses at /refuse, and succeeds elsewhere. Only /bare sends no receipt."""
 
     def __init__(self):
         super().__init__(("127.0.0.1", 0), Responder)
@@ -41,6 +42,8 @@ class Responder(BaseHTTPRequestHandler):
         body = self.rfile.read(int(self.headers["Content-Length"])).decode()
         self.server.calls.append((path, self.headers, body))
         self.send_response(409 if path == "/refuse" else 200)
+        if path != "/bare":
+            self.send_header("Assent-Barrier", "none")
         self.end_headers()
         self.wfile.write(b'{"id":7,"state":"paid"}')
 
@@ -124,15 +127,6 @@ def test_a_step_that_stands_is_no_rollback(client, service, gid):
     assert str(copy) == str(caught.value)
 
 
-def test_safeguards_have_forms_that_an_older_node_rejects():
-    requests = []
-    step = Step("http://127.0.0.1:1", "{idempotency_key}", pivot=True, idempotency=Idempotency())
-    recording(requests, {"dtm_result": "SUCCESS"}).submit_saga("g", [step], concurrency_key="k")
-    assert requests[0]["branch_headers"] == {"Assent-Options": '{"concurrency_key":"k"}'}
-    assert requests[0]["steps"][0]["pivot"] is True
-    assert requests[0]["steps"][0]["idempotency"] == {"in_body": True}
-
-
 URL = "http://127.0.0.1:1"
 STEP = Step(URL, {}, compensate=URL)
 ORDER = assent.Workflow("order", input=Hold)
@@ -207,16 +201,19 @@ class Shop:
     def __init__(self, client, service, engine, gid):
         self.client, self.service, self.engine, self.gid = client, service, engine, gid
 
-    def place(self, then=lambda session: None):
-        steps = [Step(f"{self.service.url}/deliver", {})]
-        options = {"barrier": Barrier(self.engine), "check_back": URL, "wait_for_branches": True}
-        with self.client.message_transaction(self.gid, steps, **options) as session:
+    def place(self, then=lambda session: None, **options):
+        def save(session):
             session.add(Entry(gid=self.gid, amount=1))
             session.commit()
             then(session)
+            return [Step(f"{self.service.url}/deliver", {})]
+
+        options = {"barrier": Barrier(self.engine), "check_back": URL, **options}
+        return self.client.send_on_commit(self.gid, save, **options)
 
     def effects(self):
-        return amounts(self.engine, self.gid), self.service.paths
+        """Waits for the delivery."""
+        return amounts(self.engine, self.gid), until(lambda: self.service.paths)
 
 
 @pytest.fixture
@@ -224,19 +221,11 @@ def shop(client, service, database, gid):
     return Shop(client, service, database[1], gid)
 
 
-def test_a_repeated_message_runs_no_block(shop):
-    shop.place()
-    with pytest.raises(assent.DuplicateMessageError):
-        shop.place()
-    assert shop.effects() == ([1], ["/deliver"])
-
-
-def test_a_message_is_rolled_back_with_its_block(shop):
+def test_a_message_is_rolled_back_with_its_work_and_is_sent_once(shop):
     with pytest.raises(UsageError, match="was rolled back"):
         shop.place(lambda session: (session.add(Entry()), session.rollback()))
-    with pytest.raises(assent.RejectedError):
-        shop.place()
-    assert shop.effects() == ([], [])
+    assert (shop.place(), shop.place()) == (True, False)
+    assert shop.effects() == ([1], ["/deliver"])
 
 
 def test_a_commit_whose_response_is_lost_sends_the_message(shop):
@@ -244,34 +233,26 @@ def test_a_commit_whose_response_is_lost_sends_the_message(shop):
         connection.connection.commit()
         raise ConnectionResetError
 
-    with pytest.raises(assent.OutcomeUnknownError, match="has committed"):
-        shop.place(lambda session: event.listen(session.connection(), "commit", commit_and_fail))
+    assert shop.place(lambda session: event.listen(session.connection(), "commit", commit_and_fail))
     assert shop.effects() == ([1], ["/deliver"])
 
 
 def test_a_message_continues_the_requests_session_on_its_one_connection(shop):
     engine = create_engine(shop.engine.url, pool_size=1, max_overflow=0, pool_timeout=1)
-    steps = [Step(f"{shop.service.url}/deliver", {})]
-    options = {"barrier": Barrier(engine), "check_back": URL, "wait_for_branches": True}
 
-    def request(gid, then=lambda: None):
+    def request(then=lambda session: None):
         with Session(engine) as own:
-            own.add(Entry(gid=shop.gid, amount=1))
+            own.add(Entry(gid=shop.gid, amount=2))
             own.flush()
             try:
-                with shop.client.message_transaction(gid, steps, session=own, **options) as session:
-                    session.add(Entry(gid=shop.gid, amount=2))
-                    then()
+                return shop.place(then, barrier=Barrier(engine), session=own)
             finally:
                 own.commit()
 
     with pytest.raises(ZeroDivisionError):
-        request(f"{shop.gid}-failed", lambda: 1 / 0)
-    assert shop.effects() == ([], [])
-    request(shop.gid)
-    with pytest.raises(assent.DuplicateMessageError):
-        request(shop.gid)
-    assert shop.effects() == ([1, 2], ["/deliver"])
+        request(lambda _: 1 / 0)
+    assert (request(), request()) == (True, False)
+    assert shop.effects() == ([2, 1], ["/deliver"])
     engine.dispose()
 
 
@@ -281,16 +262,6 @@ def test_a_workflow_is_due_in_its_queue(client, assent_node, gid):
     response = httpx.post(f"{assent_node.url}/api/dtmsvr/pollQueue", json=poll)
     assert [item["gid"] for item in response.json()["work"]] == [gid]
     client.workflow(ORDER, gid).cancel()
-
-
-def test_an_older_node_is_named_as_the_reason_for_a_rejected_queue():
-    message = 'query_prepared must be empty or an http:// or https:// URL, got "queue:shop"'
-    reply = httpx.Response(
-        500, headers={"Assent-Code": "INVALID_REQUEST"}, json={"message": message}
-    )
-    client = Client(URL, http=httpx.Client(transport=httpx.MockTransport(lambda _: reply)))
-    with pytest.raises(assent.RejectedError, match=r"queues need Assent 1\.0\.0-rc\.5"):
-        client.start_workflow(ORDER, "g", Hold(7), queue="shop")
 
 
 def test_skipped_time_ends_a_workflow(client, service, assent_node, gid):

@@ -10,7 +10,7 @@ from sqlalchemy import event, text
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from assent import RefusalError, outside_barrier
+from assent import RefusalError
 
 pytestmark = pytest.mark.anyio
 
@@ -66,11 +66,10 @@ async def test_a_handler_may_write_on_purpose_where_a_dependency_has_read(bank):
         read(other)
 
     def work(other):
-        with outside_barrier():
-            if bank.name == "POSTGRESQL":
-                assert other.scalar(text("SHOW bank.tenant")) == "a"
-            pay(bank, other)
-            other.commit()
+        if bank.name == "POSTGRESQL":
+            assert other.scalar(text("SHOW bank.tenant")) == "a"
+        pay(bank, other)
+        other.commit()
 
     response = await bank.call(handler_of(bank, work, get_db(bank, before)))
     assert (response.status_code, bank.amounts()) == (200, [1])
@@ -79,9 +78,8 @@ async def test_a_handler_may_write_on_purpose_where_a_dependency_has_read(bank):
 async def test_a_dependency_may_read_and_write_on_purpose(bank):
     def audit(other):
         other.execute(text("WITH e AS (SELECT 1 AS n) SELECT n FROM e"))
-        with outside_barrier():
-            bank.book(other, 2)
-            other.commit()
+        bank.book(other, 2)
+        other.commit()
 
     response = await bank.call(handler_of(bank, refuse, get_db(bank, audit)))
     assert (response.status_code, bank.amounts()) == (409, [2])

@@ -30,7 +30,6 @@ from assent import (
     RefusalError,
     RejectedError,
     RolledBackError,
-    State,
     Step,
     UsageError,
 )
@@ -308,18 +307,19 @@ def test_a_message_follows_the_outermost_transaction(site, origin, assent_node):
     route(deliver=site.handlers.handler(site.book))
     with Client(assent_node.url) as client:
 
+        def save(_):
+            site.book(1)
+            return [Step(f"{origin}/deliver", 2)]
+
         def place():
-            steps = [Step(f"{origin}/deliver", 2)]
-            options = {"barrier": site.barrier, "check_back": origin, "wait_for_branches": True}
-            with client.message_transaction(site.gid, steps, **options):
-                site.book(1)
+            client.send_on_commit(site.gid, save, barrier=site.barrier, check_back=origin)
 
         with transaction.atomic(site.alias), pytest.raises(UsageError, match="one is active"):
             place()
         place()
-        assert client.query(site.gid).state is State.SUCCEEDED
+        assent_node.skip_time(1)
     assert site.amounts() == [1, 2]
-    assert site.send(site.handlers.check_back(), "msg").status_code == 200
+    assert site.send(site.handlers.check_back(), "msg").status_code == 409
 
 
 def test_a_message_on_commit_can_be_retried(site, assent_node):

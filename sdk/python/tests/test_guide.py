@@ -129,7 +129,7 @@ def test_the_checkout_charges_after_an_approval(project):
 
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
-    with Node() as node, service(respond) as stripe, Client(node.url, defaults="1.0") as client:
+    with Node() as node, service(respond) as stripe, Client(node.url) as client:
         project.env |= {"ASSENT_URL": node.url, "STRIPE_URL": stripe, "STRIPE_KEY": "sk_test"}
         with project.serving("uvicorn", "shop:app", f"--port={port}") as shop:
             assert any("Uvicorn running" in line for line in shop.stderr)
@@ -151,7 +151,7 @@ def test_the_django_worker_replaces_stale_connections_and_stops_at_sigterm(proje
     project.sql("INSERT INTO giftcards_giftcard VALUES ('a', 5), ('b', 7)")
     command = ("django", "run_worker", "giftcards.workflows.worker")
     of_worker = "FROM pg_stat_activity WHERE application_name = 'worker'"
-    with Node() as node, Client(node.url, defaults="1.0") as client:
+    with Node() as node, Client(node.url) as client:
         project.env["ASSENT_URL"] = node.url
         assert "fits all 0" in project.run(*command, "--check-replay")
         with project.serving(*command) as worker:

@@ -17,7 +17,6 @@ from assent import (
     AsyncClient,
     BarrierError,
     Client,
-    DuplicateMessageError,
     EffectsRemainError,
     OutcomeUnknownError,
     RefusalError,
@@ -218,21 +217,6 @@ async def test_a_repeat_drops_a_sessions_writes_and_keeps_its_objects(shop, begi
             assert await shop.send(session=session) is is_first
             assert (vars(entry)["amount"], session.in_transaction()) == (2, False)
     assert shop.bank.amounts() == [2, 7, 1]
-
-
-async def test_a_duplicate_of_message_transaction_reloads_the_session(async_bank, assent_node):
-    bank, steps = async_bank, [Step(CLOSED, 1)]
-    async with AsyncClient(assent_node.url) as client:
-        for _ in range(2):
-            async with AsyncSession(bank.engine, expire_on_commit=False) as session:
-                session.add(entry := bank.entry(3))
-                await session.commit()
-                options = {"barrier": bank.barrier, "check_back": CLOSED, "session": session}
-                with suppress(DuplicateMessageError):
-                    async with client.message_transaction(bank.gid, steps, **options):
-                        entry.amount = 4
-                assert entry.amount == bank.amounts()[-1]
-    assert bank.amounts() == [4, 3]
 
 
 async def test_in_a_handler_it_follows_the_handlers_commit(shop):

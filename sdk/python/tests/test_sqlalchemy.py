@@ -13,7 +13,7 @@ from sqlalchemy.exc import DBAPIError, IntegrityError
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from assent import GidTakenError, OutcomeUnknownError, RefusalError, UsageError, outside_barrier
+from assent import GidTakenError, OutcomeUnknownError, RefusalError, UsageError
 from assent._attempt import warn_once
 
 pytestmark = pytest.mark.anyio
@@ -207,7 +207,7 @@ async def test_autocommit_is_rejected(database, gid, is_async):
 async def test_work_outside_the_barrier_outlasts_a_refusal(bank):
     def work(session):
         bank.book(session, 1)
-        with outside_barrier(), Session(session.get_bind().engine) as other, other.begin():
+        with Session(session.get_bind().engine) as other, other.begin():
             bank.book(other, 2)
         raise RefusalError("no funds")
 

@@ -70,28 +70,6 @@ async def test_a_gid_that_names_a_running_call_is_remembered_on_any_thread(async
     assert ["gid_retention" in str(one) for one in sent] == [True] * 3 + [False] * 3
 
 
-@pytest.mark.parametrize(
-    "message",
-    [
-        'Assent-Options has no field "gid_retention_ms_min"',
-        "it has a gid retention, and this needs cluster version 14",
-        "it has labels or options of steps, and this needs cluster version 9",
-    ],
-)
-async def test_a_handlers_start_goes_without_the_retention_on_an_old_node(async_bank, message):
-    def respond(request):
-        if b"gid_retention_ms_min" not in request.content:
-            return httpx.Response(200, json={"dtm_result": "SUCCESS"})
-        return httpx.Response(400, json={"message": message})
-
-    client = Client(URL, http=httpx.Client(transport=httpx.MockTransport(respond)))
-
-    async def handler(call: Call) -> None:
-        STARTS["saga"](client, f"{call.gid}-payout")
-
-    assert (await async_bank.call(handler)).status_code == 200
-
-
 @pytest.mark.parametrize("lost", ["prepare", "abort"])
 async def test_a_handler_cannot_rule_out_that_its_retry_pays(async_bank, lost):
     def respond(request):

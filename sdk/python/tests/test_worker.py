@@ -35,7 +35,7 @@ def name(_: None) -> int:
 async def pids(flow: Flow, holds: bool) -> list[int]:
     return [await flow.run(hold, None) if holds else 0, await flow.run(name, None)]
 
-client = Client(sys.argv[1], defaults="1.0")
+client = Client(sys.argv[1])
 worker = Worker(client, queue=sys.argv[2], workflows=[pids])
 """
 
@@ -63,7 +63,7 @@ def queue_of(node, name):
 
 
 def test_sigterm_lets_a_step_finish_and_hands_the_workflow_over(node, gid):
-    with Client(node.url, defaults="1.0") as client, program(node, gid, "worker.run()") as first:
+    with Client(node.url) as client, program(node, gid, "worker.run()") as first:
         handle = client.start_workflow(Workflow("pids"), gid, True, queue=gid)
         assert first.stdout.readline() == "attempt 1\n"
         first.send_signal(signal.SIGTERM)
@@ -79,7 +79,7 @@ def test_sigterm_lets_a_step_finish_and_hands_the_workflow_over(node, gid):
 def test_a_fork_neither_stops_the_worker_of_its_parent_nor_lacks_its_own(node, gid):
     main = """
 def pid_of_run(suffix):
-    with Client(sys.argv[1], defaults="1.0") as own:
+    with Client(sys.argv[1]) as own:
         return own.start_workflow(pids, sys.argv[2] + suffix, False, queue=sys.argv[2]).result()[1]
 
 reading, writing = os.pipe()
@@ -123,8 +123,8 @@ async def test_a_blocked_loop_loses_no_lease(node, gid):
         return await flow.run(block, None)
 
     with httpx.Client(event_hooks={"request": [count]}) as http:
-        worker = Worker(Client(node.url, defaults="1.0", http=http), queue=gid, workflows=[blocks])
-        async with worker, AsyncClient(node.url, defaults="1.0") as client:
+        worker = Worker(Client(node.url, http=http), queue=gid, workflows=[blocks])
+        async with worker, AsyncClient(node.url) as client:
             handle = await client.start_workflow(blocks, gid, None, queue=gid, retry_interval=1)
             assert await handle.result(wait=120)
 
@@ -147,7 +147,7 @@ def test_a_thread_that_times_out_is_reported_and_nothing_overtakes_it(node, gid)
             await flow.run(hold, None)
 
     worker = worker_of(hangs, url=node.url, queue=gid, concurrency=2)
-    with worker, Client(node.url, defaults="1.0") as client:
+    with worker, Client(node.url) as client:
         handle = client.start_workflow(hangs, gid, True, queue=gid)
         until(lambda: "did not answer within 200 ms" in handle.status().error)
         handle.cancel()
@@ -179,7 +179,7 @@ def test_a_pivot_neither_waits_for_a_slot_nor_loses_its_late_result(node, gid):
         return str(await flow.gather(*(flow.run(hog, at, item=at) for at in range(5))))
 
     worker = worker_of(crowded, url=node.url, queue=gid, concurrency=2)
-    with worker, Client(node.url, defaults="1.0") as client:
+    with worker, Client(node.url) as client:
         client.start_workflow(crowded, f"{gid}-hog", False, queue=gid)
         until(lambda: len(held) == 2)
         handle = client.start_workflow(crowded, gid, True, queue=gid)
@@ -199,7 +199,7 @@ def test_sleeping_workflows_hold_no_thread_and_no_object(node, gid):
         return sum(type(one) is Flow and one.gid.startswith(gid) for one in gc.get_objects())
 
     before = set(threading.enumerate())
-    with worker_of(sleeps, url=node.url, queue=gid), Client(node.url, defaults="1.0") as client:
+    with worker_of(sleeps, url=node.url, queue=gid), Client(node.url) as client:
         handles = [
             client.start_workflow(sleeps, f"{gid}-{at}", None, queue=gid) for at in range(50)
         ]
@@ -213,9 +213,5 @@ def test_sleeping_workflows_hold_no_thread_and_no_object(node, gid):
 
 
 def test_a_worker_rejects_a_client_that_it_cannot_use():
-    with pytest.raises(UsageError, match="defaults"):
-        Worker(Client("http://127.0.0.1:1"), queue="q")
     with pytest.raises(UsageError, match=r"httpx\.Client"):
-        Worker(
-            AsyncClient("http://127.0.0.1:1", defaults="1.0", http=httpx.AsyncClient()), queue="q"
-        )
+        Worker(AsyncClient("http://127.0.0.1:1", http=httpx.AsyncClient()), queue="q")

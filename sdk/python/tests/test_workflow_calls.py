@@ -174,7 +174,7 @@ def test_a_call_has_neither_the_clients_auth_nor_in_a_test_credentials_for_https
         return httpx.Response(200, json={})
 
     http = httpx.Client(transport=httpx.MockTransport(respond), auth=("own", "secret"))
-    client = Client(module_node.url, defaults="1.0", http=http)
+    client = Client(module_node.url, http=http)
     credentials = {"https://bank.invalid": {"Authorization": SECRET}}
     worker = Worker(client, queue="live", workflows=[visits], credentials=credentials)
     with WorkflowTester(worker, module_node) as tester:

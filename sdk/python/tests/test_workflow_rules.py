@@ -12,7 +12,7 @@ import pytest
 from sqlalchemy.orm import Session
 from stage import run, running, service, until
 
-from assent import Client, RefusalError, RolledBackError, UsageError
+from assent import Client, EffectsRemainError, RefusalError, RolledBackError, UsageError
 from assent.sqlalchemy import Barrier
 from assent.workflows import Flow, IdempotencyKey, Retry, Worker, step, workflow
 
@@ -42,7 +42,7 @@ class Checkpoints(httpx.HTTPTransport):
 def started(node, definition, gid, edit, on_leave=lambda: None):
     with (
         httpx.Client(transport=Checkpoints(edit, on_leave)) as http,
-        Client(node.url, defaults="1.0", cluster_http=http) as client,
+        Client(node.url, cluster_http=http) as client,
         Worker(client, queue=gid, workflows=[definition]),
     ):
         yield client.start_workflow(definition, gid, None, queue=gid)
@@ -193,7 +193,7 @@ def test_an_answered_check_back_frees_its_slot(module_node, database, gid):
     gids = [f"{gid}-{at}" for at in range(11)]
     with (
         httpx.Client(base_url=f"{module_node.url}/api/dtmsvr") as http,
-        Client(module_node.url, defaults="1.0") as client,
+        Client(module_node.url) as client,
         Worker(client, queue=gid, barriers=[barrier]),
     ):
 
@@ -301,8 +301,88 @@ def test_no_step_is_repeated_whichever_checkpoint_is_rejected(
 
     with (
         httpx.Client(transport=Rejecting()) as http,
-        Client(module_node.url, defaults="1.0", cluster_http=http) as client,
+        Client(module_node.url, cluster_http=http) as client,
         Worker(client, queue=gid, workflows=[pays]),
     ):
         client.start_workflow(pays, gid, None, queue=gid, retry_interval=1).result(wait=60)
     assert (ran, len(checkpoints) > rejected_at) == ([0, 1, 2], True)
+
+
+class Unmarked(httpx.HTTPTransport):
+    """Shows every workflow as begun without the mark `defaults`, at this cluster version."""
+
+    def __init__(self, version):
+        super().__init__()
+        self.version, self.events = version, []
+
+    def handle_request(self, request):
+        body, response = json.loads(request.content or "{}"), super().handle_request(request)
+        if "events" not in body:
+            return response
+        self.events += body["events"]
+        view = json.loads(response.read())
+        if view.get("run", {}).pop("defaults", None):
+            view["run"].pop("cluster_version", None)
+            view["run"] |= {"cluster_version": self.version} if self.version else {}
+        return httpx.Response(response.status_code, json=view)
+
+
+@pytest.mark.parametrize("version", [None, 19])
+def test_a_workflow_without_the_mark_waits_for_a_cluster_that_parks_its_calls(
+    module_node, gid, version
+):
+    trace, transport = [], Unmarked(version)
+    pays = payment(trace, pivot=True)
+    with (
+        httpx.Client(transport=transport) as http,
+        Client(module_node.url, cluster_http=http) as client,
+        Worker(client, queue=gid, workflows=[pays]),
+    ):
+        handle = client.start_workflow(pays, gid, None, queue=gid, retry_interval=1)
+        assert "assent upgrade finalize" in until(lambda: handle.status().error)
+        assert (trace, {one["type"] for one in transport.events}) == ([], {"error"})
+        transport.version = 20
+        handle.result(wait=60)
+    assert trace == ["pay"]
+
+
+@workflow("renews")
+async def renews(flow: Flow, month: int) -> None:
+    if month == 1:
+        flow.continue_as_new(2)
+
+
+def test_a_workflow_without_the_mark_continues_all_or_nothing(module_node, gid):
+    transport = Unmarked(20)
+    with (
+        httpx.Client(transport=transport) as http,
+        Client(module_node.url, cluster_http=http) as client,
+        Worker(client, queue=gid, workflows=[renews]),
+    ):
+        client.start_workflow(renews, gid, 1, queue=gid).result(wait=60)
+    assert transport.events[0] == {"type": "continue", "input": "2", "all_or_nothing": True}
+
+
+def test_the_next_generation_keeps_the_ending_that_its_start_has_chosen(module_node, gid):
+    paths = []
+
+    def respond(request):
+        paths.append(request.path.partition("?")[0])
+        return 200 if paths[-1] == "/pay" else 503, {}, {"Assent-Barrier": "none"}
+
+    @workflow("pays-later")
+    async def pays_later(flow: Flow, month: int) -> None:
+        if month == 1:
+            flow.continue_as_new(2)
+        await flow.call("pay", f"{url}/pay", {}, pivot=True)
+        await flow.call("book", f"{url}/book", {}, read_only=True, retry=Retry(max_attempts=1))
+
+    with (
+        service(respond) as url,
+        Client(module_node.url) as client,
+        Worker(client, queue=gid, workflows=[pays_later]),
+    ):
+        handle = client.start_workflow(pays_later, gid, 1, queue=gid, on_timeout="cancel")
+        with pytest.raises(EffectsRemainError):
+            handle.result(wait=60)
+    assert paths == ["/pay", "/book"]

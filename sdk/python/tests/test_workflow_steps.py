@@ -61,14 +61,12 @@ def test_an_unsafe_declaration_fails_at_import(function, options, message):
         step(**options)(function)
 
 
-def test_a_workflow_needs_the_defaults_and_a_queue():
+def test_a_workflow_needs_a_queue():
     @workflow("any")
     async def any_workflow(flow: Flow, _: None) -> None: ...
 
-    with pytest.raises(UsageError, match="defaults"):
-        Client("http://127.0.0.1:1").start_workflow(any_workflow, "g", None, queue="q")
     with pytest.raises(UsageError, match="queue"):
-        Client("http://127.0.0.1:1", defaults="1.0").start_workflow(
+        Client("http://127.0.0.1:1").start_workflow(
             any_workflow, "g", None, callback="http://127.0.0.1:1/"
         )
 
@@ -237,7 +235,7 @@ def test_parallel_steps_leave_a_connection_to_the_application(module_node, datab
         await flow.gather(*(flow.run(book, at, item=at) for at in range(count)))
 
     worker = worker_of(many, url=module_node.url)
-    with worker, Client(module_node.url, defaults="1.0") as client:
+    with worker, Client(module_node.url) as client:
         client.start_workflow(many, gid, 60, queue=worker.queue).result()
     engine.dispose()
     assert sorted(amounts(database[1], gid)) == list(range(60))
@@ -245,7 +243,7 @@ def test_parallel_steps_leave_a_connection_to_the_application(module_node, datab
 
 
 def test_a_result_that_waits_for_a_worker_names_the_queue(module_node, gid):
-    with Client(module_node.url, defaults="1.0") as client:
+    with Client(module_node.url) as client:
         handle = client.start_workflow(Workflow("lonely"), gid, None, queue="shpo")
         until(lambda: "shpo" in handle.status().waiting_for)
         with pytest.raises(OutcomeUnknownError, match="waits for a worker of the queue shpo"):
@@ -259,7 +257,7 @@ def test_an_error_names_the_line_of_the_application(module_node, gid):
         json.loads("{")
 
     worker = worker_of(broken, url=module_node.url)
-    with worker, Client(module_node.url, defaults="1.0") as client:
+    with worker, Client(module_node.url) as client:
         handle = client.start_workflow(broken, gid, None, queue=worker.queue)
         assert "JSONDecodeError" in until(lambda: handle.status().error)
         with pytest.raises(OutcomeUnknownError, match=r"not ended yet.*JSONDecodeError"):

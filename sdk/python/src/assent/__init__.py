@@ -1,11 +1,9 @@
 """Assent's SDK. Handlers and barriers are in `.fastapi`, `.flask`, `.sqlalchemy`, `.django`."""
 
-from ._attempt import outside_barrier
 from ._client import AsyncClient, Client
 from ._errors import (
     AssentError,
     BarrierError,
-    DuplicateMessageError,
     DuplicateTccError,
     EffectsRemainError,
     GidTakenError,
@@ -43,7 +41,6 @@ __all__ = [
     "Call",
     "Cancellation",
     "Client",
-    "DuplicateMessageError",
     "DuplicateTccError",
     "Effect",
     "EffectsRemainError",
@@ -75,5 +72,4 @@ __all__ = [
     "WorkflowHandle",
     "WorkflowStatus",
     "barrier_schema",
-    "outside_barrier",
 ]

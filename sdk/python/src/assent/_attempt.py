@@ -9,12 +9,9 @@ from enum import Enum, auto
 from functools import lru_cache
 from typing import TypeVar
 
-from typing_extensions import deprecated
-
 T = TypeVar("T")
 
 current_attempt: ContextVar["Attempt | None"] = ContextVar("attempt", default=None)
-is_outside: ContextVar[bool] = ContextVar("is_outside", default=False)
 
 _running: set["Attempt"] = set()
 
@@ -116,11 +113,3 @@ def note_sent(idempotency_key: str) -> None:
 @lru_cache(maxsize=256)
 def warn_once(message: str) -> None:
     logging.getLogger("assent").warning(message, stack_info=True)
-
-
-@deprecated("A handler may use other connections, threads and gids without it.", category=None)
-@contextmanager
-def outside_barrier() -> Iterator[None]:
-    """Allow a repeatable signal without an id in a handler. It has no other effect."""
-    with setting(is_outside, True):
-        yield

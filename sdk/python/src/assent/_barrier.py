@@ -19,7 +19,7 @@ from typing import Generic, Protocol, TypeVar, cast
 from . import _checks, _json
 from ._attempt import Attempt, Purpose, setting
 from ._branch import MESSAGE, ORIGINS, Branch
-from ._errors import BarrierError, DuplicateMessageError, RefusalError, UsageError
+from ._errors import BarrierError, RefusalError, UsageError
 from ._io import run_sync
 from ._scope import Scope, current_scope
 from ._table import INCOMPLETE, DeadlockError, Rows, Sql, check_name, qualified, schema
@@ -153,27 +153,14 @@ class Core(Generic[S]):
             await self.run(branch, attempt, Results.NEVER, in_barrier, try_has_barrier=True)
         return attempt.has_committed
 
-    @asynccontextmanager
-    async def message(self, gid: str) -> AsyncIterator[S]:
-        """Be the local transaction of a prepared message."""
-        reason = _new_open_reason()
-        branch = Branch.of_message(gid)
-        async with self.begin(branch, lambda rows: _enter(rows, reason)) as (scope, rows, _):
-            with scope.local.watch.running():
-                yield scope.local.session
-                await scope.local.flush()
-            await _complete(rows, reason, None)
-
-    async def check_back(self, gid: str, *, waits: bool = False) -> bool:
+    async def check_back(self, gid: str) -> bool:
         """Return whether a message's local transaction has committed. If not, it never will.
 
-        Unless it `waits`, it raises `OngoingError` while that transaction is open.
+        It raises `OngoingError` while that transaction is open.
         """
 
         async def rule_out(rows: Rows) -> str | None:
-            async with AsyncExitStack() as stack:
-                if not waits:
-                    await stack.enter_async_context(rows.waiting_briefly())
+            async with rows.waiting_briefly():
                 return await rows.insert(MESSAGE, ID, ROLLBACK)
 
         return await self._alone(Branch.of_message(gid), rule_out) not in (None, ROLLBACK)
@@ -272,7 +259,7 @@ async def _enter(rows: Rows, open_reason: str) -> bool:
     is_claimed = branch.has_final_refusal or branch.op == MESSAGE or await _claim(rows)
     found = await rows.insert(branch.op, ID, branch.op if is_empty else open_reason)
     if found is not None and branch.op == MESSAGE:
-        raise DuplicateMessageError(f"message {branch.gid} was committed or rolled back before")
+        raise BarrierError(f"message {branch.gid} was committed or rolled back before")
     if found == _REFUSED:
         if await _may_have_gone_on(rows):
             raise _fallback_of_another(branch)

@@ -2,26 +2,33 @@
 
 import re
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractAsyncContextManager, AbstractContextManager, contextmanager
+from contextlib import AbstractAsyncContextManager, contextmanager
 from os import PathLike
 from pathlib import Path
-from typing import TypedDict, TypeVar, overload
+from typing import TypedDict, TypeVar
 
 import httpx
-from typing_extensions import Self, Unpack, deprecated
+from typing_extensions import Self, Unpack
 
 from . import _checks, _coordinator, _handle, _message, _saga, _schedules, _tcc
 from ._barrier import AsyncBaseBarrier, SyncBaseBarrier
 from ._checks import Duration
 from ._client_on_commit import AsyncOnCommit, OnCommit
 from ._cluster import API, Cluster, public_errors
-from ._defaults import Defaults, Version
 from ._handle import AsyncWorkflowHandle, WorkflowHandle
 from ._io import AsyncIo, BlockingIo, Io, SyncContext, run_sync
 from ._keys import Keys, Reloading
-from ._options import MessageOptions, SagaOptions, TccOptions, WorkflowOptions
+from ._options import (
+    Defaults,
+    MessageOptions,
+    SagaOptions,
+    TccOptions,
+    WorkflowOptions,
+    check_defaults,
+)
 from ._pools import new_async_client, new_client
 from ._prune import PruneOptions, PruneResult, prune
+from ._receipts import ReceiptRule
 from ._records import Transaction
 from ._schedules import Overlap, ScheduleOptions
 from ._signatures import Signer
@@ -47,6 +54,8 @@ class ClientOptions(TypedDict, total=False):
     """Bounds a request to the cluster, with its retries. Default: 30 s."""
     try_timeout: Duration
     """Bounds a TCC try. Default: 10 s."""
+    defaults: Defaults
+    """It selects nothing."""
 
 
 class _BaseClient:
@@ -58,11 +67,11 @@ class _BaseClient:
         endpoints: str | Sequence[str],
         io: Io,
         cluster_io: Io,
-        defaults: Version | None,
         options: ClientOptions,
     ) -> None:
         if unknown := options.keys() - ClientOptions.__annotations__.keys():
             raise TypeError(f"a client has no option {min(unknown)!r}")
+        check_defaults(options.get("defaults"))
         urls = endpoints.split(",") if isinstance(endpoints, str) else endpoints
         _checks.require(urls, "a client needs the URL of a node")
         self._cluster = Cluster(
@@ -71,7 +80,7 @@ class _BaseClient:
             _token_of(options),
             attempt_timeout=_checks.seconds(options.get("attempt_timeout", 12), "attempt_timeout"),
             total_timeout=_checks.seconds(options.get("total_timeout", 30), "total_timeout"),
-            defaults=Defaults.of(defaults, options.get("without_receipts", ())),
+            receipts=ReceiptRule.of(options.get("without_receipts", ())),
         )
         keys = options.get("signing_keys")
         timeout = _checks.seconds(options.get("try_timeout", 10), "try_timeout")
@@ -113,37 +122,14 @@ class Client(_BaseClient, OnCommit):
 
     Args:
         endpoints: The URLs of the nodes, ideally of all, as a list or separated by commas.
-        defaults: `"1.0"` turns on every safe behaviour, such as required receipts.
         http: Replaces the HTTP client, as for a proxy or a CA. It is yours to close.
         cluster_http: Replaces it only for the nodes, so that no service sees its certificate.
     """
 
-    @overload
     def __init__(
         self,
         endpoints: str | Sequence[str],
         *,
-        defaults: Version,
-        http: httpx.Client | None = None,
-        cluster_http: httpx.Client | None = None,
-        **options: Unpack[ClientOptions],
-    ) -> None: ...
-    @overload
-    @deprecated('Pass defaults="1.0", which turns on every safe behaviour.')
-    def __init__(
-        self,
-        endpoints: str | Sequence[str],
-        *,
-        defaults: Version | None = None,
-        http: httpx.Client | None = None,
-        cluster_http: httpx.Client | None = None,
-        **options: Unpack[ClientOptions],
-    ) -> None: ...
-    def __init__(
-        self,
-        endpoints: str | Sequence[str],
-        *,
-        defaults: Version | None = None,
         http: httpx.Client | None = None,
         cluster_http: httpx.Client | None = None,
         **options: Unpack[ClientOptions],
@@ -151,7 +137,7 @@ class Client(_BaseClient, OnCommit):
         self._owns_http, self._given_http = http is None, (http, cluster_http)
         self._io = BlockingIo(http or new_client())
         cluster_io = BlockingIo(cluster_http) if cluster_http else self._io
-        super().__init__(endpoints, self._io, cluster_io, defaults, options)
+        super().__init__(endpoints, self._io, cluster_io, options)
 
     def run_saga(
         self,
@@ -198,35 +184,6 @@ class Client(_BaseClient, OnCommit):
     ) -> None:
         """Send a message that depends on no local transaction."""
         run_sync(_message.send(self._cluster, _message.body(self._cluster, gid, steps, options)))
-
-    @deprecated("Use send_on_commit, which can be retried with the same id.", category=None)
-    def message_transaction(
-        self,
-        gid: str,
-        steps: Sequence[Step],
-        *,
-        barrier: SyncBaseBarrier[S],
-        check_back: str,
-        session: object = None,
-        **options: Unpack[MessageOptions],
-    ) -> AbstractContextManager[S, None]:
-        """Run a `with` block in a transaction, and send the message if and only if that commits.
-
-        `check_back` is the URL at which this service serves check-backs from the same barrier. Any
-        exception rolls both back, and another attempt then needs a new gid.
-        Prefer `send_on_commit`, which can be retried with the same id.
-
-        With the request's SQLAlchemy `session`, the block continues that session's transaction and
-        ends it, so it needs no second connection.
-
-        Raises:
-            DuplicateMessageError: It has committed before, so the block has not run.
-            OutcomeUnknownError: It has committed or may have. The message follows it.
-        """
-        if not isinstance(barrier, SyncBaseBarrier):
-            raise TypeError("a Client needs a Barrier. For an AsyncBarrier, use an AsyncClient")
-        body = _message.body(self._cluster, gid, steps, options)
-        return SyncContext(_message.transaction(self._cluster, body, barrier, check_back, session))
 
     def start_workflow(
         self,
@@ -324,32 +281,10 @@ class Client(_BaseClient, OnCommit):
 class AsyncClient(_BaseClient, AsyncOnCommit):
     """Is `Client` for one asyncio event loop. A cancelled call has an unknown outcome."""
 
-    @overload
     def __init__(
         self,
         endpoints: str | Sequence[str],
         *,
-        defaults: Version,
-        http: httpx.AsyncClient | None = None,
-        cluster_http: httpx.AsyncClient | None = None,
-        **options: Unpack[ClientOptions],
-    ) -> None: ...
-    @overload
-    @deprecated('Pass defaults="1.0", which turns on every safe behaviour.')
-    def __init__(
-        self,
-        endpoints: str | Sequence[str],
-        *,
-        defaults: Version | None = None,
-        http: httpx.AsyncClient | None = None,
-        cluster_http: httpx.AsyncClient | None = None,
-        **options: Unpack[ClientOptions],
-    ) -> None: ...
-    def __init__(
-        self,
-        endpoints: str | Sequence[str],
-        *,
-        defaults: Version | None = None,
         http: httpx.AsyncClient | None = None,
         cluster_http: httpx.AsyncClient | None = None,
         **options: Unpack[ClientOptions],
@@ -357,7 +292,7 @@ class AsyncClient(_BaseClient, AsyncOnCommit):
         self._owns_http, self._given_http = http is None, (http, cluster_http)
         self._io = AsyncIo(http or new_async_client())
         cluster_io = AsyncIo(cluster_http) if cluster_http else self._io
-        super().__init__(endpoints, self._io, cluster_io, defaults, options)
+        super().__init__(endpoints, self._io, cluster_io, options)
 
     async def run_saga(
         self,
@@ -385,23 +320,6 @@ class AsyncClient(_BaseClient, AsyncOnCommit):
     ) -> None:
         """See `Client.send_message`."""
         await _message.send(self._cluster, _message.body(self._cluster, gid, steps, options))
-
-    @deprecated("Use send_on_commit, which can be retried with the same id.", category=None)
-    def message_transaction(
-        self,
-        gid: str,
-        steps: Sequence[Step],
-        *,
-        barrier: AsyncBaseBarrier[S],
-        check_back: str,
-        session: object = None,
-        **options: Unpack[MessageOptions],
-    ) -> AbstractAsyncContextManager[S]:
-        """See `Client.message_transaction`."""
-        if not isinstance(barrier, AsyncBaseBarrier):
-            raise TypeError("an AsyncClient needs an AsyncBarrier. For a Barrier, use a Client")
-        body = _message.body(self._cluster, gid, steps, options)
-        return _message.transaction(self._cluster, body, barrier, check_back, session)
 
     async def start_workflow(
         self,

@@ -16,10 +16,10 @@ from typing import TYPE_CHECKING
 from urllib.parse import quote
 
 from . import _json
-from ._defaults import Defaults
 from ._errors import AssentError, GidTakenError, OutcomeUnknownError, Reason, RejectedError
 from ._io import Deadline, Exchange, Io, LostError, Reply, pause
 from ._json import Object
+from ._receipts import ReceiptRule
 
 if TYPE_CHECKING:
     from ._records import State
@@ -29,9 +29,6 @@ API = "/api/dtmsvr"
 
 _RESPONSE_BYTES_MAX = 256 << 20
 _SHOWN_MAX = 300
-_TOO_OLD = (
-    "the defaults of 1.0 need Assent 1.0.0-rc.5 or later on all nodes, and a finalized upgrade"
-)
 _BACKOFF, _BACKOFF_MAX = 0.1, 2.0
 _LAST_ATTEMPT_MIN = 0.2
 """No attempt starts with less time left: being cut off would only make the outcome unknown."""
@@ -85,10 +82,6 @@ class ClusterError(Exception):
             message = re.sub(r":?\s+FAILURE$", "", message)
         if fields.get("detail"):
             message += f" ({fields['detail']})"
-        if re.search(r'query_prepared must be empty or an http.*"queue:', message):
-            message = f"queues need Assent 1.0.0-rc.5 or later: {message}"
-        if re.search(r"no field \W*(defaults|without_receipts|remember_rollback)", message):
-            message = f"{_TOO_OLD}: {message}"
         if status in (408, 503):
             is_unknown = code not in _NOT_DONE
         elif status == 500:
@@ -175,10 +168,10 @@ class Cluster:
         *,
         attempt_timeout: float,
         total_timeout: float,
-        defaults: Defaults,
+        receipts: ReceiptRule,
     ) -> None:
         self.io = io
-        self.defaults = defaults
+        self.receipts = receipts
         self._endpoints = endpoints
         self._token = token
         self._attempt_timeout = attempt_timeout

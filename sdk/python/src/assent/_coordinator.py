@@ -18,13 +18,8 @@ from ._records import BACKWARD, FORWARD, Failure, Record, State
 _log = logging.getLogger("assent")
 
 _REASON_MAX = 250
-# dtm and older nodes send no code. It matches only at the start, which no participant writes.
+# dtm sends no code. It matches only at the start, which no participant writes.
 _was_there = re.compile(r"current status '(succeed|submitted)', cannot ").match
-# From a cluster before version 14, and from a node before 0.23.
-_has_no_retention = re.compile(
-    r"(a gid retention|options of steps), and this needs cluster version"
-    r"|no field \W*gid_retention_ms_min"
-).search
 _NEW_GID = (
     "To try again after this error, and after no other, use a new gid that is derived from an"
     " attempt counter"
@@ -46,15 +41,7 @@ async def _send(cluster: Cluster, route: str, body: Object) -> Object:
         note_sent(body["gid"])
         # A call can be retried for longer than the cluster keeps a finished transaction.
         if is_repeatable(body["gid"]):
-            try:
-                return await _post(cluster, route, remembered(body))
-            except ClusterError as error:
-                if not _has_no_retention(error.message):
-                    raise
-    return await _post(cluster, route, body)
-
-
-async def _post(cluster: Cluster, route: str, body: Object) -> Object:
+            body = remembered(body)
     # Any server can respond with 200.
     if (response := await cluster.post(route, body)).get("dtm_result") != "SUCCESS":
         raise ClusterError.malformed("its dtm_result is not SUCCESS")
@@ -90,25 +77,22 @@ async def send_tcc(cluster: Cluster, route: str, body: Object) -> bool:
     return True
 
 
-async def send(cluster: Cluster, route: str, body: Object) -> bool:
-    """Prepare or submit a saga or message. Return False if the same was submitted before."""
+async def submit(cluster: Cluster, body: Object) -> None:
+    """Submit a saga or a message. It also returns if the same was submitted before."""
     try:
-        await _send(cluster, route, body)
+        await _send(cluster, "submit", body)
     except ClusterError as error:
         found = await _record_after(cluster, error, body)
-        is_prepare = route == "prepare"
         if not _is_complete(found):
-            is_first = is_prepare or (found.type == "saga" and not error.is_unknown)
-            if is_first and _was_there(error.message):
+            if found.type == "saga" and not error.is_unknown and _was_there(error.message):
                 raise error.as_taken(found.gid, _INCOMPARABLE, found.state) from None
-        elif _is_done(body, found) and (not is_prepare or found.fields.get("query_prepared")):
-            return False
+        elif _is_done(body, found):
+            return
         raise _by_state(error, found) from None
-    return True
 
 
 async def abort(cluster: Cluster, body: Object, cause: BaseException) -> None:
-    """If it fails, the cluster's timeout decides."""
+    """Abort a TCC. If that fails, the cluster's timeout decides."""
     gid = body["gid"]
     try:
         reply = await _send(
@@ -122,16 +106,14 @@ async def abort(cluster: Cluster, body: Object, cause: BaseException) -> None:
         if found and found.state in BACKWARD and found.has_effects:
             raise error_of(found.failure(), is_undone=False) from cause
         if not found or found.state not in BACKWARD:
-            # A message's check-back has already ruled out its commit.
-            if body["trans_type"] == "tcc" and isinstance(cause, Exception) and is_repeatable(gid):
+            if isinstance(cause, Exception) and is_repeatable(gid):
                 message = f"the abort of {gid} has failed, so a retry may commit it"
                 raise OutcomeUnknownError(f"{message}, after {cause!r}") from cause
             _log.warning(
                 "the abort of %s has failed, so its timeout decides: %s", gid, error.message
             )
     else:
-        # A message's barrier has proved that nothing was committed, unless the cluster knows more.
-        if reply.get("outcome", "none" if body["trans_type"] == "msg" else None) != "none":
+        if reply.get("outcome") != "none":
             await _check_undone(cluster, gid, cause)
 
 

@@ -35,10 +35,6 @@ class BarrierError(AssentError):
     """The barrier cannot tell or record whether a call takes effect."""
 
 
-class DuplicateMessageError(AssentError):
-    """An earlier local transaction of this message has committed, and the message is sent."""
-
-
 class DuplicateTccError(AssentError):
     """An earlier TCC with this gid was submitted, so its branches are confirmed."""
 

@@ -9,7 +9,7 @@ from typing import Any, Generic, TypeVar, cast
 from urllib.parse import quote
 
 from . import _checks, _json, _start
-from ._attempt import is_outside, is_repeatable, note_sent
+from ._attempt import is_repeatable, note_sent
 from ._checks import Duration
 from ._cluster import Cluster, ClusterError, public_errors
 from ._errors import AssentError, OutcomeUnknownError, Reason, UsageError, error_of
@@ -71,12 +71,8 @@ async def signal_with_start(
 ) -> None:
     body = start_body(cluster, workflow, gid, value, workers, options)
     note_sent(gid)
-    try:
+    with public_errors():
         state_in(await cluster.post("signalWithStartWorkflow", body | {"signal": signal}))
-    except ClusterError as error:
-        if error.status == 404:
-            error.message = f"signal_with_start needs Assent 0.28 or later: {error.message}"
-        raise error.public() from None
 
 
 def signal_fields(signal: Signal[Data], data: Data, signal_id: str | None) -> Object:
@@ -85,10 +81,11 @@ def signal_fields(signal: Signal[Data], data: Data, signal_id: str | None) -> Ob
     if not signal.repeatable:
         _checks.require(signal_id is None, "only a repeatable signal has an id")
         return {"name": signal.name, "data": text}
-    if signal_id is None and is_repeatable() and not is_outside.get():
+    if signal_id is None and is_repeatable():
         raise UsageError(
             "in a handler, a repeatable signal needs a signal_id, or each retry would send"
-            " it again. Use call.derive_gid(name)"
+            " it again. Use call.derive_gid(name). If an earlier version of the program ran this"
+            " code without an id, its open calls must finish on that version first"
         )
     # The client's own retries must not send it twice.
     chosen = str(uuid.uuid4()) if signal_id is None else _checks.text(signal_id, "signal_id")
@@ -137,9 +134,9 @@ def _head_of(
     workers: str,
     options: WorkflowOptions,
 ) -> Object:
-    if workflow._is_defined_here and not (cluster.defaults.are_on and workers.startswith("queue:")):
-        raise UsageError('a workflow in Python needs a queue, and a client with defaults="1.0"')
-    body = body_of("workflow", gid, options, WorkflowOptions, cluster.defaults)
+    if workflow._is_defined_here and not workers.startswith("queue:"):
+        raise UsageError("a workflow in Python needs a queue")
+    body = body_of("workflow", gid, options, WorkflowOptions, cluster.receipts)
     return body | {"query_prepared": workers}
 
 

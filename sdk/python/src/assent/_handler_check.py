@@ -21,11 +21,11 @@ from . import _json, _lost_updates
 from ._attempt import Attempt, Purpose
 from ._barrier import BaseBarrier
 from ._branch import Branch
-from ._defaults import Defaults, Version
 from ._handler import Handler
 from ._http import Check, Incoming, Response
 from ._io import Deadline, run_sync
 from ._lost_updates import CommitGate
+from ._options import Defaults, check_defaults
 
 Target = Callable[..., object] | str
 """A handler, or with `app` its path."""
@@ -43,10 +43,10 @@ class CheckOptions(TypedDict, total=False):
     """Restores the data before each scenario."""
     state: Required[Callable[[], object]]
     """Reads what must change only once, such as balances. It waits for the handler's jobs."""
-    defaults: Version
-    """`"1.0"` also looks for lost updates, and for middleware that turns an error into a 200."""
+    defaults: Defaults
+    """It selects nothing."""
     lost_updates: bool
-    """Overrides `defaults`. The check runs two calls at once, so each needs its own connection."""
+    """True by default. That check runs two calls at once, so each needs its own connection."""
     compensation: Target
     confirm: Target
     """With it, the action is a TCC's try, and the compensation its cancel."""
@@ -88,7 +88,7 @@ async def check_async_handler(
         raise TypeError("the check needs barrier, which may be None, or app")
     if options.get("restores") and "undo" not in given:
         raise TypeError("restores needs a compensation")
-    has_defaults = Defaults.of(options.get("defaults")).are_on
+    check_defaults(options.get("defaults"))
     state_after = partial(_state_after, given, payload, options)
 
     with warnings.catch_warnings(record=True) as caught:
@@ -104,7 +104,7 @@ async def check_async_handler(
             if given.keys() >= set(calls.replace("!", "").split()):
                 expected = await state_after(equivalent)
                 _compare(what, await state_after(calls), expected)
-        if options.get("lost_updates", has_defaults):
+        if options.get("lost_updates", True):
             await _check_lost_updates(given, payload, options)
         gc.collect()
     for warning in caught:
@@ -376,8 +376,7 @@ async def _request(
         response.read()
     if "Assent-Barrier" not in response.headers:
         raise AssertionError(f"no handler has answered at {path}, but {response.status_code}")
-    is_denied = response.headers.get("Assent-Verdict") != "success" and response.is_success
-    if is_denied and "defaults" in options:
+    if response.headers.get("Assent-Verdict") != "success" and response.is_success:
         raise AssertionError(
             f"the handler at {path} gave no success, but a middleware has made its response a"
             f" {response.status_code}. Exempt the handlers' paths from that middleware"

@@ -20,8 +20,8 @@ from typing_extensions import Self
 
 from . import _checks
 from ._checks import Duration
-from ._defaults import NO_RECEIPT_FIXES
 from ._keys import Keys
+from ._receipts import NO_RECEIPT_FIXES
 from ._signatures import Verifier
 
 _TIMEOUT = 60
@@ -112,7 +112,6 @@ class Node:
             self.close()
 
     def _check_receipts(self) -> None:
-        """Only a transaction under the defaults of 1.0 can have this error."""
         try:
             groups = self._http.get(f"{self.url}/v1/stuck").json().get("groups", ())
         except (httpx.HTTPError, ValueError, RuntimeError):

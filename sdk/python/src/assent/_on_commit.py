@@ -192,8 +192,6 @@ class Sending(Generic[S, T]):
         if error.is_taken or error.code.startswith("ALREADY_"):
             message = f"nothing has committed, because the gid {key} is taken: {why}"
             return GidTakenError(message, error.code)
-        if self._is_start and error.status == 404:
-            why = "a start on commit needs nodes of 1.0.0-rc.5 or later, but one responded with 404"
         message = f"nothing has committed, and a retry with the id {key} is safe: {why}"
         reason = Reason.UNAVAILABLE if error.is_unknown else error.reason
         if is_repeatable(key):

@@ -7,9 +7,13 @@ from typing import Any, Literal, TypedDict
 
 from . import _checks
 from ._checks import Duration, require
-from ._defaults import Defaults
 from ._json import Object
+from ._receipts import ReceiptRule
 
+Defaults = Literal["1.0"] | None
+
+MARK = "1.0"
+"""On the wire, it tells the cluster that the sender is no client of dtm."""
 _OPTIONS_HEADER = "Assent-Options"
 _SECONDS = {
     "timeout": "timeout_to_fail",
@@ -42,7 +46,7 @@ class _Keyed(_Common, total=False):
 
 class WorkflowOptions(_Keyed, total=False):
     on_timeout: Literal["try_cancel", "cancel"]
-    """With `try_cancel`, the default of 1.0, nothing automatic ends it after a pivot."""
+    """With `try_cancel`, the default, nothing automatic ends it after a pivot."""
 
 
 class TccOptions(_Common, total=False):
@@ -67,8 +71,12 @@ class MessageOptions(_Keyed, TccOptions, total=False):
     deliver_at: datetime
 
 
+def check_defaults(given: object) -> None:
+    require(given in (None, MARK), f"defaults must be {MARK!r}, not {given!r}")
+
+
 def body_of(
-    trans_type: str, gid: str, options: Mapping[str, Any], allowed: type, defaults: Defaults
+    trans_type: str, gid: str, options: Mapping[str, Any], allowed: type, receipts: ReceiptRule
 ) -> Object:
     for name, value in options.items():
         if name not in allowed.__annotations__:
@@ -96,24 +104,22 @@ def body_of(
     require(
         _OPTIONS_HEADER.lower() not in map(str.lower, headers), f"the options set {_OPTIONS_HEADER}"
     )
-    strict = _strict_options_of(trans_type, options) | _rules_of(trans_type, options, defaults)
-    if trans_type == "workflow" and _is_all_or_nothing(options, defaults):
+    sent = _header_options_of(trans_type, options) | _rules_of(trans_type, options, receipts)
+    if trans_type == "workflow" and _is_all_or_nothing(options):
         body["all_or_nothing"] = True
-    if strict:
-        headers[_OPTIONS_HEADER] = json.dumps(strict, separators=(",", ":"))
-    if headers:
-        body["branch_headers"] = headers
+    headers[_OPTIONS_HEADER] = json.dumps(sent, separators=(",", ":"))
+    body["branch_headers"] = headers
     return body
 
 
 def remembered(body: Object) -> Object:
     """Ask the cluster to remember the gid for at least 90 days, unless it has a retention."""
-    headers = body.get("branch_headers", {})
-    strict = json.loads(headers.get(_OPTIONS_HEADER, "{}"))
-    if "gid_retention_ms" in strict:
+    headers = body["branch_headers"]
+    sent = json.loads(headers[_OPTIONS_HEADER])
+    if "gid_retention_ms" in sent:
         return body
-    strict["gid_retention_ms_min"] = _GID_RETENTION_MS_MIN
-    text = json.dumps(strict, separators=(",", ":"))
+    sent["gid_retention_ms_min"] = _GID_RETENTION_MS_MIN
+    text = json.dumps(sent, separators=(",", ":"))
     return {**body, "branch_headers": {**headers, _OPTIONS_HEADER: text}}
 
 
@@ -127,44 +133,44 @@ def _hold_of(options: Mapping[str, Any]) -> Object:
     return {}
 
 
-def requires_receipts(options: Mapping[str, Any], defaults: Defaults) -> bool:
-    return bool(options.get("require_receipt", defaults.are_on))
+def requires_receipts(options: Mapping[str, Any]) -> bool:
+    return bool(options.get("require_receipt", True))
 
 
-def _is_all_or_nothing(options: Mapping[str, Any], defaults: Defaults) -> bool:
-    chosen = options.get("on_timeout", "try_cancel" if defaults.are_on else "cancel")
+def _is_all_or_nothing(options: Mapping[str, Any]) -> bool:
+    chosen = options.get("on_timeout", "try_cancel")
     require(chosen in ("try_cancel", "cancel"), "on_timeout is 'try_cancel' or 'cancel'")
     return bool(chosen == "try_cancel")
 
 
-def _rules_of(trans_type: str, options: Mapping[str, Any], defaults: Defaults) -> Object:
+def _rules_of(trans_type: str, options: Mapping[str, Any], receipts: ReceiptRule) -> Object:
     """The cluster stores these, so a transaction keeps the rules with which it began."""
-    rules: Object = {"defaults": defaults.version} if defaults.are_on else {}
+    rules: Object = {"defaults": MARK}
     if trans_type == "workflow":
-        if "timeout" in options and _is_all_or_nothing(options, defaults):
+        if "timeout" in options and _is_all_or_nothing(options):
             rules["on_timeout"] = "try_cancel"
         return rules
-    if requires_receipts(options, defaults):
+    if requires_receipts(options):
         rules["require_receipt"] = True
-    if defaults.without_receipts:
-        rules["without_receipts"] = list(defaults.without_receipts)
-    if defaults.are_on and trans_type != "msg" and "gid_retention" not in options:
+    if receipts.without_receipts:
+        rules["without_receipts"] = list(receipts.without_receipts)
+    if trans_type != "msg" and "gid_retention" not in options:
         rules["remember_rollback"] = True
     return rules
 
 
-def _strict_options_of(trans_type: str, options: Mapping[str, Any]) -> Object:
-    """These travel in a header, where an older node rejects them. It would ignore a field."""
-    strict: Object = {}
+def _header_options_of(trans_type: str, options: Mapping[str, Any]) -> Object:
+    """These travel in the header Assent-Options."""
+    sent: Object = {}
     if "gid_retention" in options:
-        strict["gid_retention_ms"] = _checks.milliseconds(options["gid_retention"], "gid_retention")
+        sent["gid_retention_ms"] = _checks.milliseconds(options["gid_retention"], "gid_retention")
     elif trans_type == "workflow":
-        strict["gid_retention_ms_min"] = _GID_RETENTION_MS_MIN
+        sent["gid_retention_ms_min"] = _GID_RETENTION_MS_MIN
     if "concurrency_key" in options:
-        strict["concurrency_key"] = _checks.text(options["concurrency_key"], "concurrency_key")
+        sent["concurrency_key"] = _checks.text(options["concurrency_key"], "concurrency_key")
     if "on_conflict" in options:
         require("concurrency_key" in options, "on_conflict needs a concurrency_key")
         require(options["on_conflict"] in ("wait", "refuse"), "on_conflict is 'wait' or 'refuse'")
         if options["on_conflict"] == "refuse":
-            strict["on_conflict"] = "refuse"
-    return strict
+            sent["on_conflict"] = "refuse"
+    return sent

@@ -34,7 +34,7 @@ class IdTakenError(Exception):
 
     def __init__(self, attempt_gid: str | None) -> None:
         self.attempt_gid = attempt_gid
-        """None if `message_transaction` has committed under the id."""
+        """None if a prepared message has committed with the id as its gid."""
 
 
 def attempt_gid_of(key: str, token: str) -> str:
@@ -57,7 +57,7 @@ class Claim:
         token = await of_id.insert(MESSAGE, self._identity.value, self._open_reason)
         if token is not None:
             raise IdTakenError(attempt_gid_of(self.key, token))
-        # With this row, an id and the gid of a `message_transaction` exclude each other.
+        # With this row, an id and the gid of a prepared message exclude each other.
         is_message = self._identity is Identity.MESSAGE
         if is_message and await of_id.insert(MESSAGE, ID, ROLLBACK) == MESSAGE:
             raise IdTakenError(None)

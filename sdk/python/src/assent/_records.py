@@ -104,7 +104,7 @@ class Record:
 
     @property
     def has_effects(self) -> bool:
-        """Whether anything may remain after the rollback. dtm and older nodes do not say."""
+        """Whether anything may remain after the rollback. dtm does not say."""
         if self.fields.get("not_undone") or "not_undone" in self.fields.get("omitted", ()):
             return True
         if "outcome" in self.fields:

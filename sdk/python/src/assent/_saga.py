@@ -22,7 +22,7 @@ _POLL, _POLL_MAX = 0.01, 1.0
 
 async def submit(cluster: Cluster, gid: str, steps: Sequence[Step], options: SagaOptions) -> None:
     with public_errors():
-        await _coordinator.send(cluster, "submit", _body(cluster, gid, list(steps), options))
+        await _coordinator.submit(cluster, _body(cluster, gid, list(steps), options))
 
 
 async def run(
@@ -34,7 +34,7 @@ async def run(
     body.pop("wait_result", None)
     with public_errors():
         try:
-            await _coordinator.send(cluster, "submit", body)
+            await _coordinator.submit(cluster, body)
         except ClusterError as error:
             # Only in a rollback is the record known to be this saga's.
             is_refused = error.status == 409 and not error.is_taken
@@ -88,7 +88,7 @@ async def on_commit(
 ) -> AsyncSagaHandle:
     gid = checked_id(gid, options)
     # An invalid option fails before the work.
-    body_of("saga", gid, options, SagaOptions, cluster.defaults)
+    body_of("saga", gid, options, SagaOptions, cluster.receipts)
     start = await _start.on_commit(
         cluster,
         gid,
@@ -124,7 +124,7 @@ async def _await_end(cluster: Cluster, gid: str, deadline: Deadline) -> Record:
 
 
 def _body(cluster: Cluster, gid: str, steps: list[Step], options: SagaOptions) -> Object:
-    body = body_of("saga", gid, options, SagaOptions, cluster.defaults) | wire_steps(steps)
+    body = body_of("saga", gid, options, SagaOptions, cluster.receipts) | wire_steps(steps)
     orders = {}
     for at, step in enumerate(steps):
         require(

@@ -5,7 +5,6 @@ from typing import Any, TypeVar
 
 from . import _checks, _coordinator
 from ._cluster import Cluster, public_errors
-from ._defaults import Defaults
 from ._errors import (
     EffectsRemainError,
     GidTakenError,
@@ -19,6 +18,7 @@ from ._json import Object
 from ._on_commit import LocalWork, Sending, submit_if_prepared
 from ._options import MessageOptions, body_of
 from ._outbox import Identity
+from ._receipts import ReceiptRule
 from ._records import BACKWARD, State
 
 S = TypeVar("S")
@@ -85,7 +85,7 @@ async def on_commit(
             name: value for name, value in headers.items() if not name.lower().startswith("assent-")
         },
     }
-    head = body_of("msg", gid, options, MessageOptions, Defaults(cluster.defaults.version))
+    head = body_of("msg", gid, options, MessageOptions, ReceiptRule())
     message = {
         "query_prepared": _checks.text(check_back, "check_back"),
         "branch_headers": head["branch_headers"],

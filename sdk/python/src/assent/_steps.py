@@ -1,7 +1,6 @@
 """The steps of sagas and messages.
 
-On the wire their options are objects and booleans, which an older node rejects instead of
-ignoring them.
+On the wire their options are objects and booleans, which dtm rejects instead of ignoring them.
 """
 
 from collections.abc import Mapping, Sequence
@@ -161,7 +160,7 @@ def _wire_step(step: Step, payload: str) -> Object:
     if step.require_receipt is not None:
         fields["require_receipt"] = bool(step.require_receipt)
     if step.idempotency is not None:
-        fields |= _wire_idempotency(step.idempotency, payload)
+        fields |= _wire_idempotency(step.idempotency)
     return fields
 
 
@@ -175,7 +174,7 @@ def _wire_rule(rule: OutcomeRule) -> Object:
     )
 
 
-def _wire_idempotency(options: Idempotency, payload: str) -> Object:
+def _wire_idempotency(options: Idempotency) -> Object:
     undo = "" if options.compensate_payload is None else _json.encode(options.compensate_payload)
     key = given(
         header=options.header,
@@ -183,8 +182,6 @@ def _wire_idempotency(options: Idempotency, payload: str) -> Object:
         and _checks.milliseconds(options.lifetime, "lifetime"),
         already_undone=options.already_undone,
         lookup=given(url=options.lookup_url, result=options.lookup_result),
-        # An older node then rejects the step, instead of sending the placeholder as the key.
-        in_body=KEY_PLACEHOLDER in payload or KEY_PLACEHOLDER in undo,
     )
     return {"idempotency": key} | given(
         refused_by=options.refused_by,

@@ -5,7 +5,7 @@ import re
 import threading
 from collections.abc import AsyncIterator, Coroutine, Mapping
 from contextlib import asynccontextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any
 from urllib.parse import quote, urlencode
 
@@ -14,10 +14,10 @@ from typing_extensions import TypeVar
 
 from . import _checks, _coordinator, _json
 from ._cluster import Cluster, ClusterError, public_errors
-from ._defaults import NO_RECEIPT_FIXES
 from ._errors import DuplicateTccError, OutcomeUnknownError, Reason, RefusalError, UsageError
 from ._io import Deadline, Exchange, Io, LostError, Reply, pause, run_sync
 from ._options import TccOptions, body_of, requires_receipts
+from ._receipts import NO_RECEIPT_FIXES, ReceiptRoutes
 from ._signatures import HEADER, Signer
 
 T = TypeVar("T", default=None)
@@ -30,8 +30,6 @@ _DEFAULT_TIMEOUT = 35
 """The cluster's default."""
 _SUBMIT_MARGIN_MAX = 2.0
 _LOOK_SECONDS_MAX = 2.0
-_NO_RECEIPT_ATTEMPTS_MAX = 3
-"""A service without a barrier executes each attempt."""
 _DENIALS = ("refusal", "ongoing", "error")
 _RECEIPT = re.compile(r"none|\d\d(\.\d\d){0,15}")
 
@@ -48,6 +46,7 @@ class Participants:
     signer: Signer | None
     timeout: float
     requires_receipt: bool = False
+    receipt_routes: ReceiptRoutes = field(default_factory=ReceiptRoutes)
 
     async def call(
         self, url: httpx.URL, ids: Mapping[str, str], headers: Mapping[str, str], body: bytes
@@ -66,15 +65,21 @@ class Participants:
             )
         except LostError as lost:
             raise OutcomeUnknownError(f"{name} {lost}") from None
+        if _has_receipt(reply):
+            self.receipt_routes.add(url)
         if self.requires_receipt:
             _check_receipt(name, reply)
         return _judge(name, reply)
 
 
+def _has_receipt(reply: Reply) -> bool:
+    return bool(_RECEIPT.fullmatch(reply.headers.get("Assent-Barrier", "")))
+
+
 def _check_receipt(name: str, reply: Reply) -> None:
     responded, text = f"{name} responded with {reply.status}", reply.text.strip()[:_SHOWN_MAX]
     is_success = reply.status == 200 and not re.search("FAILURE|ONGOING", reply.text)
-    if not _RECEIPT.fullmatch(reply.headers.get("Assent-Barrier", "")):
+    if not _has_receipt(reply):
         kind = _NoReceiptError if is_success else OutcomeUnknownError
         raise kind(f"{responded}, without the required receipt (the header Assent-Barrier): {text}")
     if is_success and reply.headers.get("Assent-Verdict") in _DENIALS:
@@ -136,8 +141,9 @@ class AsyncTcc:
 
         The payload goes to all three URLs. The response is validated as `returns`. It raises
         `RefusalError` if the service has refused. `uses_barrier` declares the try safe to retry: it
-        is then retried while its outcome is unknown, until shortly before the TCC's timeout. Under
-        the defaults of 1.0, that holds for every try that needs a receipt.
+        is then retried while its outcome is unknown, until shortly before the TCC's timeout. A try
+        that needs a receipt is retried too. But if its route has never sent this client a receipt,
+        it fails at a success without one.
         """
         # Not a coroutine function, so that a try that is never awaited counts as failed.
         with self._lock:
@@ -153,11 +159,10 @@ class AsyncTcc:
             "confirm": _checks.text(confirm, "confirm"),
             "cancel": _checks.text(cancel, "cancel"),
         }
-        target, defaults = _checks.url(url, "the try's URL"), self._cluster.defaults
-        needs_receipt = self._participants.requires_receipt and not defaults.is_listed(str(url))
-        is_retried = defaults.are_on and needs_receipt if uses_barrier is None else uses_barrier
+        target, receipts = _checks.url(url, "the try's URL"), self._cluster.receipts
+        needs_receipt = self._participants.requires_receipt and not receipts.is_listed(str(url))
         participants = replace(self._participants, requires_receipt=needs_receipt)
-        return self._try(participants, target, ids, branch, returns, is_retried)
+        return self._try(participants, target, ids, branch, returns, uses_barrier)
 
     async def _try(
         self,
@@ -166,10 +171,11 @@ class AsyncTcc:
         ids: dict[str, str],
         branch: dict[str, str],
         returns: object,
-        is_retried: bool,
+        uses_barrier: bool | None,
     ) -> Any:
         await self._register(ids | branch)
-        backoff, unproven_count = _BACKOFF, 0
+        is_retried = participants.requires_receipt if uses_barrier is None else uses_barrier
+        backoff = _BACKOFF
         while True:
             # A service with dtm's client registers nested branches at `dtm`.
             query = ids | {"op": "try", "dtm": self._cluster.endpoint}
@@ -177,8 +183,9 @@ class AsyncTcc:
                 text = await participants.call(url, query, self._headers, branch["data"].encode())
                 break
             except OutcomeUnknownError as error:
-                unproven_count += isinstance(error, _NoReceiptError)
-                if self._cluster.defaults.are_on and unproven_count == _NO_RECEIPT_ATTEMPTS_MAX:
+                # A service that never sends receipts may execute every attempt.
+                is_safe = uses_barrier or participants.receipt_routes.has(url)
+                if isinstance(error, _NoReceiptError) and not is_safe:
                     raise OutcomeUnknownError(f"{error.args[0]}. {NO_RECEIPT_FIXES}") from None
                 if not is_retried or not await self._await_retry(backoff):
                     raise
@@ -255,15 +262,13 @@ def _counted(body: _json.Object, count: int) -> _json.Object:
 async def transaction(
     cluster: Cluster, participants: Participants, gid: str, options: TccOptions
 ) -> AsyncIterator[AsyncTcc]:
-    body = body_of("tcc", gid, options, TccOptions, cluster.defaults)
+    body = body_of("tcc", gid, options, TccOptions, cluster.receipts)
     timeout = body.get("timeout_to_fail", _DEFAULT_TIMEOUT)
     retries_end = Deadline(timeout - min(_SUBMIT_MARGIN_MAX, timeout / 10))
     with public_errors():
         if not await _coordinator.send_tcc(cluster, "prepare", _counted(body, 0)):
             raise DuplicateTccError(f"TCC {gid} was submitted before, so it is confirmed")
-    participants = replace(
-        participants, requires_receipt=requires_receipts(options, cluster.defaults)
-    )
+    participants = replace(participants, requires_receipt=requires_receipts(options))
     tries = AsyncTcc(cluster, participants, gid, dict(options.get("headers", {})), retries_end)
     try:
         try:

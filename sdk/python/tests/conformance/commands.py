@@ -96,22 +96,11 @@ class Commands:
         options = {"total_timeout": given.get("totalTimeoutMs", 30_000) / 1000}
         if "signingKeysFile" in given:
             options["signing_keys"] = assent.Keys.from_file(given["signingKeysFile"])
-        if "defaults" in given:
-            options["defaults"] = given["defaults"]
         options["without_receipts"] = given.get("withoutReceipts", ())
         self.blocking = assent.Client(given["endpoints"], http=http, **options)
         self.client = assent.AsyncClient(given["endpoints"], http=async_http, **options)
         self.definitions = {one["name"]: one for one in given["workflows"]}
         self.deployment, self.queue = given, given.get("queue")
-        self.has_defaults = "defaults" in given
-        if not self.has_defaults:
-            options["without_receipts"] = [given["handlerUrl"].rpartition("/")[0]]
-        # Workflows in Python always have the defaults. Single options undo those for other cases.
-        options["defaults"] = "1.0"
-        self.blocking_of_workflows = assent.Client(given["endpoints"], http=http, **options)
-        self.client_of_workflows = assent.AsyncClient(
-            given["endpoints"], http=async_http, **options
-        )
         is_basic = "callback" not in given
         self.workflows = self.workflows_of(given["workflows"] if is_basic else ())
         self.running = AsyncExitStack()
@@ -120,13 +109,11 @@ class Commands:
         self.blocking_business = blocking_business
 
     def workflows_of(self, definitions):
-        return {
-            one["name"]: workflow_of(one, has_defaults=self.has_defaults) for one in definitions
-        }
+        return {one["name"]: workflow_of(one) for one in definitions}
 
     def worker_of(self, workflows, barriers=()):
         return Worker(
-            self.blocking_of_workflows,
+            self.blocking,
             queue=self.queue,
             workflows=list(workflows.values()),
             barriers=barriers,
@@ -138,19 +125,17 @@ class Commands:
         if "callback" not in self.deployment and self.queue and (self.workflows or barriers):
             await self.running.enter_async_context(self.worker_of(self.workflows, barriers))
 
-    def client_for(self, given, *, is_async):
-        if given.get("workflow") in self.workflows:
-            return self.client_of_workflows if is_async else self.blocking_of_workflows
+    def client_for(self, *, is_async):
         return self.client if is_async else self.blocking
 
     def start_options_of(self, given):
         definition = self.definitions.get(given["workflow"], {})
         options = options_of(definition | given)
         options.pop("name", None)
+        if "onTimeout" in definition:
+            options["on_timeout"] = definition["onTimeout"]
         if "callback" in given:
             return options | {"callback": given["callback"]}
-        if given["workflow"] in self.workflows and not self.has_defaults:
-            options["on_timeout"] = "try_cancel" if definition.get("allOrNothing") else "cancel"
         return options | {"queue": given.get("queue", self.queue)}
 
     def workflow_named(self, name):
@@ -169,12 +154,10 @@ class Commands:
         names = {"cron": "cron", "timeZone": "time_zone", "paused": "paused"}
         options |= {name: given[field] for field, name in names.items() if field in given}
         options |= {"every": given["everyMs"] / 1000} if "everyMs" in given else {}
-        if "overlap" in given or not self.has_defaults:
-            options["overlap"] = given.get("overlap", "skip")
+        if "overlap" in given:
+            options["overlap"] = given["overlap"]
         workflow = self.workflow_named(given["workflow"])
-        await self.client_of_workflows.schedule_workflow(
-            workflow, given["id"], given["input"], **options
-        )
+        await self.client.schedule_workflow(workflow, given["id"], given["input"], **options)
 
     async def execute(self, command, given):
         if command == "shutdown":
@@ -182,9 +165,9 @@ class Commands:
         if command in ("replay", "schedule"):
             return await getattr(self, command)(given)
         if command in ("sendOnCommit", "sagaOnCommit", "workflowOnCommit", "prune"):
-            client = self.client_for(given, is_async=isinstance(self.barrier, AsyncBarrier))
+            client = self.client_for(is_async=isinstance(self.barrier, AsyncBarrier))
             return await self.with_barrier(client, command, given)
-        client = self.client_for(given, is_async=not zlib.crc32(given["gid"].encode()) % 2)
+        client = self.client_for(is_async=not zlib.crc32(given["gid"].encode()) % 2)
         if command in ("saga", "tcc", "message"):
             return await getattr(self, command)(client, given["gid"], given)
         return await self.workflow(client, command, given)
@@ -253,20 +236,7 @@ class Commands:
 
     async def message(self, client, gid, given):
         steps = [step_of(step) for step in given["steps"]]
-        if "checkBack" not in given:
-            await call(client.send_message, gid, steps, **options_of(given))
-            return
-        options = options_of(given) | {"barrier": self.barrier, "check_back": given["checkBack"]}
-
-        def blocking():
-            with self.blocking.message_transaction(gid, steps, **options) as session:
-                self.blocking_business(session, message_ids(gid), None)
-
-        if not isinstance(self.barrier, AsyncBarrier):
-            await call(blocking)
-            return
-        async with self.client.message_transaction(gid, steps, **options) as session:
-            await self.business(session, message_ids(gid), None)
+        await call(client.send_message, gid, steps, **options_of(given))
 
     async def workflow(self, client, command, given):
         workflow, gid = self.workflow_named(given["workflow"]), given["gid"]

@@ -44,14 +44,10 @@ def _expiry(value, validate):
 Checked = Annotated[FutureDatetime, WrapValidator(_expiry), PlainSerializer(lambda value: value)]
 
 
-def workflow_of(definition, *, has_defaults):
-    annotation = Checked if definition.get("safe") else Any
-
+def workflow_of(definition):
     @workflow(definition["name"], changed_steps=definition.get("changedSteps", ()))
-    async def function(flow: Flow, value: annotation) -> Any:
-        returned = await Interpreter(flow, definition, value, has_defaults).block(
-            definition["body"]
-        )
+    async def function(flow: Flow, value: Checked) -> Any:
+        returned = await Interpreter(flow, definition, value).block(definition["body"])
         return returned and returned[0]
 
     return function
@@ -93,8 +89,8 @@ def attempt_options_of(given):
 
 
 class Interpreter:
-    def __init__(self, flow, definition, value, has_defaults):
-        self.flow, self.definition, self.has_defaults = flow, definition, has_defaults
+    def __init__(self, flow, definition, value):
+        self.flow, self.definition = flow, definition
         self.variables, self.futures = {"input": value}, {}
 
     async def block(self, statements):
@@ -189,14 +185,13 @@ class Interpreter:
         options |= {"uses_barrier": True} if given.get("barrier") else {}
         options |= {"compensate_payload": self.value(undo["payload"])} if "payload" in undo else {}
         if given.get("result"):
-            is_checked = self.definition.get("safe") and not given.get("unchecked")
-            options["returns"] = Checked if is_checked else Any
+            options["returns"] = Any if given.get("unchecked") else Checked
         if "idempotency" in given:
             options |= self.provider_options_of(given, undo)
         else:
             options["outcome"] = OutcomeRule(refusal=given.get("refusedBy", ()))
-            if "requireReceipt" in given or not self.has_defaults:
-                options["require_receipt"] = given.get("requireReceipt", False)
+            if "requireReceipt" in given:
+                options["require_receipt"] = given["requireReceipt"]
         return self.flow.call(
             given["name"], given["url"], self.value(given.get("payload")), **options
         )

@@ -24,7 +24,7 @@ class Refund(Claim):
 
 APPROVAL = Signal("approval", Approval)
 
-client = Client(os.environ["ASSENT_URL"], defaults="1.0")
+client = Client(os.environ["ASSENT_URL"])
 
 
 @step(read_only=True)

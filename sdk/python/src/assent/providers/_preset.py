@@ -18,7 +18,7 @@ from .. import _json
 from .._checks import require
 from .._json import Object
 from .._steps import Match, given
-from ..workflows._calls import ProviderCall, mark_placeholders, refusal_fields
+from ..workflows._calls import ProviderCall, refusal_fields
 
 T = TypeVar("T")
 
@@ -105,7 +105,6 @@ class Preset:
             event |= {"type": "keyed_step", "compensation": common | undo | key}
         else:
             require("compensate_payload" not in options, "a pivot takes no compensate_payload")
-        mark_placeholders(event)
         former = rules.get("fingerprinted")
         return event, former["defaults"] | own | former["fixed"] if former else sent
 

@@ -216,7 +216,9 @@ class StepAttempt:
             was_listed = response.status in request.refused_by and not rule.unlisted_errors
             doubt = _FIRST_ONLY if is_first_only and was_listed else rule.doubt(response)
         elif request.requires_receipt and not receipt:
-            kind, doubt = "no_receipt" if is_success else kind, _NO_RECEIPT
+            # The cluster parks a call for this kind, and a read is safe to repeat.
+            may_have_acted = is_success and not self.task.event.get("read_only")
+            kind, doubt = "no_receipt" if may_have_acted else kind, _NO_RECEIPT
         elif not is_success:
             return self._refusal(response.text, response.status, receipt)
         elif request.requires_receipt and _denies_success(reply):
@@ -240,9 +242,13 @@ class StepAttempt:
         return ""
 
     def _event(self, kind: str, receipt: str, **fields: object) -> Object:
-        # An empty receipt is worth its record only if a compensation or a repeat can follow.
+        # From a call's empty receipt, the cluster learns that its route sends receipts. That of
+        # code is worth its record only if a compensation or a repeat can follow.
         is_needed = (
-            self.task.has_compensation or self.task.is_pivot or fields.get("outcome") == "ongoing"
+            self.code is None
+            or self.task.has_compensation
+            or self.task.is_pivot
+            or fields.get("outcome") == "ongoing"
         )
         kept = {"receipt": receipt} if receipt and (receipt != "none" or is_needed) else {}
         return {"type": kind, "name": self.task.name, **kept, **fields}

@@ -11,8 +11,8 @@ from pydantic_core import to_jsonable_python
 
 from .. import _checks, _json
 from .._checks import Duration, require
-from .._defaults import Defaults
 from .._json import Object
+from .._receipts import ReceiptRule
 from .._steps import (
     KEY_PLACEHOLDER,
     NO_COMPENSATION,
@@ -73,7 +73,7 @@ class ProviderCall(Generic[T_co]):
     _returns: type[T_co]
 
 
-def task_of(name: str, url: str, payload: object, options: Object, defaults: Defaults) -> Task:
+def task_of(name: str, url: str, payload: object, options: Object, receipts: ReceiptRule) -> Task:
     _check_options(options, {"returns", *CallOptions.__annotations__})
     effects = [name for name in ("compensate", "pivot", "read_only") if options.get(name)]
     require(len(effects) == 1, "it needs exactly one of compensate=, pivot=True and read_only=True")
@@ -90,7 +90,7 @@ def task_of(name: str, url: str, payload: object, options: Object, defaults: Def
     if "idempotency" in options:
         _add_key(event, options)
     else:
-        _add_receipts(event, options, defaults)
+        _add_receipts(event, options, receipts)
     if options.get("pivot"):
         event |= {"type": "pivot_step", "barrier": bool(options.get("uses_barrier"))}
     event |= given(read_only=bool(options.get("read_only")))
@@ -102,12 +102,12 @@ def task_of_preset(name: str, call: ProviderCall[Any], options: Object) -> Task:
     return _task(name, *call._build(), call._returns, options)
 
 
-def cleanup_of(name: str, url: str, payload: object, defaults: Defaults) -> Task:
+def cleanup_of(name: str, url: str, payload: object, receipts: ReceiptRule) -> Task:
     _checks.url(url, "its URL")
     event = {
         "type": "cleanup",
         "compensation": {"url": url, "payload": _json.encode({} if payload is None else payload)},
-        "require_receipt": not defaults.is_listed(url),
+        "require_receipt": not receipts.is_listed(url),
     }
     return Task(checked_name(name), "cleanup", event)
 
@@ -154,7 +154,7 @@ def _task(name: str, event: Object, payload: object, returns: Any, options: Obje
     return Task(name, "action", event, returns, work)
 
 
-def _add_receipts(event: Object, options: Object, defaults: Defaults) -> None:
+def _add_receipts(event: Object, options: Object, receipts: ReceiptRule) -> None:
     rule: OutcomeRule = options.get("outcome", OutcomeRule())
     require(
         rule == OutcomeRule(refusal=rule.refusal)
@@ -169,7 +169,7 @@ def _add_receipts(event: Object, options: Object, defaults: Defaults) -> None:
     )
 
     def needs_receipt(url: str) -> bool:
-        is_exempt = options.get("read_only") or defaults.is_listed(url)
+        is_exempt = options.get("read_only") or receipts.is_listed(url)
         return bool(options.get("require_receipt", not is_exempt))
 
     event |= given(refused_by=list(rule.refusal), require_receipt=needs_receipt(event["url"]))
@@ -201,7 +201,6 @@ def _add_key(event: Object, options: Object) -> None:
             inputs=dict(options.get("compensate_inputs", {})),
             outcome=_rule_of(options, "compensate_outcome"),
         )
-    mark_placeholders(event)
 
 
 def _rule_of(options: Object, name: str) -> Object:
@@ -224,10 +223,3 @@ def refusal_fields(refusals: list[Any]) -> Object:
     of_5xx = [one for one in refusals if isinstance(one, dict) and one["status"] >= 500]
     others = [one for one in refusals if one not in of_5xx]
     return given(refused_by=others, refused_by_5xx=of_5xx and _json.encode(of_5xx))
-
-
-def mark_placeholders(event: Object) -> None:
-    for call in filter(None, (event, event.get("compensation"))):
-        call["idempotency"] = call["idempotency"] | given(
-            in_body=KEY_PLACEHOLDER in call["payload"]
-        )

@@ -30,10 +30,10 @@ from .._attempt import Attempt
 from .._barrier import AsyncBaseBarrier, BaseBarrier, Local, Results, action_result
 from .._branch import Branch
 from .._checks import Duration
-from .._defaults import Defaults
 from .._errors import UsageError
 from .._handler import ACTION_RESULT, Call, without_alias
 from .._json import Object
+from .._receipts import ReceiptRule
 from .._steps import NO_COMPENSATION, NoCompensation
 from .._table import Rows
 from . import _results
@@ -303,7 +303,7 @@ def step(*positional: object, **options: Any) -> Any:
     return lambda function: CodeStep(function, options)
 
 
-def task_of(step: object, value: object, item: str | int | None, defaults: Defaults) -> Task:
+def task_of(step: object, value: object, item: str | int | None, receipts: ReceiptRule) -> Task:
     if not isinstance(step, CodeStep):
         raise TypeError("flow.run takes a function with @step(…), and then its input")
     name = step_name(step.name, item)
@@ -313,7 +313,7 @@ def task_of(step: object, value: object, item: str | int | None, defaults: Defau
     }
     if url := step._compensation_url:
         event["compensation"] = {"url": url, "payload": _json.encode(value)}
-        event["require_receipt"] = not defaults.is_listed(url)
+        event["require_receipt"] = not receipts.is_listed(url)
     work = Work(
         code=step._code,
         compensation=step._compensation,

@@ -17,9 +17,9 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from .._defaults import Defaults
 from .._errors import UsageError
 from .._json import Object
+from .._receipts import ReceiptRule
 from . import _results
 from ._batch import Batch
 from ._changes import Changes
@@ -57,8 +57,8 @@ class Ending:
 
 
 class Execution:
-    def __init__(self, definition: Definition[Any, Any], gid: str, defaults: Defaults) -> None:
-        self.definition, self.gid, self.defaults = definition, gid, defaults
+    def __init__(self, definition: Definition[Any, Any], gid: str, receipts: ReceiptRule) -> None:
+        self.definition, self.gid, self.receipts = definition, gid, receipts
         self.journal = Journal()
         self.changes = Changes(self)
         self.clock = Clock(self)
@@ -106,7 +106,7 @@ class Execution:
 
     def copy(self) -> Execution:
         """Return another execution of the same journal, whose steps nobody records."""
-        other = Execution(self.definition, self.gid, self.defaults)
+        other = Execution(self.definition, self.gid, self.receipts)
         other.journal = self.journal.for_another_replay()
         return other
 
@@ -190,7 +190,9 @@ class Execution:
 
     def continue_with(self, text: str) -> None:
         if not self.is_parked:
-            self.end(Ending(last={"type": "continue", "input": text}))
+            # Only a start has `on_timeout`. Without this field, the cluster keeps that choice.
+            ending = {} if self.journal.is_marked else {"all_or_nothing": True}
+            self.end(Ending(last={"type": "continue", "input": text, **ending}))
 
     def next_wait(self, signal: str, event: Object, annotation: Any, promise: Promise) -> Task:
         """The nth wait for a repeatable signal has the name of its nth slot, such as plan#3."""

@@ -98,8 +98,8 @@ class Flow:
         Raises:
             StepRefusedError: The step has raised `RefusalError`.
         """
-        defaults = self._execution.defaults
-        return self._take(step, lambda: _code.task_of(step, value, item, defaults))
+        receipts = self._execution.receipts
+        return self._take(step, lambda: _code.task_of(step, value, item, receipts))
 
     @overload
     def call(
@@ -157,8 +157,8 @@ class Flow:
         def build() -> Task:
             if isinstance(target, ProviderCall):
                 return _calls.task_of_preset(step_name(name, item), target, options)
-            defaults = self._execution.defaults
-            return _calls.task_of(step_name(name, item), target, payload, options, defaults)
+            receipts = self._execution.receipts
+            return _calls.task_of(step_name(name, item), target, payload, options, receipts)
 
         return self._take(name, build)
 
@@ -305,8 +305,8 @@ class Flow:
     def on_rollback(self, step: Any, value: Any, payload: object = None, /) -> None:
         """Register a step or a call for the end of any rollback, also past commits and pivots."""
         if isinstance(step, str):
-            defaults = self._execution.defaults
-            self._take(step, lambda: _calls.cleanup_of(step, value, payload, defaults))
+            receipts = self._execution.receipts
+            self._take(step, lambda: _calls.cleanup_of(step, value, payload, receipts))
         else:
             self._take(step, lambda: _code.cleanup_of(step, value))
 

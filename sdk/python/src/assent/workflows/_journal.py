@@ -52,6 +52,8 @@ class Journal:
         self.late_signals: list[str] = []
         self.cleanups: set[str] = set()
         self.input = ""
+        self.is_marked = False
+        """Its start had the mark `defaults`, and so has chosen how it ends."""
         self.is_rolling_back = False
         self.generation = 1
         self.start_ms = self.accepted_ms = self.scheduled_ms = self.latest_ms = 0
@@ -62,6 +64,7 @@ class Journal:
         self.is_rolling_back = view["status"] != "prepared"
         self.generation = max(1, view.get("generation", 1))
         self.input = self.input or run.get("input", "")
+        self.is_marked = self.is_marked or "defaults" in run
         self.start_ms = self.start_ms or run.get("start_ms", 0)
         self.accepted_ms = self.accepted_ms or run.get("accepted_ms") or self.start_ms
         self.scheduled_ms = self.scheduled_ms or run.get("scheduled_ms", 0)

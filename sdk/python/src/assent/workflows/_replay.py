@@ -33,7 +33,7 @@ def check(
         if "history" not in view or view.get("workflow") not in workflows:
             continue
         replayed_count += 1
-        execution = Execution(workflows[view["workflow"]], gid, cluster.defaults)
+        execution = Execution(workflows[view["workflow"]], gid, cluster.receipts)
         try:
             finding = _finding_of(execution, view)
         finally:

@@ -15,8 +15,8 @@ import httpx
 
 from .. import _checks
 from .._branch import Branch
-from .._defaults import covers
 from .._io import NEVER_SENT, Deadline
+from .._receipts import covers
 from .._signatures import HEADER, IDS, Signer
 from ._verdict import Redirect, Response
 

@@ -16,11 +16,11 @@ from .. import _checks, _json
 from .._attempt import Attempt
 from .._checks import Duration
 from .._client import AsyncClient, Client
-from .._defaults import NO_RECEIPT_FIXES
 from .._errors import UsageError
 from .._handle import AsyncWorkflowHandle, WorkflowHandle
 from .._node import Node
 from .._options import WorkflowOptions
+from .._receipts import NO_RECEIPT_FIXES
 from .._workflows import Workflow, WorkflowStatus
 from . import _results
 from ._execution import Execution
@@ -107,8 +107,7 @@ class _BaseTester:
             self._blocking = stack.enter_context(
                 Client(
                     self.node.url,
-                    defaults="1.0",
-                    without_receipts=client._cluster.defaults.without_receipts,
+                    without_receipts=client._cluster.receipts.without_receipts,
                     http=http if isinstance(http, httpx.Client) else None,
                     cluster_http=stack.enter_context(httpx.Client()),
                 )
@@ -230,8 +229,8 @@ class AsyncWorkflowTester(_BaseTester):
 
     async def __aenter__(self) -> Self:
         await asyncio.to_thread(self._open, asyncio.get_running_loop())
-        listed = self._blocking._cluster.defaults.without_receipts
-        self.client = AsyncClient(self.node.url, defaults="1.0", without_receipts=listed)
+        listed = self._blocking._cluster.receipts.without_receipts
+        self.client = AsyncClient(self.node.url, without_receipts=listed)
         return self
 
     async def __aexit__(self, *failure: Any) -> None:

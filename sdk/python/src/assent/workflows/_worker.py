@@ -62,8 +62,6 @@ class Worker:
         credentials: Credentials | None = None,
         concurrency: int = 32,
     ) -> None:
-        if not client._cluster.defaults.are_on:
-            raise UsageError('a worker needs a client with defaults="1.0"')
         if any(isinstance(one, httpx.AsyncClient) for one in client._given_http):
             raise UsageError(
                 "a worker sends its requests from threads, so it cannot use an httpx.AsyncClient."

@@ -31,9 +31,6 @@ public final class AssentClient {
   final boolean requiresReceipt;
   final List<String> withoutReceipts;
 
-  /** It is null for a client without them. */
-  final Defaults defaults;
-
   private AssentClient(Builder builder) {
     HttpClient http = builder.http == null ? Http.newClient() : builder.http;
     cluster =
@@ -51,37 +48,26 @@ public final class AssentClient {
     codec = builder.codec;
     requiresReceipt = builder.requiresReceipt;
     withoutReceipts = builder.withoutReceipts;
-    defaults = builder.defaults;
   }
 
   /** Takes the URLs of the nodes, ideally of all, such as {@code http://127.0.0.1:36789}. */
-  public static Builder builder(Defaults defaults, List<String> endpoints) {
-    return new Builder(Objects.requireNonNull(defaults), endpoints);
+  public static Builder builder(List<String> endpoints) {
+    return new Builder(endpoints);
   }
 
   /** Takes the URLs of the nodes, ideally of all. */
-  public static Builder builder(Defaults defaults, String... endpoints) {
-    return builder(defaults, List.of(endpoints));
-  }
-
-  /**
-   * Describes a client that needs an option for each safe behaviour.
-   *
-   * @deprecated Use {@link #builder(Defaults, List)} with {@link Defaults#V1_0}.
-   */
-  @Deprecated
-  public static Builder builder(List<String> endpoints) {
-    return new Builder(null, endpoints);
-  }
-
-  /**
-   * Describes a client that needs an option for each safe behaviour.
-   *
-   * @deprecated Use {@link #builder(Defaults, String...)} with {@link Defaults#V1_0}.
-   */
-  @Deprecated
   public static Builder builder(String... endpoints) {
     return builder(List.of(endpoints));
+  }
+
+  /** Is {@link #builder(List)}. The first argument selects nothing. */
+  public static Builder builder(Defaults defaults, List<String> endpoints) {
+    return builder(endpoints);
+  }
+
+  /** Is {@link #builder(String...)}. The first argument selects nothing. */
+  public static Builder builder(Defaults defaults, String... endpoints) {
+    return builder(endpoints);
   }
 
   /** Describes a saga. Nothing is sent before its {@code run} or {@code submit}. */
@@ -138,12 +124,11 @@ public final class AssentClient {
   public static final class Builder {
     private static final String API = "/api/dtmsvr";
 
-    private final Defaults defaults;
     private final List<String> endpoints;
     private List<String> withoutReceipts = List.of();
     private Supplier<String> token;
     private Signer signer;
-    private boolean requiresReceipt;
+    private boolean requiresReceipt = true;
     private RequestObserver observer = (operation, headers) -> status -> {};
     private HttpClient http;
     private HttpClient clusterHttp;
@@ -152,9 +137,7 @@ public final class AssentClient {
     private Duration totalTimeout = Duration.ofSeconds(30);
     private Duration callTimeout = Duration.ofSeconds(10);
 
-    private Builder(Defaults defaults, List<String> given) {
-      this.defaults = defaults;
-      requiresReceipt = defaults != null;
+    private Builder(List<String> given) {
       Checks.require(
           !given.isEmpty(), "a client needs an endpoint, such as http://127.0.0.1:36789");
       endpoints = given.stream().map(Builder::apiOf).toList();
@@ -204,7 +187,10 @@ public final class AssentClient {
       return this;
     }
 
-    /** Sets {@link TransactionBuilder#requireReceipt} for all sagas, TCCs and messages. */
+    /**
+     * Sets {@link TransactionBuilder#requireReceipt} for all sagas, TCCs and messages. Default:
+     * true.
+     */
     public Builder requireReceipt(boolean isRequired) {
       requiresReceipt = isRequired;
       return this;

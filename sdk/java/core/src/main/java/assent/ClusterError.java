@@ -72,15 +72,6 @@ final class ClusterError extends Exception {
     if (fields.hasNonNull("detail")) {
       message += " (" + fields.get("detail").asText() + ")";
     }
-    if (message.matches("(?s).*query_prepared must be empty or an http.*\"queue:.*")) {
-      message = "queues need Assent 1.0.0-rc.5 or later: " + message;
-    }
-    if (message.matches("(?s).*no field \\W*(defaults|without_receipts|remember_rollback).*")) {
-      message =
-          "the defaults of 1.0 need Assent 1.0.0-rc.5 or later on all nodes, and a finalized"
-              + " upgrade: "
-              + message;
-    }
     Reason reason = reasonOf(status, code, headerCode);
     boolean isUnknown =
         switch (status) {

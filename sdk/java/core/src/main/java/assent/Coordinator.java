@@ -25,12 +25,6 @@ final class Coordinator {
   private static final Pattern WAS_THERE =
       Pattern.compile("^current status '(succeed|submitted)', cannot ");
 
-  /** From a cluster before version 14, and from a node before 0.23. */
-  private static final Pattern NO_RETENTION =
-      Pattern.compile(
-          "(a gid retention|options of steps), and this needs cluster version"
-              + "|no field \\W*gid_retention_ms_min");
-
   private final Cluster cluster;
 
   Coordinator(Cluster cluster) {
@@ -50,15 +44,7 @@ final class Coordinator {
 
   /** Requires dtm_result, because any server can respond with 200. */
   JsonNode send(String route, JsonNode body) throws ClusterError {
-    JsonNode response;
-    try {
-      response = cluster.post(route, body);
-    } catch (ClusterError e) {
-      if (!NO_RETENTION.matcher(e.getMessage()).find()) {
-        throw e;
-      }
-      response = cluster.post(route, TransactionBuilder.withoutDefaultRetention(body));
-    }
+    JsonNode response = cluster.post(route, body);
     if (!response.path("dtm_result").asText().equals("SUCCESS")) {
       throw ClusterError.malformed("its dtm_result is not SUCCESS");
     }
@@ -146,7 +132,7 @@ final class Coordinator {
     try {
       JsonNode abort =
           body.deepCopy().put("rollback_reason", Checks.cut(cause.toString(), REASON_MAX));
-      // dtm and older nodes state none, but every try has a cancel.
+      // dtm states none, but every try has a cancel.
       outcome = send("abort", abort).path("outcome").asText("none");
     } catch (ClusterError e) {
       Optional<Transaction> found = e.status == 409 ? find(gid) : Optional.empty();

@@ -2,12 +2,8 @@ package assent;
 
 import assent.internal.Checks;
 
-/** A set of safe defaults (docs/reference/defaults.md). Each single option still overrides it. */
+/** An optional argument of the client and the test kit. It selects nothing. */
 public enum Defaults {
-  /**
-   * Calls need a receipt, tries that need a receipt are retried, a rolled-back gid is remembered,
-   * and workflows end all or nothing. It needs cluster version 19.
-   */
   V1_0;
 
   /** Takes the version as in a configuration file, which is {@code 1.0}. */

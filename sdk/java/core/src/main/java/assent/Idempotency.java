@@ -12,7 +12,6 @@ import java.util.Arrays;
  * (docs/reference/payments.md).
  */
 public final class Idempotency {
-  private static final String PLACEHOLDER = "{idempotency_key}";
 
   private final ObjectNode ofKey = Json.object();
   private final ObjectNode ofStep = Json.object();
@@ -107,16 +106,11 @@ public final class Idempotency {
         .set("values", Json.tree(values));
   }
 
-  void addTo(ObjectNode step, String payload, JsonCodec codec) {
+  void addTo(ObjectNode step, JsonCodec codec) {
     step.setAll(ofStep.deepCopy());
-    ObjectNode key = step.putObject("idempotency").setAll(ofKey.deepCopy());
+    step.putObject("idempotency").setAll(ofKey.deepCopy());
     if (compensatePayload != null) {
       step.put("compensate_payload", codec.encode(compensatePayload));
-    }
-    // An older node then rejects the step, instead of sending the placeholder as the key.
-    if (payload.contains(PLACEHOLDER)
-        || step.path("compensate_payload").asText().contains(PLACEHOLDER)) {
-      key.put("in_body", true);
     }
   }
 }

@@ -1,17 +1,13 @@
 package assent;
 
-import assent.RejectedException.Reason;
 import assent.handler.Barrier;
-import assent.handler.DuplicateMessageException;
 import assent.handler.Outbox;
-import assent.internal.Attempt;
 import assent.internal.Checks;
 import assent.internal.Json;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.sql.Connection;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.Optional;
 
 /** A list of calls that the cluster repeats until each has succeeded. */
 public final class Message extends TransactionBuilder<Message> {
@@ -119,149 +115,11 @@ public final class Message extends TransactionBuilder<Message> {
   }
 
   /**
-   * Prepares the message, and makes an open transaction its local one, for integrations with
-   * frameworks, and for a request that holds a connection. After any exception, that transaction
-   * must be rolled back. After its commit, call {@link #submit}.
-   *
-   * <p>In a handler's retry, a derived gid that was ruled out is replaced, and {@link #gid}
-   * changes.
-   *
-   * @return a check for just before the commit, which fails if the message must not be submitted
-   * @throws AlreadyCommittedException if an earlier local transaction of this message has committed
-   * @throws RolledBackException if none has, and none can any more
+   * The identity row remembers the id of a message on commit, and no attempt's gid is used again.
    */
-  public Runnable prepareIn(Barrier barrier, Connection connection) {
-    followsCommit = true;
-    while (true) {
-      try {
-        return joinAfterPrepare(barrier, connection);
-      } catch (RolledBackException | RejectedException e) {
-        if (!movesOn(e, barrier, connection)) {
-          throw e;
-        }
-      }
-    }
-  }
-
-  private Runnable joinAfterPrepare(Barrier barrier, Connection connection) {
-    try {
-      if (!prepare()) {
-        throw new AlreadyCommittedException(gid, "");
-      }
-    } catch (RolledBackException e) {
-      throw barrier.checkBack(gid, connection) ? discardedAfterCommit() : e;
-    }
-    try {
-      return barrier.joinMessage(gid, connection);
-    } catch (DuplicateMessageException e) {
-      throw e.hasCommitted() ? new AlreadyCommittedException(gid, "") : ruledOut();
-    }
-  }
-
-  /**
-   * Takes the next gid if a failed attempt of the handler has used this gid up: its message was
-   * discarded, or has another payload. Every attempt passes the same gids, so at most one commits.
-   */
-  private boolean movesOn(AssentException e, Barrier barrier, Connection connection) {
-    if (e instanceof RejectedException rejected && rejected.reason() != Reason.GID_TAKEN) {
-      return false;
-    }
-    Optional<String> next = Attempt.successorOf(gid);
-    if (next.isEmpty() || barrier.checkBack(gid, connection)) {
-      return false;
-    }
-    gid = next.get();
-    fields.put("gid", gid);
-    return true;
-  }
-
-  /**
-   * Runs {@code work} in a local transaction, and sends the message if, and only if, that commits.
-   * If this message was sent before, it returns without running {@code work}.
-   *
-   * <p>Any exception of {@code work} rolls both back, and another attempt then needs a new gid.
-   *
-   * @throws RolledBackException if an earlier call with this gid was rolled back
-   * @throws OutcomeUnknownException if the transaction has committed or may have. The message
-   *     follows it.
-   */
-  public <E extends Exception> void submitAfter(Barrier barrier, Barrier.LocalWork<E> work)
-      throws E {
-    barrier.checkOutsideTransaction();
-    try {
-      if (!prepare()) {
-        return;
-      }
-    } catch (RolledBackException e) {
-      // The abort may stand for a refusal of the work, after which the caller has fallen back.
-      throw hasCommitted(barrier, e) ? discardedAfterCommit() : e;
-    }
-    try {
-      barrier.commitMessage(gid, work);
-    } catch (DuplicateMessageException e) {
-      if (!hasCommitted(barrier, e)) {
-        throw ruledOut();
-      }
-    } catch (Exception e) {
-      if (!hasCommitted(barrier, e)) {
-        throw e;
-      }
-      submitCommitted();
-      throw new OutcomeUnknownException(
-          "a local transaction of message " + gid + " has committed, although this call got " + e,
-          e);
-    }
-    submitCommitted();
-  }
-
-  /**
-   * An exception does not settle it: a commit may have lost its response, or a repeat committed.
-   */
-  private boolean hasCommitted(Barrier barrier, Exception cause) {
-    try {
-      if (barrier.checkBack(gid)) {
-        return true;
-      }
-    } catch (RuntimeException e) {
-      e.addSuppressed(cause);
-      throw new OutcomeUnknownException(
-          "the cluster will check back whether message " + gid + " has committed, after " + cause,
-          e);
-    }
-    client.coordinator.abortAfter(body(), cause);
-    return false;
-  }
-
-  private RolledBackException ruledOut() {
-    return new RolledBackException(gid, "its local transaction has not committed", "", "");
-  }
-
-  /** An operator can abort a prepared message, whatever its sender has done. */
-  private OutcomeUnknownException discardedAfterCommit() {
-    return new OutcomeUnknownException(
-        "the local transaction of message "
-            + gid
-            + " has committed, but the message was aborted. Settle it by hand",
-        null);
-  }
-
-  private void submitCommitted() {
-    try {
-      client.coordinator.submit(body());
-    } catch (ClusterError e) {
-      throw new OutcomeUnknownException(
-          "the local transaction of message " + gid + " has committed, but then: " + e.getMessage(),
-          e.code,
-          e.reason == Reason.UNAVAILABLE,
-          null);
-    }
-  }
-
-  /** The handler's barrier keeps a retry from sending a message that has committed with it. */
   @Override
   boolean isRemembered() {
-    Attempt attempt = Attempt.current();
-    return super.isRemembered() && !(followsCommit && attempt != null && attempt.hasBarrier);
+    return super.isRemembered() && !followsCommit;
   }
 
   @Override

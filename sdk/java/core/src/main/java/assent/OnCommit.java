@@ -93,10 +93,6 @@ final class OnCommit<T> implements Outbox.Sender<T> {
     T value = work.run(connection);
     checkOptions();
     request = content.apply(value);
-    if (!isStart) {
-      // The identity row remembers the id, and no attempt's gid is used again.
-      request = TransactionBuilder.withoutDefaultRetention(request);
-    }
     return value;
   }
 
@@ -128,7 +124,6 @@ final class OnCommit<T> implements Outbox.Sender<T> {
         (isTaken
                 ? "the gid " + builder.gid + " is taken, so nothing has committed: "
                 : "nothing of " + builder.gid + " has committed, so a retry with that id is safe: ")
-            + (isStart && e.status == 404 ? "startOnCommit needs Assent 1.0.0-rc.5 or later: " : "")
             + e.getMessage();
     // A retry of the handler may get through, so this attempt must not pay in another way.
     boolean mayStillCommit = Attempt.isInCall() && e.isUnknown && !isTaken;

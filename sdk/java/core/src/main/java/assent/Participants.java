@@ -22,6 +22,7 @@ final class Participants {
   private final Transport http;
   private final Signer signer;
   final Duration timeout;
+  final ReceiptRoutes receiptRoutes = new ReceiptRoutes();
 
   Participants(Transport http, Signer signer, Duration timeout) {
     this.http = http;
@@ -72,6 +73,9 @@ final class Participants {
     try {
       HttpResponse<String> response =
           http.send("try", request, Deadline.min(timeout, timeoutMax), RESPONSE_BYTES_MAX);
+      if (hasReceipt(response)) {
+        receiptRoutes.add(url);
+      }
       if (requiresReceipt) {
         checkReceipt(name, response, onUnproven);
       }
@@ -81,12 +85,16 @@ final class Participants {
     }
   }
 
+  private static boolean hasReceipt(HttpResponse<String> response) {
+    return String.join(",", response.headers().allValues(Response.RECEIPT)).matches(RECEIPT);
+  }
+
   private static void checkReceipt(
       String name, HttpResponse<String> response, Runnable onUnproven) {
     String responded = name + " responded with " + response.statusCode();
     boolean isSuccess =
         response.statusCode() == 200 && !response.body().matches("(?s).*(FAILURE|ONGOING).*");
-    if (!String.join(",", response.headers().allValues(Response.RECEIPT)).matches(RECEIPT)) {
+    if (!hasReceipt(response)) {
       if (isSuccess) {
         onUnproven.run();
       }

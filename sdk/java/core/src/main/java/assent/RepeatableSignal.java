@@ -16,21 +16,11 @@ public final class RepeatableSignal<T> {
 
   /** Its name must be that of a repeatable signal in the workers' definition. */
   public static <T> RepeatableSignal<T> of(String name, Class<T> type) {
-    return new RepeatableSignal<>(new Signal<>(name, type, true));
+    return new RepeatableSignal<>(new Signal<>(name, type));
   }
 
   /** Tells several signals of one kind apart, such as the items of two lists. */
   public RepeatableSignal<T> withKey(String key) {
     return new RepeatableSignal<>(signal.withKey(key));
-  }
-
-  /**
-   * Does nothing.
-   *
-   * @deprecated Remove the call. Ids are not checked.
-   */
-  @Deprecated
-  public RepeatableSignal<T> stableIds() {
-    return this;
   }
 }

@@ -107,7 +107,7 @@ public final class Saga extends TransactionBuilder<Saga> {
   /**
    * Runs {@code work} in a local transaction, and starts the saga if, and only if, that commits.
    * The work may add the steps. Transactions, retries and exceptions are as in {@link
-   * Message#sendOnCommit}. It needs cluster version 19.
+   * Message#sendOnCommit}.
    */
   public <E extends Exception> SagaHandle startOnCommit(
       Barrier barrier, String checkBackUrl, Work<E> work) throws E {

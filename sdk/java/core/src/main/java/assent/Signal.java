@@ -8,11 +8,12 @@ import assent.internal.Names;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
 /**
- * Declares a signal of a workflow. Its name and its kind must be those of the workers' definition.
+ * Declares a signal that arrives at most once. Its name and its kind must be those of the workers'
+ * definition. The other kind is {@link RepeatableSignal}.
  *
  * @param <T> the type of its data
  */
-public record Signal<T>(String name, Class<T> type, boolean isRepeatable) {
+public record Signal<T>(String name, Class<T> type) {
   public Signal {
     Checks.require(
         name.matches(Names.SIGNAL),
@@ -21,18 +22,7 @@ public record Signal<T>(String name, Class<T> type, boolean isRepeatable) {
 
   /** Declares a signal that arrives at most once. */
   public static <T> Signal<T> once(String name, Class<T> type) {
-    return new Signal<>(name, type, false);
-  }
-
-  /**
-   * Declares a signal that can arrive many times.
-   *
-   * @deprecated Use {@link RepeatableSignal}, which requires an id. Without one, a handler's retry
-   *     that skips a signal takes the next equal one for it.
-   */
-  @Deprecated
-  public static <T> Signal<T> repeatable(String name, Class<T> type) {
-    return new Signal<>(name, type, true);
+    return new Signal<>(name, type);
   }
 
   /**
@@ -40,20 +30,16 @@ public record Signal<T>(String name, Class<T> type, boolean isRepeatable) {
    * any text.
    */
   public Signal<T> withKey(String key) {
-    return new Signal<>(Names.keyedSignal(name, key), type, isRepeatable);
+    return new Signal<>(Names.keyedSignal(name, key), type);
   }
 
-  /** A repeatable one always gets an id, so that the client's own retries do not send it twice. */
-  ObjectNode toJson(String gid, String data, String id) {
-    Checks.require(id == null || isRepeatable, "only a repeatable signal takes an id");
-    if (id != null) {
-      Attempt.usesId(id);
-    }
+  /** {@code id} is that of a {@link RepeatableSignal}, and otherwise null. */
+  ObjectNode toJson(String data, String id) {
     ObjectNode fields = Json.object().put("data", CanonicalJson.ofSignal(data));
-    return isRepeatable
-        ? fields
-            .put("name", name + "#")
-            .put("id", id == null ? Attempt.nextSignalId(gid, name) : id)
-        : fields.put("name", name);
+    if (id == null) {
+      return fields.put("name", name);
+    }
+    Attempt.usesId(id);
+    return fields.put("name", name + "#").put("id", id);
   }
 }

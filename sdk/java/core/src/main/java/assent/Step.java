@@ -127,12 +127,12 @@ public final class Step {
     return fields.has(field);
   }
 
-  /** Its options are objects and booleans, which an older node rejects instead of ignoring them. */
+  /** Its options are objects and booleans, which dtm rejects instead of ignoring them. */
   ObjectNode addTo(ObjectNode transaction, JsonCodec codec) {
     String text = codec.encode(payload);
     ObjectNode step = fields.deepCopy();
     if (idempotency != null) {
-      idempotency.addTo(step, text, codec);
+      idempotency.addTo(step, codec);
     }
     transaction.withArrayProperty("steps").add(step);
     transaction.withArrayProperty("payloads").add(text);

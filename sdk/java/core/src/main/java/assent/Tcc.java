@@ -11,7 +11,8 @@ import java.time.Duration;
 import java.util.Locale;
 import java.util.Optional;
 import java.util.concurrent.ThreadLocalRandom;
-import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 
 /** A transaction whose branches this program tries, and the cluster then confirms or cancels. */
@@ -28,9 +29,6 @@ public final class Tcc extends TransactionBuilder<Tcc> {
   private static final Duration SUBMIT_MARGIN_MAX = Duration.ofSeconds(2);
   private static final Duration QUERY_TIMEOUT = Duration.ofSeconds(1);
   private static final Duration LAST_TRY_MIN = Duration.ofMillis(100);
-
-  /** A service without a barrier executes each attempt. */
-  private static final int UNPROVEN_MAX = 3;
 
   private static final long BACKOFF_MS = 100;
   private static final long BACKOFF_MS_MAX = 2_000;
@@ -52,20 +50,8 @@ public final class Tcc extends TransactionBuilder<Tcc> {
   /** A branch whose try is retried while its outcome is unknown. */
   public record RetriedBranch(Branch branch) {}
 
-  private boolean retriesTries;
-
   Tcc(AssentClient client, String gid) {
     super(client, "tcc", gid);
-    retriesTries = client.defaults != null;
-  }
-
-  /**
-   * Sets whether every try that needs a receipt is retried, as with {@link Branch#usesBarrier}.
-   * That is the default of 1.0.
-   */
-  public Tcc retryTries(boolean isOn) {
-    retriesTries = isOn;
-    return this;
   }
 
   /**
@@ -113,8 +99,9 @@ public final class Tcc extends TransactionBuilder<Tcc> {
     }
 
     /**
-     * Registers a branch, so that it can be cancelled, and calls its try. Under the defaults of
-     * 1.0, a try that needs a receipt is retried as by {@link #call(RetriedBranch)}.
+     * Registers a branch, so that it can be cancelled, and calls its try. A try that needs a
+     * receipt is retried as by {@link #call(RetriedBranch)}. But if its route has never sent this
+     * client a receipt, it fails at a success without one.
      *
      * @throws RefusalException if the service has refused
      */
@@ -163,7 +150,7 @@ public final class Tcc extends TransactionBuilder<Tcc> {
       }
       boolean needsReceipt =
           options.has(RECEIPT) && !Receipts.isListed(client.withoutReceipts, branch.tryUrl());
-      AtomicInteger unproven = new AtomicInteger();
+      AtomicBoolean isUnproven = new AtomicBoolean();
       Function<Duration, String> send =
           timeout ->
               client.participants.callTry(
@@ -174,23 +161,28 @@ public final class Tcc extends TransactionBuilder<Tcc> {
                   headers,
                   client.cluster.currentEndpoint(),
                   needsReceipt,
-                  unproven::incrementAndGet,
+                  () -> isUnproven.set(true),
                   timeout);
-      boolean isRetried = usesBarrier || retriesTries && needsReceipt;
-      String response = isRetried ? retry(send, unproven) : send.apply(client.participants.timeout);
+      // A service that never sends receipts may have no barrier, and so execute every attempt.
+      BooleanSupplier mayExecuteAgain =
+          () -> isUnproven.get() && !usesBarrier && !client.participants.receiptRoutes.has(url);
+      String response =
+          usesBarrier || needsReceipt
+              ? retry(send, mayExecuteAgain)
+              : send.apply(client.participants.timeout);
       T result =
           responseType == Void.class ? null : (T) client.codec.decode(response, responseType);
       succeed();
       return result;
     }
 
-    private String retry(Function<Duration, String> send, AtomicInteger unproven) {
+    private String retry(Function<Duration, String> send, BooleanSupplier mayExecuteAgain) {
       Duration timeout = client.participants.timeout;
       for (long backoff = BACKOFF_MS; ; backoff = Math.min(2 * backoff, BACKOFF_MS_MAX)) {
         try {
           return send.apply(timeout);
         } catch (OutcomeUnknownException e) {
-          if ((client.defaults != null || retriesTries) && unproven.get() == UNPROVEN_MAX) {
+          if (mayExecuteAgain.getAsBoolean()) {
             throw new OutcomeUnknownException(e.getMessage() + ". " + Receipts.FIXES, null);
           }
           long pause = backoff / 2 + ThreadLocalRandom.current().nextLong(backoff / 2 + 1);

@@ -78,7 +78,7 @@ public final class Transaction {
             Failure.effectsIn(record)));
   }
 
-  /** Returns whether anything may remain after the rollback. dtm and older nodes do not say. */
+  /** Returns whether anything may remain after the rollback. dtm does not say. */
   boolean hasEffects() {
     List<String> omitted = Json.list(record.path("omitted"), JsonNode::asText);
     if (!record.path("not_undone").isEmpty() || omitted.contains("not_undone")) {

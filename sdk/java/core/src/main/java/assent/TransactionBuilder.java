@@ -3,7 +3,6 @@ package assent;
 import assent.internal.Attempt;
 import assent.internal.Checks;
 import assent.internal.Json;
-import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.time.Duration;
 import java.util.Map;
@@ -19,19 +18,15 @@ public abstract sealed class TransactionBuilder<B extends TransactionBuilder<B>>
     permits Saga, Tcc, Message, WorkflowStart {
   static final String RECEIPT = "require_receipt";
   private static final String OPTIONS_HEADER = "Assent-Options";
-  private static final String DEFAULTS = "defaults";
   private static final String RETENTION_MIN = "gid_retention_ms_min";
   private static final Duration GID_RETENTION_MIN = Duration.ofDays(90);
 
   final AssentClient client;
-
-  /** Only a handler's retry changes it, for a message. */
-  String gid;
-
+  final String gid;
   final ObjectNode fields;
   final Map<String, String> headers = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
 
-  /** They travel in a header, where an older node rejects them. It would ignore a field. */
+  /** They travel in the header {@code Assent-Options}. */
   final ObjectNode options = Json.object();
 
   /** Only an attempt that commits sends such a message, so each may have its own gid. */
@@ -51,16 +46,6 @@ public abstract sealed class TransactionBuilder<B extends TransactionBuilder<B>>
 
   public String gid() {
     return gid;
-  }
-
-  /**
-   * Does nothing.
-   *
-   * @deprecated Remove the call. Ids are not checked.
-   */
-  @Deprecated
-  public B stableGid() {
-    return self();
   }
 
   /** Sets what operators see and search for, such as {@code checkout}. A workflow has its own. */
@@ -121,7 +106,7 @@ public abstract sealed class TransactionBuilder<B extends TransactionBuilder<B>>
   /**
    * Sets whether a success or a refusal counts only with a handler's receipt, so that the 200 of an
    * error envelope or a login page is retried. It covers tries and the check-back too, and no step
-   * with an idempotency key. It needs cluster version 18. A workflow's calls set it themselves.
+   * with an idempotency key. Default: true. A workflow's calls set it themselves.
    */
   public B requireReceipt(boolean isRequired) {
     if (isRequired) {
@@ -154,16 +139,13 @@ public abstract sealed class TransactionBuilder<B extends TransactionBuilder<B>>
     if (isRemembered() && !sent.has("gid_retention_ms")) {
       sent.put(RETENTION_MIN, GID_RETENTION_MIN.toMillis());
     }
-    if (client.defaults != null) {
-      sent.put(DEFAULTS, client.defaults.toString());
-    }
     addRules(sent);
     return withOptions(body, sent);
   }
 
   /** Adds the options that follow from others. The cluster stores them with the transaction. */
   void addRules(ObjectNode sent) {
-    if (client.defaults != null && !(this instanceof Message) && !sent.has("gid_retention_ms")) {
+    if (!(this instanceof Message) && !sent.has("gid_retention_ms")) {
       sent.put("remember_rollback", true);
     }
   }
@@ -181,9 +163,6 @@ public abstract sealed class TransactionBuilder<B extends TransactionBuilder<B>>
           }
         });
     ObjectNode sent = Json.object().put(RECEIPT, true);
-    if (client.defaults != null) {
-      sent.put(DEFAULTS, client.defaults.toString());
-    }
     return withOptions(body, sent);
   }
 
@@ -207,19 +186,10 @@ public abstract sealed class TransactionBuilder<B extends TransactionBuilder<B>>
     return Attempt.mayRepeat(gid);
   }
 
-  /** Returns the request for a cluster that cannot remember gids. */
-  static ObjectNode withoutDefaultRetention(JsonNode request) {
-    ObjectNode body = request.deepCopy();
-    JsonNode header = body.withObjectProperty("branch_headers").remove(OPTIONS_HEADER);
-    ObjectNode sent = header == null ? Json.object() : (ObjectNode) Json.parse(header.asText());
-    sent.remove(RETENTION_MIN);
-    return withOptions(body, sent);
-  }
-
+  /** The mark {@code defaults} tells the cluster that the sender is no client of dtm. */
   private static ObjectNode withOptions(ObjectNode body, ObjectNode sent) {
-    if (!sent.isEmpty()) {
-      body.withObjectProperty("branch_headers").put(OPTIONS_HEADER, Json.ascii(sent.toString()));
-    }
+    sent.put("defaults", Defaults.V1_0.toString());
+    body.withObjectProperty("branch_headers").put(OPTIONS_HEADER, Json.ascii(sent.toString()));
     return body;
   }
 

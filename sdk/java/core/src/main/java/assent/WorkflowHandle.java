@@ -134,8 +134,7 @@ public final class WorkflowHandle<R> {
 
   /**
    * Sends a signal, which may come before the workflow waits for it. One that arrives once can be
-   * sent again with the same data. Each call sends a repeatable one anew, except in the retry of a
-   * handler.
+   * sent again with the same data.
    *
    * @throws RejectedException if it comes too late, or was sent before with other data
    * @throws IllegalArgumentException if it has a number that a double cannot hold
@@ -151,11 +150,6 @@ public final class WorkflowHandle<R> {
    */
   public <T> void signal(RepeatableSignal<T> signal, T data, String id) {
     send(signal.signal, data, Checks.text(id, "id"));
-  }
-
-  /** Sends a signal of {@link Signal#repeatable} that counts once for its id. */
-  public <T> void signal(Signal<T> signal, T data, String id) {
-    send(signal, data, Checks.text(id, "id"));
   }
 
   /**
@@ -202,7 +196,7 @@ public final class WorkflowHandle<R> {
     awaitStart();
     ObjectNode body =
         signal
-            .toJson(gid, client.codec.encode(data), id)
+            .toJson(client.codec.encode(data), id)
             .put("gid", gid)
             .put("workflow", workflow.name())
             .put("knows_generations", true);

@@ -31,12 +31,12 @@ public final class WorkflowStart<I, R> extends TransactionBuilder<WorkflowStart<
   WorkflowStart(AssentClient client, Workflow<I, R> workflow, String gid) {
     super(client, "workflow", gid);
     this.workflow = workflow;
-    allOrNothing(client.defaults != null);
+    allOrNothing(true);
   }
 
   /**
    * Sets whether nothing automatic, such as the timeout, ends the workflow once it has passed a
-   * pivot. That is the default of 1.0.
+   * pivot. Default: true.
    */
   public WorkflowStart<I, R> allOrNothing(boolean isOn) {
     if (isOn) {
@@ -47,7 +47,7 @@ public final class WorkflowStart<I, R> extends TransactionBuilder<WorkflowStart<
     return this;
   }
 
-  /** Names the queue that the workers poll. It needs cluster version 19. */
+  /** Names the queue that the workers poll. */
   public WorkflowStart<I, R> queue(String name) {
     Checks.require(
         QUEUE_NAME.matcher(Checks.text(name, "a queue's name")).matches(),
@@ -88,7 +88,6 @@ public final class WorkflowStart<I, R> extends TransactionBuilder<WorkflowStart<
   /**
    * Runs {@code work} in a local transaction, and starts the workflow with its result if, and only
    * if, that commits. Transactions, retries and exceptions are as in {@link Message#sendOnCommit}.
-   * It needs cluster version 19.
    *
    * @return a handle whose methods first wait for the start
    */
@@ -115,22 +114,12 @@ public final class WorkflowStart<I, R> extends TransactionBuilder<WorkflowStart<
     return sendWithSignal(input, signal.signal, data, Checks.text(id, "id"));
   }
 
-  /** Takes a signal of {@link Signal#repeatable} that counts once for its id. */
-  public <T> WorkflowHandle<R> signalWithStart(I input, Signal<T> signal, T data, String id) {
-    return sendWithSignal(input, signal, data, Checks.text(id, "id"));
-  }
-
-  /** It has its own route, because an older node would ignore the signal of a start. */
   private <T> WorkflowHandle<R> sendWithSignal(I input, Signal<T> signal, T data, String id) {
     ObjectNode body = bodyWith(input);
-    body.set("signal", signal.toJson(gid, client.codec.encode(data), id));
+    body.set("signal", signal.toJson(client.codec.encode(data), id));
     try {
       return send("signalWithStartWorkflow", body);
     } catch (ClusterError e) {
-      if (e.status == 404) {
-        String why = "signalWithStart needs Assent 0.28 or later: " + e.getMessage();
-        throw new ClusterError(e.status, e.code, e.reason, e.isUnknown, why).toException();
-      }
       throw (e.reason == Reason.GID_TAKEN ? e.asTaken(gid, e.getMessage()) : e).toException();
     }
   }

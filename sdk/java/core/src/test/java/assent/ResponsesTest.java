@@ -17,6 +17,7 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.net.URI;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -84,15 +85,8 @@ class ResponsesTest {
   }
 
   @Test
-  void anOlderNodeIsNamedAsTheReasonForARejectedQueue() {
-    String body =
-        "{\"message\":\"query_prepared must be empty or an http:// URL, got \\\"queue:shop\\\"\"}";
-    assertTrue(ClusterError.of(500, "INVALID_REQUEST", body).getMessage().contains("1.0.0-rc.5"));
-  }
-
-  @Test
   void aPrefixWithoutReceiptsNamesOneService() {
-    var builder = AssentClient.builder(Defaults.V1_0, "http://127.0.0.1:1");
+    var builder = AssentClient.builder("http://127.0.0.1:1");
     for (String prefix :
         List.of("", "http://", "HTTPS:", "/", "*", " http://a", "http://a,http://b")) {
       assertThrows(
@@ -103,13 +97,13 @@ class ResponsesTest {
   }
 
   @Test
-  void theDefaultsTravelWithEachTransactionAndEachOptionOverridesThem() {
+  void theRulesTravelWithEachTransactionAndEachOptionOverridesThem() {
     AssentClient safe =
-        AssentClient.builder(Defaults.V1_0, "http://127.0.0.1:" + node.getAddress().getPort())
+        AssentClient.builder("http://127.0.0.1:" + node.getAddress().getPort())
             .withoutReceipts(List.of("http://mail"))
             .build();
     safe.saga("g").add("http://a", "http://b", 1).submit();
-    assertEquals("require_receipt without_receipts defaults remember_rollback", optionsSent());
+    assertEquals("require_receipt without_receipts remember_rollback defaults", optionsSent());
     safe.saga("g")
         .add("http://a", "http://b", 1)
         .requireReceipt(false)
@@ -122,7 +116,7 @@ class ResponsesTest {
     responses.put("startWorkflow", "{'status':'prepared'}");
     var start = safe.workflow(new Workflow<>("w", String.class, Void.class), "g").queue("shop");
     start.timeout(Duration.ofDays(1)).start("ann");
-    assertEquals("gid_retention_ms_min defaults on_timeout", optionsSent());
+    assertEquals("gid_retention_ms_min on_timeout defaults", optionsSent());
     assertTrue(Json.parse(request).path("all_or_nothing").asBoolean());
     start.allOrNothing(false).start("ann");
     assertEquals("gid_retention_ms_min defaults", optionsSent());
@@ -140,9 +134,27 @@ class ResponsesTest {
   }
 
   @Test
-  void anOlderNodeIsNamedAsTheReasonForRejectedDefaults() {
-    String body = "{\"message\":\"Assent-Options has no field \\\"defaults\\\"\"}";
-    assertTrue(ClusterError.of(400, "", body).getMessage().startsWith("the defaults of 1.0 need"));
+  void theArgumentDefaultsSelectsNothing() {
+    saga().submit();
+    String without = request;
+    client =
+        AssentClient.builder(Defaults.V1_0, "http://127.0.0.1:" + node.getAddress().getPort())
+            .build();
+    saga().submit();
+    assertEquals(without, request);
+    assertThrows(IllegalArgumentException.class, () -> Defaults.of("1.1"));
+  }
+
+  @Test
+  void theRoutesThatWereUsedLastAreKnownToSendReceipts() {
+    ReceiptRoutes routes = new ReceiptRoutes();
+    for (int at = 0; at <= ReceiptRoutes.ROUTES_MAX; at++) {
+      routes.add(URI.create("http://bank/" + at + "?account=1"));
+      assertTrue(routes.has(URI.create("http://bank/0?account=2")));
+    }
+    assertFalse(routes.has(URI.create("http://bank/1")));
+    assertTrue(routes.has(URI.create("http://bank/2")));
+    assertFalse(routes.has(URI.create("http://bank:81/2")));
   }
 
   @ParameterizedTest

@@ -56,7 +56,7 @@ class ValuesTest {
   @Test
   void aSignalNeedsNoData() {
     Signal<Void> paid = Signal.once("paid", Void.class);
-    assertEquals("null", paid.toJson("g", CODEC.encode(null), null).get("data").asText());
+    assertEquals("null", paid.toJson(CODEC.encode(null), null).get("data").asText());
   }
 
   /** The encoded names are those of TypeScript's stepName. */

@@ -151,14 +151,11 @@ class Bank {
     public void pay(String gid, String url, String from, String to, Exception failure)
         throws Exception {
       add(from, -5);
-      messages.sendOnCommit(assent.message(gid).add(url, new Steps.Move(to, 5)));
+      messages.sendOnCommit(
+          assent.message(gid), message -> message.add(url, new Steps.Move(to, 5)));
       if (failure != null) {
         throw failure;
       }
-    }
-
-    public void payFromWithin(String gid, String url, String from, String to) throws Exception {
-      pay(gid, url, from, to, null);
     }
   }
 }

@@ -8,26 +8,21 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import assent.AlreadyCommittedException;
 import assent.Message;
-import assent.OutcomeUnknownException;
 import assent.Pruning;
 import assent.RefusalException;
 import assent.RolledBackException;
 import assent.State;
 import assent.Tcc;
 import assent.handler.Barrier;
-import assent.handler.BarrierException;
-import assent.handler.Transactions;
+import assent.handler.DuplicateMessageException;
 import assent.internal.Json;
-import assent.spring.TransactionalMessages;
 import java.io.IOException;
 import java.net.URI;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
-import java.sql.Connection;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Stream;
 import javax.sql.DataSource;
 import org.junit.jupiter.api.Test;
@@ -35,7 +30,6 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.jdbc.support.JdbcTransactionManager;
-import org.springframework.transaction.IllegalTransactionStateException;
 import org.springframework.transaction.support.TransactionTemplate;
 
 /** What holds on every database. */
@@ -124,14 +118,6 @@ abstract class BankContract extends StartContract {
   }
 
   @Test
-  void aFallbackListenerOutsideTheBarrierFollowsItsTransaction() throws Exception {
-    expect(409, "", call("/elsewhere", "first.outside-fallback.1", "action", move(60)));
-    assertEquals(100, balance());
-    expect(200, "", call("/elsewhere", "first.outside-fallback", "action", move(1)));
-    assertEquals(99, balance());
-  }
-
-  @Test
   void openInViewLeavesNoStaleEntityBetweenTransactions() throws Exception {
     expect(200, "", call("/view/debit", "01", "action", move(5)));
     assertEquals(145, balance());
@@ -140,15 +126,6 @@ abstract class BankContract extends StartContract {
   @Test
   void openInViewAppliesIfAnInterceptorRunsWithinIt() throws Exception {
     expect(200, "north", call("/view/tenant", "01", "action", "{}"));
-  }
-
-  @Test
-  void outsideBarrierKeepsItsWritesAndItsTransactionalListeners() throws Exception {
-    expect(409, "over the limit", call("/elsewhere", "first.outside", "action", move(60)));
-    expect(409, "", call("/elsewhere", "first.outside-event.1", "action", move(60)));
-    assertEquals(99, balance());
-    expect(200, "", call("/elsewhere", "first.outside-event", "action", move(1)));
-    assertEquals(98, balance());
   }
 
   @Test
@@ -181,7 +158,9 @@ abstract class BankContract extends StartContract {
               context.publishEvent(new Elsewhere.Spoiled(gid));
             });
     NODE.skipTime(Duration.ofMinutes(1));
-    assertEquals(scheme.equals("postgresql") ? State.FAILED : State.SUCCEEDED, end());
+    assertEquals(
+        scheme.equals("postgresql") ? State.FAILED : State.SUCCEEDED,
+        end(Attempts.of(NODE, gid).get(0)));
     assertEquals(200, balance() + balance(gid + "-to"));
   }
 
@@ -223,7 +202,7 @@ abstract class BankContract extends StartContract {
               outer.setRollbackOnly();
             });
     NODE.skipTime(Duration.ofMinutes(1));
-    assertEquals(State.FAILED, end());
+    assertEquals(State.FAILED, end(Attempts.of(NODE, gid).get(0)));
     assertEquals(List.of(100L, 100L), List.of(balance(), balance(gid + "-to")));
   }
 
@@ -378,67 +357,27 @@ abstract class BankContract extends StartContract {
   }
 
   @Test
-  void aRepeatOfAMessageReadsTheBarrierWhileTheClusterDoesNotKnow() {
-    Barrier barrier = context.getBean(Barrier.class);
-    barrier.commitMessage(gid, connection -> ledger.add(gid, -5));
-    assertThrows(
-        AlreadyCommittedException.class,
-        () -> ledger.pay(gid, url("/credit"), gid, gid + "-to", null));
-    assertFalse(barrier.checkBack(gid + "-2"));
-    assertThrows(
-        RolledBackException.class,
-        () -> ledger.pay(gid + "-2", url("/credit"), gid, gid + "-to", null));
-    assertEquals(95, balance());
-  }
-
-  @Test
-  void aRepeatOfAnAbortedMessageIsNoRollbackIfItsTransactionHasCommitted() throws Exception {
+  void aPreparedMessageFollowsItsLocalTransactionOnce() throws Exception {
     Barrier barrier = context.getBean(Barrier.class);
     Message message =
         assent
             .message(gid)
             .add(url("/credit"), new Steps.Move(gid + "-to", 5))
             .checkBack(url("/assent/check-back"));
-    assertThrows(
-        IOException.class,
-        () ->
-            message.submitAfter(
-                barrier,
-                connection -> {
-                  throw new IOException();
-                }));
-    assertThrows(RolledBackException.class, () -> message.submitAfter(barrier, connection -> {}));
-    // The state after an operator has aborted a message whose sender had committed.
-    jdbc.update("UPDATE dtm_barrier.barrier SET reason = 'msg' WHERE gid = ?", gid);
-    assertThrows(
-        OutcomeUnknownException.class, () -> message.submitAfter(barrier, connection -> {}));
-    assertThrows(
-        OutcomeUnknownException.class,
-        () -> ledger.pay(gid, url("/credit"), gid, gid + "-to", null));
-  }
-
-  @Test
-  void aRepeatWithinOneTransactionHasNotCommitted() {
-    assertThrows(
-        IllegalStateException.class,
-        () ->
-            context
-                .getBean(TransactionTemplate.class)
-                .executeWithoutResult(
-                    status -> {
-                      for (int i = 0; i < 2; i++) {
-                        context
-                            .getBean(TransactionalMessages.class)
-                            .sendOnCommit(
-                                assent.message(gid).add(url("/credit"), new Steps.Move(gid, 5)));
-                      }
-                    }));
+    assertTrue(message.prepare());
+    Runnable commit = () -> barrier.commitMessage(gid, connection -> ledger.add(gid, -5));
+    commit.run();
+    assertTrue(assertThrows(DuplicateMessageException.class, commit::run).hasCommitted());
+    message.submit();
+    assertFalse(message.prepare());
+    assertEquals(State.SUCCEEDED, end());
+    assertEquals(List.of(95L, 105L), List.of(balance(), balance(gid + "-to")));
   }
 
   @Test
   void aMessageFollowsItsTransactionOnce() throws Exception {
     ledger.pay(gid, url("/credit"), gid, gid + "-to", null);
-    assertEquals(State.SUCCEEDED, end());
+    assertEquals(State.SUCCEEDED, end(Attempts.of(NODE, gid).get(0)));
     assertThrows(
         AlreadyCommittedException.class,
         () -> ledger.pay(gid, url("/credit"), gid, gid + "-to", null));
@@ -449,7 +388,7 @@ abstract class BankContract extends StartContract {
   void aHandlerSendsItsMessageOnce() throws Exception {
     expect(200, "", call("/forward", "09", "action", '"' + url("/credit") + '"'));
     expect(200, "", call("/forward", "09", "action", '"' + url("/credit") + '"'));
-    assertEquals(State.SUCCEEDED, end());
+    assertEquals(State.SUCCEEDED, end(Attempts.of(NODE, gid).get(0)));
     assertEquals(List.of(95L, 105L), List.of(balance(), balance(gid + "-to")));
   }
 
@@ -458,7 +397,7 @@ abstract class BankContract extends StartContract {
     assertThrows(
         IOException.class,
         () -> ledger.pay(gid, url("/credit"), gid, gid + "-to", new IOException()));
-    assertEquals(State.SUCCEEDED, end());
+    assertEquals(State.SUCCEEDED, end(Attempts.of(NODE, gid).get(0)));
     assertEquals(List.of(95L, 105L), List.of(balance(), balance(gid + "-to")));
   }
 
@@ -468,67 +407,7 @@ abstract class BankContract extends StartContract {
         ArithmeticException.class,
         () -> ledger.pay(gid, url("/credit"), gid, gid + "-to", new ArithmeticException()));
     NODE.skipTime(Duration.ofMinutes(1));
-    assertEquals(State.FAILED, end());
-    assertThrows(
-        RolledBackException.class, () -> ledger.pay(gid, url("/credit"), gid, gid + "-to", null));
+    assertEquals(State.FAILED, end(Attempts.of(NODE, gid).get(0)));
     assertEquals(List.of(100L, 100L), List.of(balance(), balance(gid + "-to")));
-  }
-
-  @Test
-  void aMessageNeedsTheTransactionThatSelfInvocationSkips() {
-    assertThrows(
-        IllegalTransactionStateException.class,
-        () -> ledger.payFromWithin(gid, url("/credit"), gid, gid + "-to"));
-    assertFalse(assent.query(gid).isPresent());
-  }
-
-  @Test
-  void submitAfterBeginsItsOwnTransaction() throws Exception {
-    Runnable pay =
-        () ->
-            assent
-                .message(gid)
-                .add(url("/credit"), new Steps.Move(gid + "-to", 5))
-                .checkBack(url("/assent/check-back"))
-                .submitAfter(context.getBean(Barrier.class), connection -> ledger.add(gid, -5));
-    assertThrows(
-        IllegalStateException.class,
-        () -> context.getBean(TransactionTemplate.class).executeWithoutResult(status -> pay.run()));
-    pay.run();
-    pay.run();
-    assertEquals(State.SUCCEEDED, end());
-    assertEquals(List.of(95L, 105L), List.of(balance(), balance(gid + "-to")));
-  }
-
-  @Test
-  void aMessageFollowsACommitWhoseResponseIsLost() throws Exception {
-    AtomicBoolean isFirst = new AtomicBoolean(true);
-    Transactions lossy =
-        new Transactions() {
-          @Override
-          public <T> T run(Work<T> work) throws Exception {
-            try (Connection connection = jdbc.getDataSource().getConnection()) {
-              connection.setAutoCommit(false);
-              T result = work.run(() -> connection);
-              connection.commit();
-              if (isFirst.getAndSet(false)) {
-                throw new BarrierException("the commit's response was lost");
-              }
-              return result;
-            }
-          }
-        };
-    String debit = "UPDATE account SET cents = cents - 5 WHERE id = '" + gid + "'";
-    assertThrows(
-        OutcomeUnknownException.class,
-        () ->
-            assent
-                .message(gid)
-                .add(url("/credit"), new Steps.Move(gid + "-to", 5))
-                .checkBack(url("/assent/check-back"))
-                .submitAfter(
-                    Barrier.of(lossy), connection -> connection.createStatement().execute(debit)));
-    assertEquals(State.SUCCEEDED, end());
-    assertEquals(List.of(95L, 105L), List.of(balance(), balance(gid + "-to")));
   }
 }

@@ -3,7 +3,6 @@ package bank;
 import assent.RefusalException;
 import assent.handler.Call;
 import assent.spring.BranchHandler;
-import assent.spring.OutsideBarrier;
 import com.zaxxer.hikari.HikariDataSource;
 import jakarta.persistence.EntityManager;
 import java.sql.Connection;
@@ -26,7 +25,6 @@ import org.springframework.scheduling.annotation.Async;
 import org.springframework.scheduling.annotation.EnableAsync;
 import org.springframework.stereotype.Component;
 import org.springframework.transaction.PlatformTransactionManager;
-import org.springframework.transaction.annotation.Propagation;
 import org.springframework.transaction.annotation.Transactional;
 import org.springframework.transaction.event.TransactionPhase;
 import org.springframework.transaction.event.TransactionalEventListener;
@@ -39,8 +37,6 @@ class Elsewhere {
   private static final ThreadLocal<String> TENANT = new ThreadLocal<>();
 
   record Spoiled(String account) {}
-
-  record Attempted(String account) {}
 
   @Configuration
   @EnableAsync
@@ -106,12 +102,6 @@ class Elsewhere {
       lazy.update(DEBIT, account);
     }
 
-    @TransactionalEventListener(fallbackExecution = true)
-    @Transactional(propagation = Propagation.REQUIRES_NEW)
-    public void chargeFee(Attempted event) {
-      jdbc.update(DEBIT, event.account());
-    }
-
     @TransactionalEventListener(phase = TransactionPhase.BEFORE_COMMIT)
     public void swallowSqlError(Spoiled event) {
       try {
@@ -155,7 +145,6 @@ class Elsewhere {
 
   /** The branch id is like {@code second.update}. It refuses more than 50 cents at its end. */
   @BranchHandler("/elsewhere")
-  @SuppressWarnings("deprecation")
   void elsewhere(Steps.Move move, Call call) throws Exception {
     String[] words = call.branchId().split("\\.");
     DataSource source = sources.get(words[0]);
@@ -173,11 +162,6 @@ class Elsewhere {
             "/* why */ select cents FROM account WHERE id = ?", Long.class, account);
         new JdbcTemplate(sources.get("first")).update(DEBIT, account);
       }
-      case "outside" -> OutsideBarrier.run(() -> jdbc.update(DEBIT, account));
-      case "outside-event" ->
-          OutsideBarrier.run(() -> events.publishEvent(new Bank.Audited(account)));
-      case "outside-fallback" ->
-          OutsideBarrier.run(() -> events.publishEvent(new Attempted(account)));
       case "tenant" -> {
         TENANT.set("other");
         try {

@@ -145,14 +145,6 @@ abstract class HandoffContract extends BankFixture {
   }
 
   @Test
-  void aRetrySendsNoSignalAgain() throws Exception {
-    expect(500, "broken", call("/start", "signal", "action", start(60)));
-    expect(200, "", call("/start", "signal", "action", start(1)));
-    assent.handle(Handoffs.CART, gid).cancel("");
-    assertEquals(2, assent.handle(Handoffs.CART, gid).status().untakenSignals().get(0).count());
-  }
-
-  @Test
   void aRetryThatSkipsASignalSendsEachEqualOneOnce() throws Exception {
     expect(500, "broken", call("/start", "items", "action", start(60)));
     expect(200, "", call("/start", "items", "action", start(1)));
@@ -163,9 +155,9 @@ abstract class HandoffContract extends BankFixture {
   @Test
   void aSignalStartsItsWorkflowOnceAndNoOtherTransaction() {
     WorkflowStart<String, Void> cart = assent.workflow(Handoffs.CART, gid).callback(url("/none"));
-    cart.signalWithStart("ann", Handoffs.ADD, "lamp", "event-1");
-    cart.signalWithStart("ann", Handoffs.ADD, "lamp", "event-1");
-    WorkflowHandle<Void> handle = cart.signalWithStart("bob", Handoffs.ADD, "desk");
+    cart.signalWithStart("ann", Handoffs.ITEM, "lamp", "event-1");
+    cart.signalWithStart("ann", Handoffs.ITEM, "lamp", "event-1");
+    WorkflowHandle<Void> handle = cart.signalWithStart("bob", Handoffs.ITEM, "desk", "event-2");
     handle.cancel("");
     assertEquals(2, handle.status().untakenSignals().get(0).count());
     assertEquals(Reason.WRONG_STATE, reasonOf(cart));
@@ -177,7 +169,8 @@ abstract class HandoffContract extends BankFixture {
 
   private static Reason reasonOf(WorkflowStart<String, Void> cart) {
     return assertThrows(
-            RejectedException.class, () -> cart.signalWithStart("ann", Handoffs.ADD, "sofa"))
+            RejectedException.class,
+            () -> cart.signalWithStart("ann", Handoffs.ITEM, "sofa", "event-3"))
         .reason();
   }
 

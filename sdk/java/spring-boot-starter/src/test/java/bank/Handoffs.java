@@ -2,7 +2,6 @@ package bank;
 
 import assent.AssentClient;
 import assent.RepeatableSignal;
-import assent.Signal;
 import assent.Workflow;
 import assent.handler.Call;
 import assent.spring.BranchHandler;
@@ -16,9 +15,6 @@ class Handoffs {
   static final Workflow<String, Void> CART = new Workflow<>("cart", String.class, Void.class);
   static final RepeatableSignal<String> ITEM = RepeatableSignal.of("add", String.class);
 
-  @SuppressWarnings("deprecation")
-  static final Signal<String> ADD = Signal.repeatable("add", String.class);
-
   private final AssentClient assent;
 
   Handoffs(AssentClient assent) {
@@ -29,10 +25,6 @@ class Handoffs {
   @BranchHandler("/start")
   void start(Start start, Call call) {
     switch (call.branchId()) {
-      case "signal" -> {
-        assent.workflow(CART, call.gid()).callback(start.url()).signalWithStart("ann", ADD, "lamp");
-        assent.handle(CART, call.gid()).signal(ADD, "lamp");
-      }
       case "items" -> addUnsentItems(call, start);
       default ->
           assent

@@ -12,11 +12,11 @@ import assent.AssentClient;
 import assent.Message;
 import assent.OutcomeUnknownException;
 import assent.RejectedException;
-import assent.RolledBackException;
 import assent.Sent;
 import assent.State;
 import assent.handler.Barrier;
 import assent.handler.BarrierException;
+import assent.handler.DuplicateMessageException;
 import assent.handler.Endpoint;
 import assent.handler.Handlers;
 import assent.handler.Request;
@@ -170,20 +170,13 @@ abstract class OutboxContract extends HandoffContract {
     expectPaid(5);
   }
 
-  @ParameterizedTest
-  @ValueSource(booleans = {true, false})
-  void afterOneFailedSubmitTheRestIsLeftToTheCheckBacks(boolean hasId) throws Exception {
+  @Test
+  void afterOneFailedSubmitTheRestIsLeftToTheCheckBacks() throws Exception {
     try (FailingNode node = new FailingNode(path -> path.endsWith("/submit"))) {
       transaction.executeWithoutResult(
           status -> {
             for (String id : List.of(gid + "-1", gid + "-2", gid)) {
-              if (hasId) {
-                send(node.client, id);
-              } else {
-                Message message = node.client.message(id);
-                pay("template", message, 5);
-                messages.sendOnCommit(message);
-              }
+              send(node.client, id);
             }
           });
       assertEquals(1, node.failed.size());
@@ -220,13 +213,13 @@ abstract class OutboxContract extends HandoffContract {
   }
 
   @Test
-  void aProgramCanSwitchBetweenTheForms() throws Exception {
-    ledger.pay(gid + "-old", url("/credit"), gid, gid + "-to", null);
-    assertTrue(send(assent, gid + "-old").isRepeat());
+  void anIdAndTheGidOfAPreparedMessageExcludeEachOther() throws Exception {
+    plain.commitMessage(gid + "-prepared", connection -> {});
+    assertTrue(send(assent, gid + "-prepared").isRepeat());
     send(assent, gid);
     assertThrows(
-        RolledBackException.class, () -> ledger.pay(gid, url("/credit"), gid, gid + "-to", null));
-    awaitCredit(10);
+        DuplicateMessageException.class, () -> plain.commitMessage(gid, connection -> fail()));
+    expectPaid(5);
   }
 
   @ParameterizedTest
@@ -266,7 +259,10 @@ abstract class OutboxContract extends HandoffContract {
           Handlers.unverified().checkBack(Barrier.of(new SingleConnectionDataSource(pooled, true)));
       String before = read(pooled, setting);
       open.setAutoCommit(false);
-      plain.joinMessage(gid, open);
+      open.createStatement()
+          .execute(
+              "INSERT INTO dtm_barrier.barrier (gid, branch_id, op, barrier_id, reason) VALUES ('%s', '00', 'msg', '01', 'msg')"
+                  .formatted(gid));
       assertEquals(425, serve(checkBack, "branch_id=00&op=msg").status());
       assertEquals(before, read(pooled, setting));
       open.commit();

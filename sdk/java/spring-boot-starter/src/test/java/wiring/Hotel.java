@@ -2,8 +2,6 @@ package wiring;
 
 import assent.AssentClient;
 import assent.RefusalException;
-import assent.RolledBackException;
-import assent.handler.Barrier;
 import assent.handler.Call;
 import assent.handler.Response;
 import assent.spring.ActionResult;
@@ -126,7 +124,7 @@ class Hotel {
 
     @Transactional(propagation = Propagation.NESTED)
     public void mail(String gid, Stay stay) {
-      messages.sendOnCommit(assent.message(gid).add(origin + "/mail", stay));
+      messages.sendOnCommit(assent.message(gid), message -> message.add(origin + "/mail", stay));
       if (stay.act().equals("skip")) {
         throw new ArithmeticException("skip");
       }
@@ -134,7 +132,8 @@ class Hotel {
 
     @TransactionalEventListener(phase = TransactionPhase.BEFORE_COMMIT)
     public void outbox(Booked event) {
-      messages.sendOnCommit(assent.message(event.gid()).add(origin + "/mail", event.stay()));
+      messages.sendOnCommit(
+          assent.message(event.gid()), message -> message.add(origin + "/mail", event.stay()));
     }
 
     @TransactionalEventListener(phase = TransactionPhase.BEFORE_COMMIT)
@@ -215,31 +214,6 @@ class Hotel {
 
     public Bill book(Stay stay) {
       return books.book(stay);
-    }
-  }
-
-  /** Its fallback relies on the abort of a message being final. */
-  @Service
-  static class Agency {
-    @Autowired Books books;
-    @Autowired AssentClient assent;
-    @Autowired Barrier barrier;
-
-    @Value("http://127.0.0.1:${server.port}")
-    String origin;
-
-    @BranchHandler(value = "/book-or-pass-on", barrier = false)
-    public String bookOrPassOn(Stay stay, Call call) {
-      try {
-        assent
-            .message(call.deriveGid("mail"))
-            .add(origin + "/by-hand", stay.guest())
-            .checkBack(origin + "/assent/check-back")
-            .submitAfter(barrier, connection -> books.book(stay));
-        return "booked";
-      } catch (RefusalException | RolledBackException e) {
-        return "passed on";
-      }
     }
   }
 

@@ -14,6 +14,7 @@ import assent.handler.Barrier;
 import assent.internal.Http;
 import assent.junit.AssentNode;
 import assent.junit.HandlerCheck;
+import bank.Attempts;
 import com.zaxxer.hikari.HikariDataSource;
 import java.net.InetAddress;
 import java.net.ServerSocket;
@@ -90,7 +91,6 @@ class WiringTest {
             "--logging.level.root=off",
             "--server.port=" + port,
             "--assent.endpoints=" + NODE.url(),
-            "--assent.require-receipt=true",
             "--assent.check-back-url=" + origin + "/assent/check-back");
     assent = context.getBean(AssentClient.class);
   }
@@ -170,14 +170,6 @@ class WiringTest {
   }
 
   @Test
-  void aMessageThatWasRefusedIsNotSentAfterItsFallback() throws Exception {
-    for (String act : List.of("refuse", "book")) {
-      Seen seen = call("book-or-pass-on", "compensate", new Stay("main", "ann", act));
-      assertEquals(List.of("\"passed on\"", List.of()), List.of(seen.result(), seen.rows()));
-    }
-  }
-
-  @Test
   void aRepeatAndACompensationAreNotValidatedAgain() throws Exception {
     Stay stay = new Stay("annex", "ann", "book");
     assertEquals(List.of("annex ann"), call("routed", "action", stay).rows());
@@ -211,9 +203,9 @@ class WiringTest {
               }
             });
     assertEquals(List.of("main ann"), rows());
-    assertEquals(State.SUCCEEDED, end(gid));
+    assertEquals(State.SUCCEEDED, end(Attempts.of(NODE, gid).get(0)));
     NODE.skipTime(Duration.ofHours(1));
-    assertEquals(State.FAILED, end(gid + "-skipped"));
+    assertEquals(State.FAILED, end(Attempts.of(NODE, gid + "-skipped").get(0)));
   }
 
   @Test
@@ -221,8 +213,9 @@ class WiringTest {
     context
         .getBean(TransactionTemplate.class)
         .executeWithoutResult(status -> context.publishEvent(new Hotel.Booked(booking(), gid)));
-    assertNotEquals(State.PREPARED, assent.query(gid).orElseThrow().state());
-    assertEquals(State.SUCCEEDED, end(gid));
+    String attempt = Attempts.of(NODE, gid).get(0);
+    assertNotEquals(State.PREPARED, assent.query(attempt).orElseThrow().state());
+    assertEquals(State.SUCCEEDED, end(attempt));
   }
 
   @ParameterizedTest

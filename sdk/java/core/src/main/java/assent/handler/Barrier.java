@@ -93,11 +93,7 @@ public final class Barrier {
         });
   }
 
-  /**
-   * Returns whether the local transaction of a message has committed. If not, it never will.
-   *
-   * @see assent.Message#submitAfter
-   */
+  /** Returns whether the local transaction of a message has committed. If not, it never will. */
   public boolean checkBack(String gid) {
     return !alone(Branch.ofMessage(gid), rows -> rows.insert(Branch.MESSAGE, ID, ROLLBACK))
         .orElse(ROLLBACK)
@@ -115,8 +111,8 @@ public final class Barrier {
         .equals(ROLLBACK);
   }
 
-  /** Is {@link #checkBack} in an open transaction, for {@link assent.Message#prepareIn}. */
-  public boolean checkBack(String gid, Connection connection) {
+  /** Is {@link #checkBack} in an open transaction. */
+  boolean checkBack(String gid, Connection connection) {
     return !rowsOf(gid, connection)
         .insert(Branch.MESSAGE, ID, ROLLBACK)
         .orElse(ROLLBACK)
@@ -129,7 +125,7 @@ public final class Barrier {
   }
 
   /** Fails if the thread is in a transaction, whose rollback would not undo one of the barrier. */
-  public void checkOutsideTransaction() {
+  void checkOutsideTransaction() {
     if (RunningWork.current() != null || transactions.isActive()) {
       throw new IllegalStateException(
           "a barrier begins its own transaction, but one is active. With Spring, send a message"
@@ -157,7 +153,12 @@ public final class Barrier {
     return new BarrierTable(connection, table, Branch.ofMessage(gid));
   }
 
-  /** Runs the local transaction of a prepared message, for {@link assent.Message#submitAfter}. */
+  /**
+   * Runs the local transaction of a message between its {@link assent.Message#prepare} and its
+   * submit. Most senders want {@link assent.Message#sendOnCommit}.
+   *
+   * @throws DuplicateMessageException if it has committed before, or a check-back has ruled it out
+   */
   @SuppressWarnings("unchecked")
   public <E extends Exception> void commitMessage(String gid, LocalWork<E> work) throws E {
     try {
@@ -172,27 +173,6 @@ public final class Barrier {
       // Only the work throws checked exceptions.
       throw (E) e;
     }
-  }
-
-  /**
-   * Makes an open transaction the local one of a prepared message, for {@link
-   * assent.Message#prepareIn}.
-   *
-   * @return a check for just before the commit, which fails if the message must not be submitted
-   * @throws DuplicateMessageException if the transaction must be rolled back
-   */
-  public Runnable joinMessage(String gid, Connection connection) {
-    Branch branch = Branch.ofMessage(gid);
-    BarrierTable rows = new BarrierTable(connection, table, branch);
-    enter(rows, branch, Branch.MESSAGE);
-    return () -> {
-      if (rows.reason(Branch.MESSAGE, ID).filter(Branch.MESSAGE::equals).isEmpty()) {
-        throw new BarrierException(
-            "the part of the transaction that has sent message "
-                + gid
-                + " was rolled back, so the message must not be submitted");
-      }
-    };
   }
 
   Outcome run(Branch branch, boolean hasResult, Effect effect) throws Exception {

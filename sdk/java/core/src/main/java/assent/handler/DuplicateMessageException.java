@@ -1,9 +1,6 @@
 package assent.handler;
 
-/**
- * The barrier has a row for this message. {@link assent.Message} turns it into an {@link
- * assent.AlreadyCommittedException} or a {@link assent.RolledBackException}.
- */
+/** The barrier already has a row for the message of {@link Barrier#commitMessage}. */
 public final class DuplicateMessageException extends BarrierException {
   private static final long serialVersionUID = 1L;
   private final boolean hasCommitted;

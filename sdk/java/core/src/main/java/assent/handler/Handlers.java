@@ -245,10 +245,7 @@ public final class Handlers {
         return Response.error(400, e.getMessage());
       }
       Branch branch = incoming.branch();
-      String name = String.join("\n", branch.gid(), branch.id(), branch.op());
-      boolean mayResend = hasBarrier || !branch.hasFinalRefusal();
-      return new Attempt(
-              name, hasBarrier, mayResend, incoming.traceHeaders(), Probe.of(branch.gid()))
+      return new Attempt(hasBarrier, incoming.traceHeaders(), Probe.of(branch.gid()))
           .serve(branch.gid(), branch.id(), () -> serve.apply(incoming));
     };
   }

@@ -105,10 +105,7 @@ public final class Outbox<T> {
       if (transaction.sentIds().contains(id)) {
         throw new IllegalStateException("one transaction has used the id " + id + " twice");
       }
-      // Nothing tells whether Message.prepareIn has inserted its row in this very transaction.
-      if (!earlier.get().equals(id)) {
-        sender.resubmit(earlier.get());
-      }
+      sender.resubmit(earlier.get());
       throw sender.alreadyCommitted(earlier.get());
     }
     transaction.sentIds().add(id);
@@ -165,7 +162,7 @@ public final class Outbox<T> {
     if (earlier.isPresent() || !barrierId.equals(SENT)) {
       return earlier.map(found -> Names.attemptGid(id, found));
     }
-    // The forms whose gid is the id compete for this row, so a program can switch between them.
+    // A prepared message whose gid is the id competes for this row, so only one of them commits.
     return barrier.checkBack(id, connection) ? Optional.of(id) : Optional.empty();
   }
 

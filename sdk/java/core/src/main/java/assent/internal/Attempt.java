@@ -1,11 +1,7 @@
 package assent.internal;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
-
 import java.util.Map;
-import java.util.Optional;
 import java.util.Set;
-import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 
 /** One run of a handler, which a retry may repeat. */
@@ -21,9 +17,6 @@ public final class Attempt {
 
   public final boolean hasBarrier;
 
-  /** Whether no refusal rests on the abort of a message, so that a retry may send it anew. */
-  private final boolean mayResend;
-
   public final Map<String, String> traceHeaders;
 
   /** It is null outside tests. */
@@ -32,18 +25,8 @@ public final class Attempt {
   /** Its gid with its branch id, and its derived gids. Any request may extend the gid alone. */
   public final Set<String> gidPrefixes = ConcurrentHashMap.newKeySet();
 
-  private final String branch;
-  private final Map<String, Integer> signals = new ConcurrentHashMap<>();
-
-  public Attempt(
-      String branch,
-      boolean hasBarrier,
-      boolean mayResend,
-      Map<String, String> traceHeaders,
-      Probe probe) {
-    this.mayResend = mayResend;
+  public Attempt(boolean hasBarrier, Map<String, String> traceHeaders, Probe probe) {
     this.probe = probe;
-    this.branch = branch;
     this.hasBarrier = hasBarrier;
     this.traceHeaders = traceHeaders;
   }
@@ -79,7 +62,7 @@ public final class Attempt {
     }
   }
 
-  /** Runs {@code work} for an attempt, or outside all if that is null. */
+  /** Runs {@code work} for an attempt. */
   public static <T, E extends Throwable> T with(Attempt attempt, Work<T, E> work) throws E {
     Attempt before = CURRENT.get();
     CURRENT.set(attempt);
@@ -95,32 +78,5 @@ public final class Attempt {
     if (Probe.current() != null) {
       Probe.current().ids.add(id);
     }
-  }
-
-  /**
-   * Returns the gid that a handler's retry uses after its message with this gid was ruled out. Only
-   * a gid that names the call has one, because others may rely on the outcome of any other gid.
-   */
-  public static Optional<String> successorOf(String gid) {
-    Attempt attempt = current();
-    if (attempt == null
-        || !attempt.mayResend
-        || attempt.gidPrefixes.stream().noneMatch((gid + "-")::startsWith)) {
-      return Optional.empty();
-    }
-    String next = Names.derivedGid(gid, "next");
-    attempt.gidPrefixes.add(next);
-    return Optional.of(next);
-  }
-
-  /** Returns an id for a signal that has none: by its position in a handler, and else random. */
-  public static String nextSignalId(String workflow, String name) {
-    Attempt attempt = current();
-    if (attempt == null) {
-      return UUID.randomUUID().toString();
-    }
-    String signal = attempt.branch + "\n" + workflow + "\n" + name;
-    String position = signal + "\n" + attempt.signals.merge(signal, 1, Integer::sum);
-    return UUID.nameUUIDFromBytes(position.getBytes(UTF_8)).toString();
   }
 }

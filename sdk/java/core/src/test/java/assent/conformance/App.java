@@ -4,7 +4,6 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import assent.AssentClient;
 import assent.Databases;
-import assent.Defaults;
 import assent.JsonCodec;
 import assent.Message;
 import assent.OngoingException;
@@ -31,7 +30,6 @@ import java.sql.SQLException;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
-import java.util.Map;
 
 /** One deployment: a client and the handlers. */
 final class App {
@@ -52,10 +50,7 @@ final class App {
 
   App(JsonNode deployment) throws SQLException {
     String[] endpoints = Main.JSON.convertValue(deployment.get("endpoints"), String[].class);
-    AssentClient.Builder builder =
-        deployment.has("defaults")
-            ? AssentClient.builder(Defaults.of(deployment.get("defaults").asText()), endpoints)
-            : AssentClient.builder(endpoints);
+    AssentClient.Builder builder = AssentClient.builder(endpoints);
     Patterns.ifPresent(
         deployment,
         "withoutReceipts",
@@ -95,7 +90,6 @@ final class App {
           handlers.handle(
               barrier,
               call -> business(call.connection(), Ids.of(call), call.actionResult(Object.class)));
-      case "message" -> handlers.handle(barrier, this::sendWithin);
       case "send-on-commit" -> handlers.handle(barrier, this::sendOnCommitWithin);
       case "check-back" -> handlers.checkBack(barrier);
       default -> throw new UnsupportedOperationException(name);
@@ -106,7 +100,7 @@ final class App {
     return switch (command) {
       case "saga" -> Patterns.saga(client, given);
       case "tcc" -> Patterns.tcc(client, given);
-      case "message" -> send(Patterns.message(client, given), given.has("checkBack"));
+      case "message" -> Patterns.message(client, given);
       case "sendOnCommit" -> sendOnCommit(given);
       case "sagaOnCommit" -> sagaOnCommit(given);
       case "workflowOnCommit" -> workflowOnCommit(given);
@@ -118,17 +112,6 @@ final class App {
               .deletedRows();
       default -> workflows.execute(command, given);
     };
-  }
-
-  private Object send(Message message, boolean isTwoPhase) throws Exception {
-    if (isTwoPhase) {
-      message.submitAfter(
-          barrier,
-          connection -> business(connection, new Ids(message.gid(), "msg", "00", "msg"), null));
-    } else {
-      message.submit();
-    }
-    return null;
   }
 
   private Object sendOnCommit(JsonNode given) throws Exception {
@@ -185,17 +168,6 @@ final class App {
             (connection, message) ->
                 message.add(
                     given.get("action").asText(), business(connection, Ids.of(call), given)));
-  }
-
-  /** The check-back submits the message. */
-  private void sendWithin(Call call) throws Exception {
-    JsonNode urls = call.payload(JsonNode.class);
-    client
-        .message(call.deriveGid("message"))
-        .add(urls.get("action").asText(), Map.of())
-        .checkBack(urls.get("checkBack").asText())
-        .prepareIn(barrier, call.connection());
-    business(call.connection(), Ids.of(call), null);
   }
 
   private Object business(Connection connection, Ids ids, Object argument) throws Exception {

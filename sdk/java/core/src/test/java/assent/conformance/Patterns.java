@@ -149,13 +149,13 @@ final class Patterns {
             });
   }
 
-  static Message message(AssentClient client, JsonNode given) {
+  static Object message(AssentClient client, JsonNode given) {
     Message message = withOptions(client.message(given.get("gid").asText()), given);
     ifPresent(given, "delayMs", ms -> message.delay(Duration.ofMillis(ms.asLong())));
-    ifPresent(given, "checkBack", url -> message.checkBack(url.asText()));
     given
         .get("steps")
         .forEach(step -> message.add(step.get("action").asText(), step.get("payload")));
-    return message;
+    message.submit();
+    return null;
   }
 }

@@ -2,6 +2,7 @@ package assent.conformance;
 
 import assent.AssentClient;
 import assent.Progress;
+import assent.RepeatableSignal;
 import assent.Signal;
 import assent.Workflow;
 import assent.WorkflowHandle;
@@ -12,6 +13,7 @@ import com.fasterxml.jackson.databind.node.ArrayNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.time.Instant;
 import java.util.Locale;
+import java.util.UUID;
 
 /** The commands of a workflow's handle. */
 final class Workflows {
@@ -28,6 +30,7 @@ final class Workflows {
         client.workflow(workflowOf(given), given.get("gid").asText());
     Patterns.withOptions(start, definitionOf(given));
     Patterns.withOptions(start, given);
+    Patterns.ifPresent(definitionOf(given), "onTimeout", cancel -> start.allOrNothing(false));
     return given.has("queue")
         ? start.queue(given.get("queue").asText())
         : start.callback(given.get("callback").asText());
@@ -50,26 +53,24 @@ final class Workflows {
 
   Object execute(String command, JsonNode given) {
     WorkflowHandle<Object> handle = client.handle(workflowOf(given), given.get("gid").asText());
-    JsonNode definition = definitionOf(given);
     switch (command) {
       case "start", "signalWithStart" -> {
         WorkflowStart<Object, Object> start = startOf(given);
         JsonNode input = given.get("input");
         if (!given.has("signal")) {
           start.start(input);
-        } else if (given.has("id")) {
-          start.signalWithStart(
-              input, signalOf(given, definition), given.get("data"), given.get("id").asText());
+        } else if (isRepeatable(given)) {
+          start.signalWithStart(input, repeatableOf(given), given.get("data"), idOf(given));
         } else {
-          start.signalWithStart(input, signalOf(given, definition), given.get("data"));
+          start.signalWithStart(input, signalOf(given), given.get("data"));
         }
         return null;
       }
       case "signal" -> {
-        if (given.has("id")) {
-          handle.signal(signalOf(given, definition), given.get("data"), given.get("id").asText());
+        if (isRepeatable(given)) {
+          handle.signal(repeatableOf(given), given.get("data"), idOf(given));
         } else {
-          handle.signal(signalOf(given, definition), given.get("data"));
+          handle.signal(signalOf(given), given.get("data"));
         }
         return null;
       }
@@ -94,11 +95,25 @@ final class Workflows {
     }
   }
 
-  private static Signal<Object> signalOf(JsonNode given, JsonNode definition) {
+  private boolean isRepeatable(JsonNode given) {
     String name = given.get("signal").asText();
-    boolean isRepeatable = definition.path("signals").path(name).path("repeatable").asBoolean();
-    Signal<Object> signal = new Signal<>(name, Object.class, isRepeatable);
+    return definitionOf(given).path("signals").path(name).path("repeatable").asBoolean();
+  }
+
+  private static Signal<Object> signalOf(JsonNode given) {
+    Signal<Object> signal = Signal.once(given.get("signal").asText(), Object.class);
     return given.has("key") ? signal.withKey(given.get("key").asText()) : signal;
+  }
+
+  private static RepeatableSignal<Object> repeatableOf(JsonNode given) {
+    RepeatableSignal<Object> signal =
+        RepeatableSignal.of(given.get("signal").asText(), Object.class);
+    return given.has("key") ? signal.withKey(given.get("key").asText()) : signal;
+  }
+
+  /** Java requires an id. */
+  private static String idOf(JsonNode given) {
+    return given.path("id").asText(UUID.randomUUID().toString());
   }
 
   private static Object statusOf(WorkflowStatus status) {

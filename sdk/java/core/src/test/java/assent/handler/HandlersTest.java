@@ -1,6 +1,5 @@
 package assent.handler;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -11,9 +10,7 @@ import java.io.InputStream;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
-import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.Supplier;
 import java.util.logging.Logger;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -58,16 +55,14 @@ class HandlersTest {
   }
 
   @Test
-  void aSignalKeepsItsIdByPositionAlsoInATaskOfTheCall() throws IOException {
-    String id = UUID.nameUUIDFromBytes("g\n01\naction\ncart\nadd\n1".getBytes(UTF_8)).toString();
-    Supplier<String> next = () -> Attempt.nextSignalId("cart", "add");
-    assertEquals(id, resultOf("g", call -> next.get()));
+  void aTaskOfTheCallsExecutorBelongsToTheCall() throws IOException {
     assertEquals(
-        id,
+        "true",
         resultOf(
             "g",
             call ->
-                CompletableFuture.supplyAsync(next, call.executor(task -> new Thread(task).start()))
+                CompletableFuture.supplyAsync(
+                        Attempt::isInCall, call.executor(task -> new Thread(task).start()))
                     .join()));
   }
 

@@ -30,7 +30,6 @@ class StartsInHandlersTest {
   private static final Step STEP = Step.of("http://127.0.0.1:1/pay", 1);
 
   private final List<Boolean> remembered = new CopyOnWriteArrayList<>();
-  private volatile String oldNodeSays;
   private volatile String deniedRoute = "none";
   private HttpServer node;
   private AssentClient client;
@@ -44,11 +43,9 @@ class StartsInHandlersTest {
           String request = new String(exchange.getRequestBody().readAllBytes(), UTF_8);
           boolean asks = request.contains("gid_retention_ms_min");
           remembered.add(asks);
-          boolean rejects = asks && oldNodeSays != null;
           boolean denies = exchange.getRequestURI().getPath().endsWith(deniedRoute);
-          String response =
-              rejects ? "{\"message\":\"" + oldNodeSays + "\"}" : "{\"dtm_result\":\"SUCCESS\"}";
-          exchange.sendResponseHeaders(denies ? 401 : rejects ? 400 : 200, response.length());
+          String response = "{\"dtm_result\":\"SUCCESS\"}";
+          exchange.sendResponseHeaders(denies ? 401 : 200, response.length());
           exchange.getResponseBody().write(response.getBytes(UTF_8));
           exchange.close();
         });
@@ -107,19 +104,6 @@ class StartsInHandlersTest {
     assertFalse(
         assertThrows(RuntimeException.class, pay.apply("payout"))
             instanceof OutcomeUnknownException);
-  }
-
-  @ParameterizedTest
-  @ValueSource(
-      strings = {
-        "Assent-Options has no field gid_retention_ms_min",
-        "it has a gid retention, and this needs cluster version 14",
-        "it has labels or options of steps, and this needs cluster version 9"
-      })
-  void anOldNodeGetsTheStartWithoutIt(String message) throws IOException {
-    oldNodeSays = message;
-    serve(() -> client.message("payout").add(STEP).submit());
-    assertEquals(List.of(true, false), remembered);
   }
 
   private static void serveOnAnotherThread(Runnable work) throws IOException {

@@ -51,8 +51,8 @@ import org.junit.jupiter.api.extension.TestWatcher;
  *
  * <p>It starts at its first use, and ends with the test class. A later class that shares the field
  * gets an empty node with the same URL and keys, because Spring keeps both in its cached context. A
- * failed test prints the node's log. A test fails if it leaves a call that has succeeded without
- * the receipt that the defaults of 1.0 require.
+ * failed test prints the node's log. A test fails if it leaves a call that has succeeded without a
+ * required receipt.
  */
 public final class AssentNode
     implements BeforeAllCallback, AfterAllCallback, AfterEachCallback, TestWatcher, AutoCloseable {
@@ -101,18 +101,13 @@ public final class AssentNode
   }
 
   /** Returns a new client without further options. */
-  public AssentClient client(Defaults defaults) {
-    return AssentClient.builder(defaults, url()).build();
-  }
-
-  /**
-   * Returns a new client without the defaults of 1.0.
-   *
-   * @deprecated Use {@link #client(Defaults)}.
-   */
-  @Deprecated
   public AssentClient client() {
     return AssentClient.builder(url()).build();
+  }
+
+  /** Is {@link #client()}. The argument selects nothing. */
+  public AssentClient client(Defaults defaults) {
+    return client();
   }
 
   /** Returns a verifier of its calls to the service at this origin. */

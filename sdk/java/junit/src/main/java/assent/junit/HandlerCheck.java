@@ -5,7 +5,6 @@ import assent.handler.Barrier;
 import assent.handler.Handlers;
 import assent.handler.Request;
 import java.io.InputStream;
-import java.util.Objects;
 import java.util.function.Supplier;
 
 /**
@@ -34,18 +33,13 @@ public final class HandlerCheck {
    * @param state returns a copy of all that must happen once, such as balances, for {@code equals}.
    *     It must first wait for work that the handler has left running.
    */
-  public HandlerCheck(Defaults defaults, Barrier barrier, Runnable reset, Supplier<?> state) {
-    this(barrier, reset, state, null, Objects.requireNonNull(defaults) == Defaults.V1_0);
+  public HandlerCheck(Barrier barrier, Runnable reset, Supplier<?> state) {
+    this(barrier, reset, state, null, true);
   }
 
-  /**
-   * Does not look for lost updates.
-   *
-   * @deprecated Use {@link #HandlerCheck(Defaults, Barrier, Runnable, Supplier)}.
-   */
-  @Deprecated
-  public HandlerCheck(Barrier barrier, Runnable reset, Supplier<?> state) {
-    this(barrier, reset, state, null, false);
+  /** Is {@link #HandlerCheck(Barrier, Runnable, Supplier)}. The first argument selects nothing. */
+  public HandlerCheck(Defaults defaults, Barrier barrier, Runnable reset, Supplier<?> state) {
+    this(barrier, reset, state);
   }
 
   private HandlerCheck(
@@ -72,7 +66,7 @@ public final class HandlerCheck {
     return new HandlerCheck(barrier, reset, state, part, findsLostUpdates);
   }
 
-  /** Overrides whether the check runs calls of two gids at the same time. */
+  /** Sets whether the check runs calls of two gids at the same time. Default: true. */
   public HandlerCheck lostUpdates(boolean isOn) {
     return new HandlerCheck(barrier, reset, state, restored, isOn);
   }

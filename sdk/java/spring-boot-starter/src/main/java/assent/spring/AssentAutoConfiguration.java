@@ -1,7 +1,6 @@
 package assent.spring;
 
 import assent.AssentClient;
-import assent.Defaults;
 import assent.JsonCodec;
 import assent.handler.Barrier;
 import assent.handler.Handlers;
@@ -64,7 +63,6 @@ public class AssentAutoConfiguration {
   @Bean
   @Lazy
   @ConditionalOnMissingBean
-  @SuppressWarnings("deprecation")
   AssentClient assentClient(AssentProperties properties, JsonCodec codec, BeanFactory beans) {
     Assert.state(
         !properties.endpoints().isEmpty(), "set assent.endpoints to the URLs of the nodes");
@@ -72,13 +70,10 @@ public class AssentAutoConfiguration {
         properties.token() == null || properties.tokenFile() == null,
         "set either assent.token or assent.token-file");
     AssentClient.Builder client =
-        properties.defaults() == null
-            ? AssentClient.builder(properties.endpoints())
-            : AssentClient.builder(Defaults.of(properties.defaults()), properties.endpoints());
-    client
-        .codec(codec)
-        .withoutReceipts(properties.withoutReceipts())
-        .observer(Observations.ofClient(beans));
+        AssentClient.builder(properties.endpoints())
+            .codec(codec)
+            .withoutReceipts(properties.withoutReceipts())
+            .observer(Observations.ofClient(beans));
     Optional.ofNullable(properties.requireReceipt()).ifPresent(client::requireReceipt);
     clusterHttpOf(properties, beans).ifPresent(client::clusterHttpClient);
     Optional.ofNullable(properties.token()).ifPresent(client::token);
@@ -163,18 +158,14 @@ public class AssentAutoConfiguration {
 
     @Bean
     @Lazy
-    TransactionalMessages assentMessages(
-        AssentProperties properties, PlatformTransactionManager manager, BeanFactory beans) {
+    TransactionalMessages assentMessages(AssentProperties properties, BeanFactory beans) {
       String url = properties.checkBackUrl();
       Assert.state(
           url != null && url.endsWith(CHECK_BACK_PATH),
           "set assent.check-back-url to the URL at which the cluster reaches "
               + CHECK_BACK_PATH
               + " of this application");
-      return new TransactionalMessages(
-          new SpringTransactions(manager, TransactionDefinition.withDefaults()),
-          beans.getBean("assentBarrier", Barrier.class),
-          url);
+      return new TransactionalMessages(beans.getBean("assentBarrier", Barrier.class), url);
     }
   }
 

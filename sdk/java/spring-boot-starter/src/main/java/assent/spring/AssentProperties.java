@@ -25,7 +25,6 @@ record AssentProperties(
     Duration callTimeout,
     String checkBackUrl,
     Boolean requireReceipt,
-    @DefaultValue List<String> unguardedDataSources,
     @DefaultValue Signature signature,
     @DefaultValue Table barrier) {
 

@@ -37,8 +37,8 @@ public @interface BranchHandler {
   boolean barrier() default true;
 
   /**
-   * Under the defaults of 1.0, a call succeeds only if the method itself returns. True also accepts
-   * what an aspect returns in its place, such as a circuit breaker's fallback.
+   * By default, a call succeeds only if the method itself returns. True also accepts what an aspect
+   * returns in its place, such as a circuit breaker's fallback.
    */
   boolean acceptsFallback() default false;
 }

@@ -60,9 +60,8 @@ final class Routes {
   }
 
   private void add(String bean, Class<?> type, Method method, BranchHandler annotation) {
-    boolean hasDefaults = properties.defaults() != null;
     BranchMethod handler =
-        new BranchMethod(beans, bean, type, method, !hasDefaults || annotation.acceptsFallback());
+        new BranchMethod(beans, bean, type, method, annotation.acceptsFallback());
     Handlers handlers = handlers();
     HandlerMethod target = new HandlerMethod(bean, beans, method);
     String path = beans.resolveEmbeddedValue(annotation.value());
@@ -72,10 +71,8 @@ final class Routes {
     }
     SpringTransactions transactions = HandlerBarriers.transactionsOf(beans, type, method);
     Barrier barrier = HandlerBarriers.of(transactions, properties.barrier());
-    Handlers.Wiring wiring = new BarrierWiring(beans, handler);
-    if (hasDefaults) {
-      wiring = admission.limit(transactions.dataSource, wiring);
-    }
+    Handlers.Wiring wiring =
+        admission.limit(transactions.dataSource, new BarrierWiring(beans, handler));
     add(path, target, handlers.handleWithin(barrier, handler.hasResult(), wiring));
   }
 

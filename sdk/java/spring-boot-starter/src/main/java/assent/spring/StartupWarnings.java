@@ -23,10 +23,11 @@ final class StartupWarnings {
           "set spring.jpa.open-in-view=false. With it, a request that waits for a transaction keeps"
               + " its database connection, and under load none is left for the handlers");
     }
-    if (hasOwnClient && (properties.defaults() != null || properties.requireReceipt() != null)) {
+    if (hasOwnClient
+        && (properties.requireReceipt() != null || !properties.withoutReceipts().isEmpty())) {
       warnings.add(
-          "assent.defaults and assent.require-receipt do not apply to your own AssentClient bean."
-              + " Create it with AssentClient.builder(Defaults.V1_0, endpoints)");
+          "assent.require-receipt and assent.without-receipts do not apply to your own AssentClient"
+              + " bean. Set them on its builder");
     }
     return warnings;
   }

@@ -143,7 +143,8 @@ class StartupTest {
   void settingsThatWorkAgainstTheStarterGetAWarning() {
     try (AnnotationConfigApplicationContext context = new AnnotationConfigApplicationContext()) {
       Map<String, Object> properties =
-          Map.of("assent.defaults", "1.0", "assent.endpoints", "http://127.0.0.1:1");
+          Map.of(
+              "assent.without-receipts", "http://mail", "assent.endpoints", "http://127.0.0.1:1");
       context
           .getEnvironment()
           .getPropertySources()

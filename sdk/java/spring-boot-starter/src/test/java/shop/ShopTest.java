@@ -1,4 +1,4 @@
-package defaults;
+package shop;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNull;
@@ -6,7 +6,6 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import assent.AssentClient;
-import assent.Defaults;
 import assent.Message;
 import assent.Step;
 import assent.handler.Barrier;
@@ -42,10 +41,10 @@ import org.springframework.cache.CacheManager;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.jdbc.core.JdbcTemplate;
 
-/** What {@code assent.defaults=1.0} changes in an application and in its tests. */
+/** Fallbacks, caches, locks and backlogs in an application, and what the test kit finds of them. */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @Timeout(120)
-class DefaultsTest {
+class ShopTest {
   @RegisterExtension
   static final AssentNode NODE = new AssentNode("--transactions.requestTimeoutMs=60000");
 
@@ -86,7 +85,6 @@ class DefaultsTest {
             "--spring.datasource.password=" + user[1],
             "--assent.endpoints=" + NODE.url(),
             "--assent.barrier.create-table=true",
-            "--assent.defaults=1.0",
             "--assent.without-receipts=" + origin + "/declared");
     assent = context.getBean(AssentClient.class);
     jdbc = context.getBean(JdbcTemplate.class);
@@ -228,8 +226,7 @@ class DefaultsTest {
   }
 
   private HandlerCheck kit() {
-    return new HandlerCheck(
-        Defaults.V1_0, context.getBean(Barrier.class), this::reset, this::balance);
+    return new HandlerCheck(context.getBean(Barrier.class), this::reset, this::balance);
   }
 
   private RouteCheck check() {

@@ -1,4 +1,4 @@
-package defaults;
+package shop;
 
 import assent.spring.BranchHandler;
 import java.lang.annotation.Retention;
@@ -45,12 +45,12 @@ class Shop {
   @Component
   @Order(0)
   static class Outer {
-    @Around("@annotation(defaults.Shop.Locked)")
+    @Around("@annotation(shop.Shop.Locked)")
     synchronized Object lock(ProceedingJoinPoint point) throws Throwable {
       return point.proceed();
     }
 
-    @Around("@annotation(defaults.Shop.Breaker)")
+    @Around("@annotation(shop.Shop.Breaker)")
     Object guard(ProceedingJoinPoint point) throws Throwable {
       return isBreakerOpen ? null : point.proceed();
     }
@@ -59,7 +59,7 @@ class Shop {
   @Aspect
   @Component
   static class Inner {
-    @Around("@annotation(defaults.Shop.InnerBreaker)")
+    @Around("@annotation(shop.Shop.InnerBreaker)")
     Object guard(ProceedingJoinPoint point) throws Throwable {
       return isBreakerOpen ? null : point.proceed();
     }

@@ -1,4 +1,4 @@
-"""`defaults="1.0"`, verdicts, the admission of a backlog, and the kit's check for lost updates."""
+"""Receipts, verdicts, the admission of a backlog, and the kit's check for lost updates."""
 
 import asyncio
 import itertools
@@ -19,6 +19,7 @@ from sqlalchemy.orm import Session
 from test_client import service  # noqa: F401
 
 from assent import Client, RolledBackError, Step, Workflow
+from assent._receipts import ROUTES_MAX, ReceiptRoutes
 from assent.testing import Node, check_async_handler, check_handler
 
 URL = "http://127.0.0.1:1/debit"
@@ -50,29 +51,40 @@ STARTS = {
 }
 
 
-@pytest.mark.parametrize(
-    ("kind", "defaults", "option"),
-    list(itertools.product(STARTS, ("1.0", None), (True, False, None))),
-)
-def test_a_single_option_overrides_the_defaults_in_both_directions(kind, defaults, option):
+@pytest.mark.parametrize(("kind", "option"), list(itertools.product(STARTS, (True, False, None))))
+def test_a_transaction_requires_receipts_unless_it_opts_out(kind, option):
     requests = []
     options = {} if option is None else {"require_receipt": option}
-    STARTS[kind](client_of(requests, defaults=defaults), **options)
+    STARTS[kind](client_of(requests), **options)
     for rules in map(rules_in, requests):
-        assert rules.get("defaults") == defaults
-        assert rules.get("require_receipt", False) == (bool(defaults) if option is None else option)
-        assert ("remember_rollback" in rules) == (bool(defaults) and kind != "msg")
+        assert rules["defaults"] == "1.0"
+        assert rules.get("require_receipt", False) == (option is not False)
+        assert ("remember_rollback" in rules) == (kind != "msg")
 
 
-@pytest.mark.parametrize(
-    ("defaults", "option"), list(itertools.product(("1.0", None), ("try_cancel", "cancel", None)))
-)
-def test_a_workflow_ends_all_or_nothing(defaults, option):
+def test_the_argument_defaults_selects_nothing():
+    requests = []
+    for options in ({}, {"defaults": "1.0"}):
+        STARTS["saga"](client_of(requests, **options))
+    assert requests[0] == requests[1]
+
+
+def test_the_routes_that_were_used_last_are_known_to_send_receipts():
+    routes = ReceiptRoutes()
+    for at in range(ROUTES_MAX + 1):
+        routes.add(httpx.URL(f"http://bank/{at}?account=1"))
+        assert routes.has(httpx.URL("http://bank/0?account=2"))
+    urls = ("http://bank/1", "http://bank/2", "http://bank:81/2")
+    assert [routes.has(httpx.URL(url)) for url in urls] == [False, True, False]
+
+
+@pytest.mark.parametrize("option", ["try_cancel", "cancel", None])
+def test_a_workflow_ends_all_or_nothing(option):
     requests = []
     options = {"on_timeout": option} if option else {}
-    client = client_of(requests, defaults=defaults, without_receipts=["http://mail"])
+    client = client_of(requests, without_receipts=["http://mail"])
     client.start_workflow(Workflow("order"), "g", 1, queue="shop", timeout=60, **options)
-    is_expected = option == "try_cancel" if option else bool(defaults)
+    is_expected = option != "cancel"
     rules = rules_in(requests[0])
     assert requests[0].get("all_or_nothing", False) == is_expected == ("on_timeout" in rules)
     assert not rules.keys() & {"without_receipts", "require_receipt", "remember_rollback"}
@@ -100,12 +112,12 @@ def test_a_wrong_value_is_an_error(options):
 
 def test_a_node_fails_the_test_that_leaves_a_success_without_a_receipt(service):  # noqa: F811
     def run():
-        with Node() as node, Client(node.url, defaults="1.0") as client:
-            client.send_message("mail", [Step(f"{service.url}/mail", {})])
+        with Node() as node, Client(node.url) as client:
+            client.send_message("mail", [Step(f"{service.url}/bare", {})])
             node.skip_time(3_600)
-            assert service.paths == ["/mail"] * 3
+            assert service.paths == ["/bare"]
 
-    with pytest.raises(AssertionError, match=r"/mail has succeeded without.*without_receipts"):
+    with pytest.raises(AssertionError, match=r"/bare has succeeded without.*without_receipts"):
         run()
 
 
@@ -223,7 +235,7 @@ class Account:
     def __init__(self, bank):
         self.bank = bank
         self.row = select(Entry).where(Entry.gid == bank.gid)
-        self.options = {"reset": self.reset, "state": bank.amounts, "defaults": "1.0"}
+        self.options = {"reset": self.reset, "state": bank.amounts}
 
     def reset(self):
         with Session(self.bank.observer) as session, session.begin():
@@ -301,7 +313,6 @@ def test_the_kit_finds_a_middleware_that_turns_an_error_into_a_success(database,
 
     bank.app.include_router(bank.router)
     options = {"app": bank.app, "reset": Account(bank).reset, "state": bank.amounts}
-    check_handler("/debit", 1, **options)
     with pytest.raises(AssertionError, match="a middleware has made its response a 200"):
-        check_handler("/debit", 1, defaults="1.0", **options)
+        check_handler("/debit", 1, **options)
     bank.engine.dispose()

@@ -1,13 +1,16 @@
-"""The client's option `defaults`, and which calls need a receipt (docs/reference/defaults.md)."""
+"""Which calls need a receipt, and which routes send one (docs/reference/receipts.md)."""
 
 import re
+import threading
+from collections import OrderedDict
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Literal
+
+import httpx
 
 from ._checks import require
 
-Version = Literal["1.0"]
+ROUTES_MAX = 1_024
 
 NO_RECEIPT_FIXES = (
     "If the service uses an SDK of Assent, let its gateway forward the header Assent-Barrier."
@@ -20,13 +23,13 @@ _INVALID_PREFIX = re.compile(r"^([A-Za-z][A-Za-z0-9+.-]*:/*)?$|^/|[\s,*]")
 
 
 @dataclass(frozen=True)
-class Defaults:
-    version: Version | None = None
+class ReceiptRule:
+    """Every service must send receipts, unless it is listed."""
+
     without_receipts: tuple[str, ...] = ()
 
     @classmethod
-    def of(cls, version: Version | None, without_receipts: Sequence[str] = ()) -> "Defaults":
-        require(version in (None, "1.0"), f"defaults must be '1.0', not {version!r}")
+    def of(cls, without_receipts: Sequence[str]) -> "ReceiptRule":
         rule = (
             f"without_receipts must be a list of at most {_PREFIXES_MAX} URL prefixes, each"
             f" with a host and at most {_PREFIX_CHARS_MAX} characters, without spaces, commas or *"
@@ -38,14 +41,37 @@ class Defaults:
             for one in prefixes
         )
         require(are_valid and len(prefixes) <= _PREFIXES_MAX, rule)
-        return cls(version, prefixes)
-
-    @property
-    def are_on(self) -> bool:
-        return self.version is not None
+        return cls(prefixes)
 
     def is_listed(self, url: str) -> bool:
         return any(covers(prefix, url) for prefix in self.without_receipts)
+
+
+class ReceiptRoutes:
+    """The routes that have sent a client a receipt. Those that were used last are kept."""
+
+    def __init__(self) -> None:
+        self._routes: OrderedDict[httpx.URL, None] = OrderedDict()
+        self._lock = threading.Lock()
+
+    def add(self, url: httpx.URL) -> None:
+        route = _route_of(url)
+        with self._lock:
+            self._routes[route] = None
+            self._routes.move_to_end(route)
+            if len(self._routes) > ROUTES_MAX:
+                self._routes.popitem(last=False)
+
+    def has(self, url: httpx.URL) -> bool:
+        route = _route_of(url)
+        with self._lock:
+            if is_known := route in self._routes:
+                self._routes.move_to_end(route)
+        return is_known
+
+
+def _route_of(url: httpx.URL) -> httpx.URL:
+    return url.copy_with(raw_path=url.raw_path.partition(b"?")[0], fragment=None)
 
 
 def covers(prefix: str, url: str) -> bool:
