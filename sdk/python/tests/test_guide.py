@@ -20,11 +20,8 @@ from assent import Client, Workflow
 from assent.testing import Node
 
 SDK = Path(__file__).parent.parent
-FILES = dict(
-    re.findall(
-        r"<!-- file: (.+) -->\n```\w+\n((?s:.*?))```", (SDK / "docs/workflows.md").read_text()
-    )
-)
+GUIDE = Path(os.environ.get("ASSENT_PYTHON_PROGRAMS", SDK)) / "docs/workflows.md"
+FILES = dict(re.findall(r"<!-- file: (.+) -->\n```\w+\n((?s:.*?))```", GUIDE.read_text()))
 DJANGO_PROJECT = {
     "giftcards/__init__.py": "",
     "giftcards/tests.py": """

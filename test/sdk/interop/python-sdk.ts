@@ -2,7 +2,7 @@
 // and the virtual environment of sdk/python/tests/install.sh.
 //
 // Arguments go to pytest: `npm run test:python-sdk -- -k django`.
-// With ASSENT_RELEASE=VERSION, test_host and test_readme run that release's programs on this SDK.
+// With ASSENT_RELEASE=VERSION, test_host, test_readme and test_guide run that release's programs.
 
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -28,7 +28,7 @@ try {
   if (release !== undefined) {
     const folder = mkdtempSync(join(tmpdir(), 'assent-python-release-'));
     stops.push(() => rm(folder, { recursive: true }));
-    const archive = ['archive', commitOf(release), 'README.md', 'tests/host'];
+    const archive = ['archive', commitOf(release), 'README.md', 'docs', 'tests/host'];
     const input = execFileSync('git', archive, { cwd: PYTHON_SDK });
     execFileSync('tar', ['-x', '-C', folder], { input });
     env['ASSENT_PYTHON_PROGRAMS'] = folder;

@@ -256,10 +256,8 @@ async def _enter(rows: Rows, open_reason: str) -> bool:
     """Insert the rows, and return whether the call runs."""
     branch = rows.branch
     is_empty = branch.undoes and await rows.insert(ORIGINS[branch.op], ID, branch.op) is None
-    is_claimed = branch.has_final_refusal or branch.op == MESSAGE or await _claim(rows)
+    is_claimed = branch.has_final_refusal or await _claim(rows)
     found = await rows.insert(branch.op, ID, branch.op if is_empty else open_reason)
-    if found is not None and branch.op == MESSAGE:
-        raise BarrierError(f"message {branch.gid} was committed or rolled back before")
     if found == _REFUSED:
         if await _may_have_gone_on(rows):
             raise _fallback_of_another(branch)

@@ -91,6 +91,14 @@ const BUGS: readonly Bug[] = [
     symptom: /to match object \{ kind: 'unavailable'/,
   },
   {
+    what: 'a try is repeated at a service that never sends receipts',
+    file: `${MAIN}/Tcc.java`,
+    from: 'isUnproven.set(true)',
+    to: 'isUnproven.set(false)',
+    caughtBy: 'receipts: a service that never sends one executes a try once',
+    symptom: /to match \/Assent-Barrier/,
+  },
+  {
     what: 'a TCC is confirmed although a try has failed',
     file: `${MAIN}/Tcc.java`,
     from: 'if (succeeded != started) {',

@@ -53,6 +53,14 @@ const BUGS: readonly Bug[] = [
     symptom: /to match object \{ kind: 'unavailable'/,
   },
   {
+    what: 'a try is repeated at a service that never sends receipts',
+    file: `${SOURCE}/assent/_tcc.py`,
+    from: 'and not is_safe:',
+    to: 'and False:',
+    caughtBy: 'receipts: a service that never sends one executes a try once',
+    symptom: /to match \/Assent-Barrier/,
+  },
+  {
     what: 'a TCC is confirmed although a try has failed',
     file: `${SOURCE}/assent/_tcc.py`,
     from: 'return self._succeeded == self._started',

@@ -122,12 +122,11 @@ final class Coordinator {
   }
 
   /**
-   * Returns if the caller may rethrow {@code cause}. If it fails, the cluster's timeout decides.
+   * Aborts a TCC, and returns if the caller may rethrow {@code cause}. If the abort fails, the
+   * cluster's timeout decides.
    */
   void abortAfter(ObjectNode body, Throwable cause) {
     String gid = body.get("gid").asText();
-    // A message's check-back has already ruled out its commit.
-    boolean isTcc = !body.has("steps");
     String outcome;
     try {
       JsonNode abort =
@@ -148,7 +147,7 @@ final class Coordinator {
               .orElse(e.outcome);
       if (outcome.isEmpty()) {
         // Rethrown, these would say that nothing was done.
-        if (isTcc && (Attempt.mayRepeat(gid) || cause instanceof RejectedException)) {
+        if (Attempt.mayRepeat(gid) || cause instanceof RejectedException) {
           throw new OutcomeUnknownException(
               "the abort of " + gid + " has failed, so a retry may commit it, after " + cause,
               e.code,
@@ -160,7 +159,7 @@ final class Coordinator {
             "the abort of " + gid + " has failed, so its timeout decides: " + e.getMessage());
       }
     }
-    if (isTcc && outcome.equals("unknown")) {
+    if (outcome.equals("unknown")) {
       throw new OutcomeUnknownException("effects of " + gid + " may remain, after " + cause, cause);
     }
   }

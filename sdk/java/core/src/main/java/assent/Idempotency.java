@@ -12,7 +12,6 @@ import java.util.Arrays;
  * (docs/reference/payments.md).
  */
 public final class Idempotency {
-
   private final ObjectNode ofKey = Json.object();
   private final ObjectNode ofStep = Json.object();
   private Object compensatePayload;

@@ -50,8 +50,19 @@ public final class Tcc extends TransactionBuilder<Tcc> {
   /** A branch whose try is retried while its outcome is unknown. */
   public record RetriedBranch(Branch branch) {}
 
+  private boolean retriesTries = true;
+
   Tcc(AssentClient client, String gid) {
     super(client, "tcc", gid);
+  }
+
+  /**
+   * Sets whether a try that needs a receipt is retried without {@link Branch#usesBarrier}. Turn it
+   * off for a service that sends receipts, but whose try has no barrier. Default: true.
+   */
+  public Tcc retryTries(boolean isOn) {
+    retriesTries = isOn;
+    return this;
   }
 
   /**
@@ -167,7 +178,7 @@ public final class Tcc extends TransactionBuilder<Tcc> {
       BooleanSupplier mayExecuteAgain =
           () -> isUnproven.get() && !usesBarrier && !client.participants.receiptRoutes.has(url);
       String response =
-          usesBarrier || needsReceipt
+          usesBarrier || retriesTries && needsReceipt
               ? retry(send, mayExecuteAgain)
               : send.apply(client.participants.timeout);
       T result =

@@ -22,6 +22,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -143,6 +144,24 @@ class ResponsesTest {
     saga().submit();
     assertEquals(without, request);
     assertThrows(IllegalArgumentException.class, () -> Defaults.of("1.1"));
+  }
+
+  @Test
+  void aTryIsSentOnceIfRetriesAreOff() {
+    AtomicInteger calls = new AtomicInteger();
+    node.createContext(
+        "/hold",
+        exchange -> {
+          exchange.getResponseHeaders().set("Assent-Barrier", "none");
+          exchange.sendResponseHeaders(calls.incrementAndGet() == 1 ? 503 : 200, -1);
+          exchange.close();
+        });
+    String url = "http://127.0.0.1:" + node.getAddress().getPort() + "/hold";
+    Tcc tcc = client.tcc("g").retryTries(false);
+    assertThrows(
+        OutcomeUnknownException.class,
+        () -> tcc.run(tries -> tries.call(new Tcc.Branch(url, url, url, 1), Void.class)));
+    assertEquals(1, calls.get());
   }
 
   @Test
