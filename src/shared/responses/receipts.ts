@@ -16,8 +16,6 @@ export const DENIED_SUCCESS =
 
 /** The error kind of a success without a receipt. */
 export const NO_RECEIPT_KIND = 'no_receipt';
-/** After this many, the call is not sent again, because a service without a barrier executes each. */
-export const NO_RECEIPT_ATTEMPTS_MAX = 3;
 
 export const NO_RECEIPT_FIXES =
   "If the service uses an SDK of Assent, let its gateway forward the header Assent-Barrier. Otherwise list the service in the client's option withoutReceipts";

@@ -14,7 +14,7 @@ const SHOP = 'http://shop/internal';
 
 let cluster: TestCluster;
 beforeEach(async () => {
-  cluster = await startCluster({ defaults: '1.0' });
+  cluster = await startCluster();
   onTestFinished(() => cluster.close());
 });
 

@@ -64,7 +64,7 @@ it('shows the code that is tested, in under 50 lines', () => {
 
 it('ignores the webhook of a payment that no workflow has made', async () => {
   const event = { type: 'payment_intent.succeeded', data: { object: { metadata: {} } } };
-  const cluster = await startCluster({ defaults: '1.0' });
+  const cluster = await startCluster();
   onTestFinished(() => cluster.close());
   const { payment, onWebhook } = payments();
   const worker = cluster.client.worker({ callback: 'http://shop/resume', workflows: [payment] });
@@ -74,7 +74,7 @@ it('ignores the webhook of a payment that no workflow has made', async () => {
 it.each(COURSES)(
   'with the cards %j and a webhook (%s) ends as %s',
   async (cards, isConfirmed, status) => {
-    const cluster = await startCluster({ defaults: '1.0' });
+    const cluster = await startCluster();
     onTestFinished(() => cluster.close());
     const charges = chargesOn(cluster);
     await pay(cluster, [...cards], isConfirmed);
@@ -91,7 +91,6 @@ it.each([true, false])(
   { timeout: 300_000 },
   async (isConfirmed) => {
     const exploration = await explore({
-      defaults: '1.0',
       setup: chargesOn,
       transaction: (cluster) => pay(cluster, ['declined', 'good'], isConfirmed),
       invariant: (charges, { status }) => expect(balanceOf(charges)).toEqual(dueAfter(status)),

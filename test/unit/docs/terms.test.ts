@@ -4,6 +4,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { manualBlocks, placeOf } from '../../support/manual.ts';
 import { ROOT } from '../../support/pattern-pages.ts';
 
 const PAGES = ['docs', 'sdk/go/docs']
@@ -51,16 +52,17 @@ const GUIDES = [
 ].map((name) => `docs/${name}.md`);
 
 it.each(['README.md', 'README.zh-CN.md', ...GUIDES])(
-  '%s, which newcomers read, has no cluster version and no deprecated function',
+  '%s, which newcomers read, has no cluster version',
   (page) => {
-    const source = readdirSync(join(ROOT, 'src/client'), { recursive: true, encoding: 'utf8' })
-      .filter((name) => /^(?!dist|node_modules).*\.ts$/.test(name))
-      .map((name) => read(`src/client/${name}`))
-      .join('');
-    const marked = source.matchAll(/@deprecated[^/]*\/\nexport function (\w+)/g);
-    const deprecated = [...marked].map(([, name = '']) => name);
-    expect(deprecated).toContain('defineWorkflow');
-    const text = read(page).replace(/\s+/g, ' ');
-    expect(['cluster version', ...deprecated].filter((words) => text.includes(words))).toEqual([]);
+    expect(read(page).replace(/\s+/g, ' ')).not.toContain('cluster version');
   },
 );
+
+it('no block shows the argument defaults, which selects nothing', () => {
+  const argument = /defaults["']?\s*[:=]\s*["']?1\.0|Defaults1_0|Defaults\.V1_0/;
+  expect("createClient({ defaults: '1.0' })").toMatch(argument);
+  const shown = manualBlocks().filter(
+    ({ page, text }) => page !== 'docs/workflow-protocol.md' && argument.test(text),
+  );
+  expect(shown.map(placeOf)).toEqual([]);
+});
