@@ -2,71 +2,247 @@ package durable
 
 import (
 	"context"
-	"log/slog"
+	"errors"
+	"runtime"
 	"time"
 
-	"assent.example/assent/workflow"
+	"assent.example/assent/internal/core"
 )
 
 // A Flow takes the steps of one workflow. Each step needs a name that is unique in the workflow.
 //
-// It belongs to the goroutine of the workflow's function. Using it from any other, which includes the code of a step,
-// has no effect and stops the workflow. Only GID and Logger are for every goroutine.
-type Flow workflow.Flow
+// It belongs to the goroutine of the workflow's function. Using it from any other, which includes the code
+// of a step, has no effect and stops the workflow. The call returns an error that matches
+// [assent.ErrUsage]. If it has no error to return, its goroutine exits.
+type Flow struct{ e *execution }
 
-func (f *Flow) engine() *workflow.Flow { return (*workflow.Flow)(f) }
+// GID returns the workflow's id. Any goroutine may call it.
+func (f *Flow) GID() string { return f.e.gid }
 
-// GID returns the workflow's id.
-func (f *Flow) GID() string { return f.engine().GID() }
+func (f *Flow) checkGoroutine(what string) error {
+	if f.e.co.isCurrent() {
+		return nil
+	}
+	err := usagef("%s: the flow is used outside the goroutine of the workflow's function, as in the code of a step. For concurrency, use futures and Select", what)
+	f.e.strays.note(err)
+	if f.e.stray.CompareAndSwap(nil, &err) {
+		f.e.onStray(err)
+	}
+	return err
+}
 
-// Logger returns the client's logger, with the workflow's name and gid. It drops what the function logs while it
-// repeats what is on record, and in a rollback. A line after the last recorded step can appear again.
-func (f *Flow) Logger() *slog.Logger { return f.engine().Logger() }
+// inside is for a call that has no error to return. A made-up value could reach a payment.
+func (f *Flow) inside(what string, call func(*execution)) {
+	if f.checkGoroutine(what) != nil {
+		runtime.Goexit()
+	}
+	f.e.co.inside(func() { call(f.e) })
+}
+
+// begin takes the step that build returns. That may run the user's code, so it runs outside the SDK's lock.
+func begin[T any](f *Flow, name string, build func() (*step, error)) *Future[T] {
+	if err := f.checkGoroutine("step " + name); err != nil {
+		return &Future[T]{err: err}
+	}
+	var s *step
+	err := checkName(name, "its name")
+	if err == nil {
+		s, err = build()
+	}
+	f.e.co.inside(func() {
+		if err != nil {
+			f.e.stop(usagef("step %s: %v", truncate(name, 100), err))
+		}
+		f.e.checkUnwinding("step " + name)
+		s.name, s.begin.Name, s.promise = name, name, &promise{}
+		if !f.e.take(s) {
+			f.e.park()
+		}
+	})
+	return &Future[T]{flow: f, promise: s.promise}
+}
+
+// Step runs code, and records its result as JSON. An error that matches [assent.ErrFailure] refuses the
+// step, which then returns a [*RefusedError]. After any other error or a panic, the code is retried.
+//
+// The code may run more than once, so it needs a barrier or its [IdempotencyKey]. Its context has the
+// step's [assent.Branch], and is cancelled at the [Timeout], by a rollback, and when the lease is lost.
+//
+// Options: [Compensation], [Compensate], [CompensateResult], [Idempotency], [Retry], [Optional], [Service],
+// [Timeout], [Pivot], [UsesBarrier], [ReadOnly].
+func Step[T any](flow *Flow, name string, code func(context.Context) (T, error), options ...Option) (T, error) {
+	return StepAsync(flow, name, code, options...).Get()
+}
+
+// StepAsync starts a [Step], and does not wait for it.
+func StepAsync[T any](flow *Flow, name string, code func(context.Context) (T, error), options ...Option) *Future[T] {
+	return begin[T](flow, name, func() (*step, error) { return codeStep(flow.e, name, code, code, flow.e.watcher, options) })
+}
+
+// Step is [Step] for code without a result.
+func (f *Flow) Step(name string, code func(context.Context) error, options ...Option) error {
+	_, err := begin[Void](f, name, func() (*step, error) {
+		if code == nil {
+			return nil, errNoCode
+		}
+		return codeStep(f.e, name, func(ctx context.Context) (Void, error) { return Void{}, code(ctx) }, code, nil, options)
+	}).Get()
+	return err
+}
+
+// Call posts the payload as JSON to an HTTP service, and records the response's body. A nil payload is {}.
+// Any 2xx but an HTML page is a success. 409 refuses the step, which then returns a [*RefusedError].
+// Anything else is retried.
+//
+// Options: [Compensation], [Idempotency], [RefusedBy], [Refusals], [Outcome], [Method], [Form], [Header],
+// [RequireReceipt], [TrustAnyPage], [Retry], [Optional], [Timeout], [Pivot], [UsesBarrier], [ReadOnly].
+func Call[T any](flow *Flow, name, url string, payload any, options ...Option) (T, error) {
+	return CallAsync[T](flow, name, url, payload, options...).Get()
+}
+
+// CallAsync starts a [Call], and does not wait for it.
+func CallAsync[T any](flow *Flow, name, url string, payload any, options ...Option) *Future[T] {
+	return begin[T](flow, name, func() (*step, error) { return callStep[T](flow.e, url, payload, options) })
+}
+
+// Call is [Call] for a response whose body is not needed, and not recorded.
+func (f *Flow) Call(name, url string, payload any, options ...Option) error {
+	_, err := Call[Void](f, name, url, payload, options...)
+	return err
+}
 
 // Sleep waits in the cluster, for up to ten years. The program may stop meanwhile.
-func (f *Flow) Sleep(name string, d time.Duration) { f.engine().Sleep(name, d) }
+func (f *Flow) Sleep(name string, d time.Duration) {
+	f.wait(f.Timer(name, d))
+}
 
 // SleepUntil ends at once if the time has passed.
-func (f *Flow) SleepUntil(name string, t time.Time) { f.engine().SleepUntil(name, t) }
+func (f *Flow) SleepUntil(name string, t time.Time) {
+	f.wait(f.TimerUntil(name, t))
+}
+
+func (f *Flow) wait(timer *Future[Void]) {
+	if _, err := timer.Get(); err != nil {
+		runtime.Goexit()
+	}
+}
 
 // Timer starts a [Flow.Sleep], and does not wait for it.
-func (f *Flow) Timer(name string, d time.Duration) *Future[Void] { return f.engine().Timer(name, d) }
+func (f *Flow) Timer(name string, d time.Duration) *Future[Void] {
+	return begin[Void](f, name, func() (*step, error) {
+		return &step{op: opSleep, begin: &event{Type: opSleep, DurationMs: max(1, core.RoundUp(d, time.Millisecond))}}, nil
+	})
+}
 
 // TimerUntil starts a [Flow.SleepUntil], and does not wait for it.
 func (f *Flow) TimerUntil(name string, t time.Time) *Future[Void] {
-	return f.engine().TimerUntil(name, t)
+	return begin[Void](f, name, func() (*step, error) {
+		if t.IsZero() {
+			return nil, errZeroTime
+		}
+		return &step{op: opSleep, begin: &event{Type: "sleep_until", UntilMs: unixMs(t)}}, nil
+	})
+}
+
+// A date that was never set would end a month's sleep at once.
+var errZeroTime = errors.New("its time is the zero time")
+
+func unixMs(t time.Time) *int64 {
+	ms := max(0, t.UnixMilli())
+	return &ms
 }
 
 // Now returns the time of the last result, or of the start, in UTC. A replay gets the same.
-func (f *Flow) Now() time.Time { return f.engine().Now() }
+func (f *Flow) Now() (now time.Time) {
+	f.inside("Now", func(e *execution) {
+		if own := e.clock.own; own != nil && own.isUntimed {
+			e.stop(usagef("the time is not on record yet, because the cluster has rejected it. flow.Now needs cluster version 13"))
+		}
+		now = e.clock.now()
+	})
+	return now
+}
 
 // Random returns a number in [0, 1), and the same in a replay. It follows from the gid, so it is no secret.
-func (f *Flow) Random() float64 { return f.engine().Random() }
+func (f *Flow) Random() (number float64) {
+	f.inside("Random", func(e *execution) { number = e.clock.random(e.gid) })
+	return number
+}
 
-// Patched returns false in a workflow that had passed this point before a deploy added the call, and otherwise true.
-// An id has one value for the whole workflow, so in a loop add the iteration to it.
-func (f *Flow) Patched(id string) bool { return f.engine().Patched(id) }
+// Patched returns false in a workflow that had passed this point before a deploy added the call, and
+// otherwise true. An id has one value for the whole workflow, so in a loop add the iteration to it.
+func (f *Flow) Patched(id string) (isPatched bool) {
+	f.inside("Patched", func(e *execution) {
+		if !patchPattern.MatchString(id) {
+			e.stop(usagef("the id of a patch must be at most 94 letters, digits and _ . : -, but is %q", truncate(id, 200)))
+		}
+		var isKnown bool
+		if isPatched, isKnown = e.patches[id]; isKnown {
+			return
+		}
+		marker := markerStep(id)
+		// Only true is recorded, so false must follow from the journal in every later replay.
+		recorded := e.journal.recorded[marker.name]
+		isPatched = (recorded != nil && recorded.isMarker()) || (!e.journal.isRollingBack && e.isAtEnd())
+		e.patches[id] = isPatched
+		if isPatched && !e.take(marker) {
+			e.park()
+		}
+	})
+	return isPatched
+}
 
-// Commit makes the steps and children that have succeeded final, so that a rollback compensates only later ones. The
-// function must have waited for all of them. If it has not got the error of one, Commit returns that error and commits
-// nothing.
-func (f *Flow) Commit() error { return f.engine().Commit() }
+// Commit makes the steps and children that have succeeded final, so that a rollback compensates only later
+// ones. The function must have waited for all of them. If it has not got the error of one, Commit returns
+// that error and commits nothing.
+func (f *Flow) Commit() error {
+	err := f.checkGoroutine("Commit")
+	if err == nil {
+		f.e.co.inside(func() { err = f.e.commit() })
+	}
+	return err
+}
 
-// Handled says that the function goes on after this error on purpose, as with a fallback. The error may be wrapped or
-// joined. It is needed only with [StrictErrors], and records nothing.
-func (f *Flow) Handled(err error) { f.engine().Handled(err) }
-
-// OnRollback registers code that runs at the end of a rollback, also past commit points and in later runs. It is
-// retried until it succeeds.
+// OnRollback registers code that runs at the end of a rollback, also past commit points and in later runs.
+// It is retried until it succeeds.
 func (f *Flow) OnRollback(name string, code func(context.Context) error) {
-	f.engine().OnRollback(name, code)
+	f.register(name, func() (*step, error) { return codeCleanup(code) })
 }
 
 // CallOnRollback is [Flow.OnRollback] for a call, which the cluster makes even while the program is down.
-func (f *Flow) CallOnRollback(name, url string, payload any, options ...CleanupOption) {
-	f.engine().CallOnRollback(name, url, payload, engineOptions(options)...)
+//
+// Options: [RequireReceipt], [WithoutReceipt].
+func (f *Flow) CallOnRollback(name, url string, payload any, options ...Option) {
+	f.register(name, func() (*step, error) { return callCleanup(f.e, url, payload, options) })
 }
 
-// ContinueAsNew returns an error for the function to return. That commits all steps, and starts the function again
-// with this input and an empty journal. The gid stays, and so do the signals that no wait has taken.
-func (f *Flow) ContinueAsNew(input any) error { return f.engine().ContinueAsNew(input) }
+func (f *Flow) register(name string, build func() (*step, error)) {
+	if begin[Void](f, name, build).err != nil {
+		runtime.Goexit()
+	}
+}
+
+// ContinueAsNew returns an error for the function to return. That commits all steps, and starts the function
+// again with this input and an empty journal. The gid stays, and so do the signals that no wait has taken.
+// Any step after it, also a deferred one, stops the workflow.
+func (f *Flow) ContinueAsNew(input any) error {
+	if err := f.checkGoroutine("ContinueAsNew"); err != nil {
+		return err
+	}
+	f.e.watcher.See("the input of workflow", f.e.def.name, input)
+	text, err := f.e.def.encodeInput(input)
+	if err == nil {
+		err = f.e.checkNextInput(text)
+	}
+	f.e.co.inside(func() {
+		if err != nil {
+			f.e.stop(err)
+		}
+		f.e.isContinuing = true
+	})
+	return &continued{text}
+}
+
+type continued struct{ input string }
+
+func (*continued) Error() string { return "the error of flow.ContinueAsNew must be returned as it is" }

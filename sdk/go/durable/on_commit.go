@@ -1,25 +1,61 @@
 package durable
 
 import (
+	"cmp"
 	"context"
 
-	"assent.example/assent/barrier"
 	"assent.example/assent/internal/core"
 )
 
-// StartOnCommit runs fn in a local transaction, and starts the workflow with the input that fn returns if, and only
-// if, that commits. It has the guarantees of [barrier.Outbox.SendOnCommit], with the gid as the id: after a commit, fn
-// is skipped, and the handle is that of the same workflow. It needs cluster version 19.
-//
-// The requests go through the host's client. If the input is invalid, or the gid is taken, nothing commits. Each
-// method of the handle first waits for the start. The options are those of [Workflow.Start], except [RefuseIfHeld].
-func StartOnCommit[Tx, In, Out any](ctx context.Context, outbox *barrier.Outbox[Tx], w *Workflow[In, Out], host Host, gid string, fn func(tx Tx) (In, error), options ...StartOption) (*Handle[Out], error) {
-	handle, err := core.StartWorkflowOnCommit(ctx, w.definition, core.WorkflowStart{
-		Outbox: outbox, Host: host, GID: gid, Options: engineOptions(options),
-		Save: func(tx any) (any, error) { return fn(tx.(Tx)) },
+type commitStarter interface {
+	startOnCommit(context.Context, core.WorkflowStart) (any, error)
+}
+
+func init() {
+	core.StartWorkflowOnCommit = func(ctx context.Context, workflow any, start core.WorkflowStart) (any, error) {
+		return workflow.(commitStarter).startOnCommit(ctx, start)
+	}
+}
+
+// startOnCommit takes no lease, so the cluster begins the workflow with a callback.
+func (w *Workflow[In, Out]) startOnCommit(ctx context.Context, start core.WorkflowStart) (any, error) {
+	host := start.Host.(Host)
+	s, err := startSettingsOf(host, start.Options.([]Option))
+	if err != nil {
+		return nil, usagef("%v", err)
+	}
+	if err := cmp.Or(w.def.err, checkGID(start.GID)); err != nil {
+		return nil, err
+	}
+	worker, verify := host.workerOf(w.def), func(context.Context) error { return nil }
+	switch {
+	case s.refuseIfHeld:
+		return nil, usagef("StartOnCommit cannot have RefuseIfHeld, because the refusal would come after the commit")
+	case s.callback != "":
+	case worker == nil:
+		return nil, usagef("this process has no worker with the workflow %s, so StartOnCommit needs the option Queue or Callback", w.def.name)
+	default:
+		s.callback, verify = worker.callbacks[0], worker.verifyOnce
+	}
+	conn := host.cluster().Conn
+	attempt, err := core.StartOnCommit(ctx, start.Outbox, conn, start.GID, func(tx any) (core.Start, error) {
+		input, err := start.Save(tx)
+		if err != nil {
+			return core.Start{}, err
+		}
+		worker.valueWatcher().See("the input of workflow", w.def.name, input)
+		text, err := w.def.encodeInput(input)
+		if err != nil {
+			return core.Start{}, err
+		}
+		request := newRootRequest(w.def, start.GID, text, s)
+		// Only here, because a repeat must not need the cluster.
+		return core.Start{Body: request, Headers: request.BranchHeaders}, verify(ctx)
 	})
 	if err != nil {
 		return nil, err
 	}
-	return handle.(*Handle[Out]), nil
+	h := w.Handle(host, start.GID)
+	h.awaitStart = conn.AwaitStart(start.GID, attempt)
+	return h, nil
 }

@@ -1,86 +1,297 @@
 package durable
 
-import (
-	"context"
-	"iter"
+// Turns the arguments of steps into their events, and into the work that the program does for them.
 
-	"assent.example/assent/workflow"
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"assent.example/assent"
+	"assent.example/assent/internal/core"
 )
 
-// Step runs code, and records its result as JSON. An error made with assent.Fail refuses the step, which then returns
-// a [*RefusedError]. After any other error or a panic, the code is retried.
-//
-// The code may run more than once, so it needs a barrier or its [IdempotencyKey], unless it is [SafeToRepeat].
-// Its context is cancelled at the [Timeout], by a rollback, and when the lease ends.
-func Step[T any, E Effect[T]](flow *Flow, name string, code func(context.Context) (T, error), effect E, options ...StepOption) (T, error) {
-	return StepAsync(flow, name, code, effect, options...).Get()
+const (
+	codeTimeout    = 5 * time.Minute
+	stepTimeoutMax = 7 * 24 * time.Hour
+)
+
+var errNoCode = errors.New("its code is nil")
+
+// A step is anything that the function takes under a name.
+type step struct {
+	name  string
+	op    string
+	begin *event
+	// decode is nil if the step has no value.
+	decode decoder
+	// work is nil for a timer, a wait and a child.
+	work       *work
+	isOptional bool
+	// isItem says that a slice runs this child, and forwards its result even if that is unrecorded.
+	isItem bool
+	// slot counts the waits for a repeatable signal from 1.
+	slot int
+	// values has its payloads, which JSON must keep.
+	values []any
+	// hasOwnResult says that this program writes the result, from the type that it is read into.
+	hasOwnResult bool
+
+	promise     *promise
+	isBegun     bool
+	isDelivered bool
 }
 
-// StepAsync starts a [Step], and does not wait for it.
-func StepAsync[T any, E Effect[T]](flow *Flow, name string, code func(context.Context) (T, error), effect E, options ...StepOption) *Future[T] {
-	return workflow.StepAsync(flow.engine(), name, code, engineOptions(options, effect.options()...)...)
+// hasEffect reports whether a commit point and the workflow's end wait for it.
+func (s *step) hasEffect() bool { return s.op == opAction || s.op == opChild }
+
+// work has either a call or code.
+type work struct {
+	call      *core.Call
+	keepsBody bool
+	// code returns the data to record.
+	code       func(context.Context) (string, error)
+	compensate *codeCompensation
+	// usesKey says that the code has declared that it takes its idempotency key.
+	usesKey bool
+	// source is the user's function, which errors are attributed to.
+	source any
+	retry  Retry
+	// timeout is 0 for the client's.
+	timeout time.Duration
 }
 
-// Step is [Step] for code without a result.
-func (f *Flow) Step(name string, code func(context.Context) error, effect VoidEffect, options ...StepOption) error {
-	return f.engine().Step(name, code, engineOptions(options, optionsOf(effect)...)...)
+type codeCompensation struct {
+	// run gets the data of the action's result, or nil.
+	run    func(ctx context.Context, data *string) error
+	source any
+	// result is the type that it expects, or nil.
+	result reflect.Type
 }
 
-// Call posts the payload as JSON to an HTTP service, and records the response's body. A nil payload is {}. Any 2xx but
-// an HTML page is a success. 409 refuses the step, which then returns a [*RefusedError]. Anything else is retried.
-func Call[T any](flow *Flow, name, url string, payload any, effect CallEffect, options ...CallOption) (T, error) {
-	return CallAsync[T](flow, name, url, payload, effect, options...).Get()
+func (s *settings) checkStep() error {
+	switch {
+	case s.isOptional && s.retry.MaxAttempts == 0:
+		return errors.New("an Optional step needs Retry.MaxAttempts")
+	case s.timeout > stepTimeoutMax:
+		return errors.New("its Timeout must be at most 7 days")
+	case s.compensation != nil && s.compensate != nil:
+		return errors.New("it has two compensations")
+	}
+	return nil
 }
 
-// CallAsync starts a [Call], and does not wait for it.
-func CallAsync[T any](flow *Flow, name, url string, payload any, effect CallEffect, options ...CallOption) *Future[T] {
-	return workflow.CallAsync[T](flow.engine(), name, url, payload, engineOptions(options, optionsOf(effect)...)...)
+func codeStep[T any](e *execution, name string, code func(context.Context) (T, error), source any, watcher core.ValueWatcher, options []Option) (*step, error) {
+	if code == nil {
+		return nil, errNoCode
+	}
+	s, err := e.settingsOf(forStep, options)
+	if err = cmp.Or(err, s.checkStep()); err != nil {
+		return nil, err
+	}
+	begin := &event{Type: "step", Service: s.service, Fingerprint: fingerprintOf("code", s.idempotency != nil, name)}
+	if key := s.idempotency; key != nil {
+		// Only the program can repeat the action, which a rollback must do first.
+		if s.compensation != nil || key.Header != "" || key.Lookup != nil {
+			return nil, errors.New("code with Idempotency has only a Lifetime, and its compensation must be code too")
+		}
+		begin.Type, begin.Idempotency = "keyed_step", key
+	}
+	if undo := s.compensate; undo != nil {
+		if result := reflect.TypeFor[T](); undo.result != nil && undo.result != result {
+			return nil, fmt.Errorf("its result is a %v, but CompensateResult takes a pointer to a %v", result, undo.result)
+		}
+		begin.Compensation = &request{Idempotency: s.idempotency}
+	} else if begin.Compensation, err = s.compensation.request("{}", nil); err != nil {
+		return nil, err
+	}
+	if s.receipt == core.On && s.compensation == nil {
+		return nil, errors.New("RequireReceipt is for a call, and neither the step nor its compensation is one")
+	}
+	s.markReceipts(begin)
+	run := func(ctx context.Context) (string, error) {
+		value, err := code(ctx)
+		if err != nil {
+			return "", err
+		}
+		watcher.See("the result of step", name, value)
+		return recordOfValue(value), nil
+	}
+	return &step{
+		op: opAction, begin: begin, decode: decoderOf[T](), isOptional: s.isOptional,
+		values: []any{s.compensation.payload()}, hasOwnResult: true,
+		work: &work{code: run, source: source, compensate: s.compensate, usesKey: s.usesKey || s.idempotency != nil, retry: s.retry, timeout: cmp.Or(s.timeout, codeTimeout)},
+	}, s.markEffect(begin, "")
 }
 
-// Call is [Call] for a response whose body is not needed, and not recorded.
-func (f *Flow) Call(name, url string, payload any, effect CallEffect, options ...CallOption) error {
-	_, err := Call[Void](f, name, url, payload, effect, options...)
-	return err
+// placeholderAsKey is as in the cluster, which does not see the payload of a call without a key.
+var placeholderAsKey = regexp.MustCompile(`(?i)(?:key|id|token|nonce|ref|reference|number|no)"\s*:\s*"[^"]*\{idempotency_key\}`)
+
+func callStep[T any](e *execution, target string, payload any, options []Option) (*step, error) {
+	s, err := e.settingsOf(forCall, options)
+	if err = cmp.Or(err, s.checkStep(), s.checkCall()); err != nil {
+		return nil, err
+	}
+	parsed, err := parseHTTP(target)
+	if err != nil {
+		return nil, err
+	}
+	body, err := bodyOf(payload, "{}")
+	if err != nil {
+		return nil, err
+	}
+	var fingerprinted any = json.RawMessage(body)
+	if preset, ok := payload.(core.FingerprintedPayload); ok {
+		fingerprinted = preset.Fingerprinted
+	}
+	canonical, err := encodeCanonical(fingerprinted)
+	if err != nil {
+		return nil, err
+	}
+	method, hasResult := cmp.Or(s.method, http.MethodPost), !isVoid[T]()
+	// Without host and query, which differ between environments and hold credentials.
+	content := fmt.Sprintf("%s %s %t %s", method, parsed.EscapedPath(), hasResult, canonical)
+	begin := &event{Type: "step", request: request{URL: target}, Fingerprint: fingerprintOf("call", s.idempotency != nil, content)}
+	var keyed *request
+	if s.idempotency != nil {
+		s.idempotency.InBody = core.HasKeyPlaceholder(body)
+		begin.Type, keyed = "keyed_step", &begin.request
+		*keyed = request{
+			URL: target, Payload: body, Idempotency: s.idempotency, Method: s.method, Encoding: s.encoding,
+			Headers: s.header, UnlistedErrors: s.unlisted, Outcome: outcomeRule(s.outcome),
+		}
+		keyed.RefusedBy, keyed.RefusedBy5xx = core.SplitRefusals(s.refusedBy)
+	} else if core.HasKeyPlaceholder(body) && placeholderAsKey.MatchString(body) {
+		return nil, errors.New("the payload has {idempotency_key} as a key, but its step has no idempotency, so every call would send that same text")
+	}
+	if begin.Compensation, err = s.compensation.request(body, keyed); err != nil {
+		return nil, err
+	}
+	s.markReceipts(begin)
+	header := map[string]string{}
+	maps.Copy(header, e.def.header)
+	maps.Copy(header, s.header)
+	call := &core.Call{
+		Method: method, URL: target, Header: header, Body: []byte(body), RefusedBy: s.refusedBy, TrustAnyPage: s.trustAnyPage,
+		RequireReceipt: begin.RequireReceipt, HasDefaults: s.rules.HasDefaults(),
+	}
+	keepsBody := hasResult || (s.compensation != nil && len(s.compensation.Inputs) > 0)
+	return &step{
+		op: opAction, begin: begin, decode: bodyDecoderOf[T](), isOptional: s.isOptional, values: []any{payload, s.compensation.payload()},
+		work: &work{call: call, keepsBody: keepsBody, retry: s.retry, timeout: s.timeout},
+	}, s.markEffect(begin, body)
 }
 
-// Child runs another workflow exactly once, and returns its result or its [*FailedError]. A rollback of this workflow
-// rolls the child back too, also if it has returned. If steps of a failed child stand, this workflow is rolled back,
-// unless the child is [Optional].
-func Child[In, Out any](flow *Flow, name string, child *Workflow[In, Out], input In, options ...ChildOption) (Out, error) {
-	return ChildAsync(flow, name, child, input, options...).Get()
+func (s *settings) checkCall() error {
+	isRule := func(refusal json.RawMessage) bool { return refusal[0] == '{' }
+	switch {
+	case s.idempotency != nil && s.trustAnyPage:
+		return errors.New("TrustAnyPage is not for a step with Idempotency")
+	case s.idempotency != nil && s.receipt == core.On:
+		return errors.New("RequireReceipt is not for a step with Idempotency, because a provider sends no receipt")
+	case s.idempotency == nil && (s.encoding != "" || s.outcome != nil || slices.ContainsFunc(s.refusedBy, isRule)):
+		return errors.New("the options Form, Outcome and Refusals need Idempotency")
+	}
+	return nil
 }
 
-// ChildAsync starts a [Child], and does not wait for it.
-func ChildAsync[In, Out any](flow *Flow, name string, child *Workflow[In, Out], input In, options ...ChildOption) *Future[Out] {
-	return workflow.ChildAsync(flow.engine(), name, child.definition, input, engineOptions(options)...)
+// parseHTTP does not repeat the URL in its error, because it may hold a secret.
+func parseHTTP(text string) (*url.URL, error) {
+	parsed, err := url.Parse(text)
+	if err != nil || (parsed.Scheme != "http" && parsed.Scheme != "https") || parsed.Host == "" || strings.Contains(text, "#") {
+		return nil, errors.New("its URL must be an HTTP URL without a fragment")
+	}
+	return parsed, nil
 }
 
-// Select waits until one of the futures is complete, and returns its index. Of several it returns the one that
-// completed first, so every replay gets the same. A nil future is never selected. The others go on, and can be
-// selected again.
-func Select(flow *Flow, futures ...Awaitable) int { return workflow.Select(flow.engine(), futures...) }
-
-// AsCompleted yields each future with its index, in the order in which they complete.
-func AsCompleted[T any](flow *Flow, futures ...*Future[T]) iter.Seq2[int, *Future[T]] {
-	return workflow.AsCompleted(flow.engine(), futures...)
+func bodyOf(payload any, absent string) (string, error) {
+	if payload == nil {
+		return absent, nil
+	}
+	if _, isBytes := payload.([]byte); isBytes {
+		return "", errors.New("a []byte payload would be sent as base64. Use json.RawMessage")
+	}
+	body, err := marshal(payload)
+	if err != nil {
+		return "", fmt.Errorf("its payload is not JSON: %w", err)
+	}
+	return body, nil
 }
 
-// All returns the results in the order of the futures, or the first error as soon as there is one. That error stands
-// for all the futures: the others go on, and if they fail too, nothing is rolled back for it.
-func All[T any](flow *Flow, futures ...*Future[T]) ([]T, error) {
-	return workflow.All(flow.engine(), futures...)
+func outcomeRule(field *assent.OutcomeField) any {
+	if field == nil {
+		return nil
+	}
+	return map[string]assent.OutcomeField{"field": *field}
 }
 
-// StepName makes a step's name of any id, such as an e-mail address. Different ids give different names, also if they
-// differ only in case. The prefix is a letter, then at most 39 letters, digits and _ . -
-func StepName(prefix, id string) string { return workflow.StepName(prefix, id) }
+func (c *Compensation) payload() any {
+	if c == nil {
+		return nil
+	}
+	return c.Payload
+}
 
-// IdempotencyKey returns the key that the code of a step, a compensation or a cleanup passes to a provider. It is the
-// same in every attempt, and the compensation has another. It panics with any other context.
-//
-// A step that is compensated in code needs [Idempotency] or [UsesKey] for it. Otherwise the calling goroutine ends
-// without the key, and the attempt is retried with an error that says so.
-func IdempotencyKey(ctx context.Context) string { return workflow.IdempotencyKey(ctx) }
+// request returns nil for a nil compensation. keyed is the action, if that has an idempotency key.
+func (c *Compensation) request(stepBody string, keyed *request) (*request, error) {
+	if c == nil {
+		return nil, nil
+	}
+	if c.URL == "" {
+		return nil, errors.New("its compensation has no URL")
+	}
+	payload, err := bodyOf(c.Payload, stepBody)
+	if err != nil {
+		return nil, fmt.Errorf("its compensation: %w", err)
+	}
+	if keyed == nil {
+		if c.Method != "" || c.Encoding != "" || c.Inputs != nil || c.Outcome != nil || c.AlreadyUndone != nil || c.UndoneIf != nil {
+			return nil, errors.New("the Method, Encoding, Inputs, Outcome, AlreadyUndone and UndoneIf of a Compensation need a call with Idempotency")
+		}
+		return &request{URL: c.URL, Payload: payload}, nil
+	}
+	key := *keyed.Idempotency
+	key.Lookup, key.InBody, key.AlreadyUndone = nil, core.HasKeyPlaceholder(payload), slices.Clone(c.AlreadyUndone)
+	return &request{
+		URL: c.URL, Payload: payload, Idempotency: &key, Method: c.Method, Encoding: cmp.Or(c.Encoding, keyed.Encoding),
+		Inputs: maps.Clone(c.Inputs), Outcome: outcomeRule(c.Outcome), Headers: keyed.Headers, UndoneIf: c.UndoneIf,
+	}, nil
+}
 
-// Attempt returns the number of the attempt of a step or its compensation, from 1. It is 0 outside a step.
-func Attempt(ctx context.Context) int { return workflow.Attempt(ctx) }
+func codeCleanup(code func(context.Context) error) (*step, error) {
+	if code == nil {
+		return nil, errNoCode
+	}
+	return &step{
+		op: opCleanup, begin: &event{Type: opCleanup, Compensation: &request{}},
+		work: &work{compensate: compensationOf(code), timeout: codeTimeout},
+	}, nil
+}
+
+func callCleanup(e *execution, target string, payload any, options []Option) (*step, error) {
+	s, err := e.settingsOf(forCleanup, options)
+	call, problem := (&Compensation{URL: target, Payload: payload}).request("{}", nil)
+	begin := &event{Type: opCleanup, Compensation: call}
+	s.markReceipts(begin)
+	return &step{op: opCleanup, begin: begin, values: []any{payload}}, cmp.Or(err, problem)
+}
+
+// markerStep records a patch as a step that does nothing, and that the function does not wait for.
+func markerStep(id string) *step {
+	name := markerPrefix + id
+	return &step{
+		name: name, op: opAction, begin: &event{Type: "step", Name: name, Fingerprint: patchFingerprint},
+		work:    &work{code: func(context.Context) (string, error) { return "", nil }, timeout: codeTimeout},
+		promise: &promise{isSeen: true},
+	}
+}

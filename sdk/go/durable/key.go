@@ -1,0 +1,58 @@
+package durable
+
+// The idempotency key of code. Without the rules of a provider, nothing asks whether a step without a result has
+// taken effect under its key, and a compensation that gets no result would leave the charge standing. A crash leaves
+// no record of who took a key, so in package durable a step must say so beforehand.
+
+import (
+	"context"
+	"runtime"
+
+	"assent.example/assent/internal/core"
+)
+
+const (
+	undeclaredKey  = "reads its idempotency key, so its compensation could miss a charge whose response is lost. Give it the option Idempotency, with which a rollback first learns the outcome, or else UsesKey"
+	uncheckedDoubt = `the step has no result, but may have taken effect under its idempotency key. Check that at the provider, and use "assent txn resolve". With the option Idempotency, a rollback finds that out by itself`
+)
+
+// IdempotencyKey returns the key that the code of a step, a compensation or a cleanup passes to a provider. It is
+// the same in every attempt, and the compensation has another. With [Idempotency] it is the cluster's. Otherwise it
+// is 32 hex digits that follow from the workflow's name, its gid and the step, so it is no secret.
+//
+// It panics with any other context, where an empty key would let the provider charge twice.
+func IdempotencyKey(ctx context.Context) string {
+	a, ok := ctx.Value(attemptKey{}).(*attempt)
+	if !ok {
+		panic("IdempotencyKey needs the context that the code of a step or a compensation gets")
+	}
+	if a.key != nil {
+		return a.key.Key
+	}
+	if a.op == opAction && a.mayMissCharge() && !a.step.work.usesKey {
+		// A panic in a goroutine of the step would end the process.
+		a.strays.note(usagef("step %s %s", a.step.name, undeclaredKey))
+		runtime.Goexit()
+	}
+	return stepKey(a.def.name, a.branch.GID, a.branch.BranchID, a.op)
+}
+
+// mayMissCharge holds for code of package durable that is compensated in code, without the rules of a provider.
+func (a *attempt) mayMissCharge() bool {
+	return a.def.isSafe && a.key == nil && a.step.op == opAction && a.step.work.compensate != nil
+}
+
+// checkDoubt is for a compensation that has returned. Only a barrier would have known what the action did.
+func (a *attempt) checkDoubt(receipt string) error {
+	if a.isInDoubt && a.mayMissCharge() && a.step.work.usesKey && receipt == core.EmptyReceipt {
+		return usagef("%s", uncheckedDoubt)
+	}
+	return nil
+}
+
+// isInDoubt reports whether the step was not refused, and its compensation gets no result.
+func (e *execution) isInDoubt(name string) bool {
+	result := e.journal.results[name]
+	isRefused := result != nil && result.Status == statusFailed && parseFailure(result.Data).Attempts == nil
+	return !isRefused && e.resultData(name) == nil
+}
