@@ -8,8 +8,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"assent.example/assent/internal/core"
 )
 
 // dtm's prefix for a branch's response or error.
@@ -17,12 +15,10 @@ const resultHint = "your http/grpc result should be specified as in:"
 
 var (
 	// The codes whose outcome is none (docs/reference/errors.md). A response without one may be a proxy's.
-	notDoneCodes    = []string{"RECEIVE_TIMEOUT", "NO_LEADER", "OVERLOADED", "NO_SPACE", "DRAINING", "STARTING", "RECOVERING", "QUARANTINED", "READ_TIMEOUT"}
-	endedCodes      = []string{"ALREADY_SUCCEEDED", "ALREADY_ROLLED_BACK", "ALREADY_FAILED"}
-	unknownQueue    = regexp.MustCompile(`query_prepared must be empty or an http.*"queue:`)
-	unknownDefaults = regexp.MustCompile(`no field \W*(defaults|without_receipts|remember_rollback)`)
-	unknownGID      = regexp.MustCompile(`(?s)^no TransGlobal with gid: .* found$`)
-	failureWord     = regexp.MustCompile(`(?:^|:?\s+)FAILURE($| \()`)
+	notDoneCodes = []string{"RECEIVE_TIMEOUT", "NO_LEADER", "OVERLOADED", "NO_SPACE", "DRAINING", "STARTING", "RECOVERING", "QUARANTINED", "READ_TIMEOUT"}
+	endedCodes   = []string{"ALREADY_SUCCEEDED", "ALREADY_ROLLED_BACK", "ALREADY_FAILED"}
+	unknownGID   = regexp.MustCompile(`(?s)^no TransGlobal with gid: .* found$`)
+	failureWord  = regexp.MustCompile(`(?:^|:?\s+)FAILURE($| \()`)
 )
 
 // errorOf interprets a response of the cluster that is not 200 (docs/internals/protocol.md §1.2).
@@ -38,12 +34,6 @@ func errorOf(status int, code string, body []byte) *Error {
 		e.Message = fields.Detail
 	default:
 		e.Message += " (" + fields.Detail + ")"
-	}
-	if unknownQueue.MatchString(e.Message) {
-		e.Message = core.QueuesNeed + e.Message
-	}
-	if unknownDefaults.MatchString(e.Message) {
-		e.Message = "the defaults of 1.0 need Assent 1.0.0-rc.5 or later on all nodes, and a finalized upgrade: " + e.Message
 	}
 	switch status {
 	case http.StatusTooEarly:
@@ -68,6 +58,8 @@ func errorOf(status int, code string, body []byte) *Error {
 			e.kind = ErrNotFound
 		case status == http.StatusInternalServerError && slices.Contains(endedCodes, e.Code):
 			e.kind, e.unknown = ErrAlreadyEnded, e.Code != "ALREADY_ROLLED_BACK"
+		case e.Code == "POSITIONAL_GID_EXISTS":
+			e.unknown = true // An earlier attempt of the call has started a transaction under another gid.
 		case e.Code == "KEY_HELD":
 			e.kind = ErrKeyHeld
 		case code == "INVALID_REQUEST":

@@ -15,7 +15,7 @@ type Branch = core.Branch
 // BranchFrom returns the branch of a handler, or of a workflow's step.
 func BranchFrom(ctx context.Context) (*Branch, bool) { return core.BranchFrom(ctx) }
 
-// BranchFromRequest reads the branch from the query of a call. [Handler] does that for you.
+// BranchFromRequest reads the branch from the query of a call. A durable.Handler does that for you.
 func BranchFromRequest(r *http.Request) (*Branch, error) {
 	query := r.URL.Query()
 	// The branch is added behind the URL's own query. A barrier would skip a step that shares such a value.
@@ -35,7 +35,7 @@ func BranchFromRequest(r *http.Request) (*Branch, error) {
 }
 
 // WithBranch returns a context in which a barrier finds the branch. It is for handlers that do not use
-// [Handler], and for tests.
+// durable.Handler, and for tests.
 func WithBranch(ctx context.Context, branch *Branch) context.Context {
 	inBranch := core.WithBranch(ctx, branch)
 	core.GuardScope(ctx, inBranch)

@@ -57,7 +57,7 @@ func (c conn) Call(ctx context.Context, call core.Call) core.Response {
 	} else if doubt := answer.doubtOfReceipt(call, response.Verdict); doubt != "" {
 		// The service may have acted, whatever the status says.
 		response.ErrorKind, response.Indirect = "bad_answer", answer.Redirect != nil || answer.repeated
-		if call.HasDefaults && answer.isBareSuccess(response.Verdict) {
+		if !call.ReadOnly && answer.isBareSuccess(response.Verdict) {
 			response.ErrorKind = "no_receipt"
 		}
 		response.Verdict, response.Detail = core.Unknown, answered(answer.Response, doubt)
@@ -65,7 +65,7 @@ func (c conn) Call(ctx context.Context, call core.Call) core.Response {
 	return response
 }
 
-// callBranch makes a try or a check-back.
+// callBranch makes a try.
 func (c *Client) callBranch(ctx context.Context, call core.Call) ([]byte, error) {
 	limited, cancel := context.WithTimeout(ctx, c.options.CallTimeout)
 	defer cancel()
@@ -195,6 +195,9 @@ func (c *Client) call(ctx context.Context, call core.Call, query url.Values, red
 			answer.Status, answer.Text, answer.Unreadable = response.Status, grant.Redact(string(response.Body), response.Status < http.StatusMultipleChoices), response.Unreadable
 			answer.retryAfter, answer.receipt = response.Header.Get("Retry-After"), response.Header.Get(core.ReceiptHeader)
 			answer.verdict = response.Header.Get(core.VerdictHeader)
+			if core.IsReceipt(answer.receipt) {
+				c.provenRoutes.add(call.URL)
+			}
 			return answer, nil
 		}
 		leftOrigin = leftOrigin || exchange.Origin(next) != exchange.Origin(first)

@@ -28,7 +28,7 @@ var wasThere = regexp.MustCompile(`^current status '(succeed|submitted)', cannot
 
 type acknowledgement struct {
 	Result string `json:"dtm_result"`
-	// outcome is stated for an abort, except by dtm and older nodes.
+	// outcome is stated for an abort, except by dtm.
 	outcome string
 }
 
@@ -53,9 +53,10 @@ func (c *Client) doRequest(ctx context.Context, method string, request core.Requ
 // (docs/internals/protocol.md §12.41), and a waiting submit that did not succeed at once (§5.4), so only the record
 // tells what a refusal means.
 func (c *Client) change(ctx context.Context, change string, body txBody) error {
-	return conn{c}.WithOwnGID(ctx, func(isRemembered bool) error {
-		sent := body.under(c.rules)
-		if isRemembered {
+	return conn{c}.Begin(ctx, body.GID, func(origin core.Origin) error {
+		sent := c.startOf(body, origin)
+		// A call can be retried for longer than the cluster keeps a finished transaction.
+		if origin.IsInCall() {
 			sent.BranchHeaders = core.Remembered(sent.BranchHeaders)
 		}
 		err := c.do(ctx, http.MethodPost, change, sent)
@@ -69,7 +70,7 @@ func (c *Client) change(ctx context.Context, change string, body txBody) error {
 	})
 }
 
-// abortAfter returns cause with the outcome of the transaction. It ignores the caller's cancellation. If the abort
+// abortAfter returns cause with the outcome of the TCC. It ignores the caller's cancellation. If the abort
 // fails, the cluster's timeout decides.
 func (c *Client) abortAfter(ctx context.Context, body txBody, cause error) error {
 	ctx, body.RollbackReason = context.WithoutCancel(ctx), cut(cause.Error(), reasonBytesMax)
@@ -79,26 +80,25 @@ func (c *Client) abortAfter(ctx context.Context, body txBody, cause error) error
 	if isRefused && refusal.outcome == outcomeNone {
 		return cause
 	}
-	if isRefused || err == nil && outcome != outcomeNone && body.Type == "tcc" {
+	if isRefused || err == nil && outcome != outcomeNone {
 		switch found, _ := c.Query(ctx, body.GID); {
 		case found.goesForward():
 			return &openError{"another call with this gid has submitted the transaction, although this one got", cause}
 		case found.rollsBack() && !found.leavesEffects():
 			return cause
-		case found.rollsBack() && body.Type == "tcc" && !found.mayMissCancel() && IsFailure(cause):
+		case found.rollsBack() && !found.mayMissCancel() && IsFailure(cause):
 			return &uncancelled{cause}
 		case found.rollsBack():
 			err = nil
 		}
 	}
-	if err != nil && body.Type == "tcc" && core.IsRepeatable(ctx) {
+	if err != nil && core.IsRepeatable(ctx) {
 		return &openError{"the abort has failed, so a repeat of the call may commit the transaction, although this one got", cause}
 	}
 	if err != nil {
 		c.options.Logger.WarnContext(ctx, "assent: an abort failed, so the cluster's timeout decides", "gid", body.GID, "error", err)
 	}
-	// A message's check-back has already ruled out its commit.
-	if outcome == outcomeNone || body.Type == "msg" && !isRefused {
+	if outcome == outcomeNone {
 		return cause
 	}
 	return afterEffect(cause)
@@ -142,7 +142,6 @@ func meaningOf(e Error, change string, body txBody, found *record) error {
 			return nil
 		}
 		e.unknown = true
-		e.wasSent = change == prepare && isSame && found.CheckBack != ""
 	case StatusAborting, StatusFailed:
 		e.unknown = found.leavesEffects()
 		if change == prepare && !e.unknown {

@@ -11,7 +11,7 @@ import (
 	"assent.example/assent/assenttest"
 )
 
-// Nodes before 0.19 send no code, so the record must tell whether a refused submit was a repeat.
+// dtm sends no code, so the record must tell whether a refused submit was a repeat.
 func TestARefusalIsASuccessOnlyForTheSameWork(t *testing.T) {
 	const steps = `"steps":[{"action":"http://a","compensate":"","inputs":"{\"id\":\"x/id\"}"}]`
 	saga := assent.Saga{Steps: []assent.SagaStep{{Action: "http://a", Compensate: assent.NoCall, Payload: 1, Inputs: map[string]assent.Input{"id": {Step: "x", Path: "/id"}}}}}
@@ -34,7 +34,7 @@ func TestARefusalIsASuccessOnlyForTheSameWork(t *testing.T) {
 }
 
 func TestAnAbortedTCCHasTheOutcomeOfTheCluster(t *testing.T) {
-	ok, no := serve(t, reply(200, `{"dtm_result":"SUCCESS"}`)), serve(t, reply(409, ""))
+	ok, no := newService(t, nil).url, newService(t, map[string]http.HandlerFunc{"/": reply(409, "")}).url
 	pay := func(client *assent.Client, cancel string) error {
 		return client.RunTCC(t.Context(), assent.NewGID(), assent.TxOptions{}, func(ctx context.Context, tcc *assent.TCC) error {
 			is(t, tcc.Try(ctx, assent.TCCBranch{Try: ok, Confirm: ok, Cancel: cancel}, nil))

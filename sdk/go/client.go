@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -21,11 +22,11 @@ import (
 
 const apiPrefix = "/api/dtmsvr"
 
-// Options configure a [Client]. Endpoints is required, and every new program sets Defaults.
+// Options configure a [Client]. Endpoints is required.
 type Options struct {
 	// Endpoints are the nodes of the cluster, ideally all of them, such as http://127.0.0.1:36789.
 	Endpoints []string
-	// Defaults should be [Defaults1_0]. Without it, each safe behaviour needs an option of its own.
+	// Defaults is optional, and selects nothing.
 	Defaults Defaults
 	// WithoutReceipts lists up to 32 services that use no SDK of Assent, and so send no receipt. Each is the beginning
 	// of their URLs, such as https://mail.example.com or http://partner/api/.
@@ -58,21 +59,15 @@ type Options struct {
 	// They go with requests to the cluster and with calls to services. Default: those of [WithTrace].
 	InjectTrace func(ctx context.Context, header http.Header)
 
-	// RequireIDs rejects a workflow without a gid, and a repeatable signal without an id, in a handler or a step.
-	// It also has the cluster remember the gids that such code starts for 90 days.
-	// Without it, they get an id from their position in the call. Defaults and durable.NewClient turn it on.
-	RequireIDs bool
-	// OptionalIDs turns RequireIDs off.
-	OptionalIDs bool
-
 	// Logger gets the errors that no caller gets. Default: [slog.Default].
 	Logger *slog.Logger
 }
 
-// A Client reaches a cluster, and fails over between its nodes. It is safe for concurrent use.
+// A Client reaches a cluster, and fails over between its nodes. Make one with durable.NewClient. It is safe for concurrent use.
 type Client struct {
 	options Options
-	rules   core.Rules
+	// provenRoutes have sent a receipt to this client.
+	provenRoutes routeSet
 	// stopped is set by the test kit.
 	stopped   atomic.Pointer[string]
 	endpoints []string
@@ -86,14 +81,12 @@ type Client struct {
 	targets  targets.Set
 }
 
-// NewClient checks the options and reads the secrets. It does not connect.
-//
-// Deprecated: Use durable.NewClient, with Options.Defaults.
-func NewClient(options Options) (*Client, error) {
+func newClient(options Options) (*Client, error) {
 	if err := cmp.Or(
 		checkDuration("AttemptTimeout", options.AttemptTimeout), checkDuration("TotalTimeout", options.TotalTimeout),
 		checkDuration("Backoff", options.Backoff), checkDuration("BackoffMax", options.BackoffMax),
 		checkDuration("CallTimeout", options.CallTimeout),
+		options.Defaults.check(), checkPrefixes(options.WithoutReceipts),
 	); err != nil {
 		return nil, err
 	}
@@ -103,14 +96,10 @@ func NewClient(options Options) (*Client, error) {
 	options.BackoffMax = cmp.Or(options.BackoffMax, 2*time.Second)
 	options.CallTimeout = cmp.Or(options.CallTimeout, 10*time.Second)
 	options.Logger = cmp.Or(options.Logger, slog.Default())
-	options.Header = options.Header.Clone()
+	options.Header, options.WithoutReceipts = options.Header.Clone(), slices.Clone(options.WithoutReceipts)
 
 	c := &Client{options: options, services: cmp.Or(options.HTTPClient, newHTTPClient())}
 	var err error
-	if c.rules, err = rulesOf(options); err != nil {
-		return nil, err
-	}
-	c.options.RequireIDs = core.SwitchOf(options.RequireIDs, options.OptionalIDs).Or(c.rules.HasDefaults())
 	if c.endpoints, err = endpointsOf(options); err != nil {
 		return nil, err
 	}
@@ -191,10 +180,12 @@ func parseToken(text string) (string, error) {
 type conn struct{ *Client }
 
 func init() {
+	core.NewClient = func(options any) (any, error) { return newClient(options.(Options)) }
+	core.RandomID = randomID
 	core.Of = func(client any) core.Conn { return conn{client.(*Client)} }
 	core.Stop = func(client any, why string) { client.(*Client).stopped.Store(&why) }
 }
 
 func (c conn) CallTimeout() time.Duration { return c.options.CallTimeout }
 func (c conn) Logger() *slog.Logger       { return c.options.Logger }
-func (c conn) Rules() core.Rules          { return c.rules }
+func (c conn) WithoutReceipts() []string  { return c.options.WithoutReceipts }

@@ -13,28 +13,29 @@ import (
 
 	"assent.example/assent"
 	"assent.example/assent/assenttest"
+	"assent.example/assent/durable"
 	"assent.example/assent/internal/core"
 )
 
 func TestDefaults(t *testing.T) {
 	node := assenttest.Start(t)
-	line := assent.Options{Defaults: assent.Defaults1_0, Endpoints: []string{node.URL}}
+	plain := assent.Options{Endpoints: []string{node.URL}}
 	proven := reply(200, "{}", core.ReceiptHeader, core.EmptyReceipt)
 
-	t.Run("a repeat with or without them is the same saga", func(t *testing.T) {
+	t.Run("the option selects nothing", func(t *testing.T) {
 		s := newService(t, nil)
 		saga := assent.Saga{Steps: []assent.SagaStep{{Action: s.url + "/mail", Compensate: assent.NoCall}}}
 		is(t, node.NewClient(assent.Options{}).RunSaga(t.Context(), "repeated", saga))
-		is(t, newClient(t, line).RunSaga(t.Context(), "repeated", saga))
+		is(t, node.NewClient(assent.Options{Defaults: assent.Defaults1_0}).RunSaga(t.Context(), "repeated", saga))
 		s.got(t, "/mail null")
 	})
 
-	t.Run("a prefix ends at a boundary, and SendOnce overrides the retries", func(t *testing.T) {
-		s, options := newService(t, map[string]http.HandlerFunc{"/mailbox/cancel": proven}), line
+	t.Run("a prefix ends at a boundary", func(t *testing.T) {
+		s, options := newService(t, map[string]http.HandlerFunc{"/mail": bare(reply(200, "{}")), "/mailbox": bare(reply(200, "{}"))}), plain
 		options.WithoutReceipts = []string{s.url + "/mail"}
 		err := newClient(t, options).RunTCC(t.Context(), "listed", assent.TxOptions{}, func(ctx context.Context, tcc *assent.TCC) error {
 			is(t, tcc.Try(ctx, assent.TCCBranch{Try: s.url + "/mail?a", Confirm: assent.NoCall, Cancel: assent.NoCall}, nil))
-			return tcc.Try(ctx, assent.TCCBranch{Try: s.url + "/mailbox", Confirm: assent.NoCall, Cancel: s.url + "/mailbox/cancel", SendOnce: true}, nil)
+			return tcc.Try(ctx, assent.TCCBranch{Try: s.url + "/mailbox", Confirm: assent.NoCall, Cancel: s.url + "/mailbox/cancel"}, nil)
 		})
 		says(t, err, "without the required receipt")
 		node.Skip(0)
@@ -42,14 +43,14 @@ func TestDefaults(t *testing.T) {
 	})
 
 	t.Run("a schedule must choose its overlap", func(t *testing.T) {
-		msg, client := assent.Msg{Steps: []assent.MsgStep{{Action: serve(t, proven)}}}, newClient(t, line)
+		msg, client := assent.Msg{Steps: []assent.MsgStep{{Action: serve(t, proven)}}}, newClient(t, plain)
 		is(t, client.ScheduleMsg(t.Context(), assent.Schedule{ID: "daily", Every: 24 * time.Hour}, msg), assent.ErrUsage)
 		is(t, client.ScheduleMsg(t.Context(), assent.Schedule{ID: "daily", Every: 24 * time.Hour, Overlap: assent.OverlapSkip}, msg))
 	})
 
 	t.Run("a prefix names one service", func(t *testing.T) {
 		errorOfPrefix := func(prefix string) error {
-			_, err := assent.NewClient(assent.Options{Endpoints: line.Endpoints, WithoutReceipts: []string{prefix}})
+			_, err := durable.NewClient(assent.Options{Endpoints: plain.Endpoints, WithoutReceipts: []string{prefix}})
 			return err
 		}
 		for _, prefix := range []string{"http://", "HTTPS:", "/", "*", " http://a", "http://a,http://b"} {
@@ -59,9 +60,9 @@ func TestDefaults(t *testing.T) {
 	})
 
 	t.Run("invalid options are rejected", func(t *testing.T) {
-		for _, options := range []assent.Options{{Defaults: "2.0"}, {WithoutReceipts: []string{""}}, {RequireIDs: true, OptionalIDs: true}} {
-			options.Endpoints = line.Endpoints
-			_, err := assent.NewClient(options)
+		for _, options := range []assent.Options{{Defaults: "2.0"}, {WithoutReceipts: []string{""}}} {
+			options.Endpoints = plain.Endpoints
+			_, err := durable.NewClient(options)
 			is(t, err, assent.ErrUsage)
 		}
 	})
@@ -79,7 +80,7 @@ func (q quote) ValidateAsOf(now time.Time) error {
 }
 
 func TestARetryIsValidatedAsOfItsFirstAttempt(t *testing.T) {
-	handler := assent.VoidHandler(func(context.Context, quote) error { return nil })
+	handler := durable.VoidHandler(durable.Unsigned{}, func(context.Context, quote) error { return nil })
 	payload := `{"Until":"` + time.Now().Add(-time.Hour).Format(time.RFC3339) + `"}`
 	for hint, want := range map[string]string{"": "error", "&barrier_age=1800": "error", "&barrier_age=-7200": "error", "&barrier_age=7200": "success"} {
 		response := httptest.NewRecorder()
@@ -106,7 +107,7 @@ func (e envelope) WriteHeader(int) { e.ResponseWriter.WriteHeader(http.StatusOK)
 
 func TestAnEnvelopeCannotMakeASuccess(t *testing.T) {
 	var calls atomic.Int32
-	debit := assent.VoidHandler(func(context.Context, any) error {
+	debit := durable.VoidHandler(durable.Unsigned{}, func(context.Context, any) error {
 		if calls.Add(1) == 1 {
 			return io.EOF
 		}
@@ -114,7 +115,7 @@ func TestAnEnvelopeCannotMakeASuccess(t *testing.T) {
 	})
 	url := serve(t, func(w http.ResponseWriter, r *http.Request) { debit.ServeHTTP(envelope{w}, r) })
 	node := assenttest.Start(t)
-	is(t, node.NewClient(assent.Options{Defaults: assent.Defaults1_0}).SubmitMsg(t.Context(), "g", assent.Msg{Steps: []assent.MsgStep{{Action: url}}}))
+	is(t, node.NewClient(assent.Options{}).SubmitMsg(t.Context(), "g", assent.Msg{Steps: []assent.MsgStep{{Action: url}}}))
 	node.Skip(time.Minute)
 	equal(t, calls.Load(), 2)
 }

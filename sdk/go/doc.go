@@ -1,6 +1,6 @@
 // Package assent is the Go SDK of Assent, a replicated transaction coordinator.
 //
-// Make a [Client] with durable.NewClient and [Defaults1_0]. It starts transactions, and fails over between the nodes:
+// Make a [Client] with durable.NewClient. It starts transactions, and fails over between the nodes:
 //
 //   - [Client.RunSaga] and [Client.SubmitSaga]: steps with compensations.
 //   - [Client.RunTCC]: reserve first, then confirm or cancel all.

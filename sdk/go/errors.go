@@ -138,8 +138,6 @@ type Error struct {
 	unknown bool
 	// outcome is that of the transaction, if the cluster has stated one.
 	outcome string
-	// wasSent says that a prepare has found the same message, prepared and submitted by an earlier call.
-	wasSent bool
 	// retryAfter is the response's header of that name, or 0.
 	retryAfter time.Duration
 }
@@ -178,3 +176,25 @@ func afterEffect(err error) error {
 func cut(text string, bytesMax int) string {
 	return strings.ToValidUTF8(text[:min(len(text), bytesMax)], "")
 }
+
+// An openError wraps another, but hides the kinds that mean "nothing was done", because callers act on them.
+type openError struct {
+	context string
+	cause   error
+}
+
+func (e *openError) Error() string {
+	return fmt.Sprintf("%v: %s: %v", ErrOutcomeUnknown, e.context, e.cause)
+}
+
+func (e *openError) Is(target error) bool {
+	switch target {
+	case ErrOutcomeUnknown:
+		return true
+	case ErrFailure, ErrGIDTaken, ErrNotFound, ErrRolledBack:
+		return false
+	}
+	return errors.Is(e.cause, target)
+}
+
+func (e *openError) As(target any) bool { return errors.As(e.cause, target) }

@@ -20,11 +20,10 @@ type Transfer struct {
 
 var client *assent.Client
 
-func ExampleNewClient() {
+func ExampleClient() {
 	client, err := durable.NewClient(assent.Options{
 		Endpoints: []string{"https://assent-1:36789", "https://assent-2:36789", "https://assent-3:36789"},
 		Token:     assent.SecretFile("/run/secrets/assent-token"),
-		Defaults:  assent.Defaults1_0,
 		// For the calls that this program makes itself.
 		SigningKeys: assent.SecretFile("/run/secrets/shop-keys.json"),
 		Targets: []assent.Target{{

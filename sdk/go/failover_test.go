@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"assent.example/assent"
+	"assent.example/assent/durable"
 	"assent.example/assent/internal/core"
 )
 
@@ -70,22 +71,6 @@ func TestInAHandlerACancellationIsAnUnknownOutcome(t *testing.T) {
 	is(t, send(ctx, client), context.Canceled)
 	inHandler := assent.WithBranch(ctx, &assent.Branch{GID: "g", TransType: "saga", BranchID: "01", Op: "action"})
 	is(t, send(inHandler, client), context.Canceled, assent.ErrOutcomeUnknown)
-}
-
-func TestRequireIDs(t *testing.T) {
-	client := newClient(t, assent.Options{Endpoints: []string{serve(t, hangUp)}, RequireIDs: true})
-	inHandler := assent.WithBranch(t.Context(), &assent.Branch{GID: "g", TransType: "saga", BranchID: "01", Op: "action"})
-	sent := 0
-	withID := func(ctx context.Context, target string) error {
-		return core.Of(client).WithID(ctx, target, func(string, bool) error { sent++; return nil })
-	}
-	is(t, withID(inHandler, ""), assent.ErrUsage, assent.ErrOutcomeUnknown)
-	is(t, withID(inHandler, "signal add g"), assent.ErrUsage, assent.ErrOutcomeUnknown)
-	is(t, withID(inHandler, "trigger nightly"))
-	is(t, withID(t.Context(), ""))
-	if sent != 2 {
-		t.Fatalf("sent %d requests, want 2", sent)
-	}
 }
 
 func TestAnUnknownRouteOrARedirectIsNeitherNotFoundNorFollowed(t *testing.T) {
@@ -210,7 +195,7 @@ func TestInvalidOptions(t *testing.T) {
 		"a dot segment":     {Endpoints: one, Targets: []assent.Target{{Origin: "http://a", PathPrefix: "/v1/..", Headers: header("Key")}}},
 		"one key for all":   {Endpoints: one, Targets: []assent.Target{{Origin: "http://a", Headers: header("idempotency-key")}}},
 	} {
-		if _, err := assent.NewClient(options); !errors.Is(err, assent.ErrUsage) || strings.Contains(err.Error(), "hunter2") {
+		if _, err := durable.NewClient(options); !errors.Is(err, assent.ErrUsage) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}

@@ -27,70 +27,22 @@ func DeriveGID(ctx context.Context, name string) (string, error) {
 	if !ok {
 		return "", usagef("DeriveGID needs the context of a handler or a step")
 	}
-	return derivedGID(branch, name), nil
-}
-
-func derivedGID(branch *core.Branch, name string) string {
 	sum := sha256.Sum256([]byte(strings.Join([]string{branch.GID, branch.BranchID, branch.Op, name}, "\x00")))
-	return fmt.Sprintf("%s-%x", cut(branch.GID, derivedPrefixBytesMax), sum[:16])
+	return fmt.Sprintf("%s-%x", cut(branch.GID, derivedPrefixBytesMax), sum[:16]), nil
 }
 
-// GIDFrom is like [DeriveGID], but gives other gids.
-//
-// Deprecated: Use DeriveGID. Switch only while no call of that handler or step is open, or its repeat pays again.
-func GIDFrom(ctx context.Context, name string) (string, error) {
-	branch, ok := core.BranchFrom(ctx)
-	if !ok {
-		return "", usagef("GIDFrom needs the context of a handler or a step")
+func randomID(ctx context.Context, what, advice string) (string, error) {
+	if !core.IsRunning(ctx) {
+		return NewGID(), nil
 	}
-	return core.NamedID(branch, name), nil
+	// Another attempt may have sent it, so the caller must not pay in another way.
+	return "", afterEffect(usagef("%s was not sent, because it is in a handler or a step, which can be repeated. If an earlier version of your program ran this code without an id, first let its open calls finish on that version, or they pay twice. %s", what, advice))
 }
 
-const idAdvice = "Give it an id from your own data that differs for each payment and is the same in every retry, such as the id of an item, or one from assent.DeriveGID. Do not use a random id, or an index in a list"
-
-func (c conn) WithID(ctx context.Context, target string, send func(id string, isRemembered bool) error) error {
-	isTrigger := strings.HasPrefix(target, "trigger ")
-	// Another attempt may send it, so the caller must not pay in another way.
-	unsent := func(why any) error {
-		if isTrigger {
-			return afterEffect(usagef("a trigger without an id was not sent, because %v. Use TriggerWithID, with an id of at most 64 characters from your own data that differs for each run and is the same in every retry", why))
-		}
-		return afterEffect(usagef("a workflow or a signal without an id was not sent, because %v. %s", why, idAdvice))
-	}
-	if c.options.RequireIDs && !core.IsRunning(ctx) {
-		return send(NewGID(), false)
-	}
-	// Without the defaults, the id of a trigger is optional.
-	if c.options.RequireIDs && (c.rules.HasDefaults() || !isTrigger) {
-		return unsent("it is in a handler or a step, which can be repeated")
-	}
-	id, release, err := core.DeriveID(ctx, target)
-	if err != nil {
-		return unsent(err)
-	} else if id == "" {
-		return send(NewGID(), false)
-	}
-	blocker := errors.New("it did not return")
-	defer func() { release(blocker) }()
-	err = core.RememberIfPossible(true, func(isRemembered bool) error { return send(id, isRemembered) })
-	// After an error the position may be empty, or hold another request.
-	blocker = err
-	var refusal *Error
-	if errors.Is(err, ErrGIDTaken) || errors.As(err, &refusal) && refusal.Code == "SIGNAL_CONFLICT" {
-		// The earlier attempt may have made this very payment.
-		err = afterEffect(fmt.Errorf("%w. An earlier attempt of the call has used this id. %s", err, idAdvice))
-	} else if target != "" && errors.Is(err, ErrRefused) {
-		blocker = nil // The signal is too late, and so are the next ones.
-	}
-	return err
-}
-
-func (c conn) WithOwnGID(ctx context.Context, send func(isRemembered bool) error) error {
-	isRepeatable := core.IsRepeatable(ctx)
-	// A call can be retried for longer than the cluster keeps a finished transaction. Programs without RequireIDs may
-	// reuse their gids after that.
-	err := core.RememberIfPossible(isRepeatable && c.options.RequireIDs, send)
-	if isRepeatable && errors.Is(err, ErrGIDTaken) {
+func (c conn) Begin(ctx context.Context, gid string, send func(core.Origin) error) error {
+	origin := core.OriginOf(ctx, gid)
+	err := send(origin)
+	if origin.IsInCall() && errors.Is(err, ErrGIDTaken) {
 		return afterEffect(err) // An earlier attempt may have made this very payment.
 	}
 	return err

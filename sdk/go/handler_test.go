@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"assent.example/assent"
+	"assent.example/assent/durable"
 )
 
 type order struct {
@@ -33,7 +34,7 @@ func TestHandler(t *testing.T) {
 		"break":   errors.New("disk FAILURE"),
 		"in part": fmt.Errorf("wrapped: %w", errors.Join(assent.Fail("one"), unknown)),
 	}
-	handler := assent.Handler(func(ctx context.Context, in order) (string, error) {
+	handler := durable.Handler(durable.Unsigned{}, func(ctx context.Context, in order) (string, error) {
 		branch, _ := assent.BranchFrom(ctx)
 		return branch.GID + " " + in.Memo, errs[in.Memo]
 	}, assent.WithBodyLimit(100), assent.WithLogger(slog.New(slog.DiscardHandler)))
@@ -69,7 +70,7 @@ func TestHandler(t *testing.T) {
 // The cluster adds the branch behind the URL's own query. Taking the bank's branch_id for it would make a
 // barrier skip the second step at that bank.
 func TestAURLWithABranchParameterOfItsOwn(t *testing.T) {
-	handler := assent.VoidHandler(func(context.Context, any) error { return nil })
+	handler := durable.VoidHandler(durable.Unsigned{}, func(context.Context, any) error { return nil })
 	for own, want := range map[string]int{"branch_id=7": 400, "op=refund": 400, "gid=": 400, "trans_type=wire": 400, "op=action": 200, "bank=7": 200} {
 		w := httptest.NewRecorder()
 		handler.ServeHTTP(w, httptest.NewRequest("POST", "/?"+own+"&gid=g&trans_type=saga&branch_id=01&op=action", nil))
@@ -85,7 +86,7 @@ func TestANilBranchHidesTheOuterOne(t *testing.T) {
 }
 
 func TestValidateDoesNotBlockACompensation(t *testing.T) {
-	handler := assent.VoidHandler(func(context.Context, expired) error { return nil })
+	handler := durable.VoidHandler(durable.Unsigned{}, func(context.Context, expired) error { return nil })
 	for call, want := range map[[2]string]int{
 		{"action", `{"Cents":5}`}: 400, {"rollback", `{"Cents":5}`}: 200, {"compensate", `{"Cents":5,"Memo":""}`}: 200, {"confirm", `{"Cents":5}`}: 200,
 		{"rollback", `{}`}: 400, {"rollback", `{"Amount":5}`}: 400,
@@ -104,7 +105,7 @@ func (expired) Validate() error { return errors.New("it has expired") }
 
 func TestAHandlerKeepsTheDigitsOfAnID(t *testing.T) {
 	w := httptest.NewRecorder()
-	assent.Handler(func(_ context.Context, in any) (any, error) { return in, nil }).
+	durable.Handler(durable.Unsigned{}, func(_ context.Context, in any) (any, error) { return in, nil }).
 		ServeHTTP(w, httptest.NewRequest("POST", "/?gid=g&trans_type=saga&branch_id=01&op=action", strings.NewReader("[1873456789012345671]")))
 	equal(t, w.Body.String(), "[1873456789012345671]")
 }

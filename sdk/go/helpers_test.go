@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"assent.example/assent"
+	"assent.example/assent/durable"
+	"assent.example/assent/internal/core"
 )
 
 var kinds = []error{
@@ -84,13 +86,13 @@ func newClient(t *testing.T, options assent.Options) *assent.Client {
 		options.Endpoints = []string{down()}
 	}
 	options.Backoff, options.Logger = cmp.Or(options.Backoff, time.Millisecond), slog.New(slog.DiscardHandler)
-	client, err := assent.NewClient(options)
+	client, err := durable.NewClient(options)
 	is(t, err)
 	t.Cleanup(client.Close)
 	return client
 }
 
-// A service records its calls as "path body". Its responses depend on the path.
+// A service records its calls as "path body". Its responses depend on the path, and have a receipt.
 type service struct {
 	url   string
 	mu    sync.Mutex
@@ -104,6 +106,7 @@ func newService(t *testing.T, routes map[string]http.HandlerFunc) *service {
 		s.mu.Lock()
 		s.calls = append(s.calls, r.URL.Path+" "+string(body))
 		s.mu.Unlock()
+		w.Header().Set(core.ReceiptHeader, core.EmptyReceipt)
 		if route := routes[r.URL.Path]; route != nil {
 			route(w, r)
 		}
@@ -117,5 +120,13 @@ func (s *service) got(t *testing.T, want ...string) {
 	defer s.mu.Unlock()
 	if !slices.Equal(s.calls, want) {
 		t.Fatalf("got the calls %q, want %q", s.calls, want)
+	}
+}
+
+// bare takes the receipt out of a service's response.
+func bare(next http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Del(core.ReceiptHeader)
+		next(w, r)
 	}
 }

@@ -8,20 +8,8 @@ import (
 	"time"
 
 	"assent.example/assent"
-	"assent.example/assent/assenttest"
-	"assent.example/assent/internal/core"
+	"assent.example/assent/durable"
 )
-
-// The check-back reads only the first barrier, so the cluster will abort this message.
-func TestASenderThatSkipsTheFirstBarrierHasNotSucceeded(t *testing.T) {
-	client := assenttest.Start(t).NewClient(assent.Options{})
-	msg := assent.Msg{Steps: []assent.MsgStep{{Action: assent.NoCall}}, CheckBack: serve(t, reply(500, ""))}
-	is(t, client.DoAndSubmit(t.Context(), "g", msg, func(ctx context.Context) error {
-		end, err := core.ScopeFrom(ctx).StartBarrier(2, nil)
-		end(true)
-		return err
-	}), assent.ErrOutcomeUnknown)
-}
 
 func TestASagaThatDoesNotEndNamesItsLastError(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
@@ -57,6 +45,6 @@ func TestADurationWithoutAUnit(t *testing.T) {
 		is(t, err, assent.ErrUsage)
 		says(t, err, "time.Second")
 	}
-	_, err := assent.NewClient(assent.Options{Endpoints: []string{"http://a"}, TotalTimeout: 30})
+	_, err := durable.NewClient(assent.Options{Endpoints: []string{"http://a"}, TotalTimeout: 30})
 	says(t, err, "TotalTimeout")
 }

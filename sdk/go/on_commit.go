@@ -52,8 +52,8 @@ func (conn) CheckOnCommit(id, checkBack string) error {
 	return errors.Join(checkGID(id), err)
 }
 
-func (c conn) PrepareAttempt(ctx context.Context, id, gid, checkBack string, content any) (core.EndAttempt, error) {
-	route, body, err := c.attemptRequest(id, gid, checkBack, content)
+func (c conn) PrepareAttempt(ctx context.Context, id, gid, checkBack string, origin core.Origin, content any) (core.EndAttempt, error) {
+	route, body, err := c.attemptRequest(id, gid, checkBack, origin, content)
 	if err != nil {
 		return nil, err
 	}
@@ -73,20 +73,20 @@ func (c conn) PrepareAttempt(ctx context.Context, id, gid, checkBack string, con
 	}, nil
 }
 
-func (c conn) attemptRequest(id, gid, checkBack string, content any) (route string, body any, err error) {
+func (c conn) attemptRequest(id, gid, checkBack string, origin core.Origin, content any) (route string, body any, err error) {
 	if msg, isMessage := content.(Msg); isMessage {
 		if msg.CheckBack != "" && msg.CheckBack != checkBack {
 			return "", nil, usagef("a message on commit has the check-back of its outbox, so leave Msg.CheckBack empty")
 		}
 		msg.CheckBack = checkBack
 		prepared, err := msg.body(gid)
-		return prepare, prepared.under(c.rules), errors.Join(err, msg.Options.checkOnCommit())
+		return prepare, c.startOf(prepared, origin), errors.Join(err, msg.Options.checkOnCommit())
 	}
 	start, startRoute := content.(core.Start), "startWorkflow"
 	if saga, isSaga := start.Body.(Saga); isSaga {
 		startRoute, start.Headers = submit, saga.Options.Headers
 		submitted, problem := saga.body(id)
-		start.Body, err = submitted.under(c.rules), errors.Join(problem, saga.Options.checkOnCommit())
+		start.Body, err = c.startOf(submitted, origin), errors.Join(problem, saga.Options.checkOnCommit())
 	}
 	// The check-back gets the application's headers, but not the start's options.
 	headers := maps.Clone(start.Headers)
@@ -94,7 +94,7 @@ func (c conn) attemptRequest(id, gid, checkBack string, content any) (route stri
 	return "prepareStart", map[string]any{
 		"gid": gid, "query_prepared": checkBack,
 		// A stray 200 must not start what has never committed.
-		"branch_headers": core.WithRequiredReceipt(c.rules.Mark(headers)),
+		"branch_headers": core.WithRequiredReceipt(core.Marked(headers)),
 		"start":          map[string]any{"route": startRoute, "body": start.Body},
 	}, err
 }
@@ -117,8 +117,6 @@ func notPrepared(ctx context.Context, id, route string, err error) error {
 	switch isStart := route != prepare; {
 	case isStart && (e.kind == ErrGIDTaken || e.kind == ErrRefused || e.kind == ErrAlreadyEnded):
 		e.kind, e.Message = ErrGIDTaken, fmt.Sprintf("nothing has committed, because gid %s belongs to another transaction: %s", id, cause.Message)
-	case isStart && e.Status == http.StatusNotFound:
-		e.kind, e.Message = ErrInvalidRequest, "nothing has committed, because StartOnCommit needs Assent 1.0.0-rc.5 or later: "+cause.Message
 	case e.kind == context.DeadlineExceeded && ctx.Err() == nil:
 		e.kind = ErrUnavailable
 	}

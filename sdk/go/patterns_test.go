@@ -13,6 +13,7 @@ import (
 
 	"assent.example/assent"
 	"assent.example/assent/assenttest"
+	"assent.example/assent/durable"
 )
 
 func statusOf(t *testing.T, node *assenttest.Node, gid string) assent.Status {
@@ -193,7 +194,7 @@ func TestTCC(t *testing.T) {
 	t.Run("nests", func(t *testing.T) {
 		s := newService(t, routes)
 		outer := at(s, "")
-		outer.Try = serve(t, assent.VoidHandler(func(ctx context.Context, _ int) error {
+		outer.Try = serve(t, durable.VoidHandler(durable.Unsigned{}, func(ctx context.Context, _ int) error {
 			tcc, err := node.NewClient(assent.Options{}).JoinTCC(ctx)
 			if err != nil {
 				return err
@@ -226,28 +227,30 @@ func TestMsg(t *testing.T) {
 		s.got(t, "/a 1", "/a 1")
 	})
 
-	for name, test := range map[string]struct {
-		checkBack int
-		returned  error
-		want      []error
-		status    assent.Status
-	}{
-		"committed":                 {200, nil, nil, assent.StatusSucceeded},
-		"a failure after a commit":  {200, assent.Fail("late"), []error{assent.ErrOutcomeUnknown}, assent.StatusSucceeded},
-		"refused":                   {409, assent.Fail("no"), []error{assent.ErrFailure}, assent.StatusFailed},
-		"nil without a commit":      {409, nil, []error{assent.ErrUsage}, assent.StatusFailed},
-		"refused, and no response":  {500, assent.Fail("no"), []error{assent.ErrFailure, assent.ErrOutcomeUnknown}, assent.StatusPrepared},
-		"an error, and no response": {500, errors.New("lost"), []error{assent.ErrOutcomeUnknown}, assent.StatusPrepared},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := newService(t, map[string]http.HandlerFunc{"/check": reply(test.checkBack, "")})
-			msg := assent.Msg{Steps: []assent.MsgStep{{Action: s.url}}, CheckBack: s.url + "/check", Options: assent.TxOptions{Timeout: 1000 * time.Hour}}
-			ctx, cancel := context.WithCancel(t.Context())
-			defer cancel()
-			is(t, client.DoAndSubmit(ctx, name, msg, func(context.Context) error { cancel(); return test.returned }), test.want...)
-			equal(t, statusOf(t, node, name), test.status)
-		})
-	}
+	t.Run("is sent once by a submit after its prepare", func(t *testing.T) {
+		s := newService(t, nil)
+		msg := assent.Msg{Steps: []assent.MsgStep{{Action: s.url + "/to", Payload: 1}}, CheckBack: s.url + "/check"}
+		is(t, client.PrepareMsg(t.Context(), "prepared", msg))
+		equal(t, statusOf(t, node, "prepared"), assent.StatusPrepared)
+		is(t, client.SubmitMsg(t.Context(), "prepared", msg))
+		node.Skip(time.Hour)
+		is(t, client.SubmitMsg(t.Context(), "prepared", msg))
+		is(t, client.PrepareMsg(t.Context(), "prepared", msg), assent.ErrRefused, assent.ErrOutcomeUnknown)
+		msg.Steps[0].Payload = 2
+		is(t, client.PrepareMsg(t.Context(), "prepared", msg), assent.ErrGIDTaken)
+		s.got(t, "/to 1")
+	})
+
+	t.Run("needs another gid once its check-back has aborted it", func(t *testing.T) {
+		s := newService(t, map[string]http.HandlerFunc{"/check": reply(409, "")})
+		msg := assent.Msg{Steps: []assent.MsgStep{{Action: s.url + "/to"}}, CheckBack: s.url + "/check"}
+		is(t, client.PrepareMsg(t.Context(), "aborted", msg))
+		node.Skip(time.Hour)
+		err := client.PrepareMsg(t.Context(), "aborted", msg)
+		is(t, err, assent.ErrRefused)
+		says(t, err, "needs a new gid")
+		s.got(t, "/check ")
+	})
 
 	t.Run("is checked back if its sender is gone", func(t *testing.T) {
 		s := newService(t, nil)

@@ -27,7 +27,7 @@ type wirePayload string
 
 func (p wirePayload) isText() bool { return utf8.ValidString(string(p)) }
 
-// MarshalJSON writes an object for bytes that a JSON string would change. dtm and older nodes reject that object.
+// MarshalJSON writes an object for bytes that a JSON string would change. dtm rejects that object.
 func (p wirePayload) MarshalJSON() ([]byte, error) {
 	if p.isText() {
 		return core.Marshal(string(p))

@@ -60,7 +60,7 @@ type Transaction struct {
 
 const outcomeNone = "none"
 
-// leavesEffects is for a transaction that rolls back. dtm and older nodes state no outcome, so there it follows from
+// leavesEffects is for a transaction that rolls back. dtm states no outcome, so there it follows from
 // the branches.
 func (t *Transaction) leavesEffects() bool {
 	if t.Outcome != "" {
@@ -182,10 +182,9 @@ func (c *Client) Query(ctx context.Context, gid string) (*Transaction, error) {
 // A record also has the work of a transaction, unless that is too large for the response.
 type record struct {
 	Transaction
-	Steps     []map[string]json.RawMessage `json:"steps"`
-	Payloads  []string                     `json:"payloads"`
-	Omitted   []string                     `json:"omitted"`
-	CheckBack string                       `json:"query_prepared"`
+	Steps    []map[string]json.RawMessage `json:"steps"`
+	Payloads []string                     `json:"payloads"`
+	Omitted  []string                     `json:"omitted"`
 	// IsStartRefused says that the gid which this message should start was taken after its prepare.
 	IsStartRefused bool `json:"start_refused"`
 }

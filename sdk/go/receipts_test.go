@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -19,7 +18,7 @@ func once(status int) http.HandlerFunc {
 	var hasAnswered atomic.Bool
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !hasAnswered.Swap(true) {
-			reply(status, `{"code":500}`)(w, r)
+			bare(reply(status, `{"code":500}`))(w, r)
 			return
 		}
 		branch, err := assent.BranchFromRequest(r)
@@ -27,62 +26,83 @@ func once(status int) http.HandlerFunc {
 	}
 }
 
-func TestRequireReceipt(t *testing.T) {
+func TestReceipts(t *testing.T) {
 	node := assenttest.Start(t)
-	required, yes, no := assent.TxOptions{RequireReceipt: true, GIDRetention: time.Hour}, true, false
+	// The test kit's client would fail the test for the missing receipts.
+	client, yes, no := newClient(t, assent.Options{Endpoints: []string{node.URL}}), true, false
 
 	t.Run("a step follows its own option, or else the transaction's", func(t *testing.T) {
-		s := newService(t, map[string]http.HandlerFunc{"/a": once(409), "/b": once(200), "/c": once(200), "/d": once(200)})
-		is(t, node.NewClient(assent.Options{}).SubmitSaga(t.Context(), "saga", assent.Saga{Options: required, Steps: []assent.SagaStep{
+		s := newService(t, map[string]http.HandlerFunc{"/a": once(409), "/b": once(200), "/c": once(409), "/d": once(200)})
+		is(t, client.SubmitSaga(t.Context(), "saga", assent.Saga{Steps: []assent.SagaStep{
 			{Action: s.url + "/a", Compensate: assent.NoCall}, {Action: s.url + "/b", Compensate: assent.NoCall, RequireReceipt: &no},
 		}}))
 		node.Skip(time.Minute)
-		is(t, node.NewClient(assent.Options{}).SubmitMsg(t.Context(), "msg", assent.Msg{Steps: []assent.MsgStep{{Action: s.url + "/c", RequireReceipt: &yes}, {Action: s.url + "/d"}}}))
+		is(t, client.SubmitSaga(t.Context(), "without", assent.Saga{Options: assent.TxOptions{WithoutReceipts: true}, Steps: []assent.SagaStep{
+			{Action: s.url + "/c", Compensate: assent.NoCall, RequireReceipt: &yes}, {Action: s.url + "/d", Compensate: assent.NoCall},
+		}}))
 		node.Skip(time.Minute)
 		s.got(t, "/a null", "/a null", "/b null", "/c null", "/c null", "/d null")
 	})
 
-	t.Run("a try without one has an unknown outcome", func(t *testing.T) {
-		for at, status := range []int{200, 409, 200} {
-			s, isOwn := newService(t, map[string]http.HandlerFunc{"/try": once(status), "/cancel": once(200)}), at == 2
-			branch := assent.TCCBranch{Try: s.url + "/try", Confirm: s.url + "/confirm", Cancel: s.url + "/cancel"}
-			run := func(gid string) error {
-				return node.NewClient(assent.Options{}).RunTCC(t.Context(), gid, assent.TxOptions{RequireReceipt: !isOwn}, func(ctx context.Context, tcc *assent.TCC) error {
-					if isOwn {
-						tcc.RequireReceipt()
-					}
-					return tcc.Try(ctx, branch, nil)
-				})
-			}
-			err := run(fmt.Sprint("tcc-", at))
-			is(t, err, assent.ErrOutcomeUnknown)
-			says(t, err, "without the required receipt")
-			node.Skip(time.Minute)
-			if isOwn {
-				s.got(t, "/try null", "/cancel null")
-				is(t, run("tcc-again"))
+	try := func(branch assent.TCCBranch) error {
+		branch.Confirm, branch.Cancel = assent.NoCall, assent.NoCall
+		return client.RunTCC(t.Context(), assent.NewGID(), assent.TxOptions{}, func(ctx context.Context, tcc *assent.TCC) error {
+			return tcc.Try(ctx, branch, nil)
+		})
+	}
+	for name, c := range map[string]struct {
+		status    int
+		branch    assent.TCCBranch
+		isRetried bool
+	}{
+		"is sent once after a success without one": {200, assent.TCCBranch{}, false},
+		"is retried if it declares a barrier":      {200, assent.TCCBranch{UsesBarrier: true}, true},
+		"is retried after a refusal without one":   {409, assent.TCCBranch{}, true},
+		"is not retried with SendOnce":             {409, assent.TCCBranch{SendOnce: true}, false},
+	} {
+		t.Run("a try "+name, func(t *testing.T) {
+			s := newService(t, map[string]http.HandlerFunc{"/try": once(c.status)})
+			c.branch.Try = s.url + "/try"
+			if err := try(c.branch); c.isRetried {
+				is(t, err)
+				s.got(t, "/try null", "/try null")
 			} else {
-				s.got(t, "/try null", "/cancel null", "/cancel null")
+				is(t, err, assent.ErrOutcomeUnknown)
+				says(t, err, "without the required receipt")
+				s.got(t, "/try null")
+			}
+		})
+	}
+
+	t.Run("a try is retried with no count on a route that has sent one, until 1,024 others have", func(t *testing.T) {
+		var strays atomic.Int32
+		gateway := func(w http.ResponseWriter, _ *http.Request) {
+			if strays.Add(-1) >= 0 {
+				w.Header().Del(core.ReceiptHeader)
 			}
 		}
+		s := newService(t, map[string]http.HandlerFunc{"/try": gateway, "/other": gateway})
+		after := func(count int32, path string) error {
+			strays.Store(count)
+			return try(assent.TCCBranch{Try: s.url + path})
+		}
+		is(t, after(0, "/try?seat=1"))
+		is(t, after(4, "/try?seat=2"))
+		is(t, after(1, "/other"), assent.ErrOutcomeUnknown)
+		for n := range 1024 {
+			core.Of(client).Call(t.Context(), core.Call{URL: fmt.Sprint(s.url, "/", n)})
+		}
+		is(t, after(1, "/try"), assent.ErrOutcomeUnknown)
 	})
 
 	t.Run("a check-back without one delivers nothing", func(t *testing.T) {
 		s := newService(t, nil)
-		msg := assent.Msg{Options: required, Steps: []assent.MsgStep{{Action: s.url + "/receive"}}, CheckBack: serve(t, reply(200, `{"code":500}`))}
-		is(t, node.NewClient(assent.Options{}).DoAndSubmit(t.Context(), "checked", msg, func(context.Context) error { return assent.ErrFailure }), assent.ErrFailure, assent.ErrOutcomeUnknown)
+		msg := assent.Msg{Steps: []assent.MsgStep{{Action: s.url + "/receive"}}, CheckBack: serve(t, reply(200, `{"code":500}`))}
+		is(t, client.PrepareMsg(t.Context(), "checked", msg))
 		node.Skip(time.Minute)
-		equal(t, statusOf(t, node, "checked"), assent.StatusPrepared)
+		found, err := client.Query(t.Context(), "checked")
+		is(t, err)
+		equal(t, found.Status, assent.StatusPrepared)
 		s.got(t)
 	})
-}
-
-func TestOnlyASuccessReportsAMessage(t *testing.T) {
-	for receipt, err := range map[string]error{"00": nil, "none": assent.ErrFailure} {
-		ctx := assent.WithBranch(t.Context(), &assent.Branch{GID: "g", TransType: "saga", BranchID: "01", Op: "action"})
-		core.ScopeFrom(ctx).NoteOtherCommit()
-		response := httptest.NewRecorder()
-		assent.RespondContext(ctx, response, err)
-		equal(t, response.Header().Get(core.ReceiptHeader), receipt)
-	}
 }

@@ -17,46 +17,6 @@ import (
 func TestARepeatedGID(t *testing.T) {
 	node := assenttest.Start(t)
 	client := node.NewClient(assent.Options{})
-	msgOf := func(s *service, payload int) assent.Msg {
-		return assent.Msg{Steps: []assent.MsgStep{{Action: s.url + "/to", Payload: payload}}, CheckBack: s.url + "/check"}
-	}
-	commit := func(context.Context) error { return nil }
-	never := func(context.Context) error { panic("the function ran again") }
-
-	t.Run("settles a message whose outcome was unknown", func(t *testing.T) {
-		s := newService(t, nil)
-		is(t, client.DoAndSubmit(t.Context(), t.Name(), msgOf(s, 1), func(context.Context) error { return errors.New("lost") }), assent.ErrOutcomeUnknown)
-		node.Skip(0)
-		is(t, client.DoAndSubmit(t.Context(), t.Name(), msgOf(s, 1), never))
-		is(t, client.DoAndSubmit(t.Context(), t.Name(), msgOf(s, 2), never), assent.ErrGIDTaken)
-		s.got(t, "/check ", "/to 1")
-	})
-
-	t.Run("waits for the delivery only if it is asked to", func(t *testing.T) {
-		msg := msgOf(newService(t, nil), 1)
-		msg.Delay = time.Hour
-		is(t, client.DoAndSubmit(t.Context(), t.Name(), msg, commit))
-		is(t, client.DoAndSubmit(t.Context(), t.Name(), msg, never))
-		msg.Options.WaitResult = true
-		is(t, client.DoAndSubmit(t.Context(), t.Name(), msg, never), assent.ErrRefused, assent.ErrOutcomeUnknown)
-		node.Skip(2 * time.Hour)
-		is(t, client.DoAndSubmit(t.Context(), t.Name(), msg, never))
-	})
-
-	t.Run("is no success after a message without a local transaction", func(t *testing.T) {
-		msg := msgOf(newService(t, nil), 1)
-		is(t, client.SubmitMsg(t.Context(), t.Name(), assent.Msg{Steps: msg.Steps}))
-		is(t, client.DoAndSubmit(t.Context(), t.Name(), msg, never), assent.ErrRefused, assent.ErrOutcomeUnknown)
-	})
-
-	t.Run("says that an aborted message needs another gid", func(t *testing.T) {
-		msg := msgOf(newService(t, map[string]http.HandlerFunc{"/check": reply(409, "")}), 1)
-		says(t, client.DoAndSubmit(t.Context(), t.Name(), msg, commit), "used no barrier")
-		err := client.DoAndSubmit(t.Context(), t.Name(), msg, never)
-		is(t, err, assent.ErrRefused)
-		says(t, err, "needs a new gid")
-	})
-
 	t.Run("reports no cancelled TCC after a twin has submitted it", func(t *testing.T) {
 		s := newService(t, nil)
 		try := func(ctx context.Context, tcc *assent.TCC) error {
@@ -73,7 +33,7 @@ func TestARepeatedGID(t *testing.T) {
 
 func TestAGIDThatAHandlerStartsIsRemembered(t *testing.T) {
 	node := assenttest.Start(t, "--retention.finishedMs", "86400000", "--retention.purgeIntervalMs", "100")
-	client, s := node.NewClient(assent.Options{RequireIDs: true}), newService(t, nil)
+	client, s := node.NewClient(assent.Options{}), newService(t, nil)
 	inHandler := assent.WithBranch(t.Context(), &assent.Branch{GID: "g", TransType: "saga", BranchID: "01", Op: "action"})
 	saga := func(ctx context.Context, gid string, options assent.TxOptions) error {
 		return client.RunSaga(ctx, gid, assent.Saga{Steps: []assent.SagaStep{{Action: s.url, Compensate: s.url}}, Options: options})
@@ -111,23 +71,6 @@ func TestAGIDThatAHandlerStartsIsRemembered(t *testing.T) {
 	}
 }
 
-func TestAHandlersStartGoesWithoutTheRetentionOnAnOldNode(t *testing.T) {
-	for _, message := range []string{
-		"Assent-Options has no field gid_retention_ms_min",
-		"it has a gid retention, and this needs cluster version 14",
-		"it has labels or options of steps, and this needs cluster version 9",
-	} {
-		client := newClient(t, assent.Options{RequireIDs: true, Endpoints: []string{serve(t, func(w http.ResponseWriter, r *http.Request) {
-			if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), "gid_retention_ms_min") {
-				reply(400, `{"message":"`+message+`"}`)(w, r)
-			} else {
-				reply(200, `{"dtm_result":"SUCCESS"}`)(w, r)
-			}
-		})}})
-		is(t, client.SubmitMsg(delivery(t), "msg", assent.Msg{Steps: []assent.MsgStep{{Action: "http://127.0.0.1:1"}}}))
-	}
-}
-
 // delivery returns the context of one more attempt of the same call.
 func delivery(t *testing.T) context.Context {
 	return assent.WithBranch(t.Context(), &assent.Branch{GID: "g", TransType: "saga", BranchID: "01", Op: "action"})
@@ -159,9 +102,7 @@ func TestInAHandlerAnotherAttemptMayTrigger(t *testing.T) {
 	for status, code := range map[int]string{404: "NO_SUCH_THING", 422: "NOT_POSSIBLE", 400: "BAD_REQUEST"} {
 		rejection := reply(status, `{"code":"`+code+`","message":"no"}`)
 		schedule := newClient(t, assent.Options{Endpoints: []string{serve(t, rejection)}}).Schedule("bonus")
-		_, err := schedule.Trigger(delivery(t))
-		equal(t, errors.Is(err, assent.ErrOutcomeUnknown), status != 400)
-		_, err = schedule.TriggerWithID(delivery(t), "a")
+		_, err := schedule.TriggerWithID(delivery(t), "a")
 		equal(t, errors.Is(err, assent.ErrOutcomeUnknown), status != 400)
 		equal(t, errors.Is(err, assent.ErrNotFound), status == 404)
 		_, err = schedule.TriggerWithID(t.Context(), "a")
@@ -169,21 +110,19 @@ func TestInAHandlerAnotherAttemptMayTrigger(t *testing.T) {
 	}
 }
 
-func TestUnderTheDefaultsATriggerInAHandlerNeedsAnID(t *testing.T) {
-	endpoints := []string{serve(t, reply(200, `{"gid":"bonus-1"}`))}
-	for defaults, isSent := range map[assent.Defaults]bool{"": true, assent.Defaults1_0: false} {
-		schedule := newClient(t, assent.Options{Endpoints: endpoints, Defaults: defaults, RequireIDs: true}).Schedule("bonus")
-		_, err := schedule.Trigger(delivery(t))
-		equal(t, err == nil, isSent)
-		equal(t, err != nil && strings.Contains(err.Error(), "TriggerWithID"), !isSent)
-		_, err = schedule.Trigger(t.Context())
-		is(t, err)
-	}
+func TestATriggerInAHandlerNeedsAnID(t *testing.T) {
+	schedule := newClient(t, assent.Options{Endpoints: []string{serve(t, reply(200, `{"gid":"bonus-1"}`))}}).Schedule("bonus")
+	_, err := schedule.Trigger(delivery(t))
+	is(t, err, assent.ErrUsage, assent.ErrOutcomeUnknown)
+	says(t, err, "TriggerWithID")
+	says(t, err, "let its open calls finish")
+	_, err = schedule.Trigger(t.Context())
+	is(t, err)
 }
 
 func TestWorkThatOutlivesItsCallIsRememberedOnlyAfterAFailure(t *testing.T) {
 	asks := make(chan bool, 1)
-	client := newClient(t, assent.Options{RequireIDs: true, Endpoints: []string{serve(t, func(w http.ResponseWriter, r *http.Request) {
+	client := newClient(t, assent.Options{Endpoints: []string{serve(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		asks <- strings.Contains(string(body), "gid_retention_ms_min")
 		reply(200, `{"dtm_result":"SUCCESS"}`)(w, r)

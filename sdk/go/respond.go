@@ -8,26 +8,6 @@ import (
 	"assent.example/assent/internal/core"
 )
 
-// Respond writes a branch's response: 200 for nil, 409 for a failure (see [IsFailure]), 425 for
-// [ErrOngoing], and otherwise 500, which the cluster retries. The body has the error's text.
-//
-// Deprecated: Use [RespondContext]. This function sends no receipt, and only behind a signature.Verifier does it refuse
-// a late retry.
-func Respond(w http.ResponseWriter, err error) {
-	switch {
-	case err == nil:
-		core.WriteFields(w, http.StatusOK, map[string]string{"dtm_result": "SUCCESS"})
-	case IsFailure(err):
-		core.WriteRefusal(w, err)
-	case errors.Is(err, ErrOngoing):
-		core.WriteFields(w, http.StatusTooEarly, map[string]string{"dtm_result": "ONGOING", "message": core.WithoutReservedWords(err.Error())})
-	case errors.Is(err, ErrFailure) && !errors.Is(err, ErrOutcomeUnknown):
-		respondError(w, http.StatusInternalServerError, core.MixedRefusal+err.Error())
-	default:
-		respondError(w, http.StatusInternalServerError, err.Error())
-	}
-}
-
 // RespondContext writes a branch's response: 200 for nil, 409 for a failure (see [IsFailure]), 425 for [ErrOngoing], and
 // otherwise 500, which the cluster retries. The response has the barrier's receipt and the verdict, so that no
 // middleware can turn an error into a success. Ctx is the result of [WithBranch].
@@ -36,8 +16,10 @@ func RespondContext(ctx context.Context, w http.ResponseWriter, err error) {
 	if err == nil {
 		err = RefuseIfCompensated(ctx)
 	}
-	injectReceiptFor(ctx, w.Header(), err)
-	Respond(w, err)
+	if scope := core.ScopeFrom(ctx); scope != nil {
+		w.Header().Set(core.ReceiptHeader, scope.Receipt())
+	}
+	respond(w, err)
 }
 
 // RefuseIfCompensated returns a failure if a barrier has skipped this action or try, and has its compensation on
@@ -51,20 +33,21 @@ func RefuseIfCompensated(ctx context.Context) error { return core.ScopeFrom(ctx)
 // function returns a failure, so that a transaction which requires receipts does not count the response as a success.
 func InjectReceipt(ctx context.Context, header http.Header) {
 	if scope := core.ScopeFrom(ctx); scope != nil && scope.Compensated() == nil {
-		header.Set(core.ReceiptHeader, scope.OwnReceipt())
-	}
-}
-
-// injectReceiptFor reports a message's barrier call only with a success. With a refusal, the cluster would take that
-// call for a stored refusal.
-func injectReceiptFor(ctx context.Context, header http.Header, err error) {
-	if scope := core.ScopeFrom(ctx); scope != nil && err == nil {
 		header.Set(core.ReceiptHeader, scope.Receipt())
-	} else if scope != nil {
-		header.Set(core.ReceiptHeader, scope.OwnReceipt())
 	}
 }
 
-func respondError(w http.ResponseWriter, status int, message string) {
-	core.WriteFields(w, status, map[string]string{"message": core.WithoutReservedWords(message)})
+func respond(w http.ResponseWriter, err error) {
+	switch {
+	case err == nil:
+		core.WriteFields(w, http.StatusOK, map[string]string{"dtm_result": "SUCCESS"})
+	case IsFailure(err):
+		core.WriteRefusal(w, err)
+	case errors.Is(err, ErrOngoing):
+		core.WriteFields(w, http.StatusTooEarly, map[string]string{"dtm_result": "ONGOING", "message": core.WithoutReservedWords(err.Error())})
+	case errors.Is(err, ErrFailure) && !errors.Is(err, ErrOutcomeUnknown):
+		core.WriteError(w, http.StatusInternalServerError, core.MixedRefusal+err.Error())
+	default:
+		core.WriteError(w, http.StatusInternalServerError, err.Error())
+	}
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"assent.example/assent"
+	"assent.example/assent/durable"
 	"assent.example/assent/internal/core"
 )
 
@@ -60,7 +61,7 @@ func TestAClientCertificateRotatesOneFileAtATime(t *testing.T) {
 	url, authorities := certificateEcho(t)
 	chain, key := newCertificate(t, "old")
 	warnings := make(logLines, 10)
-	client, err := assent.NewClient(assent.Options{
+	client, err := durable.NewClient(assent.Options{
 		Endpoints: []string{down()}, Logger: slog.New(slog.NewTextHandler(warnings, nil)),
 		Targets: []assent.Target{{Origin: url, Certificate: &assent.TargetCertificate{Chain: write("chain", chain), PrivateKey: write("key", key), Authorities: authorities}}},
 	})

@@ -34,7 +34,7 @@ type Schedule struct {
 	Cron, TimeZone string
 	// Every is an interval of whole seconds, counted from 1970 in UTC. Offset shifts it.
 	Every, Offset time.Duration
-	// Overlap is required under [Defaults1_0], and is otherwise OverlapSkip by default.
+	// Overlap is required.
 	Overlap Overlap
 	// CatchupWindow is how late an occurrence may start, as after an outage. The default is a day.
 	CatchupWindow time.Duration
@@ -50,7 +50,7 @@ func (c *Client) ScheduleSaga(ctx context.Context, schedule Schedule, saga Saga)
 	if err != nil {
 		return err
 	}
-	return declareSchedule(ctx, conn{c}, schedule, body.under(c.rules))
+	return declareSchedule(ctx, conn{c}, schedule, c.startOf(body, core.Origin{}))
 }
 
 // ScheduleMsg creates or updates a schedule that submits the message.
@@ -59,7 +59,7 @@ func (c *Client) ScheduleMsg(ctx context.Context, schedule Schedule, msg Msg) er
 	if err != nil {
 		return err
 	}
-	return declareSchedule(ctx, conn{c}, schedule, body.under(c.rules))
+	return declareSchedule(ctx, conn{c}, schedule, c.startOf(body, core.Origin{}))
 }
 
 func init() {
@@ -69,7 +69,7 @@ func init() {
 }
 
 func declareSchedule(ctx context.Context, c core.Conn, s Schedule, transaction any) error {
-	if s.Overlap == "" && c.Rules().HasDefaults() {
+	if s.Overlap == "" {
 		return usagef("the schedule %s needs an Overlap. OverlapBufferAll runs every occurrence, one at a time, and OverlapSkip drops one that comes during a run", s.ID)
 	}
 	var fields map[string]json.RawMessage
@@ -81,7 +81,6 @@ func declareSchedule(ctx context.Context, c core.Conn, s Schedule, transaction a
 		return usagef("the transaction cannot be sent as JSON: %v", err)
 	}
 	delete(fields, "gid")
-	// Older nodes refuse unknown fields elsewhere.
 	fields["stable_gids"] = json.RawMessage("true")
 	body := struct {
 		Cron            string                     `json:"cron,omitempty"`
@@ -97,11 +96,6 @@ func declareSchedule(ctx context.Context, c core.Conn, s Schedule, transaction a
 	var reply struct{ Warnings []string }
 	handle := &ScheduleHandle{s.ID, c}
 	err = handle.send(ctx, "", body, &reply)
-	// An older node ignores this field in a start, but rejects it here.
-	if err != nil && strings.Contains(err.Error(), "unknown field") && strings.Contains(err.Error(), "all_or_nothing") {
-		delete(fields, "all_or_nothing")
-		err = handle.send(ctx, "", body, &reply)
-	}
 	for _, warning := range reply.Warnings {
 		c.Logger().WarnContext(ctx, warning, "schedule", s.ID)
 	}
@@ -169,17 +163,18 @@ func (h *ScheduleHandle) Resume(ctx context.Context) error {
 	return h.send(ctx, "/resume", struct{}{}, nil)
 }
 
-// Trigger queues one extra run, which starts once the last run has ended.
+// Trigger queues one extra run, which starts once the last run has ended. A handler or a step needs
+// [ScheduleHandle.TriggerWithID].
 func (h *ScheduleHandle) Trigger(ctx context.Context) (gid string, err error) {
-	err = h.conn.WithID(ctx, "trigger "+h.id, func(id string, _ bool) (err error) {
-		if !core.IsRepeatable(ctx) {
-			// With this prefix, the run's gid has its time instead of the id's hash.
-			id = "assent-random:" + id
-		}
-		gid, err = h.TriggerWithID(ctx, id)
-		return err
-	})
-	return gid, err
+	id, err := randomID(ctx, "a trigger without an id", "Use TriggerWithID, with an id of at most 64 characters from your own data that differs for each run and is the same in every retry")
+	if err != nil {
+		return "", err
+	}
+	if !core.IsRepeatable(ctx) {
+		// With this prefix, the run's gid has its time instead of the id's hash.
+		id = "assent-random:" + id
+	}
+	return h.TriggerWithID(ctx, id)
 }
 
 // TriggerWithID is Trigger with an idempotency key of up to 64 characters. A repeat within 90 days gets the first run's gid.

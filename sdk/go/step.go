@@ -9,7 +9,7 @@ import (
 	"assent.example/assent/internal/core"
 )
 
-// stepBody has its options as objects, which dtm and older nodes reject instead of ignoring them.
+// stepBody has its options as objects, which dtm rejects instead of ignoring them.
 type stepBody struct {
 	Action             string            `json:"action"`
 	Compensate         *string           `json:"compensate,omitempty"`
@@ -36,7 +36,7 @@ type stepBody struct {
 	UndoneIf       jsonText[UndoneIf]       `json:"compensate_undone_if,omitzero"`
 }
 
-// jsonText sends an option of a step as a string, which an older node ignores. It would reject an object.
+// jsonText sends an option of a step as a string of JSON, as the protocol has it.
 type jsonText[T any] struct{ value *T }
 
 func (j jsonText[T]) MarshalText() ([]byte, error) { return core.Marshal(j.value) }

@@ -24,8 +24,6 @@ const (
 	tccTimeout    = 35 * time.Second
 	tryBackoffMin = 100 * time.Millisecond
 	tryBackoffMax = 2 * time.Second
-	// A service without a barrier executes each of these.
-	bareSuccessesMax = 3
 
 	cancelledAdvice = `. A handler or a step goes on under a new gid with a counter, such as DeriveGID(ctx, "booking-2"), once Query shows that this TCC has failed with the outcome none. See "Go on after a cancelled TCC" in the guide`
 )
@@ -43,8 +41,7 @@ type TCC struct {
 	// retriesEnd is the latest time at which the retry of a try begins.
 	retriesEnd time.Time
 
-	// receipts is a core.Switch.
-	receipts atomic.Int32
+	withoutReceipts atomic.Bool
 }
 
 // A TCCBranch needs all three URLs. Use [NoCall] where there is nothing to do.
@@ -53,8 +50,8 @@ type TCCBranch struct {
 	// Payload goes to all three. A []byte is sent as it is, and anything else as JSON.
 	Payload any
 	// UsesBarrier declares that Try is safe to retry, as it is behind a barrier. It is then retried while its outcome
-	// is unknown, until shortly before the transaction's timeout. Under [Defaults1_0], so is every try that needs a
-	// receipt. Any other is sent once.
+	// is unknown, until shortly before the transaction's timeout. So is every try that needs a receipt, but after a success
+	// without one only if its route has sent this client a receipt before. Any other try is sent once.
 	UsesBarrier bool
 	// SendOnce turns those retries off.
 	SendOnce bool
@@ -88,7 +85,7 @@ func (c *Client) RunTCC(ctx context.Context, gid string, options TxOptions, fn f
 		return err
 	}
 	tcc := &TCC{client: c, gid: gid, headers: options.Headers, protocol: body.Protocol, scope: new(core.Scope), retriesEnd: retriesEnd}
-	tcc.receipts.Store(int32(body.receipts))
+	tcc.withoutReceipts.Store(body.withoutReceipts)
 	hasReturned := false
 	defer func() {
 		if !hasReturned {
@@ -124,12 +121,9 @@ func (c *Client) JoinTCC(ctx context.Context) (*TCC, error) {
 	return &TCC{client: c, gid: branch.GID, parent: branch.BranchID, scope: core.ScopeFrom(ctx), retriesEnd: endOfRetries(0)}, nil
 }
 
-// RequireReceipt applies that option of [TxOptions] to the later tries. It is for [Client.JoinTCC], which does not
+// WithoutReceipts applies that option of [TxOptions] to the later tries. It is for [Client.JoinTCC], which does not
 // know the transaction's options.
-func (t *TCC) RequireReceipt() { t.receipts.Store(int32(core.On)) }
-
-// WithoutReceipts is the opposite of [TCC.RequireReceipt].
-func (t *TCC) WithoutReceipts() { t.receipts.Store(int32(core.Off)) }
+func (t *TCC) WithoutReceipts() { t.withoutReceipts.Store(true) }
 
 // Try registers a branch, so that it can be cancelled, and then calls its Try, which [TCCBranch] says when to retry. It
 // decodes the JSON of the response into reply, unless that is nil. A *[]byte gets the body as it is.
@@ -164,10 +158,8 @@ func (t *TCC) try(ctx context.Context, number int, branch TCCBranch, reply any) 
 	}
 	id := fmt.Sprintf("%s%02d", t.parent, number)
 	registration := map[string]any{"gid": t.gid, "trans_type": "tcc", "branch_id": id, "data": wirePayload(payload), "confirm": confirm, "cancel": cancel}
-	rules := t.client.rules
-	requiresReceipt := rules.RequiresReceipt(try, core.Switch(t.receipts.Load()))
-	isRetried := core.SwitchOf(branch.UsesBarrier, branch.SendOnce).Or(requiresReceipt && rules.HasDefaults())
-	body, err := t.registerAndCall(ctx, registration, isRetried, core.Call{
+	requiresReceipt := !t.withoutReceipts.Load() && !core.IsListed(t.client.options.WithoutReceipts, try)
+	body, err := t.registerAndCall(ctx, registration, branch, core.Call{
 		Branch: Branch{GID: t.gid, TransType: "tcc", BranchID: id, Op: "try"},
 		URL:    try, Header: t.headers, Body: []byte(payload), RequireReceipt: requiresReceipt,
 	})
@@ -183,8 +175,8 @@ func (t *TCC) try(ctx context.Context, number int, branch TCCBranch, reply any) 
 }
 
 // registerAndCall registers the branch before each retry too, because that fails once the transaction is cancelled.
-func (t *TCC) registerAndCall(ctx context.Context, registration any, isSafeToRetry bool, call core.Call) ([]byte, error) {
-	bareSuccesses := 0
+func (t *TCC) registerAndCall(ctx context.Context, registration any, branch TCCBranch, call core.Call) ([]byte, error) {
+	isSafeToRetry := !branch.SendOnce && (branch.UsesBarrier || call.RequireReceipt)
 	for backoff := tryBackoffMin; ; backoff = min(2*backoff, tryBackoffMax) {
 		if err := t.client.do(ctx, http.MethodPost, "registerBranch", registration); err != nil && backoff > tryBackoffMin {
 			return nil, afterEffect(err)
@@ -192,10 +184,9 @@ func (t *TCC) registerAndCall(ctx context.Context, registration any, isSafeToRet
 			return nil, err
 		}
 		body, err := t.client.callBranch(ctx, call)
-		if errors.As(err, new(bareSuccess)) && t.client.rules.HasDefaults() {
-			if bareSuccesses++; bareSuccesses == bareSuccessesMax {
-				return nil, fmt.Errorf("%w. %s", err, core.NoReceiptFixes)
-			}
+		// A service without a barrier would execute the retry too.
+		if errors.As(err, new(bareSuccess)) && !branch.UsesBarrier && !t.client.provenRoutes.has(call.URL) {
+			return nil, fmt.Errorf("%w. %s", err, core.NoReceiptFixes)
 		}
 		pause := backoff/2 + rand.N(backoff/2)
 		if !isSafeToRetry || !errors.Is(err, ErrOutcomeUnknown) || ctx.Err() != nil || time.Until(t.retriesEnd) <= pause {

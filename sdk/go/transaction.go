@@ -27,11 +27,9 @@ type TxOptions struct {
 	Labels map[string]string
 	// Outcome says what the responses to the cluster's calls mean.
 	Outcome *Outcome
-	// RequireReceipt makes a success or a refusal count only with the receipt that Assent's handlers send, so that a
-	// 200 from an error handler or a login page is retried. It covers all calls, also tries and the check-back,
-	// except those of steps with Idempotency. It needs cluster version 18. [Defaults1_0] turns it on.
-	RequireReceipt bool
-	// WithoutReceipts turns RequireReceipt off. To declare one service, use Options.WithoutReceipts.
+	// WithoutReceipts lets all responses count without the receipt that Assent's handlers send, also those to tries and
+	// the check-back. A 200 from an error handler or a login page is then a success. To declare only one service, use
+	// Options.WithoutReceipts.
 	WithoutReceipts bool
 	// Headers go with every call to a branch.
 	Headers map[string]string
@@ -82,9 +80,9 @@ type txBody struct {
 	Outcome        *Outcome          `json:"outcome,omitempty"`
 	Extra          map[string]string `json:"req_extra,omitempty"`
 
-	// These are for [txBody.under].
-	receipts     core.Switch
-	hasRetention bool
+	// These are for [Client.startOf].
+	withoutReceipts bool
+	hasRetention    bool
 }
 
 func newTxBody(transType, gid string, o TxOptions) (txBody, error) {
@@ -102,9 +100,6 @@ func newTxBody(transType, gid string, o TxOptions) (txBody, error) {
 	}
 	if o.RefuseIfHeld && o.ConcurrencyKey == "" || !utf8.ValidString(o.ConcurrencyKey) {
 		return txBody{}, usagef("the ConcurrencyKey is empty or not UTF-8")
-	}
-	if o.RequireReceipt && o.WithoutReceipts {
-		return txBody{}, usagef("RequireReceipt and WithoutReceipts contradict each other")
 	}
 	// The protocol has no fields for these two (docs/reference/extensions.md §13.1).
 	headers := map[string]string{}
@@ -126,11 +121,23 @@ func newTxBody(transType, gid string, o TxOptions) (txBody, error) {
 	return txBody{
 		GID: gid, Type: transType, Protocol: cmp.Or(o.BranchProtocol, "http"),
 		Name: o.Name, Labels: o.Labels, Outcome: o.Outcome, BranchHeaders: headers,
-		WaitResult: o.WaitResult, RetryLimit: o.RetryLimit, receipts: o.receipts(), hasRetention: o.GIDRetention != 0,
+		WaitResult: o.WaitResult, RetryLimit: o.RetryLimit, withoutReceipts: o.WithoutReceipts, hasRetention: o.GIDRetention != 0,
 		TimeoutToFail:  core.RoundUp(o.Timeout, time.Second),
 		RequestTimeout: core.RoundUp(o.CallTimeout, time.Second),
 		RetryInterval:  core.RoundUp(o.RetryInterval, time.Second),
 	}, nil
+}
+
+// startOf returns the body of a request that can create the transaction.
+func (c *Client) startOf(t txBody, origin core.Origin) txBody {
+	t.BranchHeaders = origin.AddTo(core.WithoutReceipts(core.Marked(t.BranchHeaders), c.options.WithoutReceipts))
+	if !t.withoutReceipts {
+		t.BranchHeaders = core.WithRequiredReceipt(t.BranchHeaders)
+	}
+	if t.Type != "msg" && !t.hasRetention {
+		t.BranchHeaders = core.WithRememberedRollback(t.BranchHeaders)
+	}
+	return t
 }
 
 // checkDuration catches a number without a unit, which compiles, and counts nanoseconds. Zero is the default.

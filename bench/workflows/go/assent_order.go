@@ -4,17 +4,17 @@ import (
 	"time"
 
 	"assent.example/assent"
-	"assent.example/assent/workflow"
+	"assent.example/assent/durable"
 )
 
-var approval = workflow.NewSignal[Approval]("approval")
+var approval = durable.NewSignal[Approval]("approval")
 
-var assentOrder = workflow.Define("order", func(flow *workflow.Flow, order Order) (Payment, error) {
-	if err := flow.Call("reserve", services+"/reserve", order, workflow.Compensation{URL: services + "/release"}); err != nil {
+var assentOrder = durable.Define("order", func(flow *durable.Flow, order Order) (Payment, error) {
+	if err := flow.Call("reserve", services+"/reserve", order, durable.Compensation{URL: services + "/release"}); err != nil {
 		return Payment{}, err
 	}
-	if decision, err := approval.Wait(flow, workflow.Timeout(72*time.Hour)); err != nil || !decision.Approved {
+	if decision, err := approval.Wait(flow, durable.Timeout(72*time.Hour)); err != nil || !decision.Approved {
 		return Payment{}, assent.Fail("not approved")
 	}
-	return workflow.Call[Payment](flow, "charge", services+"/charge", order)
+	return durable.Call[Payment](flow, "charge", services+"/charge", order, durable.NoCompensation{})
 })

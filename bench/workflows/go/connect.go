@@ -11,21 +11,21 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"assent.example/assent"
-	"assent.example/assent/workflow"
 	restate "github.com/restatedev/sdk-go"
 	"github.com/restatedev/sdk-go/ingress"
 	"github.com/restatedev/sdk-go/server"
+
+	"assent.example/assent"
+	"assent.example/assent/durable"
 )
 
 var ctx = context.Background()
 
 func connectAssent(endpoints []string) startOrder {
-	//lint:ignore SA1019 Programs of package workflow use it.
-	client, err := assent.NewClient(assent.Options{Endpoints: endpoints})
+	client, err := durable.NewClient(assent.Options{Endpoints: endpoints})
 	check(err)
 	mux := http.NewServeMux()
-	worker, err := workflow.NewWorker(client, workflow.WorkerOptions{Callback: serve(mux) + "/", Workflows: []workflow.Definition{assentOrder}})
+	worker, err := durable.NewWorker(client, durable.WorkerOptions{Verifier: durable.Unsigned{}, Callback: serve(mux) + "/", Workflows: []durable.Definition{assentOrder}})
 	check(err)
 	mux.Handle("/", worker)
 	check(worker.Verify(ctx))

@@ -33,6 +33,7 @@ func serviceHandler(called func(effect, id string)) http.HandlerFunc {
 		effect := r.URL.Path[1:]
 		called(effect, order.ID)
 		w.Header().Set("Content-Type", "application/json")
+		w.Header().Set("Assent-Barrier", "none")
 		if effect == "charge" && order.Card == "valid" {
 			fmt.Fprintf(w, `{"paymentId":"pay-%s"}`, order.ID)
 			return

@@ -14,15 +14,15 @@ import (
 	"syscall"
 	"time"
 
-	"assent.example/assent"
-	"assent.example/assent/barrier"
-	"assent.example/assent/barrier/gormbarrier"
-	"assent.example/assent/durable"
-	"assent.example/assent/signature"
 	"github.com/gin-gonic/gin"
 	"gorm.io/driver/postgres"
 	"gorm.io/gorm"
 	"gorm.io/gorm/clause"
+
+	"assent.example/assent"
+	"assent.example/assent/barrier/gormbarrier"
+	"assent.example/assent/durable"
+	"assent.example/assent/signature"
 )
 
 // Wallet is a row of the table wallets.
@@ -68,7 +68,7 @@ func main() {
 	db := must(gorm.Open(postgres.Open(cmp.Or(os.Getenv("DATABASE_URL"), "postgres://localhost/marketplace"))))
 	// database/sql has no limit of its own, and PostgreSQL allows 100 connections.
 	must(db.DB()).SetMaxOpenConns(10)
-	wallets := gormbarrier.New(db, barrier.WithDefaults(assent.Defaults1_0))
+	wallets := gormbarrier.New(db)
 	check(wallets.CreateTable(ctx))
 	verifier := must(signature.NewVerifier(signature.Options{
 		Keys:       signature.Keys{Secret: assent.SecretFile("wallet-keys.json")},

@@ -37,12 +37,11 @@ type HandlerCheck struct {
 	// Restores says that the compensation must bring back the State from before the action. Leave it out only if the
 	// state keeps a trace, such as a fee or a list of refunds.
 	Restores bool
-	// RequireReceipt says that each success and refusal must have a receipt, as with that option of a transaction.
-	// It is on if the handler's barrier has barrier.WithDefaults, unless WithoutReceipt is set.
-	RequireReceipt, WithoutReceipt bool
-	// Concurrent also overlaps the calls of two gids, and accepts the State only if one of their serial orders gives
-	// it. It is on if the handler's barrier has barrier.WithDefaults, unless Sequential is set.
-	Concurrent, Sequential bool
+	// WithoutReceipt accepts a success or a refusal without a receipt, for a service in a client's WithoutReceipts.
+	WithoutReceipt bool
+	// Sequential leaves out the search for lost updates, which overlaps the calls of two gids, and accepts the State only
+	// if one of their serial orders gives it.
+	Sequential bool
 	// Confirmation is the path of a TCC's confirm. Action is then its try, and Compensation its cancel.
 	Confirmation string
 	// CompensationPayload defaults to Payload.
@@ -59,13 +58,13 @@ type HandlerCheck struct {
 // CheckHandler delivers each call twice, fails each of its barrier transactions before and after the commit, and sends
 // the compensation first. It returns an error if the status or the state then differs from that of a single delivery.
 // If the payload is refused, it also reports a fallback that changes the state without barrier.DeclareFallback.
-// Under barrier.WithDefaults, it also demands receipts, and finds lost updates.
+// It also demands receipts, and finds lost updates.
 func CheckHandler(ctx context.Context, check HandlerCheck) error {
 	c, err := newChecker(ctx, check)
 	if err == nil {
 		err = c.checkRetries()
 	}
-	if err == nil && core.SwitchOf(c.Concurrent, c.Sequential).Or(c.hasDefaults) {
+	if err == nil && !c.Sequential {
 		return c.checkOverlaps()
 	}
 	return err
@@ -109,8 +108,6 @@ type checker struct {
 	calls        map[string]call
 	gid          string
 	isRefused    bool
-	// hasDefaults says that a barrier of the handler has them.
-	hasDefaults bool
 }
 
 // A call is the request of one op.
@@ -167,7 +164,6 @@ func (c *checker) checkOp(op string) error {
 	c.begin(op)
 	once := c.deliver(op, 0)
 	want := c.State()
-	c.hasDefaults = c.hasDefaults || once.hasDefaults.Load()
 	if once.status != http.StatusOK && (once.status != http.StatusConflict || op != c.action) {
 		return fmt.Errorf("assenttest: the call (op %s) gets %d without any fault: %s", op, once.status, once.body)
 	}
@@ -175,7 +171,7 @@ func (c *checker) checkOp(op string) error {
 	if once.isDenied() {
 		return fmt.Errorf("assenttest: the call (op %s) gets 200, although its handler's verdict is %q. Let no middleware change the status", op, once.verdict)
 	}
-	if c.requiresReceipt() && !core.IsReceipt(once.receipt) {
+	if !c.WithoutReceipt && !core.IsReceipt(once.receipt) {
 		return fmt.Errorf("assenttest: the response to the call (op %s) has no receipt. Send it with assent.RespondContext, and let middleware keep the header %s", op, core.ReceiptHeader)
 	}
 	if once.status == http.StatusOK && once.hasUndeclaredRefusal() && !isSameState(once.stateAtRefusal, want) {
@@ -210,11 +206,7 @@ func (c *checker) compare(scenario string, want any) error {
 }
 
 func (c *checker) hasResult(d *delivery) bool {
-	return (d.status == http.StatusOK || d.status == http.StatusConflict) && (!c.requiresReceipt() || core.IsReceipt(d.receipt) && !d.isDenied())
-}
-
-func (c *checker) requiresReceipt() bool {
-	return core.SwitchOf(c.RequireReceipt, c.WithoutReceipt).Or(c.hasDefaults)
+	return (d.status == http.StatusOK || d.status == http.StatusConflict) && (c.WithoutReceipt || core.IsReceipt(d.receipt) && !d.isDenied())
 }
 
 func (c *checker) deliver(op string, fault int32) *delivery {
@@ -252,7 +244,6 @@ type delivery struct {
 	// beforeCommit and state may be nil.
 	beforeCommit func(n int32)
 	state        func() any
-	hasDefaults  atomic.Bool
 	verdict      string
 	status       int
 	body         string
@@ -266,8 +257,6 @@ type delivery struct {
 var errInjected = errors.New("assenttest has injected this fault")
 
 func (d *delivery) isDenied() bool { return d.status == http.StatusOK && core.DeniesSuccess(d.verdict) }
-
-func (d *delivery) Begin(hasDefaults bool) { d.hasDefaults.CompareAndSwap(false, hasDefaults) }
 
 func (d *delivery) Commit(commit func() error) error {
 	n := d.commits.Add(1)

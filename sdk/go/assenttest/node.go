@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"assent.example/assent"
+	"assent.example/assent/durable"
 )
 
 const (
@@ -32,10 +33,6 @@ var greeting = regexp.MustCompile(`HTTP API +(\S+)/api/dtmsvr\n`)
 type Node struct {
 	// URL is its endpoint, such as http://127.0.0.1:40123.
 	URL string
-	// Client is connected to it, and has no options.
-	//
-	// Deprecated: Use [Node.NewClient], with the Defaults of your program.
-	Client *assent.Client
 
 	t testing.TB
 	// observer makes the kit's own requests.
@@ -90,7 +87,7 @@ func Start(t testing.TB, flags ...string) *Node {
 	case <-time.After(startTimeout):
 		t.Fatalf("assenttest: the node was not ready after %v", startTimeout)
 	}
-	node.Client, node.observer = node.NewClient(assent.Options{}), node.NewClient(assent.Options{TotalTimeout: 5 * time.Second})
+	node.observer = node.newClient(assent.Options{TotalTimeout: 5 * time.Second})
 	return node
 }
 
@@ -103,20 +100,23 @@ func kill(process *os.Process) {
 	_ = process.Kill()
 }
 
-// NewClient takes the options of your program's client, and sets their Endpoints. With Defaults, the test fails if a
-// call keeps succeeding without a receipt.
+// NewClient takes the options of your program's client, and sets their Endpoints. The test fails if a call is parked
+// because it has succeeded without a receipt.
 func (n *Node) NewClient(options assent.Options) *assent.Client {
 	n.t.Helper()
+	client := n.newClient(options)
+	n.watchReceipts(client)
+	return client
+}
+
+func (n *Node) newClient(options assent.Options) *assent.Client {
+	n.t.Helper()
 	options.Endpoints = []string{n.URL}
-	//lint:ignore SA1019 The options say whether ids are required.
-	client, err := assent.NewClient(options)
+	client, err := durable.NewClient(options)
 	if err != nil {
 		n.t.Fatalf("assenttest: %v", err)
 	}
 	n.t.Cleanup(client.Close)
-	if options.Defaults != "" {
-		n.watchReceipts(client)
-	}
 	return client
 }
 

@@ -1,7 +1,7 @@
 package assenttest
 
-// Fails a test whose program has forgotten to declare a service without receipts. In production, that service would
-// get its call three times, and the transaction would then wait for an operator.
+// Fails a test whose program has forgotten to declare a service without receipts. In production, the transaction
+// would wait for an operator after that service's first success.
 
 import (
 	"context"

@@ -28,7 +28,7 @@ func TestAServiceWithoutReceiptsFailsTheTest(t *testing.T) {
 		errors := make(chan string, 10)
 		t.Run(name, func(t *testing.T) {
 			node := assenttest.Start(failingTest{t, errors})
-			client := node.NewClient(assent.Options{Defaults: assent.Defaults1_0})
+			client := node.NewClient(assent.Options{})
 			if err := client.SubmitSaga(t.Context(), "g", saga); err != nil {
 				t.Fatal(err)
 			}

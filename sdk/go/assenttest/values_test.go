@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"assent.example/assent"
 	"assent.example/assent/assenttest"
 	"assent.example/assent/durable"
 )
@@ -82,7 +83,7 @@ func TestWatchValues(t *testing.T) {
 		_, err := durable.Step(flow, "quote", func(context.Context) (fee, error) { return lossy, nil }, durable.ReadOnly{})
 		return lossy, err
 	})
-	worker, err := durable.NewWorker(node.Client, durable.WorkerOptions{
+	worker, err := durable.NewWorker(node.NewClient(assent.Options{}), durable.WorkerOptions{
 		Callback: "http://" + server.Listener.Addr().String(), Verifier: durable.Unsigned{}, Workflows: []durable.Definition{w}, SkipProbe: true,
 	})
 	if err != nil {

@@ -26,6 +26,7 @@ const (
 type attempt struct {
 	conn      core.Conn
 	checkBack string
+	origin    core.Origin
 	// identity has the attempt's token as its reason.
 	identity row
 	// content is what the function has returned.
@@ -39,10 +40,10 @@ type attempt struct {
 	committed string
 }
 
-func newAttempt(conn core.Conn, id, barrierID, checkBack string) *attempt {
+func newAttempt(ctx context.Context, conn core.Conn, id, barrierID, checkBack string) *attempt {
 	identity := messageRow(id)
 	identity.barrierID, identity.reason = barrierID, rand.Text()[:tokenChars]
-	return &attempt{conn: conn, checkBack: checkBack, identity: identity}
+	return &attempt{conn: conn, checkBack: checkBack, identity: identity, origin: core.OriginOf(ctx, id)}
 }
 
 func attemptGID(id, token string) string {
@@ -104,7 +105,7 @@ func (a *attempt) finish(ctx context.Context, t table, s session) error {
 	// This is the row that the check-back reads. The gid is new, and nobody knows it yet.
 	_, err := t.insert(ctx, s, messageRow(a.gid()))
 	if err == nil {
-		a.end, err = a.conn.PrepareAttempt(ctx, a.identity.gid, a.gid(), a.checkBack, a.content)
+		a.end, err = a.conn.PrepareAttempt(ctx, a.identity.gid, a.gid(), a.checkBack, a.origin, a.content)
 	}
 	return err
 }

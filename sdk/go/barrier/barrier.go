@@ -6,8 +6,7 @@
 // the action that it undoes. The first insert wins. So a repeat is skipped, a compensation without an action
 // is empty, and an action that comes after its compensation is skipped.
 //
-// The branch comes from the context: that of a durable.Handler, or of a workflow's step. Give each barrier
-// [WithDefaults].
+// The branch comes from the context: that of a durable.Handler, or of a workflow's step.
 package barrier
 
 import (
@@ -16,10 +15,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"sync"
 
 	"assent.example/assent"
 	"assent.example/assent/internal/core"
+	"assent.example/assent/internal/handler"
 )
 
 const deadlockTriesMax = 10
@@ -35,11 +34,7 @@ type Barrier[Tx any] struct {
 	database any
 	begin    func(context.Context) (Tx, session, error)
 	// invalid is the error of an option, which every call returns.
-	invalid     error
-	isStrict    bool
-	hasDefaults bool
-	// warning is that of warnOfMissingDefaults.
-	warning sync.Once
+	invalid error
 }
 
 // Name returns that of [WithName], or an empty string.
@@ -54,6 +49,10 @@ func (b *Barrier[Tx]) Name() string { return b.name }
 // After an error, Call can be tried again with the same context. An error that matches
 // assent.ErrOutcomeUnknown says that the transaction may have committed. A second transaction for the same
 // branch needs [Nth].
+//
+// After any error, also a refusal, the handler or step must return an error, retry the call, or pass the error to
+// [Handled]. Otherwise any other barrier call gets assent.ErrUsage, and so does a return of nil. The error is wrapped,
+// so test it with [errors.Is] and [errors.As].
 //
 // If an action or a try is skipped after its compensation, the handler's success is sent as a refusal.
 func (b *Barrier[Tx]) Call(ctx context.Context, fn func(tx Tx) error) error {
@@ -108,14 +107,8 @@ func (b *Barrier[Tx]) transact(ctx context.Context, work job[Tx]) error {
 	if err != nil {
 		return err
 	}
-	core.ProbeFrom(ctx).Begin(b.hasDefaults)
 	committed := false
-	endMessage, err := b.takeMessage(ctx)
-	if err != nil {
-		return err
-	}
-	defer func() { endMessage(committed) }()
-	end, err := scope.StartBarrier(number, func(ctx context.Context) error { return b.checkBack(ctx, own, false) })
+	end, err := scope.StartBarrier(number)
 	if err != nil {
 		return usagef("%v", err)
 	}
@@ -126,7 +119,7 @@ func (b *Barrier[Tx]) transact(ctx context.Context, work job[Tx]) error {
 		return err
 	}
 	outcome := b.runMarked(ctx, own, key, work)
-	err = b.tracked(b.storeFinalRefusal(ctx, own, number, outcome.err))
+	err = tracked(b.storeFinalRefusal(ctx, own, number, outcome.err))
 	committed = err == nil
 	// A message's local transaction is never redelivered.
 	if own.op != opMsg {
@@ -184,9 +177,6 @@ func (b *Barrier[Tx]) runOnce(ctx context.Context, own row, claim *row, work job
 	}
 	if !entered.skips && hasBranch {
 		id = marked
-		if err := b.insertMessage(ctx, s); err != nil {
-			return err
-		}
 	}
 	if !entered.skips && s.confine != nil {
 		if err := s.confine(ctx); err != nil {
@@ -282,9 +272,9 @@ func (b *Barrier[Tx]) CheckBack(ctx context.Context) error {
 }
 
 // CheckBackHandler serves [Barrier.CheckBack], at the URL that [Barrier.Outbox] gets. The cluster calls it by GET.
+// Put the Middleware of a signature.Verifier in front.
 func (b *Barrier[Tx]) CheckBackHandler(options ...assent.HandlerOption) http.Handler {
-	//lint:ignore SA1019 The caller puts a signature.Verifier in front.
-	return assent.VoidHandler(func(ctx context.Context, _ any) error { return b.CheckBack(ctx) }, options...)
+	return handler.NewVoid(func(ctx context.Context, _ any) error { return b.CheckBack(ctx) }, options...)
 }
 
 // checkBack is brief for the cluster, whose check-backs of one long transaction could otherwise take the whole pool.

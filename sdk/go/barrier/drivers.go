@@ -24,8 +24,7 @@ type options struct {
 	table     string
 	isolation sql.IsolationLevel
 
-	defaults     assent.Defaults
-	strictErrors core.Switch
+	defaults assent.Defaults
 }
 
 // WithTable names the table, with or without a schema. Default: dtm_barrier.barrier.
@@ -38,6 +37,9 @@ func WithName(name string) Option { return func(o *options) { o.name = name } }
 // WithIsolation sets the level of the transactions. Default: the database's.
 func WithIsolation(level sql.IsolationLevel) Option { return func(o *options) { o.isolation = level } }
 
+// WithDefaults is optional, and selects nothing.
+func WithDefaults(defaults assent.Defaults) Option { return func(o *options) { o.defaults = defaults } }
+
 func newBarrier[Tx any](database any, isMySQL bool, given []Option, begin func(context.Context, sql.IsolationLevel) (Tx, session, error)) *Barrier[Tx] {
 	o := options{table: defaultTable}
 	for _, option := range given {
@@ -49,7 +51,9 @@ func newBarrier[Tx any](database any, isMySQL bool, given []Option, begin func(c
 		begin: func(ctx context.Context) (Tx, session, error) { return begin(ctx, o.isolation) },
 	}
 	b.database = b
-	b.applyDefaults(o)
+	if o.defaults != "" && o.defaults != assent.Defaults1_0 {
+		b.invalid = usagef("WithDefaults takes assent.Defaults1_0, got %q", o.defaults)
+	}
 	b.protectPool(database)
 	if reflect.ValueOf(database).Comparable() {
 		b.database = database

@@ -21,7 +21,7 @@ var (
 type Order struct{ Item string }
 
 func Example() {
-	b := barrier.Postgres(db, barrier.WithDefaults(assent.Defaults1_0))
+	b := barrier.Postgres(db)
 	if err := b.CreateTable(context.Background()); err != nil {
 		log.Fatal(err)
 	}
@@ -40,7 +40,7 @@ func Example() {
 }
 
 func Example_message() {
-	b := barrier.Postgres(db, barrier.WithDefaults(assent.Defaults1_0), barrier.WithName("shop-db"))
+	b := barrier.Postgres(db, barrier.WithName("shop-db"))
 	worker, err := durable.NewWorker(client, durable.WorkerOptions{Queue: "shop", Barriers: []durable.Barrier{b}})
 	if err != nil {
 		log.Fatal(err)

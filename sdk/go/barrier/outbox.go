@@ -27,7 +27,7 @@ type Outbox[Tx any] struct {
 }
 
 // QueueOutbox has its check-backs answered by a worker of this queue that lists the barrier in its Barriers. The barrier
-// needs [WithName]. It sends no request, and needs cluster version 19.
+// needs [WithName]. It sends no request.
 func (b *Barrier[Tx]) QueueOutbox(client *assent.Client, queue string) *Outbox[Tx] {
 	o := &Outbox[Tx]{barrier: b, conn: core.Of(client), checkBack: core.CheckBackAddress(queue, b.name)}
 	if err := core.CheckQueueName(queue); err != nil {
@@ -57,7 +57,7 @@ func (b *Barrier[Tx]) Outbox(client *assent.Client, checkBack string) *Outbox[Tx
 // With the context of a handler or a step, this is a barrier call of that branch, as [Barrier.Call] is. It fails there
 // if another transaction has used the id.
 func (o *Outbox[Tx]) SendOnCommit(ctx context.Context, id string, fn func(tx Tx) (assent.Msg, error)) (isRepeat bool, err error) {
-	a := newAttempt(o.conn, id, identitySent, o.checkBack)
+	a := newAttempt(ctx, o.conn, id, identitySent, o.checkBack)
 	if err := o.run(ctx, a, func(tx Tx) (any, error) { return fn(tx) }); err != nil {
 		return false, err
 	}
@@ -65,9 +65,9 @@ func (o *Outbox[Tx]) SendOnCommit(ctx context.Context, id string, fn func(tx Tx)
 }
 
 // StartOnCommit is [Outbox.SendOnCommit] for a saga, which gets the gid. A repeat returns a handle of the same saga.
-// If the cluster would reject the saga, or its gid is taken, nothing commits. It needs cluster version 19.
+// If the cluster would reject the saga, or its gid is taken, nothing commits.
 func (o *Outbox[Tx]) StartOnCommit(ctx context.Context, gid string, fn func(tx Tx) (assent.Saga, error)) (*assent.SagaHandle, error) {
-	attempt, err := o.start(ctx, o.conn, gid, func(tx any) (core.Start, error) {
+	attempt, err := o.start(ctx, o.conn, gid, func(tx any, _ core.Origin) (core.Start, error) {
 		saga, err := fn(tx.(Tx))
 		return core.Start{Body: saga}, err
 	})
@@ -78,29 +78,28 @@ func (o *Outbox[Tx]) StartOnCommit(ctx context.Context, gid string, fn func(tx T
 }
 
 type starter interface {
-	start(ctx context.Context, conn core.Conn, gid string, fn func(tx any) (core.Start, error)) (string, error)
+	start(ctx context.Context, conn core.Conn, gid string, fn func(any, core.Origin) (core.Start, error)) (string, error)
 }
 
 func init() {
-	core.StartOnCommit = func(ctx context.Context, outbox any, conn core.Conn, gid string, fn func(any) (core.Start, error)) (string, error) {
+	core.StartOnCommit = func(ctx context.Context, outbox any, conn core.Conn, gid string, fn func(any, core.Origin) (core.Start, error)) (string, error) {
 		return outbox.(starter).start(ctx, conn, gid, fn)
 	}
 }
 
-func (o *Outbox[Tx]) start(ctx context.Context, conn core.Conn, gid string, fn func(tx any) (core.Start, error)) (string, error) {
-	a := newAttempt(conn, gid, identityStarted, o.checkBack)
-	err := o.run(ctx, a, func(tx Tx) (any, error) { return fn(tx) })
+func (o *Outbox[Tx]) start(ctx context.Context, conn core.Conn, gid string, fn func(any, core.Origin) (core.Start, error)) (string, error) {
+	a := newAttempt(ctx, conn, gid, identityStarted, o.checkBack)
+	err := o.run(ctx, a, func(tx Tx) (any, error) { return fn(tx, a.origin) })
 	return a.committed, err
 }
 
 func (o *Outbox[Tx]) run(ctx context.Context, a *attempt, fn func(Tx) (any, error)) error {
 	b := o.barrier
-	b.warnOfMissingDefaults(a.conn)
 	branch, isInBranch := core.BranchFrom(ctx)
 	if err := errors.Join(b.invalid, o.invalid, a.conn.CheckOnCommit(a.identity.gid, a.checkBack), b.table.check(a.identity)); err != nil {
 		return err
 	}
-	if isInBranch && branch.Op == opMsg || core.MessageFrom(ctx) != nil {
+	if isInBranch && branch.Op == opMsg {
 		return usagef("a transaction on commit cannot be nested in a two-phase message")
 	}
 	work := job[Tx]{attempt: a, run: func(tx Tx, entered entry) (err error) {

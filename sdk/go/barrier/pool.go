@@ -42,7 +42,7 @@ func (b *Barrier[Tx]) protectPool(pool any) {
 		warnOfPool.Do(func() {
 			slog.Warn("assent: a barrier's sql.DB has no limit, so a backlog of calls can take all connections of the database. Call SetMaxOpenConns before you make the barrier")
 		})
-	case size > 0 && b.hasDefaults:
+	case size > 0:
 		// One connection stays free for a function that reads through the pool, but a pool of two has none to spare.
 		b.begin = admitting(max(size-1, min(size, 2)), b.begin)
 	}

@@ -269,3 +269,7 @@ func (t table) creation() []string {
 	}
 	return append(statements, "DO $$ BEGIN "+named+"; EXCEPTION WHEN duplicate_table THEN "+create("")+"; END $$")
 }
+
+func messageRow(gid string) row {
+	return row{transType: opMsg, gid: gid, branchID: "00", op: opMsg, barrierID: "01", reason: opMsg}
+}

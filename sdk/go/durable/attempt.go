@@ -52,8 +52,7 @@ type attempt struct {
 
 type attemptKey struct{}
 
-// Attempt returns the number of the attempt of a step or its compensation, from 1. It also counts those that a
-// crash has cut short or kept from starting. It is 0 outside a step.
+// Attempt returns the number of the attempt of a step or its compensation, from 1. It is 0 outside a step.
 func Attempt(ctx context.Context) int {
 	if a, ok := ctx.Value(attemptKey{}).(*attempt); ok {
 		return a.open.Attempts + 1
@@ -97,7 +96,7 @@ func (a *attempt) run(ctx context.Context, conn core.Conn) *event {
 	timedOut := outcome{Response: core.Response{Detail: fmt.Sprintf("did not answer within %d ms", timeout.Milliseconds()), ErrorKind: "timeout"}}
 	if a.op == opAction && a.step.work.call != nil {
 		end := a.call(ctx, conn)
-		if end.Verdict == core.Unknown && !end.NotSent && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		if end.Verdict == core.Unknown && end.Status == 0 && !end.NotSent && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			end = timedOut
 		}
 		return a.eventOf(end, time.Since(started))
@@ -123,8 +122,9 @@ func (a *attempt) run(ctx context.Context, conn core.Conn) *event {
 
 func (a *attempt) eventOf(end outcome, took time.Duration) *event {
 	name, receipt := a.step.name, truncate(end.Receipt, receiptBytesMax)
-	// An empty receipt is worth its record only if a compensation, a poll or a pivot's repeat can follow.
-	if receipt == core.EmptyReceipt && a.step.begin.Compensation == nil && !a.step.isPivot() && end.Verdict != core.Ongoing {
+	// The cluster learns from a call's receipt that its route sends receipts. The empty one of code is worth its record
+	// only if a compensation, a poll or a pivot's repeat can follow.
+	if receipt == core.EmptyReceipt && a.step.work.call == nil && a.step.begin.Compensation == nil && !a.step.isPivot() && end.Verdict != core.Ongoing {
 		receipt = ""
 	}
 	switch {
@@ -194,7 +194,7 @@ func (a *attempt) runCode(ctx context.Context, ended chan<- outcome) {
 	}
 	err = core.ScopeFrom(ctx).Settle(err)
 	if err == nil {
-		err = a.checkDoubt(core.ScopeFrom(ctx).OwnReceipt())
+		err = a.checkDoubt(core.ScopeFrom(ctx).Receipt())
 	}
 	switch {
 	case err == nil:
@@ -223,7 +223,7 @@ func (a *attempt) call(ctx context.Context, conn core.Conn) outcome {
 		end.data = recordOfBody(end.Body)
 		if err := a.misfitOf(call, end.data); err != nil {
 			detail := fmt.Sprintf("answered %d with a body that does not fit its type (%v): %s", end.Status, err, strings.TrimSpace(end.Body))
-			return outcome{Response: core.Response{Detail: detail, ErrorKind: "bad_answer", RetryAfter: end.RetryAfter}}
+			return outcome{Response: core.Response{Detail: detail, ErrorKind: "bad_answer", RetryAfter: end.RetryAfter, Receipt: end.Receipt}}
 		}
 	}
 	return end
@@ -232,7 +232,7 @@ func (a *attempt) call(ctx context.Context, conn core.Conn) outcome {
 // misfitOf says why a 2xx does not count. Without a receipt or a field to check, only the result's type tells a
 // provider's success from the 200 of its gateway. The idempotency key makes the retry safe.
 func (a *attempt) misfitOf(sent core.Call, data string) error {
-	if !a.step.work.call.HasDefaults || !sent.Provider || sent.Field != nil || strings.HasPrefix(data, unrecordedPrefix) {
+	if !sent.Provider || sent.Field != nil || strings.HasPrefix(data, unrecordedPrefix) {
 		return nil
 	}
 	_, err := a.step.decode(data)

@@ -5,7 +5,10 @@ package durable
 // A new step that comes before recorded ones may be one of them under a new name, which a barrier would
 // take for new work. So it runs only if ChangedSteps lists it, and the recorded ones still follow.
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 const (
 	wayOut               = "Deploy the earlier code, or list the step in ChangedSteps"
@@ -16,13 +19,11 @@ const (
 
 // compare also notes a compensation that a deploy has added.
 func (e *execution) compare(s *step, recorded *row) error {
-	if err := e.checkPatches(recorded); err != nil {
+	if err := cmp.Or(e.checkPatches(recorded), e.checkRemovedPatches(s, recorded)); err != nil {
 		return err
 	}
 	isAdded := s.op == opAction && s.begin.Compensation != nil && recorded.lacksCompensation()
-	if e.def.isSafe {
-		s.keepKind(recorded)
-	}
+	s.keepKind(recorded)
 	err := e.changeOf(s, recorded, isAdded)
 	if !isAdded {
 		return err
@@ -95,12 +96,11 @@ func nounOf(op string) string {
 	return op
 }
 
-// unreached returns the recorded steps that the function has not taken, and must take. Without StrictPatches,
-// markers are left out, so that a deploy can remove a patch.
+// unreached returns the recorded steps that the function has not taken, and must take.
 func (e *execution) unreached() []*row {
 	var rows []*row
 	for _, r := range e.journal.steps {
-		if (!r.isMarker() || e.hasStrictPatches()) && e.isMissed(r) {
+		if e.isMissed(r) {
 			rows = append(rows, r)
 		}
 	}
@@ -112,9 +112,6 @@ func (e *execution) isMissed(r *row) bool { return e.find(r.Name) == nil && !e.d
 // checkPatches fails if the function has missed a patch that is on record before this step, or with nil anywhere. Code
 // has no fingerprint, so its repeat or its compensation would otherwise run with the values of the other path.
 func (e *execution) checkPatches(before *row) error {
-	if !e.hasStrictPatches() {
-		return nil
-	}
 	for _, r := range e.journal.steps {
 		if r == before {
 			break

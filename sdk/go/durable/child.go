@@ -2,19 +2,17 @@ package durable
 
 import "cmp"
 
-// Child runs another workflow exactly once, and returns its result or its [*FailedError]. A rollback of this
-// workflow rolls the child back too, also if it has returned. If steps of a failed child stand, this workflow
-// is rolled back, unless the child is [Optional].
-//
-// Options: [GID], [Labels], [Queue], [Callback], [Optional].
-func Child[In, Out any](flow *Flow, name string, child *Workflow[In, Out], input In, options ...Option) (Out, error) {
+// Child runs another workflow exactly once, and returns its result or its [*FailedError]. A rollback of this workflow
+// rolls the child back too, also if it has returned. If steps of a failed child stand, this workflow is rolled back,
+// unless the child is [Optional].
+func Child[In, Out any](flow *Flow, name string, child *Workflow[In, Out], input In, options ...ChildOption) (Out, error) {
 	return ChildAsync(flow, name, child, input, options...).Get()
 }
 
 // ChildAsync starts a [Child], and does not wait for it.
-func ChildAsync[In, Out any](flow *Flow, name string, child *Workflow[In, Out], input In, options ...Option) *Future[Out] {
+func ChildAsync[In, Out any](flow *Flow, name string, child *Workflow[In, Out], input In, options ...ChildOption) *Future[Out] {
 	return begin[Out](flow, name, func() (*step, error) {
-		s, err := flow.e.settingsOf(forChild, options)
+		s, err := applyAll(&settings{}, options)
 		text, problem := flow.e.childInput(name, child.def, input)
 		if err = cmp.Or(child.def.err, err, problem); err != nil {
 			return nil, err
@@ -48,7 +46,7 @@ func childStep(child *definition, input string, s *settings, decode decoder) *st
 	newRequest := newStartRequest
 	// Another parent can name the same gid, so this parent's does not cover it.
 	if s.gid != "" {
-		newRequest = newRootRequest
+		newRequest = newRememberedRequest
 	}
 	return &step{op: opChild, decode: decode, isOptional: s.isOptional, begin: &event{
 		Type:         opChild,

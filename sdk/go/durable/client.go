@@ -1,13 +1,12 @@
 package durable
 
-import "assent.example/assent"
+import (
+	"assent.example/assent"
+	"assent.example/assent/internal/core"
+)
 
-// NewClient checks the options and reads the secrets. It does not connect. Set Defaults to [assent.Defaults1_0].
-//
-// Even without that, a handler or a step must give each workflow that it starts a gid, and each repeatable signal an
-// id. See [assent.DeriveGID].
+// NewClient checks the options and reads the secrets. It does not connect.
 func NewClient(options assent.Options) (*assent.Client, error) {
-	options.RequireIDs = options.RequireIDs || !options.OptionalIDs
-	//lint:ignore SA1019 It is the engine of this package.
-	return assent.NewClient(options)
+	client, err := core.NewClient(options)
+	return client.(*assent.Client), err
 }

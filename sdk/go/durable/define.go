@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"time"
 
 	"assent.example/assent"
 	"assent.example/assent/internal/core"
@@ -30,7 +29,10 @@ type definition struct {
 	encodeInput func(input any) (string, error)
 	// reread decodes an input, and encodes it again.
 	reread func(text string) (string, error)
+	// source is the user's function, which errors are attributed to.
+	source any
 	defineSettings
+	removed removedPatches
 	// err is reported by the first use, so that a workflow can be a package's variable.
 	err error
 }
@@ -38,21 +40,13 @@ type definition struct {
 func (d *definition) isWaived(name string) bool { return slices.Contains(d.changedSteps, name) }
 
 // Define makes a workflow of a function. The name is stored with each workflow, so it must stay the same.
-//
-// Options: [Timeout], [TryCancelOnTimeout], [RetryInterval], [GIDRetention], [Header], [ChangedSteps], [StrictErrors],
-// [StrictPatches].
-//
-// Deprecated: Use durable.Define, whose steps must say what a rollback does about them. It resumes the workflows
-// that this one has begun.
-func Define[In, Out any](name string, run func(*Flow, In) (Out, error), options ...Option) *Workflow[In, Out] {
+func Define[In, Out any](name string, run func(*Flow, In) (Out, error), options ...DefineOption) *Workflow[In, Out] {
 	w := Declare[In, Out](name, options...)
 	if run == nil {
 		w.def.err = usagef("the function of workflow %s is nil", name)
 		return w
 	}
-	if w.def.source == nil {
-		w.def.source = run
-	}
+	w.def.source = run
 	w.def.run = func(flow *Flow, text string) *ending {
 		input, err := decode[In](text)
 		var isAccepted, isRollingBack bool
@@ -61,8 +55,8 @@ func Define[In, Out any](name string, run func(*Flow, In) (Out, error), options 
 			j := flow.e.journal
 			isAccepted, isRollingBack, acceptedMs = len(j.steps) > 0, j.isRollingBack, j.acceptedMs
 		})
-		if err = excuse(asOf(err, acceptedMs), isAccepted, isRollingBack); err == nil && flow.e.isCheck && !isVoid[In]() {
-			err = checkFields("it", text, input)
+		if err = excuse(asOf(err, acceptedMs), isAccepted, isRollingBack); err == nil && !isVoid[In]() && !isFanOut(name) {
+			err = flow.e.checkFields("it", text, input)
 		}
 		if err != nil {
 			return &ending{err: usagef("the input of workflow %s is invalid: %v", name, err)}
@@ -71,7 +65,7 @@ func Define[In, Out any](name string, run func(*Flow, In) (Out, error), options 
 		err = checkedError(err)
 		var next *continued
 		if errors.As(err, &next) {
-			return continuation(next, err)
+			return w.def.continuation(next, err)
 		}
 		if err != nil {
 			return flow.e.endingOfReturn(err)
@@ -87,46 +81,25 @@ func Define[In, Out any](name string, run func(*Flow, In) (Out, error), options 
 }
 
 // continuation commits all steps, so it must not hide another error that is joined to it.
-func continuation(next *continued, returned error) *ending {
+func (d *definition) continuation(next *continued, returned error) *ending {
+	isAllOrNothing := !d.cancelsOnTimeout
 	for err := returned; err != nil && !errors.Is(err, assent.ErrFailure); err = errors.Unwrap(err) {
 		if err == error(next) {
-			return &ending{last: &event{Type: "continue", Input: next.input}}
+			return &ending{last: &event{Type: "continue", Input: next.input, AllOrNothing: &isAllOrNothing}}
 		}
 	}
 	return &ending{err: usagef("%v", returned)}
 }
 
-// TryCancelOnTimeout makes the workflow all or nothing. Once a pivot of its family may have succeeded, nothing
-// automatic ends it: neither its [Timeout], nor exhausted attempts, nor its parent's rollback. Without it, each of those
-// skips the remaining steps of a workflow that has paid. Before cluster version 19, it covers only the timeout.
-func TryCancelOnTimeout() Option {
-	return plainOption("TryCancelOnTimeout", forDefine, func(s *settings) { s.allOrNothing = core.On })
-}
-
-// CancelOnTimeout turns [TryCancelOnTimeout] off under the defaults of 1.0.
-func CancelOnTimeout() Option {
-	return plainOption("CancelOnTimeout", forDefine, func(s *settings) { s.allOrNothing = core.Off })
-}
-
-// GIDRetention is how long after its end a workflow's gid and outcome are remembered. Children inherit it.
-// With a remembered gid, Start runs nothing, and its error matches [assent.ErrAlreadyEnded].
-func GIDRetention(d time.Duration) Option {
-	return option{"GIDRetention", forDefine, func(s *settings) error {
-		s.gidRetention = d
-		return require(d >= time.Millisecond, "must be at least 1 ms, and a number without a unit counts nanoseconds")
-	}}
-}
-
-// Declare names a workflow that another program implements, in any language, so that this one can start it,
-// run it as a child, or signal it. It takes the options of [Define].
-//
-// Deprecated: Use durable.Declare.
-func Declare[In, Out any](name string, options ...Option) *Workflow[In, Out] {
-	s, err := settingsOf(forDefine, options)
+// Declare names a workflow that another program implements, in any language, so that this one can start it, run it
+// as a child, or signal it.
+func Declare[In, Out any](name string, options ...DefineOption) *Workflow[In, Out] {
+	s, err := applyAll(&settings{}, options)
 	if err != nil {
 		err = usagef("workflow %s: %v", name, err)
 	}
 	def := &definition{name: name, defineSettings: s.defineSettings, err: cmp.Or(checkName(name, "the name of a workflow"), err)}
+	def.removed = removedPatchesIn(s.changedSteps)
 	def.encodeInput = func(input any) (string, error) { return encodeInput[In](def, input) }
 	def.reread = func(text string) (string, error) {
 		input, err := decode[In](text)
@@ -160,39 +133,39 @@ func (w *Workflow[In, Out]) Name() string { return w.def.name }
 
 func (w *Workflow[In, Out]) definition() *definition { return w.def }
 
-// Start returns when the workflow is durable, and runs it in the background. The gid is its idempotency key:
-// starting it again with the same input returns the same workflow, until its retention is over. With another
-// input the error matches [assent.ErrGIDTaken]. An empty gid stands for a new one, which is safe to retry
-// only with the handle's GID. So the handle is also returned with an [assent.ErrOutcomeUnknown].
-// With the context of a handler or a step, the new gid follows from that call, so its repeat finds the same workflow.
+// Start returns when the workflow is durable, and runs it in the background. The gid is its idempotency key: starting
+// it again with the same input returns the same workflow. With another input the error matches [assent.ErrGIDTaken].
+// Once the finished workflow is deleted, the error matches [assent.ErrAlreadyEnded], for at least 90 days unless it
+// has a [GIDRetention]. An empty gid stands for a new one, which is safe to retry only with the handle's GID. So the
+// handle is also returned with an [assent.ErrOutcomeUnknown]. A handler or a step must give a gid: see [assent.DeriveGID].
 //
 // The error of an invalid input or gid matches [assent.ErrInvalidInput], unless the workflow exists with that input.
 //
-// A worker that is shutting down still
-// starts the workflow, and the cluster calls another one to run it.
+// A worker that is shutting down still starts
+// the workflow, and the cluster calls another one to run it. A host that is no worker with this workflow needs the
+// option [Queue] or [Callback].
 //
-// Options: [Labels], and [Queue] or [Callback] unless the host is a worker that has this workflow.
-func (w *Workflow[In, Out]) Start(ctx context.Context, host Host, gid string, input In, options ...Option) (h *Handle[Out], err error) {
-	s, err := startSettingsOf(host, options)
+// Only the context's trace reaches the steps. Put a tenant into the input, and see [WorkerOptions] for other values.
+func (w *Workflow[In, Out]) Start(ctx context.Context, host Host, gid string, input In, options ...StartOption) (h *Handle[Out], err error) {
+	s, err := startSettingsOf(options)
 	if err != nil {
 		return nil, usagef("%v", err)
 	}
 	host.workerOf(w.def).valueWatcher().See("the input of workflow", w.def.name, input)
-	start := func(gid string, isRemembered bool) (err error) {
-		s.isGIDRemembered = isRemembered
+	if gid == "" {
+		if gid, err = core.RandomID(ctx, "a workflow without a gid", idAdvice); err != nil {
+			return w.Handle(host, ""), err
+		}
+	}
+	err = host.cluster().Begin(ctx, gid, func(origin core.Origin) (err error) {
+		s.origin = origin
 		h, err = w.start(ctx, host, gid, input, s)
 		return err
-	}
-	if gid != "" {
-		err = host.cluster().WithOwnGID(ctx, func(isRemembered bool) error { return start(gid, isRemembered) })
-		return h, err
-	}
-	err = host.cluster().WithID(ctx, "", start)
-	if h == nil && errors.Is(err, assent.ErrOutcomeUnknown) {
-		h = w.Handle(host, "") // It has got no gid.
-	}
+	})
 	return h, err
 }
+
+const idAdvice = "Give it an id from your own data that differs for each payment and is the same in every retry, such as the id of an item, or one from assent.DeriveGID. Do not use a random id, or an index in a list"
 
 func (w *Workflow[In, Out]) start(ctx context.Context, host Host, gid string, input In, s *settings) (*Handle[Out], error) {
 	if err := cmp.Or(w.def.err, checkGID(gid)); err != nil {
@@ -248,9 +221,8 @@ func (h *handle) startedWith(ctx context.Context, input any, s *settings, invali
 	return invalid
 }
 
-func startSettingsOf(host Host, options []Option) (*settings, error) {
-	s, err := settingsOf(forStart, options)
-	s.rules = host.cluster().Rules()
+func startSettingsOf(options []StartOption) (*settings, error) {
+	s, err := applyAll(&settings{}, options)
 	return s, cmp.Or(err, require(!s.refuseIfHeld || s.concurrencyKey != "", "the option RefuseIfHeld needs a ConcurrencyKey"))
 }
 

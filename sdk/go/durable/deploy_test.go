@@ -1,5 +1,3 @@
-//lint:file-ignore SA1019 These workflows begin with the deprecated entry point.
-
 package durable_test
 
 import (
@@ -12,61 +10,21 @@ import (
 
 	"assent.example/assent"
 	"assent.example/assent/durable"
-	"assent.example/assent/workflow"
 )
 
-func TestAWorkflowInFlightMovesHere(t *testing.T) {
+func TestADeployChangesTheRulesOfAStep(t *testing.T) {
 	scene := scenes(t)
-	scene("with its steps, children and signals", func(t *testing.T, p *program) {
-		p.mux.Handle("/book", durable.VoidHandler(durable.Unsigned{}, func(ctx context.Context, cents int) error {
-			branch, _ := assent.BranchFrom(ctx)
-			return p.note("%s %d", branch.Op, cents)
-		}))
-		card := func(context.Context) (charge, error) { return charge{49}, p.note("card") }
-		refund := func(_ context.Context, c *charge) error { return p.note("refund %d", c.Cents) }
-		book := p.url + "/book"
-		oldItem := workflow.Define("item", func(f *workflow.Flow, n int) (int, error) {
-			return n, f.Step("pay", p.does(fmt.Sprint("pay ", n)), workflow.Compensate(p.does(fmt.Sprint("unpay ", n))))
-		})
-		old := workflow.Define("w", func(f *workflow.Flow, _ void) (void, error) {
-			must(workflow.Step(f, "card", card, workflow.CompensateResult(refund)))
-			check(f.Call("wallet", book, 5, workflow.Compensation{URL: book}))
-			must(workflow.Child(f, "one", oldItem, 1))
-			must(workflow.FanOut(f, "rest", oldItem, []int{2}, 1))
-			return workflow.NewSignal[void]("proceed").Wait(f)
-		})
-		item := durable.Define("item", func(f flow, n int) (int, error) {
-			return n, f.Step("pay", p.does("again"), durable.CompensateVoid(p.does(fmt.Sprint("unpay ", n))))
-		})
-		moved := define(func(f flow) error {
-			paid := must(durable.Step(f, "card", card, durable.Compensate(refund)))
-			check(f.Call("wallet", book, 5, durable.Compensation{URL: book}))
-			sum := paid.Cents + must(durable.Child(f, "one", item, 1)) + must(durable.FanOut(f, "rest", item, []int{2}, 1))[0]
-			must(proceed.Wait(f))
-			check(f.Step("sum", p.does(fmt.Sprint("sum ", sum)), durable.ReadOnly{}))
-			return assent.Fail("returned")
-		})
-		p.await(must(old.Start(t.Context(), p.deploy(old, oldItem), p.gid, void{})), "proceed")
-		report := must(durable.Replay(t.Context(), p.client, durable.ReplayOptions{Workflows: []durable.Definition{moved, item}}))
-		if report.Replayed == 0 || len(report.Findings) > 0 {
-			t.Fatalf("got %+v", report)
-		}
-		h := must(moved.Start(t.Context(), p.deploy(moved, item), p.gid, void{}))
-		check(proceed.Send(t.Context(), h, void{}))
-		p.await(h, "failed")
-		p.expectLedger("card", "action 5", "pay 1", "pay 2", "sum 52", "unpay 2", "unpay 1", "compensate 5", "refund 49")
-	})
 
 	for _, wasKeyed := range []bool{false, true} {
 		scene(fmt.Sprint("open code keeps its key, with provider rules ", wasKeyed), func(t *testing.T, p *program) {
-			var before workflow.Option
+			var before durable.StepOption
 			var after durable.StepOption = durable.Idempotency{}
 			if wasKeyed {
-				before, after = workflow.Idempotency{}, nil
+				before, after = durable.Idempotency{}, nil
 			}
 			noteKey := func(ctx context.Context) error { return p.note("%s", durable.IdempotencyKey(ctx)) }
-			old := workflow.Define("w", func(f *workflow.Flow, _ void) (void, error) {
-				return void{}, f.Step("pay", func(ctx context.Context) error { return errors.Join(noteKey(ctx), errors.New("lost")) }, before, workflow.Retry{InitialInterval: time.Hour})
+			old := durable.Define("w", func(f flow, _ void) (void, error) {
+				return void{}, f.Step("pay", func(ctx context.Context) error { return errors.Join(noteKey(ctx), errors.New("lost")) }, durable.NoCompensation{}, before, durable.Retry{InitialInterval: time.Hour})
 			})
 			h := must(old.Start(t.Context(), p.deploy(old), p.gid, void{}))
 			p.await(h, "lost")
@@ -116,6 +74,27 @@ func TestDeploys(t *testing.T) {
 		p.expectLedger("refund {49}")
 		p.expectWarnings()
 	})
+
+	type renamed struct {
+		Amount int `json:",omitzero"`
+	}
+	for name, wrong := range map[string]func(*program) durable.Definition{
+		"an input": func(p *program) durable.Definition { return charging[renamed](p, charge{}) },
+		"a result": func(p *program) durable.Definition { return charging[charge](p, renamed{}) },
+	} {
+		scene("a renamed field of "+name+" is not refunded as zero", func(t *testing.T, p *program) {
+			right := charging[charge](p, charge{49})
+			h := must(right.Start(t.Context(), p.deploy(right), p.gid, charge{49}))
+			p.await(h, "proceed")
+			p.deploy(wrong(p))
+			check(h.Cancel(t.Context(), ""))
+			p.await(h, `with the field "Cents"`)
+			p.expectLedger()
+			p.deploy(right)
+			p.node.Skip(time.Hour)
+			p.expectLedger("refund {49}")
+		})
+	}
 
 	scene("Replay does not report a queued workflow", func(t *testing.T, p *program) {
 		w := charging[void](p, 1)

@@ -22,12 +22,14 @@
 // # Errors
 //
 // An error that matches [assent.ErrFailure] rolls the workflow back. That includes every error that a step or a
-// wait returns, also when it is wrapped with %w. Any other error, a panic, and a misuse of this package stop the
+// wait returns, also when it is wrapped with %w. To go on after such an error, call [Flow.Handled].
+//
+// Any other error, a panic, and a misuse of this package stop the
 // workflow where it is. The worker logs the cause, "assent stuck" shows it, and the workflow goes on when a fix is
 // deployed.
 //
 // # Deploys
 //
-// A workflow whose steps differ from its record stops before any effect. A recorded field that its type lacks is ignored.
+// A workflow whose steps differ from its record stops before any effect. So does one with a renamed field.
 // Put a change behind [Flow.Patched], and check the running workflows with [Replay] before you deploy.
 package durable

@@ -1,7 +1,7 @@
 package durable
 
 // Go does not tell whether the function has looked at an error: a dropped refusal and a fallback take the same steps.
-// So a definition with strict errors promises to name each error that it goes on after.
+// So the function must name each error that it goes on after.
 
 import (
 	"errors"
@@ -9,23 +9,13 @@ import (
 	"strings"
 
 	"assent.example/assent"
-	"assent.example/assent/internal/core"
 )
 
-// StrictErrors keeps a dropped error from counting as a success. Once the function has got the error of a step or a
-// child that is not [Optional], it must return, or pass the error to [Flow.Handled]. If it comes to a new step, a commit
-// point or a successful end instead, the workflow is rolled back with that error.
-func StrictErrors() Option {
-	return plainOption("StrictErrors", forDefine, func(s *settings) { s.strictErrors = core.On })
-}
-
-// LenientErrors turns [StrictErrors] off under the defaults of 1.0.
-func LenientErrors() Option {
-	return plainOption("LenientErrors", forDefine, func(s *settings) { s.strictErrors = core.Off })
-}
-
 // Handled says that the function goes on after this error on purpose, as with a fallback. The error may be wrapped or
-// joined. It is needed only with the defaults of 1.0 or [StrictErrors], and records nothing.
+// joined. It records nothing.
+//
+// Once the function has got the error of a step or a child that is not [Optional], it must return, or call Handled. If
+// it comes to a new step, a commit point or a successful end instead, the workflow is rolled back with that error.
 func (f *Flow) Handled(err error) {
 	var failed []*promise
 	f.inside("Handled", func(e *execution) {
@@ -45,15 +35,24 @@ func (f *Flow) Handled(err error) {
 
 // dropped returns an error that the function has got, and must not go on after.
 func (e *execution) dropped() error {
-	if !e.hasStrictErrors() {
-		return nil
-	}
 	for _, s := range e.steps {
 		if p := s.promise; s.hasEffect() && !s.isOptional && p.err != nil && p.isRead && !p.isHandled {
-			return fmt.Errorf("the function neither returned this error nor passed it to flow.Handled: %w", p.err)
+			return e.afterDropping(s, fmt.Errorf("the function neither returned this error nor passed it to flow.Handled: %w", p.err))
 		}
 	}
 	return nil
+}
+
+// afterDropping returns the failure that rolls back. But a workflow that began without the mark "defaults" was free to
+// go on after the step's error, and a fallback may have paid since. So that workflow gets stuck instead.
+func (e *execution) afterDropping(s *step, failure error) error {
+	switch {
+	case e.journal.hasDefaults:
+		return failure
+	case e.journal.isRollingBack:
+		return nil // The replay must reach the compensations of the later steps.
+	}
+	return usagef("the function neither returned the error of step %s nor passed it to flow.Handled. Add flow.Handled if it goes on after that error on purpose, and otherwise return the error, wrapped with %%w if at all: %v", s.name, s.promise.err)
 }
 
 // endingOfReturn is endingBy for the function's error, which may have only the text of a step's.
@@ -69,11 +68,10 @@ func (e *execution) endingOfReturn(err error) *ending {
 			if p.err == nil || !p.isRead || !strings.Contains(text, p.err.Error()) {
 				continue
 			}
-			// Without strict errors, this is the documented way to stop a workflow for an operator.
-			if e.hasStrictErrors() && !p.isHandled {
-				end = endingBy(fmt.Errorf("%s: %w", strings.TrimSuffix(text, ": "+p.err.Error()), p.err))
-			} else {
+			if p.isHandled {
 				end = &ending{err: fmt.Errorf("a step's error as text. To roll back, use %%w, not %%v, for that of step %s: %w", s.name, err)}
+			} else if cause := e.afterDropping(s, fmt.Errorf("%s: %w", strings.TrimSuffix(text, ": "+p.err.Error()), p.err)); cause != nil {
+				end = endingBy(cause)
 			}
 			return
 		}

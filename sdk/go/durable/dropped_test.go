@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"assent.example/assent"
 	"assent.example/assent/durable"
@@ -19,16 +20,16 @@ func refuseJoined(context.Context) error {
 	return fmt.Errorf("card: %w", errors.Join(errDeclined, assent.Fail("no funds")))
 }
 
-func TestStrictErrors(t *testing.T) {
+func TestDroppedErrors(t *testing.T) {
 	scene := scenes(t)
 	// The function after a refused debit.
-	start := func(p *program, rest func(flow, error) error, options ...durable.DefineOption) *durable.Handle[void] {
+	start := func(p *program, rest func(flow, error) error) *durable.Handle[void] {
 		w := define(func(f flow) error {
 			if err := f.Step("hold", p.does("hold"), durable.CompensateVoid(p.does("release"))); err != nil {
 				return err
 			}
 			return rest(f, f.Step("debit", refuse, durable.NoCompensation{}))
-		}, options...)
+		})
 		return must(w.Start(p.t.Context(), p.deploy(w), p.gid, void{}))
 	}
 	pay := func(p *program, f flow) error { return f.Step("pay", p.does("pay"), durable.Pivot{}) }
@@ -48,7 +49,7 @@ func TestStrictErrors(t *testing.T) {
 		},
 	} {
 		scene("a refusal rolls back instead of "+name, func(t *testing.T, p *program) {
-			_, err := start(p, func(f flow, err error) error { return rest(p, f, err) }, durable.StrictErrors()).Result(t.Context())
+			_, err := start(p, func(f flow, err error) error { return rest(p, f, err) }).Result(t.Context())
 			if failed := (*durable.FailedError)(nil); !errors.As(err, &failed) || failed.Step != "debit" {
 				t.Fatalf("got %v", err)
 			}
@@ -63,7 +64,7 @@ func TestStrictErrors(t *testing.T) {
 				return err
 			}
 			return pay(p, f)
-		}, durable.StrictErrors())
+		})
 		p.await(h, "proceed")
 		check(proceed.Send(t.Context(), h, void{}))
 		must(h.Result(t.Context()))
@@ -75,17 +76,41 @@ func TestStrictErrors(t *testing.T) {
 			f.Handled(err)
 			_ = f.Step("mail", refuse, durable.NoCompensation{}, durable.Optional(), durable.Retry{MaxAttempts: 1})
 			return pay(p, f)
-		}, durable.StrictErrors()).Result(t.Context()))
+		}).Result(t.Context()))
 		p.expectLedger("hold", "pay")
 	})
 
-	scene("without the option, a fallback needs no call", func(t *testing.T, p *program) {
-		must(start(p, func(f flow, _ error) error { return pay(p, f) }).Result(t.Context()))
-		p.expectLedger("hold", "pay")
-	})
+	for name, rest := range map[string]func(*program, flow, error) error{
+		"a step":        func(p *program, f flow, _ error) error { return pay(p, f) },
+		"a success":     func(*program, flow, error) error { return nil },
+		"a commit":      func(_ *program, f flow, _ error) error { return assent.Fail("uncommitted: %v", f.Commit()) },
+		"only its text": func(_ *program, _ flow, err error) error { return fmt.Errorf("fee: %v", err) },
+	} {
+		scene("a workflow without the mark gets stuck instead of "+name, func(t *testing.T, p *program) {
+			run := func(rest func(*program, flow, error) error) func(flow) error {
+				return func(f flow) error {
+					check(f.Step("hold", p.does("hold"), durable.CompensateVoid(p.does("release"))))
+					return rest(p, f, f.Step("debit", refuse, durable.NoCompensation{}))
+				}
+			}
+			h := p.startUnmarked(run(rest))
+			p.await(h, "the error of step debit nor passed it to flow.Handled")
+			p.expectLedger("hold")
+			p.deploy(define(run(func(p *program, f flow, err error) error {
+				f.Handled(err)
+				return pay(p, f)
+			})))
+			p.node.Skip(time.Hour)
+			p.await(h, string(durable.Succeeded))
+			p.expectLedger("hold", "pay")
+		})
+	}
 
-	scene("without the option, a refusal's text stops the workflow with advice", func(t *testing.T, p *program) {
-		p.await(start(p, func(_ flow, err error) error { return fmt.Errorf("fee: %v", err) }), "use %w, not %v, for that of step debit: fee: step debit was refused")
+	scene("a handled refusal's text stops the workflow with advice", func(t *testing.T, p *program) {
+		p.await(start(p, func(f flow, err error) error {
+			f.Handled(err)
+			return fmt.Errorf("fee: %v", err)
+		}), "use %w, not %v, for that of step debit: fee: step debit was refused")
 		p.expectLedger("hold")
 	})
 }

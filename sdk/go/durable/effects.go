@@ -1,11 +1,12 @@
 package durable
 
 import (
+	"cmp"
 	"context"
+	"errors"
 
 	"assent.example/assent"
 	"assent.example/assent/internal/core"
-	"assent.example/assent/workflow"
 )
 
 // An Effect says what a rollback does about a [Step] with a result of type T. It is [Compensate] with a function that
@@ -28,19 +29,19 @@ type CallEffect interface {
 }
 
 type effect interface {
-	options() []workflow.Option
+	apply(*settings) error
 }
 
-func optionsOf(e effect) []workflow.Option {
-	if e == nil {
-		return invalid("its effect is nil. Give it a compensation, Pivot, ReadOnly or NoCompensation")
+// stepSettings adds up the effect and the options of a step.
+func stepSettings[O anyOption](e *execution, effect effect, options []O) (*settings, error) {
+	if effect == nil {
+		return nil, errors.New("its effect is nil. Give it a compensation, Pivot, ReadOnly or NoCompensation")
 	}
-	return e.options()
+	s, err := applyAll(&settings{withoutReceipts: e.withoutReceipts}, options)
+	return s, cmp.Or(effect.apply(s), err, s.checkStep())
 }
 
-func invalid(problem string) []workflow.Option {
-	return []workflow.Option{core.InvalidOption(problem).(workflow.Option)}
-}
+var errNoCompensationCode = errors.New("the code of its compensation is nil")
 
 // A CodeCompensation is the result of [Compensate].
 type CodeCompensation[T any] struct {
@@ -57,8 +58,21 @@ func Compensate[T any](code func(ctx context.Context, result *T) error) CodeComp
 	return CodeCompensation[T]{code}
 }
 
-func (c CodeCompensation[T]) options() []workflow.Option {
-	return []workflow.Option{workflow.CompensateResult(c.code)}
+func (c CodeCompensation[T]) apply(s *settings) error {
+	if c.code == nil {
+		return errNoCompensationCode
+	}
+	s.compensate = &codeCompensation{source: c.code, run: func(ctx context.Context, data *string) error {
+		if data == nil {
+			return c.code(ctx, nil)
+		}
+		result, err := decode[T](*data)
+		if err = excuse(err, true, true); err != nil {
+			return usagef("the step's result does not fit its type: %v", err)
+		}
+		return c.code(ctx, &result)
+	}}
+	return nil
 }
 
 // CompensateVoid is [Compensate] for a step without a result.
@@ -66,9 +80,18 @@ func CompensateVoid(code func(context.Context) error) VoidEffect { return voidCo
 
 type voidCompensation func(context.Context) error
 
-func (c voidCompensation) options() []workflow.Option {
-	return []workflow.Option{workflow.Compensate(c)}
+func (c voidCompensation) apply(s *settings) error {
+	if c == nil {
+		return errNoCompensationCode
+	}
+	s.compensate = compensationOf(c)
+	return nil
 }
+
+func compensationOf(code func(context.Context) error) *codeCompensation {
+	return &codeCompensation{run: func(ctx context.Context, _ *string) error { return code(ctx) }, source: code}
+}
+
 func (voidCompensation) ofVoidStep() {}
 
 // A URLCompensation is the result of [CompensateAt].
@@ -81,12 +104,13 @@ type URLCompensation struct {
 // the program is down, and also for a step that was refused or never began.
 func CompensateAt(url string, payload any) URLCompensation { return URLCompensation{url, payload} }
 
-func (c URLCompensation) options() []workflow.Option {
+func (c URLCompensation) apply(s *settings) error {
 	if text, err := core.Marshal(c.payload); err == nil && string(text) == "null" {
-		return invalid("its compensation has no payload, which a service could take for a refund of 0")
+		return errors.New("its compensation has no payload, which a service could take for a refund of 0")
 	}
-	return []workflow.Option{workflow.Compensation{URL: c.url, Payload: c.payload}}
+	return Compensation{URL: c.url, Payload: c.payload}.apply(s)
 }
+
 func (URLCompensation) ofVoidStep() {}
 func (URLCompensation) ofCall()     {}
 
@@ -110,8 +134,12 @@ type Compensation struct {
 	UndoneIf *assent.UndoneIf
 }
 
-func (c Compensation) options() []workflow.Option { return []workflow.Option{workflow.Compensation(c)} }
-func (Compensation) ofCall()                      {}
+func (c Compensation) apply(s *settings) error {
+	s.compensation = &c
+	return nil
+}
+
+func (Compensation) ofCall() {}
 
 // A Pivot cannot be undone, as a payout cannot. Once it may have been sent, a rollback first learns its outcome. Its
 // success commits it and all steps before it, also in parent workflows.
@@ -123,26 +151,29 @@ type Pivot struct {
 	UsesBarrier bool
 }
 
-func (p Pivot) options() []workflow.Option {
-	if p.UsesBarrier {
-		return []workflow.Option{workflow.Pivot(), workflow.UsesBarrier()}
-	}
-	return []workflow.Option{workflow.Pivot()}
+func (p Pivot) apply(s *settings) error {
+	s.isPivot, s.usesBarrier = true, p.UsesBarrier
+	return nil
 }
+
 func (Pivot) ofVoidStep() {}
 func (Pivot) ofCall()     {}
 
 // ReadOnly is a step without an effect, so it never makes the outcome of a failed workflow unknown.
 type ReadOnly struct{}
 
-func (ReadOnly) options() []workflow.Option { return []workflow.Option{workflow.ReadOnly()} }
-func (ReadOnly) ofVoidStep()                {}
-func (ReadOnly) ofCall()                    {}
+func (ReadOnly) apply(s *settings) error {
+	s.isReadOnly = true
+	return nil
+}
+
+func (ReadOnly) ofVoidStep() {}
+func (ReadOnly) ofCall()     {}
 
 // NoCompensation is an effect that may stay when the steps before it are undone, such as an e-mail. A failed workflow
 // lists it among its Effects.
 type NoCompensation struct{}
 
-func (NoCompensation) options() []workflow.Option { return nil }
-func (NoCompensation) ofVoidStep()                {}
-func (NoCompensation) ofCall()                    {}
+func (NoCompensation) apply(*settings) error { return nil }
+func (NoCompensation) ofVoidStep()           {}
+func (NoCompensation) ofCall()               {}

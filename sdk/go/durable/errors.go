@@ -116,7 +116,7 @@ func (e *FailedError) Is(target error) bool {
 
 func failedError(gid string, v *view) error {
 	if v.Failure == nil {
-		return usagef("workflow %s has failed, and to say how, the Go SDK needs Assent 0.19 or later: %s", gid, v.Reason)
+		return usagef("workflow %s has failed, but its record does not say how: %s", gid, v.Reason)
 	}
 	return &FailedError{
 		GID:        gid,

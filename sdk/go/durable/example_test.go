@@ -34,7 +34,7 @@ func Example() {
 		return durable.Call[Payment](flow, "charge", "http://bank/charge", o, durable.Pivot{UsesBarrier: true})
 	})
 
-	client, err := durable.NewClient(assent.Options{Endpoints: []string{"http://127.0.0.1:36789"}, Defaults: assent.Defaults1_0})
+	client, err := durable.NewClient(assent.Options{Endpoints: []string{"http://127.0.0.1:36789"}})
 	if err != nil {
 		log.Fatal(err)
 	}

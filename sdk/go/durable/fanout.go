@@ -15,12 +15,22 @@ import (
 	"strings"
 )
 
-// FanOutOptions configure [FanOutWith] and [FanOutIndependent].
-type FanOutOptions[In any] struct {
-	// Concurrency is the number of children that run at once, from 1 to 200.
-	Concurrency int
-	// Labels returns the labels of an item's child. It may be nil.
-	Labels func(item In) map[string]string
+// A FanOutOption configures a fan-out whose items have the type In.
+type FanOutOption[In any] struct{ labels func(In) map[string]string }
+
+// ItemLabels lets operators search for the child of each item.
+func ItemLabels[In any](labels func(item In) map[string]string) FanOutOption[In] {
+	return FanOutOption[In]{labels}
+}
+
+// labelsOf returns nil if no option gives labels.
+func labelsOf[In any](options []FanOutOption[In]) (labels func(In) map[string]string) {
+	for _, o := range options {
+		if o.labels != nil {
+			labels = o.labels
+		}
+	}
+	return labels
 }
 
 // An ItemOutcome is how an item of [FanOutIndependent] has ended.
@@ -32,32 +42,28 @@ type ItemOutcome[Out any] struct {
 	Err error
 }
 
-// FanOut runs a child for each item, at most concurrency (1 to 200) at once, and returns their results. It works
-// for 100,000 items. If one child fails, this workflow is rolled back, and FanOut does not return. The child
-// must be among the workflows of this worker.
-func FanOut[In, Out any](flow *Flow, name string, child *Workflow[In, Out], items []In, concurrency int) ([]Out, error) {
-	return FanOutWith(flow, name, child, items, FanOutOptions[In]{Concurrency: concurrency})
-}
-
-// FanOutWith is [FanOut] with labels.
-func FanOutWith[In, Out any](flow *Flow, name string, child *Workflow[In, Out], items []In, options FanOutOptions[In]) ([]Out, error) {
+// FanOut runs a child for each item, at most concurrency (1 to 200) at once, and returns their results. It works for
+// 100,000 items, and a slow item holds only its own slot. If one child fails, this workflow is rolled back, and FanOut
+// does not return. The child must be among the workflows of this worker.
+func FanOut[In, Out any](flow *Flow, name string, child *Workflow[In, Out], items []In, concurrency int, options ...FanOutOption[In]) ([]Out, error) {
 	if err := flow.checkGoroutine("step " + name); err != nil {
 		return nil, err
 	}
 	results := make([]Out, len(items))
-	runSlices(flow, name, planSlices(flow.e, name, child.def, items, options, false), func(_ string, part *slice, values []Out) {
+	runSlices(flow, name, planSlices(flow.e, name, child.def, items, concurrency, labelsOf(options), false), func(_ string, part *slice, values []Out) {
 		copy(results[part.From:part.From+len(part.Items)], values)
 	})
 	return results, nil
 }
 
-// FanOutIndependent is [FanOutWith] for items that fail alone. A failed child is rolled back, and the others go on.
-func FanOutIndependent[In, Out any](flow *Flow, name string, child *Workflow[In, Out], items []In, options FanOutOptions[In]) ([]ItemOutcome[Out], error) {
+// FanOutIndependent is [FanOut] for items that fail alone, such as payouts. A failed child is rolled back, and the
+// others go on. It returns the outcomes in the order of the items.
+func FanOutIndependent[In, Out any](flow *Flow, name string, child *Workflow[In, Out], items []In, concurrency int, options ...FanOutOption[In]) ([]ItemOutcome[Out], error) {
 	if err := flow.checkGoroutine("step " + name); err != nil {
 		return nil, err
 	}
 	outcomes := make([]ItemOutcome[Out], len(items))
-	runSlices(flow, name, planSlices(flow.e, name, child.def, items, options, true), func(sliceName string, part *slice, stored []storedOutcome[Out]) {
+	runSlices(flow, name, planSlices(flow.e, name, child.def, items, concurrency, labelsOf(options), true), func(sliceName string, part *slice, stored []storedOutcome[Out]) {
 		for i := range part.Items {
 			outcomes[part.From+i] = outcomeAt(sliceName, stored, i)
 		}
@@ -68,14 +74,14 @@ func FanOutIndependent[In, Out any](flow *Flow, name string, child *Workflow[In,
 func sliceNameOf(fanOut string, at int) string { return fmt.Sprintf("%s:%d", fanOut, at) }
 
 // planSlices checks all items before the first one is paid. An independent item is checked when its slice begins.
-func planSlices[In any](e *execution, name string, child *definition, items []In, options FanOutOptions[In], isIndependent bool) []*slice {
+func planSlices[In any](e *execution, name string, child *definition, items []In, concurrency int, labels func(In) map[string]string, isIndependent bool) []*slice {
 	hasBegun := e.recordedStep(sliceNameOf(name, 0)) != nil
 	encodeItem := child.encodeInput
 	if hasBegun || isIndependent {
 		encodeItem = encodeCanonical
 	}
 	texts := make([]string, len(items))
-	err := cmp.Or(child.err, checkName(name, "its name"), require(options.Concurrency >= 1 && options.Concurrency <= concurrencyMax, "its concurrency must be from 1 to 200"))
+	err := cmp.Or(child.err, checkName(name, "its name"), require(concurrency >= 1 && concurrency <= concurrencyMax, "its concurrency must be from 1 to 200"))
 	for i := 0; i < len(items) && err == nil; i++ {
 		e.co.noteProgress()
 		e.watcher.See("the input of workflow", child.name, items[i])
@@ -94,15 +100,15 @@ func planSlices[In any](e *execution, name string, child *definition, items []In
 		_, err := child.encodeInput(items[item])
 		return err
 	}
-	parts := slicesOf(slice{Workflow: child.name, Concurrency: options.Concurrency, isIndependent: isIndependent, inFieldOrder: inFieldOrder, validate: validate}, texts)
+	parts := slicesOf(slice{Workflow: child.name, Concurrency: concurrency, isIndependent: isIndependent, inFieldOrder: inFieldOrder, validate: validate}, texts)
 	for at, part := range parts {
 		// The labels of a recorded slice are not sent again, so they must not stop its replay.
-		if err != nil || options.Labels == nil || e.recordedStep(sliceNameOf(name, at)) != nil {
+		if err != nil || labels == nil || e.recordedStep(sliceNameOf(name, at)) != nil {
 			continue
 		}
 		for i := part.From; i < part.From+len(part.Items) && err == nil; i++ {
 			e.co.noteProgress()
-			if err = part.addLabels(i, options.Labels(items[i])); err != nil && isIndependent && validate(i) != nil {
+			if err = part.addLabels(i, labels(items[i])); err != nil && isIndependent && validate(i) != nil {
 				err = part.addLabels(i, nil)
 			}
 		}

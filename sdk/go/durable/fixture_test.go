@@ -1,8 +1,10 @@
 package durable_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -49,7 +51,8 @@ func scenes(t *testing.T, flags ...string) func(name string, scene func(*testing
 		t.Run(name, func(t *testing.T) {
 			count++
 			p := &program{t: t, node: node, mux: http.NewServeMux(), gid: fmt.Sprint("g-", count)}
-			p.client = node.NewClient(assent.Options{Logger: slog.New(slog.NewTextHandler(p, nil))})
+			// The test kit's client would fail the scenes that leave out a receipt on purpose.
+			p.client = must(durable.NewClient(assent.Options{Endpoints: []string{node.URL}, Logger: slog.New(slog.NewTextHandler(p, nil))}))
 			p.mux.HandleFunc("/callback", func(w http.ResponseWriter, r *http.Request) {
 				p.worker.Load().ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), tenantKey, "of the callback")))
 			})
@@ -142,4 +145,23 @@ func check(err error) {
 	if err != nil {
 		panic(err)
 	}
+}
+
+// unmarking takes the mark "defaults" and the ending all or nothing out of the starts that it sends.
+type unmarking struct{}
+
+func (unmarking) RoundTrip(r *http.Request) (*http.Response, error) {
+	body := bytes.Replace(must(io.ReadAll(r.Body)), []byte(`\"defaults\":\"1.0\",`), nil, 1)
+	body = bytes.Replace(body, []byte(`,"all_or_nothing":true`), nil, 1)
+	r = r.Clone(r.Context())
+	r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+	return http.DefaultTransport.RoundTrip(r)
+}
+
+// startUnmarked deploys the function, and begins a workflow as an SDK without the mark "defaults" did.
+func (p *program) startUnmarked(run func(flow) error) *durable.Handle[void] {
+	w, client := define(run), must(durable.NewClient(assent.Options{Endpoints: []string{p.node.URL}, HTTPClient: &http.Client{Transport: unmarking{}}}))
+	worker := p.deploy(w)
+	must(w.Start(p.t.Context(), durable.Remote(client), p.gid, void{}, durable.Callback(p.url+"/callback")))
+	return w.Handle(worker, p.gid)
 }

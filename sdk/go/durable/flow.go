@@ -11,12 +11,11 @@ import (
 
 // A Flow takes the steps of one workflow. Each step needs a name that is unique in the workflow.
 //
-// It belongs to the goroutine of the workflow's function. Using it from any other, which includes the code
-// of a step, has no effect and stops the workflow. The call returns an error that matches
-// [assent.ErrUsage]. If it has no error to return, its goroutine exits.
+// It belongs to the goroutine of the workflow's function. Using it from any other, which includes the code of a step,
+// has no effect and stops the workflow. Only GID and Logger are for every goroutine.
 type Flow struct{ e *execution }
 
-// GID returns the workflow's id. Any goroutine may call it.
+// GID returns the workflow's id.
 func (f *Flow) GID() string { return f.e.gid }
 
 func (f *Flow) checkGoroutine(what string) error {
@@ -62,52 +61,45 @@ func begin[T any](f *Flow, name string, build func() (*step, error)) *Future[T] 
 	return &Future[T]{flow: f, promise: s.promise}
 }
 
-// Step runs code, and records its result as JSON. An error that matches [assent.ErrFailure] refuses the
-// step, which then returns a [*RefusedError]. After any other error or a panic, the code is retried.
+// Step runs code, and records its result as JSON. An error made with assent.Fail refuses the step, which then returns
+// a [*RefusedError]. After any other error or a panic, the code is retried.
 //
-// The code may run more than once, so it needs a barrier or its [IdempotencyKey]. Its context has the
-// step's [assent.Branch], and is cancelled at the [Timeout], by a rollback, and when the lease is lost.
-//
-// Options: [Compensation], [Compensate], [CompensateResult], [Idempotency], [Retry], [Optional], [Service],
-// [Timeout], [Pivot], [UsesBarrier], [ReadOnly].
-func Step[T any](flow *Flow, name string, code func(context.Context) (T, error), options ...Option) (T, error) {
-	return StepAsync(flow, name, code, options...).Get()
+// The code may run more than once, so it needs a barrier or its [IdempotencyKey], unless it is [SafeToRepeat].
+// Its context is cancelled at the [Timeout], by a rollback, and when the lease ends.
+func Step[T any, E Effect[T]](flow *Flow, name string, code func(context.Context) (T, error), effect E, options ...StepOption) (T, error) {
+	return StepAsync(flow, name, code, effect, options...).Get()
 }
 
 // StepAsync starts a [Step], and does not wait for it.
-func StepAsync[T any](flow *Flow, name string, code func(context.Context) (T, error), options ...Option) *Future[T] {
-	return begin[T](flow, name, func() (*step, error) { return codeStep(flow.e, name, code, code, flow.e.watcher, options) })
+func StepAsync[T any, E Effect[T]](flow *Flow, name string, code func(context.Context) (T, error), effect E, options ...StepOption) *Future[T] {
+	return begin[T](flow, name, func() (*step, error) { return codeStep(flow.e, name, code, code, flow.e.watcher, effect, options) })
 }
 
 // Step is [Step] for code without a result.
-func (f *Flow) Step(name string, code func(context.Context) error, options ...Option) error {
+func (f *Flow) Step(name string, code func(context.Context) error, effect VoidEffect, options ...StepOption) error {
 	_, err := begin[Void](f, name, func() (*step, error) {
 		if code == nil {
 			return nil, errNoCode
 		}
-		return codeStep(f.e, name, func(ctx context.Context) (Void, error) { return Void{}, code(ctx) }, code, nil, options)
+		return codeStep(f.e, name, func(ctx context.Context) (Void, error) { return Void{}, code(ctx) }, code, nil, effect, options)
 	}).Get()
 	return err
 }
 
-// Call posts the payload as JSON to an HTTP service, and records the response's body. A nil payload is {}.
-// Any 2xx but an HTML page is a success. 409 refuses the step, which then returns a [*RefusedError].
-// Anything else is retried.
-//
-// Options: [Compensation], [Idempotency], [RefusedBy], [Refusals], [Outcome], [Method], [Form], [Header],
-// [RequireReceipt], [TrustAnyPage], [Retry], [Optional], [Timeout], [Pivot], [UsesBarrier], [ReadOnly].
-func Call[T any](flow *Flow, name, url string, payload any, options ...Option) (T, error) {
-	return CallAsync[T](flow, name, url, payload, options...).Get()
+// Call posts the payload as JSON to an HTTP service, and records the response's body. A nil payload is {}. Any 2xx but
+// an HTML page is a success. 409 refuses the step, which then returns a [*RefusedError]. Anything else is retried.
+func Call[T any](flow *Flow, name, url string, payload any, effect CallEffect, options ...CallOption) (T, error) {
+	return CallAsync[T](flow, name, url, payload, effect, options...).Get()
 }
 
 // CallAsync starts a [Call], and does not wait for it.
-func CallAsync[T any](flow *Flow, name, url string, payload any, options ...Option) *Future[T] {
-	return begin[T](flow, name, func() (*step, error) { return callStep[T](flow.e, url, payload, options) })
+func CallAsync[T any](flow *Flow, name, url string, payload any, effect CallEffect, options ...CallOption) *Future[T] {
+	return begin[T](flow, name, func() (*step, error) { return callStep[T](flow.e, url, payload, effect, options) })
 }
 
 // Call is [Call] for a response whose body is not needed, and not recorded.
-func (f *Flow) Call(name, url string, payload any, options ...Option) error {
-	_, err := Call[Void](f, name, url, payload, options...)
+func (f *Flow) Call(name, url string, payload any, effect CallEffect, options ...CallOption) error {
+	_, err := Call[Void](f, name, url, payload, effect, options...)
 	return err
 }
 
@@ -156,7 +148,7 @@ func unixMs(t time.Time) *int64 {
 func (f *Flow) Now() (now time.Time) {
 	f.inside("Now", func(e *execution) {
 		if own := e.clock.own; own != nil && own.isUntimed {
-			e.stop(usagef("the time is not on record yet, because the cluster has rejected it. flow.Now needs cluster version 13"))
+			e.stop(usagef("the time is not on record yet, because the cluster has rejected it"))
 		}
 		now = e.clock.now()
 	})
@@ -169,8 +161,8 @@ func (f *Flow) Random() (number float64) {
 	return number
 }
 
-// Patched returns false in a workflow that had passed this point before a deploy added the call, and
-// otherwise true. An id has one value for the whole workflow, so in a loop add the iteration to it.
+// Patched returns false in a workflow that had passed this point before a deploy added the call, and otherwise true.
+// An id has one value for the whole workflow, so in a loop add the iteration to it.
 func (f *Flow) Patched(id string) (isPatched bool) {
 	f.inside("Patched", func(e *execution) {
 		if !patchPattern.MatchString(id) {
@@ -183,18 +175,19 @@ func (f *Flow) Patched(id string) (isPatched bool) {
 		marker := markerStep(id)
 		// Only true is recorded, so false must follow from the journal in every later replay.
 		recorded := e.journal.recorded[marker.name]
-		isPatched = (recorded != nil && recorded.isMarker()) || (!e.journal.isRollingBack && e.isAtEnd())
+		hasMarker := (recorded != nil && recorded.isMarker()) || (!e.journal.isRollingBack && e.isAtEnd())
+		isPatched = hasMarker || e.journal.ranAfterRemoval(marker.name)
 		e.patches[id] = isPatched
-		if isPatched && !e.take(marker) {
+		if hasMarker && !e.take(marker) {
 			e.park()
 		}
 	})
 	return isPatched
 }
 
-// Commit makes the steps and children that have succeeded final, so that a rollback compensates only later
-// ones. The function must have waited for all of them. If it has not got the error of one, Commit returns
-// that error and commits nothing.
+// Commit makes the steps and children that have succeeded final, so that a rollback compensates only later ones. The
+// function must have waited for all of them. If it has not got the error of one, Commit returns that error and commits
+// nothing.
 func (f *Flow) Commit() error {
 	err := f.checkGoroutine("Commit")
 	if err == nil {
@@ -203,16 +196,14 @@ func (f *Flow) Commit() error {
 	return err
 }
 
-// OnRollback registers code that runs at the end of a rollback, also past commit points and in later runs.
-// It is retried until it succeeds.
+// OnRollback registers code that runs at the end of a rollback, also past commit points and in later runs. It is
+// retried until it succeeds.
 func (f *Flow) OnRollback(name string, code func(context.Context) error) {
 	f.register(name, func() (*step, error) { return codeCleanup(code) })
 }
 
 // CallOnRollback is [Flow.OnRollback] for a call, which the cluster makes even while the program is down.
-//
-// Options: [RequireReceipt], [WithoutReceipt].
-func (f *Flow) CallOnRollback(name, url string, payload any, options ...Option) {
+func (f *Flow) CallOnRollback(name, url string, payload any, options ...CleanupOption) {
 	f.register(name, func() (*step, error) { return callCleanup(f.e, url, payload, options) })
 }
 
@@ -222,9 +213,8 @@ func (f *Flow) register(name string, build func() (*step, error)) {
 	}
 }
 
-// ContinueAsNew returns an error for the function to return. That commits all steps, and starts the function
-// again with this input and an empty journal. The gid stays, and so do the signals that no wait has taken.
-// Any step after it, also a deferred one, stops the workflow.
+// ContinueAsNew returns an error for the function to return. That commits all steps, and starts the function again
+// with this input and an empty journal. The gid stays, and so do the signals that no wait has taken.
 func (f *Flow) ContinueAsNew(input any) error {
 	if err := f.checkGoroutine("ContinueAsNew"); err != nil {
 		return err

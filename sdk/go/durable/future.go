@@ -64,9 +64,9 @@ func (f *Future[T]) state() (*Flow, *promise) {
 	return f.flow, f.promise
 }
 
-// Select waits until one of the futures is complete, and returns its index. Of several it returns the
-// one that completed first, so every replay gets the same. As with a nil channel, a nil future is never
-// selected. The others go on, and can be selected again.
+// Select waits until one of the futures is complete, and returns its index. Of several it returns the one that
+// completed first, so every replay gets the same. A nil future is never selected. The others go on, and can be
+// selected again.
 func Select(flow *Flow, futures ...Awaitable) int {
 	promises := make([]*promise, len(futures))
 	isForeign := false
@@ -113,8 +113,8 @@ func AsCompleted[T any](flow *Flow, futures ...*Future[T]) iter.Seq2[int, *Futur
 	}
 }
 
-// All returns the results in the order of the futures, or the first error as soon as there is one. That
-// error stands for all the futures: the others go on, and if they fail too, nothing is rolled back for it.
+// All returns the results in the order of the futures, or the first error as soon as there is one. That error stands
+// for all the futures: the others go on, and if they fail too, nothing is rolled back for it.
 func All[T any](flow *Flow, futures ...*Future[T]) ([]T, error) {
 	if err := flow.checkGoroutine("All"); err != nil {
 		return nil, err

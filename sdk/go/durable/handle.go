@@ -70,7 +70,7 @@ const (
 // A Status says how far a workflow has got.
 type Status struct {
 	State State
-	// Activity is empty after the end, and with nodes before 0.28.
+	// Activity is empty after the end.
 	Activity Activity
 	// Pending has what it waits for, at most 100 entries.
 	Pending []PendingWork

@@ -26,7 +26,7 @@ func TestAWorkflowThatNeverStarted(t *testing.T) {
 
 func TestATimeoutAfterAPivot(t *testing.T) {
 	scene := scenes(t)
-	for name, option := range map[string]durable.DefineOption{"ends it": nil, "lets it book": durable.TryCancelOnTimeout()} {
+	for name, option := range map[string]durable.DefineOption{"ends it": durable.CancelOnTimeout(), "lets it book": nil} {
 		scene(name, func(t *testing.T, p *program) {
 			w := define(func(f flow) error {
 				if err := f.Step("pay", p.does("pay"), durable.Pivot{}); err != nil {
@@ -37,7 +37,7 @@ func TestATimeoutAfterAPivot(t *testing.T) {
 			}, durable.Timeout(time.Hour), option)
 			h := must(w.Start(t.Context(), p.deploy(w), p.gid, void{}))
 			p.node.Skip(3 * time.Hour)
-			if _, err := h.Result(t.Context()); (err == nil) != (option != nil) {
+			if _, err := h.Result(t.Context()); (err == nil) != (option == nil) {
 				t.Fatalf("got %v", err)
 			}
 		})

@@ -8,6 +8,7 @@ import (
 
 	"assent.example/assent"
 	"assent.example/assent/internal/core"
+	"assent.example/assent/internal/handler"
 )
 
 // A Verifier admits only the calls that may be served. It is a *signature.Verifier, or [Unsigned].
@@ -37,26 +38,24 @@ func checkVerifier(verifier Verifier) error {
 //
 // If In has a method Validate() error, it is called first. A payload that is invalid, or missing although In cannot be
 // nil, gets 400. That is no refusal: the cluster retries. A compensation or a confirmation must succeed, so it is
-// served although Validate fails, unless its payload is {} or a field seems to be renamed. Under the defaults of 1.0,
-// a retry is also served if the method ValidateAsOf(time.Time) error accepts the time of the first attempt.
+// served although Validate fails, unless its payload is {} or a field seems to be renamed. A retry
+// is also served if the method ValidateAsOf(time.Time) error accepts the time of the first attempt.
 //
 // Like [http.Handle], it panics for a mistake in the program: a nil verifier.
 func Handler[In, Out any](verifier Verifier, fn func(ctx context.Context, in In) (Out, error), options ...assent.HandlerOption) http.Handler {
-	//lint:ignore SA1019 It is the engine of this package.
-	return verified(verifier, assent.Handler(fn, options...))
+	return verified(verifier, handler.New(fn, options...))
 }
 
 // VoidHandler is [Handler] for a function without a result.
 func VoidHandler[In any](verifier Verifier, fn func(ctx context.Context, in In) error, options ...assent.HandlerOption) http.Handler {
-	//lint:ignore SA1019 It is the engine of this package.
-	return verified(verifier, assent.VoidHandler(fn, options...))
+	return verified(verifier, handler.NewVoid(fn, options...))
 }
 
-func verified(verifier Verifier, handler http.Handler) http.Handler {
+func verified(verifier Verifier, next http.Handler) http.Handler {
 	if err := checkVerifier(verifier); err != nil {
 		panic(err)
 	}
 	return verifier.Middleware(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		handler.ServeHTTP(w, r.WithContext(core.WithEarlyRefusals(r.Context())))
+		next.ServeHTTP(w, r.WithContext(core.WithEarlyRefusals(r.Context())))
 	}))
 }

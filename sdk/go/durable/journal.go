@@ -25,8 +25,8 @@ type journal struct {
 	cleanups       []string
 	stalled        []stalledSlice
 
-	// defaults are those with which the workflow began.
-	defaults string
+	// hasDefaults says that the workflow began with the mark "defaults".
+	hasDefaults bool
 
 	isCreated     bool
 	isRollingBack bool
@@ -53,8 +53,8 @@ func (j *journal) merge(v *view) {
 	j.isRollingBack = v.Status != statusPrepared
 	j.generation = max(1, v.Generation)
 	// The function's goroutine reads it, and by then it does not change.
-	if j.defaults == "" && v.Run.Defaults != "" {
-		j.defaults = v.Run.Defaults
+	if !j.hasDefaults && v.Run.Defaults != "" {
+		j.hasDefaults = true
 	}
 	j.startMs = cmp.Or(j.startMs, v.Run.StartMs)
 	j.acceptedMs = cmp.Or(j.acceptedMs, v.Run.AcceptedMs, j.startMs)
@@ -132,6 +132,7 @@ func (j *journal) clone() *journal {
 		rows = append(rows, &r, &row{Op: opSignal, Name: r.Name, Status: statusSucceed, Data: j.signals[r.Name], AcceptedMs: j.signalsMs[r.Name]})
 	}
 	clone := newJournal()
-	clone.merge(&view{Status: statusPrepared, Generation: j.generation, Run: &runView{Defaults: j.defaults, StartMs: j.startMs, AcceptedMs: j.acceptedMs, ScheduledMs: j.scheduledMs, Journal: rows}})
+	clone.hasDefaults = j.hasDefaults
+	clone.merge(&view{Status: statusPrepared, Generation: j.generation, Run: &runView{StartMs: j.startMs, AcceptedMs: j.acceptedMs, ScheduledMs: j.scheduledMs, Journal: rows}})
 	return clone
 }

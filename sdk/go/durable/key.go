@@ -2,7 +2,7 @@ package durable
 
 // The idempotency key of code. Without the rules of a provider, nothing asks whether a step without a result has
 // taken effect under its key, and a compensation that gets no result would leave the charge standing. A crash leaves
-// no record of who took a key, so in package durable a step must say so beforehand.
+// no record of who took a key, so a step must say so beforehand.
 
 import (
 	"context"
@@ -16,11 +16,11 @@ const (
 	uncheckedDoubt = `the step has no result, but may have taken effect under its idempotency key. Check that at the provider, and use "assent txn resolve". With the option Idempotency, a rollback finds that out by itself`
 )
 
-// IdempotencyKey returns the key that the code of a step, a compensation or a cleanup passes to a provider. It is
-// the same in every attempt, and the compensation has another. With [Idempotency] it is the cluster's. Otherwise it
-// is 32 hex digits that follow from the workflow's name, its gid and the step, so it is no secret.
+// IdempotencyKey returns the key that the code of a step, a compensation or a cleanup passes to a provider. It is the
+// same in every attempt, and the compensation has another. It panics with any other context.
 //
-// It panics with any other context, where an empty key would let the provider charge twice.
+// A step that is compensated in code needs [Idempotency] or [UsesKey] for it. Otherwise the calling goroutine ends
+// without the key, and the attempt is retried with an error that says so.
 func IdempotencyKey(ctx context.Context) string {
 	a, ok := ctx.Value(attemptKey{}).(*attempt)
 	if !ok {
@@ -37,9 +37,9 @@ func IdempotencyKey(ctx context.Context) string {
 	return stepKey(a.def.name, a.branch.GID, a.branch.BranchID, a.op)
 }
 
-// mayMissCharge holds for code of package durable that is compensated in code, without the rules of a provider.
+// mayMissCharge holds for code that is compensated in code, without the rules of a provider.
 func (a *attempt) mayMissCharge() bool {
-	return a.def.isSafe && a.key == nil && a.step.op == opAction && a.step.work.compensate != nil
+	return a.key == nil && a.step.op == opAction && a.step.work.compensate != nil
 }
 
 // checkDoubt is for a compensation that has returned. Only a barrier would have known what the action did.

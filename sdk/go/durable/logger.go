@@ -6,8 +6,7 @@ import (
 )
 
 // Logger returns the client's logger, with the workflow's name and gid. It drops what the function logs while it
-// repeats what is on record, and in a rollback. A line after the last recorded step can appear again. Any goroutine
-// may use it, and what a step's code logs is never dropped.
+// repeats what is on record, and in a rollback. A line after the last recorded step can appear again.
 func (f *Flow) Logger() *slog.Logger {
 	return slog.New(replayFilter{f.e.logger.Handler(), f.e}).With("gid", f.e.gid, "workflow", f.e.def.name)
 }

@@ -23,9 +23,8 @@ var (
 	plainIDPattern = regexp.MustCompile(`^[a-z0-9_.-]{1,58}$`)
 )
 
-// StepName makes a step's name of any id, such as an e-mail address. Different ids give different
-// names, also if they differ only in case. The prefix is a letter, then at most 39 letters, digits
-// and _ . -
+// StepName makes a step's name of any id, such as an e-mail address. Different ids give different names, also if they
+// differ only in case. The prefix is a letter, then at most 39 letters, digits and _ . -
 func StepName(prefix, id string) string {
 	if plainIDPattern.MatchString(id) {
 		return prefix + ":" + id

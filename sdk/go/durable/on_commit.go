@@ -4,27 +4,22 @@ import (
 	"cmp"
 	"context"
 
+	"assent.example/assent/barrier"
 	"assent.example/assent/internal/core"
 )
 
-type commitStarter interface {
-	startOnCommit(context.Context, core.WorkflowStart) (any, error)
-}
-
-func init() {
-	core.StartWorkflowOnCommit = func(ctx context.Context, workflow any, start core.WorkflowStart) (any, error) {
-		return workflow.(commitStarter).startOnCommit(ctx, start)
-	}
-}
-
-// startOnCommit takes no lease, so the cluster begins the workflow with a callback.
-func (w *Workflow[In, Out]) startOnCommit(ctx context.Context, start core.WorkflowStart) (any, error) {
-	host := start.Host.(Host)
-	s, err := startSettingsOf(host, start.Options.([]Option))
+// StartOnCommit runs fn in a local transaction, and starts the workflow with the input that fn returns if, and only
+// if, that commits. It has the guarantees of [barrier.Outbox.SendOnCommit], with the gid as the id: after a commit, fn
+// is skipped, and the handle is that of the same workflow.
+//
+// The requests go through the host's client. If the input is invalid, or the gid is taken, nothing commits. Each
+// method of the handle first waits for the start. The options are those of [Workflow.Start], except [RefuseIfHeld].
+func StartOnCommit[Tx, In, Out any](ctx context.Context, outbox *barrier.Outbox[Tx], w *Workflow[In, Out], host Host, gid string, fn func(tx Tx) (In, error), options ...StartOption) (*Handle[Out], error) {
+	s, err := startSettingsOf(options)
 	if err != nil {
 		return nil, usagef("%v", err)
 	}
-	if err := cmp.Or(w.def.err, checkGID(start.GID)); err != nil {
+	if err := cmp.Or(w.def.err, checkGID(gid)); err != nil {
 		return nil, err
 	}
 	worker, verify := host.workerOf(w.def), func(context.Context) error { return nil }
@@ -37,9 +32,10 @@ func (w *Workflow[In, Out]) startOnCommit(ctx context.Context, start core.Workfl
 	default:
 		s.callback, verify = worker.callbacks[0], worker.verifyOnce
 	}
+	// It takes no lease, so the cluster begins the workflow with a callback.
 	conn := host.cluster().Conn
-	attempt, err := core.StartOnCommit(ctx, start.Outbox, conn, start.GID, func(tx any) (core.Start, error) {
-		input, err := start.Save(tx)
+	attempt, err := core.StartOnCommit(ctx, outbox, conn, gid, func(tx any, origin core.Origin) (core.Start, error) {
+		input, err := fn(tx.(Tx))
 		if err != nil {
 			return core.Start{}, err
 		}
@@ -48,14 +44,15 @@ func (w *Workflow[In, Out]) startOnCommit(ctx context.Context, start core.Workfl
 		if err != nil {
 			return core.Start{}, err
 		}
-		request := newRootRequest(w.def, start.GID, text, s)
+		s.origin = origin
+		request := newRootRequest(w.def, gid, text, s)
 		// Only here, because a repeat must not need the cluster.
 		return core.Start{Body: request, Headers: request.BranchHeaders}, verify(ctx)
 	})
 	if err != nil {
 		return nil, err
 	}
-	h := w.Handle(host, start.GID)
-	h.awaitStart = conn.AwaitStart(start.GID, attempt)
+	h := w.Handle(host, gid)
+	h.awaitStart = conn.AwaitStart(gid, attempt)
 	return h, nil
 }

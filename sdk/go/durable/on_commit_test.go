@@ -16,8 +16,7 @@ func TestAForgottenStartOnCommitHasAnUnknownOutcome(t *testing.T) {
 		fmt.Fprint(w, `{"workflow":"a later one","status":"succeed"}`)
 	}))
 	defer node.Close()
-	//lint:ignore SA1019 Programs of package workflow use it.
-	client, err := assent.NewClient(assent.Options{Endpoints: []string{node.URL}})
+	client, err := NewClient(assent.Options{Endpoints: []string{node.URL}})
 	if err != nil {
 		t.Fatal(err)
 	}

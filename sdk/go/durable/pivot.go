@@ -9,33 +9,10 @@ import (
 
 const typePivot = "pivot_step"
 
-// Pivot marks a step that cannot be undone, such as a payout. Once it may have been sent, a rollback first
-// learns its outcome. Its success commits it and all steps before it, also in parent workflows.
-//
-// It is repeated only with [Idempotency] or [UsesBarrier]. Otherwise it runs at most once, and an attempt
-// without a result waits for an operator.
-func Pivot() Option {
-	return plainOption("Pivot", forStep|forCall, func(s *settings) { s.isPivot = true })
-}
-
-// UsesBarrier says that the code or service of a [Pivot] uses a barrier, so it may be repeated.
-func UsesBarrier() Option {
-	return plainOption("UsesBarrier", forStep|forCall, func(s *settings) { s.usesBarrier = true })
-}
-
-// ReadOnly marks a step without an effect, so it never makes the outcome of a failed workflow unknown.
-func ReadOnly() Option {
-	return plainOption("ReadOnly", forStep|forCall, func(s *settings) { s.isReadOnly = true })
-}
-
-// markEffect adds these options to a step's event. body is that of a call, which the cluster stores for a
+// markEffect adds a Pivot or ReadOnly to a step's event. body is that of a call, which the cluster stores for a
 // pivot, to repeat it while the program is down.
 func (s *settings) markEffect(begin *event, body string) error {
 	switch {
-	case s.isPivot && s.isReadOnly, (s.isPivot || s.isReadOnly) && begin.Compensation != nil:
-		return errors.New("it can have only one of a compensation, Pivot and ReadOnly")
-	case s.usesBarrier && !s.isPivot:
-		return errors.New("UsesBarrier is only for a Pivot")
 	case s.isPivot && s.trustAnyPage:
 		return errors.New("TrustAnyPage is not for a Pivot")
 	case s.isPivot:

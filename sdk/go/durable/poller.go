@@ -8,14 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net/http"
 	"os"
 	"slices"
 	"sync"
 	"time"
 
 	"assent.example/assent"
-	"assent.example/assent/internal/core"
 )
 
 const (
@@ -207,9 +205,6 @@ func (p *queuePoller) poll(ctx context.Context, timeout time.Duration, room int,
 		Work []workItem `json:"work"`
 	}
 	retryAfter, err := p.wire.SendOnce(ctx, "pollQueue", timeout, request, &reply)
-	if failed := (*assent.Error)(nil); errors.As(err, &failed) && failed.Status == http.StatusNotFound {
-		err = fmt.Errorf("%s%w", core.QueuesNeed, err)
-	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.lastError = err

@@ -27,18 +27,18 @@ type ReplayReport struct {
 	// Findings has the first 1,000 workflows that would stop or take a new step. Omitted counts the others.
 	Findings []Finding
 	Omitted  int
-	// UnreachedPatches has the first 1,000. They are no findings, because the code may have kept their new paths.
+	// UnreachedPatches has the first 1,000.
 	UnreachedPatches []UnreachedPatch
 }
 
-// An UnreachedPatch is a patch that a running workflow has taken, and that the code does not come to. That is right if
-// the patch was removed with its old path, and wrong for code from before the patch.
+// An UnreachedPatch is a patch that a running workflow has taken, and that the code does not come to. If the patch was
+// removed with its old path, list it in [ChangedSteps].
 type UnreachedPatch struct {
 	GID      string
 	Workflow string
 	ID       string
 	// IsUntaken says instead that ChangedSteps lists the patch, and that the workflow has not taken it. So it may be
-	// on the old path, unless it began after the removal or has not come that far. It needs the defaults of 1.0.
+	// on the old path, unless it began after the removal or has not come that far.
 	IsUntaken bool
 }
 

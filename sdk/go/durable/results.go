@@ -107,10 +107,8 @@ func (e *execution) valueOf(s *step, result *row) (value any, end *ending, failu
 	if problem = excuse(asOf(problem, acceptedMs), s.op == opWait || (result.isPassed && !isWaived), e.journal.isRollingBack); problem != nil {
 		return nil, &ending{err: usagef(succeeded+"does not fit its type: %v. Fix the type or its Validate, or cancel the workflow", s.name, problem)}, nil
 	}
-	if e.isCheck && s.hasOwnResult && !isWaived {
-		if err := checkFields("the result of step "+s.name, data, value); err != nil {
-			return nil, &ending{err: usagef("%v, or list the step in ChangedSteps if the field is not needed", err)}, nil
-		}
+	if err := e.checkResultFields(s, data, value); err != nil {
+		return nil, &ending{err: err}, nil
 	}
 	return value, nil, nil
 }

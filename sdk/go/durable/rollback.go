@@ -3,8 +3,11 @@ package durable
 // What a rollback needs of a replay: the compensations in code, and those that a deploy has added.
 
 import (
+	"errors"
 	"fmt"
 	"strings"
+
+	"assent.example/assent"
 )
 
 // reach returns the step, or nil. In a rollback, steps that were inserted before it never ran, so they
@@ -40,6 +43,10 @@ func (e *execution) checkCompensable(due *openStep) error {
 	case s.op == opCleanup:
 		return e.checkPatches(nil)
 	default:
+		if data := e.resultData(s.name); data != nil {
+			value, _ := s.decode(*data) // The compensation reports that error.
+			return e.checkResultFields(s, *data, value)
+		}
 		return nil
 	}
 	if e.ending.isBroken() {
@@ -103,7 +110,9 @@ func (e *execution) commit() error {
 			e.stop(usagef("flow.Commit comes before the function has waited for step %s. Call Get on its future first", s.name))
 		}
 	}
-	if err := e.unhandled(); err != nil {
+	if err := e.unhandled(); errors.Is(err, assent.ErrUsage) {
+		e.stop(err)
+	} else if err != nil {
 		return err
 	}
 	e.uncommitted = append(e.uncommitted, e.succeeded...)

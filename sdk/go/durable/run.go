@@ -114,19 +114,15 @@ func newRun(ctx context.Context, w wire, def *definition, gid string, watcher co
 		running:    map[string]runningAttempt{},
 		eventLimit: eventsMax,
 	}
-	r.ctx, r.halt = context.WithCancel(runContext(ctx, w, def))
+	r.ctx, r.halt = context.WithCancel(runContext(ctx, w))
 	r.execution = r.newExecution()
 	return r
 }
 
 // runContext takes only the trace from the request that begins a run. Its other values would be missing in a replay,
 // and a step that looks for a database transaction there must not find its caller's.
-func runContext(request context.Context, w wire, def *definition) context.Context {
-	ctx := core.WithTrace(context.Background(), w.Trace(request))
-	if def.isSafe {
-		return core.WithEarlyRefusals(ctx)
-	}
-	return ctx
+func runContext(request context.Context, w wire) context.Context {
+	return core.WithEarlyRefusals(core.WithTrace(context.Background(), w.Trace(request)))
 }
 
 func (r *run) newExecution() *execution {
@@ -135,7 +131,7 @@ func (r *run) newExecution() *execution {
 		r.wire.Logger().Error("workflow is misused", "gid", r.gid, "workflow", r.def.name, "error", err)
 		r.inbox.post(func() {})
 	})
-	e.logger, e.watcher, e.withoutReceipts = r.wire.Logger(), r.watcher, r.wire.Rules().WithoutReceipts
+	e.logger, e.watcher, e.withoutReceipts = r.wire.Logger(), r.watcher, r.wire.WithoutReceipts()
 	return e
 }
 
@@ -151,8 +147,8 @@ func (r *run) signalled(name, data string) {
 func (r *run) close() { r.inbox.post(func() { r.isClosing = true }) }
 
 // create makes the workflow with its first steps.
-func (r *run) create(ctx context.Context, request *startRequest, input, defaults string) error {
-	r.execution.journal.defaults = defaults
+func (r *run) create(ctx context.Context, request *startRequest, input string) error {
+	r.execution.journal.hasDefaults = true
 	r.execution.start(input)
 	events, _ := r.nextBatch()
 	if r.execution.ending.isBroken() {
@@ -176,6 +172,11 @@ func (r *run) resume(v *view, askedAt time.Time) {
 func (r *run) drive() {
 	for r.view.Run != nil && r.ctx.Err() == nil {
 		if r.execution.co == nil {
+			if !r.view.Run.parksWithoutReceipt() {
+				// If the report is lost, the lease expires.
+				_, _ = r.send(r.stopBy(errNotFinalized), 0)
+				return
+			}
 			r.execution.start(r.view.Run.Input)
 		}
 		if err := r.turn(); err != nil {

@@ -9,14 +9,14 @@ import (
 	"assent.example/assent/internal/core"
 )
 
-// Schedule creates or updates a schedule that starts the workflow with this input. Every worker may call it
-// when it starts. [assent.Client.Schedule] operates the schedule. The options are those of [Workflow.Start].
-func (w *Workflow[In, Out]) Schedule(ctx context.Context, host Host, schedule assent.Schedule, input In, options ...Option) error {
-	s, err := settingsOf(forStart, options)
+// Schedule creates or updates a schedule that starts the workflow with this input. Every worker may call it when it
+// starts. [assent.Client.Schedule] operates the schedule. A host that is no worker with this workflow needs the
+// option [Queue] or [Callback].
+func (w *Workflow[In, Out]) Schedule(ctx context.Context, host Host, schedule assent.Schedule, input In, options ...StartOption) error {
+	s, err := applyAll(&settings{}, options)
 	if err != nil {
 		return usagef("%v", err)
 	}
-	s.rules = host.cluster().Rules()
 	text, err := w.def.encodeInput(input)
 	if err = cmp.Or(w.def.err, err); err != nil {
 		return err

@@ -65,8 +65,11 @@ func TestSchedules(t *testing.T) {
 	})
 	scene("a saga and a message are triggered", func(t *testing.T, p *program) {
 		ctx, h := t.Context(), p.client.Schedule("sync")
-		p.mux.HandleFunc("/sync", func(_ http.ResponseWriter, r *http.Request) { _ = p.note("%s", r.URL.Query().Get("gid")) })
-		hourly := assent.Schedule{ID: "sync", Every: time.Hour, Paused: true}
+		p.mux.HandleFunc("/sync", func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Assent-Barrier", "none")
+			_ = p.note("%s", r.URL.Query().Get("gid"))
+		})
+		hourly := assent.Schedule{ID: "sync", Every: time.Hour, Overlap: assent.OverlapSkip, Paused: true}
 		check(p.client.ScheduleSaga(ctx, hourly, assent.Saga{Steps: []assent.SagaStep{{Action: p.url + "/sync", Compensate: assent.NoCall}}}))
 		first := must(h.Trigger(ctx))
 		p.awaitRuns(h, 1)
@@ -83,7 +86,7 @@ func TestSchedules(t *testing.T) {
 			}
 		}
 		p.expectLedger(first, second)
-		err := p.client.ScheduleMsg(ctx, assent.Schedule{ID: "bad", Cron: "0 2 * * *", TimeZone: "Berlin"}, msg)
+		err := p.client.ScheduleMsg(ctx, assent.Schedule{ID: "bad", Cron: "0 2 * * *", TimeZone: "Berlin", Overlap: assent.OverlapSkip}, msg)
 		if !errors.Is(err, assent.ErrInvalidRequest) || !strings.Contains(err.Error(), "IANA") {
 			t.Fatalf("a wrong zone gives %v", err)
 		}

@@ -31,8 +31,7 @@ func NewRepeatableSignal[T any](name string) Signal[T] {
 	return Signal[T]{name: name, isRepeatable: true}
 }
 
-// Key tells several signals of one kind apart, such as the approvals of two people. A key that a name cannot hold,
-// such as an e-mail address, is encoded as by [StepName].
+// Key tells several signals of one kind apart, such as the approvals of two people.
 func (s Signal[T]) Key(key string) Signal[T] {
 	if plain := s.name + ":" + key; namePattern.MatchString(plain) {
 		s.name = plain
@@ -43,17 +42,13 @@ func (s Signal[T]) Key(key string) Signal[T] {
 }
 
 // Wait returns the signal's data, or an error that matches [ErrTimeout].
-//
-// Options: [Timeout], [Deadline].
-func (s Signal[T]) Wait(flow *Flow, options ...Option) (T, error) {
+func (s Signal[T]) Wait(flow *Flow, options ...WaitOption) (T, error) {
 	return s.WaitAsync(flow, options...).Get()
 }
 
-// WaitAsync starts a [Signal.Wait], and does not wait for it.
-//
-// As with a channel, a wait for a repeatable signal that loses a [Select] takes nothing, and the next
-// WaitAsync goes on with it. For that, neither may have a timeout of its own.
-func (s Signal[T]) WaitAsync(flow *Flow, options ...Option) *Future[T] {
+// WaitAsync starts a [Signal.Wait], and does not wait for it. A wait for a repeatable signal that loses a [Select]
+// takes nothing, and the next WaitAsync goes on with it. For that, neither may have a timeout of its own.
+func (s Signal[T]) WaitAsync(flow *Flow, options ...WaitOption) *Future[T] {
 	if !s.isRepeatable {
 		return begin[T](flow, s.name, func() (*step, error) { return waitStep[T](options) })
 	}
@@ -72,8 +67,8 @@ func (s Signal[T]) WaitAsync(flow *Flow, options ...Option) *Future[T] {
 	return future
 }
 
-// Close closes a repeatable signal for the rest of this run, so that later senders are refused. It returns the
-// signals that were accepted, and that the function has not got.
+// Close closes a repeatable signal for the rest of this run, so that later senders are refused. It returns the signals
+// that were accepted, and that the function has not got.
 func (s Signal[T]) Close(flow *Flow) (queued []T, err error) {
 	if err := flow.checkGoroutine("signal " + s.name); err != nil {
 		return nil, err
@@ -113,8 +108,8 @@ func (e *execution) takeClosing(signal string, decode decoder) (waits []*promise
 	return append(waits, closing.promise)
 }
 
-func waitStep[T any](options []Option) (*step, error) {
-	s, err := settingsOf(forWait, options)
+func waitStep[T any](options []WaitOption) (*step, error) {
+	s, err := applyAll(&settings{isWait: true}, options)
 	begin := &event{Type: opWait, DurationMs: core.RoundUp(s.timeout, time.Millisecond)}
 	if !s.deadline.IsZero() {
 		err = cmp.Or(err, require(s.timeout == 0, "it has both a Timeout and a Deadline"))
@@ -242,36 +237,34 @@ func (e *execution) unreadWaits() *[]string {
 	return &names
 }
 
-// Send returns when the signal is durable. It is safe to repeat, for a repeatable signal with a [SignalID].
-// With the context of a handler or a step, the default id follows from that call.
-// The error matches [assent.ErrRefused] if the signal comes too late, or after one with other data.
-// Its numbers must fit a float64, so tag an id that can exceed 2⁵³ with json:",string". They arrive in their
-// shortest form, so send an amount as a string if 10.50 must not become 10.5.
-func (s Signal[T]) Send(ctx context.Context, to Receiver, data T, options ...Option) error {
+// Send returns when the signal is durable. It is safe to repeat, for a repeatable signal with a [SignalID]. The error
+// matches assent.ErrRefused if the signal comes too late, or after one with other data.
+//
+// Invalid data gets assent.ErrInvalidInput. So does a number that a float64 would round, and others arrive in their
+// shortest form. So send large ids and amounts as strings, as with the tag json:",string".
+func (s Signal[T]) Send(ctx context.Context, to Receiver, data T, options ...SendOption) error {
 	h := to.receiver()
 	fields, err := s.fields(data, options)
 	if err != nil {
 		return err
 	}
 	h.host.workerOf(h.def).valueWatcher().See("the signal", s.name, data)
-	return h.withSignalID(ctx, fields, func() error {
-		return h.signal(ctx, signalRequest{signalFields: *fields, GID: h.gid, Workflow: h.def.name})
-	})
-}
-
-// withSignalID gives a repeatable signal an id, because the client's own retries must not send it twice.
-func (h *handle) withSignalID(ctx context.Context, fields *signalFields, send func() error) error {
-	if fields.ID != "" || !strings.HasSuffix(fields.Name, "#") {
-		return send()
+	if err := fields.ensureID(ctx); err != nil {
+		return err
 	}
-	return h.host.cluster().WithID(ctx, "signal "+fields.Name+" "+h.gid, func(id string, _ bool) error {
-		fields.ID = id
-		return send()
-	})
+	return h.signal(ctx, signalRequest{signalFields: *fields, GID: h.gid, Workflow: h.def.name})
 }
 
-func (s Signal[T]) fields(data T, options []Option) (*signalFields, error) {
-	given, err := settingsOf(forSend, options)
+// ensureID gives a repeatable signal an id, because the client's own retries must not send it twice.
+func (fields *signalFields) ensureID(ctx context.Context) (err error) {
+	if fields.ID == "" && strings.HasSuffix(fields.Name, "#") {
+		fields.ID, err = core.RandomID(ctx, "a repeatable signal without a SignalID", idAdvice)
+	}
+	return err
+}
+
+func (s Signal[T]) fields(data T, options []SendOption) (*signalFields, error) {
+	given, err := applyAll(&settings{}, options)
 	text, problem := encodeCanonical(data)
 	if text = cmp.Or(text, "null"); problem == nil {
 		_, problem = decode[T](text)

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"assent.example/assent"
+	"assent.example/assent/internal/core"
 )
 
 // A SignalData is a signal with its data, for [Workflow.SignalWithStart].
@@ -14,15 +15,15 @@ type SignalData struct {
 	fields func() (*signalFields, error)
 }
 
-// With takes the data and the options of [Signal.Send], and sends nothing.
-func (s Signal[T]) With(data T, options ...Option) SignalData {
+// With takes the data and the options of [Signal.Send], for [Workflow.SignalWithStart]. It sends nothing.
+func (s Signal[T]) With(data T, options ...SendOption) SignalData {
 	return SignalData{data, func() (*signalFields, error) { return s.fields(data, options) }}
 }
 
 // SignalWithStart sends a signal to the workflow with this gid, and in the same commit starts that if it does not
-// exist. Otherwise the input is ignored. It has the options of [Workflow.Start], and also the errors of [Signal.Send].
-func (w *Workflow[In, Out]) SignalWithStart(ctx context.Context, host Host, gid string, input In, signal SignalData, options ...Option) (*Handle[Out], error) {
-	s, err := startSettingsOf(host, options)
+// exist. Otherwise the input is ignored. It has the errors of [Workflow.Start] and of [Signal.Send].
+func (w *Workflow[In, Out]) SignalWithStart(ctx context.Context, host Host, gid string, input In, signal SignalData, options ...StartOption) (*Handle[Out], error) {
+	s, err := startSettingsOf(options)
 	if err = cmp.Or(err, require(signal.fields != nil, "the signal must be the result of Signal.With")); err != nil {
 		return nil, usagef("%v", err)
 	}
@@ -44,13 +45,14 @@ func (w *Workflow[In, Out]) SignalWithStart(ctx context.Context, host Host, gid 
 		}
 		s.callback = worker.callbacks[0]
 	}
-	err = h.withSignalID(ctx, fields, func() error {
-		return host.cluster().WithOwnGID(ctx, func(isRemembered bool) error {
-			s.isGIDRemembered = isRemembered
-			request := newRootRequest(w.def, gid, text, s)
-			request.Signal = fields
-			return host.cluster().signalWithStart(ctx, request)
-		})
+	if err := fields.ensureID(ctx); err != nil {
+		return h, err
+	}
+	err = host.cluster().Begin(ctx, gid, func(origin core.Origin) error {
+		s.origin = origin
+		request := newRootRequest(w.def, gid, text, s)
+		request.Signal = fields
+		return host.cluster().signalWithStart(ctx, request)
 	})
 	if err != nil && !errors.Is(err, assent.ErrOutcomeUnknown) {
 		return nil, err

@@ -15,7 +15,6 @@ import (
 	"unicode/utf16"
 
 	"assent.example/assent"
-	"assent.example/assent/internal/core"
 )
 
 const (
@@ -36,6 +35,10 @@ const (
 	labelsCharsMax     = 1024
 	labelValueCharsMax = 128
 )
+
+func isFanOut(workflow string) bool {
+	return workflow == fanOutName || workflow == fanOutIndependentName
+}
 
 var labelKey = regexp.MustCompile(`^[A-Za-z0-9][\w./-]{0,62}$`)
 
@@ -114,7 +117,7 @@ func (e *execution) sliceStep(part slice, concurrency int, recorded *row, decode
 		name = fanOutIndependentName
 	}
 	inherited := defineSettings{header: e.def.header, retryInterval: e.def.retryInterval}
-	s := childStep(&definition{name: name, defineSettings: inherited}, input, &settings{rules: e.rules()}, decode)
+	s := childStep(&definition{name: name, defineSettings: inherited}, input, &settings{}, decode)
 	s.begin.Fingerprint, s.hasOwnResult = part.fingerprint(part.Items), true
 	if recorded != nil && !strings.HasPrefix(recorded.Data, s.begin.Fingerprint) {
 		unsorted := make([]json.RawMessage, len(part.Items))
@@ -168,7 +171,7 @@ func (s *slice) run(flow *Flow, child *definition) (rawResult, error) {
 	for next, ended := 0, 0; ended < len(valid); ended++ {
 		for ; next < min(len(valid), ended+s.Concurrency); next++ {
 			at := valid[next]
-			futures[at] = begin[rawResult](flow, nameOf(at), func() (*step, error) { return s.itemStep(child, at, flow.e.rules()) })
+			futures[at] = begin[rawResult](flow, nameOf(at), func() (*step, error) { return s.itemStep(child, at) })
 			running[at] = futures[at]
 		}
 		at := Select(flow, running[:valid[next-1]+1]...)
@@ -198,10 +201,10 @@ func (s *slice) run(flow *Flow, child *definition) (rawResult, error) {
 	return rawResult(all), nil
 }
 
-func (s *slice) itemStep(child *definition, at int, rules core.Rules) (*step, error) {
+func (s *slice) itemStep(child *definition, at int) (*step, error) {
 	// In a slice from TypeScript, an item has its keys in their own order.
 	input, err := encodeCanonical(s.Items[at])
-	options := &settings{isOptional: s.isIndependent, rules: rules}
+	options := &settings{isOptional: s.isIndependent}
 	if at < len(s.Labels) {
 		options.labels = s.Labels[at]
 	}

@@ -11,7 +11,6 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -75,8 +74,6 @@ type codeCompensation struct {
 	// run gets the data of the action's result, or nil.
 	run    func(ctx context.Context, data *string) error
 	source any
-	// result is the type that it expects, or nil.
-	result reflect.Type
 }
 
 func (s *settings) checkStep() error {
@@ -85,32 +82,27 @@ func (s *settings) checkStep() error {
 		return errors.New("an Optional step needs Retry.MaxAttempts")
 	case s.timeout > stepTimeoutMax:
 		return errors.New("its Timeout must be at most 7 days")
-	case s.compensation != nil && s.compensate != nil:
-		return errors.New("it has two compensations")
 	}
 	return nil
 }
 
-func codeStep[T any](e *execution, name string, code func(context.Context) (T, error), source any, watcher core.ValueWatcher, options []Option) (*step, error) {
+func codeStep[T any](e *execution, name string, code func(context.Context) (T, error), source any, watcher core.ValueWatcher, effect effect, options []StepOption) (*step, error) {
 	if code == nil {
 		return nil, errNoCode
 	}
-	s, err := e.settingsOf(forStep, options)
-	if err = cmp.Or(err, s.checkStep()); err != nil {
+	s, err := stepSettings(e, effect, options)
+	if err != nil {
 		return nil, err
 	}
-	begin := &event{Type: "step", Service: s.service, Fingerprint: fingerprintOf("code", s.idempotency != nil, name)}
+	begin := &event{Type: "step", Service: s.service, Fingerprint: fingerprintOf("code", s.idempotency != nil, name) + e.def.removed.stamp}
 	if key := s.idempotency; key != nil {
 		// Only the program can repeat the action, which a rollback must do first.
-		if s.compensation != nil || key.Header != "" || key.Lookup != nil {
-			return nil, errors.New("code with Idempotency has only a Lifetime, and its compensation must be code too")
+		if s.compensation != nil {
+			return nil, errors.New("the compensation of code with Idempotency must be code too")
 		}
 		begin.Type, begin.Idempotency = "keyed_step", key
 	}
-	if undo := s.compensate; undo != nil {
-		if result := reflect.TypeFor[T](); undo.result != nil && undo.result != result {
-			return nil, fmt.Errorf("its result is a %v, but CompensateResult takes a pointer to a %v", result, undo.result)
-		}
+	if s.compensate != nil {
 		begin.Compensation = &request{Idempotency: s.idempotency}
 	} else if begin.Compensation, err = s.compensation.request("{}", nil); err != nil {
 		return nil, err
@@ -137,9 +129,12 @@ func codeStep[T any](e *execution, name string, code func(context.Context) (T, e
 // placeholderAsKey is as in the cluster, which does not see the payload of a call without a key.
 var placeholderAsKey = regexp.MustCompile(`(?i)(?:key|id|token|nonce|ref|reference|number|no)"\s*:\s*"[^"]*\{idempotency_key\}`)
 
-func callStep[T any](e *execution, target string, payload any, options []Option) (*step, error) {
-	s, err := e.settingsOf(forCall, options)
-	if err = cmp.Or(err, s.checkStep(), s.checkCall()); err != nil {
+func callStep[T any](e *execution, target string, payload any, effect effect, options []CallOption) (*step, error) {
+	s, err := stepSettings(e, effect, options)
+	if err == nil {
+		err = s.checkCall()
+	}
+	if err != nil {
 		return nil, err
 	}
 	parsed, err := parseHTTP(target)
@@ -183,7 +178,7 @@ func callStep[T any](e *execution, target string, payload any, options []Option)
 	maps.Copy(header, s.header)
 	call := &core.Call{
 		Method: method, URL: target, Header: header, Body: []byte(body), RefusedBy: s.refusedBy, TrustAnyPage: s.trustAnyPage,
-		RequireReceipt: begin.RequireReceipt, HasDefaults: s.rules.HasDefaults(),
+		RequireReceipt: begin.RequireReceipt, ReadOnly: s.isReadOnly,
 	}
 	keepsBody := hasResult || (s.compensation != nil && len(s.compensation.Inputs) > 0)
 	return &step{
@@ -278,8 +273,8 @@ func codeCleanup(code func(context.Context) error) (*step, error) {
 	}, nil
 }
 
-func callCleanup(e *execution, target string, payload any, options []Option) (*step, error) {
-	s, err := e.settingsOf(forCleanup, options)
+func callCleanup(e *execution, target string, payload any, options []CleanupOption) (*step, error) {
+	s, err := applyAll(&settings{withoutReceipts: e.withoutReceipts}, options)
 	call, problem := (&Compensation{URL: target, Payload: payload}).request("{}", nil)
 	begin := &event{Type: opCleanup, Compensation: call}
 	s.markReceipts(begin)

@@ -55,12 +55,12 @@ func withTrace(text string) error {
 	err := &tracedError{text: text}
 	pcs := make([]uintptr, callersMax)
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(1, pcs)])
-	own, layer := modulePath+"/workflow.", modulePath+"/durable."
+	own := modulePath + "/durable."
 	var lines []string
 	for more := true; more && len(lines) < framesMax; {
 		var frame runtime.Frame
 		frame, more = frames.Next()
-		if strings.HasPrefix(frame.Function, "runtime.") || strings.HasPrefix(frame.Function, own) || strings.HasPrefix(frame.Function, layer) {
+		if strings.HasPrefix(frame.Function, "runtime.") || strings.HasPrefix(frame.Function, own) {
 			continue
 		}
 		place := fmt.Sprintf("%s (%s:%d)", frame.Function, frame.File, frame.Line)

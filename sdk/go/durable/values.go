@@ -51,11 +51,23 @@ func excuse(err error, isAccepted, isRollingBack bool) error {
 	return err
 }
 
-// checkFields is for a record that was written from the same type, so a field that the type lacks has been renamed
-// or removed by a deploy. Only Replay calls it, because a deploy that adds a field must be revertible.
-func checkFields(what, text string, value any) error {
-	if field := core.DroppedField([]byte(text), value); field != "" {
+// checkFields is for a record that was written from the same type, so a field that the type lacks has been renamed or
+// removed by a deploy. Replay reports both. A worker stops only if the field may have been renamed, and would be read
+// as zero, because a deploy that adds a field must be revertible.
+func (e *execution) checkFields(what, text string, value any) error {
+	if field := core.DroppedField([]byte(text), value); field != "" && (e.isCheck || core.MayBeRenamed([]byte(text), value)) {
 		return fmt.Errorf("%s is on record with the field %s, which %T would drop. Keep that name in a json tag until such workflows have ended", what, field, value)
+	}
+	return nil
+}
+
+// checkResultFields is checkFields for the result of a step.
+func (e *execution) checkResultFields(s *step, data string, value any) error {
+	if !s.hasOwnResult || e.def.isWaived(s.name) {
+		return nil
+	}
+	if err := e.checkFields("the result of step "+s.name, data, value); err != nil {
+		return usagef("%v, or list the step in ChangedSteps if the field is not needed", err)
 	}
 	return nil
 }
@@ -68,4 +80,22 @@ func (s *step) checkNew() error {
 		}
 	}
 	return nil
+}
+
+// checkNextInput rejects an input that grows or shrinks whenever it is read and written, as when UnmarshalJSON turns
+// euros into cents. One that changes only once is being normalized.
+func (e *execution) checkNextInput(text string) error {
+	var isRollingBack bool
+	e.co.inside(func() { isRollingBack = e.journal.isRollingBack })
+	if isRollingBack {
+		return nil
+	}
+	once, err := e.def.reread(text)
+	if err != nil || once == text {
+		return nil
+	}
+	if twice, err := e.def.reread(once); err == nil && twice == once {
+		return nil
+	}
+	return usagef("the input of ContinueAsNew changes whenever it is read, so the next run would get another value. Give its type a MarshalJSON that undoes its UnmarshalJSON")
 }

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"regexp"
 	"strconv"
@@ -72,6 +71,9 @@ type event struct {
 	ErrorKind string `json:"error_kind,omitempty"`
 	Delivery  string `json:"delivery,omitempty"`
 	trace
+
+	// AllOrNothing is for the next generation.
+	AllOrNothing *bool `json:"all_or_nothing,omitempty"`
 
 	Steps     []string `json:"steps,omitempty"`
 	Result    string   `json:"result,omitempty"`
@@ -179,8 +181,9 @@ type handedKey struct {
 // A runView is what the holder of the lease is told.
 type runView struct {
 	ScheduledMs int64 `json:"scheduled_ms"`
-	// Defaults come with the input.
-	Defaults string `json:"defaults"`
+	// Defaults and ClusterVersion come with the input.
+	Defaults       string `json:"defaults"`
+	ClusterVersion int    `json:"cluster_version"`
 
 	LeaseMs int64  `json:"lease_ms"`
 	Input   string `json:"input"`
@@ -265,11 +268,7 @@ type startRequest struct {
 
 func newStartRequest(def *definition, gid, input string, s *settings) *startRequest {
 	headers := core.WithGIDRetention(def.header, def.gidRetention)
-	// A child gets its parent's defaults from the cluster.
-	if s.use == forStart {
-		headers = s.rules.Mark(headers)
-	}
-	isAllOrNothing := def.allOrNothing.Or(s.rules.HasDefaults())
+	isAllOrNothing := !def.cancelsOnTimeout
 	if isAllOrNothing && def.timeout > 0 {
 		headers = core.WithTryCancelOnTimeout(headers)
 	}
@@ -288,14 +287,20 @@ func newStartRequest(def *definition, gid, input string, s *settings) *startRequ
 	}
 }
 
-// newRootRequest is for a workflow whose gid does not follow from a parent's.
-func newRootRequest(def *definition, gid, input string, s *settings) *startRequest {
+// newRememberedRequest is for a workflow whose gid does not follow from a parent's.
+func newRememberedRequest(def *definition, gid, input string, s *settings) *startRequest {
 	r := newStartRequest(def, gid, input, s)
 	// A call can be retried for longer than the cluster keeps a finished workflow.
-	if (def.isSafe || s.rules.HasDefaults() || s.isGIDRemembered) && def.gidRetention == 0 {
+	if def.gidRetention == 0 {
 		r.BranchHeaders = core.Remembered(r.BranchHeaders)
 	}
-	r.BranchHeaders = core.WithConcurrencyKey(r.BranchHeaders, s.concurrencyKey, s.refuseIfHeld)
+	return r
+}
+
+// newRootRequest has the mark "defaults", which a child gets from its parent.
+func newRootRequest(def *definition, gid, input string, s *settings) *startRequest {
+	r := newRememberedRequest(def, gid, input, s)
+	r.BranchHeaders = s.origin.AddTo(core.WithConcurrencyKey(core.Marked(r.BranchHeaders), s.concurrencyKey, s.refuseIfHeld))
 	return r
 }
 
@@ -341,12 +346,8 @@ func (w wire) start(ctx context.Context, r *startRequest) (*view, error) {
 	return v, inTermsOfStep(err, r.Events)
 }
 
-// signalWithStart has its own route, because an older node would ignore a signal in a start request.
 func (w wire) signalWithStart(ctx context.Context, r *startRequest) error {
 	_, err := w.send(ctx, core.Request{Route: "signalWithStartWorkflow", Body: r})
-	if reply := (*assent.Error)(nil); errors.As(err, &reply) && reply.Status == http.StatusNotFound {
-		return fmt.Errorf("SignalWithStart needs Assent 0.28 or later: %w", err)
-	}
 	if errors.Is(err, assent.ErrGIDTaken) {
 		return &classified{assent.ErrGIDTaken, fmt.Sprintf("gid %s belongs to another transaction. Nothing was started or signalled", r.GID)}
 	}
@@ -355,14 +356,14 @@ func (w wire) signalWithStart(ctx context.Context, r *startRequest) error {
 
 func (w wire) checkpoint(ctx context.Context, r checkpointRequest, timeout time.Duration) (*view, error) {
 	if r.Seq == 0 {
-		r.KnowsGenerations, r.KnowsDefaults = true, core.LatestDefaults
+		r.KnowsGenerations, r.KnowsDefaults = true, core.Defaults
 	}
 	v, err := w.send(ctx, core.Request{Route: "checkpointWorkflow", Body: r, AttemptTimeout: timeout})
 	return v, inTermsOfStep(err, r.Events)
 }
 
 func (w wire) signal(ctx context.Context, r signalRequest) (*view, error) {
-	r.KnowsGenerations, r.KnowsDefaults = true, core.LatestDefaults
+	r.KnowsGenerations, r.KnowsDefaults = true, core.Defaults
 	return w.send(ctx, core.Request{Route: "signalWorkflow", Body: r})
 }
 

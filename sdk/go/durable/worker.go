@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"math"
 	"net/http"
@@ -39,20 +40,22 @@ func (remote) workerOf(*definition) *Worker { return nil }
 // WorkerOptions configure [NewWorker].
 type WorkerOptions struct {
 	// Queue is the name of the queue that the worker polls. Any number of workers may poll it.
-	Queue string
+	Queue     string
+	Workflows []Definition
 	// Barriers answer the check-backs that come through Queue.
 	Barriers []Barrier
-	// Callback is the URL at which the cluster reaches the worker's handler. With a Queue too, new workflows name the
-	// queue, and the handler resumes the older ones.
+	// Callback is the URL at which the cluster reaches the worker's handler, as on a serverless host. With a Queue too,
+	// new workflows name the queue, and the handler resumes the older ones.
 	Callback string
+	// Verifier checks the signature of each callback. A Callback requires it.
+	Verifier Verifier
 	// FormerCallbacks has up to 15 URLs that this program has had, or 14 with a Queue. It resumes only workflows with
 	// its queue or one of its URLs.
 	FormerCallbacks []string
-	Workflows       []Definition
 	// RunsMax is the number of live runs at which the worker resumes no further workflow. Default: 1,000.
 	RunsMax int
-	// SkipVerify keeps the first Start from calling [Worker.Verify].
-	SkipVerify bool
+	// SkipProbe keeps the first Start from calling Verify, which checks that the cluster reaches Callback.
+	SkipProbe bool
 	// StepContext adds values, such as a logger, to the context of each attempt of a step or a compensation in code.
 	// That context has the branch and the trace, and no value of the request that has begun the run.
 	StepContext func(context.Context) context.Context
@@ -60,11 +63,14 @@ type WorkerOptions struct {
 
 // A Worker runs workflows in this process. It polls its queue for those that are due, or is an [http.Handler] for the
 // callback by which the cluster resumes them. It is safe for concurrent use, and logs to the client's logger.
+//
+// Call Shutdown before the program ends, and before its server stops.
 type Worker struct {
 	wire wire
 	// callbacks begins with the address that new workflows name, which is the queue's if there is one.
 	callbacks    []string
 	callbackURL  string
+	verified     http.Handler
 	pollers      []*queuePoller
 	workflows    map[string]*definition
 	runsMax      int
@@ -82,10 +88,27 @@ type Worker struct {
 	byGID map[string]*run
 }
 
-// NewWorker begins to poll the Queue, if there is one, and does so through any outage until Shutdown or Close.
-//
-// Deprecated: Use durable.NewWorker, which verifies the signature of each callback.
+// NewWorker begins to poll the Queue, if there is one, and does so through any outage until Shutdown or Close. So call
+// it when the workflows' steps can run.
 func NewWorker(client *assent.Client, options WorkerOptions) (*Worker, error) {
+	if options.Callback == "" {
+		options.Verifier = Unsigned{} // The handler serves nothing.
+	}
+	if err := checkVerifier(options.Verifier); err != nil {
+		return nil, err
+	}
+	w, err := newWorker(client, options)
+	if err != nil {
+		return nil, fmt.Errorf("%v: %w", assent.ErrUsage, err)
+	}
+	w.verified = options.Verifier.Middleware(http.HandlerFunc(w.serveVerified))
+	for _, p := range w.pollers {
+		go p.run()
+	}
+	return w, nil
+}
+
+func newWorker(client *assent.Client, options WorkerOptions) (*Worker, error) {
 	callbacks, err := options.addresses()
 	if err != nil {
 		return nil, err
@@ -107,7 +130,7 @@ func NewWorker(client *assent.Client, options WorkerOptions) (*Worker, error) {
 		callbackURL: options.Callback,
 		workflows:   workflows,
 		runsMax:     cmp.Or(options.RunsMax, defaultRunsMax),
-		skipVerify:  options.SkipVerify || options.Queue != "",
+		skipVerify:  options.SkipProbe || options.Queue != "",
 		stepContext: options.StepContext,
 		runs:        map[*run]struct{}{},
 		byGID:       map[string]*run{},
@@ -116,9 +139,6 @@ func NewWorker(client *assent.Client, options WorkerOptions) (*Worker, error) {
 		if err := w.newPollers(options); err != nil {
 			return nil, err
 		}
-	}
-	for _, p := range w.pollers {
-		go p.run()
 	}
 	return w, nil
 }
@@ -153,7 +173,7 @@ func byName(workflows []Definition) (map[string]*definition, error) {
 			return nil, def.err
 		case def.run == nil:
 			return nil, usagef("the workflow %s is only declared, so this program cannot run it", def.name)
-		case all[def.name] != nil || def.name == fanOutName || def.name == fanOutIndependentName || def.name == probeName:
+		case all[def.name] != nil || isFanOut(def.name) || def.name == probeName:
 			return nil, usagef("two workflows are named %s", def.name)
 		}
 		all[def.name] = def
@@ -162,10 +182,6 @@ func byName(workflows []Definition) (map[string]*definition, error) {
 }
 
 func (w *Worker) cluster() wire { return w.wire }
-
-func (w *Worker) replayAfterEveryStep() { w.replaysSteps.Store(true) }
-
-func (w *Worker) watchValues(watch core.ValueWatcher) { w.watcher.Store(&watch) }
 
 // valueWatcher is nil outside tests, and for a nil worker.
 func (w *Worker) valueWatcher() core.ValueWatcher {
@@ -182,9 +198,13 @@ func (w *Worker) workerOf(def *definition) *Worker {
 	return w
 }
 
-// ServeHTTP responds once the run has begun. It trusts nothing of the request but the gid. A worker without a Callback
-// responds with 404.
+// ServeHTTP responds once the run has begun. A worker without a Callback responds with 404.
 func (w *Worker) ServeHTTP(response http.ResponseWriter, request *http.Request) {
+	w.verified.ServeHTTP(response, request)
+}
+
+// serveVerified trusts nothing of the request but the gid.
+func (w *Worker) serveVerified(response http.ResponseWriter, request *http.Request) {
 	if w.callbackURL == "" {
 		http.Error(response, "this worker polls a queue, and has no Callback", http.StatusNotFound)
 		return
@@ -263,7 +283,7 @@ func (w *Worker) create(ctx context.Context, h *handle, input string, s *setting
 		_, err := w.wire.start(ctx, request)
 		return err
 	}
-	if err := r.create(ctx, request, input, s.rules.Defaults); err != nil {
+	if err := r.create(ctx, request, input); err != nil {
 		w.release(r)
 		return err
 	}

@@ -20,7 +20,6 @@ import (
 	"assent.example/assent"
 	"assent.example/assent/assenttest"
 	"assent.example/assent/durable"
-	"assent.example/assent/workflow"
 )
 
 // A scene is described in test/cluster/integration/access/presets.test.ts, which plays the same.
@@ -139,11 +138,11 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// forOlderNodes fails the test for a 5xx in refused_by, which a node before 1.0.0-rc.4 rejects. In the text of
-// refused_by_5xx the quotes are escaped.
-type forOlderNodes struct{ t *testing.T }
+// refusalsCheck fails the test for a 5xx in refused_by, which belongs into refused_by_5xx. In that field's text the quotes
+// are escaped.
+type refusalsCheck struct{ t *testing.T }
 
-func (o forOlderNodes) RoundTrip(r *http.Request) (*http.Response, error) {
+func (o refusalsCheck) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.GetBody != nil && strings.Contains(string(must(io.ReadAll(must(r.GetBody())))), `"status":500,"values"`) {
 		o.t.Errorf("%s has a 5xx in refused_by", r.URL.Path)
 	}
@@ -153,7 +152,7 @@ func (o forOlderNodes) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestScenes(t *testing.T) {
 	var scenes []scene
 	must(0, json.Unmarshal(must(os.ReadFile("testdata/scenes.json")), &scenes))
-	client := assenttest.Start(t).NewClient(assent.Options{Logger: slog.New(slog.DiscardHandler), HTTPClient: &http.Client{Transport: forOlderNodes{t}}})
+	client := assenttest.Start(t).NewClient(assent.Options{Logger: slog.New(slog.DiscardHandler), HTTPClient: &http.Client{Transport: refusalsCheck{t}}})
 	type input struct {
 		Scene int
 		Base  string
@@ -163,12 +162,6 @@ func TestScenes(t *testing.T) {
 			return step.Call(flow, name)
 		})
 	}, durable.RetryInterval(time.Second))
-	//lint:ignore SA1019 The presets must work there too.
-	former := workflow.Define("former", func(flow *workflow.Flow, in input) (workflow.Void, error) {
-		return workflow.Void{}, scenes[in.Scene].run(in.Base, func(name string, step Step[anyResult]) (anyResult, error) {
-			return step.CallInWorkflow(flow, name)
-		})
-	}, workflow.RetryInterval(time.Second))
 	mux := http.NewServeMux()
 	program := httptest.NewServer(mux)
 	defer program.Close()
@@ -176,26 +169,18 @@ func TestScenes(t *testing.T) {
 		Callback: program.URL + "/current", Workflows: []durable.Definition{current}, Verifier: durable.Unsigned{}, SkipProbe: true,
 	}))
 	defer currentWorker.Close()
-	//lint:ignore SA1019 The presets must work there too.
-	formerWorker := must(workflow.NewWorker(client, workflow.WorkerOptions{
-		Callback: program.URL + "/former", Workflows: []workflow.Definition{former}, SkipVerify: true,
-	}))
-	defer formerWorker.Close()
 	mux.Handle("/current", currentWorker)
-	mux.Handle("/former", formerWorker)
 
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	var checks []func()
 	for at, s := range scenes {
-		for _, pattern := range []string{"current", "former", "saga"} {
+		for _, pattern := range []string{"current", "saga"} {
 			base, calls := s.provider(t)
 			gid := fmt.Sprint(pattern, at)
 			switch pattern {
 			case "current":
 				must(current.Start(ctx, currentWorker, gid, input{at, base}))
-			case "former":
-				must(former.Start(ctx, formerWorker, gid, input{at, base}))
 			default:
 				must(0, client.SubmitSaga(ctx, gid, s.saga(base)))
 			}
@@ -214,7 +199,7 @@ func (s scene) saga(base string) assent.Saga {
 		return nil
 	}))
 	if s.IsRolledBack {
-		saga.Steps = append(saga.Steps, assent.SagaStep{Action: base + "/sold-out", Compensate: assent.NoCall, Payload: struct{}{}})
+		saga.Steps = append(saga.Steps, assent.SagaStep{Action: base + "/sold-out", RequireReceipt: new(bool), Compensate: assent.NoCall, Payload: struct{}{}})
 	}
 	return saga
 }

@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"assent.example/assent"
+	"assent.example/assent/durable"
 	"assent.example/assent/internal/core"
-	"assent.example/assent/workflow"
 )
 
 const idPlaceholder = "{id}"
@@ -25,11 +25,11 @@ type request struct {
 	url, encoding string
 	payload       any
 	header        map[string]string
-	idempotency   workflow.Idempotency
+	idempotency   durable.CallIdempotency
 	refusedBy     []assent.Refusal
 	outcome       assent.OutcomeField
 	// compensation is nil for a pivot.
-	compensation *workflow.Compensation
+	compensation *durable.Compensation
 }
 
 // A mistake stands in for the payload of an invalid step. Every use of a step encodes its payload first, and so
@@ -46,7 +46,7 @@ func (s spec) request(isForSaga bool) request {
 	r := request{
 		encoding:    provider.Encoding,
 		header:      map[string]string{},
-		idempotency: workflow.Idempotency{Header: provider.KeyHeader, Lifetime: s.preset.Idempotency().Lifetime, UnlistedErrors: &provider.UnlistedErrors},
+		idempotency: durable.CallIdempotency{Header: provider.KeyHeader, Lifetime: s.preset.Idempotency().Lifetime, UnlistedErrors: &provider.UnlistedErrors},
 		refusedBy:   append(refusalsOf(rules.RefusedBy), s.refusals...),
 		outcome:     rules.Outcome.field(s.acceptsPending),
 	}
@@ -124,7 +124,7 @@ func (s spec) urlOf(path string) (string, error) {
 	return base + strings.Replace(path, idPlaceholder, url.PathEscape(s.id), 1), nil
 }
 
-func (s spec) compensationOf(rules compensationRules, action fields) (*workflow.Compensation, error) {
+func (s spec) compensationOf(rules compensationRules, action fields) (*durable.Compensation, error) {
 	derived := fields{}
 	for _, field := range rules.Copied {
 		if _, isLater := s.inputs[field]; isLater {
@@ -151,7 +151,7 @@ func (s spec) compensationOf(rules compensationRules, action fields) (*workflow.
 		undoneIf = &assent.UndoneIf{URL: s.preset.URL() + rules.UndoneIf.URL, Field: rules.UndoneIf.Field}
 	}
 	outcome := rules.Outcome.field(false)
-	return &workflow.Compensation{
+	return &durable.Compensation{
 		URL: s.preset.URL() + rules.Path, Payload: payload, Inputs: maps.Clone(rules.Inputs),
 		Outcome: &outcome, AlreadyUndone: refusalsOf(rules.AlreadyUndone), UndoneIf: undoneIf,
 	}, nil

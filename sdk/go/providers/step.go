@@ -7,7 +7,6 @@ import (
 
 	"assent.example/assent"
 	"assent.example/assent/durable"
-	"assent.example/assent/workflow"
 )
 
 // A Step is an operation with a result of type T. Its methods return changed copies.
@@ -83,7 +82,7 @@ func (s Step[T]) Call(flow *durable.Flow, name string, options ...durable.CallOp
 // CallAsync starts a [Step.Call], and does not wait for it.
 func (s Step[T]) CallAsync(flow *durable.Flow, name string, options ...durable.CallOption) *durable.Future[T] {
 	r := s.request(false)
-	all := []durable.CallOption{durable.CallIdempotency(r.idempotency), durable.Refusals(r.refusedBy...), durable.Outcome(r.outcome)}
+	all := []durable.CallOption{r.idempotency, durable.Refusals(r.refusedBy...), durable.Outcome(r.outcome)}
 	if r.encoding == "form" {
 		all = append(all, durable.Form())
 	}
@@ -92,26 +91,9 @@ func (s Step[T]) CallAsync(flow *durable.Flow, name string, options ...durable.C
 	}
 	var effect durable.CallEffect = durable.Pivot{}
 	if r.compensation != nil {
-		effect = durable.Compensation(*r.compensation)
-	}
-	return durable.CallAsync[T](flow, name, r.url, r.payload, effect, append(all, options...)...)
-}
-
-// CallInWorkflow is [Step.Call] for the package workflow.
-func (s Step[T]) CallInWorkflow(flow *workflow.Flow, name string, options ...workflow.Option) (T, error) {
-	r := s.request(false)
-	all := []workflow.Option{r.idempotency, workflow.Refusals(r.refusedBy...), workflow.Outcome(r.outcome)}
-	if r.encoding == "form" {
-		all = append(all, workflow.Form())
-	}
-	for header, value := range r.header {
-		all = append(all, workflow.Header(header, value))
-	}
-	effect := workflow.Pivot()
-	if r.compensation != nil {
 		effect = *r.compensation
 	}
-	return workflow.Call[T](flow, name, r.url, r.payload, append(append(all, effect), options...)...)
+	return durable.CallAsync[T](flow, name, r.url, r.payload, effect, append(all, options...)...)
 }
 
 // Saga returns the step for an [assent.Saga].

@@ -17,6 +17,7 @@ import (
 
 	"assent.example/assent"
 	"assent.example/assent/assenttest"
+	"assent.example/assent/durable"
 	"assent.example/assent/internal/jws"
 	"assent.example/assent/signature"
 )
@@ -51,8 +52,7 @@ func TestCallsOfANode(t *testing.T) {
 		Keys: signature.Keys{URLs: []string{node.URL + "/v1/signing-keys"}}, Audience: []string{server.URL}, AnyCaller: true,
 	}))
 	var served atomic.Int32
-	//lint:ignore SA1019 The middleware is what this tests.
-	mux.Handle("/bank/", http.StripPrefix("/bank", verifier.Middleware(assent.VoidHandler(func(ctx context.Context, _ any) error {
+	mux.Handle("/bank/", http.StripPrefix("/bank", verifier.Middleware(durable.VoidHandler(durable.Unsigned{}, func(ctx context.Context, _ any) error {
 		if branch, _ := assent.BranchFrom(ctx); branch.GID == "g é" && branch.Op == "action" {
 			served.Add(1)
 		}

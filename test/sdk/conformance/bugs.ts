@@ -12,7 +12,7 @@ export interface Bug extends Edit {
 }
 
 const CLIENT = 'src/client';
-const GO = 'sdk/go/workflow';
+const GO = 'sdk/go/durable';
 
 export const BUGS: readonly Bug[] = [
   ...COORDINATION_BUGS,

@@ -3,7 +3,7 @@
 import type { Edit } from './lib/sdks.ts';
 
 const WORKFLOWS = 'src/client/typed-workflows';
-const GO = 'sdk/go/workflow';
+const GO = 'sdk/go/durable';
 
 export const COORDINATION_BUGS: readonly (Edit & {
   what: string;

@@ -48,7 +48,7 @@ async function checkStatically(module: string): Promise<void> {
   await go(module, ['run', STATICCHECK, './...']);
 }
 
-/** The tests of package workflow are left out, because they make its mistakes on purpose. */
+/** The tests in internal/workflowtest are left out, because they make its mistakes on purpose. */
 async function checkWorkflowCode(stops: Stops): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), 'assent-vet-'));
   stops.push(() => rmSync(folder, { recursive: true }));

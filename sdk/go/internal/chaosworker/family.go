@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"assent.example/assent"
-	"assent.example/assent/workflow"
+	"assent.example/assent/durable"
 )
 
 // A plan keeps its stages as they came, so that a child's input is the same in both SDKs.
@@ -39,18 +39,18 @@ type stage struct {
 }
 
 var (
-	tick = workflow.NewRepeatableSignal[int]("tick")
+	tick = durable.NewRepeatableSignal[int]("tick")
 	// By whether it has a timeout.
-	family = map[bool]*workflow.Workflow[json.RawMessage, report]{}
+	family = map[bool]*durable.Workflow[json.RawMessage, report]{}
 )
 
-func families() []workflow.Definition {
-	family[false] = workflow.Define("family", runFamily, workflow.RetryInterval(time.Second))
-	family[true] = workflow.Define("family-with-timeout", runFamily, workflow.RetryInterval(time.Second), workflow.Timeout(4*time.Second))
-	return []workflow.Definition{family[false], family[true]}
+func families() []durable.Definition {
+	family[false] = durable.Define("family", runFamily, durable.RetryInterval(time.Second))
+	family[true] = durable.Define("family-with-timeout", runFamily, durable.RetryInterval(time.Second), durable.Timeout(4*time.Second))
+	return []durable.Definition{family[false], family[true]}
 }
 
-func runFamily(flow *workflow.Flow, input json.RawMessage) (report, error) {
+func runFamily(flow *durable.Flow, input json.RawMessage) (report, error) {
 	p := plan{Report: report{Signals: []int{}, Caught: []string{}}}
 	if err := json.Unmarshal(input, &p); err != nil {
 		return report{}, err
@@ -77,7 +77,7 @@ func runFamily(flow *workflow.Flow, input json.RawMessage) (report, error) {
 
 func (r *report) catch(step string) { r.Caught = append(r.Caught, fmt.Sprint(r.Runs, "/", step)) }
 
-func (r *report) perform(flow *workflow.Flow, s stage) error {
+func (r *report) perform(flow *durable.Flow, s stage) error {
 	switch s.Kind {
 	case "sleep":
 		flow.Sleep(s.Name, s.duration())
@@ -92,7 +92,7 @@ func (r *report) perform(flow *workflow.Flow, s stage) error {
 	case "fail":
 		return assent.Fail("as planned")
 	case "fanOut":
-		reports, err := workflow.FanOut(flow, s.Name, family[false], s.Plans, 2)
+		reports, err := durable.FanOut(flow, s.Name, family[false], s.Plans, 2)
 		for at, child := range reports {
 			err = cmp.Or(err, child.checkFrom(fmt.Sprint("item-", at)))
 		}
@@ -110,19 +110,20 @@ func (r report) checkFrom(step string) error {
 	return nil
 }
 
-func (r *report) children(flow *workflow.Flow, s stage) error {
-	var futures []*workflow.Future[report]
+func (r *report) children(flow *durable.Flow, s stage) error {
+	var futures []*durable.Future[report]
 	for at, input := range s.Plans {
 		var p plan
 		if err := json.Unmarshal(input, &p); err != nil {
 			return err
 		}
-		futures = append(futures, workflow.ChildAsync(flow, fmt.Sprint(s.Name, "-", at), family[p.HasTimeout], input))
+		futures = append(futures, durable.ChildAsync(flow, fmt.Sprint(s.Name, "-", at), family[p.HasTimeout], input))
 	}
-	for at, future := range workflow.AsCompleted(flow, futures...) {
+	for at, future := range durable.AsCompleted(flow, futures...) {
 		step := fmt.Sprint(s.Name, "-", at)
 		child, err := future.Get()
 		if err != nil && s.Catches {
+			flow.Handled(err)
 			r.catch(step)
 		} else if err = cmp.Or(err, child.checkFrom(step)); err != nil {
 			return err
@@ -131,14 +132,17 @@ func (r *report) children(flow *workflow.Flow, s stage) error {
 	return nil
 }
 
-func (r *report) transfer(flow *workflow.Flow, s stage) (err error) {
-	out, undo := movement{Account: s.From, Amount: -s.Amount}, workflow.Compensation{URL: origin + "/move/undo"}
+func (r *report) transfer(flow *durable.Flow, s stage) (err error) {
+	out, undo := movement{Account: s.From, Amount: -s.Amount}, durable.Compensation{URL: origin + "/move/undo"}
 	if s.Kind == "transfer" {
 		undo.URL = origin + "/move"
 	}
-	options := []workflow.Option{retry(0)}
+	attempts, optional := retry(0), interface {
+		durable.StepOption
+		durable.CallOption
+	}(nil)
 	if s.Kind == "optional" {
-		options = []workflow.Option{retry(2), workflow.Optional()}
+		attempts, optional = retry(2), durable.Optional()
 	}
 	if s.IsCode {
 		err = flow.Step(s.Name+"-out", func(ctx context.Context) error {
@@ -146,16 +150,17 @@ func (r *report) transfer(flow *workflow.Flow, s stage) (err error) {
 				return err
 			}
 			return errors.New("no response")
-		}, append(options, workflow.Compensate(move(out)))...)
+		}, durable.CompensateVoid(move(out)), attempts, optional)
 	} else {
 		padding, url := strings.Repeat("x", s.PaddingBytes), origin+"/move"
 		if out.Padding = &padding; s.IsMute {
 			url += "/mute"
 		}
-		err = flow.Call(s.Name+"-out", url, out, append(options, undo, callTimeout)...)
+		err = flow.Call(s.Name+"-out", url, out, undo, attempts, optional, callTimeout)
 	}
-	var exhausted *workflow.ExhaustedError
+	var exhausted *durable.ExhaustedError
 	if errors.As(err, &exhausted) || (err != nil && s.Kind == "fallback") {
+		flow.Handled(err)
 		r.catch(s.Name + "-out")
 		return nil
 	}

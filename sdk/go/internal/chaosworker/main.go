@@ -16,7 +16,7 @@ import (
 	"os"
 
 	"assent.example/assent"
-	"assent.example/assent/workflow"
+	"assent.example/assent/durable"
 )
 
 var origin string
@@ -31,11 +31,12 @@ func main() {
 		return a
 	}
 	logger := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{ReplaceAttr: markOutages}))
-	client, err := assent.NewClient(assent.Options{Endpoints: os.Args[2:], Logger: logger})
+	client, err := durable.NewClient(assent.Options{Endpoints: os.Args[2:], Logger: logger})
 	if err != nil {
 		log.Fatal(err)
 	}
-	worker, err := workflow.NewWorker(client, workflow.WorkerOptions{
+	worker, err := durable.NewWorker(client, durable.WorkerOptions{
+		Verifier:  durable.Unsigned{},
 		Queue:     "chaos",
 		Callback:  origin + "/assent",
 		Workflows: append(append(families(), payouts()...), planned, order),

@@ -5,18 +5,19 @@ import (
 	"time"
 
 	"assent.example/assent"
-	"assent.example/assent/workflow"
+	"assent.example/assent/durable"
 )
 
 // As in test/cluster/chaos/payments.test.ts.
-var order = workflow.Define("order", func(flow *workflow.Flow, none workflow.Void) (workflow.Void, error) {
+var order = durable.Define("order", func(flow *durable.Flow, none durable.Void) (durable.Void, error) {
 	for _, card := range []string{"first", "second"} {
 		err := flow.Call(card, origin+"/pay/charges", map[string]string{"customer": flow.GID()},
-			workflow.Idempotency{}, workflow.RefusedBy(402), workflow.Timeout(time.Second),
-			workflow.Compensation{URL: origin + "/pay/refunds", Inputs: map[string]string{"charge": "/id"}})
+			durable.Compensation{URL: origin + "/pay/refunds", Inputs: map[string]string{"charge": "/id"}},
+			durable.Idempotency{}, durable.RefusedBy(402), durable.Timeout(time.Second))
 		if !errors.Is(err, assent.ErrFailure) {
-			return none, flow.Call("ship", origin+"/ship", nil)
+			return none, flow.Call("ship", origin+"/ship", nil, durable.NoCompensation{})
 		}
+		flow.Handled(err)
 	}
 	return none, assent.Fail("no card works")
-}, workflow.RetryInterval(time.Second))
+}, durable.RetryInterval(time.Second))

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"assent.example/assent"
-	"assent.example/assent/workflow"
+	"assent.example/assent/durable"
 )
 
 // As in test/cluster/chaos/lib/payouts.ts.
@@ -20,30 +20,30 @@ type payout struct {
 	Seller int    `json:"seller"`
 }
 
-func payouts() []workflow.Definition {
-	interval := workflow.RetryInterval(time.Second)
-	transfer := workflow.Define("bank-transfer", pay, interval)
-	run := func(flow *workflow.Flow, p payout) (none workflow.Void, err error) {
-		if err := flow.Call("debit", origin+"/wallet/debit", p, workflow.Compensation{URL: origin + "/wallet/credit"}); err != nil {
+func payouts() []durable.Definition {
+	interval := durable.RetryInterval(time.Second)
+	transfer := durable.Define("bank-transfer", pay, interval)
+	run := func(flow *durable.Flow, p payout) (none durable.Void, err error) {
+		if err := flow.Call("debit", origin+"/wallet/debit", p, durable.Compensation{URL: origin + "/wallet/credit"}); err != nil {
 			return none, err
 		}
 		if p.Kind == "child" {
-			return workflow.Child(flow, "transfer", transfer, p)
+			return durable.Child(flow, "transfer", transfer, p)
 		}
 		return pay(flow, p)
 	}
-	return []workflow.Definition{
+	return []durable.Definition{
 		transfer,
-		workflow.Define("payout", run, interval),
-		workflow.Define("payout-with-timeout", run, interval, workflow.Timeout(4*time.Second)),
+		durable.Define("payout", run, interval),
+		durable.Define("payout-with-timeout", run, interval, durable.Timeout(4*time.Second), durable.CancelOnTimeout()),
 	}
 }
 
-func pay(flow *workflow.Flow, p payout) (none workflow.Void, err error) {
+func pay(flow *durable.Flow, p payout) (none durable.Void, err error) {
 	url, payload := origin+"/bank/"+p.GID, map[string]string{"customer": p.GID}
-	pivot := []workflow.Option{workflow.Pivot(), workflow.Idempotency{}, workflow.Timeout(time.Second)}
+	key, timeout := durable.Idempotency{}, durable.Timeout(time.Second)
 	if p.Kind != "code" {
-		return none, flow.Call("pay", url, payload, append(pivot, workflow.RefusedBy(402))...)
+		return none, flow.Call("pay", url, payload, durable.Pivot{}, key, timeout, durable.RefusedBy(402))
 	}
 	return none, flow.Step("pay", func(ctx context.Context) error {
 		body, _ := json.Marshal(payload)
@@ -51,7 +51,7 @@ func pay(flow *workflow.Flow, p payout) (none workflow.Void, err error) {
 		if err != nil {
 			return err
 		}
-		request.Header.Set("Idempotency-Key", workflow.IdempotencyKey(ctx))
+		request.Header.Set("Idempotency-Key", durable.IdempotencyKey(ctx))
 		response, err := http.DefaultClient.Do(request)
 		if err != nil {
 			return err
@@ -64,5 +64,5 @@ func pay(flow *workflow.Flow, p payout) (none workflow.Void, err error) {
 			return assent.Fail("declined")
 		}
 		return errors.New(response.Status)
-	}, pivot...)
+	}, durable.Pivot{}, key, timeout)
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"assent.example/assent"
-	"assent.example/assent/workflow"
+	"assent.example/assent/durable"
 )
 
 type movement struct {
@@ -21,11 +21,11 @@ type movement struct {
 	Padding *string `json:"padding,omitempty"`
 }
 
-func retry(maxAttempts int) workflow.Retry {
-	return workflow.Retry{MaxAttempts: maxAttempts, InitialInterval: 200 * time.Millisecond, MaxInterval: 2 * time.Second}
+func retry(maxAttempts int) durable.Retry {
+	return durable.Retry{MaxAttempts: maxAttempts, InitialInterval: 200 * time.Millisecond, MaxInterval: 2 * time.Second}
 }
 
-var callTimeout = workflow.Timeout(3 * time.Second)
+var callTimeout = durable.Timeout(3 * time.Second)
 
 // move is a step's code. The bank behind the URL has the barrier.
 func move(m movement) func(context.Context) error {
@@ -60,17 +60,17 @@ type part struct {
 func (p part) duration() time.Duration { return time.Duration(p.Ms) * time.Millisecond }
 
 // timeoutOf returns no option for 0.
-func timeoutOf(ms int) workflow.Option {
+func timeoutOf(ms int) durable.WaitOption {
 	if ms == 0 {
 		return nil
 	}
-	return workflow.Timeout(time.Duration(ms) * time.Millisecond)
+	return durable.Timeout(time.Duration(ms) * time.Millisecond)
 }
 
-var approval = workflow.NewSignal[bool]("approval")
+var approval = durable.NewSignal[bool]("approval")
 
 // As in test/support/planned-workflow.ts.
-var planned = workflow.Define("planned", func(flow *workflow.Flow, plan []part) ([]int, error) {
+var planned = durable.Define("planned", func(flow *durable.Flow, plan []part) ([]int, error) {
 	signalled := []int{}
 	for at, p := range plan {
 		if p.Kind != "wait" {
@@ -89,17 +89,17 @@ var planned = workflow.Define("planned", func(flow *workflow.Flow, plan []part) 
 		}
 	}
 	return signalled, nil
-}, workflow.RetryInterval(time.Second))
+}, durable.RetryInterval(time.Second))
 
-func perform(flow *workflow.Flow, p part, at int) (err error) {
+func perform(flow *durable.Flow, p part, at int) (err error) {
 	out, into := movement{Account: p.From, Amount: -p.Amount}, movement{Account: p.To, Amount: p.Amount}
 	named := func(name string) string { return fmt.Sprint(name, "-", at) }
-	send := func(name string, m movement, maxAttempts int) *workflow.Future[workflow.Void] {
-		return workflow.CallAsync[workflow.Void](flow, named(name), origin+"/move", m,
-			workflow.Compensation{URL: origin + "/move"}, retry(maxAttempts), callTimeout)
+	send := func(name string, m movement, maxAttempts int) *durable.Future[durable.Void] {
+		return durable.CallAsync[durable.Void](flow, named(name), origin+"/move", m,
+			durable.Compensation{URL: origin + "/move"}, retry(maxAttempts), callTimeout)
 	}
-	wait := func(futures ...*workflow.Future[workflow.Void]) error {
-		_, err := workflow.All(flow, futures...)
+	wait := func(futures ...*durable.Future[durable.Void]) error {
+		_, err := durable.All(flow, futures...)
 		return err
 	}
 	inAttempts := 0
@@ -111,7 +111,7 @@ func perform(flow *workflow.Flow, p part, at int) (err error) {
 		return wait(send("out", out, 0), send("in", into, 0))
 	case "race":
 		sent := send("out", out, 0)
-		winner := []string{"fast", "slow"}[workflow.Select(flow, sent, flow.Timer(named("sleep"), p.duration()))]
+		winner := []string{"fast", "slow"}[durable.Select(flow, sent, flow.Timer(named("sleep"), p.duration()))]
 		if winner == "fast" {
 			err = wait(sent)
 		}
@@ -124,10 +124,11 @@ func perform(flow *workflow.Flow, p part, at int) (err error) {
 		return wait(sent)
 	case "fallback":
 		if err = wait(send("card", out, 0)); err != nil {
+			flow.Handled(err)
 			err = wait(send("wallet", out, 0))
 		}
 	case "code":
-		err = flow.Step(named("out"), move(out), workflow.Compensate(move(out)), retry(0))
+		err = flow.Step(named("out"), move(out), durable.CompensateVoid(move(out)), retry(0))
 	case "limited":
 		inAttempts = 2
 		fallthrough

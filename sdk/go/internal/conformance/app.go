@@ -16,17 +16,15 @@ import (
 	"assent.example/assent/barrier"
 	"assent.example/assent/durable"
 	"assent.example/assent/signature"
-	"assent.example/assent/workflow"
 )
 
 // An app is one deployment: a client, a worker and the handlers.
 type app struct {
 	handlerURL string
-	callback   string
 	queue      string
 	client     *assent.Client
 	program    *program
-	worker     *workflow.Worker
+	worker     *durable.Worker
 	db         *sql.DB
 	barrier    *barrier.Barrier[*sql.Tx]
 	// noteEffect is in the dialect of db.
@@ -35,22 +33,22 @@ type app struct {
 }
 
 func newApp(d deployment) (a *app, err error) {
-	a = &app{handlerURL: d.HandlerURL, callback: d.Callback, queue: d.Queue, program: programOf(d.Workflows)}
-	options := assent.Options{Endpoints: d.Endpoints, Defaults: d.Defaults, WithoutReceipts: d.WithoutReceipts, TotalTimeout: d.TotalTimeoutMs.duration()}
+	a = &app{handlerURL: d.HandlerURL, queue: d.Queue, program: programOf(d.Workflows)}
+	options := assent.Options{Endpoints: d.Endpoints, WithoutReceipts: d.WithoutReceipts, TotalTimeout: d.TotalTimeoutMs.duration()}
 	if d.SigningKeysFile != "" {
 		options.SigningKeys = assent.SecretFile(d.SigningKeysFile)
 	}
-	if a.client, err = assent.NewClient(options); err != nil {
+	if a.client, err = durable.NewClient(options); err != nil {
 		return nil, err
 	}
 	if err := a.openDatabase(d.Database, barrier.WithName(d.Barrier)); err != nil {
 		return nil, err
 	}
-	workerOptions := workflow.WorkerOptions{Queue: d.Queue, Callback: d.Callback, Workflows: a.program.all, RunsMax: d.RunsMax, SkipVerify: true}
+	workerOptions := durable.WorkerOptions{Queue: d.Queue, Callback: d.Callback, Workflows: a.program.all, RunsMax: d.RunsMax, Verifier: durable.Unsigned{}, SkipProbe: true}
 	if d.Queue != "" && d.Barrier != "" {
-		workerOptions.Barriers = []workflow.Barrier{a.barrier}
+		workerOptions.Barriers = []durable.Barrier{a.barrier}
 	}
-	if a.worker, err = workflow.NewWorker(a.client, workerOptions); err != nil {
+	if a.worker, err = durable.NewWorker(a.client, workerOptions); err != nil {
 		return nil, err
 	}
 	a.routes = a.handlers()
@@ -97,20 +95,22 @@ func (a *app) close(ctx context.Context) error {
 func (a *app) handlers() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/apps/{app}/callback", a.worker)
-	mux.Handle("/apps/{app}/plain", assent.Handler(func(ctx context.Context, payload any) (any, error) {
+	mux.Handle("/apps/{app}/plain", durable.Handler(durable.Unsigned{}, func(ctx context.Context, payload any) (any, error) {
 		return runCode(ctx, a.handlerURL, object{"argument": payload})
 	}))
 	mux.Handle("/apps/{app}/checked", durable.Handler(durable.Unsigned{}, func(ctx context.Context, payload checked) (any, error) {
 		return runCode(ctx, a.handlerURL, object{"argument": payload})
 	}))
 	mux.Handle("/apps/{app}/result", durable.Handler(durable.Unsigned{}, func(ctx context.Context, c struct{ Workflow, GID string }) (any, error) {
-		return a.program.named(c.Workflow).Handle(workflow.Remote(a.client), c.GID).Result(ctx)
+		return a.program.named(c.Workflow).Handle(durable.Remote(a.client), c.GID).Result(ctx)
 	}))
 	mux.Handle("/apps/{app}/call", durable.VoidHandler(durable.Unsigned{}, a.guarded))
 	mux.Handle("/apps/{app}/fallback", durable.Handler(durable.Unsigned{}, func(ctx context.Context, payload map[string]any) (any, error) {
-		if err := a.guarded(ctx, payload); !assent.IsFailure(err) {
+		err := a.guarded(ctx, payload)
+		if !assent.IsFailure(err) {
 			return nil, err
 		}
+		barrier.Handled(err)
 		if payload["declare"] == true {
 			if err := barrier.DeclareFallback(ctx); err != nil {
 				return nil, err
@@ -118,19 +118,11 @@ func (a *app) handlers() http.Handler {
 		}
 		return runCode(ctx, a.handlerURL, object{"argument": "fallback"})
 	}))
-	mux.Handle("/apps/{app}/message", durable.VoidHandler(durable.Unsigned{}, func(ctx context.Context, in struct{ Action, CheckBack string }) error {
-		gid, err := assent.DeriveGID(ctx, "message")
-		if err != nil {
-			return err
-		}
-		msg := assent.Msg{Steps: []assent.MsgStep{{Action: in.Action, Payload: object{}}}, CheckBack: in.CheckBack}
-		return a.client.DoAndSubmitWithin(ctx, gid, msg, func(ctx context.Context) error { return a.guarded(ctx, nil) })
-	}))
 	mux.Handle("/apps/{app}/send-on-commit", durable.VoidHandler(durable.Unsigned{}, a.sendInHandler))
-	mux.Handle("/apps/{app}/remember", assent.Handler(func(ctx context.Context, payload any) (any, error) {
+	mux.Handle("/apps/{app}/remember", durable.Handler(durable.Unsigned{}, func(ctx context.Context, payload any) (any, error) {
 		return barrier.Remember(ctx, a.barrier, func(tx *sql.Tx) (any, error) { return a.business(ctx, tx, payload) })
 	}))
-	mux.Handle("/apps/{app}/undo", assent.VoidHandler(func(ctx context.Context, _ any) error {
+	mux.Handle("/apps/{app}/undo", durable.VoidHandler(durable.Unsigned{}, func(ctx context.Context, _ any) error {
 		return barrier.Undo(ctx, a.barrier, func(tx *sql.Tx, result any) error {
 			_, err := a.business(ctx, tx, result)
 			return err
@@ -156,40 +148,32 @@ func (a *app) business(ctx context.Context, tx *sql.Tx, argument any) (any, erro
 }
 
 func (a *app) execute(ctx context.Context, name string, c command) (any, error) {
-	host := workflow.Remote(a.client)
+	host := durable.Remote(a.client)
 	if c.ViaWorker || ((name == "start" || name == "signalWithStart") && c.Queue+c.Callback == "") {
 		host = a.worker
 	}
 	w := a.program.named(c.Workflow)
 	handle := w.Handle(host, c.GID)
-	safe := a.program.safe[c.Workflow]
-	if safe != nil {
-		handle = safe.Handle(host, c.GID)
-	}
 	switch name {
 	case "shutdown":
 		return nil, a.worker.Shutdown(ctx)
 	case "verify":
 		return nil, a.worker.Verify(ctx)
 	case "start":
-		if safe != nil {
-			_, err := safe.Start(ctx, host, c.GID, checked{value: c.Input}, c.startOptions()...)
-			return nil, err
-		}
-		_, err := w.Start(ctx, host, c.GID, c.Input, workflow.Labels(c.Labels), when(c.Queue != "", workflow.Queue(c.Queue)), when(c.Callback != "", workflow.Callback(c.Callback)))
+		_, err := w.Start(ctx, host, c.GID, checked{value: c.Input}, c.startOptions()...)
 		return nil, err
 	case "signal":
 		signal := signalOf[any](a.program.definitions[c.Workflow], c.Signal, c.Key)
-		return nil, signal.Send(ctx, handle, c.Data, when(c.ID != "", workflow.SignalID(c.ID)))
+		return nil, signal.Send(ctx, handle, c.Data, when(c.ID != "", durable.SignalID(c.ID)))
 	case "signalWithStart":
-		signal := signalOf[any](a.program.definitions[c.Workflow], c.Signal, "").With(c.Data, when(c.ID != "", workflow.SignalID(c.ID)))
-		_, err := safe.SignalWithStart(ctx, host, c.GID, checked{value: c.Input}, signal, c.startOptions()...)
+		signal := signalOf[any](a.program.definitions[c.Workflow], c.Signal, "").With(c.Data, when(c.ID != "", durable.SignalID(c.ID)))
+		_, err := w.SignalWithStart(ctx, host, c.GID, checked{value: c.Input}, signal, c.startOptions()...)
 		return nil, err
 	case "progress":
 		return progressOf(ctx, handle, c.Equals)
 	case "schedule":
 		schedule := assent.Schedule{ID: c.ID, Cron: c.Cron, TimeZone: c.TimeZone, Every: c.EveryMs.duration(), Overlap: assent.Overlap(c.Overlap), Paused: c.Paused}
-		return nil, safe.Schedule(ctx, a.worker, schedule, checked{value: c.Input}, c.startOptions()...)
+		return nil, w.Schedule(ctx, a.worker, schedule, checked{value: c.Input}, c.startOptions()...)
 	case "operateSchedule":
 		return a.operateSchedule(ctx, c)
 	case "cancel":
@@ -201,7 +185,7 @@ func (a *app) execute(ctx context.Context, name string, c command) (any, error) 
 	case "result":
 		return handle.Result(ctx)
 	case "replay":
-		report, err := workflow.Replay(ctx, a.client, workflow.ReplayOptions{Workflows: programOf(c.Workflows).all, GIDs: c.GIDs})
+		report, err := durable.Replay(ctx, a.client, durable.ReplayOptions{Workflows: programOf(c.Workflows).all, GIDs: c.GIDs})
 		gids := []string{}
 		for _, finding := range report.Findings {
 			gids = append(gids, finding.GID)
@@ -242,7 +226,7 @@ func (c command) startOptions() []durable.StartOption {
 	return options
 }
 
-func progressOf(ctx context.Context, handle *workflow.Handle[any], equals string) (any, error) {
+func progressOf(ctx context.Context, handle *durable.Handle[any], equals string) (any, error) {
 	progress := durable.NewProgress[checked]()
 	if equals != "" {
 		return progress.Wait(ctx, handle, func(c checked) bool { return c.value == any(equals) })
@@ -251,7 +235,7 @@ func progressOf(ctx context.Context, handle *workflow.Handle[any], equals string
 	return value, err
 }
 
-func statusOf(ctx context.Context, handle *workflow.Handle[any]) (any, error) {
+func statusOf(ctx context.Context, handle *durable.Handle[any]) (any, error) {
 	s, err := handle.Status(ctx)
 	pending := []object{}
 	for _, p := range s.Pending {

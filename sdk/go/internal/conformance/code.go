@@ -11,7 +11,7 @@ import (
 	"net/url"
 
 	"assent.example/assent"
-	"assent.example/assent/workflow"
+	"assent.example/assent/durable"
 )
 
 // runCode reports its call to the suite, and does what the response says.
@@ -56,9 +56,9 @@ func runCode(ctx context.Context, address string, report object) (any, error) {
 
 // runAttempt is runCode for a step, a compensation or a cleanup.
 func runAttempt(ctx context.Context, address string, argument any, hasKey bool) (any, error) {
-	report := object{"argument": argument, "attempt": workflow.Attempt(ctx)}
+	report := object{"argument": argument, "attempt": durable.Attempt(ctx)}
 	if hasKey {
-		report["idempotencyKey"] = workflow.IdempotencyKey(ctx)
+		report["idempotencyKey"] = durable.IdempotencyKey(ctx)
 	}
 	return runCode(ctx, address, report)
 }

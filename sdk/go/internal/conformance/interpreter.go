@@ -3,36 +3,36 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"reflect"
 	"strings"
 	"time"
 
 	"assent.example/assent"
 	"assent.example/assent/durable"
-	"assent.example/assent/workflow"
 )
 
 // A program has the workflows of one deployment.
 type program struct {
 	definitions map[string]definition
-	workflows   map[string]*workflow.Workflow[any, any]
-	safe        map[string]*durable.Workflow[checked, any]
-	all         []workflow.Definition
+	workflows   map[string]*durable.Workflow[checked, any]
+	all         []durable.Definition
 }
 
 func programOf(definitions []definition) *program {
-	p := &program{definitions: map[string]definition{}, workflows: map[string]*workflow.Workflow[any, any]{}, safe: map[string]*durable.Workflow[checked, any]{}}
+	p := &program{definitions: map[string]definition{}, workflows: map[string]*durable.Workflow[checked, any]{}}
 	for _, d := range definitions {
-		if d.Safe {
-			p.defineSafe(d)
-			continue
+		options := []durable.DefineOption{
+			durable.ChangedSteps(d.ChangedSteps...),
+			when(d.TimeoutMs > 0, durable.Timeout(d.TimeoutMs.duration())),
+			when(d.OnTimeout == "cancel", durable.CancelOnTimeout()),
+			when(d.RetryIntervalMs > 0, durable.RetryInterval(d.RetryIntervalMs.duration())),
 		}
-		options := append(headerOptions(d.Headers), workflow.ChangedSteps(d.ChangedSteps...),
-			when(d.TimeoutMs > 0, workflow.Timeout(d.TimeoutMs.duration())),
-			when(d.AllOrNothing, workflow.TryCancelOnTimeout()),
-			when(d.RetryIntervalMs > 0, workflow.RetryInterval(d.RetryIntervalMs.duration())))
-		w := workflow.Define(d.Name, func(flow *workflow.Flow, input any) (any, error) {
-			in := &interpreter{program: p, definition: d, flow: flow, variables: object{"input": input}, futures: map[string]future{}}
+		for name, value := range d.Headers {
+			options = append(options, durable.Header(name, value))
+		}
+		w := durable.Define(d.Name, func(flow *durable.Flow, input checked) (any, error) {
+			in := &interpreter{program: p, definition: d, flow: flow, variables: object{"input": input.value}, futures: map[string]future{}}
 			result, _, err := in.block(d.Body)
 			return result, err
 		}, options...)
@@ -42,32 +42,25 @@ func programOf(definitions []definition) *program {
 }
 
 // named also stands for a workflow that other workers run.
-func (p *program) named(name string) *workflow.Workflow[any, any] {
+func (p *program) named(name string) *durable.Workflow[checked, any] {
 	if w := p.workflows[name]; w != nil {
 		return w
 	}
-	return workflow.Declare[any, any](name)
+	return durable.Declare[checked, any](name)
 }
 
 // when returns nil otherwise, which the SDK skips.
-func when(condition bool, option workflow.Option) workflow.Option {
+func when[Option any](condition bool, option Option) (none Option) {
 	if condition {
 		return option
 	}
-	return nil
+	return none
 }
 
-func headerOptions(headers map[string]string) (options []workflow.Option) {
-	for name, value := range headers {
-		options = append(options, workflow.Header(name, value))
-	}
-	return options
-}
-
-func signalOf[T any](d definition, name, key string) workflow.Signal[T] {
-	signal := workflow.NewSignal[T](name)
+func signalOf[T any](d definition, name, key string) durable.Signal[T] {
+	signal := durable.NewSignal[T](name)
 	if d.Signals[name].Repeatable {
-		signal = workflow.NewRepeatableSignal[T](name)
+		signal = durable.NewRepeatableSignal[T](name)
 	}
 	if key != "" {
 		return signal.Key(key)
@@ -77,14 +70,14 @@ func signalOf[T any](d definition, name, key string) workflow.Signal[T] {
 
 // A future hides the type of its result.
 type future struct {
-	awaitable workflow.Awaitable
+	awaitable durable.Awaitable
 	get       func() (any, error)
 }
 
-func erased[T any](f *workflow.Future[T]) future {
+func erased[T any](f *durable.Future[T]) future {
 	return future{f, func() (any, error) {
 		result, err := f.Get()
-		if _, isVoid := any(result).(workflow.Void); isVoid || err != nil {
+		if _, isVoid := any(result).(durable.Void); isVoid || err != nil {
 			return nil, err
 		}
 		if value, isChecked := any(result).(checked); isChecked {
@@ -97,11 +90,9 @@ func erased[T any](f *workflow.Future[T]) future {
 type interpreter struct {
 	program    *program
 	definition definition
-	flow       *workflow.Flow
-	// safe is the same flow, in a workflow of package durable.
-	safe      *durable.Flow
-	variables object
-	futures   map[string]future
+	flow       *durable.Flow
+	variables  object
+	futures    map[string]future
 }
 
 func (in *interpreter) block(statements []statement) (result any, hasReturned bool, err error) {
@@ -123,11 +114,7 @@ func (in *interpreter) execute(s statement) (result any, hasReturned bool, err e
 	case "if":
 		return in.branch(reflect.DeepEqual(in.value(s.Value), s.Equals), s)
 	case "continueAsNew":
-		input := in.value(s.Value)
-		if in.safe != nil {
-			input = checked{value: input}
-		}
-		err = flow.ContinueAsNew(input)
+		err = flow.ContinueAsNew(checked{value: in.value(s.Value)})
 	case "fail":
 		if err = assent.Fail("%s", s.Message); s.Joined {
 			err = errors.Join(err, assent.Fail("too"))
@@ -154,26 +141,17 @@ func (in *interpreter) execute(s statement) (result any, hasReturned bool, err e
 			in.variables[s.Name] = scheduled.UnixMilli()
 		}
 	case "progress":
-		workflow.NewProgress[checked]().Set(flow, checked{value: in.value(s.Value)})
+		durable.NewProgress[checked]().Set(flow, checked{value: in.value(s.Value)})
 	case "random":
 		in.variables[s.Name] = flow.Random()
 	case "select":
-		var awaitables []workflow.Awaitable
+		var awaitables []durable.Awaitable
 		for _, name := range s.Of {
 			awaitables = append(awaitables, in.futures[name].awaitable)
 		}
-		in.variables[s.Name] = s.Of[workflow.Select(flow, awaitables...)]
+		in.variables[s.Name] = s.Of[durable.Select(flow, awaitables...)]
 	case "fanOut":
-		err = in.await(s, func() (any, error) {
-			if in.safe != nil {
-				return in.safeFanOut(s)
-			}
-			var items []any
-			for _, item := range s.Items {
-				items = append(items, item.value)
-			}
-			return workflow.FanOut(flow, s.Name, in.program.named(s.Workflow), items, s.Concurrency)
-		})
+		err = in.await(s, func() (any, error) { return in.fanOut(s) })
 	case "closeSignal":
 		err = in.await(s, func() (any, error) { return in.closeSignal(s.Signal) })
 	case "await":
@@ -197,9 +175,10 @@ func (in *interpreter) await(s statement, get func() (any, error)) error {
 	switch result, err := get(); {
 	case err == nil:
 		in.variables[s.Name] = result
-	case errors.Is(err, workflow.ErrTimeout):
+	case errors.Is(err, durable.ErrTimeout):
 		in.variables[s.Name] = "timed out"
 	case s.Catch && errors.Is(err, assent.ErrFailure):
+		in.flow.Handled(err)
 		in.variables[s.Name] = problemOf(err)
 	default:
 		return err
@@ -208,49 +187,56 @@ func (in *interpreter) await(s statement, get func() (any, error)) error {
 }
 
 func (in *interpreter) all(names []string) (any, error) {
-	if in.safe != nil {
-		return durable.All(in.safe, typedFutures[checked](in, names)...)
+	var futures []*durable.Future[checked]
+	for _, name := range names {
+		futures = append(futures, in.futures[name].awaitable.(*durable.Future[checked]))
 	}
-	return workflow.All(in.flow, typedFutures[any](in, names)...)
+	return durable.All(in.flow, futures...)
 }
 
-func typedFutures[T any](in *interpreter, names []string) (futures []*workflow.Future[T]) {
-	for _, name := range names {
-		futures = append(futures, in.futures[name].awaitable.(*workflow.Future[T]))
+func (in *interpreter) fanOut(s statement) (any, error) {
+	var options []durable.FanOutOption[checked]
+	if s.Label != "" {
+		options = append(options, durable.ItemLabels(func(item checked) map[string]string {
+			return map[string]string{s.Label: fmt.Sprint(item.value.(object)[s.Label])}
+		}))
 	}
-	return futures
+	child := in.program.named(s.Workflow)
+	if !s.Independent {
+		return durable.FanOut(in.flow, s.Name, child, s.Items, s.Concurrency, options...)
+	}
+	outcomes, err := durable.FanOutIndependent(in.flow, s.Name, child, s.Items, s.Concurrency, options...)
+	results := make([]any, len(outcomes))
+	for i, outcome := range outcomes {
+		if results[i] = (object{"value": outcome.Value}); outcome.Err != nil {
+			results[i] = object{"problem": problemOf(outcome.Err)}
+		}
+	}
+	return results, err
 }
 
 func (in *interpreter) start(s statement) future {
-	if started, ok := in.startSafe(s); ok {
-		return started
-	}
 	flow := in.flow
 	switch s.Do {
 	case "call":
-		if s.Result {
-			return erased(workflow.CallAsync[any](flow, s.Name, s.URL, in.value(s.Payload), in.stepOptions(s)...))
-		}
-		return erased(workflow.CallAsync[workflow.Void](flow, s.Name, s.URL, in.value(s.Payload), in.stepOptions(s)...))
+		return in.call(s)
 	case "code":
-		argument := in.value(s.Argument)
-		code := func(ctx context.Context) (any, error) { return runAttempt(ctx, s.URL, argument, s.Idempotency != nil) }
-		return erased(workflow.StepAsync(flow, s.Name, code, in.stepOptions(s)...))
+		return in.code(s)
 	case "sleep":
 		if after, ok := in.value(s.After).(int64); ok {
 			return erased(flow.TimerUntil(s.Name, time.UnixMilli(after).Add(s.Ms.duration())))
 		}
 		return erased(flow.Timer(s.Name, s.Ms.duration()))
 	case "wait":
-		timeout := when(s.TimeoutMs != 0, workflow.Timeout(s.TimeoutMs.duration()))
+		timeout := when(s.TimeoutMs != 0, durable.Timeout(s.TimeoutMs.duration()))
 		if in.definition.Signals[s.Signal].IsText {
 			return erased(signalOf[string](in.definition, s.Signal, s.Key).WaitAsync(flow, timeout))
 		}
 		return erased(signalOf[any](in.definition, s.Signal, s.Key).WaitAsync(flow, timeout))
 	case "child":
-		return erased(workflow.ChildAsync(flow, s.Name, in.program.named(s.Workflow), in.value(s.Input),
-			when(s.GID != "", workflow.GID(s.GID)), when(s.Queue != "", workflow.Queue(s.Queue)),
-			when(s.Callback != "", workflow.Callback(s.Callback)), when(s.Optional, workflow.Optional())))
+		return erased(durable.ChildAsync(flow, s.Name, in.program.named(s.Workflow), checked{value: in.value(s.Input)},
+			when(s.GID != "", durable.GID(s.GID)), when(s.Queue != "", durable.Queue(s.Queue)),
+			when(s.Callback != "", durable.Callback(s.Callback)), when(s.Optional, durable.Optional())))
 	}
 	panic("unknown statement " + s.Do)
 }
@@ -262,46 +248,6 @@ func (in *interpreter) closeSignal(name string) (any, error) {
 	}
 	queued, err := signalOf[any](in.definition, name, "").Close(in.flow)
 	return list(queued), err
-}
-
-func (in *interpreter) stepOptions(s statement) []workflow.Option {
-	options := append(headerOptions(s.Headers),
-		workflow.Retry{MaxAttempts: s.Retry.MaxAttempts, InitialInterval: s.Retry.InitialMs.duration()},
-		when(s.Optional, workflow.Optional()),
-		when(s.TimeoutMs > 0, workflow.Timeout(s.TimeoutMs.duration())),
-		when(s.Method != "", workflow.Method(s.Method)),
-		when(s.Encoding == "form", workflow.Form()),
-		when(s.Pivot, workflow.Pivot()),
-		when(s.Barrier, workflow.UsesBarrier()),
-		when(s.ReadOnly, workflow.ReadOnly()),
-		when(is(s.RequireReceipt, true), workflow.RequireReceipt()),
-		when(is(s.RequireReceipt, false), workflow.WithoutReceipt()),
-		when(s.TrustAnyPage, workflow.TrustAnyPage()))
-	if key := s.Idempotency; key != nil {
-		options = append(options, workflow.Idempotency{Header: key.Header, Lifetime: key.LifetimeMs.duration(), LookupURL: key.Lookup.URL, LookupRule: key.Lookup.LookupRule})
-	}
-	if field := s.Field; field != nil {
-		options = append(options, workflow.Outcome(*field))
-	}
-	for _, r := range s.RefusedBy {
-		options = append(options, when(r.Path == "", workflow.RefusedBy(r.Status)),
-			when(r.Path != "", workflow.Refusals(assent.Refusal(r))))
-	}
-	switch undo := s.Compensate; {
-	case undo == nil:
-		return options
-	case undo.IsCode:
-		return append(options, workflow.CompensateResult(func(ctx context.Context, result *any) error {
-			_, err := runAttempt(ctx, undo.URL, result, s.Idempotency != nil)
-			return err
-		}))
-	default:
-		var undone []assent.Refusal
-		for _, r := range undo.AlreadyUndone {
-			undone = append(undone, assent.Refusal(r))
-		}
-		return append(options, workflow.Compensation{URL: undo.URL, Payload: in.value(undo.Payload), Inputs: undo.Inputs, AlreadyUndone: undone})
-	}
 }
 
 func (in *interpreter) onRollback(s statement) {

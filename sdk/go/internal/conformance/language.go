@@ -18,11 +18,10 @@ type definition struct {
 	Body            []statement
 	Signals         map[string]struct{ Repeatable, IsText bool }
 	TimeoutMs       millis
-	AllOrNothing    bool
+	OnTimeout       string
 	RetryIntervalMs millis
 	Headers         map[string]string
 	ChangedSteps    []string
-	Safe            bool
 }
 
 // A statement has the fields of all kinds.
@@ -102,7 +101,6 @@ type deployment struct {
 	Callback, HandlerURL, Database, SigningKeysFile string
 	Queue, Barrier                                  string
 	RunsMax                                         int
-	Defaults                                        assent.Defaults
 	WithoutReceipts                                 []string
 	Workflows                                       []definition
 	TotalTimeoutMs                                  millis

@@ -62,17 +62,7 @@ func (a *app) sagaOnCommit(ctx context.Context, c command) (any, error) {
 }
 
 func (a *app) workflowOnCommit(ctx context.Context, c command) (any, error) {
-	w := a.program.safe[c.Workflow]
-	// Package durable starts a workflow of package workflow as that of another program.
-	if w == nil {
-		w = durable.Declare[checked, any](c.Workflow)
-		if c.Queue+c.Callback == "" {
-			if c.Queue = a.queue; a.queue == "" {
-				c.Callback = a.callback
-			}
-		}
-	}
-	handle, err := durable.StartOnCommit(ctx, a.outbox(c), w, a.worker, c.GID, func(tx *sql.Tx) (checked, error) {
+	handle, err := durable.StartOnCommit(ctx, a.outbox(c), a.program.named(c.Workflow), a.worker, c.GID, func(tx *sql.Tx) (checked, error) {
 		input, err := a.local(ctx, tx, c.GID, c)
 		return checked{value: input}, err
 	}, c.startOptions()...)

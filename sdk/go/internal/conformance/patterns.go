@@ -14,8 +14,8 @@ func (c command) txOptions() assent.TxOptions {
 	return assent.TxOptions{
 		Name: c.Name, Labels: c.Labels, Headers: c.Headers, WaitResult: c.WaitResult, RetryLimit: c.RetryLimit,
 		ConcurrencyKey: c.ConcurrencyKey, RefuseIfHeld: c.RefusesIfHeld,
-		RequireReceipt: is(c.RequireReceipt, true), WithoutReceipts: is(c.RequireReceipt, false),
-		Timeout: c.TimeoutMs.duration(), RetryInterval: c.RetryIntervalMs.duration(),
+		WithoutReceipts: is(c.RequireReceipt, false),
+		Timeout:         c.TimeoutMs.duration(), RetryInterval: c.RetryIntervalMs.duration(),
 	}
 }
 
@@ -88,14 +88,11 @@ func (a *app) tcc(ctx context.Context, c command) (any, error) {
 }
 
 func (a *app) message(ctx context.Context, c command) error {
-	msg := assent.Msg{Delay: c.DelayMs.duration(), CheckBack: c.CheckBack, Options: c.txOptions()}
+	msg := assent.Msg{Delay: c.DelayMs.duration(), Options: c.txOptions()}
 	for _, s := range c.Steps {
 		msg.Steps = append(msg.Steps, assent.MsgStep{Action: s.Action, Payload: s.Payload})
 	}
-	if c.CheckBack == "" {
-		return a.client.SubmitMsg(ctx, c.GID, msg)
-	}
-	return a.client.DoAndSubmit(ctx, c.GID, msg, func(ctx context.Context) error { return a.guarded(ctx, nil) })
+	return a.client.SubmitMsg(ctx, c.GID, msg)
 }
 
 func (a *app) operateSchedule(ctx context.Context, c command) (any, error) {

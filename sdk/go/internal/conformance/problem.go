@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"assent.example/assent"
-	"assent.example/assent/workflow"
+	"assent.example/assent/durable"
 )
 
 var kinds = []struct {
@@ -29,9 +29,9 @@ func problemOf(err error) object {
 			break
 		}
 	}
-	var failed *workflow.FailedError
-	var refused *workflow.RefusedError
-	var exhausted *workflow.ExhaustedError
+	var failed *durable.FailedError
+	var refused *durable.RefusedError
+	var exhausted *durable.ExhaustedError
 	switch {
 	case errors.As(err, &failed):
 		problem["kind"], problem["cause"], problem["step"] = "workflowFailed", failed.Kind, failed.Step

@@ -16,15 +16,12 @@ var Of func(client any) Conn
 // DeclareSchedule takes an assent.Schedule, and the body of a start or submit request. Package assent sets it.
 var DeclareSchedule func(ctx context.Context, conn Conn, schedule, transaction any) error
 
-// What package durable needs of package workflow, which sets these. Each is or returns a workflow.Option.
-var (
-	// SafeDefaults marks a definition as one of package durable. Its errors are attributed to the user's function.
-	SafeDefaults func(function any) any
-	// UsesKey says that the code of a step takes its idempotency key.
-	UsesKey any
-	// InvalidOption stops the workflow before its step.
-	InvalidOption func(problem string) any
-)
+// NewClient takes assent.Options, and returns an *assent.Client, which is nil after an error. Package assent sets it.
+var NewClient func(options any) (client any, err error)
+
+// RandomID returns the id of a request that has none. It fails in a handler or a step, whose retry would get another.
+// Package assent sets it.
+var RandomID func(ctx context.Context, what, advice string) (string, error)
 
 // A Conn reaches the cluster and the services.
 type Conn interface {
@@ -38,13 +35,11 @@ type Conn interface {
 	Call(ctx context.Context, call Call) Response
 	// CallTimeout is the default for one attempt. Call does not apply it.
 	CallTimeout() time.Duration
-	// WithID calls send with the id for a request that has none: a derived one in a handler or a step, and otherwise a
-	// random one. Target is empty for a gid.
-	WithID(ctx context.Context, target string, send func(id string, isRemembered bool) error) error
-	// WithOwnGID sends a request that starts a transaction under a gid that the program has chosen.
-	WithOwnGID(ctx context.Context, send func(isRemembered bool) error) error
+	// Begin sends a request that can start a transaction under the gid.
+	Begin(ctx context.Context, gid string, send func(Origin) error) error
 	Logger() *slog.Logger
-	Rules() Rules
+	// WithoutReceipts returns the client's option.
+	WithoutReceipts() []string
 	// Trace returns the trace context that a request with this context would carry.
 	Trace(ctx context.Context) Trace
 }
@@ -84,8 +79,8 @@ type Call struct {
 	Pivot        bool
 	// RequireReceipt makes a success or a refusal count only with a receipt.
 	RequireReceipt bool
-	// HasDefaults says that the cluster parks the call if it keeps succeeding without a receipt.
-	HasDefaults bool
+	// ReadOnly says that a repeat is harmless, so the call is never parked.
+	ReadOnly bool
 	// BarrierHints are the cluster's parameters for the service's barrier.
 	BarrierHints map[string]string
 }

@@ -1,7 +1,7 @@
 package core
 
-// Go does not tell whether a caller has looked at an error. So a barrier call's error counts as dropped only if the
-// program has promised to name those that it handles.
+// Go does not tell whether a caller has looked at an error. So the function must name each error of a barrier call that it
+// goes on after.
 
 import (
 	"errors"
@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 )
 
-// A StrictError is returned by a barrier with strict errors.
+// A StrictError is the error of a barrier call.
 type StrictError struct {
 	Err       error
 	IsHandled atomic.Bool

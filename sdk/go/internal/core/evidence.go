@@ -64,7 +64,7 @@ func IsPivot(branch *Branch) bool { return branch.isPivot }
 type earlyRefusalsKey struct{}
 
 // WithEarlyRefusals makes barriers store a final refusal before the function sees it. Package durable asks for
-// that. Other programs may reuse the refused call's number for a fallback.
+// that. A handler of the user's own may reuse the refused call's number for a fallback.
 func WithEarlyRefusals(ctx context.Context) context.Context {
 	return context.WithValue(ctx, earlyRefusalsKey{}, true)
 }
@@ -90,22 +90,8 @@ func (s *Scope) NoteStoredRefusal(number int) {
 	s.refused = append(s.refused, number)
 }
 
-// messageReceipt says that the only barrier call was that of a two-phase message.
-const messageReceipt = "00"
-
 // Receipt is final after [Scope.End].
 func (s *Scope) Receipt() string {
-	s.mu.Lock()
-	hasOnlyMessage := len(s.barriers) == 0 && s.hasOtherCommit.Load()
-	s.mu.Unlock()
-	if hasOnlyMessage {
-		return messageReceipt
-	}
-	return s.OwnReceipt()
-}
-
-// OwnReceipt ignores the barrier call of a message, which has not seen the records of this branch.
-func (s *Scope) OwnReceipt() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var ids []string

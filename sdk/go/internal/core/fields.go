@@ -4,8 +4,11 @@ package core
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"maps"
 	"reflect"
+	"slices"
 	"strings"
 )
 
@@ -77,4 +80,49 @@ func hasFieldsOf(tree, wanted any) bool {
 		}
 	}
 	return true
+}
+
+// MayBeRenamed reports whether an object of the text has a field that its struct lacks, while that struct, or one inside
+// it, has a field that the text has not set.
+func MayBeRenamed(data []byte, value any) bool {
+	return hasGap(reflect.TypeOf(value), treeOf(data), false)
+}
+
+// hasGap looks for a field that is not set, in or below an object with an unknown field.
+func hasGap(t reflect.Type, tree any, isBelowUnknown bool) bool {
+	for t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	if reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) {
+		return false
+	}
+	items, _ := tree.([]any)
+	object, isObject := tree.(map[string]any)
+	switch t.Kind() {
+	case reflect.Struct:
+		return isObject && structHasGap(t, object, isBelowUnknown)
+	case reflect.Map, reflect.Slice, reflect.Array:
+		return slices.ContainsFunc(slices.AppendSeq(items, maps.Values(object)), func(item any) bool { return hasGap(t.Elem(), item, isBelowUnknown) })
+	}
+	return false
+}
+
+func structHasGap(t reflect.Type, object map[string]any, isBelowUnknown bool) bool {
+	fields, set := map[string]reflect.Type{}, map[string]any{}
+	for _, field := range reflect.VisibleFields(t) {
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		if isPromoting := field.Anonymous && name == ""; isEncoded(field) && !isPromoting {
+			fields[strings.ToLower(cmp.Or(name, field.Name))] = field.Type
+		}
+	}
+	for name, item := range object {
+		set[strings.ToLower(name)] = item
+		isBelowUnknown = isBelowUnknown || fields[strings.ToLower(name)] == nil
+	}
+	for name, fieldType := range fields {
+		if item, isSet := set[name]; !isSet && isBelowUnknown || isSet && hasGap(fieldType, item, isBelowUnknown) {
+			return true
+		}
+	}
+	return false
 }

@@ -67,7 +67,7 @@ func (g *lateGuard) begin(status int) bool {
 	g.hasBegun = true
 	header, scope := g.Header(), g.compensated()
 	if scope != nil {
-		header.Set(ReceiptHeader, scope.OwnReceipt())
+		header.Set(ReceiptHeader, scope.Receipt())
 	}
 	if g.isReplaced = scope != nil && status < http.StatusMultipleChoices; g.isReplaced {
 		header.Del("Content-Length")

@@ -10,8 +10,7 @@ import (
 
 const optionsHeader = "Assent-Options"
 
-// WithGIDRetention returns the branch headers of a request that starts a transaction. The option travels in
-// Assent-Options, where an older node rejects it. That node would ignore a field of the request.
+// WithGIDRetention returns the branch headers of a request that starts a transaction.
 func WithGIDRetention(headers map[string]string, retention time.Duration) map[string]string {
 	if retention == 0 {
 		return headers

@@ -9,7 +9,7 @@ type Attempts interface {
 	// CheckOnCommit validates what is known before the local transaction.
 	CheckOnCommit(id, checkBack string) error
 	// PrepareAttempt takes an assent.Msg or a [Start]. Its errors say that nothing has committed.
-	PrepareAttempt(ctx context.Context, id, gid, checkBack string, content any) (end EndAttempt, err error)
+	PrepareAttempt(ctx context.Context, id, gid, checkBack string, origin Origin, content any) (end EndAttempt, err error)
 	// Resubmit spares an attempt that has committed the wait for its check-back, if the cluster is available.
 	Resubmit(ctx context.Context, gid string)
 	// AwaitStart returns a function that waits until the attempt has started gid. Until then, gid may belong to
@@ -29,16 +29,5 @@ type Start struct {
 	Headers map[string]string
 }
 
-var (
-	// StartOnCommit takes a *barrier.Outbox, and returns the gid of the attempt that has committed. Package barrier sets it.
-	StartOnCommit func(ctx context.Context, outbox any, conn Conn, gid string, fn func(tx any) (Start, error)) (attempt string, err error)
-	// StartWorkflowOnCommit takes a *workflow.Workflow and a WorkflowStart, and returns a *workflow.Handle. Package workflow sets it.
-	StartWorkflowOnCommit func(ctx context.Context, workflow any, start WorkflowStart) (handle any, err error)
-)
-
-// A WorkflowStart has the arguments of durable.StartOnCommit.
-type WorkflowStart struct {
-	Outbox, Host, Options any
-	GID                   string
-	Save                  func(tx any) (input any, err error)
-}
+// StartOnCommit takes a *barrier.Outbox, and returns the gid of the attempt that has committed. Package barrier sets it.
+var StartOnCommit func(ctx context.Context, outbox any, conn Conn, gid string, fn func(tx any, origin Origin) (Start, error)) (attempt string, err error)

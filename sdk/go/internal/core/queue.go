@@ -10,9 +10,6 @@ import (
 
 const queueScheme = "queue:"
 
-// QueuesNeed goes before the error of a node that does not know queues.
-const QueuesNeed = "queues need Assent 1.0.0-rc.5 or later: "
-
 var validName = regexp.MustCompile(`^[A-Za-z0-9][\w.:@-]{0,99}$`)
 
 // CheckName validates the name of a barrier or a queue.

@@ -133,10 +133,7 @@ func (s *Scope) Compensated() error {
 
 func (s *Scope) settle(err error) error {
 	verdict, failed := VerdictOf(err), s.Failed()
-	s.ids.end(verdict != Success && verdict != Failure)
-	if verdict != Success {
-		s.hasOtherCommit.Store(false)
-	}
+	s.attempt.end(verdict != Success && verdict != Failure)
 	if len(failed) == 0 && len(s.pending) == 0 {
 		return err
 	}

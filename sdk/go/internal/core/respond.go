@@ -2,6 +2,7 @@ package core
 
 import (
 	"encoding/json"
+	"log/slog"
 	"net/http"
 	"strings"
 )
@@ -61,4 +62,15 @@ func addVerdict(header http.Header, status int) {
 		verdict = Ongoing
 	}
 	header.Set(VerdictHeader, verdict.Word())
+}
+
+// WriteError responds with an error that is no result.
+func WriteError(w http.ResponseWriter, status int, message string) {
+	WriteFields(w, status, map[string]string{"message": WithoutReservedWords(message)})
+}
+
+// HandlerOptions are what the values of assent.HandlerOption set.
+type HandlerOptions struct {
+	BodyBytesMax int64
+	Logger       *slog.Logger
 }

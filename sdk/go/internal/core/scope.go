@@ -2,7 +2,6 @@ package core
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -34,10 +33,7 @@ type Scope struct {
 	lastRefused *FailedBarrier
 	hasFallback bool
 	isWatched   atomic.Bool
-	local       Local
-	ids         ids
-	// hasOtherCommit is reset unless the function succeeds.
-	hasOtherCommit atomic.Bool
+	attempt     attempt
 	// compensated is the refusal that replaces the function's success.
 	compensated error
 }
@@ -49,16 +45,6 @@ type BarrierKey struct {
 	Number   int
 }
 
-// Local is what a message's sender needs to know about its barrier calls.
-type Local struct {
-	// Committed is about the first barrier, which is the one that a check-back reads.
-	Committed bool
-	// CheckBack asks the database of the first barrier. It is nil if that was never called.
-	CheckBack func(context.Context) error
-	// HasOthers says that there were further transactions, whose effects stand.
-	HasOthers bool
-}
-
 var errEnded = errors.New("the function that this call belongs to has returned")
 
 // errPanicked stands for the result of a function until it returns, so that a panic is not settled as a success.
@@ -66,7 +52,7 @@ var errPanicked = errors.New("the function did not return")
 
 // StartBarrier claims a barrier number. A call that does not commit gives it back, so that its retry
 // is deduplicated against a redelivery.
-func (s *Scope) StartBarrier(number int, checkBack func(context.Context) error) (end func(committed bool), err error) {
+func (s *Scope) StartBarrier(number int) (end func(committed bool), err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ended {
@@ -79,19 +65,11 @@ func (s *Scope) StartBarrier(number int, checkBack func(context.Context) error) 
 		s.barriers = map[int]bool{}
 	}
 	s.barriers[number] = true
-	if number == 1 {
-		s.local.CheckBack = checkBack
-	} else {
-		s.local.HasOthers = true
-	}
 	s.enter()
-	leaveBarrier := s.ids.enterBarrier(number)
+	leaveBarrier := s.attempt.enterBarrier(number)
 	return func(committed bool) {
 		leaveBarrier()
-		s.leave(func() {
-			s.barriers[number] = committed
-			s.local.Committed = s.local.Committed || committed && number == 1
-		})
+		s.leave(func() { s.barriers[number] = committed })
 	}, nil
 }
 
@@ -165,11 +143,4 @@ func (s *Scope) Run(errUsage error, fn func() error) (err error) {
 	}()
 	err = errPanicked
 	return fn()
-}
-
-// Local is final after [Scope.End].
-func (s *Scope) Local() Local {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.local
 }

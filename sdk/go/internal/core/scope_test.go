@@ -7,18 +7,18 @@ import (
 
 func TestEndWaitsForACallThatNobodyWaitedFor(t *testing.T) {
 	var scope Scope
-	end, _ := scope.StartBarrier(1, nil)
+	end, _ := scope.StartBarrier(1)
 	go func() {
 		// Until End has begun, the number is merely in use.
 		for {
-			if _, err := scope.StartBarrier(1, nil); err == errEnded {
+			if _, err := scope.StartBarrier(1); err == errEnded {
 				end(true)
 				return
 			}
 			runtime.Gosched()
 		}
 	}()
-	if err := scope.End(); err == nil || !scope.Local().Committed {
-		t.Fatalf("got %v and %+v", err, scope.Local())
+	if err := scope.End(); err == nil || !scope.barriers[1] {
+		t.Fatalf("got %v and %v", err, scope.barriers)
 	}
 }

@@ -4,10 +4,10 @@ package core
 
 import "context"
 
-// ReplayAfterEveryStep takes a worker. Package workflow sets it.
+// ReplayAfterEveryStep takes a worker. Package durable sets it.
 var ReplayAfterEveryStep func(worker any)
 
-// WatchValues takes a worker, and passes it the values that its workflows store. Package workflow sets it.
+// WatchValues takes a worker, and passes it the values that its workflows store. Package durable sets it.
 var WatchValues func(worker any, watch ValueWatcher)
 
 // Stop takes an *assent.Client, and fails its later requests to the cluster, so that a test which has failed does not
@@ -26,8 +26,6 @@ func (watch ValueWatcher) See(what, name string, value any) {
 
 // A Probe takes part in the barrier calls of one request.
 type Probe interface {
-	// Begin is called before each barrier call.
-	Begin(hasDefaults bool)
 	// Commit wraps the commit of a call, and may fail before or after it.
 	Commit(commit func() error) error
 	// Refused is called before the function sees a refusal.
@@ -51,6 +49,5 @@ func ProbeFrom(ctx context.Context) Probe {
 
 type noProbe struct{}
 
-func (noProbe) Begin(bool)                       {}
 func (noProbe) Commit(commit func() error) error { return commit() }
 func (noProbe) Refused(*Scope)                   {}

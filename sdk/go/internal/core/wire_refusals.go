@@ -3,7 +3,7 @@ package core
 import "encoding/json"
 
 // SplitRefusals takes the 5xx with values out of a list of refusals, and returns them as the JSON text of
-// refused_by_5xx. An older node rejects them in refused_by. It ignores that text instead, and repeats such a call.
+// refused_by_5xx.
 func SplitRefusals[T any](all []T) (others []T, text string) {
 	var moved []json.RawMessage
 	for _, one := range all {

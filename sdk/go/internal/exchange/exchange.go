@@ -118,7 +118,7 @@ func errorOf(ctx context.Context, err error, notSent bool) *Error {
 	return &Error{Reason: reason, NotSent: notSent, Kind: kind}
 }
 
-// reasonOf uses the words of the cluster's own calls, from which nodes before 0.22 take the kind.
+// reasonOf uses the words of the cluster's own calls, so that operators read the same text for both.
 func reasonOf(ctx context.Context, err error) (kind, reason string) {
 	if ctx.Err() != nil {
 		return "connection_lost", ctx.Err().Error()

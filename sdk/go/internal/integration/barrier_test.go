@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -322,44 +323,39 @@ func (tx lossyTx) Commit(ctx context.Context) (err error) {
 	return err
 }
 
-func TestAMessageFollowsItsLocalTransaction(t *testing.T) {
+func TestAPreparedMessageFollowsItsLocalTransaction(t *testing.T) {
 	node, b := assenttest.Start(t), pgxBank(t)
 	checkBack := httptest.NewServer(b.CheckBackHandler())
 	defer checkBack.Close()
 	msg := assent.Msg{Steps: []assent.MsgStep{{Action: assent.NoCall}}, CheckBack: checkBack.URL}
+	client := node.NewClient(assent.Options{})
+	// The sender ends after its local transaction, so the check-back decides.
+	prepared := func(t *testing.T) context.Context {
+		is(t, client.PrepareMsg(t.Context(), t.Name(), msg), nil)
+		return assent.WithBranch(t.Context(), &assent.Branch{GID: t.Name(), TransType: "msg", BranchID: "00", Op: "msg"})
+	}
 	isSent := func(t *testing.T, want bool) {
 		t.Helper()
-		status := must(node.Client.Query(t.Context(), t.Name())).Status
-		equal(t, status == assent.StatusSubmitted || status == assent.StatusSucceeded, want)
-		equal(t, status == assent.StatusAborting || status == assent.StatusFailed, !want)
+		node.Skip(time.Minute)
+		status := must(client.Query(t.Context(), t.Name())).Status
+		equal(t, status, map[bool]assent.Status{true: assent.StatusSucceeded, false: assent.StatusFailed}[want])
 		equal(t, b.balance(t.Name()) == 1, want)
 	}
 
 	t.Run("commit", func(t *testing.T) {
-		is(t, node.Client.DoAndSubmit(t.Context(), t.Name(), msg, func(ctx context.Context) error { return b.Call(ctx, b.book(t.Name(), 1)) }), nil)
+		is(t, b.Call(prepared(t), b.book(t.Name(), 1)), nil)
 		isSent(t, true)
 	})
 
 	t.Run("refusal", func(t *testing.T) {
-		refuse := func(pgx.Tx) error { return assent.Fail("no funds") }
-		is(t, node.Client.DoAndSubmit(t.Context(), t.Name(), msg, func(ctx context.Context) error { return b.Call(ctx, refuse) }), assent.ErrFailure)
+		is(t, b.Call(prepared(t), func(pgx.Tx) error { return assent.Fail("no funds") }), assent.ErrFailure)
 		isSent(t, false)
 	})
 
-	t.Run("refusal after a twin has committed", func(t *testing.T) {
-		is(t, node.Client.DoAndSubmit(t.Context(), t.Name(), msg, func(ctx context.Context) error {
-			twin, _ := assent.BranchFrom(ctx)
-			must(0, b.Call(assent.WithBranch(t.Context(), twin), b.book(t.Name(), 1)))
-			return assent.Fail("no funds any more")
-		}), assent.ErrOutcomeUnknown)
-		isSent(t, true)
-	})
-
 	t.Run("check-back before the transaction", func(t *testing.T) {
-		is(t, node.Client.DoAndSubmit(t.Context(), t.Name(), msg, func(ctx context.Context) error {
-			is(t, b.CheckBack(ctx), assent.ErrFailure)
-			return b.Call(ctx, b.book(t.Name(), 1))
-		}), barrier.ErrDuplicate)
+		ctx := prepared(t)
+		is(t, b.CheckBack(ctx), assent.ErrFailure)
+		is(t, b.Call(ctx, b.book(t.Name(), 1)), barrier.ErrDuplicate)
 		isSent(t, false)
 	})
 
@@ -368,9 +364,7 @@ func TestAMessageFollowsItsLocalTransaction(t *testing.T) {
 			pool := must(pgxpool.New(t.Context(), fixtures.Databases["postgresql"]))
 			defer pool.Close()
 			lossy := barrier.PGX(&lossyPool{Pool: pool, commits: commits})
-			is(t, node.Client.DoAndSubmit(t.Context(), t.Name(), msg, func(ctx context.Context) error {
-				return lossy.Call(ctx, func(tx lossyTx) error { return b.book(t.Name(), 1)(tx) })
-			}), assent.ErrOutcomeUnknown)
+			is(t, lossy.Call(prepared(t), func(tx lossyTx) error { return b.book(t.Name(), 1)(tx) }), assent.ErrOutcomeUnknown)
 			isSent(t, commits)
 		})
 	}

@@ -24,9 +24,9 @@ func TestTransfersSurviveTheLeadersDeath(t *testing.T) {
 	gidOf := func(ctx context.Context) string { branch, _ := assent.BranchFrom(ctx); return branch.GID }
 	var credits atomic.Int32
 	mux := http.NewServeMux()
-	mux.Handle("/debit", assent.VoidHandler(func(ctx context.Context, _ int) error { return from.Call(ctx, from.book(gidOf(ctx), -1)) }))
-	mux.Handle("/refund", assent.VoidHandler(func(ctx context.Context, _ int) error { return from.Call(ctx, from.book(gidOf(ctx), 1)) }))
-	mux.Handle("/credit", assent.VoidHandler(func(ctx context.Context, n int) error {
+	mux.Handle("/debit", durable.VoidHandler(durable.Unsigned{}, func(ctx context.Context, _ int) error { return from.Call(ctx, from.book(gidOf(ctx), -1)) }))
+	mux.Handle("/refund", durable.VoidHandler(durable.Unsigned{}, func(ctx context.Context, _ int) error { return from.Call(ctx, from.book(gidOf(ctx), 1)) }))
+	mux.Handle("/credit", durable.VoidHandler(durable.Unsigned{}, func(ctx context.Context, n int) error {
 		if n%5 == 0 {
 			// Only a barrier's refusal also stops an earlier leader's attempt.
 			return to.Call(ctx, func(*sql.Tx) error { return assent.Fail("the account is closed") })

@@ -2,7 +2,6 @@ package integration
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -24,52 +23,46 @@ func statusOf(t *testing.T, handler func(context.Context) error) int {
 
 // testDroppedErrors has handlers that return nil after a call that has failed.
 func testDroppedErrors[Tx any](t *testing.T, b bank[Tx]) {
-	strict := b.with(barrier.WithStrictErrors())
 	refuse := func(Tx) error { return assent.Fail("no funds") }
 	drop := func(t *testing.T, b *barrier.Barrier[Tx], fn func(Tx) error) int {
 		return statusOf(t, func(ctx context.Context) error { _ = b.Call(ctx, fn); return nil })
 	}
 
-	t.Run("with strict errors, repeats a call whose database error was dropped", func(t *testing.T) {
+	t.Run("repeats a call whose database error was dropped", func(t *testing.T) {
 		conflict := "SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = 1213"
 		if b.kind == "postgresql" {
 			conflict = "DO 'BEGIN RAISE serialization_failure; END'"
 		}
-		equal(t, drop(t, strict, func(tx Tx) error { return b.exec(tx, conflict) }), http.StatusInternalServerError)
-		equal(t, drop(t, strict, func(Tx) error { return context.Canceled }), http.StatusInternalServerError)
-		equal(t, drop(t, b.with(barrier.WithTable("missing"), barrier.WithStrictErrors()), b.book(t.Name(), 1)), http.StatusInternalServerError)
+		equal(t, drop(t, b.Barrier, func(tx Tx) error { return b.exec(tx, conflict) }), http.StatusInternalServerError)
+		equal(t, drop(t, b.Barrier, func(Tx) error { return context.Canceled }), http.StatusInternalServerError)
+		equal(t, drop(t, b.with(barrier.WithTable("missing")), b.book(t.Name(), 1)), http.StatusInternalServerError)
 		equal(t, statusOf(t, func(ctx context.Context) error {
-			_ = strict.Call(ctx, func(tx Tx) error { return b.exec(tx, conflict) })
-			return strict.Call(ctx, b.book(t.Name(), 10))
+			_ = b.Call(ctx, func(tx Tx) error { return b.exec(tx, conflict) })
+			return b.Call(ctx, b.book(t.Name(), 10))
 		}), http.StatusOK)
 		equal(t, b.balance(t.Name()), 10)
 	})
 
-	t.Run("lets a handler go on after its own error", func(t *testing.T) {
-		equal(t, drop(t, b.Barrier, func(Tx) error { return errors.New("nothing to do") }), http.StatusOK)
-	})
-
 	t.Run("pays although an optional write has timed out", func(t *testing.T) {
 		timeOut := func(Tx) error { return context.DeadlineExceeded }
-		equal(t, drop(t, b.Barrier, timeOut), http.StatusOK)
 		equal(t, statusOf(t, func(ctx context.Context) error {
-			err := strict.Call(ctx, b.book(t.Name(), 1))
-			barrier.Handled(strict.Call(barrier.Nth(ctx, 2), timeOut))
+			err := b.Call(ctx, b.book(t.Name(), 1))
+			barrier.Handled(b.Call(barrier.Nth(ctx, 2), timeOut))
 			return err
 		}), http.StatusOK)
 		equal(t, b.balance(t.Name()), 1)
 	})
 
-	t.Run("with strict errors, takes no dropped error for a success", func(t *testing.T) {
-		equal(t, drop(t, strict, func(tx Tx) error { return b.exec(tx, "nonsense") }), http.StatusInternalServerError)
-		equal(t, drop(t, strict, refuse), http.StatusInternalServerError)
+	t.Run("takes no dropped error for a success", func(t *testing.T) {
+		equal(t, drop(t, b.Barrier, func(tx Tx) error { return b.exec(tx, "nonsense") }), http.StatusInternalServerError)
+		equal(t, drop(t, b.Barrier, refuse), http.StatusInternalServerError)
 	})
 
-	t.Run("with strict errors, makes a second call only after Handled", func(t *testing.T) {
+	t.Run("makes a second call only after Handled", func(t *testing.T) {
 		pay := func(note func(error)) int {
 			return statusOf(t, func(ctx context.Context) error {
-				note(strict.Call(ctx, refuse))
-				return strict.Call(barrier.Nth(ctx, 2), b.book(t.Name(), 1))
+				note(b.Call(ctx, refuse))
+				return b.Call(barrier.Nth(ctx, 2), b.book(t.Name(), 1))
 			})
 		}
 		equal(t, pay(func(error) {}), http.StatusInternalServerError)
@@ -78,9 +71,9 @@ func testDroppedErrors[Tx any](t *testing.T, b bank[Tx]) {
 		equal(t, b.balance(t.Name()), 1)
 	})
 
-	t.Run("with strict errors, propagates a refusal", func(t *testing.T) {
+	t.Run("propagates a refusal", func(t *testing.T) {
 		for range 2 {
-			equal(t, statusOf(t, func(ctx context.Context) error { return strict.Call(ctx, refuse) }), http.StatusConflict)
+			equal(t, statusOf(t, func(ctx context.Context) error { return b.Call(ctx, refuse) }), http.StatusConflict)
 		}
 	})
 }

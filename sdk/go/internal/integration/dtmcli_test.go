@@ -20,6 +20,7 @@ import (
 	"assent.example/assent"
 	"assent.example/assent/assenttest"
 	"assent.example/assent/barrier"
+	"assent.example/assent/durable"
 )
 
 // TestBesideDtmcli checks docs/from-dtmcli.md, on the table of either client.
@@ -121,12 +122,13 @@ func testBesideDtmcli(t *testing.T, node *assenttest.Node, b bank[*sql.Tx]) {
 	})
 	server := httptest.NewServer(mux)
 	defer server.Close()
+	client := node.NewClient(assent.Options{WithoutReceipts: []string{server.URL + "/dtms", server.URL + "/tcc/dtms"}})
 	// The sender ends before its submit, and the other client answers the check-back.
 	for commits, want := range map[bool]assent.Status{true: assent.StatusSucceeded, false: assent.StatusFailed} {
 		ends := func(t *testing.T) {
 			t.Helper()
 			node.Skip(time.Minute)
-			equal(t, must(node.Client.Query(t.Context(), t.Name())).Status, want)
+			equal(t, must(client.Query(t.Context(), t.Name())).Status, want)
 		}
 		t.Run(fmt.Sprint("dtmcli sends, ", want), func(t *testing.T) {
 			is(t, dtmcli.NewMsg(node.URL+"/api/dtmsvr", t.Name()).Add("", nil).Prepare(server.URL+"/ours"), nil)
@@ -140,7 +142,7 @@ func testBesideDtmcli(t *testing.T, node *assenttest.Node, b bank[*sql.Tx]) {
 			is(t, local(), dtmcli.ErrDuplicated)
 		})
 		t.Run(fmt.Sprint("dtmcli checks back, ", want), func(t *testing.T) {
-			is(t, node.Client.PrepareMsg(t.Context(), t.Name(), assent.Msg{Steps: []assent.MsgStep{{Action: assent.NoCall}}, CheckBack: server.URL + "/dtms"}), nil)
+			is(t, client.PrepareMsg(t.Context(), t.Name(), assent.Msg{Steps: []assent.MsgStep{{Action: assent.NoCall}}, CheckBack: server.URL + "/dtms"}), nil)
 			local := func() error {
 				return b.Call(assent.WithBranch(t.Context(), &assent.Branch{GID: t.Name(), TransType: "msg", BranchID: "00", Op: "msg"}), b.book(t.Name(), 1))
 			}
@@ -154,7 +156,7 @@ func testBesideDtmcli(t *testing.T, node *assenttest.Node, b bank[*sql.Tx]) {
 
 	t.Run("serves and sends tries", func(t *testing.T) {
 		amounts := map[string]int{"try": 1, "confirm": 10, "cancel": 100}
-		mux.Handle("/tcc/ours", assent.VoidHandler(func(ctx context.Context, _ any) error {
+		mux.Handle("/tcc/ours", durable.VoidHandler(durable.Unsigned{}, func(ctx context.Context, _ any) error {
 			branch, _ := assent.BranchFrom(ctx)
 			return b.Call(ctx, b.book(t.Name(), amounts[branch.Op]))
 		}))
@@ -162,9 +164,11 @@ func testBesideDtmcli(t *testing.T, node *assenttest.Node, b bank[*sql.Tx]) {
 		mux.HandleFunc("/tcc/dtms", func(w http.ResponseWriter, r *http.Request) {
 			url := server.URL + "/tcc/ours"
 			_, err := must(dtmcli.TccFromQuery(r.URL.Query())).CallBranch(struct{}{}, url, url, url)
-			assent.Respond(w, err)
+			status, body := dtmcli.Result2HttpJSON(err)
+			w.WriteHeader(status)
+			fmt.Fprint(w, body)
 		})
-		is(t, node.Client.RunTCC(t.Context(), t.Name(), assent.TxOptions{}, func(ctx context.Context, tcc *assent.TCC) error {
+		is(t, client.RunTCC(t.Context(), t.Name(), assent.TxOptions{}, func(ctx context.Context, tcc *assent.TCC) error {
 			return tcc.Try(ctx, assent.TCCBranch{Try: server.URL + "/tcc/dtms", Confirm: assent.NoCall, Cancel: assent.NoCall}, nil)
 		}), nil)
 		node.Skip(0)

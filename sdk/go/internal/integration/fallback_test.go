@@ -18,6 +18,7 @@ import (
 	"assent.example/assent"
 	"assent.example/assent/barrier"
 	"assent.example/assent/durable"
+	"assent.example/assent/internal/handler"
 )
 
 var errNoFunds = assent.Fail("no funds")
@@ -33,18 +34,18 @@ type handlerFunc = func(context.Context) error
 // A receiver serves one branch.
 type receiver struct {
 	name, query string
-	isOldAPI    bool
+	// storesLate says that a refusal is not stored before the function sees it, as in a gRPC method.
+	storesLate bool
 }
 
 func (r receiver) serve(gid string, fn handlerFunc) int {
 	void := func(ctx context.Context, _ any) error { return fn(ctx) }
-	handler := durable.VoidHandler(durable.Unsigned{}, void)
-	if r.isOldAPI {
-		//lint:ignore SA1019 Programs still use it.
-		handler = assent.VoidHandler(void)
+	serving := durable.VoidHandler(durable.Unsigned{}, void)
+	if r.storesLate {
+		serving = handler.NewVoid(void)
 	}
 	response := httptest.NewRecorder()
-	handler.ServeHTTP(response, httptest.NewRequest(http.MethodPost, "/?branch_id=01&gid="+url.QueryEscape(gid)+"&"+r.query, nil))
+	serving.ServeHTTP(response, httptest.NewRequest(http.MethodPost, "/?branch_id=01&gid="+url.QueryEscape(gid)+"&"+r.query, nil))
 	return response.Code
 }
 
@@ -68,7 +69,7 @@ func (r receiver) crash(t *testing.T, gid string, fn handlerFunc) (wasRefused bo
 func testFallbacks[Tx any](t *testing.T, b bank[Tx]) {
 	message := receiver{"a message", "trans_type=msg&op=action", false}
 	step := receiver{"a step", "trans_type=saga&op=action", false}
-	oldStep := receiver{"a step in the old API", step.query, true}
+	lateStep := receiver{"a step that stores late", step.query, true}
 	refuse := func(err error) handlerFunc {
 		return func(ctx context.Context) error { return b.Call(ctx, func(Tx) error { return err }) }
 	}
@@ -90,7 +91,7 @@ func testFallbacks[Tx any](t *testing.T, b bank[Tx]) {
 		}
 	}
 
-	for _, r := range []receiver{message, oldStep, {"a retried step", step.query + "&barrier_retried=1", false}, {"a cancel", "trans_type=tcc&op=cancel", false}} {
+	for _, r := range []receiver{message, lateStep, {"a retried step", step.query + "&barrier_retried=1", false}, {"a cancel", "trans_type=tcc&op=cancel", false}} {
 		begin := func(t *testing.T) { is(t, b.Call(delivery(t, "try"), func(Tx) error { return nil }), nil) }
 
 		t.Run("repeats a crashed fallback of "+r.name, func(t *testing.T) {
@@ -138,7 +139,7 @@ func testFallbacks[Tx any](t *testing.T, b bank[Tx]) {
 		is(t, pay(t.Name())(delivery(t, "action")), assent.ErrFailure)
 	})
 
-	for _, r := range []receiver{message, oldStep} {
+	for _, r := range []receiver{message, lateStep} {
 		t.Run("keeps "+r.name+" refused through errors", func(t *testing.T) {
 			expect(t, r, then(refuse(errNoFunds), context.DeadlineExceeded), 500, 500)
 			expect(t, r, pay(t.Name()), 409, 200)
@@ -152,7 +153,7 @@ func testFallbacks[Tx any](t *testing.T, b bank[Tx]) {
 		})
 	}
 
-	for _, r := range []receiver{step, oldStep} {
+	for _, r := range []receiver{step, lateStep} {
 		t.Run("allows "+r.name+" no fallback once a duplicate has refused", func(t *testing.T) {
 			expect(t, r, func(ctx context.Context) error {
 				is(t, refuse(errNoFunds)(ctx), assent.ErrFailure)
@@ -163,7 +164,7 @@ func testFallbacks[Tx any](t *testing.T, b bank[Tx]) {
 		})
 	}
 
-	for _, r := range []receiver{message, step, oldStep} {
+	for _, r := range []receiver{message, step, lateStep} {
 		t.Run("holds "+r.name+" to its declared fallback", func(t *testing.T) {
 			r.crash(t, t.Name(), declared(refuse(errNoFunds)))
 			expect(t, r, pay(t.Name()), 500)
@@ -254,10 +255,10 @@ func testFallbacks[Tx any](t *testing.T, b bank[Tx]) {
 				return second(ctx)
 			}
 		}
-		oldStep.crash(t, t.Name(), inTurn(refuse(errNoFunds), refuse(errNoFunds)))
-		expect(t, oldStep, inTurn(pay(t.Name()), pay(t.Name())), 409)
+		lateStep.crash(t, t.Name(), inTurn(refuse(errNoFunds), refuse(errNoFunds)))
+		expect(t, lateStep, inTurn(pay(t.Name()), pay(t.Name())), 409)
 		equal(t, b.balance(t.Name()), 0)
-		expect(t, oldStep, inTurn(refuse(errNoFunds), pay(t.Name())), 200, 200)
+		expect(t, lateStep, inTurn(refuse(errNoFunds), pay(t.Name())), 200, 200)
 		equal(t, b.balance(t.Name()), 1)
 	})
 

@@ -26,6 +26,7 @@ import (
 // See test/sdk/interop/go-sdk/fixtures.ts.
 var fixtures struct {
 	Service   string
+	Dtm       string
 	Databases map[string]string
 	Endpoints []string
 	Keys      []struct {

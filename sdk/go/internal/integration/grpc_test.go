@@ -93,7 +93,7 @@ func TestASagaOverGRPC(t *testing.T) {
 	}))
 	response := must(http.Post(node.URL+"/api/dtmsvr/submit", "application/json", bytes.NewReader(saga)))
 	response.Body.Close()
-	equal(t, must(node.Client.Query(t.Context(), t.Name())).Status, assent.StatusFailed)
+	equal(t, must(node.NewClient(assent.Options{}).Query(t.Context(), t.Name())).Status, assent.StatusFailed)
 	equal(t, booked.Load(), -5)
 	equal(t, b.balance(t.Name()), 0)
 	// The cluster has got the receipt.

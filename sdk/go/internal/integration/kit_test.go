@@ -38,7 +38,7 @@ func TestCheckHandler(t *testing.T) {
 	provider := httptest.NewServer(serve(book(1)))
 	defer provider.Close()
 	send := func(ctx context.Context, gid string) error {
-		return node.Client.SubmitMsg(ctx, gid, assent.Msg{Steps: []assent.MsgStep{{Action: provider.URL}}})
+		return node.NewClient(assent.Options{}).SubmitMsg(ctx, gid, assent.Msg{Steps: []assent.MsgStep{{Action: provider.URL}}})
 	}
 	charge := func(ctx context.Context) error { return send(ctx, must(assent.DeriveGID(ctx, "card"))) }
 	fallBack := func(steps ...handlerFunc) handlerFunc {
@@ -137,7 +137,7 @@ func TestTheOptionsOfCheckHandler(t *testing.T) {
 		if err := book(-1)(ctx, 300); r.PathValue("form") == "receipt" {
 			assent.RespondContext(ctx, w, err)
 		} else {
-			assent.Respond(w, err)
+			assent.RespondContext(r.Context(), w, err)
 		}
 	})
 	tenants := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -157,7 +157,7 @@ func TestTheOptionsOfCheckHandler(t *testing.T) {
 		check
 		want string
 	}{
-		"a refund":                      {check{Action: "/debit", Compensation: "/credit", Restores: true, RequireReceipt: true}, ""},
+		"a refund":                      {check{Action: "/debit", Compensation: "/credit", Restores: true}, ""},
 		"a refund that debits":          {check{Action: "/debit", Compensation: "/debit", Restores: true}, "restore the first state"},
 		"a refund without the fallback": {check{Action: "/fallback", Compensation: "/credit", Restores: true}, "restore the first state"},
 		"a refund less a fee":           {check{Action: "/debit", Compensation: "/credit", CompensationPayload: 290}, ""},
@@ -166,10 +166,10 @@ func TestTheOptionsOfCheckHandler(t *testing.T) {
 		"a refused try":                 {check{Action: "/refuse", Confirmation: "/bare", Compensation: "/cancel", Restores: true}, ""},
 		"a bare confirm":                {check{Action: "/try", Confirmation: "/bare"}, "(op confirm) is delivered twice"},
 		"a method and a header":         {check{Handler: tenants, Action: "/put", Method: http.MethodPut, Header: http.Header{"Tenant": {"a"}}}, ""},
-		"a handler by hand":             {check{Action: "/own/receipt", RequireReceipt: true}, ""},
-		"a handler without a receipt":   {check{Action: "/own/plain", RequireReceipt: true}, "has no receipt"},
-		"gRPC":                          {check{GRPC: true, Action: "/bank.Bank/Debit", Compensation: "/bank.Bank/Credit", Restores: true, RequireReceipt: true}, ""},
-		"a refusal over gRPC":           {check{GRPC: true, Action: "/bank.Bank/Refuse", Compensation: "/bank.Bank/Credit", RequireReceipt: true}, ""},
+		"a handler by hand":             {check{Action: "/own/receipt"}, ""},
+		"a handler without a receipt":   {check{Action: "/own/plain"}, "has no receipt"},
+		"gRPC":                          {check{GRPC: true, Action: "/bank.Bank/Debit", Compensation: "/bank.Bank/Credit", Restores: true}, ""},
+		"a refusal over gRPC":           {check{GRPC: true, Action: "/bank.Bank/Refuse", Compensation: "/bank.Bank/Credit"}, ""},
 		"a bare method":                 {check{GRPC: true, Action: "/bank.Bank/Bare"}, "delivered twice"},
 	} {
 		if c.Payload = 300; c.GRPC {
@@ -185,10 +185,10 @@ func TestTheOptionsOfCheckHandler(t *testing.T) {
 	}
 }
 
-func TestCheckHandlerFollowsTheBarriersDefaults(t *testing.T) {
+func TestCheckHandlerFindsLostUpdatesAndEnvelopes(t *testing.T) {
 	bank := sqlBank(t, "pgx", "postgresql")
 	must(bank.db.Exec("CREATE TABLE kit_wallet AS SELECT 1000 AS cents"))
-	b := bank.with(barrier.WithDefaults(assent.Defaults1_0))
+	b := bank.Barrier
 	var lock sync.Mutex
 	add := func(tx *sql.Tx, cents int, suffix string) (err error) {
 		var before int
@@ -197,7 +197,7 @@ func TestCheckHandlerFollowsTheBarriersDefaults(t *testing.T) {
 		}
 		return err
 	}
-	serializable := bank.with(barrier.WithDefaults(assent.Defaults1_0), barrier.WithIsolation(sql.LevelSerializable))
+	serializable := bank.with(barrier.WithIsolation(sql.LevelSerializable))
 	mux := http.NewServeMux()
 	for path, fn := range map[string]func(context.Context, int) error{
 		"/row-lock": func(ctx context.Context, cents int) error {
@@ -217,9 +217,6 @@ func TestCheckHandlerFollowsTheBarriersDefaults(t *testing.T) {
 				defer lock.Unlock()
 				return add(tx, cents, "")
 			})
-		},
-		"/no-defaults": func(ctx context.Context, cents int) error {
-			return bank.Call(ctx, func(tx *sql.Tx) error { return add(tx, cents, "") })
 		},
 	} {
 		mux.Handle(path, durable.VoidHandler(durable.Unsigned{}, fn))
@@ -244,8 +241,6 @@ func TestCheckHandlerFollowsTheBarriersDefaults(t *testing.T) {
 		"a mutex inside the barrier":        {check{Action: "/inner-mutex"}, "an update is lost"},
 		"a compensation without the lock":   {check{Action: "/row-lock", Compensation: "/inner-mutex"}, "an update is lost"},
 		"the option that turns it off":      {check{Action: "/inner-mutex", Sequential: true}, ""},
-		"a barrier without defaults":        {check{Action: "/no-defaults"}, ""},
-		"the option that turns it on":       {check{Action: "/no-defaults", Concurrent: true}, "an update is lost"},
 		"an envelope that keeps the header": {check{Action: "/row-lock", Handler: wrapped(true)}, ""},
 		"the same without receipts":         {check{Action: "/row-lock", Handler: wrapped(true), WithoutReceipt: true}, "before its commit 1"},
 		"an envelope that drops the header": {check{Action: "/row-lock", Handler: wrapped(false)}, "has no receipt"},

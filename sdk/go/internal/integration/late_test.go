@@ -11,6 +11,7 @@ import (
 
 	"assent.example/assent"
 	"assent.example/assent/assenttest"
+	"assent.example/assent/barrier"
 	"assent.example/assent/internal/core"
 	"assent.example/assent/signature"
 )
@@ -40,7 +41,7 @@ func TestAHandlerWithItsOwnResponseRefusesALateRetry(t *testing.T) {
 	}{
 		"a result":       {fromRequest, withResult, true},
 		"its own branch": {byHand, withResult, true},
-		"Respond":        {fromRequest, func(_ context.Context, w http.ResponseWriter) { assent.Respond(w, nil) }, false},
+		"RespondContext": {fromRequest, func(ctx context.Context, w http.ResponseWriter) { assent.RespondContext(ctx, w, nil) }, true},
 		"a flush":        {fromRequest, func(_ context.Context, w http.ResponseWriter) { w.(http.Flusher).Flush() }, false},
 		"a stream":       {fromRequest, streams, false},
 		"nothing":        {fromRequest, func(context.Context, http.ResponseWriter) {}, false},
@@ -59,7 +60,7 @@ func TestAHandlerWithItsOwnResponseRefusesALateRetry(t *testing.T) {
 				c.respond(ctx, w)
 			})))
 			try := func(gid string) error {
-				return client.RunTCC(t.Context(), gid, assent.TxOptions{RequireReceipt: c.requiresReceipt}, func(ctx context.Context, tcc *assent.TCC) error {
+				return client.RunTCC(t.Context(), gid, assent.TxOptions{WithoutReceipts: !c.requiresReceipt}, func(ctx context.Context, tcc *assent.TCC) error {
 					return tcc.Try(ctx, assent.TCCBranch{Try: server.URL + "/try", Confirm: assent.NoCall, Cancel: assent.NoCall}, nil)
 				})
 			}
@@ -88,9 +89,11 @@ func TestAHandlerWithItsOwnResponseRefusesALateRetry(t *testing.T) {
 
 func TestAFallbackThatWasCompensatedIsNoSuccess(t *testing.T) {
 	b := sqlBank(t, "pgx", "postgresql")
-	action, compensation := receiver{query: "trans_type=saga&op=action", isOldAPI: true}, receiver{query: "trans_type=saga&op=compensate", isOldAPI: true}
+	action, compensation := receiver{query: "trans_type=saga&op=action", storesLate: true}, receiver{query: "trans_type=saga&op=compensate", storesLate: true}
 	fallsBack := func(ctx context.Context) error {
-		is(t, b.Call(ctx, func(*sql.Tx) error { return errNoFunds }), assent.ErrFailure)
+		err := b.Call(ctx, func(*sql.Tx) error { return errNoFunds })
+		is(t, err, assent.ErrFailure)
+		barrier.Handled(err)
 		return nil
 	}
 	undoes := func(ctx context.Context) error { return b.Call(ctx, b.book(t.Name(), -5)) }

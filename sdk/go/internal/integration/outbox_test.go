@@ -49,7 +49,7 @@ func newTill[Tx any](t *testing.T, node *assenttest.Node, b bank[Tx]) *till[Tx] 
 	s.mux.Handle("GET /check-back", b.CheckBackHandler())
 	server := httptest.NewServer(s.mux)
 	t.Cleanup(server.Close)
-	s.url, s.Outbox = server.URL, b.Outbox(node.Client, server.URL+"/check-back")
+	s.url, s.Outbox = server.URL, b.Outbox(node.NewClient(assent.Options{}), server.URL+"/check-back")
 	return s
 }
 
@@ -168,7 +168,7 @@ func testOutbox[Tx any](t *testing.T, node *assenttest.Node, b bank[Tx]) {
 		order := durable.Define("order", func(flow *durable.Flow, cents int) (int, error) {
 			return cents, flow.Call("ship", s.url+"/receive", cents, durable.NoCompensation{})
 		})
-		worker := must(durable.NewWorker(node.Client, durable.WorkerOptions{Callback: s.url + "/callback", Verifier: durable.Unsigned{}, Workflows: []durable.Definition{order}}))
+		worker := must(durable.NewWorker(node.NewClient(assent.Options{}), durable.WorkerOptions{Callback: s.url + "/callback", Verifier: durable.Unsigned{}, Workflows: []durable.Definition{order}}))
 		defer worker.Close()
 		s.mux.Handle("/callback", worker)
 		start := func(cents int, options ...durable.StartOption) (*durable.Handle[int], error) {
@@ -204,7 +204,7 @@ func TestOnlyTheBarrierSettlesAnUnknownCommit(t *testing.T) {
 			}
 			return errors.Join(sender.db.Close(), io.EOF)
 		}))
-		is(t, errorOf(sender.Outbox(node.Client, s.url+checkBack).StartOnCommit(ctx, t.Name(), func(tx *sql.Tx) (assent.Saga, error) {
+		is(t, errorOf(sender.Outbox(node.NewClient(assent.Options{}), s.url+checkBack).StartOnCommit(ctx, t.Name(), func(tx *sql.Tx) (assent.Saga, error) {
 			return assent.Saga{Steps: []assent.SagaStep{{Action: s.url + "/receive", Compensate: assent.NoCall, Payload: 5}}}, s.book(t.Name(), 5)(tx)
 		})), assent.ErrOutcomeUnknown)
 	}
@@ -247,60 +247,28 @@ func TestACheckBackGivesUpAndLeavesItsConnectionUnchanged(t *testing.T) {
 	}
 }
 
-func TestRetriesOfDoAndSubmitWithin(t *testing.T) {
+// The gid is what 1.0.0-rc.5 gave the first start without one in that call, outside its barrier.
+func TestAStartOnCommitFindsTheGIDByPosition(t *testing.T) {
 	node := assenttest.Start(t)
-	s, other := newTill(t, node, sqlBank(t, "pgx", "postgresql")), sqlBank(t, "mysql", "mariadb")
-	within := func(t *testing.T, cents int, fn func(ctx context.Context) error) error {
-		msg := s.message(cents)
-		msg.CheckBack = s.url + "/check-back"
-		return node.Client.DoAndSubmitWithin(delivery(t, "action"), t.Name()+"-message", msg, fn)
+	s, client := newTill(t, node, pgxBank(t)), node.NewClient(assent.Options{})
+	const byPosition = "VTDYD7E2TNPBLBUA5TBC74NW6J"
+	is(t, client.SubmitMsg(t.Context(), byPosition, s.message(1)), nil)
+	w := durable.Declare[int, int]("payout")
+	_, ofWorkflow := durable.StartOnCommit(deliveryOf(t, "order-1", "action"), s.Outbox, w, durable.Remote(client), "own", func(tx pgx.Tx) (int, error) {
+		return 5, s.book(t.Name(), 5)(tx)
+	}, durable.Queue("payouts"))
+	_, ofMessage := s.send(t, deliveryOf(t, "order-1", "action"), 5, nil)
+	for _, err := range []error{ofWorkflow, ofMessage} {
+		is(t, err, assent.ErrOutcomeUnknown)
+		mentions(t, err, byPosition)
 	}
-	fails := func(context.Context) error { return io.EOF }
-	books := func(t *testing.T, cents int, result error) error {
-		return within(t, cents, func(ctx context.Context) error { return errors.Join(s.Call(ctx, s.book(t.Name(), cents)), result) })
-	}
-
-	t.Run("with new payloads", func(t *testing.T) {
-		for cents := range 20 {
-			is(t, within(t, 100+cents, fails), io.EOF)
-			if cents == 1 {
-				node.Skip(10 * time.Minute)
-			}
-		}
-		is(t, books(t, 5, nil), nil)
-		is(t, books(t, 7, nil), nil)
-		s.expect(t, 5, 5)
-	})
-
-	t.Run("send the payload that has committed", func(t *testing.T) {
-		is(t, books(t, 5, io.EOF), io.EOF)
-		is(t, books(t, 7, nil), nil)
-		node.Skip(0)
-		equal(t, s.received.Load(), 5)
-		is(t, books(t, 9, nil), nil)
-		s.expect(t, 5, 5)
-	})
-
-	t.Run("commit nothing under a gid that is taken", func(t *testing.T) {
-		is(t, node.Client.SubmitMsg(t.Context(), t.Name()+"-message", s.message(1)), nil)
-		mentions(t, books(t, 5, nil), "another call has sent")
-		s.expect(t, 0, 1)
-	})
-
-	t.Run("fail if the message was lost", func(t *testing.T) {
-		first := func(ctx context.Context) error { return other.Call(barrier.Nth(ctx, 2), other.book(t.Name(), 1)) }
-		second := func(ctx context.Context) error { return s.Call(ctx, s.book(t.Name(), 5)) }
-		is(t, within(t, 5, func(ctx context.Context) error { return errors.Join(first(ctx), second(ctx), io.EOF) }), io.EOF)
-		node.Skip(10 * time.Minute)
-		mentions(t, within(t, 5, func(ctx context.Context) error { return errors.Join(first(ctx), second(ctx)) }), "nothing has sent it")
-		mentions(t, within(t, 5, func(ctx context.Context) error { return errors.Join(second(ctx), first(ctx)) }), "nothing has sent it")
-	})
+	s.expect(t, 0, 1)
 }
 
 func TestCheckBackThroughAQueue(t *testing.T) {
 	node, b := assenttest.Start(t), pgxBank(t)
 	s, named := newTill(t, node, b), b.with(barrier.WithName("till"))
-	s.Outbox = b.QueueOutbox(node.Client, "shop")
+	s.Outbox = b.QueueOutbox(node.NewClient(assent.Options{}), "shop")
 	is(t, errorOf(s.send(t, t.Context(), 1, nil)), assent.ErrUsage)
 
 	// The sender's submits and aborts are lost, as if it had died.
@@ -310,7 +278,7 @@ func TestCheckBackThroughAQueue(t *testing.T) {
 	is(t, errorOf(s.send(t, t.Context(), 5, nil)), nil)
 	// Another database would answer that nothing has committed.
 	other := sqlBank(t, "mysql", "mysql").with(barrier.WithName("other"))
-	assenttest.NewWorker(t, node.Client, durable.WorkerOptions{Queue: "shop", Barriers: []durable.Barrier{other}})
+	assenttest.NewWorker(t, node.NewClient(assent.Options{}), durable.WorkerOptions{Queue: "shop", Barriers: []durable.Barrier{other}})
 	s.expect(t, 5, 0)
 
 	paid := durable.Define("paid", func(_ *durable.Flow, cents int) (int, error) { return cents, nil })

@@ -17,7 +17,7 @@ func TestARetryWithAProtobufMap(t *testing.T) {
 	encode := func(fields map[string]any) []byte { return must(grpcbranch.Marshal(must(structpb.NewStruct(fields)))) }
 	// The delay keeps the cluster from calling the method.
 	submit := func(payload []byte) error {
-		return node.Client.SubmitMsg(t.Context(), t.Name(), assent.Msg{
+		return node.NewClient(assent.Options{}).SubmitMsg(t.Context(), t.Name(), assent.Msg{
 			Steps: []assent.MsgStep{{Action: "127.0.0.1:1/bank.Bank/Debit", Payload: payload}}, Delay: 1 << 50, Options: assent.TxOptions{BranchProtocol: "grpc"},
 		})
 	}

@@ -86,10 +86,10 @@ func TestPruningTrustsOnlyTheRightCluster(t *testing.T) {
 	equal(t, count(), 2)
 
 	node := assenttest.Start(t)
-	is(t, node.Client.SubmitMsg(t.Context(), "open", assent.Msg{Steps: []assent.MsgStep{{Action: assent.NoCall}}, Delay: time.Hour}), nil)
+	is(t, node.NewClient(assent.Options{}).SubmitMsg(t.Context(), "open", assent.Msg{Steps: []assent.MsgStep{{Action: assent.NoCall}}, Delay: time.Hour}), nil)
 	var members struct{ ClusterID string }
 	response := must(http.Get(node.URL + "/v1/members"))
 	defer response.Body.Close()
 	is(t, json.NewDecoder(response.Body).Decode(&members), nil)
-	equal(t, must(pruned.Prune(t.Context(), node.Client, barrier.PruneOptions{ClusterID: members.ClusterID})), barrier.Pruned{DeletedRows: 1, KeptGIDs: 1})
+	equal(t, must(pruned.Prune(t.Context(), node.NewClient(assent.Options{}), barrier.PruneOptions{ClusterID: members.ClusterID})), barrier.Pruned{DeletedRows: 1, KeptGIDs: 1})
 }

@@ -94,7 +94,7 @@ func TestAnOrdinaryApplicationUnderKillsAndRepeats(t *testing.T) {
 		}
 	}
 	for n := range orders {
-		_, err := durable.Declare[any, any]("checkout").Handle(durable.Remote(node.Client), fmt.Sprint("shop-", n)).Result(ctx)
+		_, err := durable.Declare[any, any]("checkout").Handle(durable.Remote(node.NewClient(assent.Options{})), fmt.Sprint("shop-", n)).Result(ctx)
 		if isSold := items[n%3] == "lamp"; isSold && err != nil || !isSold && !assent.IsFailure(err) {
 			t.Fatalf("order %d ends with %v", n, err)
 		}
@@ -110,7 +110,7 @@ func TestAnOrdinaryApplicationUnderKillsAndRepeats(t *testing.T) {
 	// A backlog meets pgx's default pool, while an ordinary route is in use.
 	const backlog = 1000
 	must(db.Exec("INSERT INTO shop_wallet VALUES ('c', 0)"))
-	client := node.NewClient(assent.Options{Defaults: assent.Defaults1_0})
+	client := node.NewClient(assent.Options{})
 	credit := assent.Msg{Steps: []assent.MsgStep{{Action: "http://" + listener.Addr().String() + "/refund?tenant=c", Payload: 1}}, DeliverAt: node.Now().Add(time.Hour)}
 	var submitting sync.WaitGroup
 	for first := range 20 {

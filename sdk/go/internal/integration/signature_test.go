@@ -9,6 +9,7 @@ import (
 
 	"assent.example/assent"
 	"assent.example/assent/assenttest"
+	"assent.example/assent/durable"
 	"assent.example/assent/signature"
 )
 
@@ -46,7 +47,7 @@ func TestSignaturesAgreeWithTypeScript(t *testing.T) {
 			WorkerKeys: map[string]signature.Keys{"shop": {Secret: assent.SecretText(string(keys.Verifying))}},
 			Audience:   []string{fixtures.Service}, Callers: []string{"shop"},
 		}))
-		inGo := verifier.Middleware(assent.Handler(func(ctx context.Context, _ string) (string, error) {
+		inGo := verifier.Middleware(durable.Handler(durable.Unsigned{}, func(ctx context.Context, _ string) (string, error) {
 			branch, _ := assent.BranchFrom(ctx)
 			return branch.GID, nil
 		}))

@@ -323,7 +323,7 @@ func TestWhatWasAcceptedCanBeReadLater(t *testing.T) {
 	var current atomic.Pointer[durable.Worker]
 	mux.HandleFunc("/callback", func(w http.ResponseWriter, r *http.Request) { current.Load().ServeHTTP(w, r) })
 	day := func(stages ...[]func(*durable.Worker)) {
-		worker := must(durable.NewWorker(node.Client, durable.WorkerOptions{Callback: server.URL + "/callback", Verifier: durable.Unsigned{}, Workflows: all.workflows, SkipProbe: true}))
+		worker := must(durable.NewWorker(node.NewClient(assent.Options{}), durable.WorkerOptions{Callback: server.URL + "/callback", Verifier: durable.Unsigned{}, Workflows: all.workflows, SkipProbe: true}))
 		current.Store(worker)
 		for _, stage := range stages {
 			for _, run := range stage {

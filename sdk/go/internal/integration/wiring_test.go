@@ -144,7 +144,7 @@ func byHand(fn func(w http.ResponseWriter, r *http.Request, end string) (int, er
 		var end string
 		must(0, json.NewDecoder(r.Body).Decode(&end))
 		if balance, err := fn(w, r, end); err != nil {
-			assent.Respond(w, err)
+			assent.RespondContext(r.Context(), w, err)
 		} else {
 			fmt.Fprint(w, balance)
 		}

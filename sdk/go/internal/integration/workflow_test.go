@@ -13,14 +13,14 @@ import (
 	"assent.example/assent"
 	"assent.example/assent/assenttest"
 	"assent.example/assent/barrier"
-	"assent.example/assent/workflow"
+	"assent.example/assent/durable"
 )
 
 // The step and its compensation each fail once after their commit, and are repeated.
 func TestABarrierDeduplicatesTheStepsOfAWorkflow(t *testing.T) {
 	node, b, gid := assenttest.Start(t), pgxBank(t), t.Name()
 	failOnce := func(ctx context.Context, err error) error {
-		if err == nil && workflow.Attempt(ctx) == 1 {
+		if err == nil && durable.Attempt(ctx) == 1 {
 			return io.ErrUnexpectedEOF
 		}
 		return err
@@ -29,11 +29,11 @@ func TestABarrierDeduplicatesTheStepsOfAWorkflow(t *testing.T) {
 		cents, err := barrier.Remember(ctx, b.Barrier, func(tx pgx.Tx) (int, error) { return 5, b.book(gid, 5)(tx) })
 		return cents, failOnce(ctx, err)
 	}
-	refundLessFee := func(ctx context.Context) error {
+	refundLessFee := func(ctx context.Context, _ *int) error {
 		return failOnce(ctx, barrier.Undo(ctx, b.Barrier, func(tx pgx.Tx, cents int) error { return b.book(gid, 1-cents)(tx) }))
 	}
-	order := workflow.Define("order", func(flow *workflow.Flow, _ int) (int, error) {
-		if _, err := workflow.Step(flow, "charge", charge, workflow.Compensate(refundLessFee)); err != nil {
+	order := durable.Define("order", func(flow *durable.Flow, _ int) (int, error) {
+		if _, err := durable.Step(flow, "charge", charge, durable.Compensate(refundLessFee)); err != nil {
 			return 0, err
 		}
 		return 0, assent.Fail("out of stock")
@@ -41,12 +41,12 @@ func TestABarrierDeduplicatesTheStepsOfAWorkflow(t *testing.T) {
 	mux := http.NewServeMux()
 	server := httptest.NewServer(mux)
 	defer server.Close()
-	worker := must(workflow.NewWorker(node.Client, workflow.WorkerOptions{Callback: server.URL, Workflows: []workflow.Definition{order}, SkipVerify: true}))
+	worker := must(durable.NewWorker(node.NewClient(assent.Options{}), durable.WorkerOptions{Verifier: durable.Unsigned{}, Callback: server.URL, Workflows: []durable.Definition{order}, SkipProbe: true}))
 	defer worker.Close()
 	mux.Handle("/", worker)
 
 	must(order.Start(t.Context(), worker, gid, 1))
 	node.Skip(time.Hour)
-	equal(t, must(node.Client.Query(t.Context(), gid)).Status, assent.StatusFailed)
+	equal(t, must(node.NewClient(assent.Options{}).Query(t.Context(), gid)).Status, assent.StatusFailed)
 	equal(t, b.balance(gid), 1)
 }

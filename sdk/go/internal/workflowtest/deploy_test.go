@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"assent.example/assent/workflow"
+	"assent.example/assent/durable"
 )
 
 func TestDeploys(t *testing.T) {
@@ -25,13 +25,13 @@ func TestDeploys(t *testing.T) {
 			return nil
 		}
 	}
-	inSecondMonth := func(p *program) *workflow.Handle[void] {
-		h := p.start(billing(func(f flow, n int) error { return p.pay(f, fmt.Sprint("charge-", n)) }), workflow.RetryInterval(day))
+	inSecondMonth := func(p *program) *durable.Handle[void] {
+		h := p.start(billing(func(f flow, n int) error { return p.pay(f, fmt.Sprint("charge-", n)) }), durable.RetryInterval(day))
 		p.node.Skip(31 * day)
 		return h
 	}
-	replay := func(p *program, w workflow.Definition) []workflow.Finding {
-		report, err := workflow.Replay(p.t.Context(), p.client, workflow.ReplayOptions{Workflows: []workflow.Definition{w}})
+	replay := func(p *program, w durable.Definition) []durable.Finding {
+		report, err := durable.Replay(p.t.Context(), p.client, durable.ReplayOptions{Workflows: []durable.Definition{w}})
 		if err != nil || report.Replayed != 1 {
 			p.t.Fatalf("got %+v, %v", report, err)
 		}
@@ -41,8 +41,8 @@ func TestDeploys(t *testing.T) {
 	for name, listed := range map[string][]string{"a rename stops": nil, "also if the new names are listed": {"bill-0", "bill-1"}} {
 		scene(name, func(t *testing.T, p *program) {
 			h := inSecondMonth(p)
-			renamed := define(billing(func(f flow, n int) error { return p.pay(f, fmt.Sprint("bill-", n)) }), workflow.ChangedSteps(listed...))
-			if found := replay(p, renamed); len(found) != 1 || !errors.Is(found[0].Err, workflow.ErrNondeterminism) {
+			renamed := define(billing(func(f flow, n int) error { return p.pay(f, fmt.Sprint("bill-", n)) }), durable.ChangedSteps(listed...))
+			if found := replay(p, renamed); len(found) != 1 || !errors.Is(found[0].Err, durable.ErrNondeterminism) {
 				t.Fatalf("Replay found %+v", found)
 			}
 			p.deploy(renamed)
@@ -82,7 +82,7 @@ func TestDeploys(t *testing.T) {
 
 	scene("a listed insertion runs late", func(t *testing.T, p *program) {
 		h := inSecondMonth(p)
-		inserted := define(withCheck(p), workflow.ChangedSteps("check-0", "check-1"))
+		inserted := define(withCheck(p), durable.ChangedSteps("check-0", "check-1"))
 		if found := replay(p, inserted); len(found) != 1 || found[0].Err != nil || !slices.Equal(found[0].NewSteps, []string{"check-0"}) {
 			t.Fatalf("Replay found %+v", found)
 		}
@@ -96,23 +96,29 @@ func TestDeploys(t *testing.T) {
 		h := inSecondMonth(p)
 		p.deploy(define(withCheck(p)))
 		must(t, h.Cancel(t.Context(), ""))
-		expectFailure(t, h, workflow.KindCancelled)
+		expectFailure(t, h, durable.KindCancelled)
 		p.expectLedger("charge-0", "charge-1", "undo charge-1", "undo charge-0")
 	})
 
 	scene("a compensation that a deploy adds runs, with the step's result", func(t *testing.T, p *program) {
-		version := func(options ...workflow.Option) func(flow) error {
+		version := func(refund func(context.Context, *string) error) func(flow) error {
 			return func(f flow) error {
-				_, err := workflow.Step(f, "charge", func(context.Context) (string, error) { return "ch_1", nil }, options...)
+				charge := func(context.Context) (string, error) { return "ch_1", nil }
+				var err error
+				if refund == nil {
+					_, err = durable.Step(f, "charge", charge, durable.NoCompensation{})
+				} else {
+					_, err = durable.Step(f, "charge", charge, durable.Compensate(refund))
+				}
 				f.Sleep("long", time.Hour)
 				return err
 			}
 		}
-		h := p.start(version())
+		h := p.start(version(nil))
 		p.node.Skip(0)
-		p.deploy(define(version(workflow.CompensateResult(func(ctx context.Context, id *string) error { return p.note("refund " + *id)(ctx) }))))
+		p.deploy(define(version(func(ctx context.Context, id *string) error { return p.note("refund " + *id)(ctx) })))
 		must(t, h.Cancel(t.Context(), ""))
-		expectFailure(t, h, workflow.KindCancelled)
+		expectFailure(t, h, durable.KindCancelled)
 		p.expectLedger("refund ch_1")
 	})
 }

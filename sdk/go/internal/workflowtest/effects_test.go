@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"assent.example/assent"
-	"assent.example/assent/workflow"
+	"assent.example/assent/durable"
 )
 
 func TestABarrierSkipsNoStepAfterContinueAsNew(t *testing.T) {
@@ -25,17 +25,18 @@ func TestABarrierSkipsNoStepAfterContinueAsNew(t *testing.T) {
 		}
 		bank := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			_ = once(r.Context(), r.URL.Query().Get("branch_id"), "charge")
+			w.Header().Set("Assent-Barrier", "none")
 			io.WriteString(w, "{}")
 		}))
 		defer bank.Close()
-		w := workflow.Define("w", func(f flow, month int) (void, error) {
-			if err := f.Call("charge", bank.URL, month); err != nil {
+		w := durable.Define("w", func(f flow, month int) (void, error) {
+			if err := f.Call("charge", bank.URL, month, durable.NoCompensation{}); err != nil {
 				return void{}, err
 			}
 			err := f.Step("book", func(ctx context.Context) error {
 				branch, _ := assent.BranchFrom(ctx)
 				return once(ctx, branch.BranchID, "book")
-			})
+			}, durable.NoCompensation{})
 			if err != nil || month == 3 {
 				return void{}, err
 			}
@@ -70,11 +71,11 @@ func TestAChargeWhoseResponseIsLostIsRefunded(t *testing.T) {
 			}))
 			defer provider.Close()
 			h := p.start(func(f flow) error {
-				refund := workflow.Compensation{URL: provider.URL + "/refund"}
-				return f.Call("charge", provider.URL+"/charge", 100, refund, workflow.Idempotency{}, workflow.Retry{MaxAttempts: 1})
+				refund := durable.Compensation{URL: provider.URL + "/refund"}
+				return f.Call("charge", provider.URL+"/charge", 100, refund, durable.Idempotency{}, durable.Retry{MaxAttempts: 1})
 			})
 			p.node.Skip(time.Hour)
-			expectFailure(t, h, workflow.KindExhausted)
+			expectFailure(t, h, durable.KindExhausted)
 			if !isCharged.Load() || !isRefunded.Load() {
 				t.Fatalf("charged: %t, refunded: %t, want both", isCharged.Load(), isRefunded.Load())
 			}

@@ -1,3 +1,5 @@
+// Package workflowtest has the tests of package durable whose workflows make mistakes on purpose, which assent-vet would
+// report.
 package workflowtest
 
 import (
@@ -14,14 +16,14 @@ import (
 
 	"assent.example/assent"
 	"assent.example/assent/assenttest"
-	"assent.example/assent/workflow"
+	"assent.example/assent/durable"
 )
 
 const day = 24 * time.Hour
 
 type (
-	flow = *workflow.Flow
-	void = workflow.Void
+	flow = *durable.Flow
+	void = durable.Void
 )
 
 // A program serves one callback URL through any number of deploys, and keeps a ledger of its steps' effects.
@@ -30,7 +32,7 @@ type program struct {
 	node   *assenttest.Node
 	client *assent.Client
 	url    string
-	worker atomic.Pointer[workflow.Worker]
+	worker atomic.Pointer[durable.Worker]
 
 	mu     sync.Mutex
 	ledger []string
@@ -47,9 +49,9 @@ func newProgram(t *testing.T, node *assenttest.Node) *program {
 	return p
 }
 
-func (p *program) deploy(workflows ...workflow.Definition) *workflow.Worker {
+func (p *program) deploy(workflows ...durable.Definition) *durable.Worker {
 	p.t.Helper()
-	worker, err := workflow.NewWorker(p.client, workflow.WorkerOptions{Callback: p.url, Workflows: workflows, SkipVerify: true})
+	worker, err := durable.NewWorker(p.client, durable.WorkerOptions{Verifier: durable.Unsigned{}, Callback: p.url, Workflows: workflows, SkipProbe: true})
 	must(p.t, err)
 	p.t.Cleanup(func() { _ = worker.Close() })
 	if old := p.worker.Swap(worker); old != nil {
@@ -61,7 +63,7 @@ func (p *program) deploy(workflows ...workflow.Definition) *workflow.Worker {
 func (p *program) gid() string { return strings.ReplaceAll(p.t.Name(), "/", ".") }
 
 // start deploys the function as the workflow "w", and starts it.
-func (p *program) start(run func(flow) error, options ...workflow.Option) *workflow.Handle[void] {
+func (p *program) start(run func(flow) error, options ...durable.DefineOption) *durable.Handle[void] {
 	p.t.Helper()
 	w := define(run, options...)
 	h, err := w.Start(p.t.Context(), p.deploy(w), p.gid(), void{})
@@ -69,8 +71,8 @@ func (p *program) start(run func(flow) error, options ...workflow.Option) *workf
 	return h
 }
 
-func define(run func(flow) error, options ...workflow.Option) *workflow.Workflow[void, void] {
-	return workflow.Define("w", func(f flow, _ void) (void, error) { return void{}, run(f) }, options...)
+func define(run func(flow) error, options ...durable.DefineOption) *durable.Workflow[void, void] {
+	return durable.Define("w", func(f flow, _ void) (void, error) { return void{}, run(f) }, options...)
 }
 
 func (p *program) note(entry string) func(context.Context) error {
@@ -84,7 +86,7 @@ func (p *program) note(entry string) func(context.Context) error {
 
 // pay takes a step with a compensation.
 func (p *program) pay(f flow, name string) error {
-	return f.Step(name, p.note(name), workflow.Compensate(p.note("undo "+name)))
+	return f.Step(name, p.note(name), durable.CompensateVoid(p.note("undo "+name)))
 }
 
 func (p *program) expectLedger(want ...string) {
@@ -97,16 +99,16 @@ func (p *program) expectLedger(want ...string) {
 }
 
 // expectStop waits until the workflow shows this error, and checks that it is neither finished nor rolled back.
-func (p *program) expectStop(h *workflow.Handle[void], text string) {
+func (p *program) expectStop(h *durable.Handle[void], text string) {
 	p.t.Helper()
-	var status workflow.Status
+	var status durable.Status
 	eventually(p.t, func() bool {
 		var err error
 		status, err = h.Status(p.t.Context())
 		must(p.t, err)
-		return status.Error != "" || status.State != workflow.Running
+		return status.Error != "" || status.State != durable.Running
 	})
-	if status.State != workflow.Running || !strings.Contains(status.Error, text) {
+	if status.State != durable.Running || !strings.Contains(status.Error, text) {
 		p.t.Fatalf("the status is %+v, want a running workflow with the error %q", status, text)
 	}
 	// Otherwise later skips would go through all its retries.
@@ -133,13 +135,13 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func resultOf[T any](t *testing.T, h *workflow.Handle[T]) (T, error) {
+func resultOf[T any](t *testing.T, h *durable.Handle[T]) (T, error) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	return h.Result(ctx)
 }
 
-func expectSuccess(t *testing.T, h *workflow.Handle[void]) {
+func expectSuccess(t *testing.T, h *durable.Handle[void]) {
 	t.Helper()
 	_, err := resultOf(t, h)
 	must(t, err)

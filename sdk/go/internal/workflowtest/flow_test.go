@@ -13,13 +13,13 @@ import (
 	"time"
 
 	"assent.example/assent"
-	"assent.example/assent/workflow"
+	"assent.example/assent/durable"
 )
 
-func expectFailure(t *testing.T, h *workflow.Handle[void], kind workflow.FailureKind) *workflow.FailedError {
+func expectFailure(t *testing.T, h *durable.Handle[void], kind durable.FailureKind) *durable.FailedError {
 	t.Helper()
 	_, err := resultOf(t, h)
-	var failed *workflow.FailedError
+	var failed *durable.FailedError
 	if !errors.As(err, &failed) || failed.Kind != kind || !errors.Is(err, assent.ErrFailure) {
 		t.Fatalf("got %v, want a failure of the kind %s", err, kind)
 	}
@@ -35,7 +35,7 @@ func TestFutures(t *testing.T) {
 		h := p.start(func(f flow) error {
 			slow, fast := f.Timer("slow", 2*day), f.Timer("fast", day)
 			f.Sleep("both", 3*day)
-			winner := workflow.Select(f, slow, fast)
+			winner := durable.Select(f, slow, fast)
 			f.Sleep("replay", day)
 			return p.pay(f, fmt.Sprint("winner-", winner))
 		})
@@ -46,10 +46,10 @@ func TestFutures(t *testing.T) {
 
 	scene("a refusal that nobody gets rolls back", func(t *testing.T, p *program) {
 		h := p.start(func(f flow) error {
-			workflow.StepAsync(f, "forgotten", refuse)
+			durable.StepAsync(f, "forgotten", refuse, durable.NoCompensation{})
 			return p.pay(f, "a")
 		})
-		if failed := expectFailure(t, h, workflow.KindRefused); failed.Step != "forgotten" {
+		if failed := expectFailure(t, h, durable.KindRefused); failed.Step != "forgotten" {
 			t.Fatalf("got %+v", failed)
 		}
 		p.expectLedger("a", "undo a")
@@ -57,11 +57,11 @@ func TestFutures(t *testing.T) {
 
 	scene("All fails at once, while another step is still retried", func(t *testing.T, p *program) {
 		h := p.start(func(f flow) error {
-			down := workflow.StepAsync(f, "down", func(context.Context) (void, error) { return void{}, errors.New("down") })
-			_, err := workflow.All(f, down, workflow.StepAsync(f, "card", refuse))
+			down := durable.StepAsync(f, "down", func(context.Context) (void, error) { return void{}, errors.New("down") }, durable.NoCompensation{})
+			_, err := durable.All(f, down, durable.StepAsync(f, "card", refuse, durable.NoCompensation{}))
 			return fmt.Errorf("checkout: %w", err)
 		})
-		failed := expectFailure(t, h, workflow.KindRefused)
+		failed := expectFailure(t, h, durable.KindRefused)
 		if failed.Step != "card" || failed.Reason != "step card was refused: declined (checkout)" {
 			t.Fatalf("got %+v", failed)
 		}
@@ -87,10 +87,10 @@ func TestFutures(t *testing.T) {
 		eventually(t, func() bool {
 			var stacks strings.Builder
 			must(t, pprof.Lookup("goroutine").WriteTo(&stacks, 1))
-			return !strings.Contains(stacks.String(), "workflow.newCoroutine")
+			return !strings.Contains(stacks.String(), "durable.newCoroutine")
 		})
 		must(t, h.Cancel(t.Context(), "enough"))
-		expectFailure(t, h, workflow.KindCancelled)
+		expectFailure(t, h, durable.KindCancelled)
 	})
 
 	scene("the time and random numbers are the same in a replay", func(t *testing.T, p *program) {
@@ -124,17 +124,17 @@ func (p plan) Validate() error {
 
 func TestSignals(t *testing.T) {
 	scene := scenes(t)
-	change := workflow.NewRepeatableSignal[plan]("change")
+	change := durable.NewRepeatableSignal[plan]("change")
 
 	scene("a wait that lost a Select leaves its signal to the next run", func(t *testing.T, p *program) {
 		charging, sent := make(chan struct{}), make(chan struct{})
-		w := workflow.Define("w", func(f flow, isRenewed bool) (int, error) {
+		w := durable.Define("w", func(f flow, isRenewed bool) (int, error) {
 			if isRenewed {
-				next, err := change.Wait(f, workflow.Timeout(day))
+				next, err := change.Wait(f, durable.Timeout(day))
 				return next.Cents, err
 			}
-			workflow.Select(f, change.WaitAsync(f), f.Timer("month", time.Millisecond))
-			if err := f.Step("charge", func(context.Context) error { close(charging); <-sent; return nil }); err != nil {
+			durable.Select(f, change.WaitAsync(f), f.Timer("month", time.Millisecond))
+			if err := f.Step("charge", func(context.Context) error { close(charging); <-sent; return nil }, durable.NoCompensation{}); err != nil {
 				return 0, err
 			}
 			if err := p.pay(f, "receipt"); err != nil {
@@ -157,7 +157,7 @@ func TestSignals(t *testing.T) {
 		h := p.start(func(f flow) error {
 			for i, taken := 0, 0; taken < 2; i++ {
 				next := change.WaitAsync(f)
-				if workflow.Select(f, next, f.Timer(fmt.Sprint("tick-", i), day)) == 0 {
+				if durable.Select(f, next, f.Timer(fmt.Sprint("tick-", i), day)) == 0 {
 					got, _ := next.Get()
 					if err := p.pay(f, fmt.Sprint("plan-", got.Cents)); err != nil {
 						return err
@@ -168,7 +168,7 @@ func TestSignals(t *testing.T) {
 			return nil
 		})
 		p.node.Skip(3*day + time.Hour)
-		must(t, change.Send(t.Context(), h, plan{1}, workflow.SignalID("first")))
+		must(t, change.Send(t.Context(), h, plan{1}, durable.SignalID("first")))
 		// From an SDK, these would wait for code that can read them.
 		for i, data := range []string{`"text"`, `{"cents":-5}`} {
 			body := fmt.Sprintf(`{"gid":%q,"name":"change#","id":%q,"data":%q}`, p.gid(), strconv.Itoa(i), data)
@@ -179,26 +179,26 @@ func TestSignals(t *testing.T) {
 				t.Fatalf("the signal %s got %s", data, response.Status)
 			}
 		}
-		must(t, change.Send(t.Context(), h, plan{1}, workflow.SignalID("first")))
+		must(t, change.Send(t.Context(), h, plan{1}, durable.SignalID("first")))
 		must(t, change.Send(t.Context(), h, plan{2}))
 		expectSuccess(t, h)
 		p.expectLedger("plan-1", "plan-2")
 	})
 
 	scene("returning a timeout rolls back, and a late signal is refused", func(t *testing.T, p *program) {
-		approval := workflow.NewSignal[bool]("approval")
+		approval := durable.NewSignal[bool]("approval")
 		h := p.start(func(f flow) error {
 			if err := p.pay(f, "reserve"); err != nil {
 				return err
 			}
-			_, err := approval.Wait(f, workflow.Timeout(3*day))
-			if !errors.Is(err, workflow.ErrTimeout) {
+			_, err := approval.Wait(f, durable.Timeout(3*day))
+			if !errors.Is(err, durable.ErrTimeout) {
 				return errors.New("no timeout")
 			}
 			return err
 		})
 		p.node.Skip(4 * day)
-		expectFailure(t, h, workflow.KindFailed)
+		expectFailure(t, h, durable.KindFailed)
 		p.expectLedger("reserve", "undo reserve")
 		if err := approval.Send(t.Context(), h, true); !errors.Is(err, assent.ErrRefused) {
 			t.Fatalf("got %v, want ErrRefused", err)
@@ -210,8 +210,8 @@ func TestChildren(t *testing.T) {
 	scene := scenes(t)
 
 	scene("a fan-out returns the results of all its slices in order", func(t *testing.T, p *program) {
-		double := workflow.Define("double", func(_ flow, n int) (int, error) { return 2 * n, nil })
-		all := workflow.Define("all", func(f flow, items []int) ([]int, error) { return workflow.FanOut(f, "each", double, items, 50) })
+		double := durable.Define("double", func(_ flow, n int) (int, error) { return 2 * n, nil })
+		all := durable.Define("all", func(f flow, items []int) ([]int, error) { return durable.FanOut(f, "each", double, items, 50) })
 		var items, want []int
 		for n := range 230 {
 			items, want = append(items, n), append(want, 2*n)
@@ -224,32 +224,32 @@ func TestChildren(t *testing.T) {
 	})
 
 	scene("a child whose payment stands gets no fallback", func(t *testing.T, p *program) {
-		child := workflow.Define("child", func(f flow, _ void) (void, error) {
+		child := durable.Define("child", func(f flow, _ void) (void, error) {
 			if err := errors.Join(p.pay(f, "final"), f.Commit()); err != nil {
 				return void{}, err
 			}
 			return void{}, assent.Fail("too late")
 		})
 		parent := define(func(f flow) error {
-			if _, err := workflow.Child(f, "try", child, void{}); err != nil {
+			if _, err := durable.Child(f, "try", child, void{}); err != nil {
 				return p.pay(f, "fallback")
 			}
 			return nil
 		})
 		h, err := parent.Start(t.Context(), p.deploy(parent, child), p.gid(), void{})
 		must(t, err)
-		expectFailure(t, h, workflow.KindFailed)
+		expectFailure(t, h, durable.KindFailed)
 		p.expectLedger("final")
 	})
 }
 
 func TestStart(t *testing.T) {
 	scene := scenes(t)
-	echo := workflow.Define("echo", func(_ flow, p plan) (int, error) { return p.Cents, nil })
+	echo := durable.Define("echo", func(_ flow, p plan) (int, error) { return p.Cents, nil })
 
 	scene("a gid starts one workflow, also without a worker", func(t *testing.T, p *program) {
-		worker, remote := p.deploy(echo), workflow.Remote(p.client)
-		_, err := workflow.Declare[plan, int]("echo").Start(t.Context(), remote, p.gid(), plan{7}, workflow.Callback(p.url))
+		worker, remote := p.deploy(echo), durable.Remote(p.client)
+		_, err := durable.Declare[plan, int]("echo").Start(t.Context(), remote, p.gid(), plan{7}, durable.Callback(p.url))
 		must(t, err)
 		h, err := echo.Start(t.Context(), worker, p.gid(), plan{7})
 		must(t, err)
@@ -266,7 +266,7 @@ func TestStart(t *testing.T) {
 
 	scene("Verify finds the worker, and names a URL that has none", func(t *testing.T, p *program) {
 		must(t, p.deploy(echo).Verify(t.Context()))
-		lost, err := workflow.NewWorker(p.client, workflow.WorkerOptions{Callback: p.url + "/other?key=secret", Workflows: []workflow.Definition{echo}})
+		lost, err := durable.NewWorker(p.client, durable.WorkerOptions{Verifier: durable.Unsigned{}, Callback: p.url + "/other?key=secret", Workflows: []durable.Definition{echo}})
 		must(t, err)
 		err = lost.Verify(t.Context())
 		if !errors.Is(err, assent.ErrUsage) || !strings.Contains(err.Error(), "/other") || strings.Contains(err.Error(), "secret") {

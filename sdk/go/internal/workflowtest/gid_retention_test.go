@@ -10,7 +10,7 @@ import (
 
 	"assent.example/assent"
 	"assent.example/assent/assenttest"
-	"assent.example/assent/workflow"
+	"assent.example/assent/durable"
 )
 
 func TestARememberedGIDRunsNothing(t *testing.T) {
@@ -20,8 +20,8 @@ func TestARememberedGIDRunsNothing(t *testing.T) {
 	mux := http.NewServeMux()
 	server := httptest.NewServer(mux)
 	defer server.Close()
-	plan := workflow.Define("plan", func(_ *workflow.Flow, n int) (int, error) { return n, nil }, workflow.GIDRetention(90*24*time.Hour))
-	worker, err := workflow.NewWorker(node.NewClient(assent.Options{}), workflow.WorkerOptions{Callback: server.URL, Workflows: []workflow.Definition{plan}})
+	plan := durable.Define("plan", func(_ *durable.Flow, n int) (int, error) { return n, nil }, durable.GIDRetention(90*24*time.Hour))
+	worker, err := durable.NewWorker(node.NewClient(assent.Options{}), durable.WorkerOptions{Verifier: durable.Unsigned{}, Callback: server.URL, Workflows: []durable.Definition{plan}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +45,7 @@ func TestARememberedGIDRunsNothing(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 	}
-	if status, err := handle.Status(ctx); err != nil || status.State != workflow.Succeeded {
+	if status, err := handle.Status(ctx); err != nil || status.State != durable.Succeeded {
 		t.Errorf("got %v, %v", status, err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"assent.example/assent"
-	"assent.example/assent/workflow"
+	"assent.example/assent/durable"
 )
 
 func TestALongPollIsRetriedWithoutWaiting(t *testing.T) {
@@ -28,10 +28,9 @@ func TestALongPollIsRetriedWithoutWaiting(t *testing.T) {
 		}
 	}))
 	defer node.Close()
-	//lint:ignore SA1019 Programs of package workflow use it.
-	client, err := assent.NewClient(assent.Options{Endpoints: []string{node.URL}})
+	client, err := durable.NewClient(assent.Options{Endpoints: []string{node.URL}})
 	must(t, err)
-	result, err := workflow.Declare[int, int]("w").Handle(workflow.Remote(client), "g").Result(context.Background())
+	result, err := durable.Declare[int, int]("w").Handle(durable.Remote(client), "g").Result(context.Background())
 	must(t, err)
 	if got := fmt.Sprintf("%d %q %q %q", result, <-waits, <-waits, <-waits); got != `7 "true" "" "true"` {
 		t.Fatalf("the result and the polls were %s", got)
@@ -46,12 +45,11 @@ func TestPollsThatAreNotHeldBackOff(t *testing.T) {
 		fmt.Fprint(w, `{"workflow":"w","status":"prepared"}`)
 	}))
 	defer node.Close()
-	//lint:ignore SA1019 Programs of package workflow use it.
-	client, err := assent.NewClient(assent.Options{Endpoints: []string{node.URL}})
+	client, err := durable.NewClient(assent.Options{Endpoints: []string{node.URL}})
 	must(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)
 	defer cancel()
-	_, err = workflow.Declare[int, int]("w").Handle(workflow.Remote(client), "g").Result(ctx)
+	_, err = durable.Declare[int, int]("w").Handle(durable.Remote(client), "g").Result(ctx)
 	if !errors.Is(err, assent.ErrOutcomeUnknown) || polls.Load() > 10 {
 		t.Fatalf("%d polls ended with %v", polls.Load(), err)
 	}

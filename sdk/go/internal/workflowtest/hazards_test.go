@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"assent.example/assent"
-	"assent.example/assent/workflow"
+	"assent.example/assent/durable"
 )
 
 // A declined is a failure even as a nil pointer.
@@ -75,18 +75,18 @@ func TestIdiomsOfGoStopTheWorkflowWithoutAnEffect(t *testing.T) {
 		}, "and not a int"},
 		"a future that the code of a step starts and drops": {func(p *program, f flow) error {
 			return f.Step("outer", func(context.Context) error {
-				workflow.StepAsync(f, "inner", refuse)
+				durable.StepAsync(f, "inner", refuse, durable.NoCompensation{})
 				return nil
-			}, workflow.Retry{InitialInterval: time.Hour})
+			}, durable.NoCompensation{}, durable.Retry{InitialInterval: time.Hour})
 		}, "outside the goroutine"},
 		"a nil pointer as the error of a step": {func(p *program, f flow) error {
-			retry := workflow.Retry{InitialInterval: time.Hour}
-			if f.Step("card", func(context.Context) error { return approve() }, workflow.Idempotency{}, retry) != nil {
+			retry := durable.Retry{InitialInterval: time.Hour}
+			if f.Step("card", func(context.Context) error { return approve() }, durable.NoCompensation{}, durable.Idempotency{}, retry) != nil {
 				return p.pay(f, "fallback")
 			}
 			return nil
-		}, "nil *workflow_test.declined"},
-		"a nil pointer as the error of the function": {func(*program, flow) error { return approve() }, "nil *workflow_test.declined"},
+		}, "nil *workflowtest.declined"},
+		"a nil pointer as the error of the function": {func(*program, flow) error { return approve() }, "nil *workflowtest.declined"},
 	} {
 		scene(name, func(t *testing.T, p *program) {
 			h := p.start(func(f flow) error {
@@ -94,11 +94,11 @@ func TestIdiomsOfGoStopTheWorkflowWithoutAnEffect(t *testing.T) {
 					return err
 				}
 				return c.run(p, f)
-			}, workflow.RetryInterval(time.Hour))
+			}, durable.RetryInterval(time.Hour))
 			p.expectStop(h, c.want)
 			p.node.Skip(90 * time.Minute)
 			p.expectLedger("first")
-			if status, err := h.Status(t.Context()); err != nil || status.State != workflow.Running || len(status.Committed) > 0 || status.Generation > 1 {
+			if status, err := h.Status(t.Context()); err != nil || status.State != durable.Running || len(status.Committed) > 0 || status.Generation > 1 {
 				t.Fatalf("got %+v, %v, want nothing final", status, err)
 			}
 		})
@@ -120,7 +120,7 @@ func TestSignalsAreNeitherLostNorChanged(t *testing.T) {
 	scene := scenes(t)
 
 	scene("an id that a double cannot hold is refused", func(t *testing.T, p *program) {
-		payee := workflow.NewSignal[map[string][]int64]("payee")
+		payee := durable.NewSignal[map[string][]int64]("payee")
 		h := p.start(func(f flow) error {
 			got, err := payee.Wait(f)
 			return errors.Join(err, p.pay(f, fmt.Sprint("account-", got["ids"][0])))
@@ -135,12 +135,12 @@ func TestSignalsAreNeitherLostNorChanged(t *testing.T) {
 	})
 
 	scene("a cancellation during the charge reaches the next run", func(t *testing.T, p *program) {
-		cancel, charge := workflow.NewSignal[void]("cancel"), newGate()
-		w := workflow.Define("w", func(f flow, month time.Duration) (void, error) {
-			if workflow.Select(f, cancel.WaitAsync(f), f.Timer("month", month)) == 0 {
+		cancel, charge := durable.NewSignal[void]("cancel"), newGate()
+		w := durable.Define("w", func(f flow, month time.Duration) (void, error) {
+			if durable.Select(f, cancel.WaitAsync(f), f.Timer("month", month)) == 0 {
 				return void{}, nil
 			}
-			if err := errors.Join(f.Step("charge", charge.pass), p.pay(f, "receipt")); err != nil {
+			if err := errors.Join(f.Step("charge", charge.pass, durable.NoCompensation{}), p.pay(f, "receipt")); err != nil {
 				return void{}, err
 			}
 			return void{}, f.ContinueAsNew(30 * day)
@@ -150,17 +150,17 @@ func TestSignalsAreNeitherLostNorChanged(t *testing.T) {
 		<-charge.entered
 		must(t, cancel.Send(t.Context(), h, void{}))
 		close(charge.opened)
-		expectEnd(t, h, workflow.Succeeded)
+		expectEnd(t, h, durable.Succeeded)
 		p.expectLedger("receipt")
 	})
 
 	scene("an approval that has lost to a reminder still beats a later deadline", func(t *testing.T, p *program) {
-		approval := workflow.NewSignal[void]("approval")
+		approval := durable.NewSignal[void]("approval")
 		h := p.start(func(f flow) error {
 			approved, deadline := approval.WaitAsync(f), f.Timer("deadline", 3*day)
-			workflow.Select(f, approved, f.Timer("reminder", day))
+			durable.Select(f, approved, f.Timer("reminder", day))
 			f.Sleep("busy", 5*day)
-			return p.pay(f, fmt.Sprint("winner-", workflow.Select(f, approved, deadline)))
+			return p.pay(f, fmt.Sprint("winner-", durable.Select(f, approved, deadline)))
 		})
 		p.node.Skip(2 * day)
 		must(t, approval.Send(t.Context(), h, void{}))
@@ -171,14 +171,14 @@ func TestSignalsAreNeitherLostNorChanged(t *testing.T) {
 }
 
 // expectEnd fails at once if the workflow shows an error instead.
-func expectEnd(t *testing.T, h *workflow.Handle[void], want workflow.State) {
+func expectEnd(t *testing.T, h *durable.Handle[void], want durable.State) {
 	t.Helper()
-	var status workflow.Status
+	var status durable.Status
 	eventually(t, func() bool {
 		var err error
 		status, err = h.Status(t.Context())
 		must(t, err)
-		return status.Error != "" || status.State == workflow.Succeeded || status.State == workflow.Failed
+		return status.Error != "" || status.State == durable.Succeeded || status.State == durable.Failed
 	})
 	if status.State != want {
 		t.Fatalf("the status is %+v, want %s", status, want)
@@ -200,8 +200,7 @@ func (p *program) rejecting(text string) {
 		node.ServeHTTP(w, r)
 	}))
 	p.t.Cleanup(proxy.Close)
-	//lint:ignore SA1019 Programs of package workflow use it.
-	p.client, err = assent.NewClient(assent.Options{Endpoints: []string{proxy.URL}, Logger: slog.New(slog.DiscardHandler)})
+	p.client, err = durable.NewClient(assent.Options{Endpoints: []string{proxy.URL}, Logger: slog.New(slog.DiscardHandler)})
 	must(p.t, err)
 }
 
@@ -216,8 +215,8 @@ func TestRejectedCheckpoints(t *testing.T) {
 			}
 			f.SleepUntil("due", f.Now().Add(time.Millisecond))
 			return p.pay(f, "receipt")
-		}, workflow.RetryInterval(time.Hour))
-		p.expectStop(h, "cluster version 13")
+		}, durable.RetryInterval(time.Hour))
+		p.expectStop(h, "the time is not on record yet")
 		p.node.Skip(2 * time.Hour)
 		expectSuccess(t, h)
 		p.expectLedger("charge", "receipt")
@@ -228,7 +227,7 @@ func TestRejectedCheckpoints(t *testing.T) {
 		run := func(next string) func(flow) error {
 			return func(f flow) error { return errors.Join(p.pay(f, "charge"), p.pay(f, next)) }
 		}
-		h := p.start(run("culprit"), workflow.RetryInterval(time.Hour))
+		h := p.start(run("culprit"), durable.RetryInterval(time.Hour))
 		p.expectStop(h, "not here")
 		p.deploy(define(run("receipt")))
 		p.node.Skip(2 * time.Hour)
@@ -239,18 +238,19 @@ func TestRejectedCheckpoints(t *testing.T) {
 
 func TestADeployThatRemovesOptionalDoesNotRollBackARecordedFallback(t *testing.T) {
 	scenes(t)("child", func(t *testing.T, p *program) {
-		child := workflow.Define("child", func(f flow, _ void) (void, error) {
+		child := durable.Define("child", func(f flow, _ void) (void, error) {
 			return void{}, errors.Join(p.pay(f, "final"), f.Commit(), assent.Fail("too late"))
 		})
-		parent := func(options ...workflow.Option) *workflow.Workflow[void, void] {
+		parent := func(options ...durable.ChildOption) *durable.Workflow[void, void] {
 			return define(func(f flow) error {
-				_, _ = workflow.Child(f, "try", child, void{}, options...)
-				err := p.pay(f, "fallback")
+				_, err := durable.Child(f, "try", child, void{}, options...)
+				f.Handled(err)
+				err = p.pay(f, "fallback")
 				f.Sleep("long", 2*day)
 				return err
 			})
 		}
-		old := parent(workflow.Optional())
+		old := parent(durable.Optional())
 		h, err := old.Start(t.Context(), p.deploy(old, child), p.gid(), void{})
 		must(t, err)
 		p.node.Skip(day)
@@ -267,7 +267,7 @@ func TestContexts(t *testing.T) {
 	scene("the workflow outlives the context of Start", func(t *testing.T, p *program) {
 		charge := newGate()
 		w := define(func(f flow) error {
-			return f.Step("charge", func(ctx context.Context) error { return errors.Join(charge.pass(ctx), ctx.Err()) })
+			return f.Step("charge", func(ctx context.Context) error { return errors.Join(charge.pass(ctx), ctx.Err()) }, durable.NoCompensation{})
 		})
 		ctx, cancel := context.WithCancel(t.Context())
 		h, err := w.Start(ctx, p.deploy(w), p.gid(), void{})
@@ -278,21 +278,21 @@ func TestContexts(t *testing.T) {
 			t.Fatalf("got %v, want an unknown outcome", err)
 		}
 		close(charge.opened)
-		expectEnd(t, h, workflow.Succeeded)
+		expectEnd(t, h, durable.Succeeded)
 	})
 
 	scene("a failure made of a timeout is no refusal", func(t *testing.T, p *program) {
 		h := p.start(func(f flow) error {
 			return f.Step("card", func(ctx context.Context) error {
 				deadline, _ := ctx.Deadline()
-				if workflow.Attempt(ctx) > 10 {
+				if durable.Attempt(ctx) > 10 {
 					return nil
 				}
 				// Unlike a wait for Done, this ends before the SDK's own timer.
 				for time.Now().Before(deadline) {
 				}
 				return assent.Fail("card: %w", context.DeadlineExceeded)
-			}, workflow.Timeout(5*time.Millisecond), workflow.Retry{InitialInterval: time.Millisecond, BackoffCoefficient: 1})
+			}, durable.NoCompensation{}, durable.Timeout(5*time.Millisecond), durable.Retry{InitialInterval: time.Millisecond, BackoffCoefficient: 1})
 		})
 		expectSuccess(t, h)
 	})
@@ -301,7 +301,7 @@ func TestContexts(t *testing.T) {
 		h := p.start(func(f flow) error {
 			return f.Step("card", func(context.Context) error {
 				return errors.Join(assent.Fail("declined"), assent.ErrOutcomeUnknown)
-			}, workflow.Retry{InitialInterval: time.Hour})
+			}, durable.NoCompensation{}, durable.Retry{InitialInterval: time.Hour})
 		})
 		p.expectStop(h, "outcome unknown")
 	})
@@ -309,40 +309,40 @@ func TestContexts(t *testing.T) {
 	scene("a compensation that fails is retried", func(t *testing.T, p *program) {
 		h := p.start(func(f flow) error {
 			undo := func(ctx context.Context) error {
-				if workflow.Attempt(ctx) == 1 {
+				if durable.Attempt(ctx) == 1 {
 					return assent.Fail("no")
 				}
 				return p.note("undo")(ctx)
 			}
-			err := f.Step("charge", p.note("charge"), workflow.Compensate(undo), workflow.Retry{InitialInterval: time.Millisecond})
+			err := f.Step("charge", p.note("charge"), durable.CompensateVoid(undo), durable.Retry{InitialInterval: time.Millisecond})
 			return errors.Join(err, assent.Fail("out of stock"))
 		})
-		expectFailure(t, h, workflow.KindFailed)
+		expectFailure(t, h, durable.KindFailed)
 		p.expectLedger("charge", "undo")
 	})
 
 	scene("a rollback cancels code, but lets code with a key finish", func(t *testing.T, p *program) {
 		plain, keyed := newGate(), newGate()
 		h := p.start(func(f flow) error {
-			lookup := workflow.StepAsync(f, "lookup", func(ctx context.Context) (void, error) {
+			lookup := durable.StepAsync(f, "lookup", func(ctx context.Context) (void, error) {
 				close(plain.entered)
 				<-ctx.Done()
 				close(keyed.opened)
 				return void{}, ctx.Err()
-			})
+			}, durable.NoCompensation{})
 			err := f.Step("charge", func(ctx context.Context) error {
-				if workflow.Attempt(ctx) == 1 {
+				if durable.Attempt(ctx) == 1 {
 					_ = keyed.pass(ctx)
 				}
 				return errors.Join(ctx.Err(), p.note("charge")(ctx))
-			}, workflow.Idempotency{}, workflow.Compensate(p.note("refund")))
+			}, durable.CompensateVoid(p.note("refund")), durable.Idempotency{})
 			_, other := lookup.Get()
 			return errors.Join(err, other)
 		})
 		<-plain.entered
 		<-keyed.entered
 		must(t, h.Cancel(t.Context(), ""))
-		expectFailure(t, h, workflow.KindCancelled)
+		expectFailure(t, h, durable.KindCancelled)
 		p.expectLedger("charge", "refund")
 	})
 }
@@ -354,26 +354,26 @@ func TestARunThatHasEndedFreesItsPlace(t *testing.T) {
 			f.Sleep("b", day)
 			return nil
 		})
-		options := workflow.WorkerOptions{Callback: p.url, Workflows: []workflow.Definition{w}, RunsMax: 1, SkipVerify: true}
-		worker, err := workflow.NewWorker(p.client, options)
+		options := durable.WorkerOptions{Verifier: durable.Unsigned{}, Callback: p.url, Workflows: []durable.Definition{w}, RunsMax: 1, SkipProbe: true}
+		worker, err := durable.NewWorker(p.client, options)
 		must(t, err)
 		p.worker.Store(worker)
 		h, err := w.Start(t.Context(), worker, p.gid(), void{})
 		must(t, err)
 		p.node.Skip(3 * day)
-		expectEnd(t, h, workflow.Succeeded)
+		expectEnd(t, h, durable.Succeeded)
 	})
 }
 
 func TestShutdown(t *testing.T) {
 	scene := scenes(t)
-	workflowOf := func(p *program, worker string, charge gate) *workflow.Workflow[void, void] {
+	workflowOf := func(p *program, worker string, charge gate) *durable.Workflow[void, void] {
 		return define(func(f flow) error {
 			err := f.Step("charge", func(ctx context.Context) error {
 				_ = charge.pass(ctx)
 				return errors.Join(ctx.Err(), p.note("charge by "+worker)(ctx))
-			})
-			return errors.Join(err, f.Step("ship", p.note("ship by "+worker)))
+			}, durable.NoCompensation{})
+			return errors.Join(err, f.Step("ship", p.note("ship by "+worker), durable.NoCompensation{}))
 		})
 	}
 
@@ -403,15 +403,15 @@ func TestShutdown(t *testing.T) {
 		entered, cancelled := make(chan struct{}), make(chan struct{})
 		h := p.start(func(f flow) error {
 			return f.Step("charge", func(ctx context.Context) error {
-				if workflow.Attempt(ctx) > 1 {
+				if durable.Attempt(ctx) > 1 {
 					return nil
 				}
 				close(entered)
 				<-ctx.Done()
 				defer close(cancelled)
 				return assent.Fail("card: %w", ctx.Err())
-			})
-		}, workflow.RetryInterval(time.Second))
+			}, durable.NoCompensation{})
+		}, durable.RetryInterval(time.Second))
 		<-entered
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
@@ -426,7 +426,7 @@ func TestShutdown(t *testing.T) {
 				return false
 			}
 		})
-		p.deploy(define(func(f flow) error { return f.Step("charge", p.note("charge")) }))
+		p.deploy(define(func(f flow) error { return f.Step("charge", p.note("charge"), durable.NoCompensation{}) }))
 		p.node.Skip(time.Minute)
 		expectSuccess(t, h)
 		p.expectLedger("charge")

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"assent.example/assent"
-	"assent.example/assent/workflow"
+	"assent.example/assent/durable"
 )
 
 func TestMisuseStopsTheWorkflowWithoutAnEffect(t *testing.T) {
@@ -45,23 +45,17 @@ func TestMisuseStopsTheWorkflowWithoutAnEffect(t *testing.T) {
 			return nil
 		}, stray},
 		"a step inside a step": {func(p *program, f flow) error {
-			return f.Step("outer", func(context.Context) error { return p.pay(f, "inner") }, workflow.Retry{InitialInterval: time.Hour})
+			return f.Step("outer", func(context.Context) error { return p.pay(f, "inner") }, durable.NoCompensation{}, durable.Retry{InitialInterval: time.Hour})
 		}, stray},
 		"a name that is taken": {func(p *program, f flow) error {
 			_ = p.pay(f, "FIRST")
 			return p.pay(f, "fallback")
 		}, "another step has this name"},
-		"an option of another kind of step": {func(p *program, f flow) error {
-			return f.Step("x", p.note("x"), workflow.RefusedBy(402))
-		}, "the option RefusedBy does not apply here"},
-		"a compensation for another type": {func(p *program, f flow) error {
-			return f.Step("x", p.note("x"), workflow.CompensateResult(func(context.Context, *int) error { return nil }))
-		}, "takes a pointer to a int"},
 		"a key of another context": {func(p *program, f flow) error {
-			return f.Step("x", func(ctx context.Context) error { return p.note(workflow.IdempotencyKey(context.Background()))(ctx) })
+			return f.Step("x", func(ctx context.Context) error { return p.note(durable.IdempotencyKey(context.Background()))(ctx) }, durable.NoCompensation{})
 		}, "needs the context that the code of a step"},
 		"a commit before a step was awaited": {func(p *program, f flow) error {
-			workflow.StepAsync(f, "x", func(ctx context.Context) (void, error) { return void{}, p.note("x")(ctx) })
+			durable.StepAsync(f, "x", func(ctx context.Context) (void, error) { return void{}, p.note("x")(ctx) }, durable.NoCompensation{})
 			return f.Commit()
 		}, "Call Get on its future first"},
 		"a date that was never set": {func(p *program, f flow) error {
@@ -69,7 +63,7 @@ func TestMisuseStopsTheWorkflowWithoutAnEffect(t *testing.T) {
 			return p.pay(f, "early")
 		}, "zero time"},
 		"a duration without a unit": {func(p *program, f flow) error {
-			return f.Step("x", p.note("x"), workflow.Timeout(30))
+			return f.Step("x", p.note("x"), durable.NoCompensation{}, durable.Timeout(30))
 		}, "counts nanoseconds"},
 		"a wait on a channel": {func(p *program, f flow) error {
 			<-p.t.Context().Done()
@@ -87,7 +81,7 @@ func TestMisuseStopsTheWorkflowWithoutAnEffect(t *testing.T) {
 					return err
 				}
 				return c.misuse(p, f)
-			}, workflow.RetryInterval(time.Hour))
+			}, durable.RetryInterval(time.Hour))
 			p.expectStop(h, c.want)
 			p.expectLedger("first")
 		})
@@ -95,12 +89,12 @@ func TestMisuseStopsTheWorkflowWithoutAnEffect(t *testing.T) {
 
 	scene("a result that is not JSON is not repeated", func(t *testing.T, p *program) {
 		run := func(f flow) error {
-			_, err := workflow.Step(f, "x", func(ctx context.Context) (float64, error) { return math.NaN(), p.note("x")(ctx) })
+			_, err := durable.Step(f, "x", func(ctx context.Context) (float64, error) { return math.NaN(), p.note("x")(ctx) }, durable.NoCompensation{})
 			return err
 		}
-		h := p.start(run, workflow.RetryInterval(time.Hour))
+		h := p.start(run, durable.RetryInterval(time.Hour))
 		p.expectStop(h, "has succeeded and is not repeated")
-		p.deploy(define(run, workflow.ChangedSteps("x")))
+		p.deploy(define(run, durable.ChangedSteps("x")))
 		p.node.Skip(2 * time.Hour)
 		expectSuccess(t, h)
 		p.expectLedger("x")

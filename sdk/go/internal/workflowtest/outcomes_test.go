@@ -16,13 +16,13 @@ import (
 	"time"
 
 	"assent.example/assent"
-	"assent.example/assent/workflow"
+	"assent.example/assent/durable"
 )
 
-func awaitFailure[T any](t *testing.T, h *workflow.Handle[T]) error {
+func awaitFailure[T any](t *testing.T, h *durable.Handle[T]) error {
 	t.Helper()
 	_, err := resultOf(t, h)
-	if failed := (*workflow.FailedError)(nil); !errors.As(err, &failed) {
+	if failed := (*durable.FailedError)(nil); !errors.As(err, &failed) {
 		t.Fatalf("got %v, want a failed workflow", err)
 	}
 	return err
@@ -33,7 +33,8 @@ func TestWhatCountsAsAFailure(t *testing.T) {
 	scene("the error of All covers all its futures", func(t *testing.T, p *program) {
 		expectSuccess(t, p.start(func(f flow) error {
 			_ = p.pay(f, "charge")
-			if _, err := workflow.All(f, workflow.StepAsync(f, "a", refuse), nil, workflow.StepAsync(f, "b", refuse)); err != nil {
+			if _, err := durable.All(f, durable.StepAsync(f, "a", refuse, durable.NoCompensation{}), nil, durable.StepAsync(f, "b", refuse, durable.NoCompensation{})); err != nil {
+				f.Handled(err)
 				return p.pay(f, "supplier")
 			}
 			return nil
@@ -44,7 +45,7 @@ func TestWhatCountsAsAFailure(t *testing.T) {
 	scene("a refusal under a sentinel rolls back", func(t *testing.T, p *program) {
 		_ = awaitFailure(t, p.start(func(f flow) error {
 			_ = p.pay(f, "charge")
-			_, err := workflow.Step(f, "ship", refuse)
+			_, err := durable.Step(f, "ship", refuse, durable.NoCompensation{})
 			return fmt.Errorf("%w: %w", errors.New("shipping"), err)
 		}))
 		p.expectLedger("charge", "undo charge")
@@ -59,7 +60,7 @@ func TestWhatCountsAsAFailure(t *testing.T) {
 			t.Errorf("a handler responds with %d", response.Code)
 		}
 		order := define(func(f flow) error {
-			if f.Step("card", func(context.Context) error { return assent.Fail("unpaid: %w", partly) }, workflow.Retry{InitialInterval: time.Hour}) != nil {
+			if f.Step("card", func(context.Context) error { return assent.Fail("unpaid: %w", partly) }, durable.NoCompensation{}, durable.Retry{InitialInterval: time.Hour}) != nil {
 				return p.pay(f, "wallet")
 			}
 			return nil
@@ -77,7 +78,7 @@ func TestWhatCountsAsAFailure(t *testing.T) {
 				return f.Step("payouts", func(ctx context.Context) error {
 					inGoroutines(depth, func() { _ = p.note("payout in " + f.Now().String())(ctx) })
 					return nil
-				}, workflow.Retry{InitialInterval: time.Millisecond})
+				}, durable.NoCompensation{}, durable.Retry{InitialInterval: time.Millisecond})
 			})
 			p.expectStop(h, "outside the goroutine")
 			p.node.Skip(time.Minute)
@@ -89,10 +90,10 @@ func TestWhatCountsAsAFailure(t *testing.T) {
 
 	scene("a step without a compensation is listed when the attempts are used up", func(t *testing.T, p *program) {
 		err := awaitFailure(t, p.start(func(f flow) error {
-			_ = f.Step("charge", p.note("charge"))
-			return f.Step("ship", func(context.Context) error { return errors.New("down") }, workflow.Retry{MaxAttempts: 1})
+			_ = f.Step("charge", p.note("charge"), durable.NoCompensation{})
+			return f.Step("ship", func(context.Context) error { return errors.New("down") }, durable.NoCompensation{}, durable.Retry{MaxAttempts: 1})
 		}))
-		var failed *workflow.FailedError
+		var failed *durable.FailedError
 		if !errors.As(err, &failed) || !slices.Contains(failed.Effects, assent.Effect{GID: p.gid(), Step: "charge", State: "done"}) {
 			t.Fatalf("got %#v", err)
 		}
@@ -123,8 +124,7 @@ func (p *program) proxy(intercept func(*http.Request)) *assent.Client {
 		forward.ServeHTTP(w, r)
 	}))
 	p.t.Cleanup(server.Close)
-	//lint:ignore SA1019 Programs of package workflow use it.
-	client, err := assent.NewClient(assent.Options{Endpoints: []string{server.URL}, TotalTimeout: 2 * time.Minute})
+	client, err := durable.NewClient(assent.Options{Endpoints: []string{server.URL}, TotalTimeout: 2 * time.Minute})
 	must(p.t, err)
 	return client
 }
@@ -134,7 +134,7 @@ func TestADeployRejectsNoValidStart(t *testing.T) {
 	scene := scenes(t)
 	scene("a closed worker leaves the run to another", func(t *testing.T, p *program) {
 		w := define(func(f flow) error { return p.pay(f, "charge") })
-		closed, err := workflow.NewWorker(p.client, workflow.WorkerOptions{Callback: p.url, Workflows: []workflow.Definition{w}})
+		closed, err := durable.NewWorker(p.client, durable.WorkerOptions{Verifier: durable.Unsigned{}, Callback: p.url, Workflows: []durable.Definition{w}})
 		must(t, errors.Join(err, closed.Shutdown(t.Context())))
 		p.deploy(w)
 		h, err := w.Start(t.Context(), closed, p.gid(), void{})
@@ -153,7 +153,7 @@ func TestADeployRejectsNoValidStart(t *testing.T) {
 		down := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }))
 		defer down.Close()
 		w := define(func(flow) error { return nil })
-		worker, err := workflow.NewWorker(p.client, workflow.WorkerOptions{Callback: down.URL, Workflows: []workflow.Definition{w}})
+		worker, err := durable.NewWorker(p.client, durable.WorkerOptions{Verifier: durable.Unsigned{}, Callback: down.URL, Workflows: []durable.Definition{w}})
 		must(t, err)
 		if _, err := w.Start(t.Context(), worker, p.gid(), void{}); !errors.Is(err, assent.ErrUnavailable) || errors.Is(err, assent.ErrUsage) {
 			t.Fatalf("got %v", err)
@@ -161,11 +161,11 @@ func TestADeployRejectsNoValidStart(t *testing.T) {
 	})
 
 	scene("invalid input has its own error", func(t *testing.T, p *program) {
-		w := workflow.Define("w", func(f flow, _ paidCharge) (void, error) { return void{}, p.pay(f, "no spaces") })
+		w := durable.Define("w", func(f flow, _ paidCharge) (void, error) { return void{}, p.pay(f, "no spaces") })
 		worker := p.deploy(w)
 		_, input := w.Start(t.Context(), worker, p.gid(), paidCharge{})
 		_, gid := w.Start(t.Context(), worker, "a;b", paidCharge{Status: "paid"})
-		signal := workflow.NewSignal[paidCharge]("s").Send(t.Context(), w.Handle(worker, p.gid()), paidCharge{})
+		signal := durable.NewSignal[paidCharge]("s").Send(t.Context(), w.Handle(worker, p.gid()), paidCharge{})
 		for _, err := range []error{input, gid, signal} {
 			if !errors.Is(err, assent.ErrInvalidInput) || !errors.Is(err, assent.ErrUsage) {
 				t.Errorf("got %v", err)
@@ -189,7 +189,7 @@ func TestAStepIsCancelledWhenItsLeaseEnds(t *testing.T) {
 		causes := make(chan error, 1)
 		w := define(func(f flow) error {
 			return f.Step("export", func(ctx context.Context) error {
-				if workflow.Attempt(ctx) > 1 {
+				if durable.Attempt(ctx) > 1 {
 					return nil
 				}
 				isCut.Store(true)
@@ -197,10 +197,10 @@ func TestAStepIsCancelledWhenItsLeaseEnds(t *testing.T) {
 				isCut.Store(false)
 				causes <- context.Cause(ctx)
 				return assent.Fail("gave up")
-			})
+			}, durable.NoCompensation{})
 		})
 		p.deploy(w)
-		worker, err := workflow.NewWorker(client, workflow.WorkerOptions{Callback: p.url, Workflows: []workflow.Definition{w}, SkipVerify: true})
+		worker, err := durable.NewWorker(client, durable.WorkerOptions{Verifier: durable.Unsigned{}, Callback: p.url, Workflows: []durable.Definition{w}, SkipProbe: true})
 		must(t, err)
 		h, err := w.Start(t.Context(), worker, p.gid(), void{})
 		must(t, err)

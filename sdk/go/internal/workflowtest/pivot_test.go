@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"assent.example/assent"
-	"assent.example/assent/workflow"
+	"assent.example/assent/durable"
 )
 
-func failureOf(t *testing.T, h *workflow.Handle[void]) (failed *workflow.FailedError) {
+func failureOf(t *testing.T, h *durable.Handle[void]) (failed *durable.FailedError) {
 	t.Helper()
 	if _, err := resultOf(t, h); !errors.As(err, &failed) {
 		t.Fatalf("got %v, want a FailedError", err)
@@ -36,10 +36,10 @@ func TestPivots(t *testing.T) {
 						return end
 					}
 					return errors.New("the response was lost")
-				}, workflow.Pivot(), workflow.Idempotency{}, workflow.Retry{InitialInterval: 50 * time.Millisecond})
+				}, durable.Pivot{}, durable.Idempotency{}, durable.Retry{InitialInterval: 50 * time.Millisecond})
 			})
 			eventually(t, wasSent.Load)
-			if state, err := h.RequestCancel(t.Context(), ""); state != workflow.CancelPending {
+			if state, err := h.RequestCancel(t.Context(), ""); state != durable.CancelPending {
 				t.Fatalf("got %q, %v", state, err)
 			}
 			isCancelled.Store(true)
@@ -60,21 +60,22 @@ func TestPivots(t *testing.T) {
 	scene("none begins beside a step with a compensation", func(t *testing.T, p *program) {
 		h := p.start(func(f flow) error {
 			f.Sleep("first", time.Millisecond)
-			workflow.StepAsync(f, "payout", func(ctx context.Context) (void, error) { return void{}, p.note("payout")(ctx) }, workflow.Pivot())
+			durable.StepAsync(f, "payout", func(ctx context.Context) (void, error) { return void{}, p.note("payout")(ctx) }, durable.Pivot{})
 			return p.pay(f, "debit")
 		})
 		p.expectStop(h, "the pivot payout would run beside step debit")
 		p.expectLedger()
 	})
 
-	for want, option := range map[string]workflow.Option{"unknown true": nil, "unknown false": workflow.ReadOnly()} {
+	for want, effect := range map[string]durable.VoidEffect{"unknown true": durable.NoCompensation{}, "unknown false": durable.ReadOnly{}} {
 		scene("a child that fails after a read is caught, with "+want, func(t *testing.T, p *program) {
-			child := workflow.Define("child", func(f flow, _ void) (void, error) {
-				return void{}, errors.Join(f.Step("read", p.note("read"), option), assent.Fail("no"))
+			child := durable.Define("child", func(f flow, _ void) (void, error) {
+				return void{}, errors.Join(f.Step("read", p.note("read"), effect), assent.Fail("no"))
 			})
 			w := define(func(f flow) error {
-				_, err := workflow.Child(f, "first", child, void{})
-				return f.Step("fallback", p.note(fmt.Sprint("unknown ", errors.Is(err, assent.ErrOutcomeUnknown))))
+				_, err := durable.Child(f, "first", child, void{})
+				f.Handled(err)
+				return f.Step("fallback", p.note(fmt.Sprint("unknown ", errors.Is(err, assent.ErrOutcomeUnknown))), durable.NoCompensation{})
 			})
 			h, err := w.Start(t.Context(), p.deploy(w, child), p.gid(), void{})
 			must(t, err)
@@ -86,7 +87,7 @@ func TestPivots(t *testing.T) {
 
 func TestAcceptedSignals(t *testing.T) {
 	scene := scenes(t)
-	item, next := workflow.NewRepeatableSignal[int]("item"), workflow.NewRepeatableSignal[void]("next")
+	item, next := durable.NewRepeatableSignal[int]("item"), durable.NewRepeatableSignal[void]("next")
 	for _, sent := range [][]int{nil, {1, 2}} {
 		scene(fmt.Sprint("Close returns a queue of ", len(sent)), func(t *testing.T, p *program) {
 			var isClosed atomic.Bool
@@ -96,7 +97,7 @@ func TestAcceptedSignals(t *testing.T) {
 				queued, err := item.Close(f)
 				isClosed.Store(true)
 				_, _ = next.Wait(f)
-				return errors.Join(err, f.Step("bill", p.note(fmt.Sprint(queued))))
+				return errors.Join(err, f.Step("bill", p.note(fmt.Sprint(queued)), durable.NoCompensation{}))
 			})
 			for _, cents := range sent {
 				must(t, item.Send(t.Context(), h, cents))
@@ -117,10 +118,10 @@ func TestAcceptedSignals(t *testing.T) {
 			_, err := item.Wait(f)
 			return err
 		})
-		must(t, workflow.NewRepeatableSignal[string]("item").Send(t.Context(), h, "one"))
+		must(t, durable.NewRepeatableSignal[string]("item").Send(t.Context(), h, "one"))
 		p.expectStop(h, "cannot read the signal item#1")
 		status, err := h.Status(t.Context())
-		if !slices.Equal(status.UntakenSignals, []workflow.UntakenSignal{{Name: "item", Count: 1}}) {
+		if !slices.Equal(status.UntakenSignals, []durable.UntakenSignal{{Name: "item", Count: 1}}) {
 			t.Fatalf("got %+v, %v", status, err)
 		}
 	})

@@ -15,7 +15,6 @@ import (
 	"assent.example/assent"
 	"assent.example/assent/durable"
 	"assent.example/assent/internal/core"
-	"assent.example/assent/workflow"
 )
 
 type queueRequest struct {
@@ -68,9 +67,9 @@ func newScriptedQueue(t *testing.T) *scriptedQueue {
 	return q
 }
 
-func (q *scriptedQueue) start(options workflow.WorkerOptions) *workflow.Worker {
+func (q *scriptedQueue) start(options durable.WorkerOptions) *durable.Worker {
 	options.Queue = "shop"
-	worker, err := workflow.NewWorker(q.client, options)
+	worker, err := durable.NewWorker(q.client, options)
 	must(q.t, err)
 	q.t.Cleanup(func() { _ = worker.Close() })
 	return worker
@@ -98,11 +97,11 @@ func (q *scriptedQueue) expectAnswers(want map[string]string) {
 	}
 }
 
-var idle = []workflow.Definition{workflow.Define("idle", func(*workflow.Flow, int) (int, error) { return 0, nil })}
+var idle = []durable.Definition{durable.Define("idle", func(*durable.Flow, int) (int, error) { return 0, nil })}
 
 func TestPollerRetriesEveryErrorAndLogsOnce(t *testing.T) {
 	q := newScriptedQueue(t)
-	worker := q.start(workflow.WorkerOptions{Workflows: idle})
+	worker := q.start(durable.WorkerOptions{Workflows: idle})
 	for at, status := range []string{"404", "401", "503", "{}"} {
 		poll := receive(t, q.polls)
 		if poll.Seq != at+1 || strings.Join(poll.Workflows, " ") != "assent.fanOut assent.fanOutIndependent idle" {
@@ -110,7 +109,7 @@ func TestPollerRetriesEveryErrorAndLogsOnce(t *testing.T) {
 		}
 		poll.reply <- status
 	}
-	for _, want := range []string{"queues need Assent 1.0.0-rc.5", "polls its queue again"} {
+	for _, want := range []string{"cannot poll its queue", "polls its queue again"} {
 		if line := receive(t, q.log); !strings.Contains(line, want) {
 			t.Fatalf("got %s, want %q", line, want)
 		}
@@ -123,7 +122,7 @@ func TestPollerRetriesEveryErrorAndLogsOnce(t *testing.T) {
 func TestPollerReplacesAPollWhoseResponseIsLost(t *testing.T) {
 	t.Parallel()
 	q := newScriptedQueue(t)
-	q.start(workflow.WorkerOptions{Workflows: idle, RunsMax: 7})
+	q.start(durable.WorkerOptions{Workflows: idle, RunsMax: 7})
 	receive(t, q.polls).reply <- "{}"
 	if lost, next := receive(t, q.polls), receive(t, q.polls); next.Seq != lost.Seq+1 || next.Room != 7 {
 		t.Fatalf("got %+v after %+v", next, lost)
@@ -132,7 +131,7 @@ func TestPollerReplacesAPollWhoseResponseIsLost(t *testing.T) {
 
 func TestShutdownGivesBackWhatTheOpenPollReturns(t *testing.T) {
 	q := newScriptedQueue(t)
-	worker := q.start(workflow.WorkerOptions{Workflows: idle})
+	worker := q.start(durable.WorkerOptions{Workflows: idle})
 	receive(t, q.polls).reply <- "{}"
 	open, done := receive(t, q.polls), make(chan error, 1)
 	go func() { done <- worker.Shutdown(t.Context()) }()
@@ -176,7 +175,7 @@ func (b namedBarrier) CheckBack(ctx context.Context) error {
 
 func TestCheckBacksGoToTheBarrierThatTheyName(t *testing.T) {
 	q := newScriptedQueue(t)
-	q.start(workflow.WorkerOptions{Barriers: []workflow.Barrier{namedBarrier("orders"), namedBarrier("users")}})
+	q.start(durable.WorkerOptions{Barriers: []durable.Barrier{namedBarrier("orders"), namedBarrier("users")}})
 	receive(t, q.polls).reply <- "{}"
 	receive(t, q.polls).reply <- `{"work":[{"gid":"orders","barrier":"orders"},{"gid":"users","barrier":"users"}]}`
 	q.expectAnswers(map[string]string{"orders": "committed", "users": "committed"})
@@ -184,7 +183,7 @@ func TestCheckBacksGoToTheBarrierThatTheyName(t *testing.T) {
 
 func TestOnlyABarriersRefusalMeansNotCommitted(t *testing.T) {
 	q, b := newScriptedQueue(t), make(heldBarrier)
-	q.start(workflow.WorkerOptions{Barriers: []workflow.Barrier{b}})
+	q.start(durable.WorkerOptions{Barriers: []durable.Barrier{b}})
 	receive(t, q.polls).reply <- "{}"
 	for outcome, result := range map[string]error{
 		"committed": nil, "not_committed": assent.Fail("no"), "busy": assent.ErrOngoing, "error": errors.Join(assent.Fail("no"), errors.New("lost")),

@@ -12,7 +12,7 @@ import (
 
 const ignoreComment = "//assent:ignore"
 
-// Analyzer checks the workflow code of the packages durable and workflow, and the calls of barriers.
+// Analyzer checks the workflow code of package durable, and the calls of barriers.
 var Analyzer = &analysis.Analyzer{
 	Name: "workflowcheck",
 	Doc: `find code that a workflow cannot replay, and work that escapes a barrier
@@ -23,9 +23,9 @@ is not. The analyzer reports ranges over maps whose order matters, clocks, rando
 numbers, SQL, goroutines, deferred steps, dropped errors of steps, values that
 JSON would empty, steps that use the flow or assign
 to the function's variables, and compensations that use a named result or what a
-deferred call has closed. In any code, it reports a barrier whose error is dropped,
-or whose function uses a database handle from outside, and a step or a handler of
-package durable that cannot reach the key or the barrier that it needs, and a random
+deferred call has closed. In any code, it reports a barrier whose error is dropped
+or compared with ==, or whose function uses a database handle from outside, and a step or a handler
+that cannot reach the key or the barrier that it needs, and a random
 gid in code that is repeated. The comment
 ` + ignoreComment + ` silences its own line and the next.`,
 	Run: run,
@@ -86,6 +86,7 @@ func run(pass *analysis.Pass) (any, error) {
 				c.checkBarrier(call)
 			}
 			c.checkBarrierErrors(node)
+			c.checkComparisons(node)
 			c.checkRepeats(node)
 			c.checkGIDs(node)
 			c.checkStepCode(node)

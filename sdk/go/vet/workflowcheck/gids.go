@@ -13,7 +13,7 @@ func (c *checker) checkGIDs(node ast.Node) {
 		return
 	}
 	repeats := []string{"Step", "StepAsync", "Compensate", "CompensateVoid", "Handler", "VoidHandler"}
-	if !c.callsSDK(call, repeats...) && !c.calls(call, sdk, repeats...) && !c.callsBarrier(call) {
+	if !c.callsSDK(call, repeats...) && !c.callsBarrier(call) {
 		return
 	}
 	for _, code := range call.Args {
@@ -27,7 +27,7 @@ func (c *checker) checkStarts(body *ast.BlockStmt) {
 	isNew := func(call *ast.CallExpr) bool { return c.calls(call, sdk, "NewGID") }
 	for node := range ast.Preorder(body) {
 		start, ok := node.(*ast.CallExpr)
-		if !ok || !c.calls(start, sdk, "RunSaga", "SubmitSaga", "SubmitMsg", "PrepareMsg", "DoAndSubmit", "RunTCC") && !c.callsSDK(start, "Start", "SignalWithStart", "SignalID") && !c.commitsToOutbox(start) {
+		if !ok || !c.calls(start, sdk, "RunSaga", "SubmitSaga", "SubmitMsg", "PrepareMsg", "RunTCC") && !c.callsSDK(start, "Start", "SignalWithStart", "SignalID") && !c.commitsToOutbox(start) {
 			continue
 		}
 		for _, gid := range start.Args {

@@ -15,7 +15,7 @@ const sdk = "assent.example/assent"
 var stepless = map[string]bool{"GID": true, "Logger": true, "Handled": true, "Now": true, "Random": true, "ScheduledTime": true, "Set": true, "Select": true, "All": true, "AsCompleted": true}
 
 func isSDK(pkg *types.Package) bool {
-	return pkg != nil && (pkg.Path() == sdk+"/durable" || pkg.Path() == sdk+"/workflow")
+	return pkg != nil && pkg.Path() == durable
 }
 
 func namedOf(t types.Type) *types.TypeName {
@@ -138,7 +138,7 @@ func (c *checker) calls(expr ast.Expr, path string, names ...string) bool {
 }
 
 func (c *checker) callsSDK(expr ast.Expr, names ...string) bool {
-	return c.calls(expr, sdk+"/durable", names...) || c.calls(expr, sdk+"/workflow", names...)
+	return c.calls(expr, durable, names...)
 }
 
 func (c *checker) passesFlow(call *ast.CallExpr) bool {

@@ -58,7 +58,6 @@ func request(ctx context.Context, client *assent.Client, queue, gid, claim, appr
 func main() {
 	client := must(durable.NewClient(assent.Options{
 		Endpoints: []string{os.Getenv("ASSENT_URL")},
-		Defaults:  assent.Defaults1_0,
 	}))
 	if args := os.Args[1:]; len(args) > 0 {
 		check(json.NewEncoder(os.Stdout).Encode(request(context.Background(), client, args[0], args[1], args[2], args[3])))

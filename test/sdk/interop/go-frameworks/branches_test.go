@@ -129,7 +129,7 @@ func testBranches(t *testing.T, serve framework, node *assenttest.Node, db *sql.
 		}))
 		check(must(http.Post(node.URL+"/api/dtmsvr/submit", "application/json", bytes.NewReader(saga))).Body.Close())
 		node.Skip(time.Hour)
-		equal(t, must(node.Client.Query(t.Context(), gid)).Status, want)
+		equal(t, must(node.NewClient(assent.Options{}).Query(t.Context(), gid)).Status, want)
 		return gid
 	}
 

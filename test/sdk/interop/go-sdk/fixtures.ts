@@ -1,5 +1,5 @@
-// What sdk/go/internal/integration runs against: databases, three nodes, and a service that uses the
-// TypeScript client.
+// What sdk/go/internal/integration runs against: databases, three nodes, a dtm server, and a service
+// that uses the TypeScript client.
 
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -7,6 +7,7 @@ import type { AddressInfo } from 'node:net';
 import express from 'express';
 import { createPool } from 'mysql2/promise';
 import pg from 'pg';
+import { startDtm } from '../../../../bench/lib/dtm.ts';
 import {
   type Barrier,
   branchHandler,
@@ -79,5 +80,7 @@ export async function startFixtures(stops: Stops): Promise<object> {
     response.send(url);
   });
   const endpoints = cluster.nodes.map(({ url }) => url);
-  return { service, databases, endpoints, keys: serveSigned(app, service) };
+  const dtm = await startDtm('bolt');
+  stops.push(() => dtm.server.stop());
+  return { service, dtm: dtm.url, databases, endpoints, keys: serveSigned(app, service) };
 }

@@ -43,7 +43,7 @@ func main() {
 
 	pool, workers := must(pgxpool.New(ctx, os.Getenv("DATABASE_URL"))), river.NewWorkers()
 	s := &shop{
-		url: "http://" + listener.Addr().String(), barrier: barrier.PGX(pool, barrier.WithDefaults(assent.Defaults1_0)),
+		url: "http://" + listener.Addr().String(), barrier: barrier.PGX(pool),
 		auditLog: must(sql.Open("mysql", os.Getenv("AUDIT_DSN"))), prices: must(lru.New[string, int](8)),
 	}
 	must(must(rivermigrate.New(riverpgxv5.New(pool), nil)).Migrate(ctx, rivermigrate.DirectionUp, nil))
@@ -56,7 +56,7 @@ func main() {
 		must(0, s.jobs.Start(ctx))
 	}
 
-	client := must(durable.NewClient(assent.Options{Endpoints: []string{os.Getenv("ASSENT_URL")}, Defaults: assent.Defaults1_0, InjectTrace: func(ctx context.Context, header http.Header) {
+	client := must(durable.NewClient(assent.Options{Endpoints: []string{os.Getenv("ASSENT_URL")}, InjectTrace: func(ctx context.Context, header http.Header) {
 		otel.GetTextMapPropagator().Inject(ctx, propagation.HeaderCarrier(header))
 	}}))
 	checkout := durable.Define("checkout", s.checkout, durable.RetryInterval(time.Second))

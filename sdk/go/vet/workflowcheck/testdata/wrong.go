@@ -12,12 +12,13 @@ import (
 
 	"assent.example/assent"
 	"assent.example/assent/durable"
-	"assent.example/assent/workflow"
 )
 
 func pay(context.Context) error { return nil }
 
-func paySeller(flow *durable.Flow, name string) error { return flow.Step(name, pay, durable.Pivot{}) }
+func paySeller(flow *durable.Flow, name string) error {
+	return flow.Step(name, pay, durable.NoCompensation{}, durable.Pivot{})
+}
 
 var _ = durable.Define("maps", func(flow *durable.Flow, shares map[string]int) (names []string, err error) {
 	for seller := range shares { // want "order of a map"
@@ -30,7 +31,7 @@ var _ = durable.Define("maps", func(flow *durable.Flow, shares map[string]int) (
 	for i := range unsorted { // want "order of a map"
 		flow.Sleep(fmt.Sprint("pause", i), time.Hour)
 	}
-	return names, flow.Call("memo", "http://mail", memoOf(shares), durable.NoCompensation{})
+	return names, flow.Call("memo", "http://mail", memoOf(shares), durable.NoCompensation{}, durable.NoCompensation{})
 })
 
 func memoOf(shares map[string]int) (memo string) {
@@ -42,7 +43,7 @@ func memoOf(shares map[string]int) (memo string) {
 
 func isLate[T any](due time.Time) bool { return time.Since(due) > 0 } // want "time.Since differs"
 
-func clocks(flow *workflow.Flow, due time.Time) []any {
+func clocks(flow *durable.Flow, due time.Time) []any {
 	time.Sleep(time.Second) // want "time.Sleep is not durable"
 	return []any{
 		isLate[int](due),
@@ -58,10 +59,10 @@ func goroutines(flow *durable.Flow) {
 	group.Go(func() {}) // want "a goroutine"
 }
 
-func deferred(flow *workflow.Flow, other *durable.Flow) (err error) {
+func deferred(flow *durable.Flow, other *durable.Flow) (err error) {
 	defer func() { // want "a deferred step"
 		if err != nil {
-			err = flow.Step("refund", pay)
+			err = flow.Step("refund", pay, durable.NoCompensation{})
 		}
 	}()
 	undo := func() { err = paySeller(other, "undo") }
@@ -69,9 +70,9 @@ func deferred(flow *workflow.Flow, other *durable.Flow) (err error) {
 	return nil
 }
 
-func captures(flow *workflow.Flow, file *os.File) (cents int, err error) {
+func captures(flow *durable.Flow, file *os.File) (cents int, err error) {
 	defer file.Close()
-	return 0, flow.Step("charge", pay, workflow.Compensate(func(context.Context) error {
+	return 0, flow.Step("charge", pay, durable.CompensateVoid(func(context.Context) error {
 		_, failed := fmt.Fprint(
 			file,  // want "a deferred call has closed file"
 			cents, // want "overwritten the named result cents"

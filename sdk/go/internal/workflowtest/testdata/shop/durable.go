@@ -1,6 +1,6 @@
 package main
 
-// The same workflows with the API of 1.0.0-rc.2.
+// Workflows whose code is the same in all releases since 1.0.0-rc.2.
 
 import (
 	"context"
@@ -31,4 +31,4 @@ var durableOrder = durable.Define("durableOrder", func(flow *durable.Flow, o Ord
 		return 0, assent.Fail("not approved")
 	}
 	return cents, flow.Call("ship", o.url("ship"), o, durable.Pivot{})
-}, durable.StrictErrors())
+})

@@ -1,4 +1,4 @@
-// A worker that upgrade_test.go builds with several releases of the SDK. This file has only the API of 0.20.4.
+// A worker that upgrade_test.go builds with several releases of the SDK.
 //
 // Its arguments are the URLs of the node and of the test's server. It prints its own, and ends with its input.
 package main
@@ -10,16 +10,9 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"time"
-
-	"assent.example/assent"
-	"assent.example/assent/workflow"
 )
 
-var (
-	nodeURL, bankURL = os.Args[1], os.Args[2]
-	workflows        = []workflow.Definition{order, parcel}
-)
+var nodeURL, bankURL = os.Args[1], os.Args[2]
 
 type Order struct {
 	ID    string `json:"id"`
@@ -40,26 +33,8 @@ func (o Order) hold(context.Context) (string, error) { return "h1", o.book("hold
 
 func (o Order) release(_ context.Context, id *string) error { return o.book("release-" + *id) }
 
-var parcel = workflow.Define("parcel", func(flow *workflow.Flow, o Order) (int, error) {
-	return o.Cents, flow.Call("pack", o.url("pack"), o, workflow.Compensation{URL: o.url("unpack")})
-})
-
-var order = workflow.Define("order", func(flow *workflow.Flow, o Order) (int, error) {
-	must(workflow.Step(flow, "hold", o.hold, workflow.CompensateResult(o.release)))
-	// A replay stops at a changed payload, so this also compares the time, the random number and the patch.
-	payload := []any{o, flow.Now(), flow.Random(), flow.Patched("fee")}
-	check(flow.Call(workflow.StepName("charge", "Zoë"), o.url("charge"), payload, workflow.Compensation{URL: o.url("refund")}, workflow.Idempotency{}))
-	cents := must(workflow.Child(flow, "first", parcel, o)) + must(workflow.FanOut(flow, "rest", parcel, []Order{o}, 1))[0]
-	flow.Sleep("review", time.Hour)
-	if !must(workflow.NewSignal[bool]("approval").Wait(flow)) {
-		return 0, assent.Fail("not approved")
-	}
-	return cents, flow.Call("ship", o.url("ship"), o)
-})
-
 func main() {
-	client := must(assent.NewClient(assent.Options{Endpoints: []string{nodeURL}}))
-	worker := must(workflow.NewWorker(client, workflow.WorkerOptions{Callback: bankURL + "/callback", Workflows: workflows, SkipVerify: true}))
+	worker := newWorker()
 	http.Handle("/callback", worker)
 	http.HandleFunc("/start/{workflow}/{gid}", func(_ http.ResponseWriter, r *http.Request) {
 		starters[r.PathValue("workflow")](r.Context(), worker, Order{r.PathValue("gid"), 50})
@@ -69,8 +44,8 @@ func main() {
 	check(worker.Shutdown(context.Background()))
 }
 
-var starters = map[string]func(context.Context, workflow.Host, Order){
-	"order": func(ctx context.Context, host workflow.Host, o Order) { must(order.Start(ctx, host, o.ID, o)) },
+var starters = map[string]func(context.Context, host, Order){
+	"order": func(ctx context.Context, host host, o Order) { must(order.Start(ctx, host, o.ID, o)) },
 }
 
 func check(err error) {

@@ -17,23 +17,23 @@ import (
 	"assent.example/assent/durable"
 )
 
-func TestABarriersDefaults(t *testing.T) {
-	bank, line := pgxBank(t), barrier.WithDefaults(assent.Defaults1_0)
+func TestACallAfterADroppedRefusal(t *testing.T) {
+	bank := pgxBank(t)
 	refuse := func(pgx.Tx) error { return errNoFunds }
 	// The second call is that of a goroutine which has begun late.
 	both := func(ctx context.Context, b *barrier.Barrier[pgx.Tx]) (first, second error) {
 		return b.Call(ctx, refuse), b.Call(barrier.Nth(ctx, 2), bank.book(t.Name(), 1))
 	}
 
-	first, second := both(deliveryOf(t, "defaults-strict", "action"), bank.with(line))
+	first, second := both(deliveryOf(t, "defaults-strict", "action"), bank.Barrier)
 	is(t, second, assent.ErrUsage)
 	equal(t, assent.IsFailure(second), false)
 	equal(t, assent.IsFailure(errors.Join(first, fmt.Errorf("fee: %w", second))), true)
 	equal(t, assent.IsFailure(errors.Join(first, second, errors.New("lost"))), false)
 
-	client := assenttest.Start(t).NewClient(assent.Options{Defaults: assent.Defaults1_0})
+	client := assenttest.Start(t).NewClient(assent.Options{})
 	w := durable.Define("late", func(flow *durable.Flow, _ int) (int, error) {
-		return 0, flow.Step("both", func(ctx context.Context) error { return errors.Join(both(ctx, bank.with(line))) }, durable.NoCompensation{}, durable.Retry{MaxAttempts: 1})
+		return 0, flow.Step("both", func(ctx context.Context) error { return errors.Join(both(ctx, bank.Barrier)) }, durable.NoCompensation{}, durable.Retry{MaxAttempts: 1})
 	})
 	worker := assenttest.NewWorker(t, client, durable.WorkerOptions{Queue: "late", Workflows: []durable.Definition{w}})
 	_, err := must(w.Start(t.Context(), worker, "defaults-step", 0)).Result(t.Context())
@@ -41,8 +41,8 @@ func TestABarriersDefaults(t *testing.T) {
 	equal(t, assent.IsFailure(err), true)
 	equal(t, bank.balance(t.Name()), 0)
 
-	_, second = both(deliveryOf(t, "defaults-lenient", "action"), bank.with(line, barrier.WithLenientErrors()))
-	is(t, second, nil)
+	_, second = both(deliveryOf(t, "defaults-named", "action"), bank.with(barrier.WithDefaults(assent.Defaults1_0)))
+	is(t, second, assent.ErrUsage)
 	is(t, bank.with(barrier.WithDefaults("2.0")).Call(delivery(t, "action"), refuse), assent.ErrUsage)
 }
 
@@ -51,7 +51,7 @@ func TestANestedCallTakesTheFreeConnection(t *testing.T) {
 	const outerCalls = 3
 	pool := must(pgxpool.New(t.Context(), fmt.Sprintf("%s?pool_max_conns=%d", fixtures.Databases["postgresql"], outerCalls+1)))
 	defer pool.Close()
-	b := barrier.PGX(pool, barrier.WithDefaults(assent.Defaults1_0))
+	b := barrier.PGX(pool)
 	var entered sync.WaitGroup
 	entered.Add(outerCalls)
 	ends := make(chan error)
@@ -75,7 +75,7 @@ func TestACallThatFailsToBeginGivesItsTurnBack(t *testing.T) {
 	pgxBank(t)
 	pool := must(pgxpool.New(t.Context(), fixtures.Databases["postgresql"]+"?pool_max_conns=1"))
 	defer pool.Close()
-	b := barrier.PGX(pool, barrier.WithDefaults(assent.Defaults1_0))
+	b := barrier.PGX(pool)
 	callWithin := func(timeout time.Duration) error {
 		ctx, cancel := context.WithTimeout(deliveryOf(t, "pool-turn", "action"), timeout)
 		defer cancel()
@@ -92,7 +92,7 @@ func TestABacklogWaitsOutsideThePool(t *testing.T) {
 	pgxBank(t)
 	pool := must(pgxpool.New(t.Context(), fixtures.Databases["postgresql"]+"?pool_max_conns=1"))
 	defer pool.Close()
-	b := barrier.PGX(pool, barrier.WithDefaults(assent.Defaults1_0))
+	b := barrier.PGX(pool)
 	is(t, b.Call(deliveryOf(t, "pool-first", "action"), func(pgx.Tx) error {
 		waiting, cancel := context.WithTimeout(deliveryOf(t, "pool-second", "action"), 50*time.Millisecond)
 		defer cancel()
