@@ -17,7 +17,7 @@ export const PYTHON: More = {
 const SAMPLE = { ASSENT_VARIANTS: 'sample' };
 
 /** The clients never pause, so they take both cores. The tag `smoke` selects the upgrade and its audit. */
-export const UNDER_LOAD = { needs: ['build', 'old-releases'], node: 24, load: 'alone' } as const;
+export const UNDER_LOAD = { needs: ['build', 'previous-release'], node: 24, load: 'alone' } as const;
 
 export const REQUIRED: readonly Suite[] = [
   {
@@ -120,12 +120,16 @@ export const REQUIRED: readonly Suite[] = [
   integration(
     'recorded-data',
     110,
-    'upgrades/upgrade upgrades/version-gates upgrades/migrate upgrades/history features/archive/upgrade features/tracing/upgrade features/webhooks/upgrade',
+    'upgrades/upgrade upgrades/migrate upgrades/history features/archive/upgrade',
     { node: 24, env: SAMPLE },
   ),
   integration('rolling-upgrade', 100, 'upgrades/changes-under-load', {
     ...UNDER_LOAD,
     tag: 'smoke',
+  }),
+  integration('previous-leader', 40, 'upgrades/previous-leader', {
+    needs: ['build', 'previous-release'],
+    node: 24,
   }),
   {
     // `go-sdk` adds staticcheck and the race detector, which take minutes to build.

@@ -3,8 +3,7 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { CLUSTER_VERSION_MAX } from '../src/raft/index.ts';
-import { commitOf, previousRelease, releaseBelow } from '../test/support/releases.ts';
+import { commitOf, previousRelease } from '../test/support/releases.ts';
 import type { Step } from './step.ts';
 
 export interface Setup extends Step {
@@ -133,18 +132,14 @@ function goModules(name: string, ...modules: readonly string[]): Setup {
   };
 }
 
-function oldReleases(cache: string): Setup {
-  const compiler = read('node_modules/typescript/package.json');
-  const versions = new Set([previousRelease().version, releaseBelow(CLUSTER_VERSION_MAX)]);
-  const commands = [...versions].map((version) => {
-    const pins = [commitOf(version), read('cluster/build.sh'), compiler];
-    return `.ci/install-release.sh ${version} ${quoted(folderOf(cache, `release-${version}`, pins))}`;
-  });
+function previousBuild(cache: string): Setup {
+  const version = previousRelease();
+  const pins = [commitOf(version), read('cluster/build.sh'), read('node_modules/typescript/package.json')];
   return {
-    name: 'old-releases',
+    name: 'previous-release',
     network: 'noPorts',
     needs: ['build'],
-    command: commands.join(' && '),
+    command: `.ci/install-release.sh ${version} ${quoted(folderOf(cache, `release-${version}`, pins))}`,
   };
 }
 
@@ -163,7 +158,7 @@ export function setupsIn(cache: string): readonly Setup[] {
       needs: ['nodes', 'build'],
       command: 'node dist/precompile.js',
     },
-    oldReleases(cache),
+    previousBuild(cache),
     { name: 'debian', ...DOWNLOAD, command: 'test/sdk/interop/install-debian.sh' },
     ...INSTALLERS.map((installer) => cached(cache, installer)),
     ormPackages(cache),

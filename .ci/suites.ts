@@ -1,6 +1,7 @@
 // The list of suites. CI's runs and Vitest's projects both derive from it, and seeds.ts adds a suite
 // for each level of the simulator. The default run has the required suites, and a smoke test of the others.
 
+import { previousRelease } from '../test/support/releases.ts';
 import {
   ADAPTERS,
   DATABASES,
@@ -29,14 +30,6 @@ function withReleasePart(suite: Suite, seconds: number): readonly Suite[] {
   return [suite, { ...suite, ...part, tag: 'release', isForRelease: true }];
 }
 
-/** For each release, a suite that runs its host application and examples, unchanged, on today's SDK. */
-function onReleasedPrograms(suite: Suite): readonly Suite[] {
-  return ['rc.3', 'rc.4'].map((release) => ({
-    ...suite,
-    name: `${suite.name}-${release}`,
-    env: { ...LONG_TIMEOUTS, ASSENT_RELEASE: `1.0.0-${release}` },
-  }));
-}
 
 export const SUITES: readonly Suite[] = [
   ...REQUIRED.map((suite) => ({ ...suite, isRequired: true })),
@@ -72,15 +65,6 @@ export const SUITES: readonly Suite[] = [
       env: { ...LONG_TIMEOUTS, ASSENT_HOST_ROUNDS: '1' },
     },
   },
-  ...onReleasedPrograms({
-    name: 'python-sdk',
-    lane: 'system',
-    seconds: 60,
-    command: `npm run --silent test:python-sdk -- -k 'test_host or test_readme'`,
-    needs: ['build', 'debian', 'python-packages'],
-    network: 'host',
-    coveredBy: 'smoke-python-sdk',
-  }),
   {
     name: 'java-sdk',
     lane: 'system',
@@ -94,15 +78,6 @@ export const SUITES: readonly Suite[] = [
       needs: ['build', 'debian', 'java-libraries'],
     },
   },
-  ...onReleasedPrograms({
-    name: 'java-sdk',
-    lane: 'system',
-    seconds: 100,
-    command: 'npm run --silent test:java-sdk',
-    needs: ['build', 'debian'],
-    network: 'host',
-    coveredBy: 'smoke-java-sdk',
-  }),
   {
     name: 'go-sdk',
     lane: 'system',
@@ -113,24 +88,22 @@ export const SUITES: readonly Suite[] = [
     network: 'host',
     coveredBy: 'go-test',
   },
-  ...onReleasedPrograms({
-    name: 'typescript-sdk',
+  {
+    // The guides, examples and host applications of the previous release, unchanged, on today's SDKs.
+    name: 'released-programs',
     lane: 'system',
-    seconds: 200,
-    command:
-      'npx vitest run --project host --project integration test/sdk/host-application/host.test.ts test/cluster/integration/client/examples.test.ts',
-    needs: ['build', 'debian', 'host-packages'],
-    coveredBy: 'host',
-  }),
-  ...onReleasedPrograms({
-    name: 'go-sdk',
-    lane: 'system',
-    seconds: 240,
-    command: 'npm run --silent test:go-sdk',
-    needs: ['build', 'debian', 'database-servers', 'orm-packages', 'go-wallet'],
+    seconds: 600,
+    command: [
+      'npx vitest run --project host --project integration --project deploy test/sdk/host-application/host.test.ts test/cluster/integration/client/examples.test.ts test/deploy/docs-blocks/',
+      'npm run --silent test:go-sdk',
+      'npm run --silent test:java-sdk',
+      `npm run --silent test:python-sdk -- -k 'test_host or test_readme'`,
+    ].join(' && '),
+    env: { ...LONG_TIMEOUTS, ASSENT_RELEASE: previousRelease() },
+    needs: ['build', 'debian', 'database-servers', 'helm', 'host-packages', 'orm-packages', 'go-drivers', 'go-wallet', 'java-libraries', 'python-packages'],
     network: 'host',
-    coveredBy: 'go-test',
-  }),
+    coveredBy: 'host',
+  },
   {
     // go-zero takes minutes to build.
     name: 'go-frameworks',
@@ -306,7 +279,7 @@ export const SUITES: readonly Suite[] = [
     lane: 'system',
     seconds: 330,
     command: 'npm run --silent soak -- --minutes 4',
-    needs: ['build', 'old-releases'],
+    needs: ['build', 'previous-release'],
     isForRelease: true,
     coveredBy: 'smoke-chaos',
   },
@@ -395,12 +368,6 @@ export const SUITES: readonly Suite[] = [
     350,
   ),
   {
-    ...integration('upgrade-from-0.8', 150, 'upgrades/changes-under-load', { node: 24 }),
-    tag: 'smoke',
-    env: { ASSENT_UPGRADE_FROM: '0.8.0' },
-    coveredBy: 'rolling-upgrade',
-  },
-  {
     name: 'databases-variants',
     lane: 'system',
     seconds: 130,
@@ -416,22 +383,8 @@ export const SUITES: readonly Suite[] = [
     node: 24,
     coveredBy: 'recorded-data',
   }),
-  integration('upgrade-from-rc.4', 150, 'upgrades/upgrade-with-workflows', {
-    node: 24,
-    env: { ASSENT_UPGRADE_FROM: '1.0.0-rc.4' },
-    coveredBy: 'rolling-upgrade',
-  }),
-  integration('upgrade-from-rc.3', 150, 'upgrades/upgrade-with-workflows', {
-    node: 24,
-    env: { ASSENT_UPGRADE_FROM: '1.0.0-rc.3' },
-    coveredBy: 'rolling-upgrade',
-  }),
-  integration('upgrade-from-rc.2', 150, 'upgrades/upgrade-with-workflows', {
-    node: 24,
-    env: { ASSENT_UPGRADE_FROM: '1.0.0-rc.2' },
-    coveredBy: 'rolling-upgrade',
-  }),
-  integration('upgrade-from-0.20', 150, 'upgrades/upgrade-with-workflows', {
+  integration('upgrade-with-workflows', 400, 'upgrades/upgrade-with-workflows', {
+    needs: ['build', 'previous-release'],
     node: 24,
     coveredBy: 'rolling-upgrade',
   }),

@@ -24,11 +24,7 @@ import {
   SEARCH_START_KEY,
   WATERMARK_KEY,
 } from '../../src/engine/state/index.ts';
-import {
-  draftOf,
-  INTEGRITY_VERSION,
-  type Transaction,
-} from '../../src/engine/transaction/index.ts';
+import { draftOf, type Transaction } from '../../src/engine/transaction/index.ts';
 import { CLUSTER_VERSION_MAX } from '../../src/raft/index.ts';
 import { advanceOf, configurationOf, gidOf, openSession, submitOf } from '../micro/samples.ts';
 
@@ -124,8 +120,7 @@ function livePairs(sagas: StoredSagas): AsyncIterable<Pair> {
 export async function writeBackupOf(path: string, sagas: StoredSagas): Promise<void> {
   const scratch = `${path}.files`;
   mkdirSync(scratch);
-  const version = sagas.isLive ? INTEGRITY_VERSION : CLUSTER_VERSION_MAX;
-  const configuration = { ...configurationOf([1]), version };
+  const configuration = { ...configurationOf([1]), version: CLUSTER_VERSION_MAX };
   const header = {
     clusterId: 'stored-sagas',
     nodeId: 1,

@@ -1,6 +1,7 @@
 // With ASSENT_RELEASE=VERSION, tests run that release's programs, unchanged, on today's SDK.
 
-import { execFileSync, spawnSync } from 'node:child_process';
+import { type Block, blocksIn } from './manual.ts';
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,23 +12,11 @@ const ROOT = join(import.meta.dirname, '../..');
 
 export const RELEASE = process.env['ASSENT_RELEASE'];
 
-/** Where 1.0.0-rc.3 and earlier releases have today's folders. */
-const FORMER_FOLDERS: Readonly<Record<string, string>> = {
-  'examples/patterns': 'examples',
-  'test/sdk/host-application/app': 'test/host/app',
-};
-
-function folderInRelease(release: string, folder: string): string {
-  const { status } = spawnSync('git', ['cat-file', '-e', `${commitOf(release)}:${folder}`], {
-    cwd: ROOT,
-  });
-  return status === 0 ? folder : (FORMER_FOLDERS[folder] ?? folder);
-}
+const git = (...args: string[]) => execFileSync('git', args, { cwd: ROOT, encoding: 'utf8' });
 
 /** Where the programs of this folder of the repository are. Call it outside a test. */
-export function programsIn(todaysFolder: string): string {
-  if (RELEASE === undefined) return join(ROOT, todaysFolder);
-  const folder = folderInRelease(RELEASE, todaysFolder);
+export function programsIn(folder: string): string {
+  if (RELEASE === undefined) return join(ROOT, folder);
   const copy = realpathSync(mkdtempSync(join(tmpdir(), 'assent-release-')));
   afterAll(() => rmSync(copy, { recursive: true }));
   const input = execFileSync('git', ['archive', commitOf(RELEASE), folder], { cwd: ROOT });
@@ -39,7 +28,16 @@ export function programsIn(todaysFolder: string): string {
 
 /** The release's pages that match the regular expression, as one text. */
 export function pagesInRelease(release: string, pattern: string): string {
-  const git = (...args: string[]) => execFileSync('git', args, { cwd: ROOT, encoding: 'utf8' });
   const pages = git('grep', '-lE', pattern, commitOf(release), '--', '*.md');
   return git('show', ...pages.trim().split('\n'));
+}
+
+/** The blocks of the release's guides. CONTRIBUTING.md is about the source, which changes freely. */
+export function blocksInRelease(release: string): readonly Block[] {
+  const commit = commitOf(release);
+  return git('ls-tree', '-r', '--name-only', commit)
+    .split('\n')
+    .filter((page) => /^(?:README|(?:docs|sdk|examples|src\/client)\/.*)\.md$/.test(page))
+    .filter((page) => !/\/(?:deprecated|DESIGN)\.md$|^docs\/internals\//.test(page))
+    .flatMap((page) => blocksIn(page, git('show', `${commit}:${page}`)));
 }

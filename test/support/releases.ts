@@ -1,5 +1,6 @@
 // The earlier releases, which docs/internals/formats.md lists with the newest first.
 
+import { CLUSTER_VERSION_MIN } from '../../src/raft/index.ts';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -16,7 +17,6 @@ interface Release {
 const read = (name: string): string =>
   readFileSync(join(import.meta.dirname, '../..', name), 'utf8');
 
-const minorOf = (version: string): string => version.split('.', 2).join('.');
 
 function newest(what: string, fits: (release: Release) => boolean): Release {
   const found = [...read(PAGE).matchAll(ROW)]
@@ -34,16 +34,7 @@ export function commitOf(version: string): string {
   return newest(`commit for ${version}`, (release) => release.version === version).commit;
 }
 
-/** The newest one before the minor version in package.json: a patch has no upgrade to finalize. */
-export function previousRelease(): { readonly version: string; readonly commit: string } {
-  const current = (JSON.parse(read('package.json')) as { version: string }).version;
-  return newest('earlier release', ({ version }) => minorOf(version) !== minorOf(current));
-}
-
-/** The newest one that cannot run a cluster of this version. */
-export function releaseBelow(limit: number): string {
-  return newest(
-    'earlier cluster version',
-    ({ clusterVersion }) => clusterVersion !== undefined && clusterVersion < limit,
-  ).version;
+/** The only release from which a rolling upgrade is possible. */
+export function previousRelease(): string {
+  return newest('earlier cluster version', ({ clusterVersion }) => clusterVersion === CLUSTER_VERSION_MIN).version;
 }

@@ -1,6 +1,7 @@
 // A leader without a cluster: the real machine, patterns and scheduler on a manual clock, a sorted
 // map as state, a log that commits after a fixed time, and participants that answer as scripted.
 
+import { CLUSTER_VERSION_MAX } from '../../src/raft/index.ts';
 import { createRequire } from 'node:module';
 import type sortedBtree from 'sorted-btree';
 import type { TargetChange } from '../../src/engine/admin/index.ts';
@@ -42,7 +43,6 @@ import type {
   TransactionDefaults,
   TransactionInput,
 } from '../../src/engine/transaction/index.ts';
-import { ADMIN_VERSION } from '../../src/engine/transaction/index.ts';
 import type { ClockSkew } from '../../src/raft/index.ts';
 import { moveIndexKeys } from './index-keys.ts';
 import { SILENT } from './raft-memory.ts';
@@ -190,7 +190,7 @@ export class SchedulerNode {
   readonly scheduler: Scheduler;
   readonly targets: Targets;
   readonly alerts: AlertManager | undefined;
-  readonly configuration = { version: ADMIN_VERSION };
+  readonly configuration = { version: CLUSTER_VERSION_MAX };
   readonly admin = this.#admin();
   /** Every command that was committed, in order, with the time of its apply. */
   readonly committed: { readonly command: Command; readonly atMs: number }[] = [];

@@ -1,4 +1,4 @@
-// The names by which programs use a checkout of Assent. A release must keep all those of the releases before it.
+// The names by which programs use a checkout of Assent.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -26,8 +26,7 @@ const commands: Names = async (root) => {
   const shared = await load<typeof Options>(root, 'src/cli/parameters.ts');
   const flagsOf = (name: string, options: Options.Parameters) =>
     Object.entries(options).flatMap(([key, option]) => {
-      // Checkouts before 0.20.2 call it `variable`.
-      const { short, envVar = (option as { variable?: string }).variable, choices = [] } = option;
+      const { short, envVar, choices = [] } = option;
       return [
         `${name} ${optionName(key)}`,
         ...(short === undefined ? [] : [`${name} -${short}`]),
@@ -113,7 +112,7 @@ export function goldenFileOf(kind: string): string {
   return join(import.meta.dirname, 'fixtures/surface', `${kind}.txt`);
 }
 
-/** What any release has offered of a kind. */
+/** The recorded names of a kind. */
 export function releasedNames(kind: string): readonly string[] {
   return readFileSync(goldenFileOf(kind), 'utf8').trimEnd().split('\n');
 }

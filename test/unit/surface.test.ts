@@ -1,4 +1,4 @@
-// Programs keep working: whatever a release has offered is still there. Additions need no change here.
+// No name is removed by accident. To remove a name, give the changelog its upgrade step, and run `npm run surface`.
 
 import { join } from 'node:path';
 import { expect, it } from 'vitest';

@@ -1,5 +1,6 @@
 // The manual's blocks as they stand, each with its compiler or program. `-t go` runs one check.
 
+import { blocksInRelease, RELEASE } from '../../support/released-programs.ts';
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -27,6 +28,8 @@ const CHECKERS: Readonly<Record<Check, Checker>> = {
   sql: checkSql,
   shell: checkShell,
 };
+
+const BLOCKS = RELEASE === undefined ? manualBlocks() : blocksInRelease(RELEASE);
 
 /** Each check must find these in the same run, which shows that it has looked. */
 const MISTAKES = [
@@ -59,7 +62,7 @@ it.each(Object.entries(CHECKERS))('%s', { timeout: 600_000 }, async (check, chec
   const folder = realpathSync(mkdtempSync(join(tmpdir(), 'assent-blocks-')));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const mistakes = MISTAKES.filter((block) => checkOf(block) === check);
-  const blocks = manualBlocks().filter((block) => checkOf(block) === check);
+  const blocks = BLOCKS.filter((block) => checkOf(block) === check);
 
   const problems = await checker([...blocks, ...mistakes], folder);
 

@@ -80,8 +80,6 @@ export class Plans {
   readonly roots: readonly Plan[];
   readonly haveGidRetention: boolean;
   readonly haveProgress: boolean;
-  /** The programs use `new DtmClient` and `defineWorkflow`. */
-  readonly isDeprecated: boolean;
   /** Automatic endings, cancellations and the aborts of roots let a workflow that has paid run on. */
   readonly isAllOrNothing: boolean;
   readonly all = new Map<string, Plan>();
@@ -95,7 +93,6 @@ export class Plans {
     this.#random = world.random.split('plans');
     this.haveGidRetention = world.has('gidReuse') && world.random.split('gids').chance(0.3);
     this.haveProgress = world.has('progress');
-    this.isDeprecated = world.has('deprecatedApi');
     this.isAllOrNothing = world.has('allOrNothing');
     this.roots = ['a', 'b', 'c', 'd'].map((gid) =>
       world.has('sagas') && this.#random.chance(0.5) ? this.#saga(gid) : this.#workflow(gid, 0, []),

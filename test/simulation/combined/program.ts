@@ -3,7 +3,7 @@
 import { type HttpRequest, headersWith } from '../../../src/client/coordinator/http-request.ts';
 import { type HttpResponse, rawPartsOf } from '../../../src/client/coordinator/http-response.ts';
 import { SYSTEM_CLOCK } from '../../../src/client/core/clock.ts';
-import { AssentClient, DtmClient, type Worker } from '../../../src/client/index.ts';
+import { AssentClient, type Worker } from '../../../src/client/index.ts';
 import {
   CLUSTER_URL,
   connectionRefused,
@@ -12,16 +12,18 @@ import {
   textResponse,
 } from '../../../src/testing/messages.ts';
 import { SimProcess } from '../sim-clock.ts';
-import { PAYOUT_WORKFLOWS } from './payouts.ts';
-import { SETTLEMENT_WORKFLOWS } from './settlements.ts';
+import { PAYOUT_WORKFLOWS, PAYOUTS_URL } from './payouts.ts';
+import { SETTLEMENT_WORKFLOWS, SETTLEMENTS_URL } from './settlements.ts';
 import { type WorkflowDeps, Workflows } from './workflows.ts';
 import type { World } from './world.ts';
 
 export const PROGRAM_URL = 'http://program';
 export const CALLBACK_URL = `${PROGRAM_URL}/callback`;
+/** The wallet has a barrier, and the bank takes idempotency keys. */
+const WITHOUT_RECEIPTS = ['http://mail', PAYOUTS_URL, SETTLEMENTS_URL];
 
 export class Program {
-  readonly client: DtmClient;
+  readonly client: AssentClient;
   readonly worker: Worker;
   readonly workflows: Workflows;
   readonly #deps: WorkflowDeps;
@@ -34,10 +36,8 @@ export class Program {
     this.#process.start();
     const clock = this.#process.clock();
     this.workflows = new Workflows({ ...deps, send: (request) => this.#send(request) });
-    const { isDeprecated } = deps.plans;
-    // `requireIds` makes it the client of `createClient`, which takes no clock and no transport.
-    this.client = new (isDeprecated ? DtmClient : AssentClient)(
-      { endpoints: [CLUSTER_URL], totalTimeoutMs: 10_000, requireIds: !isDeprecated },
+    this.client = new AssentClient(
+      { endpoints: [CLUSTER_URL], totalTimeoutMs: 10_000, withoutReceipts: WITHOUT_RECEIPTS },
       {
         clock: { ...SYSTEM_CLOCK, ...clock, nowMs: () => world.nowMs },
         transport: (request) => this.#transport(request),

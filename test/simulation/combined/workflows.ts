@@ -4,8 +4,7 @@ import type { Schema } from '../../../src/client/core/schema.ts';
 import {
   type Branch,
   createWorkflow,
-  type DtmClient,
-  defineWorkflow,
+  type AssentClient,
   FailureError,
   type Flow,
   repeatable,
@@ -46,7 +45,7 @@ function callOptionsOf(step: Step) {
   return { ...pivot, idempotency: { lifetime: KEY_LIFETIME_MS, ...lookup }, refusedBy: [402] };
 }
 
-export function submitSaga(client: DtmClient, plan: Plan, plans: Plans): Promise<void> {
+export function submitSaga(client: AssentClient, plan: Plan, plans: Plans): Promise<void> {
   const saga = client.saga({
     gid: plan.gid,
     ...plans.concurrencyOf(plan.gid),
@@ -82,9 +81,7 @@ export class Workflows {
       run: (flow: PlanFlow, run: number) => this.#run(flow, run),
     };
     // The plans decide at run time what `StrictFlow` checks at compile time.
-    const define = (
-      deps.plans.isDeprecated ? defineWorkflow : createWorkflow
-    ) as typeof defineWorkflow;
+    const define = createWorkflow as (definition: object) => Workflow<number, unknown, Signals>;
     const onTimeout = deps.plans.isAllOrNothing ? 'tryCancel' : 'cancel';
     this.all = [
       define({ ...shared, name: 'patient', onTimeout }),
@@ -180,7 +177,7 @@ export class Workflows {
       maxInterval: 10_000,
       ...(maxAttempts && { maxAttempts }),
     };
-    const stays = !hasCompensation && !step.isPivot && !this.#deps.plans.isDeprecated;
+    const stays = !hasCompensation && !step.isPivot;
     const shared = { retry, optional: isOptional, timeout: 3_000, ...(stays && STAYS) };
     const compensate = (branch: Branch, _result: unknown, context: StepContext) =>
       this.#code(step, 'undo', branch, context);

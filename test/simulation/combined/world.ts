@@ -23,7 +23,6 @@ const OPTIONS = {
   cancellations: 0.5,
   allOrNothing: 0.5,
   endings: 0.5,
-  deprecatedApi: 0.15,
   concurrencyKeys: 0.25,
   schedules: 0.2,
   progress: 0.25,

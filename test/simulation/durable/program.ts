@@ -99,9 +99,8 @@ export class Program<Input> {
         };
       },
     };
-    // As `createClient`, which takes no clock and no transport.
     this.client = new AssentClient(
-      { endpoints, attemptTimeoutMs: 9_000, totalTimeoutMs: 12_000, requireIds: true },
+      { endpoints, attemptTimeoutMs: 9_000, totalTimeoutMs: 12_000, withoutReceipts: [this.#application.serviceUrl] },
       {
         clock,
         transport: (request) => this.#send(request),

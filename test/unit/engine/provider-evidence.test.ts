@@ -1,16 +1,10 @@
 // What the responses of real gateways and searches prove (docs/reference/extensions.md §15.2).
 
+import { CLUSTER_VERSION_MAX } from '../../../src/raft/index.ts';
 import { expect, it } from 'vitest';
 import { VERSION_GATES } from '../../../src/engine/operations/version-gates.ts';
 import { providerRequestOf } from '../../../src/engine/patterns/index.ts';
-import {
-  EVIDENCE_VERSION,
-  isListedResponse,
-  type LookupRule,
-  lookupVerdict,
-  type ProviderCall,
-  withKeyFilledIn,
-} from '../../../src/engine/transaction/index.ts';
+import { isListedResponse, type LookupRule, lookupVerdict, type ProviderCall, withKeyFilledIn } from '../../../src/engine/transaction/index.ts';
 import { DEFAULTS, Replica } from './machine/fixtures.ts';
 import { KEYED, keyedInput, keyedStep } from './machine/keyed-fixtures.ts';
 
@@ -112,7 +106,7 @@ it.each<[ProviderCall, boolean]>([
   [{ alreadyUndone: [404] }, true],
   [{ isKeyInBody: true }, true],
 ])('%j needs cluster version 14: %s', (call, isGated) => {
-  const gates = VERSION_GATES.filter(({ version }) => version === EVIDENCE_VERSION);
+  const gates = VERSION_GATES.filter(({ version }) => version === CLUSTER_VERSION_MAX);
   const checkpoint = { run: 'r', seq: 1, known: 0, events: [keyedStep('pay', call)] };
   const transaction = keyedInput([{ ...KEYED, compensateProvider: call }]);
   for (const request of [

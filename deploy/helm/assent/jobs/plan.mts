@@ -5,8 +5,6 @@
 //   - A rollout starts only if the cluster survives the restart of the first pod that it stops.
 //   - The declared list changes only when nothing stands in the way of the upgrade.
 
-/** The cluster version that has managed membership. */
-export const MANAGEMENT_VERSION = 7;
 
 /** From the values that are about to be applied. */
 export interface DesiredState {
@@ -45,10 +43,6 @@ export function nextStep(desired: DesiredState, pods: Pods, cluster: Cluster): S
   const isManaged = cluster.declared.length > 0;
   const manages = desired.manage === 'auto' ? isManaged : desired.manage;
   if (isManaged && !manages) return { kind: 'unmanage' };
-  if (manages && cluster.clusterVersion < MANAGEMENT_VERSION) {
-    const reason = 'upgrade and run `assent upgrade finalize` before you set membership.manage';
-    return { kind: 'refuse', reason };
-  }
   const staying = desired.addresses.slice(0, desired.replicas);
   const mustDeclare = manages && staying.toSorted().join() !== cluster.declared.toSorted().join();
   const { unhealthy, tolerance } = healthOf(desired, pods, cluster);

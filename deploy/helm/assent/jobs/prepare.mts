@@ -10,7 +10,6 @@ import {
   blindStep,
   type Cluster,
   type DesiredState,
-  MANAGEMENT_VERSION,
   nextStep,
 } from './plan.mts';
 import { refuse, retry } from './retry.mts';
@@ -49,7 +48,6 @@ async function member<T>(pod: Pod, ...args: string[]): Promise<T> {
 
 async function clusterSeenBy(pod: Pod): Promise<Cluster> {
   const cluster = await member<Omit<Cluster, 'declared'>>(pod, 'list');
-  if (cluster.clusterVersion < MANAGEMENT_VERSION) return { ...cluster, declared: [] };
   const { addresses } = await member<{ addresses: string[] }>(pod, 'status');
   return { ...cluster, declared: addresses };
 }

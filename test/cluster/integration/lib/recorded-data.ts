@@ -1,5 +1,6 @@
 // Starts a node on the recorded data directory of a released version (test/support/fixtures/record.ts).
 
+import { v1At } from '../../../support/v1.ts';
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { gunzipSync } from 'node:zlib';
@@ -40,21 +41,34 @@ export function unpack(from: string, to: string): void {
   }
 }
 
-/** A node that finds the recorded directory in place of its own. */
-export async function openRecorded(
-  version: string,
-  moreConfig: readonly string[] = [],
-): Promise<{
+interface Recorded {
   readonly node: LocalCluster;
   readonly client: Client;
   readonly answers: ReadonlyMap<string, QueryView>;
   readonly members: object;
   readonly documents: object;
-}> {
+}
+
+export async function finalize({ node }: Pick<Recorded, 'node'>): Promise<void> {
+  await v1At(node.node(1).url)('POST /v1/upgrade/finalize');
+}
+
+/** A node that has opened the recorded directory, and finalized the upgrade. */
+export async function openRecorded(version: string): Promise<Recorded> {
+  const recorded = await openUnfinalized(version);
+  await finalize(recorded);
+  return recorded;
+}
+
+/** A node that finds the recorded directory in place of its own. */
+export async function openUnfinalized(
+  version: string,
+  extraConfig = CONFIG,
+): Promise<Recorded> {
   const fixture = join(FIXTURES, `data-${version}`);
   const cluster = await LocalCluster.create({
     nodes: 1,
-    extraConfig: [CONFIG, ...moreConfig].join('\n'),
+    extraConfig,
   });
   onTestFinished(() => cluster.destroy());
   const data = join(cluster.node(1).directory, 'data');

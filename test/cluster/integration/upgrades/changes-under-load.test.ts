@@ -1,7 +1,6 @@
 // The life of one cluster, under the load of 64 clients that know two endpoints: it begins on the last release, is
 // upgraded and restarted, grows and shrinks, and loses a machine and a disk. Most steps are pages of docs/operations.
 // Each step finds the cluster as the one before has left it. With ASSENT_SHOW_LOAD=1 the load's log is printed.
-// ASSENT_UPGRADE_FROM names another release than the previous one.
 
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,14 +8,12 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { until } from '../../../support/local-cluster.ts';
 import { ROOT } from '../../../support/pattern-pages.ts';
-import { previousRelease, releaseBelow } from '../../../support/releases.ts';
+import { previousRelease } from '../../../support/releases.ts';
 import { commandsOf, PAGES_UNDER_LOAD, runPage } from '../lib/operations-page.ts';
 import { type RunningLoad, startLoad } from '../lib/running-load.ts';
 import { HANGS_AFTER_MS, ScriptCluster } from '../lib/script-cluster.ts';
 
-/** The release that the guide rehearses from. */
-const PREVIOUS = releaseBelow(CLUSTER_VERSION_MAX);
-const LAST_RELEASE = process.env['ASSENT_UPGRADE_FROM'] ?? previousRelease().version;
+const PREVIOUS = previousRelease();
 /** What cluster/build.sh ends with. */
 const COMMIT_IS_MISSING = 3;
 const SETTINGS = {
@@ -33,14 +30,14 @@ describe('a cluster under load', { timeout: HANGS_AFTER_MS }, () => {
 
   beforeAll(async () => {
     cluster = await ScriptCluster.create(SETTINGS);
-    const built = await cluster.attempt(`cluster/build.sh ${LAST_RELEASE}`);
+    const built = await cluster.attempt(`cluster/build.sh ${PREVIOUS}`);
     lacksRelease = built.code === COMMIT_IS_MISSING;
     if (lacksRelease) {
       process.stderr.write(
-        `\nSKIPPED: THE UPGRADE FROM ${LAST_RELEASE} IS NOT TESTED.\n${built.output}\n`,
+        `\nSKIPPED: THE UPGRADE FROM ${PREVIOUS} IS NOT TESTED.\n${built.output}\n`,
       );
     }
-    await cluster.run(`ASSENT_BUILD=${lacksRelease ? 'checkout' : LAST_RELEASE} cluster/up.sh`);
+    await cluster.run(`ASSENT_BUILD=${lacksRelease ? 'checkout' : PREVIOUS} cluster/up.sh`);
     load = await startLoad(cluster);
   }, HANGS_AFTER_MS);
 
@@ -69,13 +66,11 @@ describe('a cluster under load', { timeout: HANGS_AFTER_MS }, () => {
   }, async ({ skip }) => {
     skip(lacksRelease);
     expect(commandsOf(upgradePage).join()).toContain(`ASSENT_BUILD=${PREVIOUS} `);
-    await runPage(cluster, upgradePage, (text) => text.replaceAll(PREVIOUS, LAST_RELEASE));
+    await runPage(cluster, upgradePage);
   });
 
   it('refuses an older format after that, which changes no byte of its data', async ({ skip }) => {
     skip(lacksRelease);
-    const older = process.env['ASSENT_UPGRADE_FROM'] ?? PREVIOUS;
-    await cluster.run(`cluster/build.sh ${older}`);
     await until('node 3 knows that the upgrade is finalized', 60_000, async () => {
       const response = await fetch(`http://127.0.0.1:${cluster.basePort + 20}/v1/members`);
       return (await response.text()).includes(`"clusterVersion":${CLUSTER_VERSION_MAX}`)
@@ -89,7 +84,7 @@ describe('a cluster under load', { timeout: HANGS_AFTER_MS }, () => {
       cluster.run(`find '${folder}/data' -type f ! -name identity.new -exec cksum {} + | sort`);
     const before = await checksums();
     const { code, output } = await cluster.attempt(
-      `UV_THREADPOOL_SIZE=16 timeout 60 node .releases/${older}/dist/server/main.js --config '${folder}/node.yaml'`,
+      `UV_THREADPOOL_SIZE=16 timeout 60 node .releases/${PREVIOUS}/dist/server/main.js --config '${folder}/node.yaml'`,
     );
     expect([code, output]).toEqual([
       65,

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { type LocalNode, until } from '../../../support/local-cluster.ts';
 import { v1At } from '../../../support/v1.ts';
-import { openRecorded } from '../lib/recorded-data.ts';
+import { CONFIG, openRecorded, openUnfinalized } from '../lib/recorded-data.ts';
 
 const HANGS_MS = 180_000;
 
@@ -32,7 +32,7 @@ async function listed({ url }: LocalNode): Promise<readonly string[]> {
 it('the data of 0.8.0 migrates after the upgrade is finalized, and survives kills meanwhile', {
   timeout: HANGS_MS,
 }, async () => {
-  const { node: cluster, client, answers } = await openRecorded('0.8.0');
+  const { node: cluster, client, answers } = await openUnfinalized('0.8.0', CONFIG.replace('retention: {', '$& purgeBatchMax: 1,'));
   const node = cluster.node(1);
   const finished = [...answers].filter(([, { transaction }]) =>
     ['succeed', 'failed'].includes(transaction!.status),
@@ -43,7 +43,6 @@ it('the data of 0.8.0 migrates after the upgrade is finalized, and survives kill
       expect(await client.query(gid), gid).toMatchObject({ transaction, branches });
   };
   const gids = await listed(node);
-  await v1At(node.url)('POST /v1/settings', { values: { 'retention.purgeBatchMax': 1 } });
   expect(await metric(node, 'history_files')).toBe(0);
   await v1At(node.url)('POST /v1/upgrade/finalize');
   for (const count of [1, 12, 24]) {
@@ -72,7 +71,7 @@ it('the data of 0.8.0 migrates after the upgrade is finalized, and survives kill
   expect([tables().includes('prepared-1-0'), tables().includes('x-test')]).toEqual([true, false]);
 });
 
-it('large transactions stay live in a cluster of 0.15.0, and move when the upgrade is finalized', {
+it('large transactions move to the history of a cluster of 0.15.0, once it is finalized', {
   timeout: HANGS_MS,
 }, async () => {
   const { node: cluster, client } = await openRecorded('0.15.0');
@@ -85,27 +84,15 @@ it('large transactions stay live in a cluster of 0.15.0, and move when the upgra
     wait_result: true,
   });
   const sagas = [sagaOf('heavy', 2, 100_000), sagaOf('wide', 100, 300), sagaOf('last', 1, 20_000)];
-  const state = join(node.directory, 'data', 'state-0');
-  const isInLevelDb = (): boolean =>
-    readdirSync(state)
-      .filter((name) => /\.(ldb|log)$/.test(name))
-      .some((name) => readFileSync(join(state, name), 'latin1').includes('only-in-large'));
   const queryAll = () => Promise.all(sagas.map(({ gid }) => client.query(gid)));
+  await expect.poll(() => metric(node, 'history_migration_pending')).toBe(0);
   const countBefore = await metric(node, 'history_transactions');
   for (const saga of sagas) expect((await client.post('submit', saga)).status).toBe(200);
   const [answers, gids] = [await queryAll(), await listed(node)];
-  await expect.poll(isInLevelDb).toBe(true);
-  expect(await metric(node, 'history_transactions')).toBe(countBefore);
-  expect(await metric(node, 'history_migration_pending')).toBe(0);
-
-  await v1At(node.url)('POST /v1/upgrade/finalize');
-  await until('LevelDB is compacted', 60_000, async () =>
-    readFileSync(join(state, 'COMPACTED'), 'utf8') === '11' ? true : undefined,
-  );
+  await expect.poll(() => metric(node, 'history_transactions')).toBe(countBefore + sagas.length);
   const exited = once(node.child!, 'exit');
   cluster.signal(1, 'SIGKILL');
   await exited;
-  expect(isInLevelDb()).toBe(false);
   await cluster.startAll();
   expect(await metric(node, 'history_transactions')).toBe(countBefore + sagas.length);
   expect(await metric(node, 'history_migration_pending')).toBe(0);

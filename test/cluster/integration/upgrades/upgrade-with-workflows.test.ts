@@ -1,31 +1,34 @@
-// Under load, a cluster of an earlier release is upgraded, rolled back, upgraded again and finalized, while that release's
-// SDK runs workflows, and if it can, key queues and a schedule. Then a worker with today's SDK takes over.
+// Workflows that an earlier release has begun, with its own SDK, end rightly under the ported program.
+// The previous release is upgraded node by node under load. An older one is stopped as a whole.
 
 import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import * as currentSdk from '../../../../src/client/index.ts';
-import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { ROOT } from '../../../support/pattern-pages.ts';
-import { releaseBelow } from '../../../support/releases.ts';
+import { previousRelease } from '../../../support/releases.ts';
 import { PAGES_UNDER_LOAD, runPage } from '../lib/operations-page.ts';
 import { startLoad } from '../lib/running-load.ts';
 import { HANGS_AFTER_MS, ScriptCluster } from '../lib/script-cluster.ts';
 
-type Sdk = typeof currentSdk;
+type Sdk = Pick<typeof currentSdk, 'createClient' | 'createWorkflow' | 'typed'>;
 
-const RELEASE = process.env['ASSENT_UPGRADE_FROM'] ?? '0.20.4';
-const HAS_SCHEDULES = RELEASE !== '0.20.4';
-/** That release runs with the recommended API, and its orders pay in a pivot. */
-const HAS_PIVOTS = RELEASE === '1.0.0-rc.3' || RELEASE === '1.0.0-rc.4';
-/** Its option `onTimeout` covers only the timeout. */
-const HAS_ON_TIMEOUT = RELEASE === '1.0.0-rc.4';
-/** How many calls of a payout's booking fail. */
-const OUTAGE_CALLS = 4;
 const ORDER_INTERVAL_MS = 250;
+const LONG = { timeout: 3 * HANGS_AFTER_MS };
+
+/** The release's SDK, in the forms that today's SDK lacks, and without `defaults`. */
+async function sdkOf(release: string): Promise<Sdk> {
+  const old = (await import(join(ROOT, '.releases', release, 'dist/client/index.js'))) as Sdk & {
+    readonly DtmClient: new (options: object) => currentSdk.AssentClient;
+    readonly defineWorkflow: Sdk['createWorkflow'];
+  };
+  const createClient = (options: object) => new old.DtmClient(options);
+  return { createClient, createWorkflow: old.defineWorkflow, typed: old.typed };
+}
 
 function appOf(sdk: Sdk, endpoints: readonly string[], origin: string) {
   const step = (name: string, order: string) => ({
@@ -33,79 +36,50 @@ function appOf(sdk: Sdk, endpoints: readonly string[], origin: string) {
     compensate: { url: `${origin}/bank/${order}/undo-${name}` },
   });
   const common = { input: sdk.typed<string>(), retryInterval: '1s' } as const;
-  const define = (HAS_PIVOTS ? sdk.createWorkflow : sdk.defineWorkflow) as Sdk['defineWorkflow'];
-  const ship = define({
+  const ship = sdk.createWorkflow({
     name: 'ship',
     ...common,
     async run(flow, gid) {
       await flow.call('ship', step('ship', gid));
     },
   });
-  const order = define({
+  const order = sdk.createWorkflow({
     name: 'order',
     ...common,
     timeout: '1h',
     signals: { approval: sdk.typed<boolean>() },
     async run(flow, gid) {
-      const charge = step('charge', gid);
-      await flow.call(
-        'charge',
-        HAS_PIVOTS ? { url: charge.url, pivot: true, barrier: true } : charge,
-      );
+      await flow.call('charge', step('charge', gid));
       await flow.sleep('review', '1s');
       await flow.waitFor('approval');
       await flow.executeChild('shipment', ship, gid);
     },
   });
-  const tick = define({
+  // The port gives each step its effect.
+  const effect = (sdk === currentSdk ? { readOnly: true } : {}) as { readOnly: true };
+  const tick = sdk.createWorkflow({
     name: 'tick',
     ...common,
     async run(flow) {
-      await flow.call('tick', {
-        url: `${origin}/tick/${flow.scheduledTime?.getTime()}`,
-        ...(HAS_PIVOTS && { readOnly: true }),
-      });
+      await flow.call('tick', { url: `${origin}/tick/${flow.scheduledTime?.getTime()}`, ...effect });
     },
   });
-  const payout = define({
-    name: 'payout',
-    ...common,
-    timeout: '1h',
-    ...(HAS_ON_TIMEOUT && { onTimeout: 'tryCancel' }),
-    signals: { settled: sdk.typed<boolean>() },
-    async run(flow) {
-      await flow.call('pay', { url: `${origin}/payout/pay`, pivot: true, barrier: true });
-      await flow.waitFor('settled');
-      const retry = { maxAttempts: 2, initialInterval: 100 };
-      await flow.call('book', { url: `${origin}/payout/book`, compensate: false, retry } as never);
-    },
-  });
-  const client = HAS_PIVOTS ? sdk.createClient({ endpoints }) : new sdk.DtmClient({ endpoints });
-  const worker = client.worker({
-    callback: `${origin}/callback`,
-    workflows: [order, ship, tick, payout],
-  });
+  const client = sdk.createClient({ endpoints });
+  const worker = client.worker({ callback: `${origin}/callback`, workflows: [order, ship, tick] });
   onTestFinished(() => client.close());
-  const schedule = () =>
-    worker.schedule(tick, '', {
-      id: 'ticks',
-      every: '5s',
-      overlap: 'buffer_all',
-      catchupWindow: '1h',
-    });
-  return { order, payout, client, worker, schedule };
+  const every = { every: '5s', overlap: 'buffer_all', catchupWindow: '1h' } as const;
+  return { order, worker, schedule: () => worker.schedule(tick, '', { id: 'ticks', ...every }) };
 }
 
-it(`no transaction or workflow of ${RELEASE} fails`, { timeout: 3 * HANGS_AFTER_MS }, async () => {
+/** A cluster of the release, a bank, and the release's program. */
+async function startOn(release: string) {
   const cluster = await ScriptCluster.create({ ASSENT_RAFT__ELECTION_TIMEOUT_MS: '3000' });
   onTestFinished(() => cluster.destroy(), HANGS_AFTER_MS);
-  await cluster.run(`cluster/build.sh ${RELEASE} && ASSENT_BUILD=${RELEASE} cluster/up.sh`);
-  const oldSdk = (await import(join(ROOT, '.releases', RELEASE, 'dist/client/index.js'))) as Sdk;
+  await cluster.run(`cluster/build.sh ${release} && ASSENT_BUILD=${release} cluster/up.sh`);
 
   // A barrier would take a repeat with the same gid and branch id for a duplicate.
   const effects = new Map<string, string>();
   const ticks = new Map<string, string>();
-  const bookings: string[] = [];
   const server = createServer(({ url = '' }, response) => {
     const { pathname, searchParams } = new URL(url, 'http://app');
     if (pathname === '/callback') {
@@ -114,41 +88,44 @@ it(`no transaction or workflow of ${RELEASE} fails`, { timeout: 3 * HANGS_AFTER_
         .then(({ status, headers, body }) => response.writeHead(status, headers).end(body));
       return;
     }
-    if (pathname.startsWith('/payout/')) {
-      const gid = searchParams.get('gid') ?? '';
-      const isDown =
-        pathname.endsWith('/book') && bookings.filter((one) => one === gid).length < OUTAGE_CALLS;
-      if (pathname.endsWith('/book')) bookings.push(gid);
-      response.writeHead(isDown ? 503 : 200).end('{}');
-      return;
-    }
     (pathname.startsWith('/tick/') ? ticks : effects).set(
       ['gid', 'branch_id', 'op'].map((name) => searchParams.get(name)).join(),
       pathname,
     );
-    response.end('{}');
+    response.setHeader('Assent-Barrier', '01').end('{}');
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => server.close().closeAllConnections());
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const endpoints = [0, 10, 20].map((offset) => `http://127.0.0.1:${cluster.basePort + offset}`);
-  let app = appOf(oldSdk, endpoints, origin);
-  if (HAS_SCHEDULES) await app.schedule();
-  // Today's SDK starts such a workflow on the old cluster too, which ignores the new flag.
-  const today = appOf(currentSdk, endpoints, origin);
-  const startToday = (gid: string) =>
-    today.client.startWorkflow(today.payout, '', { gid, callback: `${origin}/callback` });
-  if (HAS_ON_TIMEOUT) {
-    await app.worker.start(app.payout, '', { gid: 'payout-old' });
-    await startToday('payout-before');
-    await today.worker.schedule(today.payout, '', { id: 'payouts', every: '365d', paused: true });
-  }
+  let app = appOf(await sdkOf(release), endpoints, origin);
+  const handleOf = (gid: string) => app.worker.handle(app.order, gid);
 
-  const approve = async (gid: string): Promise<void> => {
-    const handle = app.worker.handle(app.order, gid);
-    await handle.signal('approval', true);
-    await handle.result();
+  return {
+    cluster,
+    endpoints,
+    ticks,
+    handleOf,
+    schedule: () => app.schedule(),
+    start: (gid: string, more = {}) => app.worker.start(app.order, gid, { gid, ...more }),
+    approve: async (gid: string): Promise<void> => {
+      await handleOf(gid).signal('approval', true);
+      await handleOf(gid).result();
+    },
+    port: async (): Promise<void> => {
+      await app.worker.close();
+      app = appOf(currentSdk, endpoints, origin);
+    },
+    effects: () => [...effects.values()].sort(),
   };
+}
+
+const effectsOf = (gids: readonly string[], names = ['charge', 'ship']) =>
+  gids.flatMap((gid) => names.map((name) => `/bank/${gid}/${name}`));
+
+it('no transaction or workflow fails in a rolling upgrade under load', LONG, async () => {
+  const shop = await startOn(previousRelease());
+  await shop.schedule();
   const [gids, waiting, requests]: [string[], string[], Promise<unknown>[]] = [[], [], []];
   const errors: unknown[] = [];
   const upgraded = new AbortController();
@@ -158,20 +135,19 @@ it(`no transaction or workflow of ${RELEASE} fails`, { timeout: 3 * HANGS_AFTER_
       const gid = `order-${gids.length}`;
       const waits = gids.push(gid) % 4 === 1;
       // The waiting orders form queues that last through the whole upgrade.
-      const key = HAS_SCHEDULES && waits && { concurrencyKey: `account-${gids.length % 25}` };
-      const started = app.worker.start(app.order, gid, { gid, ...key });
+      const key = waits && { concurrencyKey: `account-${gids.length % 25}` };
+      const started = shop.start(gid, { ...key });
       if (waits) waiting.push(gid);
-      const request = waits ? started : started.then(() => approve(gid));
+      const request = waits ? started : started.then(() => shop.approve(gid));
       requests.push(request.catch((error: unknown) => errors.push(error)));
       await sleep(ORDER_INTERVAL_MS);
     }
   })();
-  const load = await startLoad(cluster);
+  const load = await startLoad(shop.cluster);
   onTestFinished(() => load.end().then(() => undefined), HANGS_AFTER_MS);
   await requests[0];
 
-  const inGuide = releaseBelow(CLUSTER_VERSION_MAX);
-  await runPage(cluster, PAGES_UNDER_LOAD[0], (text) => text.replaceAll(inGuide, RELEASE));
+  await runPage(shop.cluster, PAGES_UNDER_LOAD[0]);
 
   upgraded.abort();
   await ordering;
@@ -180,46 +156,56 @@ it(`no transaction or workflow of ${RELEASE} fails`, { timeout: 3 * HANGS_AFTER_
   expect(output).toMatch(/in all: \d{3,} completed, 0 failed/);
   expect([code, errors]).toEqual([0, []]);
 
-  if (HAS_ON_TIMEOUT) {
-    // The old worker runs all three. Only a workflow with the flag goes on beyond its attempts.
-    await startToday('payout-after');
-    const ends = ['payout-old', 'payout-before', 'payout-after'].map(async (gid) => {
-      const handle = today.client.workflow(today.payout, gid);
-      await handle.signal('settled', true);
-      const end = await handle.result().then(
-        () => 'booked',
-        () => 'failed',
-      );
-      return [end, bookings.filter((one) => one === gid).length];
-    });
-    expect(await Promise.all(ends)).toEqual([
-      ['failed', 2],
-      ['failed', 2],
-      ['booked', OUTAGE_CALLS + 1],
-    ]);
-    const list = await (await fetch(`${endpoints[0]}/v1/problems`)).text();
-    expect(list.match(/(?<="subject":")payout-\w+/g)?.sort()).toEqual([
-      'payout-before',
-      'payout-old',
-    ]);
-  }
-
-  await app.worker.close();
-  app = appOf(currentSdk, endpoints, origin);
-  await Promise.all(waiting.map(approve));
+  await shop.port();
+  await Promise.all(waiting.map(shop.approve));
   expect(waiting).toContain('order-0');
-  if (HAS_SCHEDULES) {
-    await app.schedule();
-    await expect
-      .poll(() => ticks.size, { timeout: HANGS_AFTER_MS })
-      .toBeGreaterThan(ticks.size + 1);
-    const times = [...ticks.values()].map((path) => Number(path.split('/')[2]));
-    expect(times[0]).toBeGreaterThan(0);
-    expect(times).toEqual(times.map((_, at) => times[0]! + 5_000 * at));
-  }
-  const expected = gids.flatMap((gid) => [`/bank/${gid}/charge`, `/bank/${gid}/ship`]);
-  expect([...effects.values()].sort()).toEqual(expected.sort());
+  await shop.schedule();
+  const { ticks } = shop;
+  await expect.poll(() => ticks.size, { timeout: HANGS_AFTER_MS }).toBeGreaterThan(ticks.size + 1);
+  const times = [...ticks.values()].map((path) => Number(path.split('/')[2]));
+  expect(times[0]).toBeGreaterThan(0);
+  expect(times).toEqual(times.map((_, at) => times[0]! + 5_000 * at));
+  expect(shop.effects()).toEqual(effectsOf(gids).sort());
   process.stdout.write(
     `${gids.length} workflows, ${ticks.size} scheduled runs; ${/in all: .*/.exec(output)?.[0] ?? ''}\n`,
   );
 });
+
+it.each(['0.20.4', '1.0.0-rc.4'])(
+  'the workflows of %s end rightly after all nodes have stopped, also after a way back',
+  LONG,
+  async (release) => {
+    const shop = await startOn(release);
+    const restartOn = async (build: string): Promise<void> => {
+      await shop.cluster.run('cluster/down.sh');
+      for (const id of [1, 2, 3]) writeFileSync(join(shop.cluster.data, `node-${id}/build`), build);
+      await shop.cluster.run('cluster/up.sh');
+    };
+    for (const gid of ['early', 'approved', 'cancelled']) {
+      await shop.start(gid);
+      await expect
+        .poll(() => shop.handleOf(gid).status())
+        .toMatchObject({ waitingFor: 'the signal approval' });
+    }
+
+    await restartOn('checkout');
+    const body = JSON.stringify({ gid: 'new', trans_type: 'saga', steps: [{}], payloads: [''] });
+    const rejected = await fetch(`${shop.endpoints[0]}/api/dtmsvr/submit`, { method: 'POST', body });
+    expect(await rejected.text()).toContain('assent upgrade finalize');
+    await restartOn(release);
+    await shop.approve('early');
+
+    await restartOn('checkout');
+    await shop.cluster.run('assent upgrade finalize --yes');
+    await shop.port();
+    await shop.approve('approved');
+    await shop.handleOf('cancelled').cancel('not needed');
+    await expect(shop.handleOf('cancelled').result()).rejects.toMatchObject({ outcome: 'none' });
+    expect(shop.effects()).toEqual(
+      [
+        ...effectsOf(['early', 'approved']),
+        ...effectsOf(['cancelled'], ['charge', 'undo-charge']),
+      ].sort(),
+    );
+  },
+);

@@ -2,7 +2,7 @@
 // (test/support/fixtures/record.ts makes them).
 
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { DtmClient } from '../../../../src/client/index.ts';
+import { createClient } from '../../../../src/client/index.ts';
 import {
   amendedWorkflow,
   committedWorkflow,
@@ -15,7 +15,7 @@ import {
 import { listen } from '../../../support/frameworks.ts';
 import { v1At } from '../../../support/v1.ts';
 import type { BranchView, Client, QueryView, TransactionView } from '../lib/client.ts';
-import { openRecorded, VERSIONS, versionsFrom } from '../lib/recorded-data.ts';
+import { finalize, openRecorded, openUnfinalized, VERSIONS, versionsFrom } from '../lib/recorded-data.ts';
 
 function rows(branches: readonly BranchView[]): readonly unknown[] {
   return branches.map(({ branch_id, op, status, url, bin_data }) => {
@@ -44,45 +44,40 @@ it('there are recorded versions', () => {
   expect(VERSIONS).not.toEqual([]);
 });
 
-it('URLs that 0.7 cannot read are refused until the upgrade is finalized, also behind a prepare', async () => {
-  const { client } = await openRecorded('0.6.0');
-  const msg = (gid: string, action: string) => ({
-    gid,
-    trans_type: 'msg',
-    protocol: 'grpc',
-    steps: [{ action }],
-    payloads: [''],
-  });
-  const prepared = { ...msg('known', ''), query_prepared: '127.0.0.1:4/a.B/C' };
-  expect((await client.post('prepare', prepared)).status).toBe(200);
-  for (const action of ['dns:///127.0.0.1:4/a.B/C', '_a._tcp.localhost/a.B/C']) {
-    for (const gid of ['known', 'new']) {
-      expect(JSON.stringify(await client.post('submit', msg(gid, action)))).toContain(
-        'until the upgrade',
-      );
-    }
-  }
+
+
+it('LT4: data from before the previous release changes in nothing until it is finalized', async () => {
+  const { node, client, answers } = await openUnfinalized('1.0.0-rc.4');
+  const v1 = v1At(node.node(1).url);
+  const saga = { gid: 'new', trans_type: 'saga', steps: [{}], payloads: [''] };
+  const rejected = await client.post('submit', saga);
+  expect([rejected.status, rejected.text]).toEqual([503, expect.stringContaining('assent upgrade finalize')]);
+  expect(rejected.text).not.toContain('FAILURE');
+  await expect(v1('POST /v1/erasures', { gids: ['told-1'] })).rejects.toThrow('assent upgrade finalize');
+  expect(await v1('GET /v1/overview')).toMatchObject({ health: 'unavailable' });
+  // The retries of these transactions are due, and would add attempts.
+  for (const [gid, recorded] of answers) expect(await client.query(gid), gid).toMatchObject(recorded);
+
+  await finalize({ node });
+  expect((await client.post('submit', saga)).status).toBe(200);
+  await client.ended('new', 'succeed');
 });
 
-it('names, labels and options of steps are refused until the upgrade is finalized, also in a job', async () => {
-  const { client, node } = await openRecorded('0.13.0');
-  const v1 = v1At(node.node(1).url);
-  const plain = { gid: 'named', trans_type: 'saga', steps: [{}], payloads: [''] };
-  for (const more of [
-    { name: 'checkout' },
-    { steps: [{ headers: { a: 'b' } }] },
-    { branch_headers: { 'Assent-Options': '{"labels":{"a":"b"}}' } },
-  ]) {
-    for (const route of ['prepare', 'submit']) {
-      expect((await client.post(route, { ...plain, ...more })).text).toContain('cluster version 9');
-    }
-  }
-  expect((await client.query('named')).transaction).toBeNull();
-  await expect(v1('POST /v1/jobs', { action: 'retry', name: 'checkout' })).rejects.toThrow(
-    'cluster version 9',
-  );
-  await v1('POST /v1/upgrade/finalize');
-  expect((await client.post('submit', { ...plain, name: 'checkout' })).status).toBe(200);
+it('a positional gid is rejected until the upgrade from the previous release is finalized', async () => {
+  const { node, client } = await openUnfinalized('1.0.0-rc.5');
+  const submit = (gid: string, options: object) =>
+    client.post('submit', {
+      gid,
+      trans_type: 'saga',
+      steps: [{}],
+      payloads: [''],
+      branch_headers: { 'Assent-Options': JSON.stringify(options) },
+    });
+  expect((await submit('plain', { defaults: '1.0' })).status).toBe(200);
+  expect((await submit('own', { positional_gid: 'free' })).text).toContain('cluster version 20');
+  await finalize({ node });
+  expect((await submit('own', { positional_gid: 'free' })).status).toBe(200);
+  expect((await submit('twin', { positional_gid: 'succeed-1-0' })).status).toBe(422);
 });
 
 it.each(versionsFrom('0.27.0'))(
@@ -143,7 +138,7 @@ it.each(versionsFrom('0.28.0'))(
   async (version) => {
     const { node, client } = await openRecorded(version);
     const { url } = node.node(1);
-    const gid = await new DtmClient({ endpoints: [url] }).schedule('nightly').trigger();
+    const gid = await createClient({ endpoints: [url] }).schedule('nightly').trigger();
     await client.ended(gid, 'succeed');
     const workflow = await fetch(`${url}/api/dtmsvr/queryWorkflow?gid=progress`);
     expect(await workflow.json()).toMatchObject({
@@ -158,36 +153,21 @@ it.each(versionsFrom('0.28.0'))(
 
 it.each(versionsFrom('1.0.0-rc.2'))('version %s remembers its triggers', async (version) => {
   const { node } = await openRecorded(version);
-  const schedule = new DtmClient({ endpoints: [node.node(1).url] }).schedule('bonus');
-  await v1At(node.node(1).url)('POST /v1/upgrade/finalize');
+  const schedule = createClient({ endpoints: [node.node(1).url] }).schedule('bonus');
   const { events } = (await schedule.describe())!;
   const first = events.findLast(({ outcome }) => outcome === 'started')!;
   const gid = await schedule.trigger({ id: 'bonus-1' });
   // The recorded ids expire too, unless the cluster takes the time since then for a jump of the clocks.
   if (Date.now() - first.scheduledMs < 89 * 86_400_000) expect(gid).toBe(first.gid);
   expect(await schedule.trigger({ id: 'bonus-1' })).toBe(gid);
-  // The services of 1.0.0-rc.2 read the time from the gid, even if their script declares it again.
   const transaction = { trans_type: 'msg', steps: [{ action: '' }], payloads: [''] };
-  const declare = (more = {}) =>
-    v1At(node.node(1).url)('POST /v1/schedules/{id}', {
-      id: 'bonus',
-      everyMs: 3_600_000,
-      transaction: { ...transaction, ...more },
-    });
-  const derived = /^bonus@trigger-[\da-f]{24}$/;
-  await declare();
-  const next = await schedule.trigger({ id: 'bonus-10' });
-  expect(next).toMatch(version === '1.0.0-rc.2' ? /Z-t\d+$/ : derived);
-  await declare({ stable_gids: true });
-  expect(await schedule.trigger({ id: 'bonus-10' })).toBe(next);
-  expect(await schedule.trigger({ id: 'bonus-11' })).toMatch(derived);
+  const known = await schedule.trigger({ id: 'bonus-10' });
+  await v1At(node.node(1).url)('POST /v1/schedules/{id}', { id: 'bonus', everyMs: 3_600_000, transaction });
+  // A declaration ends the gids with a time, but a known trigger keeps its gid.
+  expect(await schedule.trigger({ id: 'bonus-10' })).toBe(known);
+  expect(await schedule.trigger({ id: 'bonus-11' })).toMatch(/^bonus@trigger-[\da-f]{24}$/);
 });
 
-it('a typed workflow is refused until the upgrade is finalized', async () => {
-  const { node } = await openRecorded('0.13.0');
-  const { worker, workflow } = workerAt(node.node(1).url);
-  await expect(worker.start(workflow, { cents: 1 })).rejects.toThrow('needs cluster version 9');
-});
 
 it.each(versionsFrom('0.14.0'))(
   'the typed workflow of version %s is replayed to its end',
@@ -210,7 +190,7 @@ it.each(versionsFrom('0.15.0'))(
       workflows: [workflow],
       verifyCallback: false,
     };
-    const worker = new DtmClient({ endpoints: [node.node(1).url] }).worker(options);
+    const worker = createClient({ endpoints: [node.node(1).url] }).worker(options);
     const handle = worker.handle(workflow, 'amended');
     await handle.signal('approval', 'last');
     expect(await handle.result()).toBe('last');
@@ -240,7 +220,7 @@ it.each(versionsFrom('0.17.0'))(
     const { node } = await openRecorded(version);
     const callback = 'http://127.0.0.1:9/';
     const workflow = committedWorkflow('http://127.0.0.1:9');
-    const client = new DtmClient({ endpoints: [node.node(1).url] });
+    const client = createClient({ endpoints: [node.node(1).url] });
     const worker = client.worker({ callback, workflows: [workflow], verifyCallback: false });
     const handle = worker.handle(workflow, 'committed');
     await handle.signal('approval', 'declined');
@@ -256,7 +236,7 @@ it.each(versionsFrom('0.18.0'))(
   async (version) => {
     const { node } = await openRecorded(version);
     const { parent, workflows } = continuedWorkflows('http://127.0.0.1:9');
-    const client = new DtmClient({ endpoints: [node.node(1).url] });
+    const client = createClient({ endpoints: [node.node(1).url] });
     const options = { callback: 'http://127.0.0.1:9/', workflows, verifyCallback: false };
     const handle = client.worker(options).handle(parent, 'continued');
     for (const id of ['first', 'second', 'last']) await handle.signal('note', id, { id });
@@ -276,7 +256,7 @@ it.each(versionsFrom('1.0.0-rc.4'))(
     await expect.poll(kinds).toEqual(expect.arrayContaining(listed));
     const workflows = timedWorkflows('http://127.0.0.1:9');
     const options = { callback: 'http://127.0.0.1:9', workflows, verifyCallback: false };
-    const worker = new DtmClient({ endpoints: [url] }).worker(options);
+    const worker = createClient({ endpoints: [url] }).worker(options);
     onTestFinished(() => worker.close());
     const overdue = worker.handle(workflows[0]!, 'timed-tryCancel');
     await overdue.signal('receipt', 'booked');
@@ -293,7 +273,7 @@ it.each(versionsFrom('0.22.0'))(
   'the cancellation of version %s awaits its pivot, whose success keeps the debit',
   async (version) => {
     const { node } = await openRecorded(version);
-    const client = new DtmClient({ endpoints: [node.node(1).url] });
+    const client = createClient({ endpoints: [node.node(1).url] });
     const handle = client.workflow(pivotWorkflows('http://127.0.0.1:9').parent, 'pivot');
     expect(await handle.cancel('again')).toEqual({ state: 'pending' });
     await v1At(node.node(1).url)('POST /v1/transactions/{gid}/resolve-branch', {
@@ -324,7 +304,7 @@ it.each(versionsFrom('0.23.0'))(
   async (version) => {
     const { node, client: admin } = await openRecorded(version);
     const { parent, item, workflows } = stalledWorkflows();
-    const client = new DtmClient({ endpoints: [node.node(1).url] });
+    const client = createClient({ endpoints: [node.node(1).url] });
     const recorded = String((await admin.query('stalled')).transaction?.['query_prepared']);
     const worker = client.worker({ callback: recorded, workflows, verifyCallback: false });
     await worker.handle(item, 'stalled~2.all:0~item-0').signal('go', null);
@@ -344,99 +324,21 @@ it.each(versionsFrom('0.23.0'))(
   },
 );
 
-it('a pivot is refused until the upgrade is finalized', async () => {
-  const { client, node } = await openRecorded('0.18.0');
-  const steps = [{ action: 'http://127.0.0.1:9/payouts', pivot: true }];
-  const saga = { gid: 'pivot', trans_type: 'saga', steps, payloads: ['{}'] };
-  expect((await client.post('submit', saga)).text).toContain('needs cluster version 14');
-  expect((await client.query('pivot')).transaction).toBeNull();
-  await v1At(node.node(1).url)('POST /v1/upgrade/finalize');
-  expect((await client.post('submit', saga)).status).toBe(200);
-});
 
-it('a child or a repeatable signal is refused until the upgrade is finalized', async () => {
-  const { node } = await openRecorded('0.17.0');
-  const { parent, workflows } = continuedWorkflows('http://127.0.0.1:9');
-  const options = { callback: 'http://127.0.0.1:9/', workflows, verifyCallback: false };
-  const worker = new DtmClient({ endpoints: [node.node(1).url] }).worker(options);
-  await expect(worker.start(parent, [])).rejects.toThrow('needs cluster version 13');
-  await expect(worker.handle(parent, 'committed').signal('note', 'a')).rejects.toThrow(
-    'needs cluster version 13',
-  );
-});
 
-it('a step with an idempotency key is refused until the upgrade is finalized', async () => {
-  const { client } = await openRecorded('0.16.0');
-  const steps = [{ action: 'http://127.0.0.1:9/charges', idempotency: {} }];
-  const saga = { gid: 'keyed', trans_type: 'saga', steps, payloads: ['{}'] };
-  expect((await client.post('submit', saga)).text).toContain('needs cluster version 12');
-});
 
-it('outcomes and corrections of headers are refused until the upgrade is finalized', async () => {
-  const { client, node } = await openRecorded('0.16.0');
-  const v1 = v1At(node.node(1).url);
-  const gid = 'repaired';
-  const steps = [{ action: await listen((_request, response) => response.writeHead(503).end()) }];
-  const saga = { gid, trans_type: 'saga', steps, payloads: ['{}'] };
-  expect(await client.post('submit', saga)).toMatchObject({ status: 200 });
-  const edit = (dryRun: boolean) =>
-    v1('POST /v1/transactions/{gid}/edit-headers', {
-      gid,
-      headers: { a: 'b' },
-      reason: 'why',
-      dryRun,
-    });
-  const step = { gid, branchId: '01', op: 'action', reason: 'why' };
-  const resolve = (outcome: 'succeeded' | 'refused' | 'not-done', dryRun: boolean) =>
-    v1('POST /v1/transactions/{gid}/resolve-branch', { ...step, outcome, dryRun });
-  const listed = () => v1('GET /v1/transactions/{gid}/repairs', { gid });
-  for (const dryRun of [true, false]) {
-    await expect(edit(dryRun)).rejects.toThrow('needs cluster version 12');
-    for (const outcome of ['succeeded', 'refused', 'not-done'] as const)
-      await expect(resolve(outcome, dryRun)).rejects.toThrow('needs cluster version 12');
-  }
-  expect((await listed()).repairs).toEqual([]);
-  expect((await listed()).actions.map(({ action }) => action)).not.toContain('edit-headers');
-  await v1('POST /v1/upgrade/finalize');
-  expect((await listed()).actions).toContainEqual(
-    expect.objectContaining({ action: 'edit-headers', possible: true }),
-  );
-  expect(await edit(false)).toMatchObject({ changed: true });
-  expect(await resolve('succeeded', false)).toMatchObject({ changed: true });
-});
 
 /** Nobody listens at its URLs, so a repeated step would never end. */
 function workerAt(url: string) {
   const workflow = recordedWorkflow('http://127.0.0.1:9');
   const options = { callback: 'http://127.0.0.1:9/', workflows: [workflow], verifyCallback: false };
-  return { workflow, worker: new DtmClient({ endpoints: [url] }).worker(options) };
+  return { workflow, worker: createClient({ endpoints: [url] }).worker(options) };
 }
 
-it('URLs that 0.12 cannot call are refused until the upgrade is finalized', async () => {
-  const { client } = await openRecorded('0.11.0');
-  const submit = async (action: string, protocol: string) => {
-    const saga = {
-      gid: protocol,
-      trans_type: 'saga',
-      protocol,
-      steps: [{ action }],
-      payloads: [''],
-    };
-    return JSON.stringify(await client.post('submit', saga));
-  };
-  for (const target of [
-    'direct:///127.0.0.1:4',
-    'consul://127.0.0.1:4/a',
-    'etcd:///127.0.0.1:4?key=a',
-  ])
-    expect(await submit(`${target}/a.B/C`, 'grpc')).toContain('until the upgrade');
-  expect(await submit('daprhttp://127.0.0.1:4/a/b', 'http')).toContain('until the upgrade');
-  expect(await submit('etcd://127.0.0.1:4/a/a.B/C', 'grpc')).toContain('SUCCESS');
-});
 
 describe.each(VERSIONS)('the data directory of version %s', (version) => {
   it('opens, and every member, document, transaction and branch is as it was', async () => {
-    const { node, client, answers, members, documents } = await openRecorded(version);
+    const { node, client, answers, members, documents } = await openUnfinalized(version);
     for (const [path, said] of Object.entries(documents)) {
       const now: unknown = await (await fetch(`${node.node(1).url}/v1/${path}`)).json();
       expect(now, path).toMatchObject(said as object);
@@ -445,6 +347,8 @@ describe.each(VERSIONS)('the data directory of version %s', (version) => {
     expect(answers.size).toBeGreaterThanOrEqual(50);
     const statuses = new Set([...answers.values()].map(({ transaction }) => transaction?.status));
     expect([...statuses].sort()).toEqual(['failed', 'prepared', 'submitted', 'succeed']);
+    await expectRecorded(client, answers);
+    await finalize({ node });
     await expectRecorded(client, answers);
   });
 

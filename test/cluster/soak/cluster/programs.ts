@@ -69,7 +69,7 @@ function scale(file: string, { pattern, value }: Constant): void {
 export async function copyPrograms(directory: string, retentionMs: number): Promise<Programs> {
   if (!existsSync(join(ROOT, 'dist/server/main.js')))
     throw new Error('dist/ is missing: run npm run build first.');
-  const { version } = previousRelease();
+  const version = previousRelease();
   const release = join(ROOT, '.releases', version);
   if (!existsSync(release)) await promisify(execFile)(join(ROOT, 'cluster/build.sh'), [version]);
   const [previous, current] = [join(directory, 'previous'), join(directory, 'current')];

@@ -1,5 +1,6 @@
 // A whole replica on a restored directory, with a clock that the test moves.
 
+import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { AUDIT_LOG, repairTransaction } from '../../../../src/engine/admin/index.ts';
 import { bootstrapCluster, Recovery } from '../../../../src/engine/backup/index.ts';
@@ -9,7 +10,6 @@ import {
   type RepairRequest,
 } from '../../../../src/engine/commands/index.ts';
 import type { LocalReplica } from '../../../../src/engine/replica/index.ts';
-import { INTEGRITY_VERSION } from '../../../../src/engine/transaction/index.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import {
   bareInput,
@@ -199,7 +199,7 @@ describe('a node that was restored from a backup of last week', () => {
       old.operate(branchOf('open'));
       fill(old);
       const voters = TARGET.identity.voters.map((voter) => ({ ...voter, address: 'a:1' }));
-      const identity = { ...TARGET.identity, voters, version: INTEGRITY_VERSION };
+      const identity = { ...TARGET.identity, voters, version: CLUSTER_VERSION_MAX };
       const survivor = { ...sourceOf(old), storedIndex: 1, uncertainGids, problems: [] };
       await bootstrapCluster(disk, survivor, { ...TARGET, identity });
       await start();

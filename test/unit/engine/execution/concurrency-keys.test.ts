@@ -16,11 +16,7 @@ import {
   waitersOf,
   writeLock,
 } from '../../../../src/engine/state/index.ts';
-import {
-  ACCEPTED_BEFORE,
-  KEPT_HOLDERS_VERSION,
-  type TransactionInput,
-} from '../../../../src/engine/transaction/index.ts';
+import { ACCEPTED_BEFORE, type TransactionInput } from '../../../../src/engine/transaction/index.ts';
 import { Prng } from '../../../simulation/prng.ts';
 import { bareInput, DAY_MS, DEFAULTS, result, sagaInput } from '../machine/fixtures.ts';
 import { WithHistory } from '../machine/history-fixtures.ts';
@@ -39,7 +35,6 @@ const message = (gid: string): TransactionInput =>
   });
 
 class Keys extends WithHistory {
-  override clusterVersion = KEPT_HOLDERS_VERSION;
 
   /** The holder, and then the waiters. */
   order(key = 'k'): string {
@@ -270,12 +265,6 @@ it('CK7: a holder does not expire before the release, also after a late result',
   expect([replica.order(), replica.expiringInAYear()]).toEqual(['b', ['a']]);
 });
 
-it('CK7: until the upgrade is finalized, a holder is stored as older nodes expect', () => {
-  const replica = withSagas('a').expire(0);
-  replica.clusterVersion = KEPT_HOLDERS_VERSION - 1;
-  replica.stop('a');
-  expect([replica.order(), replica.placeOf('a')]).toEqual(['a', 'history']);
-});
 
 it('a force stop warns only if it keeps the key', () => {
   const replica = withSagas('a', 'b');

@@ -1,13 +1,10 @@
 // Which transactions leave a tombstone, what it refuses, and when it may be deleted.
 
+import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { expect, it } from 'vitest';
 import { recordTimeJump } from '../../../../src/engine/execution/index.ts';
 import { TOMBSTONES, tombstoneKey } from '../../../../src/engine/state/index.ts';
-import {
-  ACCEPTED_BEFORE,
-  EVIDENCE_VERSION,
-  type TransactionInput,
-} from '../../../../src/engine/transaction/index.ts';
+import { ACCEPTED_BEFORE, type TransactionInput } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, DEFAULTS, sagaInput } from '../machine/fixtures.ts';
 import { WithHistory } from '../machine/history-fixtures.ts';
 import { KEYED, keyedInput, keyedStep, restore } from '../machine/keyed-fixtures.ts';
@@ -16,17 +13,15 @@ const DAY_MS = 86_400_000;
 const MIXED = keyedInput([{}, KEYED]);
 const WORKFLOW = bareInput('g', { type: 'workflow', queryPrepared: 'http://app/' });
 
-/** It begins before the upgrade, ends at `clusterVersion`, and is deleted four days later. */
-function expired(transaction: TransactionInput, clusterVersion = EVIDENCE_VERSION): WithHistory {
+/** The transaction is stopped, and deleted four days later. */
+function expired(transaction: TransactionInput): WithHistory {
   const replica = new WithHistory().expire(0);
-  replica.clusterVersion = EVIDENCE_VERSION - 1;
   const events = [
     { type: 'step', name: 'a', url: 'http://a/', fingerprint: 'f', compensation: undefined },
   ] as const;
   if (transaction.type === 'saga') replica.submit(transaction);
   else
     replica.operate({ kind: 'startWorkflow', transaction, defaults: DEFAULTS, run: '0', events });
-  replica.clusterVersion = clusterVersion;
   expect(
     replica.operate({ kind: 'forceStop', gid: 'g', by: 'operator', reason: 'test' }).kind,
   ).toBe('success');
@@ -58,15 +53,14 @@ it('GR1, GR3: no request under a remembered gid starts anything, or reports a fa
   expect(replica.placeOf('g')).not.toContain('live');
 });
 
-it('writes no tombstone for a plain saga, for keys alone, against the option, or before the upgrade', () => {
+it('writes no tombstone for a plain saga, for keys alone, or against the option', () => {
   const extensions = { ...MIXED.options.extensions, gidRetentionMs: DAY_MS };
   const replicas = [
     expired(sagaInput('g', 2)),
     expired(keyedInput([KEYED, KEYED])),
     expired({ ...MIXED, options: { extensions } }),
-    expired(MIXED, EVIDENCE_VERSION - 1),
   ];
-  expect(replicas.map(({ state }) => state.keys(TOMBSTONES).length)).toEqual([0, 0, 0, 0]);
+  expect(replicas.map(({ state }) => state.keys(TOMBSTONES).length)).toEqual([0, 0, 0]);
 });
 
 it('GR2: the gid of a workflow with barriers is free for a plain saga, and not for keys', () => {
@@ -96,7 +90,6 @@ it('does not count a jump of the clock towards the retention of a tombstone', ()
 
 it('GR1: a restored workflow that may have used barriers in the old cluster is remembered', () => {
   const replica = new WithHistory().expire(0);
-  replica.clusterVersion = EVIDENCE_VERSION;
   const start = { transaction: WORKFLOW, defaults: DEFAULTS, run: '0', events: [keyedStep('a')] };
   replica.operate({ kind: 'startWorkflow', ...start });
   restore(replica.state, replica.nowMs, () => {

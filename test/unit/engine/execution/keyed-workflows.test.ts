@@ -1,5 +1,6 @@
 // The idempotency keys that the runs of a durable workflow get.
 
+import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { describe, expect, it } from 'vitest';
 import { repairTransaction } from '../../../../src/engine/admin/index.ts';
 import type { RepairRequest } from '../../../../src/engine/commands/index.ts';
@@ -7,10 +8,6 @@ import { blockersOf } from '../../../../src/engine/descriptions/index.ts';
 import { createPatterns, providerRequestOf } from '../../../../src/engine/patterns/index.ts';
 import { NO_UNCOMMITTED_PROGRESS } from '../../../../src/engine/patterns/saga-compensation.ts';
 import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
-import {
-  PROVIDERS_VERSION,
-  REPLAY_ONLY_VERSION,
-} from '../../../../src/engine/transaction/index.ts';
 import { runView } from '../../../../src/server/dtm/http/typed-workflows/workflow-view.ts';
 import { bareInput, DAY_MS, DEFAULTS, Replica } from '../machine/fixtures.ts';
 import { HOUR_MS, keyedStep, restore } from '../machine/keyed-fixtures.ts';
@@ -277,14 +274,12 @@ describe('past the lifetime', () => {
   });
 
   it.each([
-    [PROVIDERS_VERSION, 0, false],
-    [PROVIDERS_VERSION, 1, true],
-    [PROVIDERS_VERSION - 1, 1, false],
+    [0, false],
+    [1, true],
   ])(
-    'clocks were set back, at version %i, %i terms ago: stuck is %s',
-    (version, terms, isStuck) => {
+    'clocks were set back %i terms ago: stuck is %s',
+    (terms, isStuck) => {
       const flow = new Workflow(keyedStep('a'));
-      flow.clusterVersion = version;
       flow.clocks = { aheadOfWallUntilMs: flow.nowMs };
       flow.send(attempt(), { type: 'suspend', retries: ['a'] });
       flow.clocks = {};
@@ -295,7 +290,6 @@ describe('past the lifetime', () => {
 
   it('a restored cluster has not measured the age, although its term has the same number', () => {
     const flow = new Workflow(keyedStep('a'));
-    flow.clusterVersion = PROVIDERS_VERSION;
     flow.clocks = { aheadOfWallUntilMs: flow.nowMs };
     flow.send(attempt(), { type: 'suspend', retries: ['a'] });
     flow.clocks = {};
@@ -312,7 +306,6 @@ describe('past the lifetime', () => {
 
   it('the response to a repeated checkpoint has no key of unknown age', () => {
     const flow = new Workflow(keyedStep('a')).send(attempt());
-    flow.clusterVersion = PROVIDERS_VERSION;
     flow.clocks = { aheadOfWallUntilMs: flow.nowMs };
     flow.term += 1;
     flow.repair({ action: 'retry' });
@@ -370,7 +363,6 @@ describe('past the lifetime', () => {
 
 it('a replay does not let a rollback send what only the cluster before a restore may have sent', () => {
   const flow = new Workflow(keyedStep('a', CODE), SUSPEND);
-  flow.clusterVersion = REPLAY_ONLY_VERSION;
   flow.releaseAfter(HOUR_MS);
   for (const [seq, events] of [[], [SUSPEND]].entries()) {
     const checkpoint = { run: 'replay', seq, known: 99, events, isReplayOnly: true } as const;

@@ -1,11 +1,9 @@
-// The rule for endings before an upgrade is finalized, and after a restore.
+// The rule for endings after an exhausted pivot, and after a restore.
 
+import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { expect, it } from 'vitest';
 import { repairTransaction } from '../../../../src/engine/admin/index.ts';
-import {
-  ENDING_RULE_VERSION,
-  type WorkflowEvent,
-} from '../../../../src/engine/transaction/index.ts';
+import { type WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, DAY_MS, DEFAULTS, Replica } from '../machine/fixtures.ts';
 import { HOUR_MS, restore } from '../machine/keyed-fixtures.ts';
 import { propose } from '../repairs/operated-replica.ts';
@@ -13,12 +11,8 @@ import { SUSPEND, Workflows } from './lineage-fixtures.ts';
 
 const OPTIONS = { extensions: { isAllOrNothing: true } } as const;
 
-it.each([
-  [ENDING_RULE_VERSION - 1, 'aborting'],
-  [ENDING_RULE_VERSION, 'prepared'],
-])('at cluster version %i, an exhausted pivot leaves its workflow %s', (version, status) => {
+it('an exhausted pivot leaves its workflow open', () => {
   const node = new Replica();
-  node.clusterVersion = version;
   const input = { type: 'workflow', queryPrepared: 'http://app/', options: OPTIONS } as const;
   const pivot = { name: 'pay', url: 'http://pay/', fingerprint: '', body: '{}' };
   const events = [{ type: 'step', ...pivot, provider: { isPivot: true } }] as const;
@@ -27,14 +21,13 @@ it.each([
   const fail = { type: 'fail', reason: 'exhausted: step pay has no result' } as const;
   const checkpoint = { run: '0', seq: 2, known: 100, events: [fail] };
   node.operate({ kind: 'changeWorkflow', gid: 'g', change: { checkpoint }, rowsMax: 100 });
-  expect(node.get('g').state.status).toBe(status);
+  expect(node.get('g').state.status).toBe('prepared');
 });
 
 it("PV6: a parent's rollback waits for a child that may have paid in the old cluster, until an abort", () => {
   const start = { gid: 'c', queryPrepared: undefined, customData: undefined, options: OPTIONS };
   const child: WorkflowEvent = { type: 'child', name: 'c', fingerprint: '', start };
   const node = new Workflows(child, SUSPEND);
-  node.clusterVersion = ENDING_RULE_VERSION;
   node.work('c', [{ type: 'sleep', name: 'nap', durationMs: HOUR_MS }, SUSPEND]);
   const backupMs = node.nowMs;
   node.nowMs += DAY_MS;

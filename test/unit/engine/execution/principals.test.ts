@@ -1,10 +1,10 @@
+import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { expect, it } from 'vitest';
 import type { Actor, OperationRequest } from '../../../../src/engine/commands/index.ts';
 import { PRINCIPALS_MAX } from '../../../../src/engine/execution/principals.ts';
 import { createPatterns } from '../../../../src/engine/patterns/index.ts';
 import { branchCall } from '../../../../src/engine/scheduler/branch-call.ts';
 import type { TransactionInput, WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
-import { PROVIDERS_VERSION } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, bytes, DEFAULTS, Replica, sagaInput } from '../machine/fixtures.ts';
 import { HOUR_MS, keyedStep } from '../machine/keyed-fixtures.ts';
 
@@ -26,9 +26,8 @@ const register = (branchId: string): OperationRequest => ({
   payload: bytes('{}'),
 });
 
-function cluster({ version = PROVIDERS_VERSION, isLarge = false } = {}) {
+function cluster({ isLarge = false } = {}) {
   const node = new Replica({ isLarge: () => isLarge });
-  node.clusterVersion = version;
   const as = (actor: Actor, request: OperationRequest, more = {}): void => {
     const result = node.operate({ ...request, requester: { actor, reason: '', ...more } });
     expect(result).toMatchObject({ kind: 'success' });
@@ -84,7 +83,7 @@ it('a checkpoint joins them, and a signal does not', () => {
 });
 
 it('who gives the next run its input joins them', () => {
-  const { as, principals } = cluster({ version: 13 });
+  const { as, principals } = cluster();
   const transaction = bareInput('g', { type: 'workflow', queryPrepared: 'http://app/' });
   as(ORDERS, { kind: 'startWorkflow', transaction, defaults: DEFAULTS, run: 'a', events: [] });
   const events: WorkflowEvent[] = [{ type: 'continue', input: '{"payee":"ads"}' }];
@@ -93,13 +92,9 @@ it('who gives the next run its input joins them', () => {
   expect(principals()).toEqual(['orders', 'ads']);
 });
 
-it.each([
-  ['an anonymous client', ANONYMOUS, PROVIDERS_VERSION],
-  ['an older cluster', ORDERS, PROVIDERS_VERSION - 1],
-])('nobody adopts the transaction of %s (PR3)', (_what, creator, version) => {
-  const { node, as, principals } = cluster({ version });
-  as(creator, prepare(TCC));
-  node.clusterVersion = PROVIDERS_VERSION;
+it('nobody adopts the transaction of an anonymous client (PR3)', () => {
+  const { node, as, principals } = cluster();
+  as(ANONYMOUS, prepare(TCC));
   as(ORDERS, register('01'));
   as(ORDERS, submit(TCC));
   expect(principals()).toBeUndefined();
@@ -144,16 +139,13 @@ function resolving(
   return JSON.stringify(node.operate(directive));
 }
 
-it.each([
-  [PROVIDERS_VERSION, 'role admin', ['orders']],
-  [PROVIDERS_VERSION - 1, 'counts as a success', undefined],
-])('in version %i, an operator who chooses inputs is told "%s" (PR4)', (version, told, names) => {
-  const { node, as, principals } = cluster({ version });
+it('an operator who chooses inputs needs the role admin (PR4)', () => {
+  const { node, as, principals } = cluster();
   const extensions = { steps: [{ compensateInputs: { id: '/id' } }, {}] };
   as(ORDERS, submit(sagaInput('g', 2, { options: { extensions } })));
-  expect(resolving(node, 'operator', '01')).toContain(told);
+  expect(resolving(node, 'operator', '01')).toContain('role admin');
   resolving(node, 'admin', '01');
-  expect([node.get('g').state.branches[1]?.status, principals()]).toEqual(['succeed', names]);
+  expect([node.get('g').state.branches[1]?.status, principals()]).toEqual(['succeed', ['orders']]);
 });
 
 it('an operator may choose inputs where calls have neither credentials nor a signature', () => {
@@ -184,12 +176,11 @@ it('those beyond the limit are one that nobody can allow by mistake', () => {
 it.each([false, true])(
   'who subscribed a URL joins its call alone (PR5), prepared: %s',
   (isPrepared) => {
-    const { node, as } = cluster({ version: PROVIDERS_VERSION - 1, isLarge: isPrepared });
+    const { node, as } = cluster({ isLarge: isPrepared });
     const subscribe = (actor: Actor, name: string): void =>
       as(actor, { kind: 'subscribe', topic: 'sales', url: `http://s/${name}`, remark: '' });
     const admin: Actor = { ...token('ada'), roles: ['admin'] };
     subscribe(admin, 'old');
-    node.clusterVersion = PROVIDERS_VERSION;
     subscribe(ANONYMOUS, 'stranger');
     subscribe({ ...token('bob'), roles: ['operator'] }, 'operator');
     subscribe(admin, 'admin');

@@ -14,7 +14,7 @@ import {
   restorePointOf,
   revokeCopyQuarantine,
 } from '../../../../src/engine/state/index.ts';
-import { EVIDENCE_VERSION, type WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
+import { type WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { runView } from '../../../../src/server/dtm/http/typed-workflows/workflow-view.ts';
 import { DAY_MS, Replica } from '../machine/fixtures.ts';
 import { HOUR_MS, KEYED, keyedInput, keyedStep, restore } from '../machine/keyed-fixtures.ts';
@@ -190,7 +190,6 @@ it.each([
   [3 * DAY_MS, 'none'],
 ])('a refusal behind a restored sleep of %i ms has the outcome %s', (sleepMs, outcome) => {
   const node = restored(sleepMs, 2 * DAY_MS);
-  node.clusterVersion = EVIDENCE_VERSION;
   node.work('g', [{ type: 'fail', reason: 'refused: step pay was refused' }]);
   expect(outcomeOf(node.get('g'))).toBe(outcome);
 });

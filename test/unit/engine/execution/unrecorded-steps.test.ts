@@ -7,7 +7,7 @@ import {
   leavesOnlyUncompensated,
   outcomeOf,
 } from '../../../../src/engine/patterns/index.ts';
-import { EVIDENCE_VERSION, FROZEN } from '../../../../src/engine/transaction/index.ts';
+import { FROZEN } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, DAY_MS, DEFAULTS, Replica, sagaInput } from '../machine/fixtures.ts';
 import { restore } from '../machine/keyed-fixtures.ts';
 import { propose } from '../repairs/operated-replica.ts';
@@ -20,7 +20,6 @@ it.each([
 ])('the old cluster may have had the submit of a prepared $type', (input) => {
   const outcomes = [false, true].map((isRestored) => {
     const node = new Replica();
-    node.clusterVersion = EVIDENCE_VERSION;
     node.prepare(input);
     if (isRestored) restore(node.state, node.nowMs, () => undefined);
     node.nowMs += 8 * DAY_MS;
@@ -47,7 +46,6 @@ it.each([
   'after %s (restored: %s), a TCC leaves only its branch without a cancel: %s',
   (action, isRestored, expected) => {
     const node = new Replica();
-    node.clusterVersion = EVIDENCE_VERSION;
     node.prepare(bareInput('g', { type: 'tcc' }));
     for (const [at, cancel] of ['', 'http://app/cancel'].entries()) {
       const registration = { kind: 'tcc', confirm: '', cancel } as const;

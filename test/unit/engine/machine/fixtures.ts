@@ -1,5 +1,6 @@
 // A machine on a plain map, driven through the codec.
 
+import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import type {
   AppliedEntry,
   Command,
@@ -112,7 +113,7 @@ export class Replica {
   term = 1;
   nowMs = START_MS;
   seq = 0;
-  clusterVersion: number | undefined;
+  clusterVersion = CLUSTER_VERSION_MAX;
   clocks: {
     readonly behindMs?: number;
     readonly aheadOfWallMs?: number;

@@ -1,5 +1,6 @@
 // The search by name and label: state/terms.ts TI1, state/terms.ts TI2, and queries/candidates.ts.
 
+import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { bootstrapCluster, Recovery } from '../../../../src/engine/backup/index.ts';
 import { countRecords } from '../../../../src/engine/backup/record-counts.ts';
@@ -20,7 +21,6 @@ import {
   stateKey,
   watermarkOf,
 } from '../../../../src/engine/state/index.ts';
-import { LONG_WORKFLOWS_VERSION } from '../../../../src/engine/transaction/index.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { Disk, sourceOf, TARGET } from '../backup/fixture.ts';
 import { settled, startRestored } from '../backup/restored-replica.ts';
@@ -33,7 +33,6 @@ const named = (name?: string, labels?: Record<string, string>) => ({
 });
 
 class Indexed extends WithHistory {
-  override clusterVersion = LONG_WORKFLOWS_VERSION - 1;
   keyCount = 0;
   readonly reader: StateReader = {
     get: async (key) => getUnexpired(this.state, key),
@@ -57,7 +56,6 @@ class Indexed extends WithHistory {
   }
 
   upgrade(): this {
-    this.clusterVersion = LONG_WORKFLOWS_VERSION;
     return this.expire(0);
   }
 
@@ -254,7 +252,7 @@ it('is started by the leader that is in office when the upgrade is finalized', a
   await settled(clock, new Recovery(replica).release(5_000, { actor: CLUSTER_ACTOR, reason: '' }));
   await settled(clock, new Promise<void>((resolve) => clock.after(3_000, resolve)));
   expect(hasSearchIndex(replica.store.apply)).toBe(false);
-  const finalize = { kind: 'finalize', clusterVersion: LONG_WORKFLOWS_VERSION } as const;
+  const finalize = { kind: 'finalize', clusterVersion: CLUSTER_VERSION_MAX } as const;
   const outcome = await settled(clock, replica.members.change(finalize, 5_000));
   expect(outcome).toMatchObject({ kind: 'done' });
   await settled(clock, new Promise<void>((resolve) => clock.after(3_000, resolve)));

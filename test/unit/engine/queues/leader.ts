@@ -1,7 +1,8 @@
 // A leader with queues, and workers that poll its dispatcher.
 
+import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import type { Poll, Poller, WorkItem } from '../../../../src/engine/queues/index.ts';
-import { QUEUES_VERSION, type WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
+import { type WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { NODE_DEFAULTS, SchedulerNode, saga } from '../../../support/scheduler-node.ts';
 import { bareInput } from '../machine/fixtures.ts';
 
@@ -12,7 +13,7 @@ export class QueueLeader extends SchedulerNode {
 
   constructor(options: ConstructorParameters<typeof SchedulerNode>[0] = {}) {
     super(options);
-    this.configuration.version = QUEUES_VERSION;
+    this.configuration.version = CLUSTER_VERSION_MAX;
     this.lead();
   }
 

@@ -21,12 +21,7 @@ import {
   RESTORE_POINT_KEY,
   restorePointOf,
 } from '../../../../src/engine/state/index.ts';
-import {
-  LONG_WORKFLOWS_VERSION,
-  SENDER,
-  type Transaction,
-  type WorkflowEvent,
-} from '../../../../src/engine/transaction/index.ts';
+import { SENDER, type Transaction, type WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { advanceJob, jobOf, startJob } from '../../../../src/features/jobs/commands.ts';
 import { JOBS_ENGINE } from '../../../../src/features/jobs/engine.ts';
 import { previewJob } from '../../../../src/features/jobs/preview.ts';
@@ -69,7 +64,6 @@ const ORDER = {
 
 /** The backup is from `START_MS`, and is restored three days later. */
 class Restored extends Replica {
-  override clusterVersion = LONG_WORKFLOWS_VERSION;
 
   constructor() {
     super({ features: [JOBS_ENGINE] });
@@ -253,19 +247,6 @@ describe('a single release while cluster time lags', () => {
     });
   });
 
-  it('waits for the cluster time where the lag cannot be stored', () => {
-    const node = lagging(30);
-    node.clusterVersion = LONG_WORKFLOWS_VERSION - 1;
-    const repairContext = {
-      ...repairContextOf(node),
-      behindMs: DAY_MS,
-      clusterVersion: node.clusterVersion,
-    };
-    expect(planRepair(node.get('g'), RELEASE, repairContext)).toMatchObject({
-      kind: 'refused',
-      message: expect.stringContaining('cluster time') as string,
-    });
-  });
 });
 
 it('a child, and a parent whose child is not settled, stay held', () => {

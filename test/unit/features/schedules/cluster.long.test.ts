@@ -2,7 +2,7 @@
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 import {
-  defineWorkflow,
+  createWorkflow,
   fetchHandler,
   type ScheduleOptions,
   scheduledTimeOf,
@@ -74,7 +74,7 @@ it('a nightly payout runs once a day for a year, through daylight saving and an 
   });
   const timeZone = 'Europe/Berlin';
   const local = new Intl.DateTimeFormat('sv', { timeZone, dateStyle: 'short', timeStyle: 'short' });
-  const payout = defineWorkflow({
+  const payout = createWorkflow({
     name: 'payout',
     async run(flow) {
       const payload = { day: local.format(flow.scheduledTime) };
@@ -164,7 +164,7 @@ it.each([
     const cluster = await started();
     const hourMs = await fullHour(cluster);
     const seen = new Set<number>();
-    const slow = defineWorkflow({
+    const slow = createWorkflow({
       name: 'slow',
       async run(flow) {
         seen.add((flow.scheduledTime!.getTime() - hourMs) / HOUR_MS);
@@ -185,7 +185,7 @@ it.each([
 it('a scheduled workflow waits for its concurrency key, and an old worker does not replace it', async () => {
   const cluster = await started();
   const hourMs = await fullHour(cluster);
-  const slow = defineWorkflow({ name: 'slow', run: (flow) => flow.sleep('work', '150m') });
+  const slow = createWorkflow({ name: 'slow', run: (flow) => flow.sleep('work', '150m') });
   const worker = workerOf(cluster, slow);
   await worker.start(slow, undefined, { gid: 'holder', concurrencyKey: 'k' });
   const options = { id: 's', every: '1h', overlap: 'allow_all', concurrencyKey: 'k' } as const;
@@ -255,7 +255,7 @@ describe('a declaration is refused with the cause', () => {
 async function payouts(options: Partial<ScheduleOptions>) {
   const cluster = await started();
   const gids = bankOf(cluster);
-  const payout = defineWorkflow({
+  const payout = createWorkflow({
     name: 'payout',
     gidRetention: '90d',
     async run(flow) {
@@ -310,7 +310,7 @@ describe('OQ13: a queued run', () => {
 
   it('refuses a signal without blaming load', async () => {
     const cluster = await started();
-    const review = defineWorkflow({
+    const review = createWorkflow({
       name: 'review',
       signals: { approval: typed<string>() },
       run: (flow) => flow.waitFor('approval'),
@@ -327,7 +327,7 @@ describe('OQ13: a queued run', () => {
 
   it('gets a signal once it has started', async () => {
     const cluster = await started();
-    const review = defineWorkflow({
+    const review = createWorkflow({
       name: 'review',
       signals: { approval: typed<string>() },
       run: (flow) => flow.waitFor('approval', { timeout: '10s' }),
@@ -408,11 +408,11 @@ it('a backfill does not repeat a run that has failed after its pivot, even once 
 
 it('a run whose gid has no time, and its child, read the time of their trigger', async () => {
   const cluster = await started();
-  const child = defineWorkflow({
+  const child = createWorkflow({
     name: 'child',
     run: (flow) => Promise.resolve(flow.scheduledTime?.getTime()),
   });
-  const parent = defineWorkflow({
+  const parent = createWorkflow({
     name: 'parent',
     run: async (flow) => [
       flow.scheduledTime?.getTime(),

@@ -9,7 +9,6 @@ import {
   RESTORE_POINT_KEY,
   type StateReader,
 } from '../../../../src/engine/state/index.ts';
-import { SCHEDULES_VERSION } from '../../../../src/engine/transaction/index.ts';
 import { advanceSchedules, type Step } from '../../../../src/features/schedules/advance.ts';
 import { occurrencesFrom } from '../../../../src/features/schedules/calendar.ts';
 import {
@@ -65,7 +64,6 @@ export function keyed(concurrencyKey: string, isRefusedIfHeld?: true): Partial<D
 
 /** Its schedule runs every hour, and `START_MS` is hour 0. */
 export class ScheduledReplica extends Replica {
-  override clusterVersion = SCHEDULES_VERSION;
 
   constructor() {
     super({ features: [SCHEDULES_MACHINE] });

@@ -2,13 +2,11 @@
 
 import { expect, it } from 'vitest';
 import { RUN_NOT_STARTED } from '../../../../src/engine/execution/index.ts';
-import { DERIVED_GIDS_VERSION } from '../../../../src/engine/transaction/index.ts';
 import { triggerSchedule } from '../../../../src/features/schedules/commands.ts';
 import { declarationOf, ID, ScheduledReplica } from './fixture.ts';
 
 function queuedWorkflow() {
   const node = new ScheduledReplica();
-  node.clusterVersion = DERIVED_GIDS_VERSION;
   const { template } = declarationOf();
   node.declare({
     type: 'workflow',

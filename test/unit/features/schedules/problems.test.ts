@@ -2,7 +2,6 @@
 
 import { expect, it } from 'vitest';
 import { changeToken } from '../../../../src/engine/authorization/index.ts';
-import { SCHEDULE_LOSSES_VERSION } from '../../../../src/engine/transaction/index.ts';
 import {
   acknowledgeSchedule,
   type Declaration,
@@ -20,7 +19,6 @@ const YEARLY = { spec: { everyMs: 366 * DAY_MS, offsetMs: 0 } };
 
 function declared(more: Partial<Declaration> = {}) {
   const node = new ScheduledReplica();
-  node.clusterVersion = SCHEDULE_LOSSES_VERSION;
   node.declare({ hasStableGids: true, ...more });
   return {
     node,

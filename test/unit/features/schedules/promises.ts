@@ -8,7 +8,7 @@
 //   QUIET    No other schedule fails it.
 
 import { changeToken } from '../../../../src/engine/authorization/index.ts';
-import { isFinal, SCHEDULE_LOSSES_VERSION } from '../../../../src/engine/transaction/index.ts';
+import { isFinal } from '../../../../src/engine/transaction/index.ts';
 import {
   acknowledgeSchedule,
   backfillSchedule,
@@ -104,7 +104,6 @@ class Story {
 
   async run(): Promise<void> {
     const node = this.#node;
-    node.clusterVersion = SCHEDULE_LOSSES_VERSION;
     node.declare(this.#declaration);
     while (node.nowMs < START_MS + 2 * DAY_MS) {
       node.nowMs += TICK_MS - (node.nowMs % TICK_MS);

@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-import { DERIVED_GIDS_VERSION } from '../../../../src/engine/transaction/index.ts';
 import {
   type Declaration,
   pauseSchedule,
@@ -13,7 +12,6 @@ const GID = `${ID}@trigger-a`;
 
 function declared(more: Partial<Declaration> = {}) {
   const node = new ScheduledReplica();
-  node.clusterVersion = DERIVED_GIDS_VERSION;
   node.declare({ hasStableGids: true, ...more });
   const trigger = (hash = 'a') => node.propose(triggerSchedule, { id: ID, requestId: hash, hash });
   return { node, trigger };

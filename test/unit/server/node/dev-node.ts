@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
-import { DtmClient, type Workflow } from '../../../../src/client/index.ts';
+import { type AssentClient, createClient, type Workflow } from '../../../../src/client/index.ts';
 import { type Config, loadConfig } from '../../../../src/server/config/index.ts';
 import { devDefaults, prepareDevData } from '../../../../src/server/node/dev.ts';
 import { Node } from '../../../../src/server/node/node.ts';
@@ -66,7 +66,7 @@ export async function startDevNode(skipsTime: boolean, more: Record<string, stri
     const body = (await response.json().catch(() => ({}))) as Record<string, unknown>;
     return { status: response.status, header: response.headers.get('assent-code'), body };
   };
-  return { node, config, folder, url, ask, client: new DtmClient({ endpoints: [url] }) };
+  return { node, config, folder, url, ask, client: createClient({ endpoints: [url] }) };
 }
 
 /** Returns its URL. */
@@ -80,7 +80,7 @@ export async function serve(listener: RequestListener): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-export async function startWorker(client: DtmClient, workflows: readonly Workflow[]) {
+export async function startWorker(client: AssentClient, workflows: readonly Workflow[]) {
   const callback = await serve((request, response) => {
     void worker
       .serveCallback(request.url ?? '')

@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { decodeJwt } from 'jose';
 import { describe, expect, it } from 'vitest';
-import { defineWorkflow, typed } from '../../../../src/client/index.ts';
+import { createWorkflow, typed } from '../../../../src/client/index.ts';
 import { parseCommandLine } from '../../../../src/server/node/command-line.ts';
 import { runDataCommand } from '../../../../src/server/node/data/index.ts';
 import { assent } from '../../../support/command.ts';
@@ -29,7 +29,7 @@ describe('a skip', () => {
   it('TS2, TS3: takes a loop through each of its sleeps, and responds after the effects', async () => {
     const { client, skip, ask } = await start();
     const chargedAt: number[] = [];
-    const subscription = defineWorkflow({
+    const subscription = createWorkflow({
       name: 'subscription',
       async run(flow) {
         for (let month = 0; month < 4; month += 1) {
@@ -59,7 +59,7 @@ describe('a skip', () => {
     const held = new Promise<void>((resolve) => {
       release = resolve;
     });
-    const slow = defineWorkflow({
+    const slow = createWorkflow({
       name: 'slow',
       run: (flow) =>
         flow.step('charge', () => {
@@ -101,7 +101,7 @@ describe('a skip', () => {
 
   it('moves flow.now() at a start and after a signal, so dates lie ahead', async () => {
     const { client, skip } = await start();
-    const trial = defineWorkflow({
+    const trial = createWorkflow({
       name: 'trial',
       signals: { begin: typed<null>() },
       async run(flow) {
@@ -132,7 +132,7 @@ describe('a skip', () => {
       response.writeHead(503).end();
     });
     const retry = { initialInterval: '9h', backoffCoefficient: 1 } as const;
-    const pay = defineWorkflow({
+    const pay = createWorkflow({
       name: 'pay',
       run: (flow) => flow.call('charge', { url, idempotency: 'key', retry }),
     });
@@ -160,7 +160,7 @@ describe('a skip', () => {
 
   it('lets a retention that was set delete a workflow', async () => {
     const { client, skip, ask } = await start({ 'retention.finishedMs': '1d' });
-    const empty = defineWorkflow({ name: 'empty', run: () => Promise.resolve() });
+    const empty = createWorkflow({ name: 'empty', run: () => Promise.resolve() });
     await (await startWorker(client, [empty])).start(empty, undefined, { gid: 'g' });
     await skip(2 * DAY_MS);
     await expect.poll(async () => (await ask('/api/dtmsvr/queryWorkflow?gid=g')).status).toBe(500);

@@ -1,11 +1,11 @@
 // Only real sockets can refuse a connection.
 
 import { expect, it } from 'vitest';
-import { DtmClient } from '../../../../src/client/index.ts';
+import { createClient } from '../../../../src/client/index.ts';
 import { startDevNode } from '../node/dev-node.ts';
 
 it('a pivot whose connections are refused was never sent, so its saga rolls back', async () => {
-  const client = new DtmClient({ endpoints: [(await startDevNode(false)).url] });
+  const client = createClient({ endpoints: [(await startDevNode(false)).url] });
   const kinds = [{}, { barrier: true }, { idempotency: 'key' }] as const;
   for (const [at, kind] of kinds.entries()) {
     const pivot = {

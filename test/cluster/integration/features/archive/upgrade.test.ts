@@ -5,11 +5,11 @@ import { expect, it } from 'vitest';
 import { v1At } from '../../../../support/v1.ts';
 import { RECIPIENT } from '../../../../unit/engine/backup/keys.ts';
 import { destinationFolder, filesIn } from '../../../../unit/features/archive/helpers.ts';
-import { openRecorded } from '../../lib/recorded-data.ts';
+import { CONFIG, openUnfinalized } from '../../lib/recorded-data.ts';
 
 it('scheduled backups wait until the upgrade is finalized, and then begin by themselves', async () => {
   const folder = destinationFolder();
-  const { node } = await openRecorded('0.6.0', [`backup: { destination: "${folder}" }`]);
+  const { node } = await openUnfinalized('0.6.0', `${CONFIG}\nbackup: { destination: "${folder}" }`);
   const v1 = v1At(node.node(1).url);
   expect([(await v1('GET /v1/backup/status')).hold, readdirSync(folder)]).toEqual(['upgrade', []]);
 
@@ -17,10 +17,3 @@ it('scheduled backups wait until the upgrade is finalized, and then begin by the
   await expect.poll(() => filesIn(folder, '.backup')).not.toEqual([]);
 });
 
-it('recipients are refused while a leader that would write plaintext can still come back', async () => {
-  const v1 = v1At((await openRecorded('0.11.0')).node.node(1).url);
-  const set = () => v1('POST /v1/settings', { values: { 'backup.recipients': RECIPIENT } });
-  await expect(set()).rejects.toThrow('backup.recipients needs cluster version 7');
-  await v1('POST /v1/upgrade/finalize', {});
-  expect((await set()).changes).toHaveLength(1);
-});

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { defineWorkflow, WorkflowNotFoundError } from '../../../../../src/client/index.ts';
+import { createWorkflow, WorkflowNotFoundError } from '../../../../../src/client/index.ts';
 import { SUBCODES } from '../../../../../src/server/listener/subcodes.ts';
 import { serve, startDevNode } from '../../node/dev-node.ts';
 
@@ -43,7 +43,7 @@ it('an unknown gid has a code, and keeps what released clients know it by', asyn
     header: 'INVALID_REQUEST',
     body: { message: 'no TransGlobal with gid: nobody found', code: 'NOT_FOUND' },
   });
-  const order = defineWorkflow({ name: 'order', run: () => Promise.resolve() });
+  const order = createWorkflow({ name: 'order', run: () => Promise.resolve() });
   await expect(client.workflow(order, 'nobody').status()).rejects.toThrow(WorkflowNotFoundError);
 });
 

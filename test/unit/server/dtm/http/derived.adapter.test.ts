@@ -1,7 +1,7 @@
 // What a node derives for its SDKs. The TypeScript client has the same rules for older nodes.
 
 import { describe, expect, it } from 'vitest';
-import { defineWorkflow } from '../../../../../src/client/index.ts';
+import { createWorkflow } from '../../../../../src/client/index.ts';
 import { WorkflowFailedError } from '../../../../../src/client/typed-workflows/errors.ts';
 import { childStep } from '../../../../../src/client/typed-workflows/steps/children.ts';
 import { failureView } from '../../../../../src/server/dtm/http/typed-workflows/failure-view.ts';
@@ -32,7 +32,7 @@ describe('the node and the client agree', () => {
   it.each(['order-7', 'g'.repeat(128), `${'g'.repeat(94)}😀${'g'.repeat(30)}`])(
     'on the gids of the children of %s',
     (gid) => {
-      const workflow = defineWorkflow({ name: 'w', run: () => Promise.resolve() });
+      const workflow = createWorkflow({ name: 'w', run: () => Promise.resolve() });
       for (const generation of [undefined, 2]) {
         const parent = { workflow, gid, generation: generation ?? 1 };
         expect(childStep(parent, 'pay', workflow, '', {}).begin).toMatchObject({

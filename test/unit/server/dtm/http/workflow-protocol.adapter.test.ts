@@ -5,8 +5,8 @@ import type { ServerResponse } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { describe, expect, it } from 'vitest';
 import {
-  DtmClient,
-  defineWorkflow,
+  createClient,
+  createWorkflow,
   FailureError,
   repeatable,
   stepName,
@@ -98,7 +98,7 @@ describe('docs/workflow-protocol.md', () => {
       /`(\S[^`]*)` \| `([^`]+)` \|$/gm,
     );
     const vectors = Array.from(rows, ([, given = '', result]) => ({ given, result }));
-    const workflow = defineWorkflow({ name: 'order', run: () => Promise.resolve() });
+    const workflow = createWorkflow({ name: 'order', run: () => Promise.resolve() });
     const call = { url: 'http://shop/charge?token=1', payload: { amount: 30 } };
     const clock = new ReplayClock(new Journal(), Date.now);
     clock.noteDelivered('charge');
@@ -128,7 +128,7 @@ async function recorded(node: string) {
     };
     pass().catch(() => outgoing.destroy());
   });
-  return { exchanges, client: new DtmClient({ endpoints: [url] }) };
+  return { exchanges, client: createClient({ endpoints: [url] }) };
 }
 
 it('the schemas cover the exchanges of a worker that sends every event', async () => {
@@ -147,11 +147,11 @@ it('the schemas cover the exchanges of a worker that sends every event', async (
   const fail = (): never => {
     throw new Error('down');
   };
-  const item = defineWorkflow({
+  const item = createWorkflow({
     name: 'item',
     run: (_flow, input: number) => Promise.resolve(input),
   });
-  const everything = defineWorkflow({
+  const everything = createWorkflow({
     name: 'everything',
     timeout: '30d',
     retryInterval: '2s',

@@ -1,0 +1,66 @@
+// Until an upgrade is finalized, a node of the previous release may lead again. It must understand every
+// wait that today's leader has stored.
+
+import { expect, it, onTestFinished } from 'vitest';
+import { previousRelease } from '../../../support/releases.ts';
+import { v1At } from '../../../support/v1.ts';
+import { Participant } from '../lib/participant.ts';
+import { HANGS_AFTER_MS, ScriptCluster } from '../lib/script-cluster.ts';
+
+it('no wait ends, and no parked call is sent again', { timeout: HANGS_AFTER_MS }, async () => {
+  const cluster = await ScriptCluster.create({ ASSENT_RAFT__ELECTION_TIMEOUT_MS: '3000' });
+  onTestFinished(() => cluster.destroy(), HANGS_AFTER_MS);
+  const service = await Participant.start();
+  onTestFinished(() => service.stop());
+  const previous = previousRelease();
+  await cluster.run(`ASSENT_BUILD=${previous} cluster/up.sh && cluster/upgrade.sh`);
+  const url = `http://127.0.0.1:${cluster.basePort}`;
+  const v1 = v1At(url);
+  const submit = async (gid: string, step: object, options: object, more = {}): Promise<void> => {
+    const branch_headers = { 'Assent-Options': JSON.stringify(options) };
+    const saga = { gid, trans_type: 'saga', steps: [step], payloads: ['{}'], retry_interval: 1 };
+    const body = JSON.stringify({ ...saga, branch_headers, ...more });
+    const response = await fetch(`${url}/api/dtmsvr/submit`, { method: 'POST', body });
+    expect(await response.text()).toContain('SUCCESS');
+  };
+  const statusOf = async (gid: string) => (await v1('GET /v1/transactions/{gid}', { gid })).status;
+  const waits = () =>
+    Promise.all(
+      ['unproven', 'unmarked', 'unresolved', 'waiter'].map(async (gid) => {
+        const { obstacle } = await v1('GET /v1/transactions/{gid}/explanation', { gid });
+        return [await statusOf(gid), obstacle?.errorKind, obstacle?.nextTryMs];
+      }),
+    );
+
+  const key = { concurrency_key: 'account' };
+  const unproven = (gid: string) => ({ action: service.on(gid, { status: 200, body: 'OK' }) });
+  await submit('unproven', unproven('unproven'), { defaults: '1.0', require_receipt: true, ...key });
+  await submit('unmarked', unproven('unmarked'), { require_receipt: true });
+  const pivot = { action: service.on('unresolved', { status: 504, body: '' }), pivot: true };
+  await submit('unresolved', pivot, {});
+  await submit('waiter', { action: '' }, key);
+  await expect.poll(waits).toMatchObject([
+    ['submitted', 'no_receipt', null],
+    ['submitted', 'no_receipt', null],
+    ['submitted', expect.any(String), null],
+    expect.anything(),
+  ]);
+  const stored = await waits();
+
+  for (const [build, gid] of [
+    [previous, 'before'],
+    ['checkout', 'after'],
+  ] as const) {
+    await cluster.run(`cluster/upgrade.sh ${build}`);
+    // The leader has loaded what is due by the time that it retries this saga.
+    await submit(gid, { action: service.on(gid, { status: 503, body: '' }, { status: 200, body: '' }) }, {});
+    await expect.poll(() => statusOf(gid)).toBe('succeed');
+    expect(await waits(), build).toEqual(stored);
+  }
+
+  await v1('POST /v1/upgrade/finalize');
+  const step = { gid: 'unproven', branchId: '01', op: 'action', reason: 'it has run' } as const;
+  await v1('POST /v1/transactions/{gid}/resolve-branch', { ...step, outcome: 'succeeded' });
+  await expect.poll(() => statusOf('waiter')).toBe('succeed');
+  expect(['unproven', 'unmarked', 'unresolved'].map((gid) => service.callsOf(gid).length)).toEqual([1, 1, 1]);
+});
