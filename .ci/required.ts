@@ -17,7 +17,11 @@ export const PYTHON: More = {
 const SAMPLE = { ASSENT_VARIANTS: 'sample' };
 
 /** The clients never pause, so they take both cores. The tag `smoke` selects the upgrade and its audit. */
-export const UNDER_LOAD = { needs: ['build', 'previous-release'], node: 24, load: 'alone' } as const;
+export const UNDER_LOAD = {
+  needs: ['build', 'previous-release'],
+  node: 24,
+  load: 'alone',
+} as const;
 
 export const REQUIRED: readonly Suite[] = [
   {

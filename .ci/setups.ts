@@ -134,7 +134,11 @@ function goModules(name: string, ...modules: readonly string[]): Setup {
 
 function previousBuild(cache: string): Setup {
   const version = previousRelease();
-  const pins = [commitOf(version), read('cluster/build.sh'), read('node_modules/typescript/package.json')];
+  const pins = [
+    commitOf(version),
+    read('cluster/build.sh'),
+    read('node_modules/typescript/package.json'),
+  ];
   return {
     name: 'previous-release',
     network: 'noPorts',

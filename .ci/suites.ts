@@ -30,7 +30,6 @@ function withReleasePart(suite: Suite, seconds: number): readonly Suite[] {
   return [suite, { ...suite, ...part, tag: 'release', isForRelease: true }];
 }
 
-
 export const SUITES: readonly Suite[] = [
   ...REQUIRED.map((suite) => ({ ...suite, isRequired: true })),
   integration('protocol', 110, 'protocol/', { load: 'waiting' }),
@@ -100,7 +99,18 @@ export const SUITES: readonly Suite[] = [
       `npm run --silent test:python-sdk -- -k 'test_host or test_readme'`,
     ].join(' && '),
     env: { ...LONG_TIMEOUTS, ASSENT_RELEASE: previousRelease() },
-    needs: ['build', 'debian', 'database-servers', 'helm', 'host-packages', 'orm-packages', 'go-drivers', 'go-wallet', 'java-libraries', 'python-packages'],
+    needs: [
+      'build',
+      'debian',
+      'database-servers',
+      'helm',
+      'host-packages',
+      'orm-packages',
+      'go-drivers',
+      'go-wallet',
+      'java-libraries',
+      'python-packages',
+    ],
     network: 'host',
     coveredBy: 'host',
   },

@@ -1,11 +1,11 @@
 // With ASSENT_RELEASE=VERSION, tests run that release's programs, unchanged, on today's SDK.
 
-import { type Block, blocksIn } from './manual.ts';
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll } from 'vitest';
+import { type Block, blocksIn } from './manual.ts';
 import { commitOf } from './releases.ts';
 
 const ROOT = join(import.meta.dirname, '../..');

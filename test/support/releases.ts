@@ -1,8 +1,8 @@
 // The earlier releases, which docs/internals/formats.md lists with the newest first.
 
-import { CLUSTER_VERSION_MIN } from '../../src/raft/index.ts';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { CLUSTER_VERSION_MIN } from '../../src/raft/index.ts';
 
 const PAGE = 'docs/internals/formats.md';
 const ROW = /^\| (\d+\.\d+\.\d\S*) \| [\d-]+ \| (?:(\d+) )?\| ([0-9a-f]+) \|$/gm;
@@ -16,7 +16,6 @@ interface Release {
 
 const read = (name: string): string =>
   readFileSync(join(import.meta.dirname, '../..', name), 'utf8');
-
 
 function newest(what: string, fits: (release: Release) => boolean): Release {
   const found = [...read(PAGE).matchAll(ROW)]
@@ -36,5 +35,8 @@ export function commitOf(version: string): string {
 
 /** The only release from which a rolling upgrade is possible. */
 export function previousRelease(): string {
-  return newest('earlier cluster version', ({ clusterVersion }) => clusterVersion === CLUSTER_VERSION_MIN).version;
+  return newest(
+    'earlier cluster version',
+    ({ clusterVersion }) => clusterVersion === CLUSTER_VERSION_MIN,
+  ).version;
 }

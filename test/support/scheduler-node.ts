@@ -1,7 +1,6 @@
 // A leader without a cluster: the real machine, patterns and scheduler on a manual clock, a sorted
 // map as state, a log that commits after a fixed time, and participants that answer as scripted.
 
-import { CLUSTER_VERSION_MAX } from '../../src/raft/index.ts';
 import { createRequire } from 'node:module';
 import type sortedBtree from 'sorted-btree';
 import type { TargetChange } from '../../src/engine/admin/index.ts';
@@ -44,6 +43,7 @@ import type {
   TransactionInput,
 } from '../../src/engine/transaction/index.ts';
 import type { ClockSkew } from '../../src/raft/index.ts';
+import { CLUSTER_VERSION_MAX } from '../../src/raft/index.ts';
 import { moveIndexKeys } from './index-keys.ts';
 import { SILENT } from './raft-memory.ts';
 import { ManualClock, seededRandom } from './scheduler-clock.ts';

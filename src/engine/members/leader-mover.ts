@@ -6,7 +6,7 @@ import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { isJoint, type LogIndex, type NodeId, type RaftNode } from '../../raft/index.ts';
 import { recordLeaderMove, whyTransferMustWait } from '../admin/index.ts';
 import { CLUSTER_ACTOR } from '../commands/index.ts';
-import { type Admin, type PeerRpc } from '../operations/index.ts';
+import type { Admin, PeerRpc } from '../operations/index.ts';
 import {
   type Candidacy,
   type Candidate,

@@ -7,7 +7,7 @@ import type { Actor, AdminRefusal } from '../commands/index.ts';
 import type { ReadableState } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
 import { notFinalized } from '../transaction/index.ts';
-import { type LocalCoordinator } from './coordinator.ts';
+import type { LocalCoordinator } from './coordinator.ts';
 import type { RefusalCode } from './types.ts';
 
 export type ProposalOutcome<Result> =

@@ -73,7 +73,7 @@ export interface TransactionOptions {
   readonly subscribedBy?: readonly (readonly [principal: string, rows: readonly number[]])[];
 }
 
-/** The release whose safe behaviours a client has chosen (docs/reference/defaults.md). */
+/** Marks the requests of Assent's SDKs. Those of dtm's clients keep dtm's behaviour. */
 export type Defaults = '1.0';
 
 /**

@@ -36,7 +36,7 @@ import {
   type ReadableState,
   restorePointOf,
 } from '../../engine/state/index.ts';
-import { type Transaction } from '../../engine/transaction/index.ts';
+import type { Transaction } from '../../engine/transaction/index.ts';
 import { JOB_MEMBERS, type JobMembers, membershipOf } from './members.ts';
 import { type JobWork, planJob } from './plan.ts';
 

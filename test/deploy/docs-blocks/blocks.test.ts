@@ -1,11 +1,11 @@
 // The manual's blocks as they stand, each with its compiler or program. `-t go` runs one check.
 
-import { blocksInRelease, RELEASE } from '../../support/released-programs.ts';
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { blocksIn, type Check, checkOf, manualBlocks } from '../../support/manual.ts';
+import { blocksInRelease, RELEASE } from '../../support/released-programs.ts';
 import { checkJson, checkNginx, checkYaml } from './configuration.ts';
 import { checkFeature } from './feature.ts';
 import { checkGo } from './go.ts';

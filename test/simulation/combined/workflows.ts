@@ -2,9 +2,9 @@
 
 import type { Schema } from '../../../src/client/core/schema.ts';
 import {
+  type AssentClient,
   type Branch,
   createWorkflow,
-  type AssentClient,
   FailureError,
   type Flow,
   repeatable,

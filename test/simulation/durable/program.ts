@@ -100,7 +100,12 @@ export class Program<Input> {
       },
     };
     this.client = new AssentClient(
-      { endpoints, attemptTimeoutMs: 9_000, totalTimeoutMs: 12_000, withoutReceipts: [this.#application.serviceUrl] },
+      {
+        endpoints,
+        attemptTimeoutMs: 9_000,
+        totalTimeoutMs: 12_000,
+        withoutReceipts: [this.#application.serviceUrl],
+      },
       {
         clock,
         transport: (request) => this.#send(request),

@@ -27,8 +27,8 @@ export const COMBINED_MUTANTS: readonly Mutant[] = [
   }),
   mutant('continuationDropsProgress', 'continue-as-new forgets the progress', 130, {
     file: 'engine/execution/typed-workflows/continuation.ts',
-    replace: '...definition.options.extensions, continuation }',
-    by: '...definition.options.extensions, continuation, progress: undefined }',
+    replace: '{ ...definition.options, extensions }',
+    by: '{ ...definition.options, extensions: { ...extensions, progress: undefined } }',
   }),
   mutant('startDropsSignal', 'a signal-with-start only starts the workflow (SW1)', 5, {
     file: 'engine/execution/typed-workflows/signal-with-start.ts',

@@ -9,7 +9,11 @@ export const COPY_MUTANTS: readonly Mutant[] = [
     what: 'a leader begins no quarantine, although a quorum of the nodes are copies',
     knownSeed: 1,
     edits: [
-      { file: 'engine/replica/copies.ts', replace: 'if (!needsQuarantine) {', by: 'if (true) {' },
+      {
+        file: 'engine/replica/copies.ts',
+        replace: '!areQuorum([...this.#reports.values()], configuration)',
+        by: 'true',
+      },
     ],
   },
   {

@@ -8,7 +8,7 @@ const TIMERS = 'engine/execution/typed-workflows/timers.ts';
 const SIGNAL = 'engine/execution/typed-workflows/signal.ts';
 const PATTERN = 'engine/patterns/typed-workflows/pattern.ts';
 const JOURNAL = 'engine/patterns/typed-workflows/journal.ts';
-const INSERTIONS = 'client/legacy/lenient/insertions.ts';
+const INSERTIONS = 'client/typed-workflows/replay/lookahead/insertions.ts';
 const REPLAYER = 'client/typed-workflows/replay/replayer.ts';
 const IF_RUNNING = 'return isRunning(draft.state) ? recordProgress';
 
@@ -188,7 +188,13 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     what: 'a strict workflow runs an inserted step for past iterations',
     testFile: DEPLOYS_TEST,
     testName: 'stops a strict workflow',
-    edits: [{ file: REPLAYER, replace: 'this.workflow.strict === true ||', by: '' }],
+    edits: [
+      {
+        file: 'client/typed-workflows/replay/changes.ts',
+        replace: 'insertedStepProblem(workflow, step, unreached[0])',
+        by: 'undefined',
+      },
+    ],
   },
   {
     name: 'patchChangesValue',
@@ -204,26 +210,6 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     ],
   },
   {
-    name: 'patchIsNotStrict',
-    what: 'a worker with a patch repeats the work of one without it',
-    testFile: DEPLOYS_TEST,
-    testName: 'stops a worker that still has it',
-    edits: [{ file: REPLAYER, replace: '|| this.#patches.size > 0', by: '' }],
-  },
-  {
-    name: 'markerIsNotStrict',
-    what: 'after the rollback of a deploy, a step that its patch dropped runs late',
-    testFile: DEPLOYS_TEST,
-    testName: 'instead of running a step that it drops',
-    edits: [
-      {
-        file: REPLAYER,
-        replace: '[...this.journal.recorded.values()].some(isMarker)',
-        by: 'false',
-      },
-    ],
-  },
-  {
     name: 'lookaheadClearsAll',
     what: 'one lookahead clears new steps that were not on its path',
     testFile: DEPLOYS_TEST,
@@ -233,19 +219,6 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
         file: INSERTIONS,
         replace: 'added.every((name) => this.#inserted.has(name))',
         by: 'this.#inserted.size > 0',
-      },
-    ],
-  },
-  {
-    name: 'unreachedStepPasses',
-    what: 'a new step runs although no replay has reached the recorded one',
-    testFile: 'unit/client/typed-workflows/renames.test.ts',
-    testName: 'takes no text in the source',
-    edits: [
-      {
-        file: 'client/legacy/lenient/lookahead.ts',
-        replace: '(row === unreached[0] && !isAllowed)',
-        by: 'false',
       },
     ],
   },

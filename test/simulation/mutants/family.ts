@@ -190,22 +190,22 @@ export const FAMILY_GUARD_MUTANTS: readonly GuardMutant[] = [
     'renameHidesBehindOldName',
     'a renamed step runs again if its old name is still in the code',
     ['renames', 'although the old name is still in the code'],
-    [
-      'client/legacy/lenient/lookahead.ts',
-      'bypassed.has(row) || (row === unreached[0] && !isAllowed)',
-      'false',
-    ],
+    ['client/typed-workflows/replay/lookahead/lookahead.ts', 'bypassed.has(row)', 'false'],
   ),
   guard(
     'insertionTakenForRename',
     'an inserted step whose result the function checks stops the workflow',
     ['renames', 'must have a certain value'],
     [
-      'client/legacy/lenient/lookahead.ts',
+      'client/typed-workflows/replay/lookahead/lookahead.ts',
       'placeholdersOf(workflow, likelyResults)',
       '[{ risk: {} }]',
     ],
-    ['client/legacy/lenient/lookahead.ts', 'replay.isComplete && !isEarlyExit', 'true'],
+    [
+      'client/typed-workflows/replay/lookahead/lookahead.ts',
+      'replay.isComplete && !isEarlyExit',
+      'true',
+    ],
   ),
   guard(
     'lostWaitSwallowsSignal',

@@ -38,7 +38,7 @@ export const GUARD_MUTANTS: readonly GuardMutant[] = [
     edits: [
       {
         file: 'engine/backup/recovery.ts',
-        replace: 'this.#canHold ? await this.#holdUncertain(requester) : undefined',
+        replace: 'await this.#holdUncertain(requester)',
         by: 'undefined',
       },
     ],

@@ -43,19 +43,6 @@ export const OPERATING_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
-    name: 'askOldNode',
-    level: 'cluster',
-    what: 'a node with the old program is sent a question that it cannot read',
-    knownSeed: 7,
-    edits: [
-      {
-        file: 'engine/operations/peer-rpc.ts',
-        replace: '(forward.clusterVersionMaxOf(id) ?? 0) < RPC_VERSION',
-        by: 'false',
-      },
-    ],
-  },
-  {
     name: 'retainFromCreation',
     level: 'cluster',
     what: 'retention counts from the beginning of a transaction, not from its end',

@@ -63,7 +63,7 @@ export const TARGET_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/alerts/manager.ts',
-        replace: '!isAvailable || !this.#unrecorded.has(alert.id)',
+        replace: '!this.#unrecorded.has(alert.id)',
         by: 'true',
       },
     ],

@@ -16,15 +16,9 @@ const DESIRED: DesiredState = {
 const podsOf = (states: string) =>
   states.split('').map((state, ordinal) => ({ ordinal, isReady: state === '+' }));
 
-function step(
-  states: string,
-  desired: Partial<DesiredState> = {},
-  declared = states.length,
-  version = 7,
-) {
+function step(states: string, desired: Partial<DesiredState> = {}, declared = states.length) {
   const pods = podsOf(states);
   return nextStep({ ...DESIRED, ...desired }, pods, {
-    clusterVersion: version,
     tolerance: pods.filter(({ isReady }) => isReady).length - Math.floor(pods.length / 2) - 1,
     members: pods.map(({ ordinal, isReady }) => ({
       address: ADDRESSES[ordinal]!,
@@ -75,7 +69,7 @@ describe('a rollout', () => {
       role: 'voter',
       state,
     }));
-    const cluster = { clusterVersion: 7, tolerance: 0, members, declared: [] };
+    const cluster = { tolerance: 0, members, declared: [] };
     expect(nextStep(DESIRED, podsOf('+++'), cluster).kind).toBe('wait');
     expect(
       nextStep(DESIRED, podsOf('++-'), { ...cluster, members: members.slice(0, 2) }).kind,
@@ -85,7 +79,7 @@ describe('a rollout', () => {
   it('waits for a pod that is terminating, although its member is still healthy', () => {
     const declared = ADDRESSES.slice(0, 3);
     const members = declared.map((address) => ({ address, role: 'voter', state: 'well' }));
-    const cluster = { clusterVersion: 7, tolerance: 1, members, declared };
+    const cluster = { tolerance: 1, members, declared };
     expect(nextStep(DESIRED, podsOf('-++'), cluster).kind).toBe('wait');
     expect(nextStep(DESIRED, podsOf('++-'), cluster).kind).toBe('proceed');
   });
@@ -105,10 +99,9 @@ describe('the list', () => {
     expect([step('+++', { replicas: 5 }), step('+++--')]).toEqual(['declare', 'declare']);
   });
 
-  it('is declared or deleted only on request, and only after the upgrade is finalized', () => {
+  it('is declared or deleted only on request', () => {
     expect(step('+++', { replicas: 5 }, 0)).toBe('proceed');
     expect(step('+++', { manage: true }, 0)).toBe('declare');
-    expect(step('+++', { manage: true }, 0, 6)).toBe('refuse');
     expect(step('+++', { manage: false })).toBe('unmanage');
   });
 });

@@ -1,12 +1,15 @@
 // What the responses of real gateways and searches prove (docs/reference/extensions.md §15.2).
 
-import { CLUSTER_VERSION_MAX } from '../../../src/raft/index.ts';
 import { expect, it } from 'vitest';
-import { VERSION_GATES } from '../../../src/engine/operations/version-gates.ts';
 import { providerRequestOf } from '../../../src/engine/patterns/index.ts';
-import { isListedResponse, type LookupRule, lookupVerdict, type ProviderCall, withKeyFilledIn } from '../../../src/engine/transaction/index.ts';
-import { DEFAULTS, Replica } from './machine/fixtures.ts';
-import { KEYED, keyedInput, keyedStep } from './machine/keyed-fixtures.ts';
+import {
+  isListedResponse,
+  type LookupRule,
+  lookupVerdict,
+  withKeyFilledIn,
+} from '../../../src/engine/transaction/index.ts';
+import { Replica } from './machine/fixtures.ts';
+import { KEYED, keyedInput } from './machine/keyed-fixtures.ts';
 
 it.each([
   '',
@@ -98,22 +101,6 @@ it('IK5: a call that an older node has accepted keeps its placeholder', () => {
   const stored = node.get('g');
   const { body } = providerRequestOf(stored, 1, stored.state.branches[1]!.key!.call);
   expect(Buffer.from(body).toString()).toBe(payload);
-});
-
-it.each<[ProviderCall, boolean]>([
-  [{ lookup: { url: 'http://pay' } }, false],
-  [{ lookup: { url: 'http://pay', rule: { result: '/0' } } }, true],
-  [{ alreadyUndone: [404] }, true],
-  [{ isKeyInBody: true }, true],
-])('%j needs cluster version 14: %s', (call, isGated) => {
-  const gates = VERSION_GATES.filter(({ version }) => version === CLUSTER_VERSION_MAX);
-  const checkpoint = { run: 'r', seq: 1, known: 0, events: [keyedStep('pay', call)] };
-  const transaction = keyedInput([{ ...KEYED, compensateProvider: call }]);
-  for (const request of [
-    { kind: 'submit', transaction, defaults: DEFAULTS },
-    { kind: 'changeWorkflow', gid: 'g', change: { checkpoint }, rowsMax: 100 },
-  ] as const)
-    expect(gates.some(({ isUsedBy }) => isUsedBy(request))).toBe(isGated);
 });
 
 it.each([

@@ -182,52 +182,8 @@ describe("Go's spelling of flags", () => {
   });
 });
 
-describe('deprecated settings', () => {
-  const grpcTls =
-    'api:\n  grpcTlsCertificatesFile: c\n  grpcTlsPrivateKeyFile: k\n  grpcTlsClientAuthoritiesFile: a\n';
-
-  it('set their successors', () => {
-    const { config, warnings } = load({
-      yaml: grpcTls,
-      environment: { ASSENT_API__STEPS_MAX: '50' },
-    });
-    expect(config.tls).toMatchObject({
-      certificatesFile: 'c',
-      privateKeyFile: 'k',
-      clientAuthoritiesFile: 'a',
-      clientCertificates: 'required',
-      apis: 'grpc',
-    });
-    expect([config.transactions.rowsMax, warnings.length]).toEqual([100, 4]);
-  });
-
-  it('never take TLS from an HTTP API that is given a certificate', () => {
-    expect(load({ yaml: grpcTls, flags: { 'tls.certificatesFile': 'new' } }).config.tls.apis).toBe(
-      'both',
-    );
-    expect(load({ yaml: grpcTls, flags: { 'tls.apis': 'both' } }).config.tls.apis).toBe('both');
-    const leftover = { ASSENT_API__GRPC_TLS_CERTIFICATES_FILE: 'c' };
-    const yaml = 'tls: { certificatesFile: c, privateKeyFile: k }';
-    expect(load({ yaml, environment: leftover }).config.tls.apis).toBe('both');
-    const empty = { 'api.grpcTlsCertificatesFile': '' };
-    expect(
-      load({ yaml: 'tls: { certificatesFile: c, privateKeyFile: k }', flags: empty }).config.tls,
-    ).toMatchObject({ certificatesFile: 'c', apis: 'both' });
-  });
-
-  it('only warn if they have none', () => {
-    const flags = { 'alerts.queueMax': '5', 'participants.grpcServiceConfig': '{}' };
-    const { origins, warnings } = load({ flags });
-    expect([origins.size, warnings]).toEqual([
-      0,
-      Array(2).fill(expect.stringContaining('no effect')),
-    ]);
-  });
-
-  it('are still validated', () => {
-    expect(problems({ yaml: 'api: { stepsMax: many }' })[0]).toContain(
-      'api.stepsMax must be an integer',
-    );
-    expect(load({ yaml: 'api: { stepsMax: 100000 }' }).config.transactions.rowsMax).toBe(10_000);
-  });
+it('a removed setting stops the node, so that no TLS is lost unnoticed', () => {
+  expect(problems({ yaml: 'api: { grpcTlsCertificatesFile: c }' })[0]).toContain('unknown key');
+  const environment = { ASSENT_API__GRPC_TLS_CERTIFICATES_FILE: 'c' };
+  expect(problems({ environment })[0]).toContain('ASSENT_API__GRPC_TLS_CERTIFICATES_FILE');
 });

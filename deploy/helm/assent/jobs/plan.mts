@@ -23,7 +23,6 @@ interface Member {
 }
 
 export interface Cluster {
-  readonly clusterVersion: number;
   readonly tolerance: number;
   readonly members: readonly Member[];
   /** Empty: it is not managed. */

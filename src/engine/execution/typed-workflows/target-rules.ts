@@ -5,7 +5,7 @@
 
 import { targetOfRow } from '../../descriptions/index.ts';
 import { leaseHolder } from '../../patterns/index.ts';
-import { type Transaction } from '../../transaction/index.ts';
+import type { Transaction } from '../../transaction/index.ts';
 import type { OperationContext } from '../creation.ts';
 import { TARGETS, type TargetRecord, targetAsOf } from '../target-records.ts';
 import { rowsOfWorker } from './keyed.ts';

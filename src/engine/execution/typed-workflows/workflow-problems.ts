@@ -14,7 +14,7 @@ import {
   workflowProblemOf,
   writeWorkflowProblem,
 } from '../../state/index.ts';
-import { type Transaction } from '../../transaction/index.ts';
+import type { Transaction } from '../../transaction/index.ts';
 import { ancestorsOf } from './ancestors.ts';
 import { type EndingContext, isRetryingPastMaxAttempts } from './endings.ts';
 import { isSlice } from './stalled-slices.ts';

@@ -9,7 +9,7 @@
 //   PV8. The failure of a child can end its parent, so the pivots of its relatives hold back its
 //        timeout and its exhausted attempts too.
 
-import { type EndingCause, type Transaction } from '../../transaction/index.ts';
+import type { EndingCause, Transaction } from '../../transaction/index.ts';
 import type { PivotSummary } from '../pivots.ts';
 
 export interface EndingFacts {

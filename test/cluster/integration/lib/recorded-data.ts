@@ -1,11 +1,11 @@
 // Starts a node on the recorded data directory of a released version (test/support/fixtures/record.ts).
 
-import { v1At } from '../../../support/v1.ts';
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { onTestFinished } from 'vitest';
 import { LocalCluster } from '../../../support/local-cluster.ts';
+import { v1At } from '../../../support/v1.ts';
 import { sampled } from '../../../support/variants.ts';
 import { Client, type QueryView } from './client.ts';
 
@@ -61,10 +61,7 @@ export async function openRecorded(version: string): Promise<Recorded> {
 }
 
 /** A node that finds the recorded directory in place of its own. */
-export async function openUnfinalized(
-  version: string,
-  extraConfig = CONFIG,
-): Promise<Recorded> {
+export async function openUnfinalized(version: string, extraConfig = CONFIG): Promise<Recorded> {
   const fixture = join(FIXTURES, `data-${version}`);
   const cluster = await LocalCluster.create({
     nodes: 1,

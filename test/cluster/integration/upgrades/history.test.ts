@@ -32,7 +32,11 @@ async function listed({ url }: LocalNode): Promise<readonly string[]> {
 it('the data of 0.8.0 migrates after the upgrade is finalized, and survives kills meanwhile', {
   timeout: HANGS_MS,
 }, async () => {
-  const { node: cluster, client, answers } = await openUnfinalized('0.8.0', CONFIG.replace('retention: {', '$& purgeBatchMax: 1,'));
+  const {
+    node: cluster,
+    client,
+    answers,
+  } = await openUnfinalized('0.8.0', CONFIG.replace('retention: {', '$& purgeBatchMax: 1,'));
   const node = cluster.node(1);
   const finished = [...answers].filter(([, { transaction }]) =>
     ['succeed', 'failed'].includes(transaction!.status),

@@ -34,17 +34,23 @@ it('no wait ends, and no parked call is sent again', { timeout: HANGS_AFTER_MS }
 
   const key = { concurrency_key: 'account' };
   const unproven = (gid: string) => ({ action: service.on(gid, { status: 200, body: 'OK' }) });
-  await submit('unproven', unproven('unproven'), { defaults: '1.0', require_receipt: true, ...key });
+  await submit('unproven', unproven('unproven'), {
+    defaults: '1.0',
+    require_receipt: true,
+    ...key,
+  });
   await submit('unmarked', unproven('unmarked'), { require_receipt: true });
   const pivot = { action: service.on('unresolved', { status: 504, body: '' }), pivot: true };
   await submit('unresolved', pivot, {});
   await submit('waiter', { action: '' }, key);
-  await expect.poll(waits).toMatchObject([
-    ['submitted', 'no_receipt', null],
-    ['submitted', 'no_receipt', null],
-    ['submitted', expect.any(String), null],
-    expect.anything(),
-  ]);
+  await expect
+    .poll(waits)
+    .toMatchObject([
+      ['submitted', 'no_receipt', null],
+      ['submitted', 'no_receipt', null],
+      ['submitted', expect.any(String), null],
+      expect.anything(),
+    ]);
   const stored = await waits();
 
   for (const [build, gid] of [
@@ -53,7 +59,11 @@ it('no wait ends, and no parked call is sent again', { timeout: HANGS_AFTER_MS }
   ] as const) {
     await cluster.run(`cluster/upgrade.sh ${build}`);
     // The leader has loaded what is due by the time that it retries this saga.
-    await submit(gid, { action: service.on(gid, { status: 503, body: '' }, { status: 200, body: '' }) }, {});
+    await submit(
+      gid,
+      { action: service.on(gid, { status: 503, body: '' }, { status: 200, body: '' }) },
+      {},
+    );
     await expect.poll(() => statusOf(gid)).toBe('succeed');
     expect(await waits(), build).toEqual(stored);
   }
@@ -62,5 +72,7 @@ it('no wait ends, and no parked call is sent again', { timeout: HANGS_AFTER_MS }
   const step = { gid: 'unproven', branchId: '01', op: 'action', reason: 'it has run' } as const;
   await v1('POST /v1/transactions/{gid}/resolve-branch', { ...step, outcome: 'succeeded' });
   await expect.poll(() => statusOf('waiter')).toBe('succeed');
-  expect(['unproven', 'unmarked', 'unresolved'].map((gid) => service.callsOf(gid).length)).toEqual([1, 1, 1]);
+  expect(['unproven', 'unmarked', 'unresolved'].map((gid) => service.callsOf(gid).length)).toEqual([
+    1, 1, 1,
+  ]);
 });

@@ -61,7 +61,10 @@ function appOf(sdk: Sdk, endpoints: readonly string[], origin: string) {
     name: 'tick',
     ...common,
     async run(flow) {
-      await flow.call('tick', { url: `${origin}/tick/${flow.scheduledTime?.getTime()}`, ...effect });
+      await flow.call('tick', {
+        url: `${origin}/tick/${flow.scheduledTime?.getTime()}`,
+        ...effect,
+      });
     },
   });
   const client = sdk.createClient({ endpoints });
@@ -190,7 +193,10 @@ it.each(['0.20.4', '1.0.0-rc.4'])(
 
     await restartOn('checkout');
     const body = JSON.stringify({ gid: 'new', trans_type: 'saga', steps: [{}], payloads: [''] });
-    const rejected = await fetch(`${shop.endpoints[0]}/api/dtmsvr/submit`, { method: 'POST', body });
+    const rejected = await fetch(`${shop.endpoints[0]}/api/dtmsvr/submit`, {
+      method: 'POST',
+      body,
+    });
     expect(await rejected.text()).toContain('assent upgrade finalize');
     await restartOn(release);
     await shop.approve('early');

@@ -12,10 +12,15 @@ import {
   stalledWorkflows,
   timedWorkflows,
 } from '../../../support/fixtures/recorded-workflow.ts';
-import { listen } from '../../../support/frameworks.ts';
 import { v1At } from '../../../support/v1.ts';
 import type { BranchView, Client, QueryView, TransactionView } from '../lib/client.ts';
-import { finalize, openRecorded, openUnfinalized, VERSIONS, versionsFrom } from '../lib/recorded-data.ts';
+import {
+  finalize,
+  openRecorded,
+  openUnfinalized,
+  VERSIONS,
+  versionsFrom,
+} from '../lib/recorded-data.ts';
 
 function rows(branches: readonly BranchView[]): readonly unknown[] {
   return branches.map(({ branch_id, op, status, url, bin_data }) => {
@@ -44,19 +49,23 @@ it('there are recorded versions', () => {
   expect(VERSIONS).not.toEqual([]);
 });
 
-
-
 it('LT4: data from before the previous release changes in nothing until it is finalized', async () => {
   const { node, client, answers } = await openUnfinalized('1.0.0-rc.4');
   const v1 = v1At(node.node(1).url);
   const saga = { gid: 'new', trans_type: 'saga', steps: [{}], payloads: [''] };
   const rejected = await client.post('submit', saga);
-  expect([rejected.status, rejected.text]).toEqual([503, expect.stringContaining('assent upgrade finalize')]);
+  expect([rejected.status, rejected.text]).toEqual([
+    503,
+    expect.stringContaining('assent upgrade finalize'),
+  ]);
   expect(rejected.text).not.toContain('FAILURE');
-  await expect(v1('POST /v1/erasures', { gids: ['told-1'] })).rejects.toThrow('assent upgrade finalize');
+  await expect(v1('POST /v1/erasures', { gids: ['told-1'] })).rejects.toThrow(
+    'assent upgrade finalize',
+  );
   expect(await v1('GET /v1/overview')).toMatchObject({ health: 'unavailable' });
   // The retries of these transactions are due, and would add attempts.
-  for (const [gid, recorded] of answers) expect(await client.query(gid), gid).toMatchObject(recorded);
+  for (const [gid, recorded] of answers)
+    expect(await client.query(gid), gid).toMatchObject(recorded);
 
   await finalize({ node });
   expect((await client.post('submit', saga)).status).toBe(200);
@@ -138,7 +147,9 @@ it.each(versionsFrom('0.28.0'))(
   async (version) => {
     const { node, client } = await openRecorded(version);
     const { url } = node.node(1);
-    const gid = await createClient({ endpoints: [url] }).schedule('nightly').trigger();
+    const gid = await createClient({ endpoints: [url] })
+      .schedule('nightly')
+      .trigger();
     await client.ended(gid, 'succeed');
     const workflow = await fetch(`${url}/api/dtmsvr/queryWorkflow?gid=progress`);
     expect(await workflow.json()).toMatchObject({
@@ -162,12 +173,15 @@ it.each(versionsFrom('1.0.0-rc.2'))('version %s remembers its triggers', async (
   expect(await schedule.trigger({ id: 'bonus-1' })).toBe(gid);
   const transaction = { trans_type: 'msg', steps: [{ action: '' }], payloads: [''] };
   const known = await schedule.trigger({ id: 'bonus-10' });
-  await v1At(node.node(1).url)('POST /v1/schedules/{id}', { id: 'bonus', everyMs: 3_600_000, transaction });
+  await v1At(node.node(1).url)('POST /v1/schedules/{id}', {
+    id: 'bonus',
+    everyMs: 3_600_000,
+    transaction,
+  });
   // A declaration ends the gids with a time, but a known trigger keeps its gid.
   expect(await schedule.trigger({ id: 'bonus-10' })).toBe(known);
   expect(await schedule.trigger({ id: 'bonus-11' })).toMatch(/^bonus@trigger-[\da-f]{24}$/);
 });
-
 
 it.each(versionsFrom('0.14.0'))(
   'the typed workflow of version %s is replayed to its end',
@@ -324,17 +338,12 @@ it.each(versionsFrom('0.23.0'))(
   },
 );
 
-
-
-
-
 /** Nobody listens at its URLs, so a repeated step would never end. */
 function workerAt(url: string) {
   const workflow = recordedWorkflow('http://127.0.0.1:9');
   const options = { callback: 'http://127.0.0.1:9/', workflows: [workflow], verifyCallback: false };
   return { workflow, worker: createClient({ endpoints: [url] }).worker(options) };
 }
-
 
 describe.each(VERSIONS)('the data directory of version %s', (version) => {
   it('opens, and every member, document, transaction and branch is as it was', async () => {

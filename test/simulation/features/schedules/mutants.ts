@@ -59,7 +59,7 @@ export const SCHEDULE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'features/schedules/commands.ts',
-        replace: 'clusterVersion >= DERIVED_GIDS_VERSION',
+        replace: 'schedule.hasStableGids === true || hasDerivedGid(context, { id, hash })',
         by: 'false',
       },
     ],

@@ -64,6 +64,7 @@ function world(phase: Phase = 'dtm', router: Router | null = null) {
   };
   const answers = {
     'GET /v1/migration': () => migration,
+    'POST /v1/migration/id': ({ id }: { id: string }) => Object.assign(migration, { id }),
     'POST /v1/migration/phase': (input: { phase: Phase }) => {
       migration.phase = input.phase;
       if (router?.isLive) router.phase = input.phase;

@@ -1,12 +1,7 @@
 // Alerts on a leader with a manual clock: one for each target and kind of error, whatever becomes of leaders.
 
 import { describe, expect, it } from 'vitest';
-import {
-  ALERTS,
-  type Alert,
-  recordAlerts,
-  targetHistory,
-} from '../../../../src/engine/admin/index.ts';
+import { type Alert, recordAlerts, targetHistory } from '../../../../src/engine/admin/index.ts';
 import type { AlertOutcome } from '../../../../src/engine/alerts/index.ts';
 import { CLUSTER_ACTOR, type OperationRequest } from '../../../../src/engine/commands/index.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
@@ -217,19 +212,6 @@ describe('alerts of the leader', () => {
     await watched.minutes(1.5);
     watched.node.leadAgain();
     await watched.minutes(0.2);
-    expect(watched.events).toEqual(['1 open 1']);
-  });
-
-  it('AM4: alerts are sent before an upgrade is finalized, and recorded afterwards', async () => {
-    const watched = new Watched();
-    watched.node.configuration.version = 2;
-    watched.sagas(1);
-    await watched.minutes(2);
-    expect([watched.events, ALERTS.all(watched.node.state)]).toEqual([['1 open 1'], []]);
-    watched.node.configuration.version = 3;
-    await watched.minutes(0.1);
-    watched.node.leadAgain();
-    await watched.minutes(1);
     expect(watched.events).toEqual(['1 open 1']);
   });
 

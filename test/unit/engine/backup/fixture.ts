@@ -4,6 +4,7 @@ import type { DataDeps, Source } from '../../../../src/engine/backup/index.ts';
 import { initialConfiguration } from '../../../../src/engine/log/index.ts';
 import { openStorage, type Storage } from '../../../../src/engine/replica/open-storage.ts';
 import { DEFAULT_STORE_CONFIG, type StateImage } from '../../../../src/engine/store/index.ts';
+import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { MemoryFiles } from '../../../support/memory-files.ts';
 import { MemoryKvDisk } from '../../../support/memory-kv.ts';
@@ -14,7 +15,7 @@ import { Replica, sagaInput } from '../machine/fixtures.ts';
 const SELF = { nodeId: 1, birthId: 'b' };
 export const TARGET = {
   directory: '/data',
-  identity: { clusterId: 'new', ...SELF, voters: [SELF] },
+  identity: { clusterId: 'new', ...SELF, voters: [SELF], version: CLUSTER_VERSION_MAX },
   segmentBytes: 8 * 1024,
 };
 

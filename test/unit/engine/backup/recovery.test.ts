@@ -1,6 +1,5 @@
 // A whole replica on a restored directory, with a clock that the test moves.
 
-import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { AUDIT_LOG, repairTransaction } from '../../../../src/engine/admin/index.ts';
 import { bootstrapCluster, Recovery } from '../../../../src/engine/backup/index.ts';
@@ -68,7 +67,7 @@ describe('a node that was restored from a backup of last week', () => {
   });
   afterEach(() => of(replica.stop()));
 
-  it('calls nobody, times nothing out and deletes nothing before the release, and then does what it has announced', async () => {
+  it('calls nobody, times nothing out and deletes nothing before the release, and then holds what is uncertain', async () => {
     const seen = async () => [callCount, await statusOf('late'), await statusOf('expired')];
     await pass(3_000);
     expect(await seen()).toEqual([0, 'prepared', 'failed']);
@@ -76,13 +75,14 @@ describe('a node that was restored from a backup of last week', () => {
       value: {
         unfinished: [
           { gid: 'running', onRelease: 'goOn' },
-          { gid: 'late', onRelease: 'rollBack' },
+          { gid: 'late', onRelease: 'rollBack', uncertain: true },
         ],
       },
     });
     await of(recovery.release(5_000, ASKER));
     await pass(3_000);
-    expect(await seen()).toEqual([1, 'failed', undefined]);
+    // Both are uncertain, so they stay held.
+    expect(await seen()).toEqual([0, 'prepared', undefined]);
   });
 
   it('lets an operator submit a transaction whose time is up', async () => {
@@ -90,8 +90,6 @@ describe('a node that was restored from a backup of last week', () => {
     await of(recovery.release(5_000, ASKER));
     await pass(1_000);
     expect(await statusOf('late')).toBe('succeed');
-    // Below cluster version 3, nothing is written that an older node would not know.
-    expect(AUDIT_LOG.newest(replica.admin.state)).toBeUndefined();
   });
 
   it('lets an operator abort a prepared TCC, so that no repeated submit confirms it', async () => {
@@ -118,7 +116,7 @@ describe('a node that was restored from a backup of last week', () => {
     const voters = TARGET.identity.voters.map((voter) => ({ ...voter, address: 'a:1' }));
     await bootstrapCluster(disk, sourceOf(old), {
       ...TARGET,
-      identity: { ...TARGET.identity, voters, version: 3 },
+      identity: { ...TARGET.identity, voters },
     });
     await start();
   }
@@ -142,18 +140,6 @@ describe('a node that was restored from a backup of last week', () => {
     expect(await statusOf('running')).toBe('aborting');
     await pass(300);
     expect([callCount, await statusOf('running')]).toEqual([0, 'aborting']);
-  });
-
-  it('refuses the options that an older leader would ignore, because its cluster version is below 3', async () => {
-    await of(recovery.release(5_000, ASKER));
-    const transaction = sagaInput('new', 1, {
-      options: { branchHeaders: { 'Assent-Park-After-Retries': '1' } },
-    });
-    const outcome = await of(
-      replica.coordinator.execute({ kind: 'submit', transaction, defaults: DEFAULTS }, 5_000),
-    );
-    expect(JSON.stringify(outcome)).toContain('needs cluster version 3');
-    expect(await statusOf('new')).toBeUndefined();
   });
 
   it('stays released after a restart, and then proposes no further release', async () => {
@@ -199,7 +185,7 @@ describe('a node that was restored from a backup of last week', () => {
       old.operate(branchOf('open'));
       fill(old);
       const voters = TARGET.identity.voters.map((voter) => ({ ...voter, address: 'a:1' }));
-      const identity = { ...TARGET.identity, voters, version: CLUSTER_VERSION_MAX };
+      const identity = { ...TARGET.identity, voters };
       const survivor = { ...sourceOf(old), storedIndex: 1, uncertainGids, problems: [] };
       await bootstrapCluster(disk, survivor, { ...TARGET, identity });
       await start();

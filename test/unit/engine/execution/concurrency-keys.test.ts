@@ -16,7 +16,10 @@ import {
   waitersOf,
   writeLock,
 } from '../../../../src/engine/state/index.ts';
-import { ACCEPTED_BEFORE, type TransactionInput } from '../../../../src/engine/transaction/index.ts';
+import {
+  ACCEPTED_BEFORE,
+  type TransactionInput,
+} from '../../../../src/engine/transaction/index.ts';
 import { Prng } from '../../../simulation/prng.ts';
 import { bareInput, DAY_MS, DEFAULTS, result, sagaInput } from '../machine/fixtures.ts';
 import { WithHistory } from '../machine/history-fixtures.ts';
@@ -35,7 +38,6 @@ const message = (gid: string): TransactionInput =>
   });
 
 class Keys extends WithHistory {
-
   /** The holder, and then the waiters. */
   order(key = 'k'): string {
     const lock = lockOf(this.state, key);
@@ -264,7 +266,6 @@ it('CK7: a holder does not expire before the release, also after a late result',
   replica.release('a');
   expect([replica.order(), replica.expiringInAYear()]).toEqual(['b', ['a']]);
 });
-
 
 it('a force stop warns only if it keeps the key', () => {
   const replica = withSagas('a', 'b');

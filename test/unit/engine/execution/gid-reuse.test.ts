@@ -1,10 +1,12 @@
 // Which transactions leave a tombstone, what it refuses, and when it may be deleted.
 
-import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { expect, it } from 'vitest';
 import { recordTimeJump } from '../../../../src/engine/execution/index.ts';
 import { TOMBSTONES, tombstoneKey } from '../../../../src/engine/state/index.ts';
-import { ACCEPTED_BEFORE, type TransactionInput } from '../../../../src/engine/transaction/index.ts';
+import {
+  ACCEPTED_BEFORE,
+  type TransactionInput,
+} from '../../../../src/engine/transaction/index.ts';
 import { bareInput, DEFAULTS, sagaInput } from '../machine/fixtures.ts';
 import { WithHistory } from '../machine/history-fixtures.ts';
 import { KEYED, keyedInput, keyedStep, restore } from '../machine/keyed-fixtures.ts';

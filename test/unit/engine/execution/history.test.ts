@@ -65,14 +65,7 @@ it('state/history.ts HR1: a late result makes a live copy, which is not purged b
   expect(history.submit(sagaInput('g', 2))).toMatchObject({ status: 'submitted' });
 });
 
-it('below cluster version 11 a large transaction stays in the live state', () => {
-  const [, replica] = pair();
-  replica.clusterVersion = 10;
-  replica.finish('large', LARGE);
-  expect(replica.placeOf('large')).toBe('live');
-});
-
-it('HR3: the migration moves what is small, intact and not expired, and changes nothing else', () => {
+it('HR3: the migration moves what is intact and not expired, and changes nothing else', () => {
   const replica = new WithHistory();
   replica.finish('expired');
   replica.nowMs = EXPIRY_MS;
@@ -82,7 +75,7 @@ it('HR3: the migration moves what is small, intact and not expired, and changes 
   const before = replica.get('small');
   replica.expire(0).migrate();
   const places = ['expired', 'damaged', 'large', 'small'].map((gid) => replica.placeOf(gid));
-  expect(places).toEqual(['live', 'live', 'live', 'history']);
+  expect(places).toEqual(['live', 'live', 'history', 'history']);
   expect(replica.get('small')).toEqual(before);
   expect(gidOfExpiryKey(migrationCursorOf(replica.state)!)).toBe('small');
   replica.give('migrateHistory', { candidates: [] });

@@ -1,6 +1,5 @@
 // The idempotency keys that the runs of a durable workflow get.
 
-import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { describe, expect, it } from 'vitest';
 import { repairTransaction } from '../../../../src/engine/admin/index.ts';
 import type { RepairRequest } from '../../../../src/engine/commands/index.ts';
@@ -276,17 +275,14 @@ describe('past the lifetime', () => {
   it.each([
     [0, false],
     [1, true],
-  ])(
-    'clocks were set back %i terms ago: stuck is %s',
-    (terms, isStuck) => {
-      const flow = new Workflow(keyedStep('a'));
-      flow.clocks = { aheadOfWallUntilMs: flow.nowMs };
-      flow.send(attempt(), { type: 'suspend', retries: ['a'] });
-      flow.clocks = {};
-      flow.term += terms;
-      expect(flow.resume(HOUR_MS).keyOf('a') === undefined).toBe(isStuck);
-    },
-  );
+  ])('clocks were set back %i terms ago: stuck is %s', (terms, isStuck) => {
+    const flow = new Workflow(keyedStep('a'));
+    flow.clocks = { aheadOfWallUntilMs: flow.nowMs };
+    flow.send(attempt(), { type: 'suspend', retries: ['a'] });
+    flow.clocks = {};
+    flow.term += terms;
+    expect(flow.resume(HOUR_MS).keyOf('a') === undefined).toBe(isStuck);
+  });
 
   it('a restored cluster has not measured the age, although its term has the same number', () => {
     const flow = new Workflow(keyedStep('a'));

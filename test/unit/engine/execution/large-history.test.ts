@@ -24,9 +24,9 @@ function withPayloads(gid: string, sizes: readonly number[]): TransactionInput {
   return sagaInput(gid, sizes.length, { payloads });
 }
 
-function replicaAt(clusterVersion: number): WithHistory {
-  return Object.assign(new WithHistory(), { clusterVersion }).expire(0);
-}
+/** Its finished transactions stay live, as large ones did below cluster version 11. */
+const withoutHistory = (): WithHistory => new WithHistory();
+const withHistory = (): WithHistory => new WithHistory().expire(0);
 
 function run(replica: WithHistory, input: TransactionInput): void {
   replica.submit(input);
@@ -67,24 +67,21 @@ describe.each<readonly [string, TransactionInput]>([
   };
 
   it('P6: is one record when it ends, and a repeat does not run it again', () => {
-    const [live, replica] = [replicaAt(10), replicaAt(11)];
+    const [live, replica] = [withoutHistory(), withHistory()];
     for (const one of [live, replica]) run(one, input);
     expectAsLive(replica, live);
   });
 
   it('is migrated if it ended before', () => {
-    const [live, replica] = [replicaAt(10), replicaAt(10)];
-    for (const one of [live, replica]) {
-      run(one, input);
-      one.migrate();
-    }
-    replica.clusterVersion = 11;
+    const [live, replica] = [withoutHistory(), withoutHistory()];
+    for (const one of [live, replica]) run(one, input);
+    replica.expire(0);
     replica.migrate();
     expectAsLive(replica, live);
   });
 
   it('state/history.ts HR1: keeps a late result until its gid is new again', () => {
-    const [live, replica] = [replicaAt(10), replicaAt(11)];
+    const [live, replica] = [withoutHistory(), withHistory()];
     for (const one of [live, replica]) {
       one.submit(input);
       stop(one, 'g');
@@ -102,7 +99,7 @@ describe.each<readonly [string, TransactionInput]>([
 
   it.each([false, true])('is read whole if it moves during the read (changed: %s)', (isChanged) => {
     for (let movesAt = 0; movesAt < 3; movesAt += 1) {
-      const replica = replicaAt(11);
+      const replica = withHistory();
       replica.submit(input);
       const before = plain(replica.get('g'));
       const reading = readingOf('g', 'withPayloads');
@@ -123,7 +120,7 @@ it.each([
   ['1,000 rows', sagaInput('g', 520)],
   ['long custom data', sagaInput('g', 1, { customData: JSON.stringify({ x: 'x'.repeat(3e5) }) })],
 ])('P8: one of %s stays live when it ends, and asks for a migration', (_name, input) => {
-  const replica = replicaAt(11);
+  const replica = withHistory();
   run(replica, withPayloads('smaller', [200_000]));
   expect([replica.placeOf('smaller'), hasDeferredHistory(replica.state)]).toEqual([
     'history',
@@ -141,7 +138,7 @@ it.each([
 
 describe('the migration of deferred transactions', () => {
   function withCopyAndTwoDeferred(): WithHistory {
-    const replica = replicaAt(11);
+    const replica = withHistory();
     replica.give('restartHistoryMigration', null);
     replica.give('migrateHistory', { candidates: [], version: 11 });
     replica.finishWithLateResult('copy');
@@ -180,11 +177,11 @@ describe('the migration of deferred transactions', () => {
 });
 
 it('one that lacks a payload can still be stopped, stays live, and does not hold up the migration', () => {
-  const replica = replicaAt(10);
+  const replica = withoutHistory();
   replica.submit(withPayloads('damaged', [20_000]));
   run(replica, withPayloads('intact', [20_000]));
   replica.state.delete(payloadKey('damaged', 0));
-  replica.clusterVersion = 11;
+  replica.expire(0);
   stop(replica, 'damaged');
   replica.migrate();
   expect(['damaged', 'intact'].map((gid) => replica.placeOf(gid))).toEqual(['live', 'history']);
@@ -194,17 +191,17 @@ it('one that lacks a payload can still be stopped, stays live, and does not hold
 });
 
 it('P8: the migration ends a command at the read budget, with payloads counted', () => {
-  const replica = replicaAt(10);
+  const replica = withoutHistory();
   const gids = ['a', 'b', 'c', 'd'];
   for (const gid of gids) run(replica, withPayloads(gid, [1_500_000]));
-  replica.clusterVersion = 11;
+  replica.expire(0);
   replica.migrate();
   expect(gids.map((gid) => replica.placeOf(gid))).toEqual(['history', 'history', 'live', 'live']);
   expect(gidOfExpiryKey(migrationCursorOf(replica.state)!)).toBe('b');
 });
 
 it('a late command of the earlier migration does not move the cursor of the new one', () => {
-  const replica = replicaAt(11);
+  const replica = withHistory();
   replica.give('migrateHistory', { candidates: [] });
   replica.give('restartHistoryMigration', null);
   replica.give('migrateHistory', { candidates: [] });
@@ -214,7 +211,7 @@ it('a late command of the earlier migration does not move the cursor of the new 
 });
 
 it('a list omits the same payloads as before the end, and keeps no view of the record', () => {
-  const [live, replica] = [replicaAt(10), replicaAt(11)];
+  const [live, replica] = [withoutHistory(), withHistory()];
   for (const one of [live, replica]) run(one, withPayloads('g', [20_000, 10]));
   const [expected, listed] = [live, replica].map(
     ({ state }) => readTransactionSync(state, 'g', 'withoutPayloads')!.definition.payloads,

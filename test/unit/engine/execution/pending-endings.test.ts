@@ -1,9 +1,8 @@
 // The rule for endings after an exhausted pivot, and after a restore.
 
-import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { expect, it } from 'vitest';
 import { repairTransaction } from '../../../../src/engine/admin/index.ts';
-import { type WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
+import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, DAY_MS, DEFAULTS, Replica } from '../machine/fixtures.ts';
 import { HOUR_MS, restore } from '../machine/keyed-fixtures.ts';
 import { propose } from '../repairs/operated-replica.ts';

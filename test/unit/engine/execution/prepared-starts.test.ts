@@ -5,7 +5,15 @@ import type { Actor, OperationRequest } from '../../../../src/engine/commands/in
 import { isHeld } from '../../../../src/engine/execution/index.ts';
 import { planRepair, possibleRepairs } from '../../../../src/engine/repairs/index.ts';
 import { isFromOldCluster } from '../../../../src/engine/state/index.ts';
-import { ACCEPTED_BEFORE, awaitsOperator, isQueued, isStartRefused, START_ROW, START_URL, type TransactionInput } from '../../../../src/engine/transaction/index.ts';
+import {
+  ACCEPTED_BEFORE,
+  awaitsOperator,
+  isQueued,
+  isStartRefused,
+  START_ROW,
+  START_URL,
+  type TransactionInput,
+} from '../../../../src/engine/transaction/index.ts';
 import { bareInput, bytes, DAY_MS, DEFAULTS, result, sagaInput } from '../machine/fixtures.ts';
 import { WithHistory } from '../machine/history-fixtures.ts';
 import { KEYED, keyedInput, restore } from '../machine/keyed-fixtures.ts';

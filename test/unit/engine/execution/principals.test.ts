@@ -1,4 +1,3 @@
-import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { expect, it } from 'vitest';
 import type { Actor, OperationRequest } from '../../../../src/engine/commands/index.ts';
 import { PRINCIPALS_MAX } from '../../../../src/engine/execution/principals.ts';
@@ -180,7 +179,6 @@ it.each([false, true])(
     const subscribe = (actor: Actor, name: string): void =>
       as(actor, { kind: 'subscribe', topic: 'sales', url: `http://s/${name}`, remark: '' });
     const admin: Actor = { ...token('ada'), roles: ['admin'] };
-    subscribe(admin, 'old');
     subscribe(ANONYMOUS, 'stranger');
     subscribe({ ...token('bob'), roles: ['operator'] }, 'operator');
     subscribe(admin, 'admin');
@@ -196,7 +194,6 @@ it.each([false, true])(
     expect(Object.fromEntries(calls.map(({ url, principals }) => [url, principals]))).toEqual({
       'http://s/ask': ['orders'],
       'http://s/own': ['orders'],
-      'http://s/old': ['orders', ':anonymous'],
       'http://s/stranger': ['orders', ':anonymous'],
       'http://s/operator': ['orders', 'bob'],
       'http://s/admin': ['orders'],

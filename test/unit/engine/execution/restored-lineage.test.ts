@@ -14,7 +14,7 @@ import {
   restorePointOf,
   revokeCopyQuarantine,
 } from '../../../../src/engine/state/index.ts';
-import { type WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
+import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { runView } from '../../../../src/server/dtm/http/typed-workflows/workflow-view.ts';
 import { DAY_MS, Replica } from '../machine/fixtures.ts';
 import { HOUR_MS, KEYED, keyedInput, keyedStep, restore } from '../machine/keyed-fixtures.ts';

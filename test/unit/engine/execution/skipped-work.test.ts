@@ -7,24 +7,22 @@ import { Replica, result, START_MS, sagaInput } from '../machine/fixtures.ts';
 import { Workflows } from './lineage-fixtures.ts';
 
 /** Its action has sent a message, and row 0 is the compensation that is due. */
-function abortingSaga(clusterVersion: number): Replica {
-  const replica = Object.assign(new Replica(), { clusterVersion });
+function abortingSaga(): Replica {
+  const replica = new Replica();
   replica.submit(sagaInput('g', 2));
   const results = [result(1, 'success', { receipt: '00' }), result(3, 'failure')];
   replica.advance('g', 'submitted', results, { to: 'aborting', reason: 'no', compensate: [0] });
   return replica;
 }
 
-function compensatedSaga(clusterVersion: number): Replica {
-  const replica = abortingSaga(clusterVersion);
+function compensatedSaga(): Replica {
+  const replica = abortingSaga();
   replica.advance('g', 'aborting', [result(0, 'success', { receipt: '01' })]);
   return replica;
 }
 
-function compensatedWorkflow(clusterVersion: number, receipt?: string): Replica {
-  const replica = Object.assign(new Workflows({ type: 'suspend', retries: [] }), {
-    clusterVersion,
-  });
+function compensatedWorkflow(receipt?: string): Replica {
+  const replica = new Workflows({ type: 'suspend', retries: [] });
   const [name, compensation] = ['debit', { url: '', payload: '' }];
   replica.work(
     'g',
@@ -44,27 +42,17 @@ function marksOf(replica: Replica) {
 
 describe.each([
   ["the scheduler's result", compensatedSaga],
-  ["a worker's event", (version: number) => compensatedWorkflow(version, '01')],
+  ["a worker's event", () => compensatedWorkflow('01')],
 ])('BF3: %s', (_, compensated) => {
-  it('marks the compensation in cluster version 18', () => {
-    const replica = compensated(18);
+  it('marks the compensation', () => {
+    const replica = compensated();
     expect(marksOf(replica)).toMatchObject([{ status: 'succeed' }]);
     expect(effectsOf(replica.get('g'))).toMatchObject([{ state: 'done' }]);
   });
-
-  it('marks nothing in cluster version 17, whose other nodes would not', () => {
-    const replica = compensated(17);
-    expect(marksOf(replica)).toEqual([]);
-    expect(effectsOf(replica.get('g'))).toEqual([]);
-  });
-});
-
-it("cluster version 17 stores the same bytes with and without a worker's receipt", () => {
-  expect(compensatedWorkflow(17, '01').state.dump()).toBe(compensatedWorkflow(17).state.dump());
 });
 
 it("BF3: only the receipt of the compensation's success counts", () => {
-  const replica = abortingSaga(18);
+  const replica = abortingSaga();
   replica.advance('g', 'aborting', [result(0, 'unknown', { receipt: '01' })]);
   replica.advance('g', 'aborting', [result(0, 'success', { attempt: 2, receipt: '00' })]);
   expect(replica.get('g').state.branches[0]?.status).toBe('succeed');
@@ -72,5 +60,5 @@ it("BF3: only the receipt of the compensation's success counts", () => {
 });
 
 it("BH1: a barrier is told to expect no record of a message's receipt", () => {
-  expect(barrierHintsOf(abortingSaga(18).get('g'), 0, START_MS)).toBeUndefined();
+  expect(barrierHintsOf(abortingSaga().get('g'), 0, START_MS)).toBeUndefined();
 });

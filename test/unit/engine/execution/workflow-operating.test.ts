@@ -3,7 +3,6 @@
 
 import { describe, expect, it } from 'vitest';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
-import { blockerOf } from '../../../../src/engine/descriptions/index.ts';
 import { type Summary, summaryOf, tallyOf } from '../../../../src/engine/queries/tally.ts';
 import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { detailView, exampleView } from '../../../../src/server/admin/transaction-views.ts';
@@ -66,18 +65,6 @@ function cluster(clusterVersion = 13) {
     },
   };
 }
-
-it('below cluster version 13, nothing new is stored, and an outcome is refused', () => {
-  const { node, start, send, limit, resolve, isDue } = cluster(12);
-  limit({ concurrency: 1 });
-  for (const gid of ['one', 'two']) start(gid, CALL);
-  expect([isDue('one'), isDue('two')]).toEqual([true, true]);
-  start('g', CODE);
-  send('g', 'r', 2, THREW, SUSPEND);
-  expect(blockerOf(node.get('g'), node.nowMs)).toMatchObject({ target: 'http://app:80' });
-  expect(node.get('g').state.branches.some(({ details }) => details !== undefined)).toBe(false);
-  expect(JSON.stringify(resolve('g'))).toContain('needs cluster version 13');
-});
 
 it.each([true, false])('a trace is shown only with the texts (%s)', (texts) => {
   const { node, start, send } = cluster();

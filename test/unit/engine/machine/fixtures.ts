@@ -1,6 +1,5 @@
 // A machine on a plain map, driven through the codec.
 
-import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import type {
   AppliedEntry,
   Command,
@@ -18,6 +17,7 @@ import type {
   TransactionStatus,
 } from '../../../../src/engine/transaction/index.ts';
 import { decodeCommand, encodeCommand } from '../../../../src/engine/wire/index.ts';
+import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { checkRecords } from '../../../simulation/record-invariants.ts';
 import { moveIndexKeys } from '../../../support/index-keys.ts';
 

@@ -7,9 +7,10 @@ import {
   type MembershipRequest,
 } from '../../../../src/engine/members/index.ts';
 import { type ForwardTransport, PeerRpc } from '../../../../src/engine/operations/index.ts';
+import { CLUSTER_VERSION_MAX, CLUSTER_VERSION_MIN } from '../../../../src/raft/index.ts';
 import { MemoryCluster } from '../../../support/raft-memory.ts';
 
-const FINALIZE: MembershipRequest = { kind: 'finalize', clusterVersion: 2 };
+const FINALIZE: MembershipRequest = { kind: 'finalize', clusterVersion: CLUSTER_VERSION_MAX };
 const remove = (id: number, acceptsNoTolerance = false): MembershipRequest => ({
   kind: 'remove',
   id,
@@ -21,7 +22,7 @@ class World {
   readonly cluster: MemoryCluster;
   readonly members = new Map<number, Members>();
   readonly rpc = new Map<number, PeerRpc>();
-  /** Nodes that the others take for release 0.4. */
+  /** Nodes of the previous release. */
   readonly older = new Set<number>();
   /** Nodes that take part in consensus, but whose answers to questions get lost. */
   readonly mute = new Set<number>();
@@ -32,6 +33,7 @@ class World {
   constructor(size: number) {
     const ids = Array.from({ length: size }, (_, at) => at + 1);
     this.cluster = new MemoryCluster(ids);
+    const { older } = this;
     for (const nodeId of ids) {
       const { node } = this.cluster.get(nodeId);
       const { clock } = this.cluster;
@@ -56,7 +58,9 @@ class World {
         rpc,
         clock: this.cluster.clock,
         electionTimeoutMs: 1_000,
-        clusterVersionMax: 2,
+        get clusterVersionMax() {
+          return older.has(nodeId) ? CLUSTER_VERSION_MIN : CLUSTER_VERSION_MAX;
+        },
         details: () => this.details.get(nodeId) ?? {},
         addresses: new Map(ids.map((id) => [id, `host${id}:1`])),
         transferLeadership: (to) => {
@@ -87,12 +91,8 @@ class World {
 
   #forward(): ForwardTransport {
     return {
-      clusterVersionMaxOf: (to) => {
-        if (!this.cluster.nodes.has(to)) return undefined;
-        return this.older.has(to) ? 1 : 2;
-      },
       forward: (to, request, done) => {
-        if (this.older.has(to)) this.cluster.fatals.push(new Error(`old node ${to} was asked`));
+        if (!this.cluster.nodes.has(to)) return done({ kind: 'notSent' });
         if (this.mute.has(to)) return;
         void this.rpc.get(to)!.serve(request, (bytes) => done({ kind: 'reply', bytes }));
       },
@@ -107,12 +107,12 @@ let world: World;
 afterEach(() => expect(world.cluster.fatals).toEqual([]));
 
 /** Node 1 leads. */
-async function begin(size: number, version: 1 | 2 = 2): Promise<void> {
+async function begin(size: number, isFinalized = true): Promise<void> {
   world = new World(size);
   await world.cluster.elect();
   await world.cluster.clock.advance(200);
   expect(await world.ask(2, { kind: 'lead', id: 1 })).toMatchObject({ leaderId: 1 });
-  if (version === 2) await world.ask(2, FINALIZE);
+  if (isFinalized) await world.ask(2, FINALIZE);
   world.handOverCount = 0;
 }
 
@@ -126,7 +126,7 @@ describe('an upgrade', () => {
   });
 
   it('LS3: is finalized only when every member is new, and records the addresses', async () => {
-    await begin(3, 1);
+    await begin(3, false);
     for (const id of [1, 3]) {
       world.older.add(id);
       const request = { ...FINALIZE, acceptsUnreachable: true };
@@ -134,23 +134,26 @@ describe('an upgrade', () => {
       world.older.clear();
     }
     expect(world.configuration(1).version).toBeUndefined();
-    expect(await world.ask(2, FINALIZE)).toMatchObject({ kind: 'done', clusterVersion: 2 });
+    expect(await world.ask(2, FINALIZE)).toMatchObject({
+      kind: 'done',
+      clusterVersion: CLUSTER_VERSION_MAX,
+    });
     expect(world.configuration(1).members[2]).toMatchObject({ address: 'host3:1' });
   });
 
   it('LS3: is finalized without a dead node only on request, and only if a majority is known to be new', async () => {
-    await begin(3, 1);
+    await begin(3, false);
     world.cluster.crash(3);
     expect(await world.ask(1, FINALIZE)).toMatchObject(saying('node 3 does not answer'));
     const request = { ...FINALIZE, acceptsUnreachable: true };
     world.mute.add(2);
     expect(await world.ask(1, request)).toMatchObject({ kind: 'refused' });
     world.mute.clear();
-    expect(await world.ask(1, request)).toMatchObject({ clusterVersion: 2 });
+    expect(await world.ask(1, request)).toMatchObject({ clusterVersion: CLUSTER_VERSION_MAX });
   });
 
   it('lets an old node take over meanwhile', async () => {
-    await begin(3, 1);
+    await begin(3, false);
     world.older.add(3);
     expect(await world.ask(2, { kind: 'lead', id: 3 })).toMatchObject({
       kind: 'done',
@@ -249,14 +252,14 @@ describe('a leader', () => {
 
 describe('the members', () => {
   it('count as behind while their disk hangs', async () => {
-    await begin(3, 1);
+    await begin(3, false);
     world.details.set(3, { isDiskHung: true });
     const { tolerance, members } = await world.end(world.members.get(1)!.describe());
     expect([tolerance, members[2]]).toMatchObject([0, { state: 'behind', isDiskHung: true }]);
   });
 
   it('are described also without a majority', async () => {
-    await begin(5, 1);
+    await begin(5, false);
     for (const id of [1, 4, 5]) world.cluster.crash(id);
     world.recovering.add(3);
     const { tolerance, members } = await world.end(world.members.get(2)!.describe());

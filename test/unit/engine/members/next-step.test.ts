@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { nextStep } from '../../../../src/engine/members/next-step.ts';
 import type { MembershipRequest } from '../../../../src/engine/members/types.ts';
 import type { Configuration } from '../../../../src/raft/index.ts';
+import { CLUSTER_VERSION_MIN } from '../../../../src/raft/index.ts';
 
 const at = (id: number) => ({ birthId: `b${id}`, address: `host${id}:1` });
 const add = (id: number, more: object = {}): MembershipRequest => ({
@@ -18,7 +19,7 @@ const CLUSTER: Configuration = {
   learners: [5],
   learnersNext: [],
   members: [1, 3, 4, 5, 6].map((nodeId) => ({ nodeId, ...at(nodeId) })),
-  version: 2,
+  version: CLUSTER_VERSION_MIN,
 };
 
 describe('the next step towards a request', () => {
@@ -66,7 +67,7 @@ describe('the next step towards a request', () => {
     { kind: 'move', id: 3, address: 'host3:1' },
     { kind: 'lead', id: 1 },
     { kind: 'resign', id: 3 },
-    { kind: 'finalize', clusterVersion: 2 },
+    { kind: 'finalize', clusterVersion: CLUSTER_VERSION_MIN },
   ])('is none when a fulfilled one is repeated: %j', (request) => {
     expect(nextStep(request, CLUSTER, 1)).toEqual({ kind: 'none' });
   });
@@ -94,6 +95,6 @@ describe('the next step towards a request', () => {
     expect(kindOf(add(9))).toBe('refused');
     expect(kindOf({ kind: 'move', id: 3, address: 'new:1' })).toBe('refused');
     expect(kindOf({ kind: 'lead', id: 3 })).toBe('transferLeadership');
-    expect(kindOf({ kind: 'finalize', clusterVersion: 2 })).toBe('finalize');
+    expect(kindOf({ kind: 'finalize', clusterVersion: CLUSTER_VERSION_MIN })).toBe('finalize');
   });
 });

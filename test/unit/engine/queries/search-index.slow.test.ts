@@ -1,6 +1,5 @@
 // The search by name and label: state/terms.ts TI1, state/terms.ts TI2, and queries/candidates.ts.
 
-import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { bootstrapCluster, Recovery } from '../../../../src/engine/backup/index.ts';
 import { countRecords } from '../../../../src/engine/backup/record-counts.ts';
@@ -21,6 +20,7 @@ import {
   stateKey,
   watermarkOf,
 } from '../../../../src/engine/state/index.ts';
+import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { Disk, sourceOf, TARGET } from '../backup/fixture.ts';
 import { settled, startRestored } from '../backup/restored-replica.ts';

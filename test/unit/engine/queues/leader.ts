@@ -1,8 +1,8 @@
 // A leader with queues, and workers that poll its dispatcher.
 
-import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import type { Poll, Poller, WorkItem } from '../../../../src/engine/queues/index.ts';
-import { type WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
+import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
+import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { NODE_DEFAULTS, SchedulerNode, saga } from '../../../support/scheduler-node.ts';
 import { bareInput } from '../machine/fixtures.ts';
 

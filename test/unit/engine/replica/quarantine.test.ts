@@ -30,7 +30,10 @@ async function termsBegun(events: (tasks: LeaderTasks) => void): Promise<readonl
     };
     const released = () => tasks.startWaiting();
     const quarantine = new Quarantine({ store, released, logger: SILENT, fatal });
-    const tasks = new LeaderTasks([task], { isQuarantined: () => quarantine.isActive } as never);
+    const tasks = new LeaderTasks([task], {
+      isQuarantined: () => quarantine.isActive,
+      admin: { isOutdated: false },
+    } as never);
     quarantine.refresh();
     events(tasks);
     expect(terms).toEqual([]);

@@ -13,7 +13,7 @@ import {
   type KvSnapshot,
   type OrderedKv,
 } from '../../../../src/engine/store/index.ts';
-import { raftNodeConfig } from '../../../../src/raft/index.ts';
+import { CLUSTER_VERSION_MAX, raftNodeConfig } from '../../../../src/raft/index.ts';
 import { Prng } from '../../../simulation/prng.ts';
 import { drawRaftConfig } from '../../../simulation/raft-options.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
@@ -109,7 +109,13 @@ class OneNode {
   /** A prepared saga lies in LevelDB, and nothing of it in memory. */
   async startWithSaga(): Promise<void> {
     const voters = [{ nodeId: 1, birthId: 'b1' }];
-    const identity = { clusterId: 'c', nodeId: 1, birthId: 'b1', voters };
+    const identity = {
+      clusterId: 'c',
+      nodeId: 1,
+      birthId: 'b1',
+      voters,
+      version: CLUSTER_VERSION_MAX,
+    };
     await formatDirectory(this.files, DIRECTORY, identity, { segmentBytes: SEGMENT_BYTES });
     await this.start();
     const transaction = sagaInput('g', 1);

@@ -20,7 +20,7 @@ it('a job runs in the quarantine, and calls nobody', async () => {
   old.nowMs = clock.wallMs() - DAY_MS;
   old.submit(sagaInput('running', 1));
   const voters = TARGET.identity.voters.map((voter) => ({ ...voter, address: 'a:1' }));
-  const identity = { ...TARGET.identity, voters, version: 3 };
+  const identity = { ...TARGET.identity, voters };
   await bootstrapCluster(disk, sourceOf(old), { ...TARGET, identity });
   const call = vi.fn();
   const replica = await startRestored(disk, clock, call, [JOBS_ENGINE]);

@@ -11,17 +11,17 @@ import {
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import { isUncertain } from '../../../../src/engine/execution/index.ts';
 import { restoredStartOf } from '../../../../src/engine/execution/keys.ts';
-import {
-  planBulkRelease,
-  planRepair,
-  type ReleaseOptions,
-} from '../../../../src/engine/repairs/index.ts';
+import { planBulkRelease, type ReleaseOptions } from '../../../../src/engine/repairs/index.ts';
 import {
   encodeRestorePoint,
   RESTORE_POINT_KEY,
   restorePointOf,
 } from '../../../../src/engine/state/index.ts';
-import { SENDER, type Transaction, type WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
+import {
+  SENDER,
+  type Transaction,
+  type WorkflowEvent,
+} from '../../../../src/engine/transaction/index.ts';
 import { advanceJob, jobOf, startJob } from '../../../../src/features/jobs/commands.ts';
 import { JOBS_ENGINE } from '../../../../src/features/jobs/engine.ts';
 import { previewJob } from '../../../../src/features/jobs/preview.ts';
@@ -64,7 +64,6 @@ const ORDER = {
 
 /** The backup is from `START_MS`, and is restored three days later. */
 class Restored extends Replica {
-
   constructor() {
     super({ features: [JOBS_ENGINE] });
   }
@@ -246,7 +245,6 @@ describe('a single release while cluster time lags', () => {
       sinceMs: START_MS + 30 * DAY_MS,
     });
   });
-
 });
 
 it('a child, and a parent whose child is not settled, stay held', () => {
@@ -288,7 +286,7 @@ it('the preview groups those that stay held by their reason, and is bound to its
   expect(wide?.hash).not.toBe(strict?.hash);
 });
 
-it('needs cluster:admin and cluster version 13, and its id is bound to its terms', () => {
+it('needs cluster:admin, and its id is bound to its terms', () => {
   const node = new Restored().restore();
   const actor = { method: 'local', name: 'bob', roles: ['operator'], address: '' } as const;
   const asked = {
@@ -299,9 +297,6 @@ it('needs cluster:admin and cluster version 13, and its id is bound to its terms
     reason: '',
   } as const;
   expect(JSON.stringify(node.operate(asked))).toContain('cluster:admin');
-  node.clusterVersion -= 1;
-  expect(() => propose(node, startJob, ORDER)).toThrow('needs cluster version 13');
-  node.clusterVersion += 1;
   propose(node, startJob, { ...ORDER, release: {} });
   expect(() => propose(node, startJob, { ...ORDER, release: ANY })).toThrow('belongs to a job');
 });

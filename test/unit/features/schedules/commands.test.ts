@@ -7,7 +7,6 @@ import {
   resumeSchedule,
   triggerSchedule,
 } from '../../../../src/features/schedules/commands.ts';
-import { SCHEDULES_MACHINE } from '../../../../src/features/schedules/engine.ts';
 import { type Gap, stateAt, withSpan } from '../../../../src/features/schedules/gaps.ts';
 import { pausedCountOf, totalsOf } from '../../../../src/features/schedules/schedule.ts';
 import { detailsOf, summaryOf } from '../../../../src/features/schedules/views.ts';
@@ -355,28 +354,3 @@ describe('a backfill (commands.ts OQ7)', () => {
     expect(stateAt(gaps, 398, 0)).toBe('not_run');
   });
 });
-
-it('every command waits for the cluster version whose leaders all know it', () => {
-  const later = SCHEDULES_MACHINE.commands?.filter(({ since }) => since !== 16);
-  expect(later).toMatchObject([{ name: 'acknowledgeSchedule', since: 18 }]);
-});
-
-it('an all-or-nothing timeout cannot be declared while an older leader could ignore it', () => {
-  const options = { extensions: { isTimeoutAllOrNothing: true } } as const;
-  const template = { ...declarationOf().template, options };
-  expect(() => new ScheduledReplica().declare({ template })).toThrow('cluster version 18');
-});
-
-it('the defaults of 1.0 cannot be declared while an older leader could ignore them', () => {
-  const options = { extensions: { defaults: '1.0' } } as const;
-  const template = { ...declarationOf().template, options };
-  expect(() => new ScheduledReplica().declare({ template })).toThrow('cluster version 19');
-});
-
-it.each([{ requiresReceipt: true }, { steps: [{ requiresReceipt: true }] }] as const)(
-  'a required receipt cannot be declared while an older leader could ignore it: %j',
-  (extensions) => {
-    const template = { ...declarationOf().template, options: { extensions } };
-    expect(() => new ScheduledReplica().declare({ template })).toThrow('cluster version 18');
-  },
-);

@@ -64,7 +64,6 @@ export function keyed(concurrencyKey: string, isRefusedIfHeld?: true): Partial<D
 
 /** Its schedule runs every hour, and `START_MS` is hour 0. */
 export class ScheduledReplica extends Replica {
-
   constructor() {
     super({ features: [SCHEDULES_MACHINE] });
     this.setToken('first');

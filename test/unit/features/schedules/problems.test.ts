@@ -64,13 +64,10 @@ it('a miss stays listed through later runs, until a backfill has covered it', as
   expect(await listed()).toBe('');
 });
 
-it('a loss is a warning after a week, and while no operator can acknowledge it', async () => {
+it('a loss is a warning after a week', async () => {
   const { node, listed } = declared({ catchupWindowMs: 10_000 });
   node.goTo(2);
   node.propose(pauseSchedule, { id: ID });
-  node.clusterVersion -= 1;
-  expect(await listed()).toBe('warning schedule_missed');
-  node.clusterVersion += 1;
   expect(await listed()).toBe('problem schedule_missed');
   node.goTo(200);
   expect(await listed()).toBe('warning schedule_missed');

@@ -56,11 +56,10 @@ it('OQ15: each reuse after 90 days gets a gid of its own', () => {
 });
 
 it('an id from before the upgrade keeps its gid for its 90 days', () => {
-  const { node, trigger } = declared();
-  node.clusterVersion -= 1;
+  const { node, trigger } = declared({ hasStableGids: undefined });
   const gid = trigger();
   expect(gid).toMatch(/Z-t1$/);
-  node.clusterVersion += 1;
+  node.declare({ hasStableGids: true });
   node.nowMs += 89 * DAY_MS;
   expect(trigger()).toBe(gid);
   node.nowMs += 2 * DAY_MS;

@@ -240,6 +240,7 @@ describe('a change is refused', () => {
     exchangeHeartbeats(cluster);
     expect(leader.change(change)).toMatchObject({ reason: 'noQuorum' });
     cluster.settle();
+    cluster.advance(HEARTBEAT);
     expect(leader.change(change).accepted).toBe(true);
   });
 

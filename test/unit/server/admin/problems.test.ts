@@ -118,7 +118,7 @@ it.each([
   [{ delivery: 'noWebHook' }, undefined],
 ] as const)('an alert with %j is listed as %j', async (fields, expected) => {
   const { replica, listed } = await shop();
-  replica.alerts!.list = () => Promise.resolve([{ ...ALERT, ...fields }]);
+  replica.alerts!.list = () => [{ ...ALERT, ...fields }];
   expect(await listed(ALERT_PROBLEMS)).toEqual(expected);
 });
 

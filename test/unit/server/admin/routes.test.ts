@@ -4,7 +4,6 @@ import { expect, it } from 'vitest';
 import { ENDPOINTS, FEATURE_PATHS } from '../../../../src/contract/index.ts';
 import { v1Routes } from '../../../../src/server/admin/index.ts';
 import { problemHandlers } from '../../../../src/server/admin/problems/routes.ts';
-import { repairHandlers } from '../../../../src/server/admin/repairs.ts';
 
 const ALL_REMOVED = Object.values(FEATURE_PATHS);
 /** No handler runs, so none needs the parts of a node. */
@@ -28,12 +27,4 @@ it('the endpoints of removed features have no routes, and all others have', () =
   expect(routesOf([], ALL_REMOVED).map(({ method, path }) => `${method} ${path}`)).toEqual(
     others.map((name) => name.replace(/\{\w+\}/, ':segment')),
   );
-});
-
-it('an all-or-nothing abort is rejected while an older leader could ignore the option', async () => {
-  const admin = { isAtLeast: (version: number) => version <= 17 };
-  const call = { read: (load: () => unknown) => load(), replica: { admin } } as never;
-  const abort = repairHandlers()['POST /v1/transactions/{gid}/abort'];
-  const one = { gid: 'g', allOrNothing: true };
-  await expect(abort(one as never, call)).rejects.toThrow('cluster version 18');
 });

@@ -1,9 +1,13 @@
 import { describe, expect, it } from 'vitest';
+import { CLUSTER_VERSION_MAX, CLUSTER_VERSION_MIN } from '../../../../src/raft/index.ts';
 import { BootstrapRounds } from '../../../../src/server/cluster/bootstrap.ts';
 import type { Probe } from '../../../../src/server/peer/index.ts';
 
 function waiting(birthId: string, more: object = {}): Probe {
-  return { kind: 'waiting', node: { birthId, clusterVersionMax: 2, expect: 3, ...more } };
+  return {
+    kind: 'waiting',
+    node: { birthId, clusterVersionMax: CLUSTER_VERSION_MAX, expect: 3, ...more },
+  };
 }
 
 function world(birthId: string, seeds = ['nodes']) {
@@ -20,7 +24,7 @@ function world(birthId: string, seeds = ['nodes']) {
         nodes.get(dns.get(host)?.[0] ?? host) ?? { kind: 'unreachable', reason: 'silence' },
     },
     seeds.map((host) => ({ host, port: 7 })),
-    { birthId, clusterVersionMax: 2, expect: 3 },
+    { birthId, clusterVersionMax: CLUSTER_VERSION_MAX, expect: 3 },
   );
   const second = () => rounds.next().then(() => rounds.next());
   return { dns, nodes, rounds, second };
@@ -30,7 +34,7 @@ describe('a cluster is founded', () => {
   it('from all addresses of a name, by the node with the lowest birth id alone', async () => {
     expect(await world('a').second()).toEqual({
       kind: 'found',
-      version: 2,
+      version: CLUSTER_VERSION_MAX,
       voters: [
         { nodeId: 1, birthId: 'b', address: '10.0.0.1:7' },
         { nodeId: 2, birthId: 'a', address: '10.0.0.2:7' },
@@ -50,10 +54,12 @@ describe('a cluster is founded', () => {
 
   it('with the highest cluster version that all of its nodes know', async () => {
     const { nodes, second } = world('a');
-    nodes.set('10.0.0.3', waiting('c', { clusterVersionMax: 3 }));
-    expect(await second()).toMatchObject({ version: 2 });
-    nodes.set('10.0.0.1', waiting('b', { clusterVersionMax: 1 }));
-    expect(await second()).toMatchObject({ version: 1 });
+    nodes.set('10.0.0.3', waiting('c', { clusterVersionMax: CLUSTER_VERSION_MAX + 1 }));
+    expect(await second()).toMatchObject({ version: CLUSTER_VERSION_MAX });
+    nodes.set('10.0.0.1', waiting('b', { clusterVersionMax: CLUSTER_VERSION_MIN }));
+    expect(await second()).toMatchObject({ version: CLUSTER_VERSION_MIN });
+    nodes.set('10.0.0.1', waiting('b', { clusterVersionMax: CLUSTER_VERSION_MIN - 1 }));
+    expect((await second()).kind).toBe('wait');
   });
 
   it('BT2: only after two rounds with the same answers', async () => {

@@ -1,11 +1,9 @@
 // Where a queue's address is valid, and which queues a token with a prefix may name.
 
-import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { describe, expect, it } from 'vitest';
 import { denialOfOperation } from '../../../../src/engine/authorization/index.ts';
 import type { Actor } from '../../../../src/engine/commands/index.ts';
 import { validateInput } from '../../../../src/engine/execution/index.ts';
-import { VERSION_GATES } from '../../../../src/engine/operations/version-gates.ts';
 import { targetNameOf } from '../../../../src/engine/transaction/index.ts';
 import { checkBranchUrl, checkCallbackUrl } from '../../../../src/server/dtm/validation.ts';
 import { bareInput, DEFAULTS } from '../../engine/machine/fixtures.ts';
@@ -83,11 +81,5 @@ describe('a request that names a queue', () => {
       expect(denialOfOperation(request, actor)).toBe(
         'shop may only use queues that begin with "shop-"',
       );
-  });
-
-  it('waits for the upgrade to be finalized', () => {
-    const gates = VERSION_GATES.filter(({ version }) => version >= CLUSTER_VERSION_MAX);
-    for (const request of requestsOf('shop'))
-      expect(gates.some(({ isUsedBy }) => isUsedBy(request))).toBe(true);
   });
 });

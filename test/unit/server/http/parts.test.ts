@@ -18,6 +18,7 @@ describe('error codes', () => {
   it('only what may have happened has an unknown outcome', () => {
     const unknown = Object.entries(ERROR_CODES).filter(([, spec]) => spec.outcome === 'unknown');
     expect(unknown.map(([code]) => code)).toEqual([
+      'POSITIONAL_GID_EXISTS',
       'OUTCOME_UNKNOWN',
       'CHANGE_UNFINISHED',
       'NOT_SETTLED',

@@ -29,7 +29,7 @@ describe('subscribe, unsubscribe, delete (docs/internals/protocol.md §1.4, §6)
       expect(await get(`/api/dtmsvr/${path}`)).toMatchObject({ status: 200, text: OK });
     }
     expect(await remove('/api/dtmsvr/topic/a%20b%2Fc')).toMatchObject({ status: 200, text: OK });
-    expect(coordinator.requests).toEqual([
+    expect(coordinator.requests).toMatchObject([
       { kind: 'subscribe', topic: 'orders', url: 'http://s/a?x=1&y=2', remark: 'first' },
       { kind: 'unsubscribe', topic: 'orders', url: 'http://s/a?x=1&y=2' },
       { kind: 'deleteTopic', topic: 'a b/c' },

@@ -1,17 +1,19 @@
-// What the cluster does for the defaults of 1.0, asked for as any HTTP client can.
+// The rules that Assent's SDKs ask for, asked for as any HTTP client can.
 
 import { expect, it, onTestFinished } from 'vitest';
-import type { OperationRequest } from '../../../../src/engine/commands/index.ts';
-import { VERSION_GATES } from '../../../../src/engine/operations/version-gates.ts';
 import { startMemoryCluster } from '../../../../src/testing/cluster.ts';
+import { CLUSTER_URL } from '../../../../src/testing/messages.ts';
 import { operatorOf } from '../../client/typed-workflows/operator.ts';
 
 const DEFAULTS = { defaults: '1.0', require_receipt: true };
+const SEND = { action: 'http://mail/send' };
+const MESSAGE = {
+  trans_type: 'msg',
+  query_prepared: 'http://mail/check',
+  steps: [SEND],
+  payloads: ['{}'],
+};
 const RECEIPT = { 'assent-barrier': 'none' };
-
-function options(fields: object, gid = 'g') {
-  return { gid, branchHeaders: { 'Assent-Options': JSON.stringify(fields) } };
-}
 
 async function start(respond: (url: URL, count: number) => ResponseInit = () => ({})) {
   const cluster = await startMemoryCluster();
@@ -25,49 +27,60 @@ async function start(respond: (url: URL, count: number) => ResponseInit = () => 
     return Response.json({}, respond(url, callsOf(url.pathname).length));
   };
   for (const origin of ['http://mail', 'http://mailbox']) cluster.serve(origin, serve);
+  const post = async (route: string, fields: object, more: object): Promise<void> => {
+    const branch_headers = { 'Assent-Options': JSON.stringify(fields) };
+    const text = JSON.stringify({ gid: 'g', trans_type: 'saga', branch_headers, ...more });
+    const url = new URL(`${CLUSTER_URL}/api/dtmsvr/${route}`);
+    const request = { from: 'program', method: 'POST', url, headers: [], body: Buffer.from(text) };
+    const { status, body } = await cluster.run(cluster.network.send(request as never));
+    if (status !== 200) throw new Error((JSON.parse(String(body)) as { message: string }).message);
+  };
   const submit = (fields: object, step: object = {}, gid = 'g') =>
-    cluster.run(
-      cluster.client
-        .saga(options(fields, gid))
-        .add({ action: 'http://mail/send', compensate: '', ...step })
-        .submit(),
-    );
-  return { cluster, callsOf, submit, operator: operatorOf({ cluster }) };
+    post('submit', fields, { gid, steps: [{ ...SEND, ...step }], payloads: ['{}'] });
+  return { cluster, callsOf, post, submit, operator: operatorOf({ cluster }) };
 }
 
-it('NR1: parks a call at its third success without a receipt, also across repeats and leaders', async () => {
-  const { cluster, callsOf, submit, operator } = await start();
-  await submit(DEFAULTS);
-  await cluster.skip('30d');
-  await submit(DEFAULTS);
-  await cluster.crashLeader();
-  await cluster.skip('1d');
-  expect(callsOf('/send')).toHaveLength(3);
-  expect(await operator.obstacle()).toMatchObject({
-    errorKind: 'no_receipt',
-    nextTryMs: undefined,
-  });
+it.each([DEFAULTS, { require_receipt: true }])(
+  'NR1: parks a call at its first success without a receipt under %j, also across repeats and leaders',
+  async (fields) => {
+    const { cluster, callsOf, submit, operator } = await start();
+    await submit(fields);
+    await cluster.skip('30d');
+    await submit(fields);
+    await cluster.crashLeader();
+    await cluster.skip('1d');
+    expect(callsOf('/send')).toHaveLength(1);
+    expect(await operator.obstacle()).toMatchObject({
+      errorKind: 'no_receipt',
+      nextTryMs: undefined,
+    });
 
-  await operator.retry();
-  await cluster.skip('1d');
-  expect(callsOf('/send')).toHaveLength(4);
+    expect((await operator.read()).state.waitsFor).toBe('receipt');
 
-  await operator.resolve('01', {});
-  expect((await cluster.ended('g')).status).toBe('succeed');
-  expect(callsOf('/send')).toHaveLength(4);
-});
+    await operator.retry();
+    await cluster.skip('1d');
+    expect(callsOf('/send')).toHaveLength(2);
+
+    await operator.resolve('01', {});
+    expect((await cluster.ended('g')).status).toBe('succeed');
+    expect(callsOf('/send')).toHaveLength(2);
+  },
+);
 
 it('NR1: resolving one parked call sends no other', async () => {
-  const { cluster, callsOf, operator } = await start();
-  const saga = cluster.client.saga({ ...options(DEFAULTS), concurrent: true });
-  for (const path of ['send', 'text']) saga.add({ action: `http://mail/${path}`, compensate: '' });
-  await cluster.run(saga.submit());
+  const { cluster, callsOf, post, operator } = await start();
+  const steps = [SEND, { action: 'http://mail/text' }];
+  await post('submit', DEFAULTS, {
+    steps,
+    payloads: ['{}', '{}'],
+    custom_data: '{"concurrent":true}',
+  });
   await cluster.skip('1d');
   for (const branchId of ['01', '02']) {
     await operator.resolve(branchId, {});
     await cluster.skip('1d');
   }
-  expect([callsOf('/send').length, callsOf('/text').length]).toEqual([3, 3]);
+  expect([callsOf('/send').length, callsOf('/text').length]).toEqual([1, 1]);
   expect((await cluster.ended('g')).status).toBe('succeed');
 });
 
@@ -83,17 +96,49 @@ it("NR1: dtm's resetCronTime finds a call in its backoff, and no parked call", a
 });
 
 it('never parks a check-back, which has no effect', async () => {
-  const { cluster, callsOf } = await start();
-  const message = cluster.client.msg(options(DEFAULTS)).add({ action: 'http://mail/send' });
-  await cluster.run(message.prepare('http://mail/check'));
+  const { cluster, callsOf, post } = await start();
+  await post('prepare', DEFAULTS, MESSAGE);
   await cluster.skip('1d');
   expect(callsOf('/check').length).toBeGreaterThan(5);
   expect(callsOf('/send')).toEqual([]);
 });
 
+it('never parks a read-only step', async () => {
+  const { cluster, callsOf, submit } = await start();
+  await submit(DEFAULTS, { read_only: true, require_receipt: true });
+  await cluster.skip('1d');
+  expect(callsOf('/send').length).toBeGreaterThan(5);
+});
+
+it('NR1: retries a route that has sent a receipt, also under the next leader, and parks its neighbour', async () => {
+  const { cluster, callsOf, submit } = await start(({ pathname }, count) =>
+    pathname === '/send' && [1, 12].includes(count) ? { headers: RECEIPT } : {},
+  );
+  await submit(DEFAULTS, { action: 'http://mail/send?to=ada' }, 'first');
+  await cluster.ended('first');
+  await cluster.crashLeader();
+  await submit(DEFAULTS, { action: 'http://mail/send?to=bob' });
+  await submit(DEFAULTS, { action: 'http://mail/text' }, 'neighbour');
+  expect((await cluster.ended('g')).status).toBe('succeed');
+  expect([callsOf('/send').length, callsOf('/text').length]).toEqual([12, 1]);
+});
+
+it("NR2: a route's first receipt sends no parked call again", async () => {
+  const { cluster, callsOf, submit } = await start((_, count) =>
+    count > 1 ? { headers: RECEIPT } : {},
+  );
+  await submit(DEFAULTS);
+  await cluster.skip('1h');
+  await submit(DEFAULTS, {}, 'later');
+  await cluster.ended('later');
+  await cluster.crashLeader();
+  await cluster.skip('30d');
+  expect(callsOf('/send')).toHaveLength(2);
+});
+
 it('lets a parked call succeed at a retry, once its receipt arrives', async () => {
   const { cluster, submit, operator } = await start((_, count) =>
-    count > 3 ? { headers: RECEIPT } : {},
+    count > 1 ? { headers: RECEIPT } : {},
   );
   await submit(DEFAULTS);
   await cluster.skip('1d');
@@ -101,12 +146,9 @@ it('lets a parked call succeed at a retry, once its receipt arrives', async () =
   expect((await cluster.ended('g')).status).toBe('succeed');
 });
 
-it.each([
-  ['a transaction without the defaults', { require_receipt: true }, 200],
-  ['a refusal without a receipt', DEFAULTS, 409],
-])('keeps retrying %s', async (_, fields, status) => {
-  const { cluster, callsOf, submit, operator } = await start(() => ({ status }));
-  await submit(fields);
+it('keeps retrying a refusal without a receipt', async () => {
+  const { cluster, callsOf, submit, operator } = await start(() => ({ status: 409 }));
+  await submit(DEFAULTS);
   await cluster.skip('1d');
   expect(callsOf('/send').length).toBeGreaterThan(5);
   expect(await operator.obstacle()).toMatchObject({ errorKind: 'bad_answer' });
@@ -115,8 +157,8 @@ it.each([
 it.each([
   ['a listed service', { without_receipts: ['http://mail'] }, {}, 'succeed'],
   ['a listed path', { without_receipts: ['http://mail/send'] }, {}, 'succeed'],
-  ['a read-only step', {}, { readOnly: true }, 'succeed'],
-  ['a step that opts out', {}, { requireReceipt: false }, 'succeed'],
+  ['a read-only step', {}, { read_only: true }, 'succeed'],
+  ['a step that opts out', {}, { require_receipt: false }, 'succeed'],
   [
     'a longer host name',
     { without_receipts: ['http://mail'] },
@@ -126,7 +168,7 @@ it.each([
   [
     'a listed step that opts in',
     { without_receipts: ['http://mail'] },
-    { requireReceipt: true },
+    { require_receipt: true },
     'submitted',
   ],
 ])('decides whether %s needs a receipt', async (_, fields, step, status) => {
@@ -156,11 +198,9 @@ it.each([
   [{}, DEFAULTS, undefined],
   [DEFAULTS, { without_receipts: ['http://mail'] }, '1.0'],
 ])('keeps the rules of a prepare with %j at a submit with %j', async (first, second, defaults) => {
-  const { cluster, operator } = await start();
-  const message = (fields: object) =>
-    cluster.client.msg(options(fields)).add({ action: 'http://mail/send' });
-  await cluster.run(message(first).prepare('http://mail/check'));
-  await cluster.run(message(second).submit());
+  const { cluster, post, operator } = await start();
+  await post('prepare', first, MESSAGE);
+  await post('submit', second, MESSAGE);
   await cluster.skip('1h');
   const { definition, state } = await operator.read();
   expect(definition.options.extensions?.defaults).toBe(defaults);
@@ -175,9 +215,7 @@ it.each([
   const fields = { ...DEFAULTS, remember_rollback: true };
   await submit(fields);
   await cluster.skip('89d');
-  await submit(fields).catch((error: unknown) =>
-    expect(error).toMatchObject({ ending: 'rolled-back' }),
-  );
+  await submit(fields).catch((error: unknown) => expect(String(error)).toContain('rolled back'));
   await cluster.skip('1h');
   expect(callsOf('/send')).toHaveLength(calls);
 });
@@ -207,12 +245,3 @@ it.each([
   const { submit } = await start();
   await expect(submit(fields)).rejects.toThrow(message);
 });
-
-it.each([{ defaults: '1.0' }, { withoutReceipts: ['http://mail'] }, { remembersRollback: true }])(
-  '%j waits for cluster version 19',
-  (extensions) => {
-    const request = { kind: 'submit', transaction: { options: { extensions } } };
-    const gate = VERSION_GATES.find(({ isUsedBy }) => isUsedBy(request as OperationRequest));
-    expect(gate?.version).toBe(19);
-  },
-);
