@@ -220,11 +220,15 @@ export class MemoryNode {
 }
 
 function withTrackedWaits(coordinator: Coordinator, work: ActivityTracker): Coordinator {
-  type Method = (...args: unknown[]) => Promise<unknown>;
+  type Method = (...args: unknown[]) => unknown;
   return new Proxy(coordinator, {
     get:
       (target, name) =>
-      (...args: unknown[]) =>
-        work.waitFor(work.outside(() => (Reflect.get(target, name) as Method).apply(target, args))),
+      (...args: unknown[]) => {
+        const result = work.outside(() =>
+          (Reflect.get(target, name) as Method).apply(target, args),
+        );
+        return result instanceof Promise ? work.waitFor(result) : result;
+      },
   });
 }

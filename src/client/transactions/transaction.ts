@@ -141,7 +141,7 @@ export function headersOnWire(
     return branchHeaders;
   const retentionMs =
     gidRetention === undefined ? undefined : durationMs(gidRetention, 'gidRetention');
-  const given = branchHeaders?.['Assent-Options'];
+  const [name, given] = optionsHeaderOf(branchHeaders);
   if (retentionMs !== undefined && given !== undefined)
     throw new UsageError('gidRetention cannot be combined with the header Assent-Options');
   const others = given === undefined ? {} : jsonOf(given);
@@ -156,7 +156,15 @@ export function headersOnWire(
       on_conflict: onConflict,
     }),
   });
-  return { ...branchHeaders, 'Assent-Options': asciiJson(json) };
+  return { ...branchHeaders, [name]: asciiJson(json) };
+}
+
+/** The name of the header Assent-Options as the application has spelled it, and its value. */
+function optionsHeaderOf(
+  headers: Readonly<Record<string, string>> = {},
+): readonly [name: string, value?: string] {
+  const given = Object.entries(headers).find(([name]) => name.toLowerCase() === 'assent-options');
+  return given ?? ['Assent-Options'];
 }
 
 const GID_RETENTION_MS_MIN = 90 * 86_400_000;
@@ -173,9 +181,7 @@ export function withHeaderOptions(
   headers: Readonly<Record<string, string>>,
   options: object,
 ): Readonly<Record<string, string>> {
-  const [name, own] = Object.entries(headers).find(
-    ([one]) => one.toLowerCase() === 'assent-options',
-  ) ?? ['Assent-Options', '{}'];
+  const [name, own = '{}'] = optionsHeaderOf(headers);
   const fields = jsonOf(own);
   // The cluster says what is wrong with an invalid header.
   const merged = fields && JSON.stringify({ ...options, ...fields });

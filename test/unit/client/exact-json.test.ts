@@ -83,8 +83,8 @@ describe('a handler with a 64-bit id in its payload', () => {
     expect(execute).not.toHaveBeenCalled();
   });
 
-  it('gets it rounded from an older adapter', async () => {
-    expect((await serve(echo)).status).toBe(200);
+  it('is retried by default too', async () => {
+    expect((await serve(echo)).status).toBe(500);
   });
 
   it('works if it ignores that field', async () => {

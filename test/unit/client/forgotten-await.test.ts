@@ -9,7 +9,6 @@ import {
   createClient,
   FailureError,
   serveBranch,
-  UsageError,
 } from '../../../src/client/index.ts';
 import {
   type FakeServer,
@@ -35,7 +34,7 @@ beforeEach(async () => {
       : SUCCESS,
   );
   service = await startServer(({ route }) => replies[route] ?? SUCCESS);
-  client = createClient({ endpoints: [dtm.url] });
+  client = createClient({ endpoints: [dtm.url], withoutReceipts: [service.url] });
 });
 afterEach(async () => {
   await stopServers();
@@ -49,7 +48,9 @@ const replies: Readonly<Record<string, Reply>> = {
 };
 /** Only a call that is never answered may run out of time. */
 const clientFor = (route: string, branchTimeoutMs = 50) =>
-  route === '/silent' ? createClient({ endpoints: [dtm.url], branchTimeoutMs }) : client;
+  route === '/silent'
+    ? createClient({ endpoints: [dtm.url], withoutReceipts: [service.url], branchTimeoutMs })
+    : client;
 const branch = (route: string) => ({
   try: service.url + route,
   confirm: 'http://svc/confirm',

@@ -12,7 +12,10 @@ const action = 'http://pay/charge';
 /** Its check-back route responds with 200 to everything, and without a receipt. */
 async function shop() {
   const ok = () => Response.json({});
-  const cluster = new MemoryCluster({ services: { [checkBack]: ok, [action]: ok } });
+  const cluster = new MemoryCluster({
+    services: { [checkBack]: ok, [action]: ok },
+    withoutReceipts: [action],
+  });
   onTestFinished(() => cluster.close());
   await cluster.ready();
   const { network } = cluster;

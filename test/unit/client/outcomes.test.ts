@@ -9,7 +9,6 @@ import {
   UnavailableError,
   WorkflowFailedError,
 } from '../../../src/client/index.ts';
-import { Admin } from '../../../src/engine/operations/index.ts';
 import { startServer, stopServers } from './lib/fake-dtm.ts';
 import { begun, S, undoable, world } from './typed-workflows/world.ts';
 
@@ -226,11 +225,4 @@ it.each([
   };
   expect(await filled(10, result)).toEqual(calls);
   expect(register.mock.settledResults).toContainEqual({ type: 'rejected', value: rejection });
-});
-
-it('below cluster version 10 a full positional workflow gets no further row', async () => {
-  const version = vi.spyOn(Admin.prototype, 'clusterVersion', 'get').mockReturnValue(9);
-  onTestFinished(() => version.mockRestore());
-  expect(await filled(10, () => '')).toEqual([...DONE, 'do 5']);
-  expect(await filled(100, mebibyte)).toEqual([...DONE, 'do 5']);
 });

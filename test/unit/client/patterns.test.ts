@@ -21,11 +21,22 @@ beforeEach(async () => {
   hidden = [];
   client = createClient({
     endpoints: [dtm.url],
+    withoutReceipts: [service.url],
     ...ONE_ROUND,
     onHiddenError: (_, doing) => hidden.push(doing),
   });
 });
 afterEach(stopServers);
+
+/** The header with the rules that every transaction of this client has. */
+const rules = (more: object = { remember_rollback: true }) => ({
+  'Assent-Options': JSON.stringify({
+    defaults: '1.0',
+    without_receipts: [service.url],
+    ...more,
+    require_receipt: true,
+  }),
+});
 
 describe('saga', () => {
   it('is one submit with steps, payloads and options', async () => {
@@ -60,7 +71,7 @@ describe('saga', () => {
       request_timeout: 5,
       retry_interval: 10,
       retry_limit: 3,
-      branch_headers: { 'x-tenant': '7' },
+      branch_headers: { 'x-tenant': '7', ...rules() },
     });
   });
 
@@ -73,6 +84,7 @@ describe('saga', () => {
       payloads: ['null'],
       concurrent: false,
       protocol: 'http',
+      branch_headers: rules(),
     });
   });
 
@@ -290,6 +302,7 @@ describe('msg', () => {
       custom_data: '{"delay":10}',
       concurrent: false,
       protocol: 'http',
+      branch_headers: rules({}),
     });
   });
 

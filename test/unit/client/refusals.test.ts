@@ -344,7 +344,9 @@ describe('an answer that is not the coordinator’s', () => {
       status: 302,
       headers: { location: `${elsewhere.url}/login` },
     }));
-    const client = createClient({ endpoints: [dtm.url], ...LONG_TIMEOUTS });
+    // Without a required receipt, only the status can keep the redirect from being a success.
+    const withoutReceipts = [service.url];
+    const client = createClient({ endpoints: [dtm.url], withoutReceipts, ...LONG_TIMEOUTS });
     const tried = client.tcc((tcc) =>
       tcc.callBranch({ try: service.url, confirm: '', cancel: '' }),
     );

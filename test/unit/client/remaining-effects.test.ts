@@ -169,7 +169,12 @@ it.each([
   'over gRPC, a stated %s with the cancel %j causes a %i',
   async (stated, cancel, status) => {
     const [dtm, service] = [await FakeGrpcDtm.start(), await startServer(() => SUCCESS)];
-    const client = createClient({ endpoints: [dtm.address], protocol: 'grpc', ...LONG_TIMEOUTS });
+    const client = createClient({
+      endpoints: [dtm.address],
+      protocol: 'grpc',
+      withoutReceipts: [service.url],
+      ...LONG_TIMEOUTS,
+    });
     const abort = vi.spyOn(GrpcCoordinator.prototype, 'abort').mockResolvedValue(stated);
     onTestFinished(() => {
       abort.mockRestore();

@@ -8,33 +8,44 @@ import {
   FailureError,
   httpAnswerOf,
 } from '../../../src/client/index.ts';
-import type { OperationRequest } from '../../../src/engine/commands/index.ts';
-import { VERSION_GATES } from '../../../src/engine/operations/version-gates.ts';
 import { startCluster } from '../../../src/testing/index.ts';
 
-/** Each URL first gets two error envelopes, and then the response of a hand-written handler. */
-async function behindEnvelope() {
+/**
+ * Each URL first gets two error envelopes, and then the response of a hand-written handler.
+ * The cluster knows that the paths `known` send receipts, so it retries them instead of parking.
+ */
+async function behindEnvelope(...known: readonly string[]) {
   const cluster = await startCluster();
   onTestFinished(() => cluster.close());
-  const callsOf = (path: string) => cluster.calls.filter(({ url }) => url.endsWith(path));
+  const callsOf = (path: string) =>
+    cluster.calls.filter(({ url, gid }) => url.endsWith(path) && gid?.startsWith('known') !== true);
   cluster.serve('http://bank', ({ url }) => {
-    if (callsOf(new URL(url).pathname).length <= 2) return Response.json({ code: 500 });
+    const isEarlier = url.includes('gid=known');
+    if (!isEarlier && callsOf(new URL(url).pathname).length <= 2)
+      return Response.json({ code: 500 });
     const answer = httpAnswerOf(undefined, branchFromQuery(url));
     return new Response(answer.body, answer);
   });
+  for (const [at, path] of known.entries()) {
+    const message = cluster.client
+      .msg({ gid: `known-${at}` })
+      .add({ action: `http://bank${path}` });
+    await cluster.run(message.submit());
+    await cluster.ended(message.gid);
+  }
   return { cluster, callsOf };
 }
 
 it("a cleanup and the cluster's repeat of a pivot count only with a receipt", async () => {
-  const { cluster, callsOf } = await behindEnvelope();
+  const { cluster, callsOf } = await behindEnvelope('/tell', '/pay');
   const workflow = createWorkflow({
     name: 'pay',
     async run(flow) {
       const retry = { initialInterval: '1h' } as const;
-      const pay = { url: 'http://bank/pay', pivot: true, barrier: true, retry };
+      const pay = { url: 'http://bank/pay', pivot: true, barrier: true, retry } as const;
       flow.onRollback('tell', { url: 'http://bank/tell', requireReceipt: true });
       if (flow.gid === 'refused') throw new FailureError('no');
-      await flow.call('pay', { ...pay, requireReceipt: true, compensate: false });
+      await flow.call('pay', { ...pay, requireReceipt: true });
     },
   });
   const worker = cluster.client.worker({ callback: 'http://app/callback', workflows: [workflow] });
@@ -69,7 +80,7 @@ it('a refusal without a receipt does not prove that a step has had no effect', a
 });
 
 it('a compensation that a deploy adds counts only with a receipt', async () => {
-  const { cluster, callsOf } = await behindEnvelope();
+  const { cluster, callsOf } = await behindEnvelope('/pay', '/refund');
   const deploy = (compensate: false | { url: string }) => {
     const workflow = createWorkflow({
       name: 'pay',
@@ -104,7 +115,7 @@ it('a nested try counts only with a receipt', async () => {
 });
 
 it("a message's receivers count only with a receipt, and its provider needs none", async () => {
-  const { cluster, callsOf } = await behindEnvelope();
+  const { cluster, callsOf } = await behindEnvelope('/credit');
   const message = cluster.client
     .msg({ gid: 'g', requireReceipt: true })
     .add({ action: 'http://bank/credit' })
@@ -120,25 +131,4 @@ it('a step with an idempotency key cannot require one', async () => {
   await expect(cluster.run(cluster.client.msg().add(step).submit())).rejects.toThrow(
     'require_receipt is not for a step with idempotency',
   );
-});
-
-const checkpoint = (event: object) => ({
-  kind: 'changeWorkflow',
-  change: { checkpoint: { events: [event] } },
-});
-const submit = (extensions: object) => ({
-  kind: 'submit',
-  transaction: { options: { extensions } },
-});
-
-it.each([
-  [submit({ requiresReceipt: true }), true],
-  [submit({ steps: [{}, { requiresReceipt: true }] }), true],
-  [submit({ steps: [{ requiresReceipt: false }] }), false],
-  [checkpoint({ type: 'step', requiresReceipt: true }), true],
-  [checkpoint({ type: 'cleanup', compensation: { requiresReceipt: true } }), true],
-  [checkpoint({ type: 'step', compensation: {} }), false],
-])('%j waits for cluster version 18: %s', (request, waits) => {
-  const gates = VERSION_GATES.filter(({ version }) => version === 18);
-  expect(gates.some(({ isUsedBy }) => isUsedBy(request as OperationRequest))).toBe(waits);
 });

@@ -300,9 +300,11 @@ function actAsEarlierRelease({ network }: MemoryCluster): void {
 
 it('a worker of an earlier release gets no lease', async () => {
   const world = await World.start();
-  actAsEarlierRelease(world.cluster);
   const workflow = createWorkflow({ name: 'w', run: (flow) => flow.sleep('wait', '1m') });
-  expect(await world.run(workflow)).toBe('prepared');
+  const worker = world.deploy([workflow]);
+  await world.cluster.run(worker.verify());
+  actAsEarlierRelease(world.cluster);
+  expect(await world.after(worker.start(workflow, undefined, { gid: 'g' }))).toBe('prepared');
   const { error } = await world.cluster.run(world.client.workflow(workflow, 'g').status());
   expect(error).toContain('need a client of 1.0.0-rc.5 or later');
   world.cluster.network.intercept = undefined;

@@ -7,7 +7,6 @@ import { Agent, getGlobalDispatcher, setGlobalDispatcher } from 'undici';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { SYSTEM_CLOCK } from '../../../src/client/core/clock.ts';
 import {
-  type AssentClient,
   createClient,
   RefusedError,
   UsageError,

@@ -92,7 +92,7 @@ const METRIC_TABLES: Readonly<Record<string, RegExp>> = {
   webhooks: /^assent_webhook_/,
   schedules: /^assent_schedule(?:s$|_)/,
   targets: /^assent_(?:targets?_|alerts_|problems$)/,
-  exports: /^assent_(?:export|safekeeping)_/,
+  exports: /^assent_export_/,
   peers: /^assent_(?:peer|tls|etcd|tracing)_/,
 };
 

@@ -9,8 +9,9 @@ import {
 import { type ClusterOptions, startCluster } from '../../../src/testing/index.ts';
 
 const DAY_MS = 86_400_000;
-const ok = () => Response.json({});
-const status = (code: number) => () => new Response('{}', { status: code });
+const headers = { 'assent-barrier': 'none' };
+const ok = () => Response.json({}, { headers });
+const status = (code: number) => () => new Response('{}', { status: code, headers });
 const step = (name: string) => ({
   action: `http://bank/${name}`,
   compensate: `http://bank/undo-${name}`,
@@ -38,7 +39,7 @@ describe('the engine', () => {
     const { cluster, client, paths } = await started();
     const moved = { status: 307, headers: { location: '/moved' } };
     cluster.serve('http://bank/a', () => new Response(null, moved));
-    cluster.serve('http://bank/b', () => Response.json({ note: 'FAILURE' }));
+    cluster.serve('http://bank/b', () => Response.json({ note: 'FAILURE' }, { headers }));
     await client.saga({ gid: 'g' }).add(step('a')).add(step('b')).submit();
     expect(await cluster.ended('g')).toMatchObject({ status: 'failed' });
     expect(paths()).toEqual(['/a', '/moved', '/b', '/undo-b', '/undo-a']);
@@ -242,7 +243,7 @@ describe('bad input', () => {
     await cluster.skip(0);
     expect((await client.query('g'))?.lastError).toContain('the test has no service at');
     const tryAt = (url: string) =>
-      client.tcc((tcc) => tcc.callBranch({ try: url, confirm: '', cancel: '' }), {
+      client.tcc((tcc) => tcc.callBranch({ try: url, confirm: '', cancel: '', barrier: false }), {
         branchProtocol: 'grpc',
       });
     await expect(tryAt('http://127.0.0.1:1/try')).rejects.toThrow('the test has no service at');

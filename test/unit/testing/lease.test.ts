@@ -21,6 +21,7 @@ it.each(['g107', 'g251', 'g339'])(
     const outages: string[] = [];
     await explore({
       seed: '7o-17o',
+      withoutReceipts: ['http://shop'],
       setup(cluster) {
         const worker = cluster.client.worker({ callback: 'http://shop/back', workflows: [order] });
         cluster.serve('http://shop', () => Response.json({}));

@@ -59,6 +59,7 @@ export function sceneOf(
   options?: Partial<ProviderOptions>,
 ): Scene {
   return {
+    withoutReceipts: ['http://pay', 'http://shop/ship'],
     setup: (cluster) => accountOn(cluster, options),
     transaction,
     invariant({ paid }, { status }) {

@@ -49,7 +49,7 @@ describe.each([
 ])('in %s', (_, paying) => {
   /** Each URL gives its replies in turn, and then repeats the last. Shipping is refused. */
   async function ordered(options: Options, replies: Record<string, readonly Reply[]>) {
-    const cluster = await startCluster();
+    const cluster = await startCluster({ withoutReceipts: [SHIP] });
     onTestFinished(() => cluster.close());
     const account = accountOn(cluster);
     const all: typeof replies = {

@@ -91,7 +91,7 @@ it.each<sdk.ProviderRefusal>([500, { status: 500 }, { status: 500, path: '/code'
   },
 );
 
-it('a node of 1.0.0-rc.3, which rejects a 5xx in refused_by, gets it as text that it ignores', () => {
+it('a 5xx travels as text, because refused_by cannot hold it', () => {
   const step = sdk.adyen.saga.refund(ERROR_CASES['adyen.refund']?.options as never);
   expect(stepOptionsOnWire(step, {})).toMatchObject({
     refused_by: [400, { status: 422 }],

@@ -5,7 +5,6 @@ import { expect, it } from 'vitest';
 import {
   type Branch,
   barrierSchema,
-  branchFromQuery,
   createWorkflow,
   mongoBarrier,
   mysqlBarrier,

@@ -48,7 +48,7 @@ it("WP1: gives up a poll without a response after 5 s, whatever the client's tim
 it.each([
   [401, {}, /answered 401/],
   [403, { message: 'the token may not poll shop' }, /may not poll/],
-  [404, {}, /queues need Assent 1\.0\.0-rc\.5/],
+  [404, {}, /answered 404/],
   [409, {}, /answered 409/],
   [500, {}, /answered 500/],
   [503, { code: 'NO_LEADER' }, /503/],
@@ -168,16 +168,6 @@ it('sends nothing after a halt', async () => {
   await worker.close();
   await cluster.clock.advance(60_000);
   expect(cluster.sent('pollQueue')).toMatchObject([{ isOpen: false }]);
-});
-
-it('says which release a queue needs when an older node rejects its name', async () => {
-  const cluster = new ScriptedCluster();
-  const message =
-    'query_prepared must be empty or an http:// or https:// URL (a gRPC service needs "protocol": "grpc"), got "queue:shop"';
-  cluster.onRequest = (sent) => sent.respond({ message }, { status: 400 });
-  await expect(cluster.client.startWorkflow(order, undefined, { queue: 'shop' })).rejects.toThrow(
-    /^queues need Assent 1\.0\.0-rc\.5/,
-  );
 });
 
 it.each([

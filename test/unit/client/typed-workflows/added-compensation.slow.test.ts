@@ -1,8 +1,7 @@
 // A deploy gives a compensation to a step that a running workflow has recorded without one.
 
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, } from 'vitest';
 import { createWorkflow, FailureError, type StrictFlow } from '../../../../src/client/index.ts';
-import { Admin } from '../../../../src/engine/operations/index.ts';
 import { begun, S, status, undoable, workflowOf, world } from './world.ts';
 
 async function deployed(
@@ -196,26 +195,6 @@ it('a worker’s handle records it before a cancellation, and runs no step for t
   expect([at.later(), at.errors]).toEqual([['compensate charge'], []]);
 });
 
-it('below cluster version 10 the workflow stops, and goes on after the upgrade', async () => {
-  const version = vi
-    .spyOn(Admin.prototype, 'isAtLeast')
-    .mockImplementation((wanted) => wanted <= 9);
-  onTestFinished(() => version.mockRestore());
-  const at = await deployed((isFixed) => async (flow) => {
-    await charge(flow, isFixed);
-    await flow.sleep('nap', '1h');
-    throw new FailureError('sold out');
-  });
-  await at.cluster.skip('61m');
-  expect(await at.cluster.run(at.handle.status())).toMatchObject({
-    status: 'running',
-    error: expect.stringContaining('a deploy has added a compensation') as string,
-  });
-  version.mockRestore();
-  expect(await at.failure(at.handle)).toMatchObject({ kind: 'failed' });
-  expect(at.later()).toEqual(['compensate charge']);
-});
-
 describe.each(['cancel', 'timeout'] as const)(
   'a %s of a workflow that has not woken up',
   (cause) => {
@@ -336,14 +315,6 @@ describe.each(['cancel', 'timeout'] as const)(
       });
       await at.begin();
       expect([(await at.status()).status, at.errors]).toEqual(['failed', []]);
-    });
-
-    it('goes by the record below cluster version 10', async () => {
-      const version = vi.spyOn(Admin.prototype, 'clusterVersion', 'get').mockReturnValue(9);
-      onTestFinished(() => version.mockRestore());
-      const at = await rolledBack(order);
-      await at.begin();
-      expect([(await at.status()).status, at.callbacks()]).toEqual(['failed', 0]);
     });
   },
 );

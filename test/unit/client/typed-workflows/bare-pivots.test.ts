@@ -39,7 +39,9 @@ it('a refused connection is retried', async () => {
   const at = await bank();
   await at.start(workflowAt('http://mail/send'));
   await at.cluster.skip('1m');
-  at.cluster.serve('http://mail', () => Response.json({}));
+  at.cluster.serve('http://mail', () =>
+    Response.json({}, { headers: { 'assent-barrier': 'none' } }),
+  );
   expect((await at.cluster.ended('g')).status).toBe('succeed');
 });
 
@@ -63,7 +65,7 @@ it.each([
 it('beyond its retry limit and a failover, a pivot that was not done leaves nothing', async () => {
   const { cluster, operator, count } = await bank();
   const steps = cluster.client
-    .saga({ gid: 'g', retryLimit: 2 })
+    .saga({ gid: 'g', retryLimit: 1 })
     .add({ action: `${S}/debit`, compensate: `${S}/undo-debit` })
     .add({ action: `${S}/payout`, compensate: '', pivot: true })
     .add({ action: `${S}/mail`, compensate: '' });

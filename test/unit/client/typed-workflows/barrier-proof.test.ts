@@ -79,7 +79,10 @@ it('BF2: a retry releases no compensation that the next run has inherited', asyn
     else await flow.call('credit', optional).catch(() => flow.continueAsNew(2));
   });
   await at.start(plan);
-  await at.cluster.skip('3d');
+  // A cluster that has seen an idempotency key knows a reused gid beyond its 90 days.
+  const keyed = { action: `${S}/other`, compensate: '', idempotency: 'key' } as const;
+  await at.cluster.run(at.cluster.client.saga({ gidRetention: '2d' }).add(keyed).submit());
+  await at.cluster.skip('92d');
   at.respond(504, '/credit');
   await at.cluster.skip('1m');
   await at.start(plan);

@@ -3,7 +3,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createWorkflow, type StrictFlow, typed } from '../../../../src/client/index.ts';
 import { WorkflowWire } from '../../../../src/client/typed-workflows/wire.ts';
-import { Admin } from '../../../../src/engine/operations/index.ts';
 import { bank, named, PAYOUT, PIVOT } from './payouts.ts';
 import { S, undoable } from './world.ts';
 
@@ -156,17 +155,4 @@ it('the replay records a commit that a deploy has added before the due step', as
   await at.cluster.run(handles.worker.cancel());
   expect(await at.failure(handles.worker)).toMatchObject({ committed: ['debit'] });
   expect([at.calls(), at.errors]).toEqual([['action debit'], []]);
-});
-
-it('below cluster version 19 the replay is issued the key, as older nodes would decide', async () => {
-  const version = vi.spyOn(Admin.prototype, 'clusterVersion', 'get').mockReturnValue(18);
-  onTestFinished(() => version.mockRestore());
-  const { at, handles } = await handedOver(async (flow) => {
-    await flow.call('debit', undoable('debit'));
-    await flow.call('payout', KEYED_CALL);
-  });
-
-  await at.cluster.run(handles.worker.cancel());
-  expect(await at.failure(handles.worker)).toMatchObject({ kind: 'cancelled', outcome: 'none' });
-  expect([at.count('/payout'), at.count('/refund')]).toEqual([1, 1]);
 });

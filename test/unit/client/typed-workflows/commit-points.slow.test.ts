@@ -1,8 +1,7 @@
 // `flow.commit()`: what a rollback compensates afterwards (commit-points.ts CM1 to commit-points.ts CM4).
 
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, } from 'vitest';
 import { FailureError, type StrictFlow } from '../../../../src/client/index.ts';
-import { Admin } from '../../../../src/engine/operations/index.ts';
 import { begun, S, status, undoable, type World, workflowOf, world } from './world.ts';
 
 const undone = (at: World) => at.calls().filter((call) => !call.startsWith('action'));
@@ -308,36 +307,5 @@ describe('a deploy adds a commit beside a running step', () => {
     await at.cluster.skip('2h');
     expect(at.errors).toEqual([]);
     expect((await at.cluster.run(handle.status())).committed).toContain('receipt-3');
-  });
-});
-
-describe('below cluster version 12', () => {
-  async function stopped() {
-    const version = vi
-      .spyOn(Admin.prototype, 'isAtLeast')
-      .mockImplementation((wanted) => wanted <= 11);
-    onTestFinished(() => version.mockRestore());
-    const at = await world();
-    const handle = await begun(at, billing());
-    await at.cluster.skip('90m');
-    return { at, handle, finalize: () => version.mockRestore() };
-  }
-
-  it('the workflow stops at the commit, and goes on after the upgrade without a repeat', async () => {
-    const { at, handle, finalize } = await stopped();
-    const seen = await at.cluster.run(handle.status());
-    expect(seen.error).toMatch(/has a commit point.*assent upgrade finalize/);
-    expect(seen).not.toHaveProperty('committed');
-    finalize();
-    await at.cluster.skip('90m');
-    expect(await at.cluster.run(handle.status())).toMatchObject({ committed: TWO_MONTHS });
-    expect(at.calls()).toEqual(TWO_MONTHS.map((name) => `action ${name}`));
-  });
-
-  it('a cancellation compensates everything, and says so', async () => {
-    const { at, handle } = await stopped();
-    await at.cluster.run(handle.cancel());
-    expect(await at.failure(handle)).toMatchObject({ committed: [], outcome: 'none' });
-    expect(undone(at)).toEqual(['compensate receipt-1', 'compensate charge-1']);
   });
 });

@@ -26,9 +26,9 @@ const provider = { url: 'https://pay.example' };
 describe('a step says what a rollback does with it', () => {
   it.each<[string, (flow: StrictFlow) => Promise<unknown>]>([
     // @ts-expect-error -- It has no effect option.
-    ['a call', (flow) => flow.call('a', { url: `${S}/a`, compensate: false })],
+    ['a call', (flow) => flow.call('a', { url: `${S}/a` })],
     // @ts-expect-error -- It has no options.
-    ['code', (flow) => flow.step('a', () => 1, { compensate: false })],
+    ['code', (flow) => flow.step('a', () => 1)],
     // @ts-expect-error -- It has two.
     ['two options', (flow) => flow.step('a', () => 1, { pivot: true, compensate: false })],
     // @ts-expect-error -- False says nothing.
@@ -88,10 +88,10 @@ describe('the idempotency key of code', () => {
     );
   });
 
-  it.each([createWorkflow, createWorkflow])('survives a crash, with %o', async (define) => {
+  it('survives a crash', async () => {
     const at = await world();
     const keys: unknown[] = [];
-    const workflow = (define as typeof createWorkflow)({
+    const workflow = createWorkflow({
       name: 'w',
       input: typed<number>(),
       async run(flow, round): Promise<never> {
@@ -262,20 +262,18 @@ describe('continueAsNew', () => {
   const input = z.object({ month: z.int(), price: z.number().transform((euros) => euros * 100) });
 
   it.each([
-    [createWorkflow, 1, [900]],
-    [createWorkflow, 1 / 100, [900, 900]],
-    [createWorkflow, 1, [900]],
-    [createWorkflow, 1 / 100, [900, 900]],
+    [1, [900]],
+    [1 / 100, [900, 900]],
   ])(
-    'the test kit stops only a value that would be transformed twice: %o, times %d',
-    async (define, factor, expected) => {
+    'stops only a value that would be transformed twice: times %d',
+    async (factor, expected) => {
       const at = await world();
       const charges: number[] = [];
-      const workflow = (define as typeof createWorkflow)({
+      const workflow = createWorkflow({
         name: 'w',
         input,
         async run(flow, { month, price }): Promise<null> {
-          await flow.step('charge', () => void charges.push(price), { readOnly: true });
+          await flow.step('charge', () => void charges.push(price), { compensate: false });
           return month === 2 ? null : flow.continueAsNew({ month: 2, price: price * factor });
         },
       });

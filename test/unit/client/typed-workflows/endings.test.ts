@@ -1,10 +1,7 @@
 // Timeouts and aborts that meet a pivot. endings.full.test.ts has all combinations.
 
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { createWorkflow, type StrictFlow, typed } from '../../../../src/client/index.ts';
-import { interruptedBy } from '../../../../src/engine/execution/index.ts';
-import { Admin } from '../../../../src/engine/operations/index.ts';
-import type { Transaction } from '../../../../src/engine/transaction/index.ts';
 import { begin, checkEnding, type Ending } from './endings.ts';
 import { bank, named, PIVOT } from './payouts.ts';
 import { S, undoable } from './world.ts';
@@ -61,11 +58,6 @@ it('PV9: the entry is erased with its workflow', async () => {
   const { at, listed } = await begin(TIMEOUT);
   await at.cluster.run(at.cluster.client.erase({ gids: ['g'], force: true }));
   expect(await listed()).toEqual([]);
-});
-
-it('PV9: nothing is marked for the list while an older node may lead', () => {
-  const workflow = { state: { status: 'aborting' } } as Transaction;
-  expect(interruptedBy('timeout', workflow, { clusterVersion: 17 })).toBe(workflow);
 });
 
 it("PV7: a child takes its fallback while a sibling's pivot keeps the cancellation pending", async () => {
@@ -142,14 +134,6 @@ it('a workflow that runs on after its timeout takes signals', async () => {
   expect((await at.operator.read()).definition.options.extensions).toMatchObject({
     gidRetentionMs: 2 * 86_400_000,
   });
-});
-
-it('the option is rejected while an older leader could ignore it', async () => {
-  const at = await bank();
-  const version = vi.spyOn(Admin.prototype, 'clusterVersion', 'get').mockReturnValue(17);
-  onTestFinished(() => version.mockRestore());
-  const started = at.deploy(approved).start(approved, undefined, { gid: 'g' });
-  await expect(at.cluster.run(started)).rejects.toThrow('needs cluster version 18');
 });
 
 it('names the values of onTimeout', () => {

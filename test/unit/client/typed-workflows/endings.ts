@@ -127,7 +127,7 @@ function workflowsOf(ending: Ending) {
       name: role === (isAbove ? 'outer' : 'root') ? 'top' : role,
       input: typed<unknown>(),
       signals: { trigger: repeatable(typed<null>()) },
-      ...(hasOption && { onTimeout: 'tryCancel' }),
+      onTimeout: hasOption ? 'tryCancel' : 'cancel',
       ...(isTarget && cause === 'timeout' && { timeout: stand === 'unsent' ? '5m' : '20m' }),
       run(flow, input) {
         const main = run(flow, input);

@@ -1,18 +1,13 @@
 // A 64-bit id in a service's response.
 
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { z } from 'zod';
 import { createWorkflow, type StrictFlow, typed } from '../../../../src/client/index.ts';
 import { S, world } from './world.ts';
 
 const ID = '616581622363398143';
 
-async function credited(
-  define: unknown,
-  options: object,
-  result: object,
-  body = `{"id":${ID},"ok":true}`,
-) {
+async function credited(options: object, result: object, body = `{"id":${ID},"ok":true}`) {
   const at = await world();
   at.answers.set('/account', () => new Response(body));
   const ids: string[] = [];
@@ -25,7 +20,7 @@ async function credited(
     const id = String((await flow.call('account', step)).id);
     await flow.step('credit', () => ids.push(id), { pivot: true });
   };
-  const workflow = (define as typeof createWorkflow)({ name: 'w', run, ...options });
+  const workflow = createWorkflow({ name: 'w', run, ...options });
   await at.cluster.run(at.deploy(workflow).start(workflow, undefined));
   await at.cluster.skip('1s');
   return { ids, error: at.errors[0] };
@@ -36,28 +31,24 @@ it.each([
   ['a schema', z.object({ id: z.number() }), undefined],
   ['nothing around it', typed(), ID],
 ])('stops before it uses a rounded id, with %s', async (_, schema, body) => {
-  const { ids, error } = await credited(createWorkflow, {}, schema, body);
+  const { ids, error } = await credited({}, schema, body);
   expect(ids).toEqual([]);
   expect(error).toContain('JavaScript would round');
 });
 
 it('ignores a field that it does not read', async () => {
-  const { ids } = await credited(createWorkflow, {}, z.object({ ok: z.boolean() }));
+  const { ids } = await credited({}, z.object({ ok: z.boolean() }));
   expect(ids).toEqual(['undefined']);
 });
 
 it('gets the digits as text', async () => {
-  const { ids } = await credited(createWorkflow, { inexactNumbers: 'string' }, typed());
+  const { ids } = await credited({ inexactNumbers: 'string' }, typed());
   expect(ids).toEqual([ID]);
 });
 
-it('rounds with a warning under createWorkflow', async () => {
-  const warning = vi.spyOn(process, 'emitWarning').mockReturnValue();
-  onTestFinished(() => warning.mockRestore());
-  expect((await credited(createWorkflow, {}, typed())).ids).toEqual(['616581622363398100']);
-  expect(warning.mock.calls).toEqual([
-    [expect.stringContaining('step account was rounded'), 'DtmWarning'],
-  ]);
+it('rounds only if it is told to', async () => {
+  const { ids } = await credited({ inexactNumbers: 'round' }, typed());
+  expect(ids).toEqual(['616581622363398100']);
 });
 
 it("reads a customer's text that looks like the mark of a redaction", async () => {

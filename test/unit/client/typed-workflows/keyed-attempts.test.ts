@@ -18,7 +18,12 @@ const REFUSED = new AttemptError('ECONNREFUSED', 'none');
 
 function charge(send: Transport, { waitedMs = 0, headers = {} } = {}) {
   const workflow = createWorkflow({ name: 'order', run: async () => undefined });
-  const work = callStep(workflow, 'a', { url: CHARGES, idempotency: 'key', headers }).work!;
+  const work = callStep(workflow, 'a', {
+    url: CHARGES,
+    idempotency: 'key',
+    headers,
+    compensate: false,
+  }).work!;
   const request = { url: CHARGES, method: 'POST', headers: RECORDED, body: '{}' };
   const key = { key: 'recorded', expires_in_ms: EXPIRES_MS, header: 'Idempotency-Key', request };
   const context = {

@@ -1,9 +1,8 @@
-// Keyed steps through the real client and server: large workflows, deploys and old clusters.
+// Keyed steps through the real client and server: large workflows and deploys.
 
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createRouter, createWorkflow, type StrictFlow } from '../../../../src/client/index.ts';
 import * as steps from '../../../../src/client/typed-workflows/steps/steps.ts';
-import { Admin } from '../../../../src/engine/operations/index.ts';
 import { startMemoryCluster } from '../../../../src/testing/cluster.ts';
 import { startCluster } from '../../../../src/testing/index.ts';
 import { VirtualProcess } from '../../../../src/testing/virtual-process.ts';
@@ -72,13 +71,13 @@ it('a rollback lets code with a key finish, and compensates its result', async (
   expect(seen).toEqual([false, 'c1']);
 });
 
-it('a rollback does not repeat code that a deploy has taken the key from', async () => {
+it('a rollback repeats code with its recorded key, although a deploy has removed the option', async () => {
   let isDeployed = false;
-  const runs: boolean[] = [];
+  const keys: unknown[] = [];
   const { cluster, start } = await served((flow) => {
     const hasKey = !isDeployed;
-    const charge = () => {
-      runs.push(hasKey);
+    const charge = (_: unknown, { idempotencyKey }: { readonly idempotencyKey: string }) => {
+      keys.push(idempotencyKey);
       throw new Error('timeout');
     };
     return flow.step('charge', charge, {
@@ -92,8 +91,7 @@ it('a rollback does not repeat code that a deploy has taken the key from', async
   isDeployed = true;
   await cluster.run(handle.cancel());
   await cluster.skip('1m');
-  expect(runs).toEqual([true]);
-  expect((await cluster.run(handle.status())).error).toContain('has begun with an idempotency key');
+  expect(keys).toEqual([expect.any(String), keys[0]]);
 });
 
 it.each([
@@ -139,30 +137,6 @@ it('a forged record does not choose the path that a worker calls', async () => {
   await cluster.skip('1m');
   expect(provider).not.toHaveBeenCalled();
   expect((await cluster.run(handle.status())).error).toContain('another method, origin or path');
-});
-
-it('below cluster version 12, only steps with a key are rejected', async () => {
-  const version = vi
-    .spyOn(Admin.prototype, 'isAtLeast')
-    .mockImplementation((wanted) => wanted < 12);
-  onTestFinished(() => version.mockRestore());
-  let isLater = false;
-  const { cluster, start } = await served(async (flow) => {
-    if (isLater) await flow.step('plain', () => 1, { compensate: false });
-    await flow.call('charge', { ...CHARGE, compensate: false });
-  });
-  const { client } = cluster;
-  const message = 'a step has an idempotency key';
-  const step = { action: CHARGE.url, payload: {}, idempotency: 'key' } as const;
-  const saga = client.saga({ gid: 's' }).add({ ...step, compensate: '' });
-  await expect(cluster.run(saga.submit())).rejects.toThrow(message);
-  await expect(cluster.run(client.msg({ gid: 'm' }).add(step).submit())).rejects.toThrow(message);
-  await expect(start()).rejects.toThrow(message);
-  isLater = true;
-  const handle = await start();
-  await cluster.skip('1s');
-  expect((await cluster.run(handle.status())).error).toContain(message);
-  expect(cluster.calls.filter(({ url }) => url.startsWith('http://pay'))).toEqual([]);
 });
 
 it.each([

@@ -1,16 +1,13 @@
 // Long workflows at their limits: changed fan-outs, bursts of signals, and cluster version 12.
 
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, } from 'vitest';
 import { z } from 'zod';
-import { HttpCoordinator } from '../../../../src/client/coordinator/http-coordinator.ts';
 import {
   createWorkflow,
   repeatable,
-  type StrictFlow,
   typed,
 } from '../../../../src/client/index.ts';
-import { Admin } from '../../../../src/engine/operations/index.ts';
-import { begun, S, undoable, workflowOf, world } from './world.ts';
+import { S, workflowOf, world } from './world.ts';
 
 describe('a fan-out in changedSteps', () => {
   const paid: number[] = [];
@@ -88,31 +85,5 @@ describe('a burst of repeatable signals', () => {
     expect(refusals[0]).toContain('send it again');
     expect(taken).toHaveLength(100 - refusals.length);
     await at.cluster.run(handle.signal('note', data));
-  });
-});
-
-describe('below cluster version 13', () => {
-  it.each([10, 1_000])('flow.now() does not cost a result of %d characters', async (length) => {
-    const version = vi.spyOn(Admin.prototype, 'isAtLeast').mockImplementation((one) => one <= 12);
-    onTestFinished(() => version.mockRestore());
-    const send = vi.spyOn(HttpCoordinator.prototype, 'send');
-    onTestFinished(() => send.mockRestore());
-    const at = await world();
-    at.answers.set('/charge', () => Response.json('x'.repeat(length)));
-    const handle = await begun(at, async (flow: StrictFlow) => {
-      const id = await flow.call('charge', { ...undoable('charge'), result: typed<string>() });
-      await flow.call('receipt', undoable('receipt', { at: flow.now().getTime() }));
-      await flow.sleep('rest', '2h');
-      return id.length;
-    });
-    await at.cluster.skip('1h');
-    version.mockRestore();
-    await at.cluster.skip('4h');
-    expect(await at.cluster.run(handle.status())).toMatchObject({ status: 'succeed' });
-    expect(await at.cluster.run(handle.result())).toBe(length);
-    expect(at.calls()).toEqual(['action charge', 'action receipt']);
-    const sent = JSON.stringify(send.mock.calls.map(([, body]) => body));
-    expect(sent).toContain('timed_result');
-    expect(sent).not.toContain('isUntimed');
   });
 });

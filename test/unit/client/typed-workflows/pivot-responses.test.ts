@@ -60,7 +60,7 @@ it('a step that has begun as a pivot stays one after a deploy', async () => {
     '/payout',
     () => new Response('paid for FAILURE', { headers: { 'assent-barrier': '01' } }),
   );
-  at.deploy(named('w', (flow) => withdraw(flow, { url })));
+  at.deploy(named('w', (flow) => withdraw(flow, { url, compensate: false })));
   await at.cluster.skip('5m');
   expect(at.count('/payout')).toBeGreaterThan(sent);
   expect(at.count('/undo-debit')).toBe(0);

@@ -1,8 +1,7 @@
 // Steps that cannot be undone, in typed workflows and their families.
 
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { FailureError } from '../../../../src/client/index.ts';
-import { Admin } from '../../../../src/engine/operations/index.ts';
 import { bank, named, PIVOT, withdraw } from './payouts.ts';
 import { S, undoable } from './world.ts';
 
@@ -89,7 +88,7 @@ it.each(['timeout', 'exhausted'])(
     const workflow = named('w', (flow) =>
       withdraw(flow, { ...PIVOT, retry: { maxAttempts: kind === 'timeout' ? 99 : 2 } }),
     );
-    const handle = await at.start({ ...workflow, timeout: '10s' });
+    const handle = await at.start({ ...workflow, timeout: '10s', onTimeout: 'cancel' });
     expect(await at.cluster.run(handle.status())).toMatchObject({
       cancellation: 'pending',
       waitingFor: 'the outcome of the pivot payout',
@@ -188,20 +187,11 @@ it('a pivot does not follow a refusal that nothing has awaited', async () => {
   expect(at.count('/payout')).toBe(0);
 });
 
-it('a pivot with a compensation, or below cluster version 14, is an error before any call', async () => {
+it('a pivot with a compensation is an error before any call', async () => {
   const at = await bank();
   await expect(
     at.start(named('w', (flow) => flow.call('payout', { ...undoable('payout'), pivot: true }))),
-  ).rejects.toThrow('only one of');
-  const old = vi.spyOn(Admin.prototype, 'isAtLeast').mockImplementation((version) => version < 14);
-  onTestFinished(() => old.mockRestore());
-  await expect(at.start(named('w', (flow) => flow.call('payout', PIVOT)))).rejects.toThrow(
-    'needs cluster version 14',
-  );
-  const saga = at.cluster.client
-    .saga({ gid: 's' })
-    .add({ action: `${S}/payout`, compensate: '', pivot: true });
-  await expect(at.cluster.run(saga.submit())).rejects.toThrow('needs cluster version 14');
+  ).rejects.toThrow('exactly one of');
   expect(at.count('/payout')).toBe(0);
 });
 

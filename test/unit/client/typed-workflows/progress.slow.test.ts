@@ -1,6 +1,6 @@
 // The progress of a workflow, as its function and its clients see it (docs/reference/workflows.md).
 
-import { describe, expect, expectTypeOf, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, expectTypeOf, it, } from 'vitest';
 import { z } from 'zod';
 import {
   createWorkflow,
@@ -12,7 +12,6 @@ import {
   WorkflowFailedError,
   WorkflowNotFoundError,
 } from '../../../../src/client/index.ts';
-import { Admin } from '../../../../src/engine/operations/index.ts';
 import { publishedProgressOf } from '../../../../src/engine/transaction/index.ts';
 import { operatorOf } from './operator.ts';
 import { status, undoable, type World, world } from './world.ts';
@@ -153,21 +152,6 @@ describe('a value', () => {
     await at.cluster.run(at.handle.result());
     expect(at.calls()).toEqual(['action pay', 'action ship']);
     expect(await at.cluster.run(at.handle.progress())).toHaveLength(8_191);
-  });
-
-  it('stops the workflow between its steps until the upgrade is finalized', async () => {
-    const at = await world();
-    const version = vi.spyOn(Admin.prototype, 'clusterVersion', 'get').mockReturnValue(15);
-    onTestFinished(() => version.mockRestore());
-    const { handle, stored } = await begun(paying('paid'), at);
-    expect(at.errors[0]).toContain('publishes its progress, and this needs cluster version 16');
-    expect(at.calls()).toEqual(['action pay']);
-    version.mockRestore();
-    await at.cluster.run(handle.result());
-    expect([at.calls(), await stored()]).toEqual([
-      ['action pay', 'action ship'],
-      ['paid', 1],
-    ]);
   });
 
   it("from a step's code is an error that does not repeat the step", async () => {

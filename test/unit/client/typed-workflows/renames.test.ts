@@ -99,6 +99,7 @@ it('does not exhaust the worker with a placeholder that the function counts up t
     },
     ['count'],
   );
-  expect([calls, error]).toEqual([[], expect.stringContaining('step charge-1 is on record')]);
+  expect([calls, error]).toEqual([[], expect.stringContaining('the recorded step charge-1')]);
+  expect(takenMax).toBeGreaterThan(2);
   expect(takenMax).toBeLessThan(3_000);
 });

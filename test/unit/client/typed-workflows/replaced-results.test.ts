@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { z } from 'zod';
 import { bank, named, PIVOT } from './payouts.ts';
-import { S, undoable } from './world.ts';
+import { undoable } from './world.ts';
 
 const result = z.object({ id: z.string() });
 
@@ -41,7 +41,7 @@ it.each([
 );
 
 it("the service's own response is never replaced", async () => {
-  const { at, resolve } = await stuckAt({ ...PIVOT, url: `${S}/answers` });
+  const { at, resolve } = await stuckAt(undoable('answers'));
   expect(await resolve('{"id":"po_7"}')).toContain('has succeeded already');
   expect(at.count('/book')).toBe(0);
 });

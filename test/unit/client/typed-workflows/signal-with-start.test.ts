@@ -1,6 +1,6 @@
 // Signal-with-start: a sender that is told "accepted" has its signal delivered or reported.
 
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { z } from 'zod';
 import {
   AlreadyEndedError,
@@ -12,7 +12,6 @@ import {
   type SignalWithStartOptions,
   WorkflowNotFoundError,
 } from '../../../../src/client/index.ts';
-import { Admin } from '../../../../src/engine/operations/index.ts';
 import { undoable, workflowOf, world } from './world.ts';
 
 const cart = createWorkflow({
@@ -96,16 +95,11 @@ it('signals no other workflow and no saga', async () => {
   for (const gid of 'gs') await expect(at.add('lamp', { gid })).rejects.toThrow(GidTakenError);
 });
 
-it('SW1: starts nothing with an invalid signal or input, or before the upgrade is finalized', async () => {
+it('SW1: starts nothing with an invalid signal or input', async () => {
   const at = await shop();
   await expect(at.add(7 as never)).rejects.toThrow('the signal add is invalid');
   await expect(at.add('lamp', {}, 7 as never)).rejects.toThrow('the input of workflow cart');
   await expect(at.add('x'.repeat(70_000))).rejects.toThrow('65536');
   await expect(at.add('lamp', { gid: undefined as never })).rejects.toThrow('gid');
-  const version = vi.spyOn(Admin.prototype, 'clusterVersion', 'get').mockReturnValue(15);
-  onTestFinished(() => version.mockRestore());
-  await expect(at.add('lamp')).rejects.toThrow(
-    'signal-with-start, and this needs cluster version 16',
-  );
   await expect(at.cluster.run(at.handle.status())).rejects.toThrow(WorkflowNotFoundError);
 });

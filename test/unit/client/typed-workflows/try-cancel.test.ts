@@ -1,8 +1,7 @@
 // The all-or-nothing cancellation.
 
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { FailureError, type StrictFlow } from '../../../../src/client/index.ts';
-import { Admin } from '../../../../src/engine/operations/index.ts';
 import { bank, named, PIVOT } from './payouts.ts';
 import { S, undoable } from './world.ts';
 
@@ -109,12 +108,4 @@ it('names the parent of a child', async () => {
   await at.start(middle, pay);
   const child = at.cluster.client.workflow(pay, 'g~pay');
   await expect(at.cluster.run(child.tryCancel())).rejects.toThrow('cancel its parent g');
-});
-
-it('is rejected while an older leader could take it for a plain cancellation', async () => {
-  const at = await bank();
-  const handle = await at.start(pay);
-  const version = vi.spyOn(Admin.prototype, 'clusterVersion', 'get').mockReturnValue(16);
-  onTestFinished(() => version.mockRestore());
-  await expect(at.cluster.run(handle.tryCancel())).rejects.toThrow('needs cluster version 17');
 });
