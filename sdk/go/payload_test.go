@@ -42,6 +42,6 @@ func TestBytesThatAreNoText(t *testing.T) {
 	})
 
 	t.Run("are rejected by a schedule, which stores text", func(t *testing.T) {
-		says(t, node.NewClient(assent.Options{}).ScheduleSaga(t.Context(), assent.Schedule{ID: "daily", Every: 24 * time.Hour}, saga(down(), amount)), "must be UTF-8")
+		says(t, node.NewClient(assent.Options{}).ScheduleSaga(t.Context(), assent.Schedule{ID: "daily", Every: 24 * time.Hour, Overlap: assent.OverlapSkip}, saga(down(), amount)), "must be UTF-8")
 	})
 }

@@ -53,7 +53,7 @@ func TestStatesAreComparedByValue(t *testing.T) {
 		var state any
 		err := assenttest.CheckHandler(t.Context(), assenttest.HandlerCheck{
 			Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { state = c.later }),
-			Action:  "/debit", Compensation: "/refund", Payload: 1, Restores: true,
+			Action:  "/debit", Compensation: "/refund", Payload: 1, Restores: true, WithoutReceipt: true,
 			Reset: func() { state = c.first },
 			State: func() any { return state },
 		})

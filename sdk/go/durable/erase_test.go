@@ -11,7 +11,7 @@ import (
 func TestErase(t *testing.T) {
 	scenes(t)("only the outcome of a saga stays", func(t *testing.T, p *program) {
 		ctx := t.Context()
-		p.mux.HandleFunc("/do", func(http.ResponseWriter, *http.Request) {})
+		p.mux.HandleFunc("/do", func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Assent-Barrier", "none") })
 		saga := assent.Saga{Steps: []assent.SagaStep{{Action: p.url + "/do", Compensate: assent.NoCall}}, Options: assent.TxOptions{Labels: map[string]string{"customer": "c-17"}}}
 		check(p.client.RunSaga(ctx, "erased", saga))
 		if r := must(p.client.Erase(ctx, assent.Erasure{Label: "customer=c-17"})); r.Count != 1 || len(r.Blocked) != 0 {

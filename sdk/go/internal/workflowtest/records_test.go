@@ -122,7 +122,7 @@ func TestValidate(t *testing.T) {
 		must(t, h.Cancel(t.Context(), ""))
 		eventually(t, func() bool {
 			status, err := h.Status(t.Context())
-			return err == nil && strings.Contains(status.Error, "the charge is not paid")
+			return err == nil && strings.Contains(status.Error, `on record with the field "State"`)
 		})
 		p.deploy(before)
 		p.node.Skip(time.Minute)

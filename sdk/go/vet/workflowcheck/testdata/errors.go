@@ -17,7 +17,7 @@ func dropped(flow *durable.Flow) int {
 	_, _ = durable.Step(flow, "a", quote, durable.NoCompensation{})         // want "error of Step is dropped"
 	a, _ := durable.Step(flow, "b", quote, durable.ReadOnly{})              // want "error of Step is dropped"
 	var b, _ = durable.Call[int](flow, "c", "http://a", 1, durable.Pivot{}) // want "error of Call is dropped"
-	flow.Step("d", pay, durable.NoCompensation{}, durable.Pivot{})          // want "error of Step is dropped"
+	flow.Step("d", pay, durable.Pivot{})                                    // want "error of Step is dropped"
 	_, a = flow.Commit(), 1                                                 // want "error of Commit is dropped"
 	paySeller(flow, "e")                                                    // want "error of paySeller is dropped"
 	closure := func() error { return paySeller(flow, "f") }
@@ -35,7 +35,7 @@ func checked(flow *durable.Flow) error {
 	if _, err := durable.Step(flow, "a", quote, durable.ReadOnly{}); err != nil {
 		return err
 	}
-	_ = flow.Step("mail", pay, durable.NoCompensation{}, durable.NoCompensation{}, durable.Optional())
+	_ = flow.Step("mail", pay, durable.NoCompensation{}, durable.Optional())
 	durable.StepAsync(flow, "b", quote, durable.ReadOnly{})
 	flow.Timer("pause", time.Hour).Get()
 	next := approval.WaitAsync(flow)

@@ -17,7 +17,7 @@ import (
 func pay(context.Context) error { return nil }
 
 func paySeller(flow *durable.Flow, name string) error {
-	return flow.Step(name, pay, durable.NoCompensation{}, durable.Pivot{})
+	return flow.Step(name, pay, durable.Pivot{})
 }
 
 var _ = durable.Define("maps", func(flow *durable.Flow, shares map[string]int) (names []string, err error) {
@@ -31,7 +31,7 @@ var _ = durable.Define("maps", func(flow *durable.Flow, shares map[string]int) (
 	for i := range unsorted { // want "order of a map"
 		flow.Sleep(fmt.Sprint("pause", i), time.Hour)
 	}
-	return names, flow.Call("memo", "http://mail", memoOf(shares), durable.NoCompensation{}, durable.NoCompensation{})
+	return names, flow.Call("memo", "http://mail", memoOf(shares), durable.NoCompensation{})
 })
 
 func memoOf(shares map[string]int) (memo string) {
