@@ -97,7 +97,6 @@ async function openReplica(directory: string): Promise<LocalReplica> {
           onForward: () => undefined,
           notify: () => undefined,
           onNotify: () => undefined,
-          clusterVersionMaxOf: () => undefined,
         },
       }),
       caller: new ReadyServices(),

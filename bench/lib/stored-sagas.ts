@@ -33,7 +33,7 @@ export interface StoredSagas {
   /** They expire at this rate. */
   readonly perSecond: number;
   readonly firstExpiryMs: number;
-  /** As cluster version 5 keeps them. All must fit into memory. */
+  /** Outside the history, as old data has them. All must fit into memory. */
   readonly isLive: boolean;
   /** Changes the saga with that number. With it, the history has a search index. */
   readonly vary?: (saga: Transaction, number: number) => Transaction;

@@ -9,6 +9,7 @@ import type {
   SnapshotSource,
   TransportReceiver,
 } from '../../src/raft/index.ts';
+import { CLUSTER_VERSION_MAX } from '../../src/raft/index.ts';
 import {
   type PeerLimits,
   PeerNetwork,
@@ -71,6 +72,7 @@ export class PeerFixture {
         birthId: `birth-${nodeId}`,
         clusterId: 'cluster-a',
         bootId: 1,
+        clusterVersionMax: CLUSTER_VERSION_MAX,
         ...options.self,
       },
       peerTable: {

@@ -35,7 +35,7 @@ export interface SelfIdentity {
   readonly clusterId: string;
   readonly bootId: BootId;
   /** The highest cluster version that the node supports. */
-  readonly clusterVersionMax?: number;
+  readonly clusterVersionMax: number;
   /**
    * The node's address. This and `origin`, the checksum of its cluster's initial members, are sent
    * for peers that do not know the node yet (peer-table.ts).
@@ -264,7 +264,7 @@ function validateSender(
       message: `cluster ${sender.clusterId} is not cluster ${self.clusterId}`,
     };
   }
-  if ((sender.clusterVersionMax ?? CLUSTER_VERSION_MIN) < CLUSTER_VERSION_MIN) {
+  if (sender.clusterVersionMax < CLUSTER_VERSION_MIN) {
     return {
       code: 'unknownVersion',
       message: `the release of node ${sender.nodeId} is too old for a rolling upgrade: stop all nodes, and start them on the same release`,

@@ -92,7 +92,7 @@ export class PeerTable {
   }
 
   /** Why a node of this cluster is refused by every member: it was removed, or is too old. */
-  exclusionOf({ nodeId, origin, clusterVersionMax = 1 }: SelfIdentity): Refusal | undefined {
+  exclusionOf({ nodeId, origin, clusterVersionMax }: SelfIdentity): Refusal | undefined {
     if (this.#view === undefined) return undefined;
     const { committed } = this.#view;
     if (origin === this.origin && wasRemoved(committed, nodeId)) {

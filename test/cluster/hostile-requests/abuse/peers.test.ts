@@ -1,7 +1,11 @@
 // Bytes at the peer port that no node would send.
 
 import { expect, it, onTestFinished } from 'vitest';
-import { encodeSnapshotMeta, type SnapshotMeta } from '../../../../src/raft/index.ts';
+import {
+  CLUSTER_VERSION_MAX,
+  encodeSnapshotMeta,
+  type SnapshotMeta,
+} from '../../../../src/raft/index.ts';
 import { FRAME, makeFrame } from '../../../../src/server/peer/frames.ts';
 import { encodeHello, type Lane } from '../../../../src/server/peer/handshake.ts';
 import { introduce, META, PeerFixture, snapshotOf } from '../../../support/peer-fixture.ts';
@@ -23,7 +27,13 @@ async function receiver(options = LONG_TIMEOUTS) {
 }
 
 function helloOn(lane: Lane): Buffer {
-  const self = { nodeId: 1, birthId: 'birth-1', clusterId: 'cluster-a', bootId: 1 };
+  const self = {
+    nodeId: 1,
+    birthId: 'birth-1',
+    clusterId: 'cluster-a',
+    bootId: 1,
+    clusterVersionMax: CLUSTER_VERSION_MAX,
+  };
   return makeFrame(FRAME.hello, encodeHello({ ...self, lane, toNodeId: 2, toBirthId: '' }));
 }
 

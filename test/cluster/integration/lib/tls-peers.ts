@@ -2,6 +2,7 @@
 
 import { onTestFinished } from 'vitest';
 import { systemClock } from '../../../../src/base/system.ts';
+import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { Metrics } from '../../../../src/server/metrics/index.ts';
 import { FRAME, makeFrame } from '../../../../src/server/peer/frames.ts';
 import { encodeHello, type Hello } from '../../../../src/server/peer/handshake.ts';
@@ -57,7 +58,13 @@ export async function pair(first = own.peer, second = own.peer) {
 
 /** What node 2 says to node 1. */
 export function hello(changes: Partial<Hello> = {}): Buffer {
-  const self = { nodeId: 2, birthId: 'birth-2', clusterId: 'cluster-a', bootId: 1 };
+  const self = {
+    nodeId: 2,
+    birthId: 'birth-2',
+    clusterId: 'cluster-a',
+    bootId: 1,
+    clusterVersionMax: CLUSTER_VERSION_MAX,
+  };
   const to = { lane: 'control', toNodeId: 1, toBirthId: 'birth-1' } as const;
   return makeFrame(FRAME.hello, encodeHello({ ...self, ...to, ...changes }));
 }

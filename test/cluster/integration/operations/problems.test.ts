@@ -1,9 +1,6 @@
 // What needs an operator shows in every place that reports health.
 
-import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { createClient, createWorkflow } from '../../../../src/client/index.ts';
@@ -156,26 +153,3 @@ it('erasure finds what a list finds, whatever ends the lines', async () => {
   writeFileSync(`${folder}/gids`, '\ufefforder-4\r\n\r\n  \r\norder-5\r\n', 'utf16le');
   expect(await erase(`--gids-file ${folder}/gids`)).toMatch(/^0 .*Erased 2 transactions/);
 });
-
-it.each([16, 17])(
-  'check and stuck work without the list, if the first node knows version %i',
-  async (clusterVersionMax) => {
-    const older = createServer(({ url = '' }, response) => {
-      if (url.startsWith('/v1/problems')) response.writeHead(404).end('404 page not found');
-      else
-        void fetch(`http://127.0.0.1:${node.config.listen.httpPort}${url}`).then(async (real) => {
-          const body = {
-            ...((await real.json()) as object),
-            clusterVersion: 16,
-            clusterVersionMax,
-          };
-          response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(body));
-        });
-    });
-    await once(older.listen(0, '127.0.0.1'), 'listening');
-    onTestFinished(() => void older.close());
-    const endpoints = `--endpoints 127.0.0.1:${(older.address() as AddressInfo).port}`;
-    expect(await run(`check ${endpoints}`)).toMatch(/^0 .*ok cluster .*ok transactions/);
-    expect(await run(`stuck ${endpoints}`)).toMatch(/^0 Nothing is stuck/);
-  },
-);

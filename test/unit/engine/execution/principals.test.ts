@@ -92,7 +92,7 @@ it('who gives the next run its input joins them', () => {
 });
 
 it('nobody adopts the transaction of an anonymous client (PR3)', () => {
-  const { node, as, principals } = cluster();
+  const { as, principals } = cluster();
   as(ANONYMOUS, prepare(TCC));
   as(ORDERS, register('01'));
   as(ORDERS, submit(TCC));

@@ -16,6 +16,7 @@ import {
   historyKey,
   isHistoryKey,
   readTransactionSync,
+  SEARCH_START_KEY,
   type StateReader,
   stateKey,
   watermarkOf,
@@ -55,6 +56,12 @@ class Indexed extends WithHistory {
     return indexPairsOf(records, range).toSorted(byKey);
   }
 
+  /** Below cluster version 13, a cluster had a history, and no index. */
+  withoutIndex(): this {
+    this.expire(0).state.delete(SEARCH_START_KEY);
+    return this;
+  }
+
   upgrade(): this {
     return this.expire(0);
   }
@@ -90,7 +97,7 @@ it.each([1, 2, 3])(
   async (seed) => {
     const random = seededRandom(seed);
     const pick = <T>(...all: readonly T[]): T => all[Math.floor(random.next() * all.length)]!;
-    const node = new Indexed().expire(0);
+    const node = new Indexed().withoutIndex();
     const gids: string[] = [];
     for (let at = 0; at < 160; at += 1) {
       if (at === 50) node.upgrade();
@@ -137,7 +144,7 @@ it.each([1, 2, 3])(
 );
 
 it('finds one that was stored in the millisecond in which the index began, before or after it', async () => {
-  const node = new Indexed().expire(0);
+  const node = new Indexed().withoutIndex();
   node.finish('a', named('buy'));
   node.upgrade().finish('b', named('buy'));
   node.nowMs += 1;
@@ -184,8 +191,8 @@ it('finds a typed workflow by its name', async () => {
   expect(await node.search({ name: 'sell' })).toMatchObject({ gids: ['sell'], scanned: 1 });
 });
 
-it('writes nothing new for a transaction without terms, or below its cluster version', () => {
-  const [old, plain] = [new Indexed().expire(0), upgraded()];
+it('writes nothing new for a transaction without terms, or before the index begins', () => {
+  const [old, plain] = [new Indexed().withoutIndex(), upgraded()];
   old.nowMs += 1;
   for (const node of [old, plain]) node.finish('plain');
   expect(plain.state.get(historyKey('plain'))).toEqual(old.state.get(historyKey('plain')));
@@ -213,10 +220,10 @@ it('leaves no live key of a transaction that has ended, expired or was discarded
   expect(await node.search({ name: 'buy' })).toMatchObject({ gids: [], scanned: 0 });
 });
 
-async function restored(old: Indexed, clock: ManualClock) {
+async function restored(old: Indexed, clock: ManualClock, version = CLUSTER_VERSION_MAX) {
   const disk = new Disk();
   const voters = TARGET.identity.voters.map((voter) => ({ ...voter, address: 'a:1' }));
-  const identity = { ...TARGET.identity, voters, version: old.clusterVersion };
+  const identity = { ...TARGET.identity, voters, version };
   await bootstrapCluster(disk, sourceOf(old), { ...TARGET, identity });
   const replica = await startRestored(disk, clock, () => undefined);
   onTestFinished(() => settled(clock, replica.stop()));
@@ -244,17 +251,17 @@ it('is restored from a backup, which counts no term as a transaction', async () 
   await image.close();
 });
 
-it('is started by the leader that is in office when the upgrade is finalized', async () => {
+it('LT4: is started by the leader that is in office when the upgrade is finalized', async () => {
   const clock = new ManualClock();
   const old = new Indexed();
   old.nowMs = clock.wallMs() - 1_000;
-  const replica = await restored(old.expire(0), clock);
-  await settled(clock, new Recovery(replica).release(5_000, { actor: CLUSTER_ACTOR, reason: '' }));
+  const replica = await restored(old.withoutIndex(), clock, 12);
   await settled(clock, new Promise<void>((resolve) => clock.after(3_000, resolve)));
   expect(hasSearchIndex(replica.store.apply)).toBe(false);
   const finalize = { kind: 'finalize', clusterVersion: CLUSTER_VERSION_MAX } as const;
   const outcome = await settled(clock, replica.members.change(finalize, 5_000));
   expect(outcome).toMatchObject({ kind: 'done' });
+  await settled(clock, new Recovery(replica).release(5_000, { actor: CLUSTER_ACTOR, reason: '' }));
   await settled(clock, new Promise<void>((resolve) => clock.after(3_000, resolve)));
   expect(hasSearchIndex(replica.store.apply)).toBe(true);
 });

@@ -49,11 +49,8 @@ describe('the peer network', () => {
     expect(appends[499]?.kind === 'commands' && appends[499].commands[0]?.length).toBe(5000);
   });
 
-  it.each([
-    ['tells a peer that knows of it', { clusterVersionMax: 2 }, { isSpaceLow: true }],
-    ['does not tell an older peer', {}, {}],
-  ] as const)('%s that this node lacks room', async (_, self, told) => {
-    const { a, b } = await pair({ self });
+  it('tells a peer that this node lacks room', async () => {
+    const { a, b } = await pair();
     const answer = {
       kind: 'heartbeatResponse',
       from: 1,
@@ -65,7 +62,7 @@ describe('the peer network', () => {
     } as const;
     a.network.send([{ ...answer, isSpaceLow: true }]);
     await eventually(() => b.messages.length === 1);
-    expect(b.messages).toEqual([{ ...answer, ...told }]);
+    expect(b.messages).toEqual([{ ...answer, isSpaceLow: true }]);
   });
 
   it('carries one entry as large as the largest body', async () => {

@@ -3,6 +3,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { exposureWarnings } from '../../../../src/server/config/index.ts';
 import { FRAME, FrameParser, makeFrame, withChecksum } from '../../../../src/server/peer/frames.ts';
 import {
@@ -38,7 +39,13 @@ const limits = {
   idleMsMax: 60_000,
   keepaliveMs: 30_000,
 };
-const NODE_2 = { nodeId: 2, birthId: 'birth-2', clusterId: 'cluster-a', bootId: 1 };
+const NODE_2 = {
+  nodeId: 2,
+  birthId: 'birth-2',
+  clusterId: 'cluster-a',
+  bootId: 1,
+  clusterVersionMax: CLUSTER_VERSION_MAX,
+};
 const OLD_HELLO = makeFrame(
   FRAME.hello,
   encodeHello({ ...NODE_2, lane: 'control', toNodeId: 1, toBirthId: '' }),
@@ -192,26 +199,6 @@ describe('a stranger', () => {
     await eventually(() => lanes(two, 1).length === 3);
     expect(held.filter((socket) => !socket.destroyed).length).toBeLessThan(8);
   });
-});
-
-it('a node of 0.8 is spoken to without proof and checksums until the upgrade is finalized', async () => {
-  const one = await open(1, { version: 4, trust: having('secret-a') });
-  const frames: number[] = [];
-  const old = await serve((socket) => {
-    const parser = new FrameParser(8_192, (type) => {
-      frames.push(type);
-      if (type === FRAME.hello) socket.write(makeFrame(FRAME.welcome, encodeWelcome(NODE_2)));
-    });
-    socket.on('data', (chunk: Buffer) => parser.push(chunk));
-  });
-  introduce(one, 2, old);
-  await eventually(() => lanes(one, 2).length === 3);
-  one.network.send([heartbeat(1, 2, 1)]);
-  await eventually(() => frames.includes(FRAME.message));
-  const socket = connect(one.port, host);
-  onTestFinished(() => void socket.destroy());
-  socket.write(OLD_HELLO);
-  expect(((await once(socket, 'data'))[0] as Buffer)[4]).toBe(FRAME.welcome);
 });
 
 describe('a node that waits', () => {

@@ -2,7 +2,7 @@ import { connect } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { encodeSnapshotMeta } from '../../../../src/raft/index.ts';
+import { CLUSTER_VERSION_MAX, encodeSnapshotMeta } from '../../../../src/raft/index.ts';
 import { FRAME, FrameParser, makeFrame } from '../../../../src/server/peer/frames.ts';
 import { encodeHello } from '../../../../src/server/peer/handshake.ts';
 import { untilStalled } from '../../../support/backpressure.ts';
@@ -54,6 +54,7 @@ async function handMadeSender(to: TestPeer) {
     nodeId: 1,
     birthId: 'birth-1',
     clusterId: 'cluster-a',
+    clusterVersionMax: CLUSTER_VERSION_MAX,
     bootId: 1,
     lane: 'snapshot',
     toNodeId: 2,
