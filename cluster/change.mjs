@@ -53,13 +53,6 @@ async function insist(path, options) {
 
 async function check(id) {
   const { status, body: list } = await insist('/v1/members', { timeoutMs: LIST_MS_MAX });
-  // Nodes of 0.4 do not have the route.
-  if (status === 404 || list.clusterVersion === 1) {
-    fail(
-      EXIT.refused,
-      'members cannot change before the upgrade is finalized: run cluster/upgrade.sh, and then cluster/upgrade.sh --finalize',
-    );
-  }
   if (status !== 200) fail(EXIT.unknown, list.message);
   const ids = list.members.map((member) => String(member.id));
   if (id !== '' && !ids.includes(id)) {

@@ -27,9 +27,7 @@ for id in $(seq "$size"); do
   make_folder "$id" "$(http_port_of "$id")" "$build" "$id"
   echo "$id" >"$dir/node.id"
   {
-    # Releases before 0.9 refuse the key. They are not bundled, and lack this file.
-    server="$(build_dir "$build")/dist/server"
-    if [ -f "$server/program.cjs" ] || [ -f "$server/peer/secrets.js" ]; then echo "  secret: \"$secret\""; fi
+    echo "  secret: \"$secret\""
     echo "  peers:"
     for peer in $(seq "$size"); do
       echo "    - { id: $peer, host: 127.0.0.1, port: $(($(http_port_of "$peer") + 2)) }"

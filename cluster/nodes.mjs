@@ -72,11 +72,11 @@ export function leaderOf(seen) {
   return seen.filter((node) => node.role === 'leader').sort((a, b) => b.term - a.term)[0];
 }
 
-/** A follower that is ready, or else the leader. Releases before 0.5 name no cluster version, and make no backups. */
+/** A follower that is ready, or else the leader. */
 export function backupSourceOf(seen, ready) {
   const leader = leaderOf(seen);
   const followers = seen.filter((node, at) => ready[at] && node !== leader);
-  return leader && [...followers, leader].find((node) => node.clusterVersionMax !== undefined);
+  return leader && (followers[0] ?? leader);
 }
 
 /** As the leader knows them, or else the node with the longest log. If none responds, all that have an id count. */

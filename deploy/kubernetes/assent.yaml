@@ -771,8 +771,6 @@ data:
     //   - No pod is scaled away while it may be a member.
     //   - A rollout starts only if the cluster survives the restart of the first pod that it stops.
     //   - The declared list changes only when nothing stands in the way of the upgrade.
-    /** The cluster version that has managed membership. */
-    export const MANAGEMENT_VERSION = 7;
     /** From the values that are about to be applied. */
     export interface DesiredState {
       /** The peer address of each possible pod, by ordinal. */
@@ -788,7 +786,6 @@ data:
       readonly state: string;
     }
     export interface Cluster {
-      readonly clusterVersion: number;
       readonly tolerance: number;
       readonly members: readonly Member[];
       /** Empty: it is not managed. */
@@ -804,10 +801,6 @@ data:
       const isManaged = cluster.declared.length > 0;
       const manages = desired.manage === 'auto' ? isManaged : desired.manage;
       if (isManaged && !manages) return { kind: 'unmanage' };
-      if (manages && cluster.clusterVersion < MANAGEMENT_VERSION) {
-        const reason = 'upgrade and run `assent upgrade finalize` before you set membership.manage';
-        return { kind: 'refuse', reason };
-      }
       const staying = desired.addresses.slice(0, desired.replicas);
       const mustDeclare = manages && staying.toSorted().join() !== cluster.declared.toSorted().join();
       const { unhealthy, tolerance } = healthOf(desired, pods, cluster);
@@ -878,7 +871,6 @@ data:
       blindStep,
       type Cluster,
       type DesiredState,
-      MANAGEMENT_VERSION,
       nextStep,
     } from './plan.mts';
     import { refuse, retry } from './retry.mts';
@@ -912,7 +904,6 @@ data:
     }
     async function clusterSeenBy(pod: Pod): Promise<Cluster> {
       const cluster = await member<Omit<Cluster, 'declared'>>(pod, 'list');
-      if (cluster.clusterVersion < MANAGEMENT_VERSION) return { ...cluster, declared: [] };
       const { addresses } = await member<{ addresses: string[] }>(pod, 'status');
       return { ...cluster, declared: addresses };
     }

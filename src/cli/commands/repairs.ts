@@ -223,7 +223,7 @@ function repairCommand(action: Action, summary: string, example: string) {
       checkSelection(action, input);
       if (action !== 'retry' && reason === undefined && !input.dryRun)
         throw usageFailure('--reason must be given, because this cannot be undone');
-      // A flag is omitted unless it is set, because older nodes do not know the field.
+      // Only some actions take these flags.
       const allowed = {
         ...('rollBackParent' in input && input.rollBackParent && { rollBackParent: true }),
         ...('allOrNothing' in input && input.allOrNothing && { allOrNothing: true }),
@@ -279,7 +279,6 @@ const edit = command({
     const payloadBase64 = payloadOf(input);
     if ((url ?? payloadBase64) === undefined)
       throw usageFailure('give --url, --payload or --payload-file');
-    // `force` is omitted unless it is set, because older nodes do not know the field.
     const edited = {
       gid,
       branchId,
@@ -287,7 +286,7 @@ const edit = command({
       url,
       payloadBase64,
       reason,
-      force: input.force || undefined,
+      force: input.force,
     };
     return withConfirmation(session, input, (binding) =>
       session.cluster.call('POST /v1/transactions/{gid}/edit-branch', { ...edited, ...binding }),

@@ -305,13 +305,12 @@ export const SCHEDULE_COMMANDS = [
     prints: ['POST /v1/schedules/{id}/backfill'],
     run: ({ id, from: fromMs, to: toMs, includeInDoubt, includeRolledBack, reason }, session) =>
       session.previewed((dryRun) => {
-        // Older nodes do not know `includeRolledBack`.
         const input = {
           id,
           fromMs,
           toMs,
           includeInDoubt,
-          includeRolledBack: includeRolledBack || undefined,
+          includeRolledBack,
           reason,
           dryRun,
         };

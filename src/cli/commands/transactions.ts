@@ -31,7 +31,6 @@ type Detail = ResponseOf<'GET /v1/transactions/{gid}'>;
 
 const PAGE_MAX = 1_000;
 
-/** `pairs` may be undefined, because an older node sends no labels. */
 function pairsText(
   pairs: Readonly<Record<string, string>> | undefined,
   pairSeparator: string,

@@ -113,8 +113,7 @@ export async function firstPhaseOf(
 }
 
 /**
- * Pairs the store with the cluster, idempotently. Until the upgrade to 0.15 is finalized, the
- * cluster cannot record the id, and the marker stays unconfirmed.
+ * Pairs the store with the cluster, idempotently.
  *
  * @param adopts whether to take the store over from another cluster
  *

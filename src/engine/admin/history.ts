@@ -54,8 +54,8 @@ export function raiseWatermark({ state, timeMs }: AdminContext, untilMs: number)
 }
 
 /**
- * The first such command starts the history, and the first whose cluster version allows it starts
- * the search index. With an archive, only the archive raises the watermark further.
+ * The first such command starts the history and the search index. With an archive, only
+ * the archive raises the watermark further.
  */
 export const expireHistory = adminCommand({
   name: 'expireHistory',

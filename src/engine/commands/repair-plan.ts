@@ -60,7 +60,7 @@ export type JobAction = 'retry' | 'abort' | 'force-stop' | 'release';
 export type RepairRequest = RepairAction & {
   /** Allows a repair of a child workflow that can roll back its ancestors. */
   readonly rollBackParent?: boolean | undefined;
-  /** An abort lets a typed workflow run on if a pivot stands. Requires cluster version 18. */
+  /** An abort lets a typed workflow run on if a pivot stands. */
   readonly allOrNothing?: boolean | undefined;
 };
 

@@ -40,7 +40,7 @@ export interface AdminRequest {
 
 /**
  * Creates a typed workflow with its first checkpoint. `run` is the id of the worker's run that
- * takes the lease. Requires cluster version 9.
+ * takes the lease.
  */
 export interface StartWorkflow {
   readonly kind: 'startWorkflow';
@@ -48,11 +48,11 @@ export interface StartWorkflow {
   readonly defaults: TransactionDefaults;
   readonly run: string;
   readonly events: Checkpoint['events'];
-  /** Makes it a signal-with-start, which ignores the run. Requires cluster version 16. */
+  /** Makes it a signal-with-start, which ignores the run. */
   readonly signal?: Signal;
 }
 
-/** Records a typed workflow's checkpoint or signal. Requires cluster version 9. */
+/** Records a typed workflow's checkpoint or signal. */
 export interface ChangeWorkflow {
   readonly kind: 'changeWorkflow';
   readonly gid: string;
@@ -94,7 +94,7 @@ type BareRequest =
   | RegisterRequest
   | StartWorkflow
   | ChangeWorkflow
-  /** Prepares a message, given without steps, that starts `start`. Requires cluster version 19. */
+  /** Prepares a message, given without steps, that starts `start`. */
   | {
       readonly kind: 'prepareStart';
       readonly transaction: TransactionInput;
@@ -152,9 +152,7 @@ export type Command =
       readonly decision: Decision | undefined;
       /** Adds to `retryCount` (saga retry_limit). */
       readonly retries: number;
-      /**
-       * Which calls with an idempotency key may be sent, or were not. Requires cluster version 12.
-       */
+      /** Which calls with an idempotency key may be sent, or were not. */
       readonly keys?: KeyChanges;
     }
   /** Processing the transaction caused an error. It is not retried before `untilMs`. */

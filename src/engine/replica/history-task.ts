@@ -1,6 +1,5 @@
 // The leader's background task for the history (docs/reference/glossary.md). It enables the history and the
-// search index once the cluster version allows them, and raises the watermark, the time up to which
-// the history has expired.
+// search index, and raises the watermark, the time up to which the history has expired.
 //
 // It also migrates finished transactions from LevelDB into the history: those that ended before it
 // was enabled, and "deferred" ones, which were too large to move when they ended

@@ -88,8 +88,7 @@ export interface ReplicaConfig extends StorageConfig {
    */
   readonly outageConfirmationMs?: number;
   /**
-   * For the simulator: finished transactions do not move to immutable history files, as below
-   * cluster version 6.
+   * For the simulator: finished transactions do not move to immutable history files.
    */
   readonly isHistoryOff?: boolean;
   /** The release of Assent, which the list of members shows. */

@@ -1,4 +1,4 @@
-// Encodes the payload of a prepared start (transaction/prepared-start.ts). Requires cluster version 19.
+// Encodes the payload of a prepared start (transaction/prepared-start.ts).
 
 import type { TransactionDefaults, TransactionInput } from '../transaction/index.ts';
 import { packVersioned, unpackVersioned } from './format.ts';

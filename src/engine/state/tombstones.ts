@@ -33,7 +33,7 @@ interface Tombstone {
   readonly retentionMs: number | undefined;
   /** After `retentionMs`, it stays with this ending and the default retention. */
   readonly laterEnding?: Tombstone['ending'];
-  /** It stays for at least `retention.gidMs`. Requires cluster version 16. */
+  /** It stays for at least `retention.gidMs`. */
   readonly isErased?: true;
 }
 

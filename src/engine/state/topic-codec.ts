@@ -16,10 +16,7 @@ export interface Topic {
 interface Subscriber {
   readonly url: string;
   readonly remark: string;
-  /**
-   * The authenticated identity that subscribed the URL (execution/principals.ts), if known.
-   * Requires cluster version 12.
-   */
+  /** The authenticated identity that subscribed the URL (execution/principals.ts), if known. */
   readonly by?: string;
 }
 

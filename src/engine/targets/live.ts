@@ -32,7 +32,7 @@ export interface LiveTarget extends HealthStats {
   readonly waiting: number;
   /** A backlog from a pause or an outage is being drained at a limited rate. */
   readonly isReleasing: boolean;
-  /** The waits, the longest first. A leader before 0.16 does not report them. */
+  /** The waits, the longest first. */
   readonly waits?: readonly CallWait[];
   /** The routes, the busiest first. They are included only if one target was requested. */
   readonly routes?: readonly LiveRoute[];

@@ -1,6 +1,6 @@
 // What links a typed workflow to its parent, its children and its earlier runs, and the
 // extra details of its branch rows (docs/reference/glossary.md, patterns/typed-workflows/journal.ts). All of
-// this is stored as JSON, so property names never change. It requires cluster version 13.
+// this is stored as JSON, so property names never change.
 
 /** A typed workflow's links to its parent and to its runs before a continue-as-new. */
 export interface Lineage {
@@ -114,7 +114,7 @@ export interface RowDetails {
   readonly pivot?: PivotState | undefined;
   /** In a pivot's row or a `join` row: the function has committed after that pivot's success. */
   readonly isBeforeCommit?: true | undefined;
-  /** The step has used up its attempts, and a pivot makes it go on. Requires cluster version 19. */
+  /** The step has used up its attempts, and a pivot makes it go on. */
   readonly isPastMaxAttempts?: true | undefined;
   /** In a `join` row: what remains of a child that has failed, or has passed a pivot. */
   readonly effects?: readonly Effect[] | undefined;

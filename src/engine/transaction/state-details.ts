@@ -1,5 +1,5 @@
 // The fields of a transaction's state that few transactions have. They are stored as one JSON
-// object, so property names never change. The object requires cluster version 13.
+// object, so property names never change.
 
 import type { Lineage, RestoredStart, SignalCounts } from './lineage.ts';
 import type { EndingCause } from './typed-workflows/ending-cause.ts';
@@ -17,14 +17,11 @@ export interface StateDetails
 interface EndingDetails {
   /** The reason of an ending that waits for a pivot. */
   readonly pendingCancellation?: string | undefined;
-  /** Its all-or-nothing timeout has passed. This and the next require cluster version 18. */
+  /** Its all-or-nothing timeout has passed. */
   readonly hasTimedOut?: true | undefined;
   /** What has begun its rollback, or that of a child after whose failure it began no step. */
   readonly interruptedBy?: 'timeout' | 'abort' | undefined;
-  /**
-   * The cause of the pending ending, unless that is a timeout or an all-or-nothing cancellation.
-   * This and the following require cluster version 19.
-   */
+  /** The cause of the pending ending, unless that is a timeout or an all-or-nothing cancellation. */
   readonly pendingCause?: 'exhausted' | 'parentRollback' | undefined;
   /** When a child's pending timeout is decided again, because a relative's pivot may hold it. */
   readonly recheckMs?: number | undefined;

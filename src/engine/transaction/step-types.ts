@@ -12,18 +12,18 @@ export interface StepOptions {
   /** Maps a payload field to a step's name and a JSON Pointer, such as `charge/id`. */
   readonly inputs?: StepValues;
   readonly compensateInputs?: StepValues;
-  /** The step has idempotency keys. These three require cluster version 12. */
+  /** The step has idempotency keys. */
   readonly provider?: ProviderCall;
   readonly compensateProvider?: ProviderCall;
   /** JSON. Absent: the compensation gets the payload of its action. */
   readonly compensatePayload?: string;
-  /** The step cannot be undone (patterns/pivots.ts). Requires cluster version 14. */
+  /** The step cannot be undone (patterns/pivots.ts). */
   readonly isPivot?: true;
   /** The service of this pivot has a barrier, so it may be repeated without a key. */
   readonly hasBarrier?: true;
   /** The step has no effect, so it needs no compensation. */
   readonly isReadOnly?: true;
-  /** Overrides the transaction's option. Requires cluster version 18. */
+  /** Overrides the transaction's option. */
   readonly requiresReceipt?: boolean;
 }
 
@@ -38,7 +38,7 @@ export interface ProviderCall {
   readonly encoding?: 'form' | undefined;
   readonly refusedBy?: readonly ProviderRefusal[] | undefined;
   readonly lookup?: Lookup | undefined;
-  /** The errors that count as a compensation's success. These two require cluster version 14. */
+  /** The errors that count as a compensation's success. */
   readonly alreadyUndone?: readonly ProviderRefusal[] | undefined;
   /** The key replaces its placeholder in the payload. Older calls keep their bytes without it. */
   readonly isKeyInBody?: true | undefined;
@@ -51,7 +51,7 @@ export interface ProviderCall {
   readonly field?: OutcomeRule['field'] | undefined;
   /** The step is code that the worker runs, instead of an HTTP call. */
   readonly isCode?: true | undefined;
-  /** The step cannot be undone (patterns/pivots.ts). Requires cluster version 14. */
+  /** The step cannot be undone (patterns/pivots.ts). */
   readonly isPivot?: true | undefined;
   /**
    * Set for a pivot that is called without a key, and says what makes a repeat safe. Its key only
@@ -67,7 +67,6 @@ export interface Lookup {
   readonly url: string;
   /** "Not found" counts only after this long, because the action may still be in transit. */
   readonly settleMs?: number | undefined;
-  /** Requires cluster version 14. */
   readonly rule?: LookupRule | undefined;
 }
 

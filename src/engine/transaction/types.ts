@@ -31,15 +31,13 @@ export type BranchOp =
   /** The coordinator's call that resumes a workflow. On the wire, the op is the workflow's name. */
   | 'callback'
   /**
-   * The rows of a typed workflow (patterns/typed-workflows/journal.ts). They require cluster
-   * version 9.
+   * The rows of a typed workflow (patterns/typed-workflows/journal.ts).
    */
   | 'resume'
   | 'sleep'
   | 'wait'
   | 'signal'
   | 'result'
-  /** These two require cluster version 13. */
   | 'child'
   | 'join';
 
@@ -55,18 +53,14 @@ export interface TransactionOptions {
   readonly branchHeaders: Readonly<Record<string, string>>;
   /** Top-level `concurrent` as sent (msg honours it; saga reads `customData`). */
   readonly concurrent: boolean;
-  /** Sagas only: commit each result before the next step. Requires cluster version 5. */
+  /** Sagas only: commit each result before the next step. */
   readonly commitEachResult?: true;
-  /**
-   * The transaction was imported from dtm's store, which has lost parts of its request. Requires
-   * cluster version 8.
-   */
+  /** The transaction was imported from dtm's store, which has lost parts of its request. */
   readonly isImported?: true;
-  /** Requires cluster version 9. */
   readonly extensions?: Extensions;
   /**
    * The authenticated identities that have defined the transaction's calls
-   * (execution/principals.ts). Requires cluster version 12.
+   * (execution/principals.ts).
    */
   readonly principals?: readonly string[];
   /** The principals that have subscribed the URLs of some rows to a topic. Needs `principals`. */
@@ -88,20 +82,19 @@ export interface Extensions {
   /** The random seed of the idempotency keys, so no other transaction or cluster has them. */
   readonly keySeed?: string;
   readonly continuation?: Continuation;
-  /** How long the gid and the outcome are remembered after the end. Requires cluster version 14. */
+  /** How long the gid and the outcome are remembered after the end. */
   readonly gidRetentionMs?: number;
   /** It is remembered for at least this long, and then as if it had no gid retention. */
   readonly gidRetentionMsMin?: number;
-  /** These two require cluster version 15 (concurrency-key.ts). */
   readonly concurrencyKey?: string;
   readonly isRefusedIfHeld?: true;
-  /** A payload. Requires cluster version 16. */
+  /** A payload. */
   readonly progress?: WorkflowProgress;
   /** Nothing automatic ends a typed workflow once its pivot may have succeeded. */
   readonly isAllOrNothing?: true;
-  /** A response counts only with a receipt (patterns/receipt-rule.ts). Requires cluster version 18. */
+  /** A response counts only with a receipt (patterns/receipt-rule.ts). */
   readonly requiresReceipt?: true;
-  /** The defaults with which it began. No later request changes them. These three require cluster version 19. */
+  /** The defaults with which it began. No later request changes them. */
   readonly defaults?: Defaults;
   /** The URL prefixes of the services that send no receipts. */
   readonly withoutReceipts?: readonly string[];
@@ -109,7 +102,7 @@ export interface Extensions {
   readonly remembersRollback?: true;
   /** Only a request has it (execution/positional-gids.ts). Requires cluster version 20. */
   readonly positionalGid?: string;
-  /** What this message starts (prepared-start.ts). No request has it. Requires cluster version 19. */
+  /** What this message starts (prepared-start.ts). No request has it. */
   readonly start?: { readonly gid: string; readonly type: TransactionType };
 }
 
@@ -144,7 +137,7 @@ export interface SpanContext {
   readonly state: string;
 }
 
-/** Fixed by the request that creates the transaction. Requires cluster version 4. */
+/** Fixed by the request that creates the transaction. */
 export interface TransactionTrace {
   /** The span context of `anchor`, or else the client's. */
   readonly context: SpanContext;
@@ -294,7 +287,6 @@ export interface BranchProgress {
   /** The first two and the last five attempts. With more than 16 rows, only the last three. */
   readonly firstAttempts: readonly Attempt[];
   readonly lastAttempts: readonly Attempt[];
-  /** Requires cluster version 12. */
   readonly key?: IdempotencyKey | undefined;
   /** The typed workflow has passed a commit point, so this step will never be compensated. */
   readonly isCommitted?: true;
@@ -364,7 +356,7 @@ export interface TransactionState {
   readonly parked: ParkedState | undefined;
   /** The operators' repairs, the oldest first. There are none below cluster version 3. */
   readonly repairs?: readonly Repair[] | undefined;
-  /** Workflow: which run (one execution by a worker) may take steps. Requires cluster version 5. */
+  /** Workflow: which run (one execution by a worker) may take steps. */
   readonly lease?: WorkflowLease | undefined;
   /** Typed workflow: its links to its parent and its earlier runs. */
   readonly lineage?: StateDetails | undefined;
@@ -395,7 +387,7 @@ export interface Repair {
     | 'edit-branch'
     | 'edit-headers'
     | 'resolve-branch'
-    /** These three are for use after a restore from a backup, and require cluster version 5. */
+    /** These three are for use after a restore from a backup. */
     | 'add-branch'
     | 'reverse'
     | 'release';

@@ -179,7 +179,7 @@ interface PreviewComparison {
 
 /**
  * The transactions that the operator saw in the preview, to which the job is limited. Undefined if
- * they are too many to store, or the cluster version is too old. @throws ApiError
+ * they are too many to store. @throws ApiError
  */
 function previewedMembers({
   seen,

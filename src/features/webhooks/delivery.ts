@@ -255,9 +255,6 @@ export class Delivery {
     admin.propose(command, progress, { actor: CLUSTER_ACTOR }).then((outcome) => {
       if (this.#isStopped) return;
       if (outcome.kind !== 'done') {
-        // Until the cluster upgrade is finalized, a 410 cannot pause the hook, and is a plain
-        // failure.
-        if (outcome.code === 'NOT_POSSIBLE') this.#gone = undefined;
         this.#cancelRecord = clock.after(10 * RECORD_DELAY_MS, () => this.#record());
         return;
       }

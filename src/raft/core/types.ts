@@ -183,7 +183,6 @@ export interface HeartbeatResponse extends MessageBase {
   readonly isSpaceLow?: true;
   /**
    * The responder may have lost acknowledged entries, and does not vote until it has caught up.
-   * Sent from cluster version 5 on.
    */
   readonly recovering?: true;
 }

@@ -56,20 +56,6 @@ it('new settings restart the pods, but more pods and the end of the bootstrap do
   expect(podOf(new Manifests({ settings: { api: { console: false } } }))).not.toEqual(usual);
 });
 
-it('a release of 0.11 can read the new ConfigMap, and its image gets no new setting', () => {
-  expect(new Manifests().get('ConfigMap').data['node.yaml']).not.toContain('manage');
-  const hasNewSettings = (tag: string) =>
-    /__MANAGE|-bootstrapped/.test(
-      JSON.stringify(new Manifests({ image: { tag } }).get('StatefulSet')),
-    );
-  expect(['0.11.0', '0.9.1-mine', '0.12.0', 'main'].map(hasNewSettings)).toEqual([
-    false,
-    false,
-    true,
-    true,
-  ]);
-});
-
 it('without hooks there is no Role, and the pods wait for nothing that a Job makes', () => {
   const made = new Manifests({ hooks: { enabled: false } });
   expect([...made.namesOf('Job'), ...made.namesOf('Role')]).toEqual([]);

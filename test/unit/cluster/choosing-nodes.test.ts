@@ -28,15 +28,14 @@ describe('the cluster scripts', { timeout: 60_000 }, () => {
     },
   );
 
-  it('take a backup from a ready follower or else the leader, but never from a node of 0.4', async () => {
+  it('take a backup from a ready follower or else the leader', async () => {
     const { backupSourceOf } = (await import(join(CLUSTER, 'nodes.mjs'))) as {
       backupSourceOf: (seen: readonly object[], ready: readonly boolean[]) => unknown;
     };
-    const old = { role: 'follower' };
-    const leader = { role: 'leader', clusterVersionMax: 2 };
-    const follower = { role: 'follower', clusterVersionMax: 2 };
-    expect(backupSourceOf([old, leader, follower], [true, true, true])).toBe(follower);
-    expect(backupSourceOf([old, leader, follower], [true, true, false])).toBe(leader);
-    expect(backupSourceOf([old, { role: 'leader' }], [true, true])).toBeUndefined();
+    const leader = { role: 'leader' };
+    const follower = { role: 'follower' };
+    expect(backupSourceOf([leader, follower], [true, true])).toBe(follower);
+    expect(backupSourceOf([leader, follower], [true, false])).toBe(leader);
+    expect(backupSourceOf([follower], [true])).toBeUndefined();
   });
 });

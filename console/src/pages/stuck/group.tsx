@@ -58,7 +58,7 @@ function otherRoutesOf({ target, route, errorKind }: Group, groups: readonly Gro
     .map((one) => one.route ?? '/');
 }
 
-/** A path only where it is needed, because a cluster refuses it until its upgrade is finalized. */
+/** The filter has a path only where the target has other routes. */
 export function filterOf(group: Group, groups: readonly Group[]) {
   const { target, route, errorKind } = group;
   if (target === null) return { errorKind };

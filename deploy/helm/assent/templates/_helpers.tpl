@@ -128,11 +128,6 @@ securityContext:
 {{ dig "manage" "auto" (.Values.membership | default dict) }}
 {{- end }}
 
-{{/* Not empty if the image is of a release before 0.12, which refuses the settings of later ones. */}}
-{{- define "assent.isOldImage" -}}
-{{- if regexMatch "^v?0\\.([6-9]|1[01])\\.[0-9]" .Values.image.tag }}true{{ end -}}
-{{- end }}
-
 {{/* Takes the context and the name of a variable. Not empty if extraEnv sets it. */}}
 {{- define "assent.isInExtraEnv" -}}
 {{- range (first .).Values.extraEnv }}{{ if eq .name (last $) }}true{{ end }}{{ end -}}

@@ -26,7 +26,7 @@
     (dict "apiGroups" $core "resources" (list "secrets") "resourceNames" (list (print $name "-cluster") (print $name "-generated")) "verbs" $write))) }}
 
 {{- /* Not a hook: it must outlast Helm's timeout, and `helm install` need not wait for it. */}}
-{{- if and (include "assent.bootstraps" .) (not (include "assent.isOldImage" .)) }}
+{{- if include "assent.bootstraps" . }}
 {{- $trust := dig "required" true $secret | ternary "secret" "none" }}
 {{- if (include "assent.tlsSecrets" . | fromYaml).peers }}{{ $trust = "tls" }}{{ end }}
 {{ include "assent.job" (dict "root" . "task" "record" "scripts" list

@@ -54,10 +54,8 @@ spec:
             {{- if include "assent.hasHooks" . }}
             - secretRef: { name: {{ $name }}-generated }
             {{- end }}
-            {{- if not (include "assent.isOldImage" .) }}
             # Once it exists, it forbids another bootstrap.
             - configMapRef: { name: {{ $name }}-bootstrapped, optional: true }
-            {{- end }}
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
@@ -75,7 +73,7 @@ spec:
             {{- if $hasTls }}
             - { name: ASSENT_CA, value: /etc/assent-tls/api/ca.crt }
             {{- end }}
-            {{- if and (ne (include "assent.manage" .) "false") (not (include "assent.isOldImage" .)) }}
+            {{- if ne (include "assent.manage" .) "false" }}
             # Not in the file, which a pod of the previous release may read while the rollout has not reached it.
             - { name: ASSENT_CLUSTER__MANAGE, value: "true" }
             {{- end }}

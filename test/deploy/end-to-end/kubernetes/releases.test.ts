@@ -4,13 +4,13 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import { ROOT } from '../../../support/pattern-pages.ts';
+import { commitOf, previousRelease } from '../../../support/releases.ts';
 import { SHARED } from '../box/shell.ts';
 import { CHECKOUT } from '../docker/docker.ts';
 import { Kubernetes } from './kubernetes.ts';
 import { CHART, Release, UPGRADE } from './release.ts';
 
-/** The last one without managed membership. */
-const OLD = { version: '0.11.0', commit: 'd5fcd14' };
+const OLD = { version: previousRelease(), commit: commitOf(previousRelease()) };
 
 let kubernetes: Kubernetes;
 beforeAll(async () => {
@@ -95,7 +95,7 @@ it('the loss of all volumes bootstraps nothing, a backup is restored, and a new 
   expect((await release.members()).clusterId).not.toBe(clusterId);
 });
 
-it(`a release of ${OLD.version} is upgraded with its values, and is managed only on request`, async () => {
+it(`a release of ${OLD.version} is upgraded with its values under load`, async () => {
   const git = (...args: string[]) => execFileSync('git', args, { cwd: ROOT, encoding: 'utf8' });
   execFileSync(join(ROOT, 'cluster/build.sh'), [OLD.version]);
   await kubernetes.addImage(`assent:${OLD.version}`, {
@@ -107,31 +107,14 @@ it(`a release of ${OLD.version} is upgraded with its values, and is managed only
     git('archive', OLD.commit, 'deploy/helm', 'deploy/grafana', 'deploy/prometheus'),
   );
   const release = await Release.prepare(kubernetes, 'upgraded');
-  // It has no cluster secret, and would split if the upgrade generated one.
   await release.run(`helm install assent old/${CHART} --values mine.yaml --set image.tag= --wait`);
   await release.underLoad(async () => {
-    expect(await release.refusalOf(`${UPGRADE} --set membership.manage=true`)).toContain(
-      'finalize',
-    );
     await release.run(
       `helm upgrade assent ${CHART} --reuse-values --set image.tag=checkout --wait --timeout 10m`,
     );
     await release.settled(3);
     await release.run('kubectl exec assent-0 -- assent upgrade finalize --yes');
   });
-  const status = async () =>
-    JSON.parse(await release.run('kubectl exec assent-0 -- assent member status --json')) as object;
-  expect(await release.refusalOf('kubectl get configmap assent-bootstrapped')).toContain(
-    'NotFound',
-  );
-  await release.underLoad(async () => {
-    const notes = CHECKOUT.read('docs/reference/upgrade-notes.md');
-    await release.run(/openssl rand .*/.exec(notes)![0]);
-    await release.run(`${UPGRADE} --set clusterSecret.required=false --wait --timeout 10m`);
-    await release.run(`${UPGRADE} --wait --timeout 10m`);
-  });
-  await recorded(release);
-  expect(await status()).toMatchObject({ managed: false });
-  await release.run(`${UPGRADE} --set membership.manage=true`);
-  expect(await status()).toMatchObject({ managed: true, settled: true });
+  const status = await release.run('kubectl exec assent-0 -- assent member status --json');
+  expect(JSON.parse(status)).toMatchObject({ managed: true, settled: true });
 });
