@@ -65,8 +65,10 @@ def test_the_session_of_flask_or_of_a_repository_is_the_barriers(bank):
         session.commit()
 
     view = Handlers(verifier=UNVERIFIED, barrier=bank.barrier, session=session).handler(book)
-    check(bank, view, view)
-    check(bank, book, book, session=session())
+    check(bank, view, view, lost_updates=False)
+    check(bank, book, book, session=session(), lost_updates=False)
+    with pytest.raises(TypeError, match="cannot share a session"):
+        check(bank, view, view)
 
 
 def test_an_outer_session_and_another_thread(bank):
@@ -206,6 +208,7 @@ def test_the_transaction_of_a_fixture_is_not_committed(bank, mode):
             compensation=unbook,
             barrier=bank.barrier,
             session=session,
+            lost_updates=False,
             path_params={"account": bank.gid},
             reset=lambda: session.execute(delete(Entry).filter_by(gid=bank.gid, amount=5)),
             state=lambda: sorted(session.scalars(select(Entry.amount).filter_by(gid=bank.gid))),

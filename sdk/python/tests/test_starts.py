@@ -47,8 +47,8 @@ async def test_only_a_handlers_gid_is_remembered(async_bank, cluster, kind):
 
     await async_bank.call(handler)
     STARTS[kind](client, "outside")
-    options = [one.get("branch_headers", {}).get("Assent-Options") for one in sent]
-    assert (options[0], options[-1]) == ('{"gid_retention_ms_min":7776000000}', None)
+    options = [json.loads(sent[at]["branch_headers"]["Assent-Options"]) for at in (0, -1)]
+    assert [one.get("gid_retention_ms_min") for one in options] == [7_776_000_000, None]
 
 
 async def on_a_plain_thread(work, *arguments):

@@ -1,7 +1,7 @@
 // An earlier release's programs, for a run on today's SDK.
 
 import { execFileSync } from 'node:child_process';
-import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { ROOT } from '../../../support/manual.ts';
@@ -21,7 +21,17 @@ export function sdkWithHostOf(release: string, stops: Stops): string {
   for (const path of HOST) rmSync(join(folder, path), { recursive: true });
   const input = execFileSync('git', ['archive', commitOf(release), ...HOST], { cwd: SDK });
   execFileSync('tar', ['-x', '-C', folder], { input });
+  loseOnlyFirstResponses(join(folder, HOST[0]!, 'Host.java'));
   return folder;
+}
+
+/**
+ * The host's filter injects one lost response for each query. A retry's query has the hint
+ * `barrier_age`, which grows, so without this edit every response would be lost.
+ */
+function loseOnlyFirstResponses(host: string): void {
+  const withoutHints = 'getQueryString().replaceAll("barrier_[^&]*&", "")';
+  writeFileSync(host, readFileSync(host, 'utf8').replace('getQueryString()', withoutHints));
 }
 
 /** Only the version that its project depends on is today's. */

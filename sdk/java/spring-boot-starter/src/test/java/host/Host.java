@@ -12,11 +12,13 @@ import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
 import java.net.URI;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.Stream;
 import javax.sql.DataSource;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.beans.factory.annotation.Qualifier;
@@ -106,10 +108,11 @@ class Host implements WebMvcConfigurer {
   /** Loses the first response to each call of the cluster. */
   @Bean
   Filter lossy() {
-    Set<String> seen = ConcurrentHashMap.newKeySet();
+    Set<List<String>> seen = ConcurrentHashMap.newKeySet();
     return (request, response, chain) -> {
-      if (((HttpServletRequest) request).getHeader("X-Lossy") != null
-          && seen.add(((HttpServletRequest) request).getQueryString())) {
+      // The rest of the query differs between the attempts of a call.
+      List<String> call = Stream.of("gid", "branch_id", "op").map(request::getParameter).toList();
+      if (((HttpServletRequest) request).getHeader("X-Lossy") != null && seen.add(call)) {
         chain.doFilter(request, new ContentCachingResponseWrapper((HttpServletResponse) response));
         ((HttpServletResponse) response).setStatus(502);
       } else {
