@@ -72,7 +72,7 @@ func testBarrier[Tx any](t *testing.T, b bank[Tx]) {
 
 	t.Run("blocks a repeat while the fallback of a durable handler runs", func(t *testing.T) {
 		handler := durable.VoidHandler(durable.Unsigned{}, func(ctx context.Context, _ any) error {
-			is(t, b.Call(ctx, func(Tx) error { return assent.Fail("no funds") }), assent.ErrFailure)
+			is(t, handled(b.Call(ctx, func(Tx) error { return assent.Fail("no funds") })), assent.ErrFailure)
 			is(t, b.Call(delivery(t, "action"), b.book(t.Name(), 5)), assent.ErrFailure)
 			is(t, b.Call(ctx, b.book(t.Name(), 5)), assent.ErrUsage)
 			return b.Call(barrier.Nth(ctx, 2), b.book(t.Name(), 1))
@@ -155,9 +155,9 @@ func testBarrier[Tx any](t *testing.T, b bank[Tx]) {
 
 	t.Run("does not make a refused call in the redelivery of its fallback", func(t *testing.T) {
 		first, second, undoing := delivery(t, "action"), delivery(t, "action"), delivery(t, "compensate")
-		is(t, b.Call(first, refuse), assent.ErrFailure)
+		is(t, handled(b.Call(first, refuse)), assent.ErrFailure)
 		is(t, b.Call(barrier.Nth(first, 2), b.book(t.Name(), 10)), nil)
-		is(t, b.Call(second, b.book(t.Name(), 1)), assent.ErrFailure)
+		is(t, handled(b.Call(second, b.book(t.Name(), 1))), assent.ErrFailure)
 		is(t, b.Call(barrier.Nth(second, 2), b.book(t.Name(), 10)), nil)
 		equal(t, b.balance(t.Name()), 10)
 		is(t, b.Call(undoing, b.book(t.Name(), -1)), nil)
@@ -167,7 +167,7 @@ func testBarrier[Tx any](t *testing.T, b bank[Tx]) {
 
 	t.Run("makes no fallback for a call that a redelivery has made", func(t *testing.T) {
 		first := delivery(t, "action")
-		is(t, b.Call(first, refuse), assent.ErrFailure)
+		is(t, handled(b.Call(first, refuse)), assent.ErrFailure)
 		is(t, b.Call(delivery(t, "action"), b.book(t.Name(), 1)), nil)
 		err := b.Call(barrier.Nth(first, 2), b.book(t.Name(), 10))
 		equal(t, err != nil && !assent.IsFailure(err), true)
@@ -176,7 +176,7 @@ func testBarrier[Tx any](t *testing.T, b bank[Tx]) {
 
 	t.Run("lets only a retry follow an error", func(t *testing.T) {
 		first := delivery(t, "action")
-		is(t, b.Call(first, func(Tx) error { return io.EOF }), io.EOF)
+		is(t, handled(b.Call(first, func(Tx) error { return io.EOF })), io.EOF)
 		is(t, b.Call(barrier.Nth(first, 2), b.book(t.Name(), 10)), assent.ErrUsage)
 		is(t, b.with().Call(first, refuse), assent.ErrFailure)
 		is(t, b.Call(first, b.book(t.Name(), 1)), nil)

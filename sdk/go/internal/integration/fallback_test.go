@@ -78,7 +78,7 @@ func testFallbacks[Tx any](t *testing.T, b bank[Tx]) {
 	}
 	orCard := func(gid string, fallsBack func(error) bool) handlerFunc {
 		return func(ctx context.Context) error {
-			if err := pay(gid)(ctx); !fallsBack(err) {
+			if err := handled(pay(gid)(ctx)); !fallsBack(err) {
 				return err
 			}
 			return nil
@@ -118,7 +118,7 @@ func testFallbacks[Tx any](t *testing.T, b bank[Tx]) {
 		}
 	}
 	then := func(call handlerFunc, end error) handlerFunc {
-		return func(ctx context.Context) error { _ = call(ctx); return end }
+		return func(ctx context.Context) error { barrier.Handled(call(ctx)); return end }
 	}
 
 	t.Run("takes a declaration only after a refusal", func(t *testing.T) {
@@ -181,7 +181,7 @@ func testFallbacks[Tx any](t *testing.T, b bank[Tx]) {
 
 		t.Run("refuses "+r.name+" at once after a panic", func(t *testing.T) {
 			func() {
-				defer func() { equal(t, recover(), any(errNoFunds)) }()
+				defer func() { equal(t, errors.Is(recover().(error), errNoFunds), true) }()
 				r.serve(t.Name(), func(ctx context.Context) error { panic(refuse(errNoFunds)(ctx)) })
 			}()
 			expect(t, r, pay(t.Name()), 409)
@@ -198,7 +198,7 @@ func testFallbacks[Tx any](t *testing.T, b bank[Tx]) {
 		t.Run("gives "+r.name+" its own error, and its repeat the text", func(t *testing.T) {
 			var first error
 			r.crash(t, t.Name(), func(ctx context.Context) error { first = refuse(errWrapped)(ctx); return first })
-			equal(t, first, errWrapped)
+			equal(t, errors.Unwrap(first), errWrapped)
 			// Earlier releases wrote the kind of the error there.
 			must(b.db.Exec(fmt.Sprintf("UPDATE dtm_barrier.barrier SET reason = CONCAT(reason, 'typed') WHERE gid = '%s' AND barrier_id = '01-pending'", t.Name())))
 			expect(t, r, orCard(t.Name(), func(err error) bool { return err.Error() == errWrapped.Error() }), 200, 200)

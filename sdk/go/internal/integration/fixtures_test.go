@@ -109,6 +109,12 @@ func deliveryOf(t *testing.T, gid, op string) context.Context {
 	return assent.WithBranch(t.Context(), &assent.Branch{GID: gid, TransType: "saga", BranchID: "01", Op: op})
 }
 
+// handled lets a test go on after the error of a barrier call.
+func handled(err error) error {
+	barrier.Handled(err)
+	return err
+}
+
 func must[T any](value T, err error) T {
 	if err != nil {
 		panic(err)

@@ -98,7 +98,7 @@ func testGuard[Tx any](t *testing.T, b bank[Tx]) {
 			query := url.Values{"gid": {t.Name()}, "trans_type": {"saga"}, "branch_id": {"01"}, "op": {"action"}}
 			response := httptest.NewRecorder()
 			durable.VoidHandler(durable.Unsigned{}, func(ctx context.Context, _ any) error {
-				if err := b.Call(ctx, wallet); !fallsBack(err) {
+				if err := handled(b.Call(ctx, wallet)); !fallsBack(err) {
 					return err
 				}
 				return nil

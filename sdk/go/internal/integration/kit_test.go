@@ -43,7 +43,7 @@ func TestCheckHandler(t *testing.T) {
 	charge := func(ctx context.Context) error { return send(ctx, must(assent.DeriveGID(ctx, "card"))) }
 	fallBack := func(steps ...handlerFunc) handlerFunc {
 		return func(ctx context.Context) error {
-			if err := b.Call(ctx, func(*sql.Tx) error { return errNoFunds }); !assent.IsFailure(err) {
+			if err := handled(b.Call(ctx, func(*sql.Tx) error { return errNoFunds })); !assent.IsFailure(err) {
 				return err
 			}
 			for _, step := range steps {
@@ -66,7 +66,8 @@ func TestCheckHandler(t *testing.T) {
 		"a second barrier call":                   {fallBack(func(ctx context.Context) error { return book(1)(barrier.Nth(ctx, 2)) }), nil, ""},
 		"an undeclared fallback":                  {fallBack(charge), nil, "DeclareFallback"},
 		"a random gid":                            {func(ctx context.Context) error { return send(ctx, assent.NewGID()) }, nil, "delivered twice"},
-		"a dropped error":                         {func(ctx context.Context) error { _ = book(1)(ctx); return nil }, nil, "before its commit 1"},
+		"a dropped error":                         {func(ctx context.Context) error { _ = book(1)(ctx); return nil }, nil, ""},
+		"an error that is wrongly handled":        {func(ctx context.Context) error { barrier.Handled(book(1)(ctx)); return nil }, nil, "before its commit 1"},
 		"a bare compensation":                     {book(-1), outside, "(op compensate) is delivered twice"},
 		"an action that ignores its compensation": {charge, book(-1), "comes before its action"},
 		"the outer db": {func(ctx context.Context) error {
@@ -118,7 +119,7 @@ func TestTheOptionsOfCheckHandler(t *testing.T) {
 	for pattern, fn := range map[string]func(context.Context, int) error{
 		"POST /debit": book(-1), "POST /credit": book(1), "PUT /put": book(-1), "POST /bare": outside, "POST /refuse": refuse,
 		"POST /fallback": func(ctx context.Context, cents int) error {
-			if err := refuse(ctx, cents); !assent.IsFailure(err) {
+			if err := handled(refuse(ctx, cents)); !assent.IsFailure(err) {
 				return err
 			}
 			return book(-1)(barrier.Nth(ctx, 2), cents)
