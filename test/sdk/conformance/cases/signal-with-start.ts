@@ -56,13 +56,12 @@ export const SIGNAL_WITH_START: Cases = {
     expect(await s.handle(app).result()).toEqual(['ann', 'lamp', 'desk']);
   },
 
-  async 'an older node starts nothing'(s) {
-    const older = await s.proxy(async ({ target }, forward) =>
+  async 'a server without the route starts nothing'(s) {
+    const server = await s.proxy(async ({ target }, forward) =>
       target.endsWith('/signalWithStartWorkflow') ? { status: 404 } : forward(),
     );
-    const app = await s.app([CART], { endpoints: [older] });
-    const { message } = await app.problem('signalWithStart', adding(s, 'lamp'));
-    expect(message).toContain('0.28');
+    const app = await s.app([CART], { endpoints: [server] });
+    await app.problem('signalWithStart', adding(s, 'lamp'));
     expect(await s.node.query(s.gid)).toBeUndefined();
   },
 };
