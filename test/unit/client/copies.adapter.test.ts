@@ -146,7 +146,7 @@ it("knows another test kit's error", async () => {
 
 it("reads Node's errors, so a refused connection has done nothing", async () => {
   const endpoints = [`http://127.0.0.1:${await freePort()}`];
-  const client = new other.AssentClient({ endpoints, ...ONE_ROUND });
+  const client = other.createClient({ endpoints, ...ONE_ROUND });
   const submitted = client.saga().add({ action: `${S}/a`, compensate: '' });
   await expect(submitted.submit()).rejects.toMatchObject({ code: 'UNAVAILABLE', outcome: 'none' });
 });

@@ -185,7 +185,7 @@ describe('what the answer of a branch means', () => {
   it.each(tries)('a try: %o', async (reply, expected) => {
     const service = await startServer(() => reply);
     const dtm = await startServer();
-    const client = createClient({ endpoints: [dtm.url] });
+    const client = createClient({ endpoints: [dtm.url], withoutReceipts: [service.url] });
     const branch = { try: `${service.url}/try`, confirm: '', cancel: '' };
     const run = client.tcc((tcc) => tcc.callBranch(branch));
     if (expected === undefined) expect((await run).text).toBe('fine');

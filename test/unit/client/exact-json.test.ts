@@ -8,7 +8,7 @@ import {
   type BranchHandler,
   branchHandler,
   createRouter,
-  type RouteOptions,
+  type RouterOptions,
   typed,
 } from '../../../src/client/index.ts';
 import { listen } from '../../support/frameworks.ts';
@@ -63,7 +63,7 @@ describe('a handler with a 64-bit id in its payload', () => {
     body: `{"user":${ID},"cents":5}`,
   };
   const path = '/credit?gid=g&trans_type=saga&branch_id=01&op=compensate';
-  const serve = async (handler: BranchHandler, options: RouteOptions = {}) => {
+  const serve = async (handler: BranchHandler, options: Partial<RouterOptions> = {}) => {
     const fetch = createRouter(
       { '/credit': handler },
       { signature: false, onError: vi.fn(), ...options },

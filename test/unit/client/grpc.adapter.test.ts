@@ -75,7 +75,11 @@ describe('messages', () => {
         WaitResult: true,
         TimeoutToFail: 3_000_000_000,
         RetryInterval: 10,
-        BranchHeaders: { 'x-tenant': '7', empty: '' },
+        BranchHeaders: {
+          'x-tenant': '7',
+          empty: '',
+          'Assent-Options': '{"defaults":"1.0","remember_rollback":true,"require_receipt":true}',
+        },
         RequestTimeout: 5,
         RetryLimit: 3,
       },

@@ -11,7 +11,11 @@ afterEach(stopServers);
 it('the present token goes to the endpoints, and neither to a branch nor to a coordinator that a request names', async () => {
   const [own, stranger] = [await startServer(), await startServer()];
   let count = 0;
-  const client = createClient({ endpoints: [own.url], token: () => `secret-${++count}\n` });
+  const client = createClient({
+    endpoints: [own.url],
+    withoutReceipts: [stranger.url],
+    token: () => `secret-${++count}\n`,
+  });
   const branch = { try: stranger.url, confirm: stranger.url, cancel: stranger.url };
   await client.tcc((tcc) => tcc.callBranch(branch));
   const query = { dtm: stranger.url, gid: 'g', trans_type: 'tcc', branch_id: '01', op: 'try' };

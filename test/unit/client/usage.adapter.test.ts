@@ -6,11 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { Agent, getGlobalDispatcher, setGlobalDispatcher } from 'undici';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { SYSTEM_CLOCK } from '../../../src/client/core/clock.ts';
-import {
-  createClient,
-  RefusedError,
-  UsageError,
-} from '../../../src/client/index.ts';
+import { AssentClient, createClient, RefusedError, UsageError } from '../../../src/client/index.ts';
 import { deadUrl, startServer, stopServers } from './lib/fake-dtm.ts';
 import { ONE_ROUND } from './lib/timeouts.ts';
 
@@ -21,13 +17,13 @@ type Untyped = (...given: readonly unknown[]) => unknown;
 
 const endpoints = ['http://127.0.0.1:1'];
 const client = createClient({ endpoints });
-const make = (...given: readonly unknown[]): unknown =>
-  Reflect.construct(AssentClient, given as unknown[]);
+const make: Untyped = (options) => createClient(options as never);
 const saga: Untyped = (options) => client.saga(options as never);
 const add: Untyped = (step) => client.saga().add(step as never);
 const send: Untyped = (step) => client.msg().add(step as never);
 
 const MISUSES: readonly (readonly [string, () => unknown, string])[] = [
+  ['the constructor', () => Reflect.construct(AssentClient, [{ endpoints }]), 'Use createClient'],
   ['no options', () => make(), 'the options of the client must be an object, got undefined'],
   [
     'endpoints as text',
@@ -132,7 +128,7 @@ describe('misuse is told at once, before anything is sent', () => {
   it('a branch that the coordinator could not call is not tried', async () => {
     const dtm = await startServer();
     const service = await startServer();
-    const on = createClient({ endpoints: [dtm.url] });
+    const on = createClient({ endpoints: [dtm.url], withoutReceipts: [service.url] });
     const url = '127.0.0.1:1/bank.Bank/Cancel';
     const branch = { try: service.url, confirm: '', cancel: url };
     const help = "must be an HTTP URL, unless the transaction has branchProtocol: 'grpc', got";

@@ -19,6 +19,7 @@ function payThenBook(onTimeout: 'cancel' | 'tryCancel', isChild: boolean) {
     run: (flow) => flow.executeChild('payout', payout, undefined),
   });
   return explore({
+    withoutReceipts: ['http://ledger'],
     depth: 1,
     allow: ({ kind }: Pick<Failure, 'kind'>) => kind === 'cancel',
     setup(cluster: TestCluster) {

@@ -22,7 +22,9 @@ function bankIn(cluster: TestCluster) {
   const outside = { writes: 0, isCovered: false };
   const write = () => ({ id: ++outside.writes });
   const card = cluster.provider('http://card', { routes: { 'POST /charges': write } });
-  cluster.serve('http://mail', () => Response.json(write()));
+  cluster.serve('http://mail', () =>
+    Response.json(write(), { headers: { 'assent-barrier': 'none' } }),
+  );
   const insert = (cents: number): void => void database.exec(`INSERT INTO moves VALUES (${cents})`);
   const move = (branch: Branch, cents: number, more?: () => unknown) =>
     barrier.call(branch, () => {

@@ -41,7 +41,7 @@ const parent = createWorkflow({
 });
 
 async function shop() {
-  const cluster = await startCluster();
+  const cluster = await startCluster({ withoutReceipts: ['http://s'] });
   onTestFinished(() => cluster.close());
   cluster.serve('http://s', () => Response.json({}));
   const workflows = [waiting, impatient, parent, keyedChild];
@@ -157,7 +157,7 @@ it('keeps a message behind one whose sender has crashed before its submit', asyn
 it('loses no update of read-then-write sagas through failovers and rollbacks', async () => {
   const count = Number(process.env['CONCURRENCY_SAGAS'] ?? 300);
   const accountCount = Math.ceil(count / 100);
-  const cluster = await startCluster();
+  const cluster = await startCluster({ withoutReceipts: ['http://bank'] });
   onTestFinished(() => cluster.close());
   const accounts = Array.from({ length: accountCount }, () => ({ cents: 0, told: [] as number[] }));
   const [read, seen] = [new Map<string, number>(), new Set<string>()];

@@ -39,7 +39,7 @@ const nothing = createWorkflow({
 });
 
 async function shop() {
-  const cluster = await startCluster();
+  const cluster = await startCluster({ withoutReceipts: ['http://s'] });
   onTestFinished(() => cluster.close());
   const statuses: Record<string, number> = { '/refuse': 409, '/broken': 500 };
   cluster.serve('http://s', ({ url }) =>

@@ -38,7 +38,7 @@ async function shop(
     ...options
   }: Pick<ClusterOptions, 'settings'> & { gidRetention?: `${number}d` } = {},
 ) {
-  const cluster = await startCluster({ settings });
+  const cluster = await startCluster({ settings, withoutReceipts: ['http://wallet'] });
   onTestFinished(() => cluster.close());
   for (const url of ['http://pay', 'http://wallet']) cluster.serve(url, () => Response.json({}));
   const plan = createWorkflow({ name: 'plan', run, ...options });
@@ -58,7 +58,21 @@ async function shop(
   const handle = await start();
   await cluster.ended('g');
   await skipDays(2);
-  return { cluster, start, calls, skipDays, handle, remote: () => worker.handle(plan, 'g') };
+  /** Skips the 90 days of every gid. Only a cluster that has seen a key knows a reuse after those. */
+  const forget = async () => {
+    const keyed = { action: 'http://pay/other', compensate: '', idempotency: 'key' } as const;
+    await cluster.run(cluster.client.saga({ gidRetention: '2d' }).add(keyed).submit());
+    await skipDays(90);
+  };
+  return {
+    cluster,
+    start,
+    forget,
+    calls,
+    skipDays,
+    handle,
+    remote: () => worker.handle(plan, 'g'),
+  };
 }
 
 let runCount = 0;
@@ -128,7 +142,8 @@ it.each([
   ['/credit', credit],
   ['/charges', charge],
 ])('runs a workflow again that only calls %s', async (path, run) => {
-  const { cluster, start, calls } = await shop(run);
+  const { cluster, start, calls, forget } = await shop(run);
+  await forget();
   expect(await cluster.client.query('g')).toBeUndefined();
   await cluster.run((await start()).result());
   expect(calls(path)).toBe(2);
@@ -139,10 +154,11 @@ it.each<[string, (flow: StrictFlow) => Promise<unknown>]>([
   ['g~c', (flow) => flow.executeChild('c', paying, undefined)],
 ])('GR2: stops %s before a key that the first workflow has not reached', async (gid, pay) => {
   let isTrial = true;
-  const { cluster, start, calls } = await shop(async (flow) => {
+  const { cluster, start, calls, forget } = await shop(async (flow) => {
     await credit(flow);
     if (!isTrial) await pay(flow);
   });
+  await forget();
   isTrial = false;
   await start();
   await cluster.skip('1m');
@@ -178,7 +194,8 @@ it('remembers a workflow and its children for its gidRetention', async () => {
 });
 
 it('forgets after retention.gidMs', async () => {
-  const { cluster, skipDays } = await shop(both, { settings: { 'retention.gidMs': '5d' } });
+  const { cluster, skipDays } = await shop(both, { settings: { 'retention.gidMs': '95d' } });
+  await skipDays(90);
   expect(await cluster.client.query('g')).toBeDefined();
   await skipDays(5);
   expect(await cluster.client.query('g')).toBeUndefined();
@@ -202,10 +219,11 @@ it.each<[string, (flow: StrictFlow) => Promise<unknown>]>([
   ['g~c', (flow) => flow.executeChild('c', crediting, undefined)],
 ])('GR4: the rollback of %s tells the barrier that its gid is reused', async (_, first) => {
   let isTrial = true;
-  const { cluster, start, calls } = await shop(async (flow) => {
+  const { cluster, start, calls, forget } = await shop(async (flow) => {
     await first(flow);
     if (!isTrial) await charge(flow);
   });
+  await forget();
   const marks: (string | null)[] = [];
   cluster.serve('http://wallet/credit', () =>
     Response.json({}, { headers: { 'assent-barrier': '01' } }),
@@ -226,7 +244,7 @@ it.each(['compensate', 'rollback'])(
   'BF2: without a receipt, the %s under a reused gid waits for an operator',
   async (op) => {
     let [isTrial, undone] = [true, 0];
-    const { cluster, start, calls } = await shop(async (flow) => {
+    const { cluster, start, calls, forget } = await shop(async (flow) => {
       if (op === 'compensate') await credit(flow);
       else
         await flow.step('credit', () => isTrial || cluster.waitFor(new Promise(() => undefined)), {
@@ -235,6 +253,7 @@ it.each(['compensate', 'rollback'])(
         });
       if (!isTrial) await flow.sleep('long', '1d');
     });
+    await forget();
     const operator = operatorOf({ cluster });
     isTrial = false;
     const handle = await start();

@@ -94,7 +94,7 @@ describe('under any failure, the customer pays once or not at all', () => {
 async function started(
   respond: (path: string, count: number) => Response | undefined = () => undefined,
 ) {
-  const cluster = await startCluster();
+  const cluster = await startCluster({ withoutReceipts: ['http://shop/refuse'] });
   onTestFinished(() => cluster.close());
   const calls = () => cluster.calls.filter(({ url }) => url.startsWith('http://pay'));
   let count = 0;

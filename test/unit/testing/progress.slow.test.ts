@@ -19,6 +19,7 @@ const cart = createWorkflow({
 it('no failure sends the signal twice, or loses the last value', async () => {
   const seen = new Set<string>();
   await explore({
+    withoutReceipts: ['http://stock'],
     setup(cluster) {
       cluster.serve('http://stock', () => Response.json({}));
       const options = { callback: 'http://shop/resume', workflows: [cart], verifyCallback: false };

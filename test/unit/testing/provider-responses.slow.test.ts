@@ -74,7 +74,7 @@ async function ordered(
   charges: readonly Reply[],
   refunds: readonly Reply[] = [[200, {}]],
 ) {
-  const cluster = await startCluster();
+  const cluster = await startCluster({ withoutReceipts: [CHARGES, REFUNDS, SHIP] });
   onTestFinished(() => cluster.close());
   const account = accountOn(cluster);
   const callsOf = (url: string) => cluster.calls.filter((call) => call.url === url);

@@ -39,7 +39,7 @@ const SERVICES: Record<string, (work: Work) => Service | Promise<Service>> = {
 };
 
 it.each(Object.entries(SERVICES))('calls %s, and waits for its I/O', async (name, make) => {
-  const cluster = await startCluster();
+  const cluster = await startCluster({ withoutReceipts: ['https://bank'] });
   onTestFinished(() => cluster.close());
   const seen: unknown[] = [];
   const made = make(async (query, body) => {

@@ -232,7 +232,10 @@ it("retries a workflow's step after a 401 until the key is rotated, and stores n
     run: (flow) =>
       flow.call('charge', { url: 'http://pay/charges', refusedBy: [401], compensate: false }),
   });
-  const client = cluster.newClient({ targets: [{ target: 'http://pay', headers }] });
+  const client = cluster.newClient({
+    targets: [{ target: 'http://pay', headers }],
+    withoutReceipts: ['http://pay'],
+  });
   const worker = client.worker({ callback: 'http://shop/callback', workflows: [pay] });
   cluster.serve('http://shop', createRouter({ '/callback': worker }, { signature: false }).fetch);
   const handle = await cluster.run(worker.start(pay, undefined, { gid: 'g' }));

@@ -13,7 +13,7 @@ const preset = stripe.at('http://pay');
 const PAYMENT = { amount: 900, currency: 'eur' };
 
 async function started() {
-  const cluster = await startCluster();
+  const cluster = await startCluster({ withoutReceipts: ['http://shop'] });
   onTestFinished(() => cluster.close());
   return cluster;
 }

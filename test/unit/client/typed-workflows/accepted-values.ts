@@ -94,7 +94,10 @@ function shopIn(cluster: TestCluster, { schema, value, key }: Case) {
     }),
   };
   cluster.serve(SHOP, createRouter(routes, { signature: false, onError: () => undefined }));
-  cluster.serve('http://closed', () => new Response(null, { status: 409 }));
+  cluster.serve(
+    'http://closed',
+    () => new Response(null, { status: 409, headers: { 'assent-barrier': 'none' } }),
+  );
   return { reads, errors, worker, holder, order, quote };
 }
 

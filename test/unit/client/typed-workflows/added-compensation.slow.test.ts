@@ -1,6 +1,6 @@
 // A deploy gives a compensation to a step that a running workflow has recorded without one.
 
-import { describe, expect, it, } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { createWorkflow, FailureError, type StrictFlow } from '../../../../src/client/index.ts';
 import { begun, S, status, undoable, workflowOf, world } from './world.ts';
 
@@ -185,11 +185,14 @@ it('a rollback stops rather than make it of the result of a step that never ran'
 });
 
 it('a worker’s handle records it before a cancellation, and runs no step for that', async () => {
-  const at = await deployed((isFixed) => async (flow) => {
-    await charge(flow, isFixed);
-    if (isFixed) await flow.call('inserted', { url: S, compensate: false });
-    await flow.sleep('nap', '1d');
-  });
+  const at = await deployed(
+    (isFixed) => async (flow) => {
+      await charge(flow, isFixed);
+      if (isFixed) await flow.call('inserted', { url: S, compensate: false });
+      await flow.sleep('nap', '1d');
+    },
+    ['inserted'],
+  );
   await at.cluster.run(at.workerHandle.cancel());
   expect(await at.failure(at.handle)).toMatchObject({ kind: 'cancelled' });
   expect([at.later(), at.errors]).toEqual([['compensate charge'], []]);
@@ -320,12 +323,15 @@ describe.each(['cancel', 'timeout'] as const)(
 );
 
 it('a rollback that an inserted step starts by its last attempt stops at an added compensation', async () => {
-  const at = await deployed((isFixed) => async (flow) => {
-    if (isFixed)
-      await flow.call('new', { url: `${S}/down`, retry: { maxAttempts: 1 }, compensate: false });
-    await charge(flow, isFixed);
-    await flow.sleep('nap', '1h');
-  });
+  const at = await deployed(
+    (isFixed) => async (flow) => {
+      if (isFixed)
+        await flow.call('new', { url: `${S}/down`, retry: { maxAttempts: 1 }, compensate: false });
+      await charge(flow, isFixed);
+      await flow.sleep('nap', '1h');
+    },
+    ['new'],
+  );
   at.answers.set('/down', status(500));
   await at.cluster.skip('61m');
   expect(await at.cluster.run(at.handle.status())).toMatchObject({

@@ -30,7 +30,7 @@ const CHARGE = undoable('charge', { cents: 5, currency: 'EUR' });
 
 it.each<[string, Run, string[], string[]?]>([
   [
-    'an inserted step',
+    'inserted steps that are listed',
     async (flow) => {
       await flow.call('check', undoable('check'));
       await flow.sleep('pause', '1m');
@@ -39,6 +39,7 @@ it.each<[string, Run, string[], string[]?]>([
       await flow.sleep('nap', '1h');
     },
     ['action check'],
+    ['check', 'pause'],
   ],
   [
     'another order, host, query, order of keys and duration',

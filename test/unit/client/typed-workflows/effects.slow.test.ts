@@ -25,7 +25,7 @@ it('SD1, SD2: each step has one state, and those that remain are reported and ca
       await flow
         .call('card', { ...PAYOUT, url: `${S}/card`, compensate: false })
         .catch(() => undefined);
-      await withdraw(flow, { ...PAYOUT, ...ONCE });
+      await withdraw(flow, { ...PAYOUT, ...ONCE, compensate: false });
     }),
   );
   expect(await at.failure(handle)).toMatchObject({
@@ -85,7 +85,7 @@ it.each([
   [true, 'none'],
 ])('a failure after a step with readOnly %s can be caught, as %s', async (readOnly, outcome) => {
   const seen = await withFallback(async (flow) => {
-    await flow.step('load', () => 1, { readOnly });
+    await flow.step('load', () => 1, readOnly ? { readOnly } : { compensate: false });
     throw new FailureError('no');
   });
   expect(seen).toEqual({ end: { succeeded: outcome }, fallbacks: 1 });

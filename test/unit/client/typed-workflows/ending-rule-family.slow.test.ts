@@ -14,7 +14,13 @@ function safe(name: string, run: (flow: StrictFlow, input: unknown) => Promise<u
 
 function parentOf(child: ReturnType<typeof safe>) {
   const run = (flow: StrictFlow) => flow.executeChild('c', child, null);
-  return createWorkflow({ name: 'w', input: typed<unknown>(), timeout: '5m', run });
+  return createWorkflow({
+    name: 'w',
+    input: typed<unknown>(),
+    timeout: '5m',
+    onTimeout: 'cancel',
+    run,
+  });
 }
 
 it("a parent's rollback ends a subscription when it continues as new", async () => {

@@ -27,7 +27,7 @@ function safe(
 }
 
 const plain = (name: string, run: (flow: StrictFlow, input: unknown) => Promise<unknown>) =>
-  createWorkflow({ name, input: typed<unknown>(), run });
+  createWorkflow({ name, input: typed<unknown>(), onTimeout: 'cancel', run });
 const statusOf = async (at: Bank, gid = 'g') => (await at.operator.read(gid)).state.status;
 const listed = async (at: Bank) =>
   (await problemsOf(at)).map(({ kind, subject }) => `${kind} ${subject}`).sort();
@@ -79,7 +79,7 @@ it('PV6: a booking is retried beyond its attempts, also beside a long sleep', as
 });
 
 it.each([
-  ['without the option', () => plain('w', payAndBook)],
+  ["with onTimeout: 'cancel'", () => plain('w', payAndBook)],
   [
     'that an older SDK has started',
     () => {
@@ -89,7 +89,7 @@ it.each([
         return start.call(this, { ...request, isAllOrNothing: undefined }, ...rest);
       });
       onTestFinished(() => spy.mockRestore());
-      return safe('w', payAndBook, '1h');
+      return safe('w', payAndBook);
     },
   ],
 ])('PV9: a workflow %s gives up after its payout, and is listed', async (_, workflow) => {
@@ -230,7 +230,13 @@ it("a parent's rollback ends a subscription at its next commit", async () => {
     }
   });
   const child = (flow: StrictFlow) => flow.executeChild('c', subscription, null);
-  const root = createWorkflow({ name: 'w', input: typed<unknown>(), timeout: '1m', run: child });
+  const root = createWorkflow({
+    name: 'w',
+    input: typed<unknown>(),
+    timeout: '1m',
+    onTimeout: 'cancel',
+    run: child,
+  });
   await at.start(root, subscription);
   expect(await at.cluster.ended('g')).toMatchObject({ status: 'failed' });
   expect(['/payout', '/book', '/undo-book'].map(at.count)).toEqual([1, 1, 0]);
@@ -308,7 +314,9 @@ it('a worker that cannot retry beyond the attempts backs off', async () => {
 it('PV6: the runs of a schedule have the option', async () => {
   const at = await bank();
   const workflow = safe('w', payAndBook);
-  await at.cluster.run(at.deploy(workflow).schedule(workflow, null, { id: 's', every: '1d' }));
+  await at.cluster.run(
+    at.deploy(workflow).schedule(workflow, null, { id: 's', every: '1d', overlap: 'skip' }),
+  );
   // The run starts at midnight, and its idempotency key lasts less than a day.
   const dayMs = 86_400_000;
   await at.cluster.skip(dayMs - (Math.floor(at.cluster.time.wallMs) % dayMs));

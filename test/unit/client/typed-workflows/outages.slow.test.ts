@@ -77,7 +77,7 @@ describe('a step that takes its worker down', () => {
   it('uses up its attempts, and is compensated', async () => {
     const { starts, handle, failure, calls } = await deadly({
       retry: { maxAttempts: 2 },
-      compensate: { url: `${S}/undo` },
+      compensate: { url: `${S}/undo`, payload: {} },
     });
     expect(await failure(handle)).toMatchObject({ kind: 'exhausted', step: 'render' });
     expect([starts.map(({ attempt }) => attempt), calls()]).toEqual([
@@ -87,7 +87,7 @@ describe('a step that takes its worker down', () => {
   });
 
   it('is shown as the error, and is repeated once an hour in the end', async () => {
-    const { cluster, starts, handle } = await deadly({});
+    const { cluster, starts, handle } = await deadly({ compensate: false });
     await cluster.skip('5h');
     expect((await cluster.run(handle.status())).error).toContain('lost its lease');
     const gapsS = starts

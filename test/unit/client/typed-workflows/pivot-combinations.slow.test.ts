@@ -11,7 +11,7 @@ it.each([true, false])('a commit holds after a deploy has set pivot to %s', asyn
   const at = await bank();
   const version = (isPivot: boolean) =>
     named('w', async (flow) => {
-      await withdraw(flow, { ...PAYOUT, pivot: isPivot });
+      await withdraw(flow, isPivot ? PIVOT : { ...PAYOUT, compensate: false });
       await flow.commit();
       throw new FailureError('no');
     });
@@ -25,7 +25,7 @@ it.each([true, false])('a commit holds after a deploy has set pivot to %s', asyn
 
 it.each([403, 404, 429])('a pivot without a key cannot be refused by %i', async (status) => {
   const at = await bank();
-  const payout = { url: PAYOUT.url, refusedBy: [402, status], pivot: true, barrier: true };
+  const payout = { url: PAYOUT.url, refusedBy: [402, status], pivot: true, barrier: true } as const;
   await expect(at.start(named('w', (flow) => flow.call('payout', payout)))).rejects.toThrow(
     `cannot be refused by ${status}`,
   );
@@ -35,7 +35,7 @@ it.each([403, 404, 429])('a pivot without a key cannot be refused by %i', async 
 it("a saga's pivot without a key needs a rule that only its service can meet", async () => {
   const { cluster } = await bank();
   const saga = () => cluster.client.saga({ gid: 'g', outcome: { failure: ['4xx'] } });
-  const step = { action: PAYOUT.url, compensate: '', pivot: true, barrier: true };
+  const step = { action: PAYOUT.url, compensate: '', pivot: true, barrier: true } as const;
   await expect(cluster.run(saga().add(step).submit())).rejects.toThrow('cannot be refused by 4xx');
   await cluster.run(
     saga()
@@ -60,7 +60,7 @@ it("a cancellation is too late after an earlier run's pivot", async () => {
 it('the outcome is not none before the children have reported', async () => {
   const at = await bank();
   at.respond(503, '/undo-debit');
-  const child = named('child', (flow) => withdraw(flow, PAYOUT));
+  const child = named('child', (flow) => withdraw(flow, { ...PAYOUT, compensate: false }));
   const handle = await at.start(
     named('w', (flow) => flow.executeChild('child', child, null)),
     child,
@@ -78,6 +78,7 @@ it('no fallback repeats a pivot whose join an operator has closed', async () => 
   const middle = {
     ...named('middle', (flow) => flow.executeChild('pay', pay, null)),
     timeout: '10s',
+    onTimeout: 'cancel',
   } as const;
   const root = named('w', (flow) =>
     flow

@@ -127,6 +127,7 @@ async function play(code: Program, outages: readonly Outage[]) {
   const workflow = { ...workflowOf(run), retryInterval } as const;
   const cluster = await startMemoryCluster({
     services: { [SERVICE]: ledger.serve },
+    withoutReceipts: [SERVICE],
     // The last signal can be due days after the end.
     settings: { 'retention.finishedMs': 365 * 24 * HOUR_MS },
   });

@@ -28,8 +28,12 @@ async function shop() {
 }
 const refused = (flow: StrictFlow, name = 'no') => flow.call(name, undoable('no'));
 
-/** As an old copy of the package defines them. */
+/** As another copy of the package defines them. */
 class DtmError extends Error {
+  static override [Symbol.hasInstance](): boolean {
+    return false;
+  }
+
   readonly outcome = 'none';
 }
 class ForeignFailure extends DtmError {

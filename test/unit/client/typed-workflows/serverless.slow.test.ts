@@ -182,6 +182,7 @@ it('ends a workflow whatever fails', async () => {
   });
   const ends = new Set<string | undefined>();
   await explore({
+    withoutReceipts: [S],
     setup(cluster) {
       const worker = cluster.client.worker({ callback, workflows: [workflow], serverless: true });
       cluster.serve(
