@@ -59,7 +59,8 @@ async function checkWorkflowCode(stops: Stops): Promise<void> {
 
 async function testRelease(release: string, stops: Stops): Promise<void> {
   const root = checkOutPrograms(release, stops);
-  await go(join(root, 'sdk/go'), ['test', '-count=1', '-run', '^Example', './...']);
+  // vet rejects an example that is named after a deleted function, even if it does not call that.
+  await go(join(root, 'sdk/go'), ['test', '-vet=off', '-count=1', '-run', '^Example', './...']);
   await run('npx', ROOT, ['vitest', 'run', 'test/sdk/marketplace/audit', '-t', 'wallet in Go'], {
     ASSENT_GO_WALLET: join(root, WALLET),
     ASSENT_MARKETPLACE_ROUNDS: '1',
