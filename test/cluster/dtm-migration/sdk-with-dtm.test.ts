@@ -43,7 +43,10 @@ async function sdkService() {
   const server = createServer((request, response) => {
     const url = urlOf(request);
     void serveBranch(url, async (branch) => {
-      if (url.pathname === '/check-back') return barrier.queryPrepared(branch);
+      if (url.pathname === '/check-back') {
+        barrier.queryPrepared(branch);
+        return;
+      }
       const { cents } = (await json(request)) as { readonly cents: number };
       barrier.call(branch, () => {
         if (cents > LIMIT_CENTS) throw new FailureError('above the limit');

@@ -195,7 +195,7 @@ it.each<readonly [string, () => unknown]>([
   ],
   [
     'unknown field "path"',
-    () => createRouter({}, { signature: false, ...({ path: '/a' } as never) }).fastify,
+    () => createRouter({}, { signature: false, path: '/a' } as never).fastify,
   ],
   ['prefix must be a path', () => createRouter({}, { signature: false, prefix: 'api' }).fetch],
   [

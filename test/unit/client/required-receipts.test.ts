@@ -18,7 +18,7 @@ async function behindEnvelope(...known: readonly string[]) {
   const cluster = await startCluster();
   onTestFinished(() => cluster.close());
   const callsOf = (path: string) =>
-    cluster.calls.filter(({ url, gid }) => url.endsWith(path) && gid?.startsWith('known') !== true);
+    cluster.calls.filter(({ url, gid }) => url.endsWith(path) && !gid.startsWith('known'));
   cluster.serve('http://bank', ({ url }) => {
     const isEarlier = url.includes('gid=known');
     if (!isEarlier && callsOf(new URL(url).pathname).length <= 2)

@@ -23,7 +23,11 @@ const add: Untyped = (step) => client.saga().add(step as never);
 const send: Untyped = (step) => client.msg().add(step as never);
 
 const MISUSES: readonly (readonly [string, () => unknown, string])[] = [
-  ['the constructor', () => Reflect.construct(AssentClient, [{ endpoints }]), 'Use createClient'],
+  [
+    'the constructor',
+    (): unknown => Reflect.construct(AssentClient, [{ endpoints }]),
+    'Use createClient',
+  ],
   ['no options', () => make(), 'the options of the client must be an object, got undefined'],
   [
     'endpoints as text',

@@ -418,7 +418,7 @@ it.each(['api.stripe.com', 'https://sk_1@api.stripe.com', 'https://a.example/?ke
   'refuses the service %s, without repeating it',
   async (service) => {
     const start = begun(await world(), (flow) =>
-      flow.step('a', () => 1, { ...({ service } as never), compensate: false }),
+      flow.step('a', () => 1, { service, compensate: false } as never),
     );
     await expect(start).rejects.toThrow(/^step a: service must be an HTTP URL without credentials/);
     await expect(start).rejects.not.toThrow('sk_1');

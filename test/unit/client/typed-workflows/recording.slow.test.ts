@@ -57,6 +57,7 @@ describe('a result that cannot be recorded', () => {
     const at = await world();
     const undone: unknown[] = [];
     const handle = await begun(at, (flow) =>
+      // oxlint-disable-next-line typescript/no-deprecated -- The test needs a result that JSON rejects.
       flow.step('mail', () => 1n, { compensate: (_, result) => undone.push(result) }),
     );
     await at.cluster.skip('1m');

@@ -297,7 +297,7 @@ it.each<[string, (flow: StrictFlow) => Promise<unknown>]>([
   ['its duration must be', (flow) => flow.sleep('s', '3 days' as never)],
   [
     'unknown field "compensation"',
-    (flow) => flow.call('s', { ...({ url: S, compensation: {} } as never), compensate: false }),
+    (flow) => flow.call('s', { url: S, compensation: {}, compensate: false } as never),
   ],
   [
     'compensate must be { url, payload }',
