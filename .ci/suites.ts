@@ -19,7 +19,7 @@ import {
   UNIT,
 } from './projects.ts';
 import { JAVA, PYTHON, REQUIRED, UNDER_LOAD } from './required.ts';
-import { conformance, deploy, inFolder, integration, type Suite } from './suite.ts';
+import { conformance, deploy, inFolder, integration, type More, type Suite } from './suite.ts';
 import { INTEGRATION_WITH_LIBRARIES, WITH_LIBRARIES, WITH_THREADS } from './variants.ts';
 
 export const SIMULATED = { load: 'busy', network: 'noPorts', coveredBy: 'sample-seeds' } as const;
@@ -43,6 +43,14 @@ export const SUITES: readonly Suite[] = [
       env: { CONFORMANCE_SDK: sdk, CONFORMANCE_EVENTS: '4', CONFORMANCE_PATIENCE_MS: '1200000' },
       coveredBy: sdk === 'typescript' ? 'conformance' : `conformance-${sdk}`,
     }),
+  ),
+  ...Object.entries({ typescript: {}, go: {}, java: JAVA, python: PYTHON }).map(
+    ([sdk, { needs = ['build', 'debian', 'go-drivers'] }]: [string, More]): Suite =>
+      conformance(`dtm-with-${sdk}`, 60, 'dtm', {
+        env: { CONFORMANCE_SDK: sdk },
+        needs: [...needs, 'dtm'],
+        coveredBy: 'smoke-dtm-migration',
+      }),
   ),
   conformance('conformance-bugs', 90, 'bugs', { coveredBy: 'conformance' }),
   conformance('conformance-java-bugs', 40, 'bugs', { ...JAVA, coveredBy: 'conformance-java' }),
@@ -96,7 +104,7 @@ export const SUITES: readonly Suite[] = [
       'npx vitest run --project host --project integration --project deploy test/sdk/host-application/host.test.ts test/cluster/integration/client/examples.test.ts test/deploy/docs-blocks/',
       'npm run --silent test:go-sdk',
       'npm run --silent test:java-sdk',
-      `npm run --silent test:python-sdk -- -k 'test_host or test_readme'`,
+      `npm run --silent test:python-sdk -- -k 'test_host or test_readme or test_guide'`,
     ].join(' && '),
     env: { ...LONG_TIMEOUTS, ASSENT_RELEASE: previousRelease() },
     needs: [

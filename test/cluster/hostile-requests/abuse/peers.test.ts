@@ -16,11 +16,11 @@ const LONG_TIMEOUTS = {
   limits: { handshakeMsMax: 30_000, connectMsMax: 30_000, idleMsMax: 30_000 },
 };
 
-/** Node 2, which knows node 1. */
+/** Node 2, which knows node 1, and takes plain frames as it would behind TLS. */
 async function receiver(options = LONG_TIMEOUTS) {
   const fixture = new PeerFixture();
   onTestFinished(() => fixture.close());
-  const peer = await fixture.open(2, options);
+  const peer = await fixture.open(2, { ...options, trust: { isCertified: true } });
   introduce(peer, 1, { port: 1 });
   const send = (...parts: readonly Buffer[]) => dial(peer.port, Buffer.concat(parts)).heard;
   return { fixture, peer, send };

@@ -71,6 +71,8 @@ export async function openUnfinalized(version: string, extraConfig = CONFIG): Pr
   const data = join(cluster.node(1).directory, 'data');
   rmSync(data, { recursive: true });
   unpack(fixture, data);
+  // With this file, the node would take the directory for a copy, and begin a quarantine.
+  rmSync(join(data, 'identity.home'), { force: true });
   await cluster.startAll();
   const expected = JSON.parse(
     gunzipSync(readFileSync(join(fixture, 'expected.json.gz'))).toString(),

@@ -43,7 +43,7 @@ export async function open(
   const peer = await fixture.open(nodeId, {
     sockets,
     limits: bounds,
-    trust: { isBindingRequired },
+    trust: { isBindingRequired, isCertified: true },
   });
   return Object.assign(peer, { files, certificates, sockets, rejected });
 }

@@ -62,7 +62,7 @@ it('LT4: data from before the previous release changes in nothing until it is fi
   await expect(v1('POST /v1/erasures', { gids: ['told-1'] })).rejects.toThrow(
     'assent upgrade finalize',
   );
-  expect(await v1('GET /v1/overview')).toMatchObject({ health: 'unavailable' });
+  expect(await v1('GET /v1/overview')).toMatchObject({ cluster: { health: 'unavailable' } });
   // The retries of these transactions are due, and would add attempts.
   for (const [gid, recorded] of answers)
     expect(await client.query(gid), gid).toMatchObject(recorded);
@@ -350,7 +350,9 @@ describe.each(VERSIONS)('the data directory of version %s', (version) => {
     const { node, client, answers, members, documents } = await openUnfinalized(version);
     for (const [path, said] of Object.entries(documents)) {
       const now: unknown = await (await fetch(`${node.node(1).url}/v1/${path}`)).json();
-      expect(now, path).toMatchObject(said as object);
+      // The possible repairs are those of the release that runs, and are not stored.
+      const { actions: _, ...stored } = said as { actions?: unknown };
+      expect(now, path).toMatchObject(stored);
     }
     expect(await (await fetch(`${node.node(1).url}/v1/members`)).json()).toMatchObject(members);
     expect(answers.size).toBeGreaterThanOrEqual(50);

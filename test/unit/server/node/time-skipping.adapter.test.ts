@@ -35,7 +35,9 @@ describe('a skip', () => {
         for (let month = 0; month < 4; month += 1) {
           await flow.sleep(`month-${month}`, '30d');
           const atMs = flow.now().getTime();
-          await flow.step(`charge-${month}`, () => void chargedAt.push(atMs));
+          await flow.step(`charge-${month}`, () => void chargedAt.push(atMs), {
+            compensate: false,
+          });
         }
       },
     });
@@ -62,10 +64,14 @@ describe('a skip', () => {
     const slow = createWorkflow({
       name: 'slow',
       run: (flow) =>
-        flow.step('charge', () => {
-          attempts += 1;
-          return held;
-        }),
+        flow.step(
+          'charge',
+          () => {
+            attempts += 1;
+            return held;
+          },
+          { compensate: false },
+        ),
     });
     const worker = await startWorker(client, [slow]);
     const handle = await worker.start(slow, undefined, { gid: 'slow-1' });
@@ -134,7 +140,7 @@ describe('a skip', () => {
     const retry = { initialInterval: '9h', backoffCoefficient: 1 } as const;
     const pay = createWorkflow({
       name: 'pay',
-      run: (flow) => flow.call('charge', { url, idempotency: 'key', retry }),
+      run: (flow) => flow.call('charge', { url, idempotency: 'key', retry, compensate: false }),
     });
     const handle = await (await startWorker(client, [pay])).start(pay, undefined);
     await skip(3 * DAY_MS);

@@ -21,9 +21,12 @@ beforeEach(() => {
 });
 afterEach(() => fixture.close());
 
+/** A node that trusts certificates takes the plain frames of a hand-made sender. */
+const trust = { isCertified: true };
+
 async function pair(limits = {}) {
   const a = await fixture.open(1, { limits });
-  const b = await fixture.open(2, { limits });
+  const b = await fixture.open(2, { limits, trust });
   introduce(a, 2, b);
   introduce(b, 1, a);
   return { a, b };

@@ -134,7 +134,9 @@ async function recorded(node: string) {
 it('the schemas cover the exchanges of a worker that sends every event', async () => {
   const { url, ask } = await startDevNode(true);
   const { exchanges, client } = await recorded(url);
-  const service = await serve((_request, response) => response.end('{"id":"1","state":"paid"}'));
+  const service = await serve((_request, response) =>
+    response.setHeader('Assent-Barrier', 'none').end('{"id":"1","state":"paid"}'),
+  );
   const deployed = { hasUndo: false, isBroken: true };
   const positive = {
     '~standard': {
@@ -162,7 +164,7 @@ it('the schemas cover the exchanges of a worker that sends every event', async (
       flow.setProgress(round);
       if (round === 1) {
         await flow.sleepUntil('date', new Date(flow.now().getTime() + 1_000));
-        await flow.step('first', () => 1, { service });
+        await flow.step('first', () => 1, { service, compensate: false });
         await flow.commit();
         await flow.waitFor('amount', { timeout: new Date(flow.now().getTime() + 9 * DAY_MS) });
         await flow.waitFor('note');
@@ -182,9 +184,9 @@ it('the schemas cover the exchanges of a worker that sends every event', async (
         outcome: { field: { path: '/state', success: ['paid'] } },
         compensate: { url: `${service}/{id}`, inputs: { id: '/id' }, method: 'DELETE' },
       });
-      const optional = { optional: true, retry: { maxAttempts: 2 } };
+      const optional = { optional: true, retry: { maxAttempts: 2 }, compensate: false } as const;
       await flow.step('mail', fail, optional).catch(() => undefined);
-      await flow.step('late', () => 1, deployed.hasUndo ? { compensate: () => undefined } : {});
+      await flow.step('late', () => 1, { compensate: deployed.hasUndo && (() => undefined) });
       await flow.sleep('deploy', '2d');
       if (deployed.isBroken) fail();
       throw new FailureError('no stock');
