@@ -45,7 +45,6 @@ type idempotencyBody struct {
 	Header        string     `json:"header,omitempty"`
 	LifetimeMs    int64      `json:"lifetime_ms,omitempty"`
 	Lookup        lookupBody `json:"lookup,omitzero"`
-	InBody        bool       `json:"in_body,omitempty"`
 	AlreadyUndone []Refusal  `json:"already_undone,omitempty"`
 }
 
@@ -85,7 +84,6 @@ func (t *txBody) addStep(step MsgStep) (*stepBody, error) {
 				return nil, usagef("%sIdempotency.CompensatePayload is not UTF-8", place)
 			}
 		}
-		body.Idempotency.InBody = core.HasKeyPlaceholder(payload) || core.HasKeyPlaceholder(body.CompensatePayload)
 	} else if body.Outcome == nil && isHTTP(action) {
 		// A server that would ignore the transaction's rule rejects it here.
 		body.Outcome = t.Outcome

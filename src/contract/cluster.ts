@@ -37,7 +37,7 @@ function change<Fields extends z.ZodRawShape>(
   return { needs: 'cluster:admin', summary, input, response: changed, takesQuery: true } as const;
 }
 
-/** `well`: healthy. `older`: connected, but its version is too old to report a status. */
+/** `well`: healthy. */
 export const memberState = z.enum(['well', 'behind', 'recovering', 'unreachable']);
 
 export const leaderLoad = z

@@ -86,7 +86,9 @@ const idempotency = named(
       result: z.string().optional().describe("A JSON Pointer to the action's response."),
       outcome: outcome.optional(),
     }).optional(),
-    in_body: trueOrAbsent.describe('The payload has {idempotency_key}. Older nodes reject this.'),
+    in_body: trueOrAbsent.describe(
+      'The payload has {idempotency_key}. The cluster also detects that.',
+    ),
     already_undone: refusedBy.max(32).optional().describe('Only for a compensation.'),
   }),
 );

@@ -54,8 +54,6 @@ function readArguments(): Arguments | undefined {
       seconds: { type: 'string' },
       nodes: { type: 'string' },
       mutant: { type: 'string' },
-      // Deprecated alias of --mutant.
-      plant: { type: 'string' },
       mutated: { type: 'string' },
       level: { type: 'string', default: 'replica' },
       'keep-going': { type: 'boolean', default: false },
@@ -72,7 +70,7 @@ function readArguments(): Arguments | undefined {
     throw new Error(`--level is one of ${LEVELS.join(', ')}, not ${values.level}`);
   }
   const count = values.seeds === undefined ? undefined : readCount('seeds', values.seeds);
-  const mutant = values.mutant ?? values.plant;
+  const { mutant } = values;
   const isSearch = mutant !== undefined && (count !== undefined || !wasGiven('--seed'));
   return {
     seeds: seedRange(readCount('seed', values.seed), count ?? (isSearch ? SEARCH_SEEDS : 1)),
@@ -141,7 +139,7 @@ async function search(args: Arguments, name: string): Promise<number> {
 /** One run in full, in the copy with the mutant. */
 async function runMutant(name: string): Promise<number> {
   const words = process.argv.slice(2).filter((word, at, all) => {
-    return !/^--(mutant|plant)(=|$)/.test(word) && !/^--(mutant|plant)$/.test(all[at - 1] ?? '');
+    return !/^--mutant(=|$)/.test(word) && !/^--mutant$/.test(all[at - 1] ?? '');
   });
   const { output, exitCode } = await withMutant(name, (mutated) => mutated.run(words));
   process.stdout.write(output);

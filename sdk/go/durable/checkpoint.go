@@ -240,11 +240,6 @@ func (r *run) recoverFrom(rejection error, events []*event) (*view, error) {
 
 // substituteFor is what is recorded of a result that the cluster has rejected.
 func substituteFor(result *event, rejection error) *event {
-	if result.NowMs != 0 {
-		untimed := *result
-		untimed.Type, untimed.NowMs, untimed.isUntimed = "result", 0, true
-		return &untimed
-	}
 	if short := shortened(result, rejection.Error()); short != nil {
 		return short
 	}

@@ -6,6 +6,7 @@ package durable
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"assent.example/assent"
@@ -44,15 +45,23 @@ func (e *execution) dropped() error {
 }
 
 // afterDropping returns the failure that rolls back. But a workflow that began without the mark "defaults" was free to
-// go on after the step's error, and a fallback may have paid since. So that workflow gets stuck instead.
+// go on after the step's error, and another may have done so under earlier code. A fallback may have paid since, so such
+// a workflow gets stuck instead.
 func (e *execution) afterDropping(s *step, failure error) error {
 	switch {
-	case e.journal.hasDefaults:
+	case e.journal.hasDefaults && !e.hasGoneOnAfter(s):
 		return failure
 	case e.journal.isRollingBack:
 		return nil // The replay must reach the compensations of the later steps.
 	}
 	return usagef("the function neither returned the error of step %s nor passed it to flow.Handled. Add flow.Handled if it goes on after that error on purpose, and otherwise return the error, wrapped with %%w if at all: %v", s.name, s.promise.err)
+}
+
+// hasGoneOnAfter reports whether a step with an effect is on record that the function took after it got the error of s.
+func (e *execution) hasGoneOnAfter(s *step) bool {
+	return slices.ContainsFunc(e.steps[s.promise.stepsAtRead:], func(later *step) bool {
+		return later.hasEffect() && e.journal.recorded[later.name] != nil
+	})
 }
 
 // endingOfReturn is endingBy for the function's error, which may have only the text of a step's.

@@ -71,6 +71,27 @@ func TestDroppedErrors(t *testing.T) {
 		p.expectLedger("hold", "pay")
 	})
 
+	scene("a fallback that has paid is not rolled back when a deploy drops Handled", func(t *testing.T, p *program) {
+		version := func(isHandled bool) func(flow, error) error {
+			return func(f flow, err error) error {
+				if isHandled {
+					f.Handled(err)
+				}
+				if err := f.Step("wallet", p.does("wallet"), durable.CompensateVoid(p.does("refund"))); err != nil {
+					return err
+				}
+				_, err = proceed.Wait(f)
+				return err
+			}
+		}
+		h := start(p, version(true))
+		p.await(h, "proceed")
+		h = start(p, version(false))
+		check(proceed.Send(t.Context(), h, void{}))
+		p.await(h, "the error of step debit nor passed it to flow.Handled")
+		p.expectLedger("hold", "wallet")
+	})
+
 	scene("an optional step may fail", func(t *testing.T, p *program) {
 		must(start(p, func(f flow, err error) error {
 			f.Handled(err)

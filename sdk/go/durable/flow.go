@@ -146,12 +146,7 @@ func unixMs(t time.Time) *int64 {
 
 // Now returns the time of the last result, or of the start, in UTC. A replay gets the same.
 func (f *Flow) Now() (now time.Time) {
-	f.inside("Now", func(e *execution) {
-		if own := e.clock.own; own != nil && own.isUntimed {
-			e.stop(usagef("the time is not on record yet, because the cluster has rejected it"))
-		}
-		now = e.clock.now()
-	})
+	f.inside("Now", func(e *execution) { now = e.clock.now() })
 	return now
 }
 

@@ -14,6 +14,8 @@ type promise struct {
 	// isSeen says that the function knows that it is settled, and isRead that it has got the error.
 	isSeen bool
 	isRead bool
+	// stepsAtRead counts the steps that the function had taken when it got the error.
+	stepsAtRead int
 	// isHandled says that the function has passed the error to Handled.
 	isHandled bool
 	// isCovered says that All has returned an error, which stands for this one's too.
@@ -45,7 +47,9 @@ func (f *Future[T]) Get() (value T, err error) {
 	e := f.flow.e
 	e.co.inside(func() {
 		e.await([]*promise{f.promise})
-		f.promise.isRead = true
+		if !f.promise.isRead {
+			f.promise.isRead, f.promise.stepsAtRead = true, len(e.steps)
+		}
 		value, _ = f.promise.value.(T)
 		err = f.promise.err
 	})

@@ -78,7 +78,7 @@ func (e *execution) checkRemovedPatches(s *step, recorded *row) error {
 	}
 	for _, marker := range e.def.removed.markers {
 		if e.journal.recorded[marker] == nil && !recorded.hasToken(tokenOf(marker)) {
-			return e.nondeterminism("step %s has run without %s, whose old path the code lacks, so it could be repeated or compensated with other values. Deploy the code with that patch, or list the step in ChangedSteps if it comes before the patch", s.name, marker)
+			return e.nondeterminism("step %s has run without %s, whose old path the code lacks, so it could be repeated or compensated with other values. If the step comes before the patch, or this workflow began after the patch was removed, list the step in ChangedSteps, and do not restore the patch. Otherwise deploy the code with that patch", s.name, marker)
 		}
 	}
 	return nil

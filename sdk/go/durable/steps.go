@@ -159,14 +159,13 @@ func callStep[T any](e *execution, target string, payload any, effect effect, op
 	begin := &event{Type: "step", request: request{URL: target}, Fingerprint: fingerprintOf("call", s.idempotency != nil, content)}
 	var keyed *request
 	if s.idempotency != nil {
-		s.idempotency.InBody = core.HasKeyPlaceholder(body)
 		begin.Type, keyed = "keyed_step", &begin.request
 		*keyed = request{
 			URL: target, Payload: body, Idempotency: s.idempotency, Method: s.method, Encoding: s.encoding,
 			Headers: s.header, UnlistedErrors: s.unlisted, Outcome: outcomeRule(s.outcome),
 		}
 		keyed.RefusedBy, keyed.RefusedBy5xx = core.SplitRefusals(s.refusedBy)
-	} else if core.HasKeyPlaceholder(body) && placeholderAsKey.MatchString(body) {
+	} else if strings.Contains(body, "{idempotency_key}") && placeholderAsKey.MatchString(body) {
 		return nil, errors.New("the payload has {idempotency_key} as a key, but its step has no idempotency, so every call would send that same text")
 	}
 	if begin.Compensation, err = s.compensation.request(body, keyed); err != nil {
@@ -256,7 +255,7 @@ func (c *Compensation) request(stepBody string, keyed *request) (*request, error
 		return &request{URL: c.URL, Payload: payload}, nil
 	}
 	key := *keyed.Idempotency
-	key.Lookup, key.InBody, key.AlreadyUndone = nil, core.HasKeyPlaceholder(payload), slices.Clone(c.AlreadyUndone)
+	key.Lookup, key.AlreadyUndone = nil, slices.Clone(c.AlreadyUndone)
 	return &request{
 		URL: c.URL, Payload: payload, Idempotency: &key, Method: c.Method, Encoding: cmp.Or(c.Encoding, keyed.Encoding),
 		Inputs: maps.Clone(c.Inputs), Outcome: outcomeRule(c.Outcome), Headers: keyed.Headers, UndoneIf: c.UndoneIf,

@@ -61,8 +61,6 @@ type event struct {
 	Data    string `json:"data,omitempty"`
 	NowMs   int64  `json:"now_ms,omitempty"`
 	Receipt string `json:"receipt,omitempty"`
-	// isUntimed says that the cluster has rejected this result with a time, so it gets none.
-	isUntimed bool
 
 	Op        string `json:"op,omitempty"`
 	Detail    string `json:"detail,omitempty"`
@@ -111,7 +109,6 @@ type idempotency struct {
 	Header        string           `json:"header,omitempty"`
 	LifetimeMs    int64            `json:"lifetime_ms,omitempty"`
 	Lookup        *lookup          `json:"lookup,omitempty"`
-	InBody        bool             `json:"in_body,omitempty"`
 	AlreadyUndone []assent.Refusal `json:"already_undone,omitempty"`
 }
 

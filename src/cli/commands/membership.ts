@@ -191,9 +191,6 @@ const unmanage = command({
   show: showMembership,
 });
 
-/**
- * For --healthy, a member must be `well` (healthy) or `older` (connected, but too old to report).
- */
 const wait = command({
   name: 'member wait',
   summary: 'Wait until the cluster tolerates failures. Exits with code 5 if the time is up.',

@@ -90,7 +90,6 @@ export interface IdempotencyOnWire {
   readonly header?: string | undefined;
   readonly lifetime_ms?: number | undefined;
   readonly lookup?: LookupOnWire | undefined;
-  readonly in_body?: true | undefined;
   readonly already_undone?: readonly ProviderRefusal[] | undefined;
 }
 
@@ -122,11 +121,6 @@ export function refusalsOnWire(all: readonly ProviderRefusal[] | undefined): Ref
     refused_by: all.filter((one) => !is5xx(one)),
     refused_by_5xx: JSON.stringify(all.filter(is5xx)),
   };
-}
-
-/** The field `in_body`. It makes a node reject the step if it would send the placeholder as it is. */
-export function keyInBody(...payloads: readonly (string | Buffer)[]): true | undefined {
-  return payloads.some((one) => one.includes('{idempotency_key}')) || undefined;
 }
 
 /** Checks only the shape, because the cluster validates the values. @throws UsageError */

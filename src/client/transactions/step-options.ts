@@ -12,7 +12,6 @@ import { type Payload, payloadBytes, payloadText } from '../core/payload.ts';
 import {
   type CallKeyOptions,
   idempotencyOnWire,
-  keyInBody,
   type ProviderRefusal,
   type ProviderRequestOptions,
   refusalsOnWire,
@@ -134,15 +133,14 @@ export function stepOptionsOnWire(
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 }
 
-function idempotencyOf(step: SagaStepOptions & { readonly payload?: Payload }): object | undefined {
-  const { idempotency, alreadyUndone, compensatePayload: payload = {} } = step;
+function idempotencyOf(step: SagaStepOptions): object | undefined {
+  const { idempotency, alreadyUndone } = step;
   if (idempotency === undefined) {
     if (alreadyUndone === undefined) return undefined;
     throw new UsageError("alreadyUndone needs idempotency: 'key'");
   }
   return {
     ...idempotencyOnWire(idempotency, 'call'),
-    in_body: keyInBody(...[step, { payload }].map((one) => Buffer.from(payloadBytes(one)))),
     already_undone: alreadyUndone,
   };
 }

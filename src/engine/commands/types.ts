@@ -116,8 +116,7 @@ type BareRequest =
   | { readonly kind: 'unsubscribe'; readonly topic: string; readonly url: string }
   | { readonly kind: 'deleteTopic'; readonly topic: string }
   /**
-   * Ends the post-restore quarantine, in which no service is called. Only ever sent in a cluster
-   * restored from a backup, so no node of version 0.3 or 0.4 receives it.
+   * Ends the post-restore quarantine, in which no service is called.
    */
   | { readonly kind: 'releaseQuarantine' }
   /** Sets `next_cron_time` to now for each gid that exists. Others are not counted. */

@@ -3,6 +3,7 @@
 // payload, so the row and its compensation revert to that. If the row is still unfinished, the
 // edited call is made at once.
 
+import { isParkedCall } from '../patterns/index.ts';
 import type {
   BranchResult,
   Repair,
@@ -36,7 +37,7 @@ export function withLateResults(
     const progress = state.branches[row];
     if (missed === undefined || progress === undefined || progress === stored.state.branches[row])
       continue;
-    if (progress.status === 'prepared') {
+    if (progress.status === 'prepared' && !isParkedCall(progress)) {
       state = {
         ...state,
         branches: state.branches.with(row, { ...progress, retryAtMs: state.updateTimeMs }),

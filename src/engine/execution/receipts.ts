@@ -10,7 +10,12 @@
 
 import { isEffectFree } from '../patterns/index.ts';
 import { addReceiptRoute, type MutableState, sendsReceipts } from '../state/index.ts';
-import { type Attempt, NO_RECEIPT_KIND, type Transaction } from '../transaction/index.ts';
+import {
+  type Attempt,
+  NO_RECEIPT_KIND,
+  sentHeadersOf,
+  type Transaction,
+} from '../transaction/index.ts';
 
 type State = Pick<MutableState, 'get' | 'put'>;
 type Evidence = Pick<Attempt, 'error' | 'receipt' | 'parkedFor'>;
@@ -23,12 +28,12 @@ export function noteReceipt(
   receipt: string | undefined,
 ): void {
   if (receipt === undefined) return;
-  const { kind, protocol, branches } = transaction.definition;
-  const { op, url = '' } = branches[row] ?? {};
+  const { kind, branches } = transaction.definition;
+  const op = branches[row]?.op;
   // The receipt of code in a worker is from the worker's own barrier.
   const mayBeCode =
     op === 'rollback' || (op === 'action' && !transaction.state.branches[row]?.details?.isCall);
-  if (kind !== 'typedWorkflow' || !mayBeCode) addReceiptRoute(state, protocol, url);
+  if (kind !== 'typedWorkflow' || !mayBeCode) addReceiptRoute(state, routeOf(transaction, row));
 }
 
 /** Notes the attempt's receipt, and marks the attempt if it parks the call (NR1). */
@@ -40,9 +45,16 @@ export function withReceiptRule<T extends Evidence>(
 ): T {
   noteReceipt(state, transaction, row, attempt.receipt);
   if (attempt.error?.kind !== NO_RECEIPT_KIND || isExempt(transaction, row)) return attempt;
-  const { protocol, branches } = transaction.definition;
-  const isKnown = sendsReceipts(state, protocol, branches[row]?.url ?? '');
+  const isKnown = sendsReceipts(state, routeOf(transaction, row));
   return isKnown ? attempt : { ...attempt, parkedFor: 'receipt' };
+}
+
+/** A gateway may choose the service by the query or by the header Host, so both belong to the route. */
+function routeOf({ definition }: Transaction, row: number): string {
+  const url = definition.branches[row]?.url ?? '';
+  const headers = Object.entries(sentHeadersOf(definition, row));
+  const host = headers.find(([name]) => name.toLowerCase() === 'host');
+  return host === undefined ? url : `${url} ${host[1]}`;
 }
 
 function isExempt(transaction: Transaction, row: number): boolean {

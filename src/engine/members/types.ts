@@ -101,7 +101,7 @@ export interface MemberDescription extends NodeDetails {
   readonly id: NodeId;
   readonly address: string | undefined;
   readonly role: 'voter' | 'learner';
-  /** `well` means healthy. `older` means connected, but of a version too old to report a status. */
+  /** `well` means healthy. */
   readonly state: 'well' | 'behind' | 'recovering' | 'unreachable';
   readonly clusterVersionMax: number | undefined;
   readonly appliedIndex: LogIndex | undefined;

@@ -70,33 +70,25 @@ export function nextAttempt(end: AttemptEnd): {
  * True if the transaction waits for a scheduled time, which a client may bring forward.
  */
 export function hasPlannedAttempt({ state }: Transaction, nowMs: number): boolean {
-  // A client's retry may resume a transaction that is parked after an internal error, but not one
-  // that has reached its retry limit and waits for an operator.
-  if (state.parked !== undefined) return !awaitsOperator(state);
-  // Nor does it send a parked call again (execution/receipts.ts NR1).
+  // A client's retry sends no parked call again (execution/receipts.ts NR1).
   if (state.branches.some(isParkedCall)) return false;
+  // It may resume a transaction that is parked after an internal error, but not one that has
+  // reached its retry limit and waits for an operator.
+  if (state.parked !== undefined) return !awaitsOperator(state);
   return state.branches.some(({ retryAtMs }) => retryAtMs !== undefined && retryAtMs > nowMs);
 }
 
 /**
- * Makes all planned attempts due now, and resumes a parked transaction. Intervals are unchanged.
+ * Makes the planned attempts due now, and resumes a parked transaction. Intervals are unchanged.
+ * A parked call stays parked (NR1), unless an operator has asked for that row to be sent again.
  */
-export function retryNow(transaction: Transaction, nowMs: number): Transaction {
-  return withAttemptsDue(transaction, nowMs, () => true);
-}
-
-/** Is `retryNow` after an operator has resolved a row, which sends no parked call again (NR1). */
-export function resumeNow(transaction: Transaction, nowMs: number): Transaction {
-  return withAttemptsDue(transaction, nowMs, (progress) => !isParkedCall(progress));
-}
-
-function withAttemptsDue(
+export function retryNow(
   { definition, state }: Transaction,
   nowMs: number,
-  isIncluded: (progress: BranchProgress) => boolean,
+  isAskedFor: (row: number) => boolean = () => false,
 ): Transaction {
-  const branches = state.branches.map((progress) =>
-    progress.retryAtMs !== undefined && progress.retryAtMs > nowMs && isIncluded(progress)
+  const branches = state.branches.map((progress, row) =>
+    (progress.retryAtMs ?? 0) > nowMs && (!isParkedCall(progress) || isAskedFor(row))
       ? { ...progress, retryAtMs: nowMs }
       : progress,
   );

@@ -16,7 +16,6 @@ export {
   isCallbackRow,
   nextAttempt,
   recordedResults,
-  resumeNow,
   retryNow,
 } from './attempts.ts';
 export { barrierHintsOf } from './barrier-hints.ts';

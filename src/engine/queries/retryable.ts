@@ -13,7 +13,7 @@ import {
   type StateReader,
 } from '../state/index.ts';
 import { readListed } from '../store/index.ts';
-import { type Transaction } from '../transaction/index.ts';
+import type { Transaction } from '../transaction/index.ts';
 
 const END_OF_TIME_MS = 2 ** 48 - 1;
 const PAGE_SIZE = 250;

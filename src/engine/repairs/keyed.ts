@@ -20,7 +20,7 @@ import {
   leasedUntilMs,
   leaseHolder,
   replacementKey,
-  resumeNow,
+  retryNow,
   valuesNeededOf,
 } from '../patterns/index.ts';
 import { restorePointOf } from '../state/index.ts';
@@ -80,7 +80,7 @@ export function planKeyedOutcome(
   if (refused !== undefined) return refused;
   const planned = (after: Transaction, summary: string): PlannedRepair => ({
     kind: 'planned',
-    after: resumeNow(withWorkerWoken(after, timeMs), timeMs),
+    after: retryNow(withWorkerWoken(after, timeMs), timeMs),
     summary: `The ${name}${isKeySent(key) ? `, with the key ${keyTextOf(stored, row)},` : ''} ${summary}`,
     warnings: [CHECK_PROVIDER_FIRST],
     row,

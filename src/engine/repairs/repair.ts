@@ -24,12 +24,13 @@ import {
   unparked,
   withHold,
 } from '../execution/index.ts';
-import { ignoresLimits, plannerOf, retryNow } from '../patterns/index.ts';
+import { ignoresLimits, isParkedCall, plannerOf, retryNow } from '../patterns/index.ts';
 import { restorePointOf } from '../state/index.ts';
 import {
   hashPayload,
   isFinal,
   lastAttempt,
+  NEVER_MS,
   type Repair,
   type Transaction,
   truncateText,
@@ -109,7 +110,7 @@ function planOfAction(stored: Transaction, request: RepairRequest, context: Repa
     case 'add-branch':
       return planAddBranch(stored, request, context);
     case 'retry':
-      return planRetry(stored, context);
+      return planRetry(stored, context, request.skipsParkedCalls !== true);
     case 'abort':
       return planAbort(stored, context, request.allOrNothing);
     case 'force-stop':
@@ -153,7 +154,10 @@ function unknownOutcomeText({ state }: Transaction, rows: readonly number[]): st
     : undefined;
 }
 
-function planRetry(stored: Transaction, context: RepairContext): Plan {
+const PARKED_CALL_WARNING =
+  'A parked call is sent again. Its service has reported a success without a receipt, so a service without a barrier executes the call a second time.';
+
+function planRetry(stored: Transaction, context: RepairContext, sendsParkedCalls: boolean): Plan {
   const { timeMs } = context;
   const { definition, state } = stored;
   if (isFinal(state.status)) return refuseAsEnded(stored);
@@ -161,13 +165,28 @@ function planRetry(stored: Transaction, context: RepairContext): Plan {
     return impossible(
       'it comes from restored data, and needs a release of its own ("assent txn release")',
     );
-  const after = retryNow(stored, timeMs);
+  const after = retryNow(stored, timeMs, () => sendsParkedCalls);
+  const hasParkedCall = state.branches.some(isParkedCall);
+  const warnings = hasParkedCall && sendsParkedCalls ? [PARKED_CALL_WARNING] : [];
   // Skip `awaitedRows` for a parked transaction: it runs the pattern's code, which may throw again.
   if (state.parked !== undefined)
-    return { kind: 'planned', after, summary: 'Its parking ends, and it is tried again now.' };
-  const rows = awaitedRows(after, timeMs);
+    return {
+      kind: 'planned',
+      after,
+      summary: 'Its parking ends, and it is tried again now.',
+      warnings,
+    };
+  const rows = awaitedRows(after, timeMs).filter(
+    (row) => after.state.branches[row]?.retryAtMs !== NEVER_MS,
+  );
   const branchIds = rows.map((row) => definition.branches[row]?.branchId ?? '');
-  if (branchIds.length === 0) return unchanged(stored, 'it does not wait for a call');
+  if (branchIds.length === 0)
+    return unchanged(
+      stored,
+      hasParkedCall
+        ? 'its call is parked, and only a retry of its gid or of the error no_receipt sends it again'
+        : 'it does not wait for a call',
+    );
   const hold = blockingTargetText(stored, rows, context) ?? unknownOutcomeText(stored, rows);
   const summary =
     hold === undefined
@@ -178,9 +197,8 @@ function planRetry(stored: Transaction, context: RepairContext): Plan {
     state.status === 'submitted' &&
     definition.options.retryLimit > 0 &&
     !ignoresLimits(stored);
-  const warnings = isLimited
-    ? ['The call counts towards retry_limit, at which the saga is rolled back.']
-    : [];
+  if (isLimited)
+    warnings.push('The call counts towards retry_limit, at which the saga is rolled back.');
   return { kind: 'planned', after, summary, warnings };
 }
 

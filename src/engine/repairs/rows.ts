@@ -33,7 +33,6 @@ import {
   isCallbackRow,
   nextCompensation,
   replacementKey,
-  resumeNow,
   retryNow,
   takesResults,
   twoPhaseOf,
@@ -195,7 +194,11 @@ export function planEdit(
       ? { ...progress, ...rekeyed, updateTimeMs: timeMs, intervalMs: definition.baseIntervalMs }
       : progress,
   );
-  const after = retryNow({ definition, state: { ...stored.state, branches } }, timeMs);
+  const after = retryNow(
+    { definition, state: { ...stored.state, branches } },
+    timeMs,
+    (at) => at === row,
+  );
   const summary = `${sentences.join(' ')} The transaction is tried again now.`;
   return { kind: 'planned', after, summary, warnings, row };
 }
@@ -397,7 +400,7 @@ function planDone(
   }
   const problem = responseProblem(resolution, values);
   if (problem !== undefined) return impossible(`the ${name} ${problem}`);
-  const after = resumeNow(
+  const after = retryNow(
     { definition, state: { ...state, branches: state.branches.with(row, done) } },
     timeMs,
   );

@@ -4,7 +4,7 @@
 // A full bucket drops its oldest route. That is safe: a call to a route that is not known is parked
 // instead of retried, and the route's next receipt adds the route again.
 
-import { hashPayload, type Protocol } from '../transaction/index.ts';
+import { hashPayload } from '../transaction/index.ts';
 import { type ReadableState, readDocument, writeDocument } from './collections.ts';
 import { catalogKey } from './keyspace.ts';
 import type { Key, MutableState } from './types.ts';
@@ -25,10 +25,7 @@ const encoder = new TextEncoder();
 const entries = new Map<string, Entry>();
 const buckets = new WeakMap<Uint8Array, readonly string[]>();
 
-function entryOf(protocol: Protocol, url: string): Entry {
-  // The query of a JSON-RPC call names its method.
-  const queryAt = protocol === 'json-rpc' ? -1 : url.indexOf('?');
-  const route = queryAt < 0 ? url : url.slice(0, queryAt);
+function entryOf(route: string): Entry {
   let entry = entries.get(route);
   if (entry === undefined) {
     const hash = hashPayload(encoder.encode(route));
@@ -51,17 +48,13 @@ function hashesIn(state: ReadableState, bucket: Key): readonly string[] {
   return hashes;
 }
 
-export function sendsReceipts(state: ReadableState, protocol: Protocol, url: string): boolean {
-  const { bucket, hash } = entryOf(protocol, url);
+export function sendsReceipts(state: ReadableState, route: string): boolean {
+  const { bucket, hash } = entryOf(route);
   return hashesIn(state, bucket).includes(hash);
 }
 
-export function addReceiptRoute(
-  state: Pick<MutableState, 'get' | 'put'>,
-  protocol: Protocol,
-  url: string,
-): void {
-  const { bucket, hash } = entryOf(protocol, url);
+export function addReceiptRoute(state: Pick<MutableState, 'get' | 'put'>, route: string): void {
+  const { bucket, hash } = entryOf(route);
   const hashes = hashesIn(state, bucket);
   if (!hashes.includes(hash))
     writeDocument(state, bucket, [...hashes, hash].slice(-BUCKET_ROUTES_MAX));

@@ -52,7 +52,9 @@ export function inferredWaitReason(
   if (parked !== undefined && parked.cause !== 'fault') return parked.cause;
   if (storedDueMs === OPERATOR_DUE_MS) return 'resolution';
   const parkedRow = branches.find(({ retryAtMs }) => retryAtMs === NEVER_MS);
-  return parkedRow && lastAttempt(parkedRow)?.parkedFor;
+  const last = parkedRow && lastAttempt(parkedRow);
+  // With a near time, other work is due, such as a rollback.
+  return isInferredNeverDue(storedDueMs, last) ? last?.parkedFor : undefined;
 }
 
 type ParkedFields = readonly [string, number, number, number, ParkingCause?];

@@ -29,9 +29,5 @@ export const FROZEN = {
   signalConflict: (name: string): string => `the signal ${name} was sent before with`,
   leaseNotHeld: 'this run does not hold the lease of the workflow',
   noSchedule: (id: string): string => `there is no schedule ${id}`,
-
-  // The SDK may retry without a gid retention.
-  hasExtensions: 'it has a name, labels, an outcome rule or options of steps',
-  hasGidRetention: 'it has a gid retention',
   needsVersion: (version: number): string => `this needs cluster version ${version}`,
 } as const;

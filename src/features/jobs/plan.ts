@@ -3,10 +3,11 @@
 
 import type { JobAction, RepairContext } from '../../engine/commands/index.ts';
 import { planBulkRelease, planRepair, type ReleaseOptions } from '../../engine/repairs/index.ts';
-import type { Transaction } from '../../engine/transaction/index.ts';
+import { NO_RECEIPT_KIND, type Transaction } from '../../engine/transaction/index.ts';
 
 export interface JobWork {
   readonly action: JobAction;
+  readonly filter: { readonly errorKind?: string | undefined };
   /** Only for the action `release`, which resumes transactions that are on hold after a restore. */
   readonly release?: ReleaseOptions | undefined;
   readonly rollBackParent?: boolean | undefined;
@@ -15,10 +16,12 @@ export interface JobWork {
 
 export function planJob(
   stored: Transaction,
-  { action, release = {}, rollBackParent, allOrNothing }: JobWork,
+  { action, filter, release = {}, rollBackParent, allOrNothing }: JobWork,
   repairContext: RepairContext,
 ): ReturnType<typeof planRepair> {
+  // The retry after an outage must not repeat the calls that a service may have executed.
+  const skipsParkedCalls = filter.errorKind !== NO_RECEIPT_KIND;
   return action === 'release'
     ? planBulkRelease(stored, release, repairContext)
-    : planRepair(stored, { action, rollBackParent, allOrNothing }, repairContext);
+    : planRepair(stored, { action, rollBackParent, allOrNothing, skipsParkedCalls }, repairContext);
 }

@@ -79,7 +79,7 @@ export async function previewJob(
       const { gid, type, status, createTimeMs } = transaction.state;
       const plan = planJob(
         transaction,
-        { action, release, rollBackParent, allOrNothing },
+        { action, filter, release, rollBackParent, allOrNothing },
         repairContext,
       );
       preview.count += 1;

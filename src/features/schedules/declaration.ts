@@ -139,6 +139,7 @@ function asTemplate(transaction: TransactionInput, id: string): Template {
   const labels = { ...options.extensions?.labels, [SCHEDULE_LABEL]: id };
   const extensions = { ...options.extensions, labels };
   delete extensions.keySeed;
+  delete extensions.positionalGid;
   return {
     ...transaction,
     workflowEnd: undefined,

@@ -20,7 +20,6 @@ export const SUBCODES = [
   'OTHER_CALLBACK',
   'SIGNAL_LATE',
   'SIGNAL_CONFLICT',
-  'SIGNAL_REJECTED',
   'STATUS_PREPARED',
   'STATUS_SUBMITTED',
   'STATUS_SUCCEED',
@@ -40,7 +39,6 @@ const WORKFLOW_SUBCODES: readonly (readonly [RegExp, Subcode])[] = [
   [/^the workflow (?:is being rolled back|has ended as |has timed out|has closed )/, 'SIGNAL_LATE'],
   [/^the wait for the signal \S+ has timed out/, 'SIGNAL_LATE'],
   [/^the signal \S+ was sent before with /, 'SIGNAL_CONFLICT'],
-  [/^the workflow has rejected this signal: /, 'SIGNAL_REJECTED'],
 ];
 
 const STATUS_SUBCODES: Readonly<Record<TransactionStatus, Subcode>> = {

@@ -29,8 +29,8 @@ export const COORDINATION_BUGS: readonly (Edit & {
   {
     what: 'the signal of a start gets no id, so a retry sends it twice',
     file: `${WORKFLOWS}/start.ts`,
-    from: 'const ids = { newRunId, missingIds }',
-    to: 'const ids = { newRunId: () => undefined, missingIds }',
+    from: 'options, newRunId, async (signal)',
+    to: 'options, () => undefined, async (signal)',
     caughtBy: 'signal-with-start: a lost response does not send the signal twice',
     symptom: /the cart/,
   },

@@ -22,7 +22,16 @@ it('the default run starts with the static checks and the test command of the RE
     ...['static', 'unit', 'slow', 'adapters', 'sample-seeds'],
     ...['conformance', 'conformance-go'],
     ...['conformance-java', 'java-static', 'conformance-python', 'python-static'],
-    ...['databases', 'orms', 'host', 'blocks', 'recorded-data', 'rolling-upgrade', 'go-test'],
+    ...[
+      'databases',
+      'orms',
+      'host',
+      'blocks',
+      'recorded-data',
+      'rolling-upgrade',
+      'previous-leader',
+      'go-test',
+    ],
   ]);
   expect(readFileSync('README.md', 'utf8')).toContain(`\n${DEFAULT_RUN[1]!.command}\n`);
   expect(DEFAULT_RUN.filter(({ isRequired }) => !isRequired)).toEqual([]);

@@ -140,6 +140,9 @@ type Found = [
 type Expected =
   // This client sends `unread` with the checkpoint, which also covers a failure.
   | `${'complete' | 'continue'}.unread is never written`
+  // The cluster finds the key's placeholder itself.
+  | `${'keyed_step' | 'pivot_step'}.idempotency.in_body is never written`
+  | `${'compensation' | 'step' | 'keyed_step'}.compensation.idempotency.in_body is never written`
   // This client derives the branch id from the step's name and the generation.
   | `Workflow.run.${'open[]' | 'compensation'}.branch_id is unknown to its reader`;
 

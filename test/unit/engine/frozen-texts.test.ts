@@ -24,8 +24,6 @@ it('keeps every sentence that a released SDK matches', () => {
     signalConflict: 'the signal A was sent before with',
     leaseNotHeld: 'this run does not hold the lease of the workflow',
     noSchedule: 'there is no schedule A',
-    hasExtensions: 'it has a name, labels, an outcome rule or options of steps',
-    hasGidRetention: 'it has a gid retention',
     needsVersion: 'this needs cluster version A',
   });
   expect(FROZEN.gidTakenDifference('steps')).toMatch(/^its steps differ\. /);

@@ -269,7 +269,6 @@ export function testEgress(
   flags: Readonly<Record<string, string>> = {},
   clock = REAL_CLOCK,
   lookup: LookupFunction = systemLookup,
-  clusterVersion = Number.POSITIVE_INFINITY,
 ): Egress {
   // Without ports of its own, because the system may give the default ones to a service of a test.
   const ports = { 'listen.httpPort': '0', 'listen.grpcPort': '0', 'listen.peerPort': '0' };
@@ -277,7 +276,6 @@ export function testEgress(
     settings: new LiveSettings(configWith({ ...ports, ...flags })),
     lookup,
     dockerHost: false,
-    awaitsUpgrade: (version) => clusterVersion < version,
     clock,
     metrics: { egressRefused: () => undefined },
     logger: new RecordingLog(),

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"log/slog"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -120,7 +119,3 @@ type Response struct {
 func RefusesOnlyFirst(status int) bool {
 	return slices.Contains([]int{400, 403, 404, 405, 410, 412, 421, 422}, status)
 }
-
-// HasKeyPlaceholder decides the field in_body, which makes a node reject the step if it would send the
-// placeholder as it is.
-func HasKeyPlaceholder(payload string) bool { return strings.Contains(payload, "{idempotency_key}") }

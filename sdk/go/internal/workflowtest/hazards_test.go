@@ -207,21 +207,6 @@ func (p *program) rejecting(text string) {
 func TestRejectedCheckpoints(t *testing.T) {
 	scene := scenes(t)
 
-	scene("a result whose time is rejected is recorded without it", func(t *testing.T, p *program) {
-		p.rejecting("timed_result")
-		h := p.start(func(f flow) error {
-			if err := p.pay(f, "charge"); err != nil {
-				return err
-			}
-			f.SleepUntil("due", f.Now().Add(time.Millisecond))
-			return p.pay(f, "receipt")
-		}, durable.RetryInterval(time.Hour))
-		p.expectStop(h, "the time is not on record yet")
-		p.node.Skip(2 * time.Hour)
-		expectSuccess(t, h)
-		p.expectLedger("charge", "receipt")
-	})
-
 	scene("a rejected step does not cost the result before it", func(t *testing.T, p *program) {
 		p.rejecting("culprit")
 		run := func(next string) func(flow) error {

@@ -7,7 +7,7 @@ import { UsageError } from '../../core/errors.ts';
 import { fingerprintedPayload } from '../../core/payload.ts';
 import { isDate } from '../../core/realms.ts';
 import type { Schema } from '../../core/schema.ts';
-import { idempotencyOnWire, keyInBody, refusalsOnWire } from '../../transactions/idempotency.ts';
+import { idempotencyOnWire, refusalsOnWire } from '../../transactions/idempotency.ts';
 import {
   type Cleanup,
   checkSchema,
@@ -243,7 +243,7 @@ function idempotencyFieldsOf(options: CallStep, payload: string): IdempotencyFie
     if (outcome !== undefined) throw new UsageError("outcome needs idempotency: 'key'");
     if (options.unlistedErrors !== undefined)
       throw new UsageError("unlistedErrors needs idempotency: 'key'");
-    if (keyInBody(payload) && PLACEHOLDER_AS_KEY.test(payload))
+    if (payload.includes('{idempotency_key}') && PLACEHOLDER_AS_KEY.test(payload))
       throw new UsageError(
         'the payload has {idempotency_key} as a key, but its step has no idempotency, so every call would send that same text',
       );
@@ -252,9 +252,8 @@ function idempotencyFieldsOf(options: CallStep, payload: string): IdempotencyFie
   for (const option of ['trustAnyPage', 'requireReceipt'] as const)
     if (options[option] === true)
       throw new UsageError(`${option} is not for a step with idempotency`);
-  const onWire = idempotencyOnWire(idempotency, 'call');
   return {
-    idempotency: { ...onWire, in_body: keyInBody(payload) },
+    idempotency: idempotencyOnWire(idempotency, 'call'),
     payload,
     method,
     encoding,
@@ -439,7 +438,6 @@ function compensationOf(
   const idempotency = {
     ...keyed.idempotency,
     lookup: undefined,
-    in_body: keyInBody(payload),
     already_undone: alreadyUndone,
   };
   return {

@@ -37,7 +37,7 @@ import {
   standaloneCompensations,
   workerRunsNext,
 } from '../../patterns/index.ts';
-import { type MutableState } from '../../state/index.ts';
+import type { MutableState } from '../../state/index.ts';
 import {
   type Checkpoint,
   defaultsOf,

@@ -36,7 +36,7 @@ import {
 import type { OperationContext } from '../creation.ts';
 import { inheritedFlagsOf } from '../gid-reuse.ts';
 import { restoredStartOf } from '../keys.ts';
-import { type Event } from './new-steps.ts';
+import type { Event } from './new-steps.ts';
 import { consumedSignalsOf, repeatableNameOf } from './signal-slots.ts';
 
 /**

@@ -8,7 +8,7 @@ import {
   skipsWork,
   UNPROVEN_REFUSAL,
 } from '../../patterns/index.ts';
-import { type MutableState } from '../../state/index.ts';
+import type { MutableState } from '../../state/index.ts';
 import { asUnsent, keyStateOf, withEvidence } from '../../transaction/index.ts';
 import { noteReceipt, withReceiptRule } from '../receipts.ts';
 import type { FailedAttempt, WorkflowDraft } from './draft.ts';

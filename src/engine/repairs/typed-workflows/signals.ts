@@ -9,7 +9,7 @@ import {
   unchanged,
 } from '../../commands/index.ts';
 import { WorkflowDraft } from '../../execution/index.ts';
-import { isRunning, pendingSignals, resumeNow } from '../../patterns/index.ts';
+import { isRunning, pendingSignals, retryNow } from '../../patterns/index.ts';
 import type { Transaction } from '../../transaction/index.ts';
 
 /** A worker may be taking the signal right now, so this only allows its rejection. */
@@ -28,7 +28,7 @@ export function planSignalDiscard(
   draft.addDetails(row, { isValidated: undefined });
   return {
     kind: 'planned',
-    after: resumeNow(draft.transaction, timeMs),
+    after: retryNow(draft.transaction, timeMs),
     summary: `The signal ${branchId} is rejected unless the next worker can read it, and the wait goes on.`,
     warnings: ['Its sender was told that it was accepted.'],
     row,

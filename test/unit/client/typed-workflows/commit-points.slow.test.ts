@@ -1,6 +1,6 @@
 // `flow.commit()`: what a rollback compensates afterwards (commit-points.ts CM1 to commit-points.ts CM4).
 
-import { describe, expect, it, } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { FailureError, type StrictFlow } from '../../../../src/client/index.ts';
 import { begun, S, status, undoable, type World, workflowOf, world } from './world.ts';
 

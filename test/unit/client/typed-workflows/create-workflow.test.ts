@@ -264,27 +264,22 @@ describe('continueAsNew', () => {
   it.each([
     [1, [900]],
     [1 / 100, [900, 900]],
-  ])(
-    'stops only a value that would be transformed twice: times %d',
-    async (factor, expected) => {
-      const at = await world();
-      const charges: number[] = [];
-      const workflow = createWorkflow({
-        name: 'w',
-        input,
-        async run(flow, { month, price }): Promise<null> {
-          await flow.step('charge', () => void charges.push(price), { compensate: false });
-          return month === 2 ? null : flow.continueAsNew({ month: 2, price: price * factor });
-        },
-      });
-      await at.cluster.run(at.deploy(workflow).start(workflow, { month: 1, price: 9 }));
-      await at.cluster.skip('1s');
-      expect(charges).toEqual(expected);
-      expect(at.errors.join()).toMatch(
-        expected.length === 1 ? /own output \(input\.price\)/ : /^$/,
-      );
-    },
-  );
+  ])('stops only a value that would be transformed twice: times %d', async (factor, expected) => {
+    const at = await world();
+    const charges: number[] = [];
+    const workflow = createWorkflow({
+      name: 'w',
+      input,
+      async run(flow, { month, price }): Promise<null> {
+        await flow.step('charge', () => void charges.push(price), { compensate: false });
+        return month === 2 ? null : flow.continueAsNew({ month: 2, price: price * factor });
+      },
+    });
+    await at.cluster.run(at.deploy(workflow).start(workflow, { month: 1, price: 9 }));
+    await at.cluster.skip('1s');
+    expect(charges).toEqual(expected);
+    expect(at.errors.join()).toMatch(expected.length === 1 ? /own output \(input\.price\)/ : /^$/);
+  });
 });
 
 describe('a failure that leaves effects is no refusal', () => {

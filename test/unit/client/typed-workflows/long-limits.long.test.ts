@@ -1,12 +1,8 @@
 // Long workflows at their limits: changed fan-outs, bursts of signals, and cluster version 12.
 
-import { describe, expect, it, } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import {
-  createWorkflow,
-  repeatable,
-  typed,
-} from '../../../../src/client/index.ts';
+import { createWorkflow, repeatable, typed } from '../../../../src/client/index.ts';
 import { S, workflowOf, world } from './world.ts';
 
 describe('a fan-out in changedSteps', () => {

@@ -1,6 +1,6 @@
 // The progress of a workflow, as its function and its clients see it (docs/reference/workflows.md).
 
-import { describe, expect, expectTypeOf, it, } from 'vitest';
+import { describe, expect, expectTypeOf, it } from 'vitest';
 import { z } from 'zod';
 import {
   createWorkflow,

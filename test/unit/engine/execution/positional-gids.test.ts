@@ -10,7 +10,7 @@ const REJECTED = {
   message: expect.stringContaining('old') as string,
 };
 
-it('PG1: nothing starts beside the transaction of its position', () => {
+it('PX1: nothing starts beside the transaction of its position', () => {
   const node = new Replica();
   node.submit(sagaInput('old', 1));
   const workflow = bareInput('own', {
@@ -34,7 +34,7 @@ it('PG1: nothing starts beside the transaction of its position', () => {
   ]).toEqual(Array(4).fill(REJECTED));
 });
 
-it('PG1: a gid that is only remembered counts too', () => {
+it('PX1: a gid that is only remembered counts too', () => {
   const node = new WithHistory().expire(0);
   node.finish('old', { options: { extensions: { gidRetentionMs: 90 * DAY_MS } } });
   node.nowMs += 4 * DAY_MS;
@@ -55,4 +55,17 @@ it('a free position is neither stored nor compared', () => {
   expect(node.get('own')).toEqual(plain.get('own'));
   node.submit(sagaInput('old', 1));
   expect(node.submit(sagaInput('own', 1, AT_POSITION)).kind).toBe('success');
+});
+
+it('the error advises no gid whose rollback may have been followed by a restart', () => {
+  const [node, committed] = [new Replica(), new Replica()];
+  node.prepare(bareInput('old', { type: 'tcc' }));
+  node.operate({ kind: 'abort', gid: 'old', type: 'tcc', rollbackReason: '' });
+  committed.submit(sagaInput('old', 1));
+  const [rolledBack, running] = [node, committed].map((one) =>
+    JSON.stringify(one.submit(sagaInput('own', 1, AT_POSITION))),
+  );
+  expect(running).toContain('pass old as the gid');
+  expect(rolledBack).not.toContain('pass old');
+  expect(rolledBack).toContain('let the earlier version of the program finish');
 });

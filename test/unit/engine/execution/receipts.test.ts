@@ -1,6 +1,7 @@
 // The rules that Assent's SDKs ask for, asked for as any HTTP client can.
 
 import { expect, it, onTestFinished } from 'vitest';
+import { planJob } from '../../../../src/features/jobs/plan.ts';
 import { startMemoryCluster } from '../../../../src/testing/cluster.ts';
 import { CLUSTER_URL } from '../../../../src/testing/messages.ts';
 import { operatorOf } from '../../client/typed-workflows/operator.ts';
@@ -114,13 +115,82 @@ it('NR1: retries a route that has sent a receipt, also under the next leader, an
   const { cluster, callsOf, submit } = await start(({ pathname }, count) =>
     pathname === '/send' && [1, 12].includes(count) ? { headers: RECEIPT } : {},
   );
-  await submit(DEFAULTS, { action: 'http://mail/send?to=ada' }, 'first');
+  await submit(DEFAULTS, { action: 'http://mail/send?v=2' }, 'first');
   await cluster.ended('first');
   await cluster.crashLeader();
-  await submit(DEFAULTS, { action: 'http://mail/send?to=bob' });
+  await submit(DEFAULTS, { action: 'http://mail/send?v=2' });
   await submit(DEFAULTS, { action: 'http://mail/text' }, 'neighbour');
   expect((await cluster.ended('g')).status).toBe('succeed');
   expect([callsOf('/send').length, callsOf('/text').length]).toEqual([12, 1]);
+});
+
+it.each([
+  ['its query', { action: 'http://mail/send?service=other' }],
+  ['its Host', { headers: { Host: 'other' } }],
+])('NR1: a route that differs from a known one in %s is parked', async (_what, step) => {
+  const { cluster, callsOf, submit } = await start((_, count) =>
+    count === 1 ? { headers: RECEIPT } : {},
+  );
+  await submit(DEFAULTS, {}, 'first');
+  await cluster.ended('first');
+  await submit(DEFAULTS, step);
+  await cluster.skip('1d');
+  expect(callsOf('/send')).toHaveLength(2);
+});
+
+it('NR1: no repair that aims at something else sends a parked call', async () => {
+  const { cluster, callsOf, post, operator } = await start(({ pathname }) => ({
+    status: pathname === '/down' ? 500 : 200,
+  }));
+  const steps = [SEND, { action: 'http://mail/down' }];
+  await post('submit', DEFAULTS, {
+    steps,
+    payloads: ['{}', '{}'],
+    custom_data: '{"concurrent":true}',
+  });
+  await cluster.skip('1h');
+  await post('resetNextCronTime', {}, {});
+  await operator.repair('g', 'edit-headers', { headers: { 'x-tenant': 'a' } });
+  await operator.repair('g', 'edit-branch', {
+    branchId: '02',
+    op: 'action',
+    url: 'http://mail/down?again',
+  });
+  await cluster.skip('1h');
+  expect(callsOf('/down').at(-1)?.searchParams.has('again')).toBe(true);
+  expect(callsOf('/send')).toHaveLength(1);
+});
+
+it('NR1: a bulk retry sends a parked call only if its filter names that error, and then warns', async () => {
+  const { cluster, submit, operator } = await start();
+  await submit(DEFAULTS);
+  await cluster.skip('1h');
+  const parked = await operator.read();
+  const context = {
+    state: cluster.node.replica!.admin.state,
+    timeMs: cluster.now().getTime(),
+    by: '',
+    reason: '',
+  };
+  const [atTarget, named] = [{}, { errorKind: 'no_receipt' }].map((filter) =>
+    planJob(parked, { action: 'retry', filter }, context),
+  );
+  expect(atTarget).toMatchObject({
+    after: { state: { branches: parked.state.branches } },
+    summary: expect.stringContaining('its call is parked') as string,
+  });
+  expect(named).toMatchObject({ warnings: [expect.stringContaining('a second time')] });
+});
+
+it('a rollback that is due does not count as a wait for the parked action', async () => {
+  const { cluster, submit, operator } = await start(({ pathname }) => ({
+    status: pathname === '/undo' ? 500 : 200,
+  }));
+  await submit(DEFAULTS, { compensate: 'http://mail/undo' });
+  await cluster.skip('1h');
+  await operator.repair('g', 'abort');
+  await cluster.skip('1h');
+  expect((await operator.read()).state).toMatchObject({ status: 'aborting', waitsFor: undefined });
 });
 
 it("NR2: a route's first receipt sends no parked call again", async () => {

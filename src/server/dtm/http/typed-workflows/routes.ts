@@ -20,8 +20,7 @@ import type { TransactionBodyReader } from '../transaction-body.ts';
 import { estimatedMemoryBytes } from '../transaction-text.ts';
 import { historyView, progressView, runView } from './workflow-view.ts';
 
-const SIGNAL_HAS_OWN_ROUTE =
-  'send a start with a signal to signalWithStartWorkflow, because an older node would drop the signal here';
+const SIGNAL_HAS_OWN_ROUTE = 'send a start with a signal to signalWithStartWorkflow';
 
 export function workflowRoutes(
   reader: TransactionBodyReader,
