@@ -65,12 +65,22 @@ func (c conn) Call(ctx context.Context, call core.Call) core.Response {
 	return response
 }
 
-// callBranch makes a try.
-func (c *Client) callBranch(ctx context.Context, call core.Call) ([]byte, error) {
+// tryEvidence is what the attempts of one try have shown.
+type tryEvidence struct {
+	// isUnsent says that the last attempt has provably not left this process.
+	isUnsent bool
+	// hasHandler says that an attempt has got a verdict, which only the handlers of Assent's SDKs send.
+	hasHandler bool
+}
+
+// callBranch makes one attempt of a try, and updates evidence.
+func (c *Client) callBranch(ctx context.Context, call core.Call, evidence *tryEvidence) ([]byte, error) {
 	limited, cancel := context.WithTimeout(ctx, c.options.CallTimeout)
 	defer cancel()
 	// A service with dtm's client registers its nested branches there.
 	answer, lost := c.call(limited, call, url.Values{"dtm": {c.endpoints[c.current.Load()]}}, 0)
+	evidence.isUnsent = lost != nil && lost.NotSent
+	evidence.hasHandler = evidence.hasHandler || lost == nil && core.DeniesSuccess(answer.verdict)
 	// Without the query and the user, which may be secrets.
 	shown := "the URL"
 	if u, ok := exchange.ParseURL(nil, call.URL); ok {
@@ -86,7 +96,7 @@ func (c *Client) callBranch(ctx context.Context, call core.Call) ([]byte, error)
 	if doubt := answer.doubtOfReceipt(call, result); doubt != "" {
 		err := fmt.Errorf("%w: %s %s", ErrOutcomeUnknown, shown, answered(answer.Response, doubt))
 		if answer.isBareSuccess(result) {
-			return nil, bareSuccess{err}
+			return nil, fmt.Errorf("%w. %s", err, core.NoReceiptFixes)
 		}
 		return nil, err
 	}
@@ -136,11 +146,6 @@ func (a *serviceAnswer) doubtOfReceipt(call core.Call, result core.Verdict) stri
 func (a *serviceAnswer) isBareSuccess(result core.Verdict) bool {
 	return result == core.Success && !core.IsReceipt(a.receipt)
 }
-
-// A bareSuccess is the error of a try that has got such a response.
-type bareSuccess struct{ error }
-
-func (b bareSuccess) Unwrap() error { return b.error }
 
 // call sends a request as the cluster would.
 func (c *Client) call(ctx context.Context, call core.Call, query url.Values, redirectsMax int) (*serviceAnswer, *exchange.Error) {

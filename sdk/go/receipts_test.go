@@ -57,8 +57,8 @@ func TestReceipts(t *testing.T) {
 	}{
 		"is sent once after a success without one": {200, assent.TCCBranch{}, false},
 		"is retried if it declares a barrier":      {200, assent.TCCBranch{UsesBarrier: true}, true},
-		"is retried after a refusal without one":   {409, assent.TCCBranch{}, true},
-		"is not retried with SendOnce":             {409, assent.TCCBranch{SendOnce: true}, false},
+		"is sent once after a refusal without one": {409, assent.TCCBranch{}, false},
+		"is not retried with SendOnce":             {409, assent.TCCBranch{UsesBarrier: true, SendOnce: true}, false},
 	} {
 		t.Run("a try "+name, func(t *testing.T) {
 			s := newService(t, map[string]http.HandlerFunc{"/try": once(c.status)})

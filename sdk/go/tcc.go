@@ -25,6 +25,7 @@ const (
 	tryBackoffMin = 100 * time.Millisecond
 	tryBackoffMax = 2 * time.Second
 
+	notRetried      = "The try is not retried, because its route has sent this client no receipt, so the service may execute every attempt. If the service has a barrier, declare that with UsesBarrier"
 	cancelledAdvice = `. A handler or a step goes on under a new gid with a counter, such as DeriveGID(ctx, "booking-2"), once Query shows that this TCC has failed with the outcome none. See "Go on after a cancelled TCC" in the guide`
 )
 
@@ -50,8 +51,8 @@ type TCCBranch struct {
 	// Payload goes to all three. A []byte is sent as it is, and anything else as JSON.
 	Payload any
 	// UsesBarrier declares that Try is safe to retry, as it is behind a barrier. It is then retried while its outcome
-	// is unknown, until shortly before the transaction's timeout. So is every try that needs a receipt, but after a success
-	// without one only if its route has sent this client a receipt before. Any other try is sent once.
+	// is unknown, until shortly before the transaction's timeout. So is a try that needs a receipt, but only if its
+	// route has sent this client a receipt, or if the request was never sent. Any other try is sent once.
 	UsesBarrier bool
 	// SendOnce turns those retries off.
 	SendOnce bool
@@ -176,21 +177,25 @@ func (t *TCC) try(ctx context.Context, number int, branch TCCBranch, reply any) 
 
 // registerAndCall registers the branch before each retry too, because that fails once the transaction is cancelled.
 func (t *TCC) registerAndCall(ctx context.Context, registration any, branch TCCBranch, call core.Call) ([]byte, error) {
-	isSafeToRetry := !branch.SendOnce && (branch.UsesBarrier || call.RequireReceipt)
+	wantsRetries := !branch.SendOnce && (branch.UsesBarrier || call.RequireReceipt)
+	var evidence tryEvidence
 	for backoff := tryBackoffMin; ; backoff = min(2*backoff, tryBackoffMax) {
 		if err := t.client.do(ctx, http.MethodPost, "registerBranch", registration); err != nil && backoff > tryBackoffMin {
 			return nil, afterEffect(err)
 		} else if err != nil || call.URL == "" {
 			return nil, err
 		}
-		body, err := t.client.callBranch(ctx, call)
+		body, err := t.client.callBranch(ctx, call, &evidence)
+		if !wantsRetries || !errors.Is(err, ErrOutcomeUnknown) || ctx.Err() != nil {
+			return body, err
+		}
 		// A service without a barrier would execute the retry too.
-		if errors.As(err, new(bareSuccess)) && !branch.UsesBarrier && !t.client.provenRoutes.has(call.URL) {
-			return nil, fmt.Errorf("%w. %s", err, core.NoReceiptFixes)
+		if !branch.UsesBarrier && !evidence.isUnsent && !evidence.hasHandler && !t.client.provenRoutes.has(call.URL) {
+			return nil, fmt.Errorf("%w. %s", err, notRetried)
 		}
 		pause := backoff/2 + rand.N(backoff/2)
-		if !isSafeToRetry || !errors.Is(err, ErrOutcomeUnknown) || ctx.Err() != nil || time.Until(t.retriesEnd) <= pause {
-			return body, err
+		if time.Until(t.retriesEnd) <= pause {
+			return nil, err
 		}
 		sleep(ctx, pause)
 	}

@@ -12,6 +12,7 @@ import { isSameRoute } from '../../shared/signature/token.ts';
 import { isReceipt } from '../barrier/evidence.ts';
 import { AttemptError } from '../coordinator/failover.ts';
 import type { GrpcCall, GrpcChannels, GrpcResponse } from '../coordinator/grpc-channels.ts';
+import { saysNotSent } from '../coordinator/grpc-status.ts';
 import { type HttpRequest, sendHttp } from '../coordinator/http-request.ts';
 import type { HttpResponse } from '../coordinator/http-response.ts';
 import { BranchError, CancelledError, FailureError, messageOf } from '../core/errors.ts';
@@ -49,6 +50,8 @@ export interface BranchCall {
    */
   readonly reading?: 'status' | 'status-and-text';
   readonly requireReceipt?: boolean | undefined;
+  /** Gets the header Assent-Verdict of the response. */
+  readonly onVerdict?: (verdict: string | undefined) => void;
 }
 
 /** A branch's successful response. */
@@ -89,8 +92,8 @@ export function branchUrl(call: BranchCall): string {
   return `${call.url}${call.url.includes('?') ? '&' : '?'}${query.toString()}`;
 }
 
-/** A success without the receipt that the call requires. */
-export class UnprovenSuccessError extends BranchError {}
+/** The request has provably not left this process. */
+export class UnsentCallError extends BranchError {}
 
 /** Without a required receipt, neither a success nor a refusal counts. Nor does a denied success. */
 function checkReceipt(
@@ -103,8 +106,13 @@ function checkReceipt(
     if (error === undefined && deniesSuccess(verdict))
       throw new BranchError(`${url} answered${DENIED_SUCCESS}`);
   } else if (error === undefined)
-    throw new UnprovenSuccessError(`${url} answered${NO_RECEIPT}. ${NO_RECEIPT_FIXES}`);
+    throw new BranchError(`${url} answered${NO_RECEIPT}. ${NO_RECEIPT_FIXES}`);
   else if (error instanceof FailureError) throw new BranchError(`${url} answered${NO_RECEIPT}`);
+}
+
+/** The status must be the channel's own, because a service can pass on that of its own call. */
+function isUnsent(response: GrpcResponse): boolean {
+  return response.kind === 'status' && response.isLocal === true && saysNotSent(response);
 }
 
 interface CallSecrets {
@@ -154,8 +162,8 @@ export class BranchCaller {
       if (call.signal?.aborted === true) {
         throw new CancelledError(`the call of ${call.url} was given up`, 'unknown', error);
       }
-      if (error instanceof AttemptError) throw new BranchError(messageOf(error), error);
-      throw error;
+      if (!(error instanceof AttemptError)) throw error;
+      throw new (error.outcome === 'none' ? UnsentCallError : BranchError)(messageOf(error), error);
     } finally {
       cancel();
       call.signal?.removeEventListener('abort', stop);
@@ -204,6 +212,11 @@ export class BranchCaller {
     });
   }
 
+  #noteEvidence(call: BranchCall, response: Pick<HttpResponse, 'receipt' | 'verdict'>): void {
+    if (isReceipt(response.receipt)) this.receiptRoutes.add(call.url);
+    call.onVerdict?.(response.verdict);
+  }
+
   async #callHttp(call: BranchCall): Promise<BranchReply> {
     const { method = 'POST', payload: body, headers, signal } = call;
     const response = await this.send({
@@ -216,7 +229,7 @@ export class BranchCaller {
     });
     const errorOf = call.reading === 'status' ? httpStepError : httpBranchError;
     const error = errorOf(response, call.url);
-    if (isReceipt(response.receipt)) this.receiptRoutes.add(call.url);
+    this.#noteEvidence(call, response);
     checkReceipt(call, response, error);
     if (error !== undefined) throw error;
     return new BranchReply(response.bytes);
@@ -239,7 +252,8 @@ export class BranchCaller {
     };
     const response = await (this.#targets?.sendGrpc(request, send) ?? send(request));
     const error = grpcBranchError(response);
-    if (isReceipt(response.receipt)) this.receiptRoutes.add(call.url);
+    if (isUnsent(response)) throw new UnsentCallError(messageOf(error));
+    this.#noteEvidence(call, response);
     checkReceipt(call, response, error);
     if (error !== undefined || response.kind !== 'ok')
       throw error ?? new BranchError('no response');

@@ -41,6 +41,8 @@ export type GrpcResponse =
       /** Assent's error code. dtm sends none. */
       readonly assentCode?: string | undefined;
       readonly subcode?: string | undefined;
+      /** Neither headers nor trailers have arrived, so the channel has made this status. */
+      readonly isLocal?: boolean;
       readonly outcome?: string | undefined;
       readonly receipt?: string | undefined;
       readonly verdict?: string | undefined;
@@ -195,12 +197,15 @@ function trailerOf(trailers: Metadata, name: string): string | undefined {
 function unary(client: Client, call: GrpcCall, metadata: Metadata): Promise<GrpcResponse> {
   const { method, message, signal } = call;
   return new Promise((resolve) => {
+    let hasHeaders = false;
     let receipt: string | undefined;
     let verdict: string | undefined;
     const done = (error: ServiceError | null, reply?: Uint8Array) => {
       signal?.removeEventListener('abort', cancel);
-      if (error !== null) resolve({ ...statusOf(error), receipt });
-      else {
+      if (error !== null) {
+        const isLocal = !hasHeaders && Object.keys(error.metadata.getMap()).length === 0;
+        resolve({ ...statusOf(error), receipt, verdict, isLocal });
+      } else {
         // The trailers follow the reply at once.
         running.once('status', ({ metadata: trailers }: { readonly metadata: Metadata }) => {
           const outcome = trailerOf(trailers, 'assent-outcome');
@@ -225,6 +230,7 @@ function unary(client: Client, call: GrpcCall, metadata: Metadata): Promise<Grpc
       done,
     );
     running.once('metadata', (headers: Metadata) => {
+      hasHeaders = true;
       receipt = trailerOf(headers, 'assent-barrier');
       verdict = trailerOf(headers, 'assent-verdict');
     });

@@ -39,7 +39,7 @@ import {
   topicMessage,
   transactionMessage,
 } from './grpc-messages.ts';
-import { GrpcStatus } from './grpc-status.ts';
+import { GrpcStatus, saysNotSent } from './grpc-status.ts';
 import { type HeaderSource, type Token, withToken } from './identity.ts';
 import {
   gidTakenIn,
@@ -67,9 +67,6 @@ const NO_EFFECT_STATUSES: ReadonlySet<number> = new Set([
 
 /** Error codes with an unknown outcome (docs/reference/errors.md). */
 const OUTCOME_UNKNOWN: ReadonlySet<string> = new Set(['OUTCOME_UNKNOWN', 'INTERNAL']);
-/** grpc-js's messages for a call that was never sent. */
-const NOT_SENT =
-  /No connection established|Name resolution failed|Channel closed before call started/;
 
 /** Error codes for a request that every node would reject. */
 const INVALID: ReadonlySet<string> = new Set(['INVALID_REQUEST', 'BODY_TOO_LARGE']);
@@ -86,7 +83,7 @@ type Refusal = Exclude<GrpcResponse, { readonly kind: 'ok' }>;
  */
 function outcomeOf({ code, details, assentCode }: Refusal, waitsForResult: boolean): Outcome {
   if (assentCode !== undefined) return OUTCOME_UNKNOWN.has(assentCode) ? 'unknown' : 'none';
-  if (code === GrpcStatus.unavailable && NOT_SENT.test(details)) return 'none';
+  if (saysNotSent({ code, details })) return 'none';
   return (NO_EFFECT_STATUSES.has(code) && !waitsForResult) || TOO_LONG.test(details)
     ? 'none'
     : 'unknown';

@@ -15,3 +15,11 @@ export const GrpcStatus = {
   unavailable: 14,
   unauthenticated: 16,
 } as const;
+
+/** grpc-js's messages for a call that was never sent. */
+const NOT_SENT =
+  /No connection established|Name resolution failed|Channel closed before call started/;
+
+export function saysNotSent(status: { readonly code: number; readonly details: string }): boolean {
+  return status.code === GrpcStatus.unavailable && NOT_SENT.test(status.details);
+}

@@ -3,7 +3,7 @@
 //
 // Source: docs/internals/protocol.md §10.4, §10.1, §5.2 (nested branches register under their parent's id).
 
-import type { BranchReply } from '../branches/branch-caller.ts';
+import type { BranchCall, BranchReply } from '../branches/branch-caller.ts';
 import type { BranchContext, Context, TransactionSpec } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import {
@@ -25,8 +25,8 @@ export interface TccBranch extends CallOptions {
   /**
    * The try uses a barrier, so it is safe to retry. It is then retried while its outcome is unknown,
    * within the transaction's timeout, even after a success without a receipt. By default, a try
-   * that needs a receipt is retried, but after such a success only if this client has seen a receipt
-   * from its route. Any other try is sent once.
+   * that needs a receipt is retried only if this client has seen a receipt from its route, or if
+   * the request was never sent. Any other try is sent once.
    */
   readonly barrier?: boolean;
   readonly payload?: Payload;
@@ -100,10 +100,16 @@ export class Tcc extends TwoPhase {
     const fields = { confirm: branch.confirm, cancel: branch.cancel };
     const { signal } = call;
     // A repeated registration changes nothing, but fails once the TCC is cancelled.
-    const attempt = async (): Promise<BranchReply> => {
+    const attempt = async (listener?: Pick<BranchCall, 'onVerdict'>): Promise<BranchReply> => {
       await coordinator.registerBranch({ ...call, fields }, { signal });
       if (branch.cancel === '') this.branches.withoutCancel?.add(call.branchId);
-      return await caller.call({ ...call, url: branch.try, op: 'try', dtm: coordinator.address });
+      return await caller.call({
+        ...call,
+        ...listener,
+        url: branch.try,
+        op: 'try',
+        dtm: coordinator.address,
+      });
     };
     if (flagOf(branch.barrier ?? call.requireReceipt, 'barrier') !== true) return await attempt();
     const hasBarrier = (): boolean => branch.barrier ?? caller.receiptRoutes.has(branch.try);

@@ -56,9 +56,17 @@ export const RETRY_BUGS: readonly Bug[] = [
   {
     what: 'a try is retried without a declaration',
     file: 'src/client/transactions/tcc-xa.ts',
-    from: "flagOf(branch.barrier ?? byDefault, 'barrier') !== true",
+    from: "flagOf(branch.barrier ?? call.requireReceipt, 'barrier') !== true",
     to: 'false',
     caughtBy: 'retries: a try that is not declared is sent once',
+    symptom: /the response to tcc/,
+  },
+  {
+    what: 'a try is retried at a route that has sent no receipt',
+    file: 'src/client/transactions/try-retries.ts',
+    from: 'let hasHandler = false;',
+    to: 'let hasHandler = true;',
+    caughtBy: 'receipts: a try at an unknown route is not retried after a 504',
     symptom: /the response to tcc/,
   },
   {

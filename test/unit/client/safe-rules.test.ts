@@ -31,7 +31,8 @@ class World {
     cluster.serve('http://bank', ({ url }) => {
       const { pathname } = new URL(url);
       const count = this.calls(pathname);
-      if (pathname.startsWith('/flaky') && count <= 2) return new Response('', { status: 503 });
+      if (pathname.startsWith('/flaky') && count <= 2)
+        return new Response('', { status: 503, headers: RECEIPT });
       const isBare = pathname.startsWith('/bare') || (pathname.startsWith('/late') && count === 1);
       return Response.json(
         {},

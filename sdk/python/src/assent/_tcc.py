@@ -32,10 +32,20 @@ _SUBMIT_MARGIN_MAX = 2.0
 _LOOK_SECONDS_MAX = 2.0
 _DENIALS = ("refusal", "ongoing", "error")
 _RECEIPT = re.compile(r"none|\d\d(\.\d\d){0,15}")
+_NOT_RETRIED = (
+    "The try is not retried, because its route has sent this client no receipt, so the service may"
+    " execute every attempt. If the service has a barrier, declare that with uses_barrier=True"
+)
 
 
-class _NoReceiptError(OutcomeUnknownError):
-    """A try has reported a success without the required receipt."""
+@dataclass
+class _Evidence:
+    """What the attempts of one try have shown."""
+
+    is_unsent: bool = False
+    """The last attempt has provably not left this process."""
+    has_handler: bool = False
+    """An attempt has got a verdict, which only the handlers of Assent's SDKs send."""
 
 
 @dataclass(frozen=True)
@@ -49,7 +59,12 @@ class Participants:
     receipt_routes: ReceiptRoutes = field(default_factory=ReceiptRoutes)
 
     async def call(
-        self, url: httpx.URL, ids: Mapping[str, str], headers: Mapping[str, str], body: bytes
+        self,
+        url: httpx.URL,
+        ids: Mapping[str, str],
+        headers: Mapping[str, str],
+        body: bytes,
+        evidence: _Evidence,
     ) -> str:
         query = urlencode(ids, quote_via=quote).encode()
         url = url.copy_with(
@@ -64,7 +79,10 @@ class Participants:
                 Exchange(url, headers, body, timeout=self.timeout, bytes_max=_RESPONSE_BYTES_MAX)
             )
         except LostError as lost:
+            evidence.is_unsent = not lost.may_have_arrived
             raise OutcomeUnknownError(f"{name} {lost}") from None
+        evidence.is_unsent = False
+        evidence.has_handler |= _denies_success(reply)
         if _has_receipt(reply):
             self.receipt_routes.add(url)
         if self.requires_receipt:
@@ -76,13 +94,17 @@ def _has_receipt(reply: Reply) -> bool:
     return bool(_RECEIPT.fullmatch(reply.headers.get("Assent-Barrier", "")))
 
 
+def _denies_success(reply: Reply) -> bool:
+    return reply.headers.get("Assent-Verdict") in _DENIALS
+
+
 def _check_receipt(name: str, reply: Reply) -> None:
     responded, text = f"{name} responded with {reply.status}", reply.text.strip()[:_SHOWN_MAX]
     is_success = reply.status == 200 and not re.search("FAILURE|ONGOING", reply.text)
     if not _has_receipt(reply):
-        kind = _NoReceiptError if is_success else OutcomeUnknownError
-        raise kind(f"{responded}, without the required receipt (the header Assent-Barrier): {text}")
-    if is_success and reply.headers.get("Assent-Verdict") in _DENIALS:
+        message = f"{responded}, without the required receipt (the header Assent-Barrier): {text}"
+        raise OutcomeUnknownError(f"{message}. {NO_RECEIPT_FIXES}" if is_success else message)
+    if is_success and _denies_success(reply):
         raise OutcomeUnknownError(
             f"{responded}, although its handler gave no success (the header Assent-Verdict)."
             f" A middleware or a gateway has changed the response: {text}"
@@ -142,8 +164,8 @@ class AsyncTcc:
         The payload goes to all three URLs. The response is validated as `returns`. It raises
         `RefusalError` if the service has refused. `uses_barrier` declares the try safe to retry: it
         is then retried while its outcome is unknown, until shortly before the TCC's timeout. A try
-        that needs a receipt is retried too. But if its route has never sent this client a receipt,
-        it fails at a success without one.
+        that needs a receipt is retried too, but only if its route has sent this client a receipt,
+        or if the request was never sent.
         """
         # Not a coroutine function, so that a try that is never awaited counts as failed.
         with self._lock:
@@ -175,19 +197,21 @@ class AsyncTcc:
     ) -> Any:
         await self._register(ids | branch)
         is_retried = participants.requires_receipt if uses_barrier is None else uses_barrier
-        backoff = _BACKOFF
+        backoff, evidence, body = _BACKOFF, _Evidence(), branch["data"].encode()
         while True:
             # A service with dtm's client registers nested branches at `dtm`.
             query = ids | {"op": "try", "dtm": self._cluster.endpoint}
             try:
-                text = await participants.call(url, query, self._headers, branch["data"].encode())
+                text = await participants.call(url, query, self._headers, body, evidence)
                 break
             except OutcomeUnknownError as error:
+                if not is_retried:
+                    raise
                 # A service that never sends receipts may execute every attempt.
-                is_safe = uses_barrier or participants.receipt_routes.has(url)
-                if isinstance(error, _NoReceiptError) and not is_safe:
-                    raise OutcomeUnknownError(f"{error.args[0]}. {NO_RECEIPT_FIXES}") from None
-                if not is_retried or not await self._await_retry(backoff):
+                is_safe = uses_barrier or evidence.is_unsent or evidence.has_handler
+                if not is_safe and not participants.receipt_routes.has(url):
+                    raise OutcomeUnknownError(f"{error.args[0]}. {_NOT_RETRIED}") from None
+                if not await self._await_retry(backoff):
                     raise
             await self._check_undecided(ids | branch)
             backoff = min(2 * backoff, _BACKOFF_MAX)

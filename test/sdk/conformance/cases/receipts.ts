@@ -3,9 +3,17 @@
 import { expect } from 'vitest';
 import type { Statement } from '../language.ts';
 import { type BranchIds, callBranch } from '../lib/branch-call.ts';
-import type { Reply } from '../lib/http.ts';
-import { bare, instruct, json, OK, REFUSE, UNAVAILABLE } from '../lib/participants.ts';
-import { type Cases, FAIL, type Stage, workflow } from '../lib/stage.ts';
+import { RESET, type Reply, refusingAddress } from '../lib/http.ts';
+import {
+  type Behaviour,
+  bare,
+  instruct,
+  json,
+  OK,
+  REFUSE,
+  UNAVAILABLE,
+} from '../lib/participants.ts';
+import { type Case, type Cases, FAIL, type Stage, workflow } from '../lib/stage.ts';
 import { LOSES_SUBMITS } from './on-commit.ts';
 
 /** What a gateway makes of an error. */
@@ -31,6 +39,30 @@ async function prepared(s: Stage): Promise<string> {
   await app.do('sendOnCommit', { id: s.gid, ...urls, argument: null });
   await s.node.skip(60_000);
   return (await s.services.called('check')).query['gid']!;
+}
+
+/** The service may have no barrier, and may have executed the try. */
+function triedOnce(response: Behaviour): Case {
+  return async (s) => {
+    s.services.on('try-room', response, OK);
+    const branches = [s.tccBranch('room')];
+    const { kind, message } = await (await s.app()).problem('tcc', { gid: s.gid, branches });
+    expect(kind).not.toBe('failure');
+    expect(message).toMatch(/not retried.*no receipt.*declare.*barrier/is);
+    expect(await s.end()).toBe('failed');
+    expect(s.services.trace).toEqual(['try-room', 'cancel-room']);
+  };
+}
+
+/** The first response shows that an SDK's handler serves the try. */
+function triedAgain(first: Behaviour): Case {
+  return async (s) => {
+    s.services.on('try-room', first, bare({ status: 504 }), RESET, DENIED, OK);
+    const branches = [s.tccBranch('room')];
+    await (await s.app()).do('tcc', { gid: s.gid, timeoutMs: 600_000, branches });
+    expect(await s.end()).toBe('succeed');
+    expect(s.services.counts('try-room', 'confirm-room')).toEqual([5, 1]);
+  };
 }
 
 export const VERDICTS: Cases = {
@@ -142,11 +174,35 @@ export const RECEIPTS: Cases = {
     expect(s.services.trace).toEqual(['try-room', 'cancel-room', 'cancel-room']);
   },
 
-  async 'a try that needs one is retried after an error'(s) {
-    s.services.on('try-room', bare(UNAVAILABLE), DENIED, OK);
-    await (await s.app()).do('tcc', { gid: s.gid, branches: [s.tccBranch('room')] });
+  'a try at an unknown route is not retried after a 504': triedOnce(bare({ status: 504 })),
+  'a try at an unknown route is not retried after a 425': triedOnce(bare({ status: 425 })),
+  'a try at an unknown route is not retried after a 409 without one': triedOnce(bare(REFUSE)),
+  'a try at an unknown route is not retried after a closed connection': triedOnce(RESET),
+
+  'a try is retried after an error that has one': triedAgain(UNAVAILABLE),
+  'a try is retried after a 425 that has one': triedAgain({ status: 425 }),
+  "a try is retried after an error that has only a handler's verdict": triedAgain(
+    bare({ ...DENIED, status: 500 }),
+  ),
+
+  async "a try is retried after an error and a 425 of the SDK's handler"(s) {
+    const app = await s.app();
+    s.services.on('handler', instruct({ throw: 'x' }), instruct({ ongoing: 'soon' }), OK);
+    const branches = [{ ...s.tccBranch('room'), try: app.url('plain') }];
+    await app.do('tcc', { gid: s.gid, timeoutMs: 600_000, branches });
     expect(await s.end()).toBe('succeed');
-    expect(s.services.counts('try-room', 'confirm-room')).toEqual([3, 1]);
+    expect(s.services.counts('handler', 'confirm-room')).toEqual([3, 1]);
+  },
+
+  async 'a try at an unknown route is retried while its connection is refused'(s) {
+    const app = await s.app();
+    const branches = [{ ...s.tccBranch('room'), try: `${await refusingAddress()}/try-room` }];
+    const startMs = performance.now();
+    const { message } = await app.problem('tcc', { gid: s.gid, timeoutMs: 3_000, branches });
+    expect(message).not.toMatch(/not retried/);
+    // No pause is long enough to end the retries earlier.
+    expect(performance.now() - startMs).toBeGreaterThan(700);
+    expect(await s.end()).toBe('failed');
   },
 
   async 'a try is retried through stray 200s once its route has sent one'(s) {

@@ -35,7 +35,7 @@ function lateSaga(ops: readonly string[], dialect?: Dialect): Case {
   };
 }
 
-/** A try that needs a receipt is retried even without the declaration. */
+/** A try that needs a receipt can be retried even without the declaration. */
 function declared(s: Stage) {
   return {
     gid: s.gid,

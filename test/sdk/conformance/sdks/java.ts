@@ -93,10 +93,10 @@ const BUGS: readonly Bug[] = [
   {
     what: 'a try is repeated at a service that never sends receipts',
     file: `${MAIN}/Tcc.java`,
-    from: 'isUnproven.set(true)',
-    to: 'isUnproven.set(false)',
-    caughtBy: 'receipts: a service that never sends one executes a try once',
-    symptom: /to match \/Assent-Barrier/,
+    from: 'if (mayExecuteAgain.getAsBoolean()) {',
+    to: 'if (false) {',
+    caughtBy: 'receipts: a try at an unknown route is not retried after a 504',
+    symptom: /the response to tcc/,
   },
   {
     what: 'a TCC is confirmed although a try has failed',

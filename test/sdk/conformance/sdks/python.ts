@@ -55,10 +55,10 @@ const BUGS: readonly Bug[] = [
   {
     what: 'a try is repeated at a service that never sends receipts',
     file: `${SOURCE}/assent/_tcc.py`,
-    from: 'and not is_safe:',
-    to: 'and False:',
-    caughtBy: 'receipts: a service that never sends one executes a try once',
-    symptom: /to match \/Assent-Barrier/,
+    from: 'if not is_safe and not',
+    to: 'if False and not',
+    caughtBy: 'receipts: a try at an unknown route is not retried after a 504',
+    symptom: /the response to tcc/,
   },
   {
     what: 'a TCC is confirmed although a try has failed',

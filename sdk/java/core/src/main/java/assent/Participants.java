@@ -5,6 +5,7 @@ import assent.internal.Checks;
 import assent.internal.Deadline;
 import assent.internal.Http;
 import assent.internal.Json;
+import assent.internal.Receipts;
 import assent.signature.Signer;
 import java.net.URI;
 import java.net.http.HttpRequest;
@@ -32,7 +33,7 @@ final class Participants {
 
   /**
    * Returns the response's body. A service with dtm's client registers nested branches at {@code
-   * endpoint}. {@code onUnproven} runs for a success without the required receipt.
+   * endpoint}. It updates {@code evidence}.
    */
   String callTry(
       URI url,
@@ -42,7 +43,7 @@ final class Participants {
       Map<String, String> headers,
       String endpoint,
       boolean requiresReceipt,
-      Runnable onUnproven,
+      TryEvidence evidence,
       Duration timeoutMax) {
     String query =
         "branch_id="
@@ -73,14 +74,17 @@ final class Participants {
     try {
       HttpResponse<String> response =
           http.send("try", request, Deadline.min(timeout, timeoutMax), RESPONSE_BYTES_MAX);
+      evidence.isUnsent = false;
+      evidence.hasHandler |= deniesSuccess(response);
       if (hasReceipt(response)) {
         receiptRoutes.add(url);
       }
       if (requiresReceipt) {
-        checkReceipt(name, response, onUnproven);
+        checkReceipt(name, response);
       }
       return judge(name, response);
     } catch (Http.Lost e) {
+      evidence.isUnsent = !e.mayHaveArrived();
       throw new OutcomeUnknownException(name + " " + e.getMessage(), null);
     }
   }
@@ -89,19 +93,21 @@ final class Participants {
     return String.join(",", response.headers().allValues(Response.RECEIPT)).matches(RECEIPT);
   }
 
-  private static void checkReceipt(
-      String name, HttpResponse<String> response, Runnable onUnproven) {
+  private static boolean deniesSuccess(HttpResponse<String> response) {
+    String verdict = String.join(",", response.headers().allValues(Response.VERDICT));
+    return verdict.matches("refusal|ongoing|error");
+  }
+
+  private static void checkReceipt(String name, HttpResponse<String> response) {
     String responded = name + " responded with " + response.statusCode();
     boolean isSuccess =
         response.statusCode() == 200 && !response.body().matches("(?s).*(FAILURE|ONGOING).*");
     if (!hasReceipt(response)) {
-      if (isSuccess) {
-        onUnproven.run();
-      }
-      throw new OutcomeUnknownException(responded + ", but without a handler's receipt", null);
+      String message = responded + ", but without a handler's receipt";
+      throw new OutcomeUnknownException(
+          isSuccess ? message + ". " + Receipts.FIXES : message, null);
     }
-    String verdict = String.join(",", response.headers().allValues(Response.VERDICT));
-    if (isSuccess && verdict.matches("refusal|ongoing|error")) {
+    if (isSuccess && deniesSuccess(response)) {
       throw new OutcomeUnknownException(
           responded
               + ", although its handler gave no success (the header Assent-Verdict). A filter or a"

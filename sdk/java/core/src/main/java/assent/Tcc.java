@@ -11,7 +11,6 @@ import java.time.Duration;
 import java.util.Locale;
 import java.util.Optional;
 import java.util.concurrent.ThreadLocalRandom;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 
@@ -20,6 +19,11 @@ public final class Tcc extends TransactionBuilder<Tcc> {
   static final String ADVICE_AFTER_CANCEL =
       ". This TCC is certainly cancelled. To go on, run it under a new gid that is derived from an"
           + " attempt counter, as in call.deriveGid(\"booking-\" + attempt)";
+
+  private static final String NOT_RETRIED =
+      ". The try is not retried, because its route has sent this client no receipt, so the service"
+          + " may execute every attempt. If the service has a barrier, declare that with"
+          + " usesBarrier()";
 
   private static final int BRANCHES_MAX = 99;
 
@@ -111,8 +115,8 @@ public final class Tcc extends TransactionBuilder<Tcc> {
 
     /**
      * Registers a branch, so that it can be cancelled, and calls its try. A try that needs a
-     * receipt is retried as by {@link #call(RetriedBranch)}. But if its route has never sent this
-     * client a receipt, it fails at a success without one.
+     * receipt is retried as by {@link #call(RetriedBranch)}, but only if its route has sent this
+     * client a receipt, or if the request was never sent.
      *
      * @throws RefusalException if the service has refused
      */
@@ -161,7 +165,7 @@ public final class Tcc extends TransactionBuilder<Tcc> {
       }
       boolean needsReceipt =
           options.has(RECEIPT) && !Receipts.isListed(client.withoutReceipts, branch.tryUrl());
-      AtomicBoolean isUnproven = new AtomicBoolean();
+      TryEvidence evidence = new TryEvidence();
       Function<Duration, String> send =
           timeout ->
               client.participants.callTry(
@@ -172,11 +176,15 @@ public final class Tcc extends TransactionBuilder<Tcc> {
                   headers,
                   client.cluster.currentEndpoint(),
                   needsReceipt,
-                  () -> isUnproven.set(true),
+                  evidence,
                   timeout);
       // A service that never sends receipts may have no barrier, and so execute every attempt.
       BooleanSupplier mayExecuteAgain =
-          () -> isUnproven.get() && !usesBarrier && !client.participants.receiptRoutes.has(url);
+          () ->
+              !usesBarrier
+                  && !evidence.isUnsent
+                  && !evidence.hasHandler
+                  && !client.participants.receiptRoutes.has(url);
       String response =
           usesBarrier || retriesTries && needsReceipt
               ? retry(send, mayExecuteAgain)
@@ -194,7 +202,7 @@ public final class Tcc extends TransactionBuilder<Tcc> {
           return send.apply(timeout);
         } catch (OutcomeUnknownException e) {
           if (mayExecuteAgain.getAsBoolean()) {
-            throw new OutcomeUnknownException(e.getMessage() + ". " + Receipts.FIXES, null);
+            throw new OutcomeUnknownException(e.getMessage() + NOT_RETRIED, null);
           }
           long pause = backoff / 2 + ThreadLocalRandom.current().nextLong(backoff / 2 + 1);
           if (!retriesEnd.pause(pause) || !mayStillCommit()) {
