@@ -179,7 +179,7 @@ async function loadLibrary(): Promise<GrpcLibrary> {
   }
 }
 
-function statusOf({ code, details, metadata }: ServiceError): GrpcResponse {
+function statusOf({ code, details, metadata }: ServiceError): GrpcResponse & { kind: 'status' } {
   return {
     kind: 'status',
     code,

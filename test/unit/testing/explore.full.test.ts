@@ -58,15 +58,19 @@ const saga =
       .add({ action: ADD, compensate: UNDO, payload: 10 })
       .submit();
 
+const tcc =
+  (options: { readonly barrier?: boolean } = {}): Transaction =>
+  ({ client }) =>
+    client.tcc(async (tries) => {
+      const branch = { try: ADD, confirm: 'http://bank/confirm', cancel: UNDO, ...options };
+      for (const payload of [1, 10]) await tries.callBranch({ ...branch, payload });
+    });
+
 /** Each adds 11, or nothing. */
 const TRANSACTIONS = {
   saga: saga(false),
   'concurrent saga': saga(true),
-  tcc: ({ client }) =>
-    client.tcc(async (tcc) => {
-      for (const payload of [1, 10])
-        await tcc.callBranch({ try: ADD, confirm: 'http://bank/confirm', cancel: UNDO, payload });
-    }),
+  tcc: tcc(),
   message: async ({ client }, bank) => {
     const message = client.msg().add({ action: ADD, payload: 10 });
     await message.prepare('http://bank/check');
@@ -186,7 +190,8 @@ describe('the failures', () => {
     let tries: readonly string[] = [];
     const setup = (cluster: TestCluster) => ({ ...bankOn(cluster), cluster });
     await explore({
-      ...scenario(TRANSACTIONS.tcc, { depth: 1 }),
+      // The client retries none of these tries, so any repeat would be the explorer's.
+      ...scenario(tcc({ barrier: false }), { depth: 1 }),
       setup,
       invariant({ cluster }: ReturnType<typeof setup>) {
         tries = cluster.calls.filter(({ op }) => op === 'try').map(({ branchId }) => branchId);
