@@ -6,7 +6,6 @@ import (
 	"container/list"
 	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"unicode/utf8"
 )
@@ -30,8 +29,8 @@ func checkPrefixes(prefixes []string) error {
 	return nil
 }
 
-// A routeSet keeps the provenRoutesMax routes that were used last. A route is a URL without its query. The zero value is
-// empty.
+// A routeSet keeps the provenRoutesMax routes that were used last. A route is a URL with its query, which may choose the
+// service. The zero value is empty.
 type routeSet struct {
 	mu      sync.Mutex
 	byRoute map[string]*list.Element
@@ -39,21 +38,15 @@ type routeSet struct {
 	order list.List
 }
 
-func routeOf(address string) string {
-	route, _, _ := strings.Cut(address, "?")
-	return route
-}
-
-func (s *routeSet) has(address string) bool {
+func (s *routeSet) has(route string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.touch(routeOf(address))
+	return s.touch(route)
 }
 
-func (s *routeSet) add(address string) {
+func (s *routeSet) add(route string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	route := routeOf(address)
 	if s.touch(route) {
 		return
 	}

@@ -72,10 +72,10 @@ def test_the_argument_defaults_selects_nothing():
 def test_the_routes_that_were_used_last_are_known_to_send_receipts():
     routes = ReceiptRoutes()
     for at in range(ROUTES_MAX + 1):
-        routes.add(httpx.URL(f"http://bank/{at}?account=1"))
-        assert routes.has(httpx.URL("http://bank/0?account=2"))
-    urls = ("http://bank/1", "http://bank/2", "http://bank:81/2")
-    assert [routes.has(httpx.URL(url)) for url in urls] == [False, True, False]
+        routes.add(httpx.URL(f"http://bank/{at}"))
+        assert routes.has(httpx.URL("http://bank/0"))
+    urls = ("http://bank/1", "http://bank/2", "http://bank:81/2", "http://bank/2?service=other")
+    assert [routes.has(httpx.URL(url)) for url in urls] == [False, True, False, False]
 
 
 @pytest.mark.parametrize("option", ["try_cancel", "cancel", None])

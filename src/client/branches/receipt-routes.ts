@@ -3,25 +3,20 @@
 
 const ROUTES_MAX = 1_024;
 
-/** Keeps the routes that were used last. A route is a URL without its query. */
+/** Keeps the routes that were used last. A route is a URL with its query, which may choose the service. */
 export class ReceiptRoutes {
   readonly #routes = new Set<string>();
 
   add(url: string): void {
-    const route = routeOf(url);
-    this.#routes.delete(route);
-    this.#routes.add(route);
+    this.#routes.delete(url);
+    this.#routes.add(url);
     const [oldest = ''] = this.#routes;
     if (this.#routes.size > ROUTES_MAX) this.#routes.delete(oldest);
   }
 
   has(url: string): boolean {
-    const isKnown = this.#routes.has(routeOf(url));
+    const isKnown = this.#routes.has(url);
     if (isKnown) this.add(url);
     return isKnown;
   }
-}
-
-function routeOf(url: string): string {
-  return url.replace(/\?.*/s, '');
 }

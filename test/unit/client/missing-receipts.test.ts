@@ -71,8 +71,9 @@ describe('a try', () => {
 
   it('is retried by a client that has seen a receipt from its route, and by no other', async () => {
     const at = await bank(0);
-    await at.tcc({ try: `${PAY}?shop=1` });
+    await at.tcc();
     at.gateway.bareCount = 5;
+    await expect(at.tcc({ try: `${PAY}?service=other` })).rejects.toThrow('withoutReceipts');
     await expect(at.tcc({}, at.cluster.newClient())).rejects.toThrow('withoutReceipts');
     await at.tcc();
     expect(at.payments()).toBe(7);

@@ -54,24 +54,18 @@ class ReceiptRoutes:
         self._routes: OrderedDict[httpx.URL, None] = OrderedDict()
         self._lock = threading.Lock()
 
-    def add(self, url: httpx.URL) -> None:
-        route = _route_of(url)
+    def add(self, route: httpx.URL) -> None:
         with self._lock:
             self._routes[route] = None
             self._routes.move_to_end(route)
             if len(self._routes) > ROUTES_MAX:
                 self._routes.popitem(last=False)
 
-    def has(self, url: httpx.URL) -> bool:
-        route = _route_of(url)
+    def has(self, route: httpx.URL) -> bool:
         with self._lock:
             if is_known := route in self._routes:
                 self._routes.move_to_end(route)
         return is_known
-
-
-def _route_of(url: httpx.URL) -> httpx.URL:
-    return url.copy_with(raw_path=url.raw_path.partition(b"?")[0], fragment=None)
 
 
 def covers(prefix: str, url: str) -> bool:

@@ -66,6 +66,7 @@ class Participants:
         body: bytes,
         evidence: _Evidence,
     ) -> str:
+        route = url
         query = urlencode(ids, quote_via=quote).encode()
         url = url.copy_with(
             path=url.raw_path.partition(b"?")[0].decode(),
@@ -84,7 +85,7 @@ class Participants:
         evidence.is_unsent = False
         evidence.has_handler |= _denies_success(reply)
         if _has_receipt(reply):
-            self.receipt_routes.add(url)
+            self.receipt_routes.add(route)
         if self.requires_receipt:
             _check_receipt(name, reply)
         return _judge(name, reply)

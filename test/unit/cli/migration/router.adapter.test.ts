@@ -33,6 +33,7 @@ async function start(phase: Phase, reached: Phase) {
   const cluster = {
     call: async (name: string, input: Migration['router']) => {
       if (name === 'POST /v1/migration/router') Object.assign(migration, { router: input });
+      if (name === 'POST /v1/migration/id') Object.assign(migration, input);
       if (name === 'GET /v1/migration') seen.polls += 1;
       return { ...migration };
     },

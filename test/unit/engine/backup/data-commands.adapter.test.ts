@@ -134,7 +134,8 @@ describe('making a new cluster', HANGS, () => {
 
   it('names the first uncertain gids, and says that the way back to an older release ends', async () => {
     const uncertainGids = Array.from({ length: 23 }, (_, at) => `g${at}`);
-    const survivor = { ...SOURCE, storedIndex: 1, uncertainGids, problems: [] };
+    const meta = { ...SOURCE.meta, configuration: { ...SOURCE.meta.configuration, version: 19 } };
+    const survivor = { ...SOURCE, meta, storedIndex: 1, uncertainGids, problems: [] };
     const text = lossLines(survivor, await countRecords(SOURCE)).join('\n');
     expect(text).toMatch(/"g19"\s+and 3 more/);
     expect(text).toContain('The way back');

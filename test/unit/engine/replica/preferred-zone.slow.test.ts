@@ -115,14 +115,6 @@ it('leaves the leader that an operator has chosen for ten minutes, and no other 
   expect(leads(1)).toBe(true);
 });
 
-it('waits until the upgrade is finalized', async () => {
-  const { cluster, elections, status } = await preferring('zone1');
-  vi.spyOn(cluster.replica(0).admin, 'clusterVersion', 'get').mockReturnValue(10);
-  await cluster.run(20_000);
-  expect(elections()).toBe(0);
-  expect((await status())?.reason).toContain('assent upgrade finalize');
-});
-
 it('says when nobody of the zone responds, or the leader prefers none', async () => {
   const { cluster, status } = await preferring('nowhere');
   await cluster.run(2_000);

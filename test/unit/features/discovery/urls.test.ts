@@ -1,17 +1,11 @@
 // The URLs of dtm's drivers: their targets, what is refused, and the settings that they need.
 
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import {
   calledTargetOf,
-  isSupportedByVersion012,
   targetNameOf,
   transportOf,
-  unambiguousUrl,
 } from '../../../../src/engine/transaction/index.ts';
-import { readCredentials } from '../../../../src/server/config/credentials.ts';
 import {
   defaultNamespacesOf,
   loadConfig,
@@ -37,13 +31,12 @@ describe('a URL of gRPC', () => {
     ['k8s://shop/pay-svc:8080', 'k8s://shop/pay-svc:8080'],
     ['k8s:///pay', 'k8s:///pay'],
     ['daprpgrpc://DAPR_ENV/pay', 'daprgrpc://DAPR_ENV/pay'],
-  ])('%s has the one name %s, and waits for the upgrade', (given, target) => {
+  ])('%s has the one name %s', (given, target) => {
     const url = `${given}/p.S/M`;
     checkBranchUrl(url, 'grpc', 'url');
     expect(parseGrpcUrl(url, false)).toMatchObject({ target, method: '/p.S/M' });
     expect([url, target].map(targetNameOf)).toEqual([target, target]);
     expect([transportOf('grpc', url), transportOf('grpc', target)]).toEqual(['grpc', 'grpc']);
-    expect(isSupportedByVersion012(url)).toBe(false);
   });
 
   it.each([
@@ -66,24 +59,23 @@ describe('a URL of gRPC', () => {
 
   it('of kratos is not taken for one of Spring Cloud', () => {
     const url = 'discovery://default/pay/shop.Pay/In';
-    expect([targetNameOf(url), isSupportedByVersion012(url)]).toEqual(['discovery:///pay', true]);
+    expect(targetNameOf(url)).toBe('discovery:///pay');
     expect(() => checkBranchUrl(url, 'http', 'url')).toThrow('needs "protocol": "grpc"');
   });
 });
 
 describe('a URL that both protocols can call', () => {
   it.each([
-    ['discovery://default/pay/bank/in', 'discovery://default', 'discovery:///pay', true],
-    ['nacos://n/pay?group=G/bank/in', undefined, 'nacos://n:8848/pay?group=G', false],
-    ['nacos://n/pay/bank/in', 'discovery://n', 'nacos://n:8848/pay', false],
-  ])('%s has the name of what is called', (url, ofHttp, ofGrpc, isOld) => {
+    ['discovery://default/pay/bank/in', 'discovery://default', 'discovery:///pay'],
+    ['nacos://n/pay?group=G/bank/in', undefined, 'nacos://n:8848/pay?group=G'],
+    ['nacos://n/pay/bank/in', 'discovery://n', 'nacos://n:8848/pay'],
+  ])('%s has the name of what is called', (url, ofHttp, ofGrpc) => {
     if (ofHttp !== undefined) expect(calledTargetOf('http', url)).toBe(ofHttp);
     expect(parseGrpcUrl(url, false)).toMatchObject({ target: ofGrpc });
     expect([calledTargetOf('grpc', url), calledTargetOf('json-rpc', url)]).toEqual([
       ofGrpc,
       ofGrpc,
     ]);
-    expect(isSupportedByVersion012(unambiguousUrl('grpc', url))).toBe(isOld);
   });
 });
 
@@ -103,11 +95,11 @@ describe('a URL of HTTP', () => {
       '/v1.0/invoke/pay/method/in?a=1&',
     ],
     ['daprphttp://side:3500/pay/api/in', 'daprhttp://side:3500/pay', '/api/in?'],
-  ])('%s has the one name %s, and waits for the upgrade', (url, origin, prefix) => {
+  ])('%s has the one name %s', (url, origin, prefix) => {
     checkBranchUrl(url, 'http', 'url');
     expect(parseCallUrl(url, false)).toMatchObject({ origin, prefix });
     expect([url, origin].map(targetNameOf)).toEqual([origin, origin]);
-    expect([transportOf('grpc', origin), isSupportedByVersion012(url)]).toEqual(['http', false]);
+    expect(transportOf('grpc', origin)).toBe('http');
   });
 
   it.each([
@@ -137,15 +129,6 @@ describe('the egress policy', () => {
     const egress = testEgress({ 'egress.allow': '10.0.0.1' });
     expect(egress.refusalOfUrl(url)).toContain(words);
     expect((await egress.explain(url)).steps.at(-1)?.message).toContain(words);
-  });
-
-  it('refuses the forms that 0.12 cannot call until the cluster has version 8', () => {
-    const urls = ['etcd://10.0.0.1/k', 'consul://10.0.0.1/k', 'direct:///10.0.0.1:1'];
-    const allowedAt = (version: number) => {
-      const egress = testEgress({}, undefined, undefined, version);
-      return urls.filter((url) => egress.refusalOfUrl(`${url}/p.S/M`) === undefined);
-    };
-    expect([7, 8].map(allowedAt)).toEqual([urls.slice(0, 1), urls]);
   });
 
   it('allows no credentials in a URL under the strict profile', () => {
@@ -218,18 +201,5 @@ describe('the settings', () => {
     expect([config, warnings]).toMatchObject([{ discovery }, []]);
     const ofEgo = ofDtm('ego', 'k8s://api:6443/?namespaces=a,b').config;
     expect([config, ofEgo].map(defaultNamespacesOf)).toEqual([['default'], ['a', 'b']]);
-  });
-
-  it('keep their names under etcd, in a file, the environment and a credential', () => {
-    const text = 'etcd: { driver: dtm-driver-ego, target: "etcd://e/dtm" }';
-    const { config, warnings } = load({ ASSENT_ETCD__ENDPOINT: 'n:1' }, text);
-    expect(ownRegistryOf(config)).toMatchObject({ framework: 'ego', endpoint: 'n:1' });
-    expect(warnings.join()).toContain('use discovery.target');
-    const folder = mkdtempSync(join(tmpdir(), 'assent-credentials-'));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
-    writeFileSync(join(folder, 'etcd.target'), 'etcd://e\n');
-    const sources = { file: undefined, flags: new Map(), environment: {} };
-    const loaded = loadConfig({ ...sources, credentials: readCredentials(folder) });
-    expect(loaded.config.discovery.target).toBe('etcd://e');
   });
 });

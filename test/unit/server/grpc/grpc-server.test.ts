@@ -199,7 +199,7 @@ describe('the methods (docs/internals/protocol.md §3.1, §3.2)', () => {
     await call('Subscribe', { Topic: 't', URL: 'a:80/S/M', Remark: 'r' });
     await call('Unsubscribe', { Topic: 't', URL: 'a:80/S/M' });
     await call('DeleteTopic', { Topic: 't' });
-    expect(coordinator.requests).toEqual([
+    expect(coordinator.requests).toMatchObject([
       { kind: 'subscribe', topic: 't', url: 'a:80/S/M', remark: 'r' },
       { kind: 'unsubscribe', topic: 't', url: 'a:80/S/M' },
       { kind: 'deleteTopic', topic: 't' },

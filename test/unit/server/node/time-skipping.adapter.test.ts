@@ -93,7 +93,8 @@ describe('a skip', () => {
     const { client, skip, ask } = await start();
     const calls: { end(): void }[] = [];
     const url = await serve((_request, response) => {
-      const end = () => response.writeHead(calls.length < 12 ? 503 : 200).end('{}');
+      const end = () =>
+        response.writeHead(calls.length < 12 ? 503 : 200, { 'Assent-Barrier': '01' }).end('{}');
       if (calls.push({ end }) > 1) end();
     });
     await client.saga({ gid: 'saga-1' }).add({ action: url, compensate: url, payload: 1 }).submit();

@@ -99,7 +99,11 @@ describe('docs/workflow-protocol.md', () => {
     );
     const vectors = Array.from(rows, ([, given = '', result]) => ({ given, result }));
     const workflow = createWorkflow({ name: 'order', run: () => Promise.resolve() });
-    const call = { url: 'http://shop/charge?token=1', payload: { amount: 30 } };
+    const call = {
+      url: 'http://shop/charge?token=1',
+      payload: { amount: 30 },
+      compensate: false,
+    } as const;
     const clock = new ReplayClock(new Journal(), Date.now);
     clock.noteDelivered('charge');
     expect(vectors.map(({ result }) => result)).toEqual([

@@ -5,8 +5,8 @@ import java.util.LinkedHashSet;
 import java.util.Set;
 
 /**
- * The routes that have sent this client a receipt. A route is a URL without its query. The routes
- * that were used last are kept. It is thread-safe.
+ * The routes that have sent this client a receipt. A route is a URL with its query, which may
+ * choose the service. The routes that were used last are kept. It is thread-safe.
  */
 final class ReceiptRoutes {
   static final int ROUTES_MAX = 1_024;
@@ -15,7 +15,7 @@ final class ReceiptRoutes {
   private final Set<String> routes = new LinkedHashSet<>();
 
   synchronized void add(URI url) {
-    String route = routeOf(url);
+    String route = url.toString();
     routes.remove(route);
     routes.add(route);
     if (routes.size() > ROUTES_MAX) {
@@ -24,11 +24,7 @@ final class ReceiptRoutes {
   }
 
   synchronized boolean has(URI url) {
-    String route = routeOf(url);
+    String route = url.toString();
     return routes.remove(route) && routes.add(route);
-  }
-
-  private static String routeOf(URI url) {
-    return url.getScheme() + "://" + url.getRawAuthority() + url.getRawPath();
   }
 }

@@ -168,12 +168,13 @@ class ResponsesTest {
   void theRoutesThatWereUsedLastAreKnownToSendReceipts() {
     ReceiptRoutes routes = new ReceiptRoutes();
     for (int at = 0; at <= ReceiptRoutes.ROUTES_MAX; at++) {
-      routes.add(URI.create("http://bank/" + at + "?account=1"));
-      assertTrue(routes.has(URI.create("http://bank/0?account=2")));
+      routes.add(URI.create("http://bank/" + at));
+      assertTrue(routes.has(URI.create("http://bank/0")));
     }
     assertFalse(routes.has(URI.create("http://bank/1")));
     assertTrue(routes.has(URI.create("http://bank/2")));
     assertFalse(routes.has(URI.create("http://bank:81/2")));
+    assertFalse(routes.has(URI.create("http://bank/2?service=other")));
   }
 
   @ParameterizedTest
