@@ -80,6 +80,14 @@ it('CK1, CK2: only the holder is called, and another key is not delayed', () => 
   expect([replica.order(), replica.calls('b'), replica.calls('c')]).toEqual(['b c', [1], []]);
 });
 
+it('a transaction waits for its turn until it holds the key, also if its timeout is due before', () => {
+  const replica = withSagas('a');
+  replica.submit(sagaInput('b', 1, { options: { ...withKey().options, timeoutToFailS: 60 } }));
+  expect(replica.get('b').state).toMatchObject({ dueMs: replica.nowMs + 60_000, waitsFor: 'turn' });
+  replica.succeed('a');
+  expect(replica.get('b').state.waitsFor).toBeUndefined();
+});
+
 it('CK2: keeps the order through any cancellations, and leaves no record', () => {
   const [replica, random] = [new Keys(), new Prng('keys')];
   let expected: string[] = [];

@@ -172,13 +172,15 @@ it('NR1: a bulk retry sends a parked call only if its filter names that error, a
     by: '',
     reason: '',
   };
-  const [atTarget, named] = [{}, { errorKind: 'no_receipt' }].map((filter) =>
+  const filters = [{}, { errorKind: 'outcome_unknown' }, { errorKind: 'no_receipt' }];
+  const [atTarget, other, named] = filters.map((filter) =>
     planJob(parked, { action: 'retry', filter }, context),
   );
   expect(atTarget).toMatchObject({
     after: { state: { branches: parked.state.branches } },
     summary: expect.stringContaining('its call is parked') as string,
   });
+  expect(other).toEqual(atTarget);
   expect(named).toMatchObject({ warnings: [expect.stringContaining('a second time')] });
 });
 

@@ -114,6 +114,7 @@ export class Replica {
   nowMs = START_MS;
   seq = 0;
   clusterVersion = CLUSTER_VERSION_MAX;
+  isOutdated = false;
   clocks: {
     readonly behindMs?: number;
     readonly aheadOfWallMs?: number;
@@ -130,7 +131,12 @@ export class Replica {
     const decoded = commands.map((command) => decodeCommand(encodeCommand(command)));
     const entry = { index: this.index, term: this.term, timeMs: this.nowMs, commands: decoded };
     const applied = this.machine.execute(
-      { ...entry, ...this.clocks, clusterVersion: this.clusterVersion },
+      {
+        ...entry,
+        ...this.clocks,
+        clusterVersion: this.clusterVersion,
+        isOutdated: this.isOutdated,
+      },
       this.state,
     );
     checkRecords(applied);

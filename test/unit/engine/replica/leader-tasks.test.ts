@@ -22,8 +22,14 @@ function setUp() {
       world.watchCount -= 1;
     };
   };
-  const deps = { admin: { watch }, isQuarantined: () => world.isQuarantined };
-  return { events, world, tasks: new LeaderTasks([task('a'), task('b', true)], deps as never) };
+  const admin = { watch, isOutdated: false };
+  const deps = { admin, isQuarantined: () => world.isQuarantined };
+  return {
+    admin,
+    events,
+    world,
+    tasks: new LeaderTasks([task('a'), task('b', true)], deps as never),
+  };
 }
 
 it('LT1, LT3: tasks run in their order, for one term, and their watches end with it', () => {
@@ -47,6 +53,16 @@ it('LT2: a quarantine holds back the tasks that do not ask to run in it, until i
   tasks.startWaiting();
   tasks.startWaiting();
   expect(events).toEqual(['b starts 3', 'a starts 3']);
+});
+
+it('an outdated cluster starts no task until its upgrade is finalized', () => {
+  const { admin, events, tasks } = setUp();
+  admin.isOutdated = true;
+  tasks.lead(3);
+  expect(events).toEqual([]);
+  admin.isOutdated = false;
+  tasks.startWaiting();
+  expect(events).toEqual(['a starts 3', 'b starts 3']);
 });
 
 it('closing waits for the tasks of an earlier term, and nothing starts afterwards', async () => {
