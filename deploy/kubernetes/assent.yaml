@@ -867,12 +867,7 @@ data:
     // running release, which the new values may be about to change.
     import { randomBytes } from 'node:crypto';
     import { apply, exec, get, type Pod, podsOf } from './kubernetes.mts';
-    import {
-      blindStep,
-      type Cluster,
-      type DesiredState,
-      nextStep,
-    } from './plan.mts';
+    import { blindStep, type Cluster, type DesiredState, nextStep } from './plan.mts';
     import { refuse, retry } from './retry.mts';
     interface Input extends DesiredState {
       readonly name: string;

@@ -1,6 +1,7 @@
 // The assent txn commands that repair one step, one transaction, or many through a job.
 
 import type { InputOf, ResponseOf } from '../../contract/index.ts';
+import { PARKED_CALL_WARNING } from '../../shared/responses/receipts.ts';
 import { command } from '../definition.ts';
 import { type Exit, Failure, usageFailure } from '../failure.ts';
 import { readPayloadFile, readTextFile } from '../input-files.ts';
@@ -87,6 +88,18 @@ async function withConfirmation(
   // A warning that the user has just confirmed is not repeated.
   if (session.globals.json) return done;
   return { ...done, warnings: done.warnings.filter((one) => !preview.warnings.includes(one)) };
+}
+
+/** A retry is harmless, and needs no confirmation, unless it sends a parked call again. */
+async function retryOne(
+  session: Session,
+  { yes, dryRun }: Pick<Values<typeof CHANGE_OPTIONS>, 'yes' | 'dryRun'>,
+  send: (dryRun: boolean) => Promise<RepairResponse>,
+): Promise<RepairResponse> {
+  if (yes || dryRun) return send(dryRun);
+  const preview = await send(true);
+  if (preview.warnings.includes(PARKED_CALL_WARNING)) await session.confirm(preview, showRepaired);
+  return send(false);
 }
 
 function showStarted(
@@ -230,7 +243,9 @@ function repairCommand(action: Action, summary: string, example: string) {
       };
       if (gid === undefined) return runBulkRepair({ action, ...allowed }, input, session);
       if (action === 'retry')
-        return session.cluster.call(endpoint, { gid, reason, dryRun: input.dryRun });
+        return retryOne(session, input, (dryRun) =>
+          session.cluster.call(endpoint, { gid, reason, dryRun }),
+        );
       return withConfirmation(session, input, (binding) =>
         session.cluster.call(endpoint, { gid, reason, ...allowed, ...binding }),
       );

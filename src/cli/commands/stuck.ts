@@ -106,7 +106,7 @@ function suggestedCommands(largest: OutputOf<'stuck'>['groups'][number]) {
       hold === 'paused' &&
       `target resume ${operand(target)}${pathOption(pausedPath)}`,
     'If it was restored': errorKind === 'parked' && gid && `txn release ${operand(gid)}`,
-    'Once it is fixed':
+    [errorKind === 'no_receipt' ? 'If a gateway was at fault' : 'Once it is fixed']:
       isService &&
       hold !== 'quarantine' &&
       errorKind !== 'outcome_unknown' &&

@@ -215,7 +215,7 @@ function suggestedCommands(stuck: Stuck, url: string | null | undefined) {
       target &&
       `target resume ${target}${pathOption(blocker.pausedPath)}`,
     'See the quarantine': blocker?.hold === 'quarantine' && 'quarantine status',
-    'Retry now':
+    [blocker?.errorKind === 'no_receipt' ? 'If a gateway was at fault' : 'Retry now']:
       blocker?.hold === null &&
       blocker.errorKind !== 'outcome_unknown' &&
       `txn retry ${operand(gid)}`,

@@ -31,6 +31,7 @@ import { isHeld, recordResult, unparked, withPayloadAt } from '../execution/inde
 import {
   canTakeInputs,
   isCallbackRow,
+  isParkedCall,
   nextCompensation,
   replacementKey,
   retryNow,
@@ -40,6 +41,7 @@ import {
 } from '../patterns/index.ts';
 import {
   type BranchDefinition,
+  type BranchProgress,
   calledTargetOf,
   hasKeyPlaceholder,
   type IdempotencyKey,
@@ -405,10 +407,7 @@ function planDone(
     timeMs,
   );
   const summary = `The ${name} counts as a success and is not called again. The transaction goes on.`;
-  const warning =
-    resolution.op === 'msg'
-      ? 'The message is delivered, so its sender must have committed its own change.'
-      : 'Its work must have been done in another way, and be noted in the barrier of the service. Otherwise a call that is on its way can still take effect, and a compensation finds nothing to undo.';
+  const warning = resolutionWarning(resolution.op, progress);
   const isCorrected = state.repairs?.some(
     (one) =>
       one.action === 'edit-branch' && one.row === row && one.payloadBefore !== found.branch.payload,
@@ -422,4 +421,12 @@ function planDone(
     resolution.hasCallSecrets === true && definition.options.principals !== undefined;
   const shapesCalls = values !== undefined && callsCarrySecrets;
   return { kind: 'planned', after, summary, warnings, notUndone, row, shapesCalls };
+}
+
+function resolutionWarning(op: string, progress: BranchProgress | undefined): string {
+  if (op === 'msg')
+    return 'The message is delivered, so its sender must have committed its own change.';
+  return progress !== undefined && isParkedCall(progress)
+    ? 'The success that had no receipt must have come from the service itself, and not from a gateway or a login page.'
+    : 'Its work must have been done in another way, and be noted in the barrier of the service. Otherwise a call that is on its way can still take effect, and a compensation finds nothing to undo.';
 }

@@ -10,6 +10,7 @@ import type { Clock, Logger } from '../../base/ports.ts';
 import type { AppliedEntry } from '../../engine/commands/index.ts';
 import type { EndedCall, TransactionObserver } from '../../engine/scheduler/index.ts';
 import { redactedUrl, type Transaction } from '../../engine/transaction/index.ts';
+import { NO_RECEIPT_KIND } from '../../shared/responses/receipts.ts';
 
 const MINUTE_MS = 60_000;
 const DAY_MS = 24 * 60 * MINUTE_MS;
@@ -111,8 +112,10 @@ export class StuckTransactions implements TransactionObserver {
     this.#logger.warn({ gid, type, branchId, op, target, error: reason, attempt, nextTryAt }, text);
   }
 
-  #nextTryAt({ retryInMs }: EndedCall): string {
+  #nextTryAt({ end, retryInMs }: EndedCall): string {
     if (retryInMs === undefined) return 'none';
+    // The log is written before the state machine decides whether it parks the call.
+    if (end.error?.kind === NO_RECEIPT_KIND) return 'none, if the call is parked';
     return new Date(Math.round(this.#clock.wallMs() + retryInMs)).toISOString();
   }
 

@@ -20,6 +20,9 @@ export const NO_RECEIPT_KIND = 'no_receipt';
 export const NO_RECEIPT_FIXES =
   "If the service uses an SDK of Assent, let its gateway forward the header Assent-Barrier. Otherwise list the service in the client's option withoutReceipts";
 
+export const PARKED_CALL_WARNING =
+  'A parked call is sent again. Its service has reported a success without a receipt, so a service without a barrier executes the call a second time.';
+
 export const WITHOUT_RECEIPTS_MAX = 32;
 export const WITHOUT_RECEIPTS_CHARS_MAX = 256;
 

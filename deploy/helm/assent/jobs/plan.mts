@@ -5,7 +5,6 @@
 //   - A rollout starts only if the cluster survives the restart of the first pod that it stops.
 //   - The declared list changes only when nothing stands in the way of the upgrade.
 
-
 /** From the values that are about to be applied. */
 export interface DesiredState {
   /** The peer address of each possible pod, by ordinal. */

@@ -6,12 +6,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { apply, exec, get, type Pod, podsOf } from './kubernetes.mts';
-import {
-  blindStep,
-  type Cluster,
-  type DesiredState,
-  nextStep,
-} from './plan.mts';
+import { blindStep, type Cluster, type DesiredState, nextStep } from './plan.mts';
 import { refuse, retry } from './retry.mts';
 
 interface Input extends DesiredState {

@@ -209,11 +209,23 @@ export const RECEIPTS: Cases = {
     s.services.on('try-room', OK, ...STRAYS, OK);
     const app = await s.app();
     for (const gid of [`${s.gid}-first`, s.gid]) {
-      const branch = { ...s.tccBranch('room'), try: s.services.url(`try-room?for=${gid}`) };
+      const branch = { ...s.tccBranch('room'), try: s.services.url('try-room?v=2') };
       await app.do('tcc', { gid, timeoutMs: 600_000, branches: [branch] });
       expect(await s.end(gid)).toBe('succeed');
     }
     expect(s.services.counts('try-room', 'confirm-room')).toEqual([6, 2]);
+  },
+
+  async 'a receipt proves nothing of a try with another query'(s) {
+    s.services.on('try-room', OK, bare(OK));
+    const app = await s.app();
+    const branchOf = (service: string) => ({
+      ...s.tccBranch('room'),
+      try: s.services.url(`try-room?service=${service}`),
+    });
+    await app.do('tcc', { gid: `${s.gid}-first`, branches: [branchOf('sdk')] });
+    await app.problem('tcc', { gid: s.gid, branches: [branchOf('plain')] });
+    expect([await s.end(), s.services.counts('try-room')]).toEqual(['failed', [2]]);
   },
 
   async 'a try that declares a barrier is retried through stray 200s'(s) {
@@ -297,9 +309,8 @@ export const WORKFLOW_RECEIPTS: Cases = {
 
   async 'a call is retried through stray 200s once its route has sent one'(s) {
     s.services.on('debit', OK, ...STRAYS, OK);
-    const run = await s.run([s.call('debit', { url: s.services.url('debit?account=7') })]);
+    const run = await s.run([s.call('debit', { url: s.services.url('debit?v=2') })]);
     await run.result();
-    await run.app.deploy([workflow([s.call('debit')])]);
     await (await s.start(run.app, 1, `${s.gid}-second`)).result();
     expect(s.services.counts('debit')).toEqual([6]);
   },
