@@ -12,13 +12,14 @@ import { isEffectFree } from '../patterns/index.ts';
 import { addReceiptRoute, type MutableState, sendsReceipts } from '../state/index.ts';
 import {
   type Attempt,
+  type BranchResult,
   NO_RECEIPT_KIND,
   sentHeadersOf,
   type Transaction,
 } from '../transaction/index.ts';
 
 type State = Pick<MutableState, 'get' | 'put'>;
-type Evidence = Pick<Attempt, 'error' | 'receipt' | 'parkedFor'>;
+type Evidence = Pick<Attempt, 'error' | 'receipt' | 'parkedFor'> & Pick<BranchResult, 'repairSeq'>;
 
 /** Adds the route of the row's call to those that send receipts, if the response had one. */
 export function noteReceipt(
@@ -43,7 +44,9 @@ export function withReceiptRule<T extends Evidence>(
   row: number,
   attempt: T,
 ): T {
-  noteReceipt(state, transaction, row, attempt.receipt);
+  // A repair during the call may have changed the row's route.
+  const isRepaired = (transaction.state.repairs?.at(-1)?.seq ?? 0) > (attempt.repairSeq ?? 0);
+  if (!isRepaired) noteReceipt(state, transaction, row, attempt.receipt);
   if (attempt.error?.kind !== NO_RECEIPT_KIND || isExempt(transaction, row)) return attempt;
   const isKnown = sendsReceipts(state, routeOf(transaction, row));
   return isKnown ? attempt : { ...attempt, parkedFor: 'receipt' };

@@ -1,7 +1,9 @@
 // A repair is an operator's change to one transaction, such as a retry or an abort. This file plans
 // one, records it in the transaction, and lists those that are possible. Terms: docs/reference/glossary.md.
 
+import { PARKED_CALL_WARNING } from '../../shared/responses/receipts.ts';
 import {
+  branchesText,
   impossible,
   listedBranchIds,
   type Plan,
@@ -10,8 +12,9 @@ import {
   type RepairContext,
   type RepairRequest,
   refuseAsEnded,
+  unchanged,
 } from '../commands/index.ts';
-import { pathOfRow, targetOfRow } from '../descriptions/index.ts';
+import { awaitedRows, pathOfRow, targetOfRow } from '../descriptions/index.ts';
 import {
   isHeld,
   isUncertain,
@@ -22,12 +25,13 @@ import {
   unparked,
   withHold,
 } from '../execution/index.ts';
-import { plannerOf } from '../patterns/index.ts';
+import { ignoresLimits, isParkedCall, plannerOf, retryNow } from '../patterns/index.ts';
 import { restorePointOf } from '../state/index.ts';
 import {
   hashPayload,
   isFinal,
   lastAttempt,
+  NEVER_MS,
   type Repair,
   type Transaction,
   truncateText,
@@ -149,6 +153,51 @@ function unknownOutcomeText({ state }: Transaction, rows: readonly number[]): st
   return isUnknown
     ? 'a call with an unknown outcome is not sent until you record the outcome ("assent txn resolve")'
     : undefined;
+}
+
+function planRetry(stored: Transaction, context: RepairContext, sendsParkedCalls: boolean): Plan {
+  const { timeMs } = context;
+  const { definition, state } = stored;
+  if (isFinal(state.status)) return refuseAsEnded(stored);
+  if (isHeld(stored))
+    return impossible(
+      'it comes from restored data, and needs a release of its own ("assent txn release")',
+    );
+  const after = retryNow(stored, timeMs, () => sendsParkedCalls);
+  const hasParkedCall = state.branches.some(isParkedCall);
+  const warnings = hasParkedCall && sendsParkedCalls ? [PARKED_CALL_WARNING] : [];
+  // Skip `awaitedRows` for a parked transaction: it runs the pattern's code, which may throw again.
+  if (state.parked !== undefined)
+    return {
+      kind: 'planned',
+      after,
+      summary: 'Its parking ends, and it is tried again now.',
+      warnings,
+    };
+  const rows = awaitedRows(after, timeMs).filter(
+    (row) => after.state.branches[row]?.retryAtMs !== NEVER_MS,
+  );
+  const branchIds = rows.map((row) => definition.branches[row]?.branchId ?? '');
+  if (branchIds.length === 0)
+    return unchanged(
+      stored,
+      hasParkedCall
+        ? 'its call is parked, and only a retry of its gid or of the error no_receipt sends it again'
+        : 'it does not wait for a call',
+    );
+  const hold = blockingTargetText(stored, rows, context) ?? unknownOutcomeText(stored, rows);
+  const summary =
+    hold === undefined
+      ? `It is tried again now, in ${branchesText(branchIds)}. A call that is running is not repeated.`
+      : `It is due now, in ${branchesText(branchIds)}, but ${hold}.`;
+  const isLimited =
+    state.type === 'saga' &&
+    state.status === 'submitted' &&
+    definition.options.retryLimit > 0 &&
+    !ignoresLimits(stored);
+  if (isLimited)
+    warnings.push('The call counts towards retry_limit, at which the saga is rolled back.');
+  return { kind: 'planned', after, summary, warnings };
 }
 
 const encoder = new TextEncoder();

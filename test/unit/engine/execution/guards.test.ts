@@ -18,6 +18,19 @@ it('NR1: a call that was edited while it ran is parked by its success without a 
   expect(node.get('g').state).toMatchObject({ dueMs: NEVER_MS, waitsFor: 'receipt' });
 });
 
+it('NR1: the receipt of a call that was edited while it ran proves nothing of the new route', () => {
+  const node = new Replica();
+  node.submit(sagaInput('g', 1));
+  const edit = { action: 'edit-branch', branchId: '01', op: 'action', url: 'http://new' } as const;
+  propose(node, repairTransaction, { gid: 'g', ...edit });
+  node.advance('g', 'submitted', [result(1, 'unknown', { receipt: '01' })]);
+  expect(sendsReceipts(node.state, 'http://new')).toBe(false);
+  node.advance('g', 'submitted', [
+    result(1, 'unknown', { receipt: '01', attempt: 2, repairSeq: 1 }),
+  ]);
+  expect(sendsReceipts(node.state, 'http://new')).toBe(true);
+});
+
 it("NR1: the receipt of a call makes its route known, and that of a worker's code does not", () => {
   const step = { type: 'step', fingerprint: '', requiresReceipt: true } as const;
   const end = { type: 'result', status: 'succeed', data: '', receipt: 'none' } as const;

@@ -9,7 +9,6 @@ import { bareInput, DEFAULTS, Replica } from '../machine/fixtures.ts';
 
 it('a child that has returned is rolled back with it, and a running one stays on hold', () => {
   const node = new Replica();
-  node.clusterVersion = 13;
   const events = ['running', 'returned'].map((name): WorkflowEvent => {
     const start = { gid: name, queryPrepared: undefined, customData: undefined, options: {} };
     return { type: 'child', name, fingerprint: '', start };

@@ -50,7 +50,6 @@ function family(items: readonly string[]): OperationRequest[] {
 
 function scene(items: readonly string[]) {
   const node = new Replica();
-  node.clusterVersion = 13;
   for (const request of family(items)) expect(node.operate(request).kind).toBe('success');
   const admin = (name: string, input: unknown) =>
     node.operate({

@@ -11,7 +11,6 @@ const WAIT: WorkflowEvent = { type: 'wait', name: 'plan#1', durationMs: DAY_MS }
 
 function workflow(...events: WorkflowEvent[]) {
   const node = new Replica();
-  node.clusterVersion = 13;
   const transaction = bareInput('g', { type: 'workflow', queryPrepared: 'http://app/' });
   node.operate({ kind: 'startWorkflow', transaction, defaults: DEFAULTS, run: 'r', events });
   return {

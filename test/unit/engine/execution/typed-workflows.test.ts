@@ -295,7 +295,6 @@ it.each([
 it('an operator’s abort awaits a replay, which a run that has not checked does not count as', () => {
   const bare = { type: 'step', name: 'a', url: '', fingerprint: '' } as const;
   const { node, send, admin, state } = started([bare, done('a'), WAIT, SUSPEND]);
-  node.clusterVersion = 10;
   admin('repairTransaction', { gid: 'g', action: 'abort' });
   send('b', 0);
   send('b', 1, { type: 'suspend', retries: [], force: true, unchecked: true });
@@ -309,7 +308,6 @@ it('an operator’s abort awaits a replay, which a run that has not checked does
 function awaitingReplay() {
   const bare = { type: 'step', name: 'a', url: '', fingerprint: '' } as const;
   const at = started([bare, done('a'), step('b'), done('b'), WAIT, SUSPEND]);
-  at.node.clusterVersion = 10;
   at.admin('repairTransaction', { gid: 'g', action: 'abort' });
   return at;
 }

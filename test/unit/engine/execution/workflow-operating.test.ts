@@ -25,9 +25,8 @@ const THREW: Extract<WorkflowEvent, { type: 'attempt' }> = {
   trace: { stack: 'at f (a.js:1:1)', thrownAt: 'f (a.js:1:1)' },
 };
 
-function cluster(clusterVersion = 13) {
+function cluster() {
   const node = new Replica();
-  node.clusterVersion = clusterVersion;
   const admin = (name: string, input: object) => {
     const request = { name, input: JSON.stringify(input), actor: CLUSTER_ACTOR, reason: '' };
     return node.operate({ kind: 'directive', ...request });

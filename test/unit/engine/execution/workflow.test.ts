@@ -477,7 +477,6 @@ describe('a workflow without a callback', () => {
 
 test('5.10.11: a started step, and nothing else, gets four short rows beyond the limit (WR3)', () => {
   const replica = started();
-  replica.clusterVersion = 10;
   const takes = (branchId: string, op: string, data = ''): boolean =>
     register(replica, branchId, { op, data, rowsMax: 2 }) === 'success';
   expect(takes('01', 'business')).toBe(true);

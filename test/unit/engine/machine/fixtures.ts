@@ -17,7 +17,6 @@ import type {
   TransactionStatus,
 } from '../../../../src/engine/transaction/index.ts';
 import { decodeCommand, encodeCommand } from '../../../../src/engine/wire/index.ts';
-import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { checkRecords } from '../../../simulation/record-invariants.ts';
 import { moveIndexKeys } from '../../../support/index-keys.ts';
 
@@ -113,7 +112,6 @@ export class Replica {
   term = 1;
   nowMs = START_MS;
   seq = 0;
-  clusterVersion = CLUSTER_VERSION_MAX;
   isOutdated = false;
   clocks: {
     readonly behindMs?: number;
@@ -134,7 +132,6 @@ export class Replica {
       {
         ...entry,
         ...this.clocks,
-        clusterVersion: this.clusterVersion,
         isOutdated: this.isOutdated,
       },
       this.state,

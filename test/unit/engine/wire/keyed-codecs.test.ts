@@ -81,7 +81,7 @@ it('a state has the same bytes whatever the order of its JSON fields', () => {
 });
 
 it.each([1, 300])('a saga of %i steps keeps its keys, also in the history', (count) => {
-  const node = Object.assign(new WithHistory(), { clusterVersion: 12 }).expire(0);
+  const node = new WithHistory().expire(0);
   node.submit(keyedInput(Array.from({ length: count }, () => KEYED)));
   node.apply(SEND_INTENT);
   const keys = () => node.get('g').state.branches.map(({ key }) => key);

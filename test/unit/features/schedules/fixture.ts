@@ -142,13 +142,13 @@ export class ScheduledReplica extends Replica {
 
   /** As much of a node as the routes and the list of problems read. */
   get replica(): LocalReplica {
-    const { state, nowMs, clusterVersion } = this;
+    const { state, nowMs } = this;
     const reader: StateReader = {
       get: (key) => Promise.resolve(state.get(key)),
       range: (range) => Promise.resolve(state.keys(range).map((key) => [key, state.get(key)!])),
     };
     const raft = { logTimeNowMs: () => nowMs, aheadOfWallMs: () => 0 };
-    return { store: { reader }, admin: { state, clusterVersion }, raft } as unknown as LocalReplica;
+    return { store: { reader }, admin: { state }, raft } as unknown as LocalReplica;
   }
 
   async problems(): Promise<readonly Problem[]> {
