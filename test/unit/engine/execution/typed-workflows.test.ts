@@ -294,7 +294,7 @@ it.each([
 
 it('an operator’s abort awaits a replay, which a run that has not checked does not count as', () => {
   const bare = { type: 'step', name: 'a', url: '', fingerprint: '' } as const;
-  const { node, send, admin, state } = started([bare, done('a'), WAIT, SUSPEND]);
+  const { send, admin, state } = started([bare, done('a'), WAIT, SUSPEND]);
   admin('repairTransaction', { gid: 'g', action: 'abort' });
   send('b', 0);
   send('b', 1, { type: 'suspend', retries: [], force: true, unchecked: true });
