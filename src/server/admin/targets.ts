@@ -132,11 +132,8 @@ function readTargets(call: Call): Promise<TargetsSnapshot> {
 }
 
 async function snapshotOf({ targets, alerts, queues }: LocalReplica): Promise<TargetsSnapshot> {
-  const [stats, all = [], live = []] = await Promise.all([
-    targets.live(),
-    alerts?.list(),
-    queues.live(),
-  ]);
+  const [stats, live = []] = await Promise.all([targets.live(), queues.live()]);
+  const all = alerts?.list() ?? [];
   const called = [...(stats?.keys() ?? []), ...live.map(({ name }) => targetOfQueue(name))];
   const names = [...new Set([...targets.records().keys(), ...called])].sort();
   return { names, stats, alerts: all.filter(({ endedMs }) => endedMs === null) };

@@ -79,12 +79,12 @@ async function runEpisode(scene: Scene, id: string): Promise<void> {
   for (const { end } of conditions.toReversed()) await end();
   await world.sleep(ALERT_DELAY_MS + cluster.alertQuietMs + SLACK_MS);
   await judge(scene, [], 0);
-  const [alert] = await openAlertsOf(scene, 1);
+  const [alert] = openAlertsOf(scene, 1);
   if (alert !== undefined) throw new InvariantViolated('ALERTED', `"${alert.summary}" stays open`);
 }
 
-async function openAlertsOf({ cluster }: Scene, nodeId: number) {
-  const alerts = (await cluster.node(nodeId).replica!.alerts!.list()) ?? [];
+function openAlertsOf({ cluster }: Scene, nodeId: number) {
+  const alerts = cluster.node(nodeId).replica!.alerts!.list();
   return alerts.filter(({ endedMs }) => endedMs === null);
 }
 
@@ -116,7 +116,7 @@ async function judge(scene: Scene, conditions: readonly Condition[], ageMs: numb
 }
 
 async function checkAlert(scene: Scene, nodeId: number, entry: Entry): Promise<void> {
-  const alerts = await openAlertsOf(scene, nodeId);
+  const alerts = openAlertsOf(scene, nodeId);
   scene.world.count('checked.alerted');
   if (!alerts.some(({ area, target }) => area === entry.area || target === entry.subject))
     throw new InvariantViolated('ALERTED', `"${entry.message}" has no alert`);

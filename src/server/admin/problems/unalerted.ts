@@ -1,6 +1,7 @@
 // The problems of members and transactions, as the leader's alerts need them. The endpoint shows a
 // node's restart at once, and calls that keep failing have an alert for their target already.
 
+import type { Alert } from '../../../engine/admin/index.ts';
 import { hasUnfinishedBefore } from '../../../engine/queries/index.ts';
 import type { LocalReplica } from '../../../engine/replica/index.ts';
 import { clusterHealth } from '../overview.ts';
@@ -12,8 +13,8 @@ const DEGRADED_MS_MIN = 60_000;
 /** Counting reads the unfinished transactions, so it is rarer than the other checks. */
 const COUNT_INTERVAL_MS = 60_000;
 
-async function openAlertsOf({ alerts }: LocalReplica) {
-  return ((await alerts?.list()) ?? []).filter(({ endedMs }) => endedMs === null);
+function openAlertsOf({ alerts }: LocalReplica): readonly Alert[] {
+  return (alerts?.list() ?? []).filter(({ endedMs }) => endedMs === null);
 }
 
 export function lastingClusterProblems(timeoutMs: () => number): ProblemSource {
@@ -25,7 +26,7 @@ export function lastingClusterProblems(timeoutMs: () => number): ProblemSource {
       const nowMs = replica.raft.logTimeNowMs();
       sinceMs = report.problems.length === 0 ? undefined : (sinceMs ?? nowMs);
       // An earlier leader may have opened it.
-      const isOpen = (await openAlertsOf(replica)).some(({ area }) => area === 'cluster');
+      const isOpen = openAlertsOf(replica).some(({ area }) => area === 'cluster');
       return isOpen || nowMs - (sinceMs ?? nowMs) >= DEGRADED_MS_MIN ? report : undefined;
     },
   };
@@ -48,7 +49,7 @@ async function unalertedReport(replica: LocalReplica, nowMs: number): Promise<Re
   // A busy cluster whose transactions end in time pays for no count.
   if (!(await hasUnfinishedBefore(replica.store.reader, nowMs - PATIENCE_MS))) return undefined;
   const report = await transactionProblems(PATIENCE_MS).check(replica);
-  const alerts = (await openAlertsOf(replica)).filter(({ area }) => area === undefined);
+  const alerts = openAlertsOf(replica).filter(({ area }) => area === undefined);
   const problems = report?.problems.filter(
     ({ subject = '' }) => !alerts.some(({ target }) => target === subject),
   );

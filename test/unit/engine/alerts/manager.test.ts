@@ -167,7 +167,7 @@ describe('alerts of the leader', () => {
       watched.heal();
     }
     expect(watched.events).toEqual(['1 open 20', '2 end 0']);
-    expect(await watched.node.alerts?.list()).toMatchObject([
+    expect(watched.node.alerts?.list()).toMatchObject([
       {
         id: watched.alerts[0]?.id,
         target: 'http://s1:80',
@@ -200,7 +200,7 @@ describe('alerts of the leader', () => {
       { actor: CLUSTER_ACTOR },
     );
     await node.clock.advance(10);
-    expect([(await given).kind, await node.alerts?.list()]).toEqual(['failed', []]);
+    expect([(await given).kind, node.alerts?.list()]).toEqual(['failed', []]);
   });
 
   it('AM3: an alert stays open while a new leader has not got to its transactions', async () => {
@@ -221,7 +221,7 @@ describe('alerts of the leader', () => {
       watched.sagas(1);
       await watched.minutes(0.2);
     }
-    expect(await watched.node.alerts?.list()).toMatchObject([{ count: 4 }]);
+    expect(watched.node.alerts?.list()).toMatchObject([{ count: 4 }]);
     await watched.minutes(3);
     expect(watched.events).toEqual(['1 open 1', '2 update 4']);
   });
@@ -282,7 +282,7 @@ describe('alerts of the leader', () => {
     node.lead();
     await node.submit(saga('g', 1));
     await node.clock.advance(25_000);
-    expect(await node.alerts?.list()).toMatchObject([{ gids: ['g'], delivery: 'noWebHook' }]);
+    expect(node.alerts?.list()).toMatchObject([{ gids: ['g'], delivery: 'noWebHook' }]);
   });
 
   it('12.36, AM1: a dead webhook delays no call and no decision', async () => {

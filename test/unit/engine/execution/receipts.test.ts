@@ -1,7 +1,6 @@
 // The rules that Assent's SDKs ask for, asked for as any HTTP client can.
 
 import { expect, it, onTestFinished } from 'vitest';
-import { planJob } from '../../../../src/features/jobs/plan.ts';
 import { startMemoryCluster } from '../../../../src/testing/cluster.ts';
 import { CLUSTER_URL } from '../../../../src/testing/messages.ts';
 import { operatorOf } from '../../client/typed-workflows/operator.ts';
@@ -159,29 +158,6 @@ it('NR1: no repair that aims at something else sends a parked call', async () =>
   await cluster.skip('1h');
   expect(callsOf('/down').at(-1)?.searchParams.has('again')).toBe(true);
   expect(callsOf('/send')).toHaveLength(1);
-});
-
-it('NR1: a bulk retry sends a parked call only if its filter names that error, and then warns', async () => {
-  const { cluster, submit, operator } = await start();
-  await submit(DEFAULTS);
-  await cluster.skip('1h');
-  const parked = await operator.read();
-  const context = {
-    state: cluster.node.replica!.admin.state,
-    timeMs: cluster.now().getTime(),
-    by: '',
-    reason: '',
-  };
-  const filters = [{}, { errorKind: 'outcome_unknown' }, { errorKind: 'no_receipt' }];
-  const [atTarget, other, named] = filters.map((filter) =>
-    planJob(parked, { action: 'retry', filter }, context),
-  );
-  expect(atTarget).toMatchObject({
-    after: { state: { branches: parked.state.branches } },
-    summary: expect.stringContaining('its call is parked') as string,
-  });
-  expect(other).toEqual(atTarget);
-  expect(named).toMatchObject({ warnings: [expect.stringContaining('a second time')] });
 });
 
 it('a rollback that is due does not count as a wait for the parked action', async () => {

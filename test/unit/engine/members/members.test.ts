@@ -92,9 +92,9 @@ class World {
   #forward(): ForwardTransport {
     return {
       forward: (to, request, done) => {
-        if (!this.cluster.nodes.has(to)) return done({ kind: 'notSent' });
-        if (this.mute.has(to)) return;
-        void this.rpc.get(to)!.serve(request, (bytes) => done({ kind: 'reply', bytes }));
+        if (!this.cluster.nodes.has(to)) done({ kind: 'notSent' });
+        else if (!this.mute.has(to))
+          void this.rpc.get(to)!.serve(request, (bytes) => done({ kind: 'reply', bytes }));
       },
       onForward: () => undefined,
       notify: () => undefined,

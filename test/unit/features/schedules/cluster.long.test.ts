@@ -2,8 +2,8 @@
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 import {
+  createRouter,
   createWorkflow,
-  fetchHandler,
   type ScheduleOptions,
   scheduledTimeOf,
   typed,
@@ -23,7 +23,7 @@ async function started(): Promise<TestCluster> {
 
 function workerOf(cluster: TestCluster, workflow: Workflow<undefined>) {
   const worker = cluster.client.worker({ callback: 'http://app/resume', workflows: [workflow] });
-  cluster.serve('http://app', fetchHandler({ '/resume': worker }));
+  cluster.serve('http://app', createRouter({ '/resume': worker }, { signature: false }).fetch);
   return worker;
 }
 
@@ -423,7 +423,7 @@ it('a run whose gid has no time, and its child, read the time of their trigger',
     callback: 'http://app/resume',
     workflows: [parent, child],
   });
-  cluster.serve('http://app', fetchHandler({ '/resume': worker }));
+  cluster.serve('http://app', createRouter({ '/resume': worker }, { signature: false }).fetch);
   const schedule = await worker.schedule(parent, undefined, { id: 'pay', cron: '0 0 29 2 *' });
   const gid = await schedule.trigger({ id: 'b' });
   const times = await cluster.run(cluster.client.workflow(parent, gid).result());

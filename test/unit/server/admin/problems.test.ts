@@ -61,9 +61,7 @@ it('a pivot in doubt is a problem at once, and opens an alert', async () => {
   await cluster.skip('20s');
   expect(await listed(STUCK)).toEqual(['problem transactions_stuck']);
   await cluster.skip('1s');
-  expect(await replica.alerts?.list()).toMatchObject([
-    { errorKind: 'outcome_unknown', gids: ['g'] },
-  ]);
+  expect(replica.alerts?.list()).toMatchObject([{ errorKind: 'outcome_unknown', gids: ['g'] }]);
 });
 
 it('a pause, and what waits for it, is a warning', async () => {
@@ -139,7 +137,7 @@ it("an area's alerts stay open while its check fails, and end when it is healthy
       await clock.advance(10_000);
       await cluster.skip('1m');
     }
-    const alerts = (await replica.alerts?.list()) ?? [];
+    const alerts = replica.alerts?.list() ?? [];
     return alerts.filter(({ endedMs }) => endedMs === null).map(({ errorKind }) => errorKind);
   }
 
