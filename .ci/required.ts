@@ -143,6 +143,6 @@ export const REQUIRED: readonly Suite[] = [
     command: `for module in $(find sdk/go -name go.mod -not -path '*/testdata/*' -printf '%h '); do go vet -C "$module" ./... || exit; done
       npm run --silent test:go-sdk -- -race=false`,
     env: { ...LONG_TIMEOUTS, GOWORK: 'off', GOFLAGS: '-buildvcs=false' },
-    needs: ['build', 'debian', 'database-servers', 'go-drivers'],
+    needs: ['build', 'debian', 'database-servers', 'go-drivers', 'dtm'],
   },
 ];

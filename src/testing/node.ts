@@ -4,6 +4,7 @@
 // crashed replica still writes goes to its own copy.
 
 import type { Clock } from '../base/ports.ts';
+import { isPromise } from '../client/core/realms.ts';
 import type { AppliedEntry } from '../engine/commands/index.ts';
 import { formatDirectory } from '../engine/log/index.ts';
 import type { Coordinator } from '../engine/operations/index.ts';
@@ -228,7 +229,7 @@ function withTrackedWaits(coordinator: Coordinator, work: ActivityTracker): Coor
         const result = work.outside(() =>
           (Reflect.get(target, name) as Method).apply(target, args),
         );
-        return result instanceof Promise ? work.waitFor(result) : result;
+        return isPromise(result) ? work.waitFor(result) : result;
       },
   });
 }

@@ -69,7 +69,9 @@ function isUsed(context: OperationContext, gid: string): boolean {
 
 function stripped(input: TransactionInput): TransactionInput {
   if (positionalGidOf(input) === undefined) return input;
-  const { extensions: { positionalGid: _, ...extensions } = {}, ...options } = input.options;
+  const { extensions: sent, ...options } = input.options;
+  const extensions = { ...sent };
+  delete extensions.positionalGid;
   const hasExtensions = Object.keys(extensions).length > 0;
   return { ...input, options: hasExtensions ? { ...options, extensions } : options };
 }

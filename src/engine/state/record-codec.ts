@@ -360,18 +360,7 @@ export function decodeTransaction(
  * the transaction's creation.
  */
 export function packProgress(progress: BranchProgress, baseMs: number): unknown {
-  const untouched =
-    progress.status === 'prepared' &&
-    progress.key === undefined &&
-    progress.details === undefined &&
-    !progress.isUndoRequired &&
-    progress.attemptCount === 0 &&
-    progress.retryAtMs === undefined &&
-    progress.finishTimeMs === undefined &&
-    progress.updateTimeMs === progress.createTimeMs &&
-    progress.ongoingCount + progress.unknownCount === 0 &&
-    progress.firstAttempts.length + progress.lastAttempts.length === 0;
-  if (untouched) {
+  if (isUntouched(progress)) {
     const { createTimeMs, intervalMs } = progress;
     return createTimeMs === baseMs ? intervalMs : [intervalMs, createTimeMs - baseMs];
   }
@@ -397,6 +386,21 @@ export function packProgress(progress: BranchProgress, baseMs: number): unknown 
   if (details !== undefined) return [...fields, mark, keyText, isCommitted, sortedJson(details)];
   if (isCommitted === true) return [...fields, mark, keyText, true];
   return keyText === null && mark === null ? fields : [...fields, mark, keyText];
+}
+
+function isUntouched(progress: BranchProgress): boolean {
+  return (
+    progress.status === 'prepared' &&
+    progress.key === undefined &&
+    progress.details === undefined &&
+    !progress.isUndoRequired &&
+    progress.attemptCount === 0 &&
+    progress.retryAtMs === undefined &&
+    progress.finishTimeMs === undefined &&
+    progress.updateTimeMs === progress.createTimeMs &&
+    progress.ongoingCount + progress.unknownCount === 0 &&
+    progress.firstAttempts.length + progress.lastAttempts.length === 0
+  );
 }
 
 type ProgressFields = readonly [

@@ -1,7 +1,5 @@
 // Why a transaction, or one of its calls, waits for something other than a time.
 
-import type { TransactionState } from './types.ts';
-
 /** The time of a wait that no clock ends. The wait's reason is a field beside that time. */
 export const NEVER_MS = Number.POSITIVE_INFINITY;
 
@@ -45,7 +43,11 @@ export function needsOperator(reason: WaitReason | undefined): boolean {
 }
 
 /** Whether the whole transaction is parked until an operator acts. */
-export function awaitsOperator({ parked }: TransactionState): boolean {
+export function awaitsOperator({
+  parked,
+}: {
+  readonly parked: { readonly cause: ParkingCause } | undefined;
+}): boolean {
   return parked !== undefined && parked.cause !== 'fault';
 }
 

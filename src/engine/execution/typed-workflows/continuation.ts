@@ -129,7 +129,8 @@ function withRulesOfCode(
   isAllOrNothing: boolean | undefined,
 ): Extensions {
   if (isAllOrNothing === undefined) return extensions;
-  const { isAllOrNothing: _, ...others } = extensions;
+  const others = { ...extensions };
+  delete others.isAllOrNothing;
   return { ...others, defaults: '1.0', ...(isAllOrNothing && { isAllOrNothing }) };
 }
 

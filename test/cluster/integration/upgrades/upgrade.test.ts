@@ -64,8 +64,12 @@ it('LT4: data from before the previous release changes in nothing until it is fi
   );
   expect(await v1('GET /v1/overview')).toMatchObject({ cluster: { health: 'unavailable' } });
   // The retries of these transactions are due, and would add attempts.
-  for (const [gid, recorded] of answers)
-    expect(await client.query(gid), gid).toMatchObject(recorded);
+  for (const [gid, { transaction, branches }] of answers) {
+    // What a transaction waits for follows from the time.
+    const stored: { waiting_for?: string } = { ...transaction };
+    delete stored.waiting_for;
+    expect(await client.query(gid), gid).toMatchObject({ transaction: stored, branches });
+  }
 
   await finalize({ node });
   expect((await client.post('submit', saga)).status).toBe(200);
@@ -351,7 +355,8 @@ describe.each(VERSIONS)('the data directory of version %s', (version) => {
     for (const [path, said] of Object.entries(documents)) {
       const now: unknown = await (await fetch(`${node.node(1).url}/v1/${path}`)).json();
       // The possible repairs are those of the release that runs, and are not stored.
-      const { actions: _, ...stored } = said as { actions?: unknown };
+      const stored: { actions?: unknown } = { ...(said as object) };
+      delete stored.actions;
       expect(now, path).toMatchObject(stored);
     }
     expect(await (await fetch(`${node.node(1).url}/v1/members`)).json()).toMatchObject(members);

@@ -1,65 +1,21 @@
-// Deploys into a billing loop that has paid three months, an hour before the fourth: renames, insertions, patches and the check before.
+// Deploys into a billing loop: renames, insertions and patches.
 
 import { describe, expect, it } from 'vitest';
-import { z } from 'zod';
+import { createWorkflow, type StrictFlow, typed } from '../../../../src/client/index.ts';
 import {
-  createWorkflow,
-  FailureError,
-  type StrictFlow,
-  typed,
-} from '../../../../src/client/index.ts';
-import { S, status, undoable, world } from './world.ts';
-
-type Month = (flow: StrictFlow, month: number) => Promise<unknown>;
-type Settings = { changedSteps?: string[] };
-
-const plan = (each: Month, settings: Settings = {}) =>
-  createWorkflow({
-    name: 'plan',
-    signals: { go: typed<{ price: { cents: number } }>() },
-    ...settings,
-    async run(flow) {
-      for (let month = 1; month <= 5; month += 1) {
-        if ((await each(flow, month)) === 'quit') return;
-        await flow.sleep(`month-${month}`, '30d');
-      }
-    },
-  });
-
-const listing = (...names: string[]): Settings => ({
-  changedSteps: names.flatMap((name) => [1, 2, 3, 4, 5].map((month) => `${name}-${month}`)),
-});
-const containing = (text: string): unknown => expect.stringContaining(text);
-const RECEIPT = z.object({ receipt: z.object({ id: z.string() }) });
-const charge: Month = (flow, month) => flow.call(`charge-${month}`, undoable('charge', { month }));
-const fee: Month = (flow, month) => flow.call(`fee-${month}`, undoable('fee', { month }));
-const invoice: Month = (flow, month) =>
-  flow.call(`invoice-${month}`, undoable('charge', { month, currency: 'eur' }));
-const both =
-  (first: Month, second: Month): Month =>
-  async (flow, month) => {
-    await first(flow, month);
-    await second(flow, month);
-  };
-const patchedFee: Month = async (flow, month) =>
-  flow.patched(`fee-${month}`) && (await fee(flow, month));
-
-async function subscribed(old = plan(charge)) {
-  const at = await world({ 'retention.finishedMs': '365d' });
-  at.answers.set('/charge', () => Response.json({ receipt: { id: 'r' } }));
-  const handle = await at.cluster.run(at.deploy(old).start(old, undefined, { gid: 'g' }));
-  await at.cluster.skip('2159h');
-  const known = at.calls().length;
-  const after = async (time: `${number}${'m' | 'h' | 'd'}` = '100d') => {
-    await at.cluster.skip(time);
-    const calls = at.calls().slice(known);
-    const names = calls.map((call) => call.replace('action ', '')).join(' ');
-    return { ...(await at.cluster.run(handle.status())), calls: names };
-  };
-  const replayed = (workflow: typeof old, gids?: string[]) =>
-    at.cluster.run(at.cluster.newClient().replayWorkflows([workflow], gids && { gids }));
-  return { ...at, handle, after, replayed };
-}
+  both,
+  charge,
+  containing,
+  fee,
+  invoice,
+  listing,
+  type Month,
+  patchedFee,
+  plan,
+  RECEIPT,
+  subscribed,
+} from './billing-loop.ts';
+import { S, status, undoable } from './world.ts';
 
 describe('a rename in a loop', () => {
   const used =
@@ -416,103 +372,5 @@ describe('flow.patched', () => {
       plan(both(charge, async (flow, month) => month > 3 && each(flow, month).catch(() => 0))),
     );
     expect((await at.after('61m')).error).toContain(message);
-  });
-});
-
-describe('replayWorkflows', () => {
-  const failing: Month = () => Promise.reject(new FailureError('no'));
-
-  it.each<[string, Month, object[], Settings?]>([
-    ['the same code', charge, []],
-    ['a patch', both(charge, patchedFee), []],
-    [
-      'a listed insertion',
-      both(charge, fee),
-      [{ error: undefined, newSteps: ['fee-1'] }],
-      listing('fee'),
-    ],
-    [
-      'an insertion',
-      both(charge, fee),
-      [{ error: containing('fee-1 comes before'), newSteps: [] }],
-    ],
-    ['a rename', invoice, [{ error: containing('charge-1'), newSteps: [] }]],
-    ['a removal', async () => 0, [{ error: containing('the function skips it') }]],
-    [
-      'another payload',
-      (flow, month) => flow.call(`charge-${month}`, undoable('charge')),
-      [{ error: containing('another method, path, payload') }],
-    ],
-    ['a bug', () => Promise.reject(new Error('oops')), [{ error: 'oops' }]],
-    ['an early failure', failing, [{ error: containing('ended without it') }]],
-  ])('reports on %s, and changes nothing', async (_name, each, findings, settings) => {
-    const at = await subscribed();
-    const stored = () => at.cluster.run(at.cluster.newClient().query('g'));
-    const before = await stored();
-    expect(await at.replayed(plan(each, settings))).toMatchObject({
-      replayedCount: 1,
-      findings: findings.map((finding) => ({ gid: 'g', workflow: 'plan', ...finding })),
-    });
-    expect(await stored()).toEqual(before);
-    expect(at.calls()).toHaveLength(3);
-  });
-
-  it.each<[string, Month, string]>([
-    [
-      'a skipped step, although the function throws at every placeholder',
-      async (flow, month) => {
-        if (month === 3) void flow.sleep('nap', '1d');
-        if (month < 4) return;
-        const signal = await flow.waitFor('go');
-        return (signal as { price: { cents: number } }).price.cents;
-      },
-      'step charge-1 is on record',
-    ],
-    ['an await that is not a step', () => new Promise(() => undefined), 'that is not a step'],
-  ])('reports %s', async (_name, each, message) => {
-    const last: Month = async (flow, month) => {
-      if (month === 3) void flow.sleep('nap', '1d').then(() => charge(flow, 1));
-    };
-    const at = await subscribed(plan(last));
-    expect((await at.replayed(plan(each))).findings).toMatchObject([
-      { error: containing(message) },
-    ]);
-  });
-
-  it('foresees a new step before a postponed one', async () => {
-    const at = await subscribed();
-    const late: Month = async (flow, month) => {
-      if (month < 3) await charge(flow, month);
-      if (month === 4) await both(fee, (flow) => charge(flow, 3))(flow, month);
-    };
-    expect((await at.replayed(plan(late))).findings).toMatchObject([
-      { error: containing('step charge-3 is on record') },
-    ]);
-  });
-
-  it('reads every page, and leaves out other and finished workflows', async () => {
-    const at = await subscribed();
-    const old = plan(charge);
-    const other = createWorkflow({ name: 'other', run: (flow) => flow.sleep('nap', '9d') });
-    const worker = at.deploy(old, other);
-    const starts = Array.from({ length: 120 }, (_, n) =>
-      worker.start(old, undefined, { gid: `p${n}` }),
-    );
-    await at.cluster.run(Promise.all([...starts, worker.start(other, undefined)]));
-    await at.cluster.run(at.handle.cancel());
-    await at.cluster.skip('1m');
-    const { replayedCount, findings } = await at.replayed(plan(invoice));
-    expect([replayedCount, new Set(findings.map(({ gid }) => gid)).size]).toEqual([120, 120]);
-    expect(await at.replayed(old, ['p7', 'g'])).toMatchObject({ replayedCount: 1, findings: [] });
-    await expect(at.replayed(old, ['nobody'])).rejects.toThrow('no workflow with the gid nobody');
-  });
-
-  it('does not take the steps behind a pending signal for a change', async () => {
-    const waiting = plan(both((flow, month) => flow.waitFor('go', { key: `m${month}` }), charge));
-    const at = await subscribed(waiting);
-    at.crash();
-    const handle = at.cluster.newClient().workflow(waiting, 'g');
-    await at.cluster.run(handle.signal('go', { price: { cents: 1 } }, { key: 'm1' }));
-    expect(await at.replayed(waiting)).toMatchObject({ replayedCount: 1, findings: [] });
   });
 });

@@ -10,7 +10,7 @@ it('NR1: a bulk retry sends a parked call only if its filter names that error, a
   cluster.node.failsWithoutReceipt = false;
   onTestFinished(() => cluster.close());
   cluster.serve('http://mail', () => Response.json({}));
-  await cluster.run(cluster.client.msg({ gid: 'g' }).add('http://mail/send', {}).submit());
+  await cluster.run(cluster.client.msg({ gid: 'g' }).add({ action: 'http://mail/send' }).submit());
   await cluster.skip('1h');
   const parked = await operatorOf({ cluster }).read();
   const context = {

@@ -75,22 +75,10 @@ export function workflowRoutes(
 
   async function signal(request: ApiRequest): Promise<ApiResponse> {
     const body = bodyOf(request);
-    const { name, data, id } = signalIn(body, limits);
-    const run = body.has('run') ? checkRunId(body.text('run'), 'run') : undefined;
-    const workflow = body.has('workflow') ? body.text('workflow', 1_024) : undefined;
+    const raw = signalRequestOf(body, limits);
     const gid = checkGid(body.text('gid'));
-    const knowsGenerations = body.isTrue('knows_generations') || undefined;
-    const raw = {
-      name,
-      data,
-      workflow,
-      run,
-      id,
-      knowsGenerations,
-      knowsDefaults: knowsDefaults(body),
-    };
     const reply = await requests.signal(request.coordinator, gid, raw);
-    return responseOf(request, reply, viewFor(request, run, 0));
+    return responseOf(request, reply, viewFor(request, raw.run, 0));
   }
 
   return [
@@ -103,6 +91,19 @@ export function workflowRoutes(
     ),
     overflowRoute('GET', 'queryWorkflow', (request) => query(requests, request)),
   ];
+}
+
+function signalRequestOf(body: JsonFields, limits: InputLimits): Signal {
+  const { name, data, id } = signalIn(body, limits);
+  return {
+    name,
+    data,
+    id,
+    run: body.has('run') ? checkRunId(body.text('run'), 'run') : undefined,
+    workflow: body.has('workflow') ? body.text('workflow', 1_024) : undefined,
+    knowsGenerations: body.isTrue('knows_generations') || undefined,
+    knowsDefaults: knowsDefaults(body),
+  };
 }
 
 /** It has its own route, because an older node would ignore an option of `abort`. */
