@@ -86,8 +86,9 @@ func TestReceipts(t *testing.T) {
 			strays.Store(count)
 			return try(assent.TCCBranch{Try: s.url + path})
 		}
-		is(t, after(0, "/try?seat=1"))
-		is(t, after(4, "/try?seat=2"))
+		is(t, after(0, "/try"))
+		is(t, after(4, "/try"))
+		is(t, after(1, "/try?service=other"), assent.ErrOutcomeUnknown)
 		is(t, after(1, "/other"), assent.ErrOutcomeUnknown)
 		for n := range 1024 {
 			core.Of(client).Call(t.Context(), core.Call{URL: fmt.Sprint(s.url, "/", n)})

@@ -57,8 +57,13 @@ const MISTAKES = [
   blocksIn(`mistake-${at}.md`, `<!-- ${comment} -->\n~~~${language}\n${text}\n~~~`),
 );
 
+// The example of a feature is for contributors, so it is no program of a release's users.
+const CHECKS = Object.entries(CHECKERS).filter(
+  ([check]) => RELEASE === undefined || check !== 'feature',
+);
+
 // On an empty cache, Go first compiles gRPC and GORM.
-it.each(Object.entries(CHECKERS))('%s', { timeout: 600_000 }, async (check, checker) => {
+it.each(CHECKS)('%s', { timeout: 600_000 }, async (check, checker) => {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), 'assent-blocks-')));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const mistakes = MISTAKES.filter((block) => checkOf(block) === check);

@@ -181,7 +181,8 @@ it.each(['0.20.4', '1.0.0-rc.4'])(
     const shop = await startOn(release);
     const restartOn = async (build: string): Promise<void> => {
       await shop.cluster.run('cluster/down.sh');
-      for (const id of [1, 2, 3]) writeFileSync(join(shop.cluster.data, `node-${id}/build`), build);
+      for (const id of [1, 2, 3])
+        writeFileSync(join(shop.cluster.data, `node-${id}/build`), `${build}\n`);
       await shop.cluster.run('cluster/up.sh');
     };
     for (const gid of ['early', 'approved', 'cancelled']) {
