@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { dryRun, type Endpoints, limit, NO_INPUT, raftIndex, reason } from './endpoint.ts';
 import { filterFields, transactionStatus, transactionType } from './filter.ts';
-import { allOrNothing, rollBackParent } from './repairs.ts';
+import { allOrNothing, now, rollBackParent } from './repairs.ts';
 
 const id = z
   .string()
@@ -71,6 +71,7 @@ export const JOB_ENDPOINTS = {
         ),
       rollBackParent,
       allOrNothing,
+      now,
       notUndoneMax: z
         .int()
         .min(0)

@@ -34,7 +34,12 @@ export const rollBackParent = z
 export const allOrNothing = z
   .boolean()
   .optional()
-  .describe('Lets a typed workflow run on if a pivot has succeeded, or does so later.');
+  .describe('Drops the abort of a typed workflow if a pivot has succeeded, or does so later.');
+
+export const now = z
+  .boolean()
+  .optional()
+  .describe('Ends a typed workflow at once, even if that skips the steps after a pivot.');
 
 const branch = {
   branchId: text(1_024).describe('Such as 01. The check-back of a message is 00.'),
@@ -123,6 +128,7 @@ export const REPAIR_ENDPOINTS = {
       gid,
       rollBackParent,
       allOrNothing,
+      now,
       reason: reason.optional(),
       planHash,
       dryRun,

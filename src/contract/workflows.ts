@@ -131,7 +131,9 @@ const creation = {
   query_prepared: z.string().describe('The callback URL, or `queue:NAME`.'),
   custom_data: z.string().describe('JSON text: {"data":"<base64 of the input>","name":"…"}'),
   timeout_to_fail: count.optional().describe('Seconds until it is rolled back. Default: never.'),
-  all_or_nothing: flag.describe('Nothing automatic ends it once a pivot may have succeeded.'),
+  all_or_nothing: flag.describe(
+    "After a pivot, its timeout and a parent's rollback wait for a stopping point.",
+  ),
   retry_interval: count.optional().describe('Seconds: the first backoff of the cluster.'),
   request_timeout: count.optional().describe("Seconds, for the cluster's calls."),
   branch_headers: stringMap.optional().describe('For callbacks and compensations.'),

@@ -10,10 +10,11 @@ import {
 } from '../engine/transaction/index.ts';
 
 export function missingReceiptIn({ definition, state }: Transaction): string | undefined {
-  const branch = definition.branches[state.branches.findIndex(isStopped)];
-  if (branch === undefined) return undefined;
+  const row = state.branches.findIndex(isStopped);
+  const [branch, progress] = [definition.branches[row], state.branches[row]];
+  if (branch === undefined || progress === undefined) return undefined;
   const [url] = branch.url.split('?');
-  return `${url} has reported a success without a receipt, for the ${branch.op} of step ${branch.branchId} in ${state.gid}. ${NO_RECEIPT_FIXES}`;
+  return `${url} has reported a success without a receipt, for the ${branch.op} of step ${branch.branchId} in ${state.gid}. ${NO_RECEIPT_FIXES} The attempt's error: ${lastAttempt(progress)?.detail}`;
 }
 
 /** A pivot without a barrier waits for its resolution instead. */

@@ -1,5 +1,6 @@
 // assent import dtm and assent cutover: the migration from dtm (docs/migrating.md).
 
+import { BlockList, isIP, isIPv6 } from 'node:net';
 import type { OutputOf } from '../../contract/command.ts';
 import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
@@ -168,6 +169,18 @@ function nextPort(origin: string): string {
   return url.origin;
 }
 
+function networksOf(ranges: readonly string[]): BlockList {
+  const networks = new BlockList();
+  for (const range of ranges) {
+    const [, address = '', bits] = /^([^/]*)(?:\/(\d+))?$/.exec(range) ?? [];
+    const [family, bitsMax] = isIPv6(address) ? (['ipv6', 128] as const) : (['ipv4', 32] as const);
+    if (isIP(address) === 0 || Number(bits ?? 0) > bitsMax)
+      throw usageFailure(`--trusted-networks must list ranges such as 10.0.0.0/8, not "${range}"`);
+    networks.addSubnet(address, Number(bits ?? bitsMax), family);
+  }
+  return networks;
+}
+
 const serve = command({
   name: 'cutover serve',
   summary: "Run the router, which stands at dtm's address during the migration.",
@@ -188,6 +201,11 @@ const serve = command({
       }),
     ),
     host: optional(text('address', 'The address on which it listens. Default: all.')),
+    trustedNetworks: optional(
+      list(
+        text('range', 'The addresses and CIDR ranges of its clients. Default: only this machine.'),
+      ),
+    ),
     port: orElse('36789', integer('Its HTTP port.', 1, 65_535)),
     grpcPort: orElse('36790', integer('Its gRPC port.', 1, 65_535)),
     serviceTokenFile: optional(
@@ -196,14 +214,17 @@ const serve = command({
   },
   prints: ['GET /v1/migration'],
   async *run(
-    { dtm, dtmGrpc, grpcEndpoints, host, port, grpcPort, serviceTokenFile, ...storeOptions },
+    { dtm, dtmGrpc, grpcEndpoints, host, port, grpcPort, serviceTokenFile, ...others },
     session,
   ) {
+    const { trustedNetworks = [], ...storeOptions } = others;
+    const trusted = networksOf(trustedNetworks);
     const { cluster, globals, terminal } = session;
     const migration = await cluster.call('GET /v1/migration', {});
     if (cluster.endpoints.includes(dtm)) throw usageFailure('--dtm is one of --endpoints');
     const options = {
       host,
+      trusted,
       ports: { http: port, grpc: grpcPort },
       dtm: { http: dtm, grpc: dtmGrpc ?? nextPort(dtm) },
       assent: { http: cluster.endpoints, grpc: grpcEndpoints ?? cluster.endpoints.map(nextPort) },

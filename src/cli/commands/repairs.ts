@@ -36,8 +36,10 @@ const ROLL_BACK_PARENT = flag(
 );
 
 const ALL_OR_NOTHING = flag(
-  'Let a typed workflow run on if a pivot has succeeded, or does so later.',
+  'Drop the abort of a typed workflow if a pivot has succeeded, or does so later.',
 );
+
+const NOW = flag('End a typed workflow at once, even if that skips the steps after a pivot.');
 
 const OPTIONS = {
   ...FILTER_OPTIONS,
@@ -147,7 +149,7 @@ async function requireUnusedJobId(id: string, { cluster }: Session): Promise<voi
 async function runBulkRepair(
   work: Pick<
     InputOf<'POST /v1/jobs'>,
-    'action' | 'oldClusterStoppedMs' | 'includeWaiting' | 'rollBackParent' | 'allOrNothing'
+    'action' | 'oldClusterStoppedMs' | 'includeWaiting' | 'rollBackParent' | 'allOrNothing' | 'now'
   >,
   input: Values<typeof OPTIONS>,
   session: Session,
@@ -220,7 +222,7 @@ function repairCommand(action: Action, summary: string, example: string) {
   const familyOptions = { rollBackParent: ROLL_BACK_PARENT, ...OPTIONS };
   const options = {
     retry: OPTIONS,
-    abort: { allOrNothing: ALL_OR_NOTHING, ...familyOptions },
+    abort: { allOrNothing: ALL_OR_NOTHING, now: NOW, ...familyOptions },
     'force-stop': familyOptions,
   };
   return command({
@@ -240,6 +242,7 @@ function repairCommand(action: Action, summary: string, example: string) {
       const allowed = {
         ...('rollBackParent' in input && input.rollBackParent && { rollBackParent: true }),
         ...('allOrNothing' in input && input.allOrNothing && { allOrNothing: true }),
+        ...('now' in input && input.now && { now: true }),
       };
       if (gid === undefined) return runBulkRepair({ action, ...allowed }, input, session);
       if (action === 'retry')
@@ -484,7 +487,7 @@ export const REPAIR_COMMANDS = [
   repairCommand(
     'abort',
     'Roll back a transaction, compensating what may have run.',
-    'order-8 --all-or-nothing --reason "the customer has cancelled"',
+    'order-8 --reason "the customer has cancelled"',
   ),
   repairCommand(
     'force-stop',

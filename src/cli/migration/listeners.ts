@@ -4,7 +4,7 @@
 import { once } from 'node:events';
 import * as http from 'node:http';
 import * as http2 from 'node:http2';
-import type { AddressInfo, Server, Socket } from 'node:net';
+import { type AddressInfo, type BlockList, isIPv6, type Server, type Socket } from 'node:net';
 import { messageOf } from '../failure.ts';
 import type { Subject } from './routing.ts';
 import { grpcSubject, httpSubject, isGrpcPath } from './subjects.ts';
@@ -31,6 +31,7 @@ const IDLE_MS = 75_000;
 
 export class Listeners {
   readonly #forward: Forward;
+  readonly #trusted: BlockList;
   readonly #http = http.createServer({
     requestTimeout: UPLOAD_MS_MAX,
     keepAliveTimeout: IDLE_MS,
@@ -41,7 +42,9 @@ export class Listeners {
   readonly #sockets = new Set<Socket>();
   #bufferedBytes = 0;
 
-  constructor(forward: Forward) {
+  /** `trusted`: the networks that are served besides this machine. */
+  constructor(forward: Forward, trusted: BlockList) {
+    this.#trusted = trusted;
     this.#forward = forward;
     this.#http.on('request', (request, response) => void this.#serveHttp(request, response));
     this.#grpc.on(
@@ -103,10 +106,23 @@ export class Listeners {
     }
   }
 
+  /** The router adds its token, and dtm checks none, so a client is known only by its address. */
+  #refusalOf({ remoteAddress = '', localAddress }: Partial<Socket> = {}): string | undefined {
+    const isServed =
+      remoteAddress === localAddress ||
+      /^(::ffff:)?127\./.test(remoteAddress) ||
+      this.#trusted.check(remoteAddress, isIPv6(remoteAddress) ? 'ipv6' : 'ipv4');
+    return isServed
+      ? undefined
+      : `the router does not serve ${remoteAddress}; add it to --trusted-networks`;
+  }
+
   async #serveHttp(request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
     const { method = 'GET', url: path = '' } = request;
     const headers = forwardedHeaders(request.headers, request.socket.remoteAddress);
     const reply = await this.#withBody(request, async (body) => {
+      const refusal = this.#refusalOf(request.socket);
+      if (refusal !== undefined) return httpError(403, refusal);
       const subject = httpSubject(method, path, body);
       if (subject === undefined) return httpError(404, "the router serves only dtm's API");
       return this.#forward({ method, path, headers, body }, subject, 'http');
@@ -122,10 +138,12 @@ export class Listeners {
   ): Promise<void> {
     const path = incoming[':path'] ?? '';
     const headers = forwardedHeaders(incoming, stream.session?.socket.remoteAddress);
+    const refusal = this.#refusalOf(stream.session?.socket);
     stream.on('error', () => undefined);
     const timer = setTimeout(() => stream.close(http2.constants.NGHTTP2_CANCEL), UPLOAD_MS_MAX);
     const pass = (body: Buffer): Promise<Response> => {
       clearTimeout(timer);
+      if (refusal !== undefined) return Promise.resolve(grpcError(7, refusal));
       return this.#forward(
         { method: 'POST', path, headers, body },
         grpcSubject(path, body),

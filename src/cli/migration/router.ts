@@ -6,6 +6,7 @@
 // in an earlier one. The exception is `hold` (nothing new goes to dtm), which it reports when the
 // last request to dtm has ended.
 
+import type { BlockList } from 'node:net';
 import { hostname } from 'node:os';
 import type { Cluster } from '../cluster.ts';
 import { Failure, messageOf } from '../failure.ts';
@@ -25,6 +26,8 @@ type ByProtocol<T> = Readonly<Record<'http' | 'grpc', T>>;
 
 export interface RouterOptions {
   readonly host: string | undefined;
+  /** The networks that it serves besides this machine. */
+  readonly trusted: BlockList;
   readonly ports: ByProtocol<number>;
   readonly dtm: ByProtocol<string>;
   readonly assent: ByProtocol<readonly string[]>;
@@ -45,7 +48,7 @@ export class Router {
   readonly #options: RouterOptions;
   readonly #routing: Routing;
   readonly #upstreams: Readonly<Record<'dtm' | 'assent', ByProtocol<Upstream>>>;
-  readonly #listeners = new Listeners((...request) => this.#forward(...request));
+  readonly #listeners: Listeners;
   readonly #atStart: Migration;
   #store: DtmStore;
   #reported: Phase;
@@ -65,6 +68,7 @@ export class Router {
     this.#store = store;
     this.#config = config;
     this.#options = options;
+    this.#listeners = new Listeners((...request) => this.#forward(...request), options.trusted);
     this.#atStart = migration;
     this.#reported = reachedPhase(migration);
     const { dtm, assent, ca } = options;

@@ -58,6 +58,5 @@ export { signalWorkflow } from './typed-workflows/signals.ts';
 export {
   acknowledgeWorkflow,
   acknowledgeWorkflows,
-  expireWorkflowProblems,
 } from './typed-workflows/workflow-problems.ts';
 export { wakeQueuedWorkflows } from './wake-queued.ts';

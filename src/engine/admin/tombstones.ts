@@ -18,7 +18,7 @@ import {
 } from '../state/index.ts';
 import { adminCommand } from './command.ts';
 
-/** A cluster that never mixes keys with barriers does not pay for years of tombstones. */
+/** A `reusable` tombstone stops only keys, so a cluster without any does not keep it for years. */
 const RETENTION_WITHOUT_KEYS_MS = 30 * 86_400_000;
 /** The end time of a tombstone is rounded down by less than this. */
 const PRECISION_MS = 1_000;
@@ -31,9 +31,10 @@ export function tombstoneExpiry(
 ): (bytes: Uint8Array) => boolean {
   const jumps = timeJumpsOf(state);
   const hasSeenKeys = TOMBSTONE_SWEEP.get(state, 'sweep')?.hasSeenKeys === true;
-  const defaultMs = hasSeenKeys ? settingMs : Math.min(settingMs, RETENTION_WITHOUT_KEYS_MS);
+  const reusableMs = hasSeenKeys ? settingMs : Math.min(settingMs, RETENTION_WITHOUT_KEYS_MS);
   return (bytes) => {
-    const { endedMs, retentionMs: ownMs, isErased } = decodeTombstone(bytes);
+    const { ending, endedMs, retentionMs: ownMs, isErased } = decodeTombstone(bytes);
+    const defaultMs = ending === 'reusable' ? reusableMs : settingMs;
     const retentionMs = isErased ? Math.max(ownMs ?? 0, settingMs) : (ownMs ?? defaultMs);
     return [endedMs, endedMs + PRECISION_MS].every(
       (atMs) => atMs + retentionMs <= retentionTimeMs(jumps, atMs, now),

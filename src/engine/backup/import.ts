@@ -12,6 +12,7 @@ import {
   type Key,
   type MutableState,
   RESTORE_POINT_KEY,
+  SWEEP_KEY,
   type Topic,
   topicKey,
 } from '../state/index.ts';
@@ -78,7 +79,7 @@ export async function importCluster(
           encodeRestorePoint(quarantinedRestorePoint(clusterId, position, uncertainGids)),
         );
       }
-      await sorter.flush();
+      await sorter.finish();
       await writeState(() => sorter.sorted(), quarantine?.uncertainGids ?? []);
     } finally {
       await kv.close();
@@ -93,16 +94,23 @@ class Sorter implements MutableState {
   readonly #kv: OrderedKv;
   readonly #written = new PairChecksum();
   #pending: { readonly type: 'put'; readonly key: Uint8Array; readonly value: Uint8Array }[] = [];
+  /** The one record that all tombstones share. It is written last. */
+  #sweep: Uint8Array | undefined;
 
   constructor(kv: OrderedKv) {
     this.#kv = kv;
   }
 
-  get(): undefined {
-    return undefined;
+  get(name: Key): Uint8Array | undefined {
+    return name === SWEEP_KEY ? this.#sweep : undefined;
   }
 
   put(name: Key, value: Uint8Array): void {
+    if (name === SWEEP_KEY) this.#sweep = value;
+    else this.#add(name, value);
+  }
+
+  #add(name: Key, value: Uint8Array): void {
     const key = Buffer.from(name, 'latin1');
     this.#pending.push({ type: 'put', key, value });
     this.pendingBytes += key.length + value.length;
@@ -121,6 +129,11 @@ class Sorter implements MutableState {
     await this.#kv.batch(this.#pending, { sync: false });
     this.#pending = [];
     this.pendingBytes = 0;
+  }
+
+  finish(): Promise<void> {
+    if (this.#sweep !== undefined) this.#add(SWEEP_KEY, this.#sweep);
+    return this.flush();
   }
 
   async *sorted(): AsyncGenerator<StatePair, void> {

@@ -9,6 +9,8 @@ export interface Actor {
   readonly name: string;
   readonly roles: readonly Role[];
   readonly address: string;
+  /** The actor is on another machine, and the profile is not strict. */
+  readonly isRemote?: true | undefined;
   /** The actor may only use gids with this prefix. */
   readonly gidPrefix?: string | undefined;
   /** When the actor's credentials expire. */

@@ -62,6 +62,8 @@ export type RepairRequest = RepairAction & {
   readonly rollBackParent?: boolean | undefined;
   /** An abort lets a typed workflow run on if a pivot stands. */
   readonly allOrNothing?: boolean | undefined;
+  /** An abort ends a typed workflow and its descendants without waiting for a stopping point. */
+  readonly now?: boolean | undefined;
   /** A retry leaves the calls parked whose success had no receipt. */
   readonly skipsParkedCalls?: boolean;
 };

@@ -125,6 +125,8 @@ type BareRequest =
       readonly gids: readonly string[];
       /** True: a gid that is unknown makes the whole operation an error. */
       readonly mustExist: boolean;
+      /** The node itself asks, for starts that its client may see. It is not sent on. */
+      readonly isOwn?: true;
     };
 
 export type Command =
@@ -250,6 +252,8 @@ export interface CommandEntry {
   readonly behindMs?: number;
   /** The cluster is below the previous release's version, so no operation is executed. */
   readonly isOutdated?: boolean | undefined;
+  /** A node of the previous release may still lead, and must understand what is written. */
+  readonly isUnfinalized?: boolean | undefined;
   /** The target services that are at their limit of unfinished transactions. Absent: none. */
   readonly fullTargets?: ReadonlySet<string> | undefined;
   /** What the leader's own calls use of a target's limits. Absent: nothing. */

@@ -57,7 +57,8 @@ function abortOutcome(
   if (kind !== 'typedWorkflow')
     return context.patterns[kind]?.abort?.(stored, request, context.timeMs);
   if (isAllOrNothing) return cancelAllOrNothing(context, stored, rollbackReason);
-  return cancelPlainly(context, stored, requester?.isRescue ? 'abort' : 'cancel', rollbackReason);
+  const cause = requester?.isRescue ? 'abort' : 'cancel';
+  return cancelPlainly(context, stored, { cause, reason: rollbackReason });
 }
 
 /** For a gid that has no transaction. */

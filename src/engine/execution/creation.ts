@@ -6,6 +6,7 @@ import {
   type Pattern,
   type Patterns,
   type RequestOutcome,
+  withStepRules,
 } from '../patterns/index.ts';
 import {
   gidProblem,
@@ -33,13 +34,14 @@ import {
   type TransactionKind,
   type TransactionTrace,
   transportOf,
+  withRemoteRows,
   workflowNameIn,
 } from '../transaction/index.ts';
 import { refusalOfKey } from './concurrency-keys.ts';
 import { rememberedResult, withReusedGid } from './gid-reuse.ts';
 import { type AuthorContext, initialPrincipals, subscribedRows } from './principals.ts';
 import type { Sessions } from './sessions.ts';
-import { authorsOfRows, publishProblem, subscribersFor, type TopicTable } from './topics.ts';
+import { publishProblem, subscribersFor, subscribersOfRows, type TopicTable } from './topics.ts';
 import type { TransactionTable } from './transaction-table.ts';
 
 export interface OperationContext {
@@ -64,6 +66,8 @@ export interface OperationContext {
   /** Who requests the operation, for those of dtm's protocol. Absent: not known. */
   readonly actor?: Actor | undefined;
   readonly findPlanned?: (state: ReadableState, gid: string) => Transaction | undefined;
+  /** A node of the previous release may still lead. */
+  readonly isUnfinalized?: boolean | undefined;
   readonly sessions?: Pick<Sessions, 'close'> | undefined;
 }
 
@@ -222,13 +226,17 @@ export function buildTransaction(
   const pattern = context.patterns[kind];
   if (pattern === undefined) throw new Error(`${kind} was validated without a pattern`);
   const principals = initialPrincipals(context);
-  const created = pattern.create(input, defaults, {
+  // A leader of the previous release would read the same calls by dtm's rule.
+  const marked = context.isUnfinalized === true ? input : withStepRules(input);
+  const subscribed = subscribersOfRows(subscribers, input);
+  const remoteRows = subscribed.filter(([, { isRemote }]) => isRemote).map(([row]) => row);
+  const created = pattern.create(withRemoteRows(marked, remoteRows), defaults, {
     timeMs: context.timeMs,
     term: context.term,
     submitted,
     subscribersOf: (topic) => subscribers.get(topic)?.map(({ url }) => url),
     principals,
-    subscribedBy: principals && subscribedRows(authorsOfRows(subscribers, input)),
+    subscribedBy: principals && subscribedRows(subscribed.map(([row, { by }]) => [row, by])),
   });
   const refusal =
     refusalIfUncallable(created, pattern) ??

@@ -14,9 +14,11 @@ import {
 import { keepsKey, withKeptKey } from './concurrency-keys.ts';
 import { withKeysUpdated } from './keys.ts';
 import { unparkedOnStatusChange } from './parking.ts';
+import { withRecheckPlanned } from './typed-workflows/cancellation.ts';
 import { type EndingContext, withPendingEndingDecided } from './typed-workflows/endings.ts';
 import { withRestoreDoubt } from './typed-workflows/restore-doubt.ts';
 import { withUnprovenCompensationsHeld } from './typed-workflows/reused-gids.ts';
+import { withRetentionOfProblem } from './typed-workflows/workflow-problems.ts';
 import { isHeld } from './uncertain.ts';
 
 export interface SaveContext extends EndingContext {
@@ -39,6 +41,7 @@ const STEPS: readonly Step[] = [
   holdUnprovenCompensations,
   setWait,
   keepConcurrencyKey,
+  retainIfListed,
 ];
 
 export function withDerivedState(
@@ -54,8 +57,9 @@ export function withDerivedState(
 /** First, because it alone can change the status, which all later steps read. */
 function decidePendingEnding(context: SaveContext, after: Transaction): Transaction {
   // A rollback would end the hold of a restored workflow.
-  if (after.state.lineage?.pendingCancellation === undefined || isHeld(after)) return after;
-  return withReplayPlanned(after, withPendingEndingDecided(context, after), context);
+  if (after.state.lineage === undefined || isHeld(after)) return after;
+  const decided = withRecheckPlanned(context, withPendingEndingDecided(context, after));
+  return withReplayPlanned(after, decided, context);
 }
 
 /** Reacts to the beginning of a rollback. */
@@ -94,7 +98,7 @@ function setWait(context: SaveContext, after: Transaction, change: Change): Tran
   return { definition: after.definition, state: draft };
 }
 
-/** Last, because it depends on the effects that remain of a transaction that has ended. */
+/** Late, because it depends on the effects that remain of a transaction that has ended. */
 function keepConcurrencyKey(
   context: SaveContext,
   after: Transaction,
@@ -102,6 +106,12 @@ function keepConcurrencyKey(
 ): Transaction {
   if (before === undefined) return after;
   return keepsKey(context.state, before, after) ? withKeptKey(after, true) : after;
+}
+
+/** Likewise. */
+function retainIfListed(context: SaveContext, after: Transaction, { before }: Change): Transaction {
+  if (after.definition.kind !== 'typedWorkflow' || context.isUnfinalized === true) return after;
+  return withRetentionOfProblem(before, after);
 }
 
 function dueMsOf({ patterns, timeMs }: SaveContext, transaction: Transaction): number | undefined {

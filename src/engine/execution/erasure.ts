@@ -9,14 +9,15 @@ import {
   type MutableState,
   markerKey,
 } from '../state/index.ts';
-import type { Transaction } from '../transaction/index.ts';
-import { withKeptKey } from './concurrency-keys.ts';
+import { type Transaction, withDetails } from '../transaction/index.ts';
 import { writeErasedTombstone } from './gid-reuse.ts';
 import { expiresMs } from './index-keys.ts';
 
 export function writeErasure(state: MutableState, transaction: Transaction): void {
   const { gid } = transaction.definition;
-  const expiryMs = expiresMs(withKeptKey(transaction, false));
+  const expiryMs = expiresMs(
+    withDetails(transaction, { keepsKey: undefined, awaitsAcknowledgement: undefined }),
+  );
   assertThat(expiryMs !== undefined, 'only a finished transaction is erased');
   // A live copy may have another expiry than the record that it shadows.
   const recordMs = historyRecordOf(state, gid)?.expiresMs ?? 0;

@@ -1,12 +1,13 @@
 // Keeps a reused gid from running by half. Barriers know a step by its gid, and would skip it. Its
-// idempotency keys come from a new seed, so providers would execute it. Hence a transaction that
-// ends may leave a tombstone (state/tombstones.ts), which outlives its record.
+// idempotency keys come from a new seed, so providers would execute it. And dtm's barriers report a
+// step that was compensated as a success. Hence a transaction that ends may leave a tombstone
+// (state/tombstones.ts), which outlives its record.
 //
 // Invariants
-//   GR1. The gid of a transaction whose family has used both keys and barriers, or that has a gid
+//   GR1. The gid of a transaction that has failed, whose family has used keys, or that has a gid
 //        retention, is remembered by the command that ends it. Nothing starts under such a gid.
-//   GR2. A typed workflow that has used only barriers may have keyed steps that it did not reach.
-//        Its gid can be used again, but the new family then records no step with a key.
+//   GR2. A typed workflow that has succeeded with only barriers may have keyed steps that it did not
+//        reach. Its gid can be used again, but the new family then records no step with a key.
 //   GR3. The response for a remembered gid is an error without a code, which no client takes for a
 //        result or for "nothing happened". The request's content can no longer be compared.
 //   GR4. Compensations under a reused gid say so, and a barrier then undoes nothing: it may have
@@ -42,6 +43,8 @@ interface Table {
 
 /** As long as clients have a workflow's gid remembered. */
 const ROLLBACK_RETENTION_MS = 90 * 86_400_000;
+
+const ATTEMPT_TOKEN = /\.[0-9A-Za-z]{22}$/;
 
 /** Begins the message for a remembered gid. Subcodes are derived from it. */
 export const ENDING_TEXTS: Readonly<Record<RememberedGid['ending'], string>> = {
@@ -115,16 +118,15 @@ export function inheritedFlagsOf(workflow: Transaction, gid: string): GidReuseDe
 
 /** Writes the tombstone of a finished transaction, if it needs one (GR1, GR2). */
 export function writeTombstone(state: MutableState, table: Table, ended: Transaction): void {
-  const { gid, type, kind, options, retentionMs: recordMs } = ended.definition;
-  if (options.extensions === undefined && kind !== 'typedWorkflow') return;
-  const { gidRetentionMs: exactMs, gidRetentionMsMin: minMs } = options.extensions ?? {};
-  const hasDefault = exactMs === undefined && needsTombstone(ended);
-  const isRemembered = options.extensions?.remembersRollback && ended.state.status === 'failed';
-  const wantedMs = exactMs ?? Math.max(minMs ?? 0, isRemembered ? ROLLBACK_RETENTION_MS : 0);
-  const retentionMs = wantedMs > recordMs ? wantedMs : undefined;
-  if (retentionMs === undefined && !hasDefault) return;
+  const { gid, type, kind, options } = ended.definition;
+  const hasFailed = ended.state.status === 'failed';
+  if (options.extensions === undefined && kind !== 'typedWorkflow' && !hasFailed) return;
   const hasSeenKeys = familyUsesKeys(table, ended);
-  const byDefault = hasSeenKeys ? endingOf(ended) : 'reusable';
+  const hasDefault =
+    options.extensions?.gidRetentionMs === undefined && needsTombstone(ended, hasSeenKeys);
+  const retentionMs = ownRetentionMs(ended);
+  if (retentionMs === undefined && !hasDefault) return;
+  const byDefault = hasSeenKeys || hasFailed ? endingOf(ended) : 'reusable';
   const key = tombstoneKey(gid);
   const atMs = endedMs(ended.state);
   const bytes = encodeTombstone({
@@ -140,6 +142,18 @@ export function writeTombstone(state: MutableState, table: Table, ended: Transac
     TOMBSTONE_SWEEP.put(state, 'sweep', { endedMs: atMs, ...sweep, hasSeenKeys });
 }
 
+/** For how long the client wants the gid remembered, if that is longer than the record stays. */
+function ownRetentionMs({ definition, state }: Transaction): number | undefined {
+  const {
+    gidRetentionMs,
+    gidRetentionMsMin = 0,
+    remembersRollback,
+  } = definition.options.extensions ?? {};
+  const rollbackMs = remembersRollback && state.status === 'failed' ? ROLLBACK_RETENTION_MS : 0;
+  const wantedMs = gidRetentionMs ?? Math.max(gidRetentionMsMin, rollbackMs);
+  return wantedMs > definition.retentionMs ? wantedMs : undefined;
+}
+
 /** Replaces any tombstone that the transaction has. Only a longer retention of its own stays. */
 export function writeErasedTombstone(state: MutableState, erased: Transaction): void {
   const { gid, type, options } = erased.definition;
@@ -152,13 +166,21 @@ export function writeErasedTombstone(state: MutableState, erased: Transaction): 
     TOMBSTONE_SWEEP.put(state, 'sweep', { endedMs: atMs, hasSeenKeys: false });
 }
 
-function needsTombstone(ended: Transaction): boolean {
-  const { gid, lineage } = ended.state;
+function needsTombstone(ended: Transaction, hasUsedKeys: boolean): boolean {
+  const { gid, status, lineage } = ended.state;
   // A derived gid recurs only with the parent's, so one tombstone serves a whole fan-out.
   if (lineage?.parent && gid.startsWith(lineage.parent.gid + GENERATION_SEPARATOR)) return false;
-  return (
-    (ended.definition.kind === 'typedWorkflow' || usesKeys(ended)) && mayHaveUsedBarriers(ended)
-  );
+  if (hasUsedKeys) return true;
+  if (status === 'failed') return !isCommitAttempt(ended);
+  return ended.definition.kind === 'typedWorkflow' && mayHaveUsedBarriers(ended);
+}
+
+/** Its gid has a random token, so it never recurs (docs/internals/protocol.md §10.8). */
+function isCommitAttempt({
+  definition: { type, gid, queryPrepared, options },
+}: Transaction): boolean {
+  const isOfSdk = options.extensions?.defaults !== undefined || options.extensions?.start;
+  return type === 'msg' && queryPrepared !== '' && Boolean(isOfSdk) && ATTEMPT_TOKEN.test(gid);
 }
 
 function endingOf(ended: Transaction): RememberedGid['ending'] {
@@ -192,12 +214,11 @@ function familyUsesKeys(table: Table, member: Transaction): boolean {
 
 /** The cluster cannot see into code, children and earlier runs, so they all count. */
 function mayHaveUsedBarriers(ended: Transaction): boolean {
-  const { type, lineage, branches } = ended.state;
-  const hasCheckBack = type === 'msg' && ended.definition.queryPrepared !== '';
+  const { lineage, branches } = ended.state;
   const hasCleanup = branches.some((row) => row.details?.isCleanup === true && row.isUndoRequired);
   // A restore may have lost the steps that did.
   if (lineage?.mayLackSteps === true) return true;
-  if (hasCheckBack || hasCleanup || lineage?.generation !== undefined) return true;
+  if (hasCleanup || lineage?.generation !== undefined) return true;
   return stepsOf(ended).some(({ row, state, undo }) => {
     const call = branches[row]?.key?.call;
     if (undo.kind === 'read_only' || (isNewToService(call) && call?.isCode !== true)) return false;

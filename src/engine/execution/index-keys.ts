@@ -13,12 +13,12 @@ import {
   stuckIndex,
   targetOf,
 } from '../state/index.ts';
-import { isFinal, isKeyKept, lastAttempt, type Transaction } from '../transaction/index.ts';
+import { isFinal, isRetained, lastAttempt, type Transaction } from '../transaction/index.ts';
 
 /** When a finished transaction may be deleted; undefined while it is unfinished. */
 export function expiresMs({ definition, state }: Transaction): number | undefined {
   if (!isFinal(state.status)) return undefined;
-  if (isKeyKept({ state })) return OPERATOR_DUE_MS;
+  if (isRetained({ state })) return OPERATOR_DUE_MS;
   return endedMs(state) + definition.retentionMs;
 }
 

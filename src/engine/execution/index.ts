@@ -67,8 +67,7 @@ export {
   cancelAllOrNothing,
   cancellationResultOf,
   cancelPlainly,
-  interruptedBy,
-  isCancellationPending,
+  endingDelayOf,
 } from './typed-workflows/cancellation.ts';
 export { WorkflowDraft } from './typed-workflows/draft.ts';
 export { type EndingContext, withEnding } from './typed-workflows/endings.ts';
@@ -91,6 +90,7 @@ export {
 export { resolveStep } from './typed-workflows/resolutions.ts';
 export { recordSignal } from './typed-workflows/signal.ts';
 export { repeatableNameOf } from './typed-workflows/signal-slots.ts';
+export { asAcknowledged } from './typed-workflows/workflow-problems.ts';
 export {
   isFromClient,
   isHeld,

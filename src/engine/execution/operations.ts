@@ -23,7 +23,8 @@ import {
 import { abort, forceStop } from './abort.ts';
 import { applyOutcome, load, type OperationContext, refusalIfOverloaded } from './creation.ts';
 import { withPositionalGidsChecked } from './positional-gids.ts';
-import { subscribingPrincipal, withAuthorRecorded } from './principals.ts';
+import { withCheckBackDue } from './prepared-starts.ts';
+import { subscribingPrincipal, withAuthorRecorded, withOriginRecorded } from './principals.ts';
 import { prepare, prepareStart, prepareWorkflow, submit } from './submit.ts';
 import { runTopicOperation } from './topics.ts';
 import { changeTypedWorkflow, startTypedWorkflow } from './typed-workflows/operations.ts';
@@ -58,11 +59,16 @@ function dispatch(context: OperationContext, request: DtmOperation): OperationRe
     case 'subscribe':
     case 'unsubscribe':
     case 'deleteTopic':
-      return runTopicOperation(context.topics, request, subscribingPrincipal(context));
+      return runTopicOperation(
+        context.topics,
+        request,
+        subscribingPrincipal(context),
+        context.actor?.isRemote,
+      );
     case 'resetNextCronTime':
       return resetNextCronTime(context, request);
     case 'releaseQuarantine':
-      return releaseQuarantine(context.state);
+      return releaseQuarantine(context.state, context.timeMs);
   }
 }
 
@@ -115,7 +121,12 @@ function registerBranch(context: OperationContext, request: RegisterRequest): Op
   const counted = isCounted ? outcome.after?.definition : undefined;
   const refusal =
     counted && refusalIfOverloaded(context, counted, stored?.definition.branches.length);
-  return refusal ?? applyOutcome(context, stored, withAuthorRecorded(context, stored, outcome));
+  const recorded = withOriginRecorded(
+    context,
+    stored,
+    withAuthorRecorded(context, stored, outcome),
+  );
+  return refusal ?? applyOutcome(context, stored, recorded);
 }
 
 /** Finished transactions are counted but not changed (docs/internals/protocol.md §12.6). */
@@ -137,7 +148,8 @@ function resetNextCronTime(
     if (!isFinal(stored.state.status) && !isHeld(stored)) found.push(stored);
   }
   const { opId, table, timeMs: dueMs } = context;
-  for (const stored of found) table.save(stored, retryNow(stored, dueMs), { opId, dueMs });
+  for (const stored of found)
+    table.save(stored, retryNow(withCheckBackDue(stored, dueMs), dueMs), { opId, dueMs });
   return {
     kind: 'success',
     gid: first?.definition.gid ?? '',

@@ -13,7 +13,7 @@
 //        restored transaction, and is held (uncertain.ts U2).
 
 import type { RequestOf } from '../commands/index.ts';
-import { nextAttempt } from '../patterns/index.ts';
+import { CALLBACK_ROW, nextAttempt } from '../patterns/index.ts';
 import { decodeStart, encodeStart, isFromOldCluster, type StartRequest } from '../state/index.ts';
 import {
   ACCEPTED_BEFORE,
@@ -72,6 +72,15 @@ export function messageOfStart(
     planStart(context, request);
   const isRefused = planned !== undefined && 'kind' in planned;
   return isRefused ? planned : { ...input, payloads: [encodeStart(request)] };
+}
+
+/** A start's check-back waits for an open local transaction, so it may come early. */
+export function withCheckBackDue(message: Transaction, nowMs: number): Transaction {
+  const { definition, state } = message;
+  const checkBack = state.branches[CALLBACK_ROW];
+  if (state.status !== 'prepared' || !preparedStartOf(definition) || !checkBack) return message;
+  const branches = state.branches.with(CALLBACK_ROW, { ...checkBack, retryAtMs: nowMs });
+  return { definition, state: { ...state, branches } };
 }
 
 /** A message that has ended no longer has its request, and refuses a prepare anyway. */

@@ -14,10 +14,11 @@
 
 import type { Actor } from '../commands/index.ts';
 import type { RequestOutcome } from '../patterns/index.ts';
-import type {
-  Transaction,
-  TransactionDefinition,
-  TransactionOptions,
+import {
+  type Transaction,
+  type TransactionDefinition,
+  type TransactionOptions,
+  withRemoteRows,
 } from '../transaction/index.ts';
 
 export const PRINCIPALS_MAX = 16;
@@ -97,4 +98,19 @@ export function withAuthorRecorded(
   if (principals === undefined || principals === definition.options.principals) return outcome;
   const options = { ...definition.options, principals };
   return { ...outcome, after: { definition: { ...definition, options }, state } };
+}
+
+/** Marks the calls that a client on another machine has added to a stored transaction. */
+export function withOriginRecorded(
+  { actor }: AuthorContext,
+  stored: Transaction | undefined,
+  outcome: RequestOutcome,
+): RequestOutcome {
+  const { after } = outcome;
+  if (actor?.isRemote !== true || stored === undefined || after === undefined) return outcome;
+  const { branches } = after.definition;
+  const isNewCall = (row: number): boolean =>
+    ![stored.definition.branches[row]?.url, ''].includes(branches[row]?.url);
+  const definition = withRemoteRows(after.definition, [...branches.keys()].filter(isNewCall));
+  return { ...outcome, after: { definition, state: after.state } };
 }

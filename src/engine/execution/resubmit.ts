@@ -176,6 +176,8 @@ function withExtensions(
   const keepsRules = (stored?.defaults ?? requested.defaults) !== undefined;
   const accepted = Object.entries(requested).filter(
     ([key]) =>
+      // Only the creator has chosen the URLs.
+      key !== 'isRemote' &&
       (isSameWork || key !== 'steps') &&
       (key !== 'keySeed' || stored?.keySeed === undefined) &&
       !(keepsRules && RULES.includes(key)),

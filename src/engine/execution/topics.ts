@@ -83,10 +83,11 @@ export function runTopicOperation(
   topics: TopicTable,
   request: TopicRequest,
   by?: string,
+  isRemote?: true,
 ): OperationResult {
   switch (request.kind) {
     case 'subscribe':
-      return subscribe(topics, request, by);
+      return subscribe(topics, request, by, isRemote);
     case 'unsubscribe':
       return unsubscribe(topics, request);
     case 'deleteTopic':
@@ -100,6 +101,7 @@ function subscribe(
   topics: TopicTable,
   request: Extract<TopicRequest, { readonly kind: 'subscribe' }>,
   by: string | undefined,
+  isRemote: true | undefined,
 ): OperationResult {
   const { topic: name, url, remark } = request;
   const problem = subscriptionProblem(name, url) ?? remarkProblem(remark);
@@ -112,7 +114,7 @@ function subscribe(
   }
   topics.save(name, topic, [
     ...subscribers,
-    by === undefined ? { url, remark } : { url, remark, by },
+    { url, remark, ...(by !== undefined && { by }), ...(isRemote && { isRemote }) },
   ]);
   return DONE;
 }
@@ -213,19 +215,19 @@ function urlsOf(subscribers: Subscribers, step: StepInput): readonly string[] {
 }
 
 /**
- * For each branch row (one call) that comes from a topic, the principal who subscribed its URL, if
- * known. These rows follow the message's check-back, which is `CALLBACK_ROW`.
+ * Each branch row (one call) that comes from a topic, with its subscriber. These rows follow the
+ * message's check-back, which is `CALLBACK_ROW`.
  */
-export function authorsOfRows(
+export function subscribersOfRows(
   subscribers: Subscribers,
   { steps = [] }: TransactionInput,
-): readonly (readonly [row: number, by: string | undefined])[] {
+): readonly (readonly [row: number, subscriber: Topic['subscribers'][number]])[] {
   if (subscribers.size === 0) return [];
   const rows = steps.flatMap((step): readonly (Topic['subscribers'][number] | undefined)[] => {
     const name = topicOf(step);
     return name === undefined ? [undefined] : (subscribers.get(name) ?? []);
   });
-  return rows.flatMap((one, at) => (one ? [[CALLBACK_ROW + 1 + at, one.by] as const] : []));
+  return rows.flatMap((one, at) => (one ? [[CALLBACK_ROW + 1 + at, one] as const] : []));
 }
 
 /** Topics have neither gid nor status. */

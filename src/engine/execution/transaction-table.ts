@@ -49,7 +49,7 @@ import {
 import {
   concurrencyKeyOf,
   isFinal,
-  isKeyKept,
+  isRetained,
   type Transaction,
   type TransactionDefinition,
 } from '../transaction/index.ts';
@@ -81,7 +81,7 @@ export interface TableDeps {
   readonly budget: CommandBudget;
 }
 
-type Position = Pick<CommandEntry, 'timeMs' | 'aheadOfWallMs'> & {
+type Position = Pick<CommandEntry, 'timeMs' | 'aheadOfWallMs' | 'isUnfinalized'> & {
   readonly term?: number;
 };
 
@@ -114,7 +114,7 @@ export class TransactionTable {
   constructor(
     state: MutableState,
     deps: TableDeps,
-    { term = 0, timeMs, aheadOfWallMs = 0 }: Position,
+    { term = 0, timeMs, aheadOfWallMs = 0, isUnfinalized }: Position,
     changes: TransactionChange[],
   ) {
     this.#changes = changes;
@@ -124,7 +124,7 @@ export class TransactionTable {
     this.#term = term;
     this.#timeMs = timeMs;
     this.#aheadOfWallMs = aheadOfWallMs;
-    this.#context = { state, table: this, patterns: deps.patterns, timeMs };
+    this.#context = { state, table: this, patterns: deps.patterns, timeMs, isUnfinalized };
   }
 
   /** A command that spans transactions must then stop (command-budget.ts CB1). */
@@ -242,6 +242,9 @@ export class TransactionTable {
     const { writtenBytes } = this.#deps.budget;
     const stored = this.#store(before, saved);
     this.#deps.budget.wroteTransaction(writtenBytes);
+    // Also for an imported transaction. An earlier run's record has succeeded under a derived gid.
+    if (isFinal(saved.state.status) && saved.state.lineage?.runOf === undefined)
+      writeTombstone(this.#state, this, saved);
     if (by.isHistorical !== true) this.#propagate(before, saved, by.opId);
     return stored;
   }
@@ -252,7 +255,6 @@ export class TransactionTable {
     saved: Transaction,
     opId: OperationId | undefined,
   ): void {
-    if (isFinal(saved.state.status)) writeTombstone(this.#state, this, saved);
     if (before?.state.status !== saved.state.status) {
       for (const listener of this.#deps.statusListeners)
         listener.statusChanged(this.#state, before?.state.status, saved, this.#timeMs);
@@ -317,7 +319,7 @@ export class TransactionTable {
   #mayEnterHistory(transaction: Transaction): boolean {
     if ((expiresMs(transaction) ?? 0) <= this.#timeMs) return false;
     // The expiry of a history record cannot change.
-    if (isKeyKept(transaction)) return false;
+    if (isRetained(transaction)) return false;
     this.#hasHistory ||= watermarkOf(this.#state) !== undefined;
     return this.#hasHistory;
   }

@@ -24,6 +24,8 @@ export interface Identity {
   readonly version?: number;
   /** The cluster assigned `nodeId`, so the node's settings need not contain it. */
   readonly isIdAssigned?: true;
+  /** The node has joined with a release that serves no other machine without credentials. */
+  readonly hasJoinedClosed?: true;
 }
 
 const MAGIC = 0x41534944;

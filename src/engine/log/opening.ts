@@ -69,7 +69,7 @@ async function requireFormatted(files: Files, directory: string): Promise<readon
   if (missing.length === 2 || interrupted)
     throw new LogError(
       'NOT_FORMATTED',
-      `${directory} is not formatted. To try Assent on one node, use --dev. To bootstrap a new cluster, set cluster.expect and cluster.seeds, or run --format --cluster-id … --voters 1=…,2=… once with the same settings. If this node lost its data, do not format it, because it would forget its votes and acknowledged entries: start it with cluster.join: true, and run "assent member replace"`,
+      `${directory} is not formatted. To try Assent on one node, use --dev. To bootstrap a new cluster, set cluster.expect and cluster.seeds and create the bootstrap file, or run --format --cluster-id … --voters 1=…,2=… once with the same settings. If this node lost its data, do not format it, because it would forget its votes and acknowledged entries: start it with cluster.join: true, and run "assent member replace"`,
     );
   if (missing.length === 1) {
     throw new LogError('IDENTITY_LOST', `${directory} has lost its ${missing.join()}`);

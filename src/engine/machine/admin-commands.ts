@@ -12,7 +12,6 @@ import {
   dropQuotes,
   endQuarantineAfterMove,
   expireHistory,
-  expireWorkflowProblems,
   holdLeader,
   migrateHistory,
   propagateForceStops,
@@ -61,7 +60,6 @@ const BUILT_IN_COMMANDS: readonly AdminCommand[] = [
   releaseConcurrencyKey,
   acknowledgeWorkflow,
   acknowledgeWorkflows,
-  expireWorkflowProblems,
 ];
 
 /** @throws if two commands have the same name. */

@@ -19,6 +19,7 @@ import {
 } from './forwarding.ts';
 import { OpenOperations } from './open-operations.ts';
 import type {
+  Absence,
   Consensus,
   Coordinator,
   ListFilter,
@@ -40,6 +41,7 @@ import { Waits } from './waits.ts';
 export interface TransactionReads {
   load(gid: string): Promise<Transaction | undefined>;
   remembered(gid: string): Promise<RememberedGid | undefined>;
+  absence(gid: string, nowMs: number): Promise<Absence>;
   /** Returns undefined if `position` is not a cursor of this scan. */
   list(filter: ListFilter): Promise<ListPage | undefined>;
   dueAfter(dueMs: number, limit: number): Promise<readonly string[]>;
@@ -232,7 +234,14 @@ export class LocalCoordinator implements Coordinator {
     if (found.kind !== 'value' || found.value !== undefined) return found;
     const read = await this.readLocal(() => this.#deps.reads.remembered(gid));
     if (read.kind !== 'value') return read;
-    return read.value === undefined ? found : { ...found, remembered: read.value };
+    if (read.value !== undefined) return { ...found, remembered: read.value };
+    const absence = await this.readLocal(() =>
+      this.#deps.reads.absence(gid, this.#deps.logTimeNowMs()),
+    );
+    if (absence.kind !== 'value') return absence;
+    // A start between the two reads would be in neither.
+    const again = await this.readBack(gid);
+    return again.kind === 'value' && !again.value ? { ...again, absence: absence.value } : again;
   }
 
   /** A local read. The placeholder comes first, or a creation between the two would hide both. */

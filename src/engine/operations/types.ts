@@ -90,6 +90,8 @@ export type ReadOutcome<T> = Read<T> | { readonly kind: 'badPosition' };
 export type RefusedOutcome = Extract<OperationOutcome, { readonly kind: 'refused' }>;
 
 export interface Coordinator {
+  /** It serves a client on another machine, whose URLs may not lead to this node's loopback. */
+  readonly isRemote?: boolean | undefined;
   /** A new transaction that has had to queue is not started once `isGone` says that its client has left. */
   execute(
     request: OperationRequest,
@@ -153,4 +155,13 @@ export interface OperationsConfig {
 /** `remembered` is set if the transaction is deleted, and the cluster still knows how it ended. */
 export type QueryOutcome = ReadOutcome<Transaction | undefined> & {
   readonly remembered?: RememberedGid;
+  /** Of a gid that is neither stored nor remembered. */
+  readonly absence?: Absence;
 };
+
+export interface Absence {
+  /** The unfinished messages that would start a transaction with the gid. */
+  readonly starts: readonly Transaction[];
+  /** The times whose transactions a restore may have lost. */
+  readonly restoreGaps: readonly { readonly beganAgoMs: number; readonly endedAgoMs: number }[];
+}

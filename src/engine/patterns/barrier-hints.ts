@@ -21,6 +21,7 @@ import {
   stepOptionsOf,
   type Transaction,
 } from '../transaction/index.ts';
+import { outcomeOf } from './effects.ts';
 import { requiresReceipt } from './receipt-rule.ts';
 import { isCompensation } from './row-kinds.ts';
 import { isPastPivot } from './saga-pivot.ts';
@@ -45,10 +46,10 @@ export function barrierHintsOf(
   nowMs: number,
 ): BarrierHints | undefined {
   const records = recordsFor(transaction, row);
-  const call = transaction.state.branches[row]?.key?.call;
-  const isPivot = call?.isPivot === true && call.deduplication !== undefined;
+  const isPivot = isDeduplicatedPivot(transaction, row);
   const isRetried = mayRetryRefusal(transaction, row) && !rejectsHints(transaction, row, 0);
-  if (records === undefined && !isPivot && !isRetried) return undefined;
+  const outcome = rollbackOutcomeFor(transaction, row);
+  if (records === undefined && !isPivot && !isRetried && !outcome) return undefined;
   const { ids = '', sinceMs = nowMs } = records ?? {};
   const oldMs = sinceMs + leastAgeMs(transaction, row);
   const isOld = nowMs >= oldMs && !rejectsHints(transaction, row, oldMs);
@@ -59,8 +60,20 @@ export function barrierHintsOf(
     ...(isPivot && { barrier_pivot: '1' }),
     ...(isRetried && { barrier_retried: '1' }),
     ...(isReused && { barrier_reused: '1' }),
+    ...(outcome && { cleanup_outcome: outcome }),
   };
   return Object.keys(hints).length === 0 ? undefined : hints;
+}
+
+function isDeduplicatedPivot({ state }: Transaction, row: number): boolean {
+  const call = state.branches[row]?.key?.call;
+  return call?.isPivot === true && call.deduplication !== undefined;
+}
+
+/** A cleanup runs after all compensations, so it can learn whether effects remain. */
+function rollbackOutcomeFor(transaction: Transaction, row: number): string | undefined {
+  const isCleanup = transaction.state.branches[row]?.details?.isCleanup === true;
+  return isCleanup && !rejectsHints(transaction, row, 0) ? outcomeOf(transaction) : undefined;
 }
 
 /** A handler validates the retry of an action as of that age, so that its payload cannot expire. */

@@ -63,6 +63,7 @@ export {
   pivotStateOf,
   pivotsBeside,
   pivotsOf,
+  stateBeside,
   stepsAwaitingCommit,
   withPivotsCommitted,
 } from './pivots.ts';
@@ -95,6 +96,8 @@ export { sagaOrderOf } from './saga-input.ts';
 export {
   ignoresLimits,
   isPastPivot,
+  isRefusedPastPivot,
+  REFUSED_PAST_PIVOT,
   sagaCancellationOf,
   withRollbackDeferred,
 } from './saga-pivot.ts';
@@ -115,11 +118,12 @@ export {
   stepsOf,
 } from './step-state.ts';
 export { twoPhaseOf } from './two-phase-rows.ts';
-export { hasOpenJoins } from './typed-workflows/children.ts';
+export { hasOpenJoins, joinsWithoutPendingEnding } from './typed-workflows/children.ts';
 export {
   awaitsReplay,
   committedSteps,
   compensatedRows,
+  hasBegun,
   isCompensating,
   isRunning,
   isSuperseded,
@@ -167,9 +171,24 @@ export {
   isParkedCall,
   requiresReceipt,
 } from './receipt-rule.ts';
+export { responseRuleOf, withStepRules } from './response-rule.ts';
 export {
-  causeForChildren,
   decideEnding,
+  type Ending,
   type EndingFacts,
+  endingForChildren,
+  isDeliberate,
+  outranks,
   type Verdict,
 } from './typed-workflows/ending-rule.ts';
+export {
+  lastingEndingOf,
+  pendingCauseForChildren,
+  pendingEndingOf,
+} from './typed-workflows/pending-ending.ts';
+export {
+  isAtStoppingPoint,
+  isPastStoppingPoint,
+  isRightAfterPivot,
+  type Moment,
+} from './typed-workflows/stopping-points.ts';

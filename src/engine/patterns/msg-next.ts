@@ -10,6 +10,7 @@ import {
   type BranchStatus,
   type Decision,
   FAIL_MESSAGE_LOST,
+  preparedStartOf,
   type Transaction,
 } from '../transaction/index.ts';
 import {
@@ -69,6 +70,8 @@ export function checkBackAtMs({ definition, state }: Transaction): number {
   const { timeoutMs, gid } = definition;
   if (timeoutMs === undefined) throw new Error(`${gid} has no timeout`);
   const retryAtMs = state.branches[CALLBACK_ROW]?.retryAtMs;
+  // A request for the workflow that it starts does not wait for the timeout.
+  if (retryAtMs !== undefined && preparedStartOf(definition) !== undefined) return retryAtMs;
   return Math.max(state.createTimeMs + timeoutMs, retryAtMs ?? 0);
 }
 

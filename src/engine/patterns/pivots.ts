@@ -44,6 +44,10 @@ function pivotStateOfRow(
   return progress.status === 'prepared' ? details.pivot : 'passed';
 }
 
+export function hasRowPassedPivot(state: TransactionState, progress: BranchProgress): boolean {
+  return pivotStateOfRow(state, progress) === 'passed';
+}
+
 function has(state: TransactionState, wanted: PivotState): boolean {
   return state.branches.some((progress) => pivotStateOfRow(state, progress) === wanted);
 }
@@ -107,10 +111,17 @@ export function pivotsOf(state: TransactionState): PivotSummary {
   };
 }
 
+/** The state without the pivots of this child and its descendants. */
+export function stateBeside(state: TransactionState, childGid: string): TransactionState {
+  const branches = state.branches.map((progress) =>
+    progress.details?.child === childGid ? { ...progress, details: undefined } : progress,
+  );
+  return { ...state, branches };
+}
+
 /** The pivots other than those of this child and its descendants. Any open pivot is in doubt. */
 export function pivotsBeside(state: TransactionState, childGid: string): PivotSummary {
-  const branches = state.branches.filter(({ details }) => details?.child !== childGid);
-  const others = { ...state, branches };
+  const others = stateBeside(state, childGid);
   return { ...pivotsOf(others), isInDoubt: has(others, 'open') };
 }
 

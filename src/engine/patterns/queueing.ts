@@ -2,7 +2,8 @@
 //
 // Invariants
 //   CK1. No step, compensation or callback of a queued transaction is called. It can only be
-//        decided, or end without an effect.
+//        decided, or end without an effect. The cleanups of a workflow that rolls back are the
+//        exception: they undo what its starter did without the key.
 
 import {
   concurrencyKeyOf,
@@ -20,7 +21,8 @@ import type { NextActions, Pattern } from './types.ts';
 export function isHeldBack(transaction: Transaction): boolean {
   if (!isQueued(transaction)) return false;
   const { status, type } = transaction.state;
-  return !isFinal(status) && (status !== 'prepared' || type === 'workflow');
+  if (type === 'workflow') return status === 'prepared';
+  return !isFinal(status) && status !== 'prepared';
 }
 
 export function withQueueing(pattern: Pattern): Pattern {

@@ -22,7 +22,10 @@ export function requiresReceipt(transaction: Transaction, row: number): boolean 
   if (ofStep !== undefined) return ofStep;
   const { extensions } = definition.options;
   if (extensions?.requiresReceipt !== true) return false;
-  if (step?.isReadOnly === true && defaultsOf(transaction) !== undefined) return false;
+  // A listed value in the body proves a read as well. An earlier release has asked for no proof.
+  const hasOtherProof = extensions.hasStepRules !== true || step?.outcome?.field !== undefined;
+  if (step?.isReadOnly === true && defaultsOf(transaction) !== undefined && hasOtherProof)
+    return false;
   return !isListedUrl(extensions.withoutReceipts, definition.branches[row]?.url ?? '');
 }
 

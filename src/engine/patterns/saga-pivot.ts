@@ -7,6 +7,7 @@
 
 import {
   type BranchProgress,
+  lastAttempt,
   REASON_BYTES_MAX,
   type Transaction,
   type TransactionInput,
@@ -118,4 +119,16 @@ export function pivotProblem(
   return beside < 0
     ? undefined
     : `steps[${beside}] would run beside the pivot steps[${first}]; let orders put it before or after`;
+}
+
+/** The repairs of a step that a saga can neither complete nor give up. */
+export const REFUSED_PAST_PIVOT =
+  'Its barrier refuses it for good if it was compensated before, as by the cluster before a restore. In that case, check which of the other steps still stand, do the missing work by hand, and run "assent txn resolve" with --outcome succeeded. Otherwise "assent txn force-stop" ends the saga as it is';
+
+export function isRefusedPastPivot(transaction: Transaction, row: number | undefined): boolean {
+  const progress = transaction.state.branches[row ?? -1];
+  if (transaction.definition.kind !== 'saga' || progress === undefined) return false;
+  return (
+    lastAttempt(progress)?.outcome === 'failure' && sagaPivotOf(transaction)?.state.kind === 'done'
+  );
 }

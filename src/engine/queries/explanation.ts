@@ -23,9 +23,12 @@ import {
   committedSteps,
   effectsOf,
   isHeldBack,
+  isRefusedPastPivot,
   isRollbackPending,
+  lastingEndingOf,
   openTimers,
   plannerOf,
+  REFUSED_PAST_PIVOT,
   sagaCancellationOf,
 } from '../patterns/index.ts';
 import type { LiveWork } from '../queues/index.ts';
@@ -38,6 +41,7 @@ import {
   concurrencyKeyOf,
   isFinal,
   isStartRefused,
+  lastAttempt,
   nameOfTransaction,
   plannedTime,
   preparedStartOf,
@@ -133,6 +137,9 @@ function directionText(transaction: Transaction): string {
   if (cancellation === 'too_late') return 'is past its pivot, so it can only go forward, and ';
   if (cancellation === 'pending' || isRollbackPending(transaction.state))
     return 'must learn the outcome of a pivot before it undoes anything, and ';
+  const pending = lastingEndingOf(transaction);
+  if (pending !== undefined)
+    return `ends at its next stopping point (${pending.reason}) unless it returns first, because a pivot has succeeded or may have, and `;
   return transaction.state.status === 'aborting' ? 'is rolling back and ' : '';
 }
 
@@ -338,6 +345,9 @@ function heldWait(call: string, { target }: Blocker, hold: Hold): Wait {
   };
 }
 
+/** Every SDK reports a success whose body is not the step's result with these words. */
+const MISFIT = 'with a body that does not fit';
+
 function failingWait(transaction: Transaction, call: string, blocker: Blocker): Wait {
   const { errorKind, attemptCount, nextTryMs } = blocker;
   if (errorKind === 'not_called') {
@@ -348,11 +358,28 @@ function failingWait(transaction: Transaction, call: string, blocker: Blocker): 
     };
   }
   const { what, fix } = errorTexts(errorKind, blocker.target);
+  const progress = transaction.state.branches[blocker.row ?? -1];
+  const lastDetail = progress && lastAttempt(progress)?.detail;
+  if (errorKind === 'no_receipt' && nextTryMs === undefined && lastDetail?.includes(MISFIT))
+    return {
+      cause: 'failing',
+      waitsFor: `${call}, which is parked, because the body of its success does not fit the step's result`,
+      unblock:
+        'an operator asks the service, and records the outcome ("assent txn resolve"). A retry executes the call again',
+    };
   if (errorKind === 'no_receipt' && nextTryMs === undefined)
     return {
       cause: 'failing',
       waitsFor: `${call}, which is parked, because it ${what}`,
       unblock: fix,
+    };
+  if (isRefusedPastPivot(transaction, blocker.row))
+    return {
+      cause: 'failing',
+      waitsFor: `${call}, which the service has refused at attempt ${attemptCount}`,
+      untilMs: nextTryMs,
+      event: 'the next attempt is due',
+      unblock: `the service accepts it. ${REFUSED_PAST_PIVOT}`,
     };
   if (errorKind === 'outcome_unknown')
     return { cause: 'failing', waitsFor: `${call}, which ${what}`, unblock: fix };

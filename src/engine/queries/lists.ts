@@ -3,7 +3,13 @@
 
 import type { Clock } from '../../base/ports.ts';
 import { REQUEST_PACE, TimeSlice } from '../../base/time-slice.ts';
-import type { ListFilter, ListPage, TopicFilter, TransactionReads } from '../operations/index.ts';
+import type {
+  Absence,
+  ListFilter,
+  ListPage,
+  TopicFilter,
+  TransactionReads,
+} from '../operations/index.ts';
 import {
   type Key,
   listRanges,
@@ -20,6 +26,7 @@ import {
 } from '../state/index.ts';
 import { readListed, readTransaction } from '../store/index.ts';
 import type { Transaction } from '../transaction/index.ts';
+import { readAbsence } from './absence.ts';
 import { retryableAfter } from './retryable.ts';
 
 export class StateQueries implements TransactionReads {
@@ -38,6 +45,10 @@ export class StateQueries implements TransactionReads {
 
   remembered(gid: string): Promise<RememberedGid | undefined> {
     return readRemembered(this.#reader(), gid);
+  }
+
+  absence(gid: string, nowMs: number): Promise<Absence> {
+    return readAbsence(this.#reader(), gid, nowMs);
   }
 
   async list(filter: ListFilter): Promise<ListPage | undefined> {

@@ -4,6 +4,7 @@ import { deadlineOf, ignoresLimits, isAllOrNothing, pivotsOf } from '../patterns
 import type { Transaction } from '../transaction/index.ts';
 
 const ROLLS_BACK = 'its timeout rolls it back';
+const STOPS_LATER = 'ends it at its next stopping point, unless it returns first';
 
 /** Undefined: the transaction has no timeout that could still end it. */
 export function timeoutEvent(transaction: Transaction): string | undefined {
@@ -22,8 +23,9 @@ function workflowTimeoutEvent(workflow: Transaction): string | undefined {
       ? 'its timeout ends it, and skips the remaining steps even if its pivot succeeds'
       : ROLLS_BACK;
   }
-  if (hasPassed) return undefined;
-  if (isInDoubt) return 'its timeout passes, which rolls it back only if its pivot is refused';
+  if (hasPassed) return `its timeout passes, which ${STOPS_LATER}`;
+  if (isInDoubt)
+    return `its timeout passes, which rolls it back if its pivot is refused, and otherwise ${STOPS_LATER}`;
   const { parent } = workflow.state.lineage ?? {};
   const isOwnFamily =
     parent === undefined ||

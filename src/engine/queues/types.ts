@@ -10,7 +10,8 @@ export const POLL_WAIT_MS = 3_000;
 export const DELIVERY_TIMEOUT_MS = 3_000;
 export const WORK_PER_POLL_MAX = 256;
 export const WORKFLOWS_PER_WORKER_MAX = 1_000;
-export const BARRIERS_PER_WORKER_MAX = 100;
+/** An SDK has up to 100 barriers, each with a database id and a name. */
+export const BARRIERS_PER_WORKER_MAX = 200;
 
 export interface Poll {
   readonly queue: string;

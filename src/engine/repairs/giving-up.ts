@@ -15,7 +15,9 @@ import {
   branchesText,
   impossible,
   type Plan,
+  type PlannedRepair,
   type RepairContext,
+  type RepairRequest,
   refuseAsEnded,
   unchanged,
 } from '../commands/index.ts';
@@ -26,7 +28,6 @@ import {
   decide,
   type EndingContext,
   forceStopped,
-  interruptedBy,
   loaderOf,
   withKeysUpdated,
 } from '../execution/index.ts';
@@ -38,6 +39,7 @@ import {
   isPastPivot,
   isRollbackPending,
   notUndone,
+  pivotsOf,
   returnedText,
   sagaCancellationOf,
   stepsOf,
@@ -52,17 +54,47 @@ import {
 import { keptKeyWarnings } from './kept-key.ts';
 
 const PATTERNS = createPatterns();
+const END_AT_ONCE = 'To end it at once, add --now';
+const SKIPS_STEPS =
+  'A workflow that has passed a pivot skips its remaining steps, such as a booking.';
 
 export function planAbort(
   stored: Transaction,
   context: RepairContext,
-  isAllOrNothing = false,
+  { allOrNothing: isAllOrNothing = false, now }: Pick<RepairRequest, 'allOrNothing' | 'now'> = {},
 ): Plan {
-  const { type, status, forced } = stored.state;
+  const { type, status } = stored.state;
+  if (isAllOrNothing && now === true)
+    return impossible('an abort cannot be both all or nothing and at once');
   if (status === 'aborting') {
-    const escalation = isAllOrNothing ? undefined : planEscalation(stored, context);
+    const escalation = isAllOrNothing ? undefined : planEscalation(stored, context, now);
     return escalation ?? unchanged(stored, 'it is being rolled back already');
   }
+  const obstacle = obstacleToAbort(stored);
+  if (obstacle !== undefined) return obstacle;
+  const heldBack = isAllOrNothing ? planIfHeldBack(stored, context) : undefined;
+  if (heldBack !== undefined) return heldBack;
+  const after = aborted(stored, context, now);
+  if (after === stored) return unchanged(stored, `its abort is pending already. ${END_AT_ONCE}`);
+  if (after === undefined) {
+    return impossible(
+      `this ${type} was submitted, and some branches may have committed, so it can only go forward; retry it, or correct or resolve its branch`,
+    );
+  }
+  const risk = riskOf(stored, context);
+  if (risk !== undefined && context.jobId !== undefined) {
+    return impossible(`${risk}; find that out, and abort it on its own`);
+  }
+  if (after.state.status === 'prepared') return pendingAbortPlan(after, risk);
+  const plan = abortPlan(withKeysUpdated(context.state, after, context.timeMs), risk);
+  const { hasPassed, isInDoubt } = pivotsOf(after.state);
+  const isCutShort = now === true && type === 'workflow' && (hasPassed || isInDoubt);
+  return isCutShort ? { ...plan, warnings: [...(plan.warnings ?? []), SKIPS_STEPS] } : plan;
+}
+
+/** The answer to an abort that has nothing to start. */
+function obstacleToAbort(stored: Transaction): Plan | undefined {
+  const { status, forced } = stored.state;
   if (status === 'failed' && forced === undefined)
     return unchanged(stored, 'it was rolled back already');
   if (isFinal(status)) return refuseAsEnded(stored);
@@ -80,20 +112,13 @@ export function planAbort(
       stored,
       'its rollback is pending already, until the outcome of its pivot is known',
     );
-  const heldBack = isAllOrNothing ? planIfHeldBack(stored, context) : undefined;
-  if (heldBack !== undefined) return heldBack;
-  const after = aborted(stored, context);
-  if (after === undefined) {
-    return impossible(
-      `this ${type} was submitted, and some branches may have committed, so it can only go forward; retry it, or correct or resolve its branch`,
-    );
-  }
-  const risk = riskOf(stored, context);
-  if (risk !== undefined && context.jobId !== undefined) {
-    return impossible(`${risk}; find that out, and abort it on its own`);
-  }
-  const marked = after.definition.kind === 'typedWorkflow' ? interruptedBy('abort', after) : after;
-  return abortPlan(withKeysUpdated(context.state, marked, context.timeMs), risk);
+  return undefined;
+}
+
+function pendingAbortPlan(after: Transaction, risk: string | undefined): Plan {
+  const summary = `The abort is pending, because a pivot has succeeded or may have. If none succeeds, the workflow is rolled back. Otherwise it runs on, and ends at its next stopping point: a continue-as-new, a sleep or a wait with every pivot committed, or a pivot that follows a commit, a sleep or a wait. If it returns first, it succeeds. ${END_AT_ONCE}.`;
+  const warnings = risk === undefined ? [] : [`Find out first whether this is right: ${risk}.`];
+  return { kind: 'planned', after, summary, warnings };
 }
 
 function endingContextOf(context: RepairContext): EndingContext {
@@ -101,12 +126,21 @@ function endingContextOf(context: RepairContext): EndingContext {
 }
 
 /** Undefined: the rollback waits for no child that has paid. */
-function planEscalation(stored: Transaction, context: RepairContext): Plan | undefined {
+function planEscalation(
+  stored: Transaction,
+  context: RepairContext,
+  isImmediate = false,
+): Plan | undefined {
   if (stored.definition.kind !== 'typedWorkflow') return undefined;
-  const after = cancelPlainly(endingContextOf(context), stored, 'abort', '')?.after;
-  const summary = 'The rollback stops waiting for its children, and ends them at once.';
-  const warnings = ['A child that has passed a pivot then skips its remaining steps.'];
-  return after && { kind: 'planned', after, summary, warnings };
+  const ending = { cause: 'abort', reason: '', isImmediate } as const;
+  const after = cancelPlainly(endingContextOf(context), stored, ending)?.after;
+  if (after === undefined) return undefined;
+  if (isImmediate) {
+    const summary = 'The rollback stops waiting for its children, and ends them at once.';
+    return { kind: 'planned', after, summary, warnings: [SKIPS_STEPS] };
+  }
+  const summary = `The rollback still waits for children that have paid, but those now also stop before a pivot that follows a sleep or a wait. ${END_AT_ONCE}.`;
+  return { kind: 'planned', after, summary };
 }
 
 /** An all-or-nothing abort of a typed workflow. Undefined: no pivot is in the way of a plain abort. */
@@ -131,7 +165,7 @@ function planIfHeldBack(stored: Transaction, context: RepairContext): Plan | und
   return { kind: 'planned', after, summary };
 }
 
-function abortPlan(after: Transaction, risk: string | undefined): Plan {
+function abortPlan(after: Transaction, risk: string | undefined): PlannedRepair {
   const { type, status } = after.state;
   const isPending = status === 'submitted' || isRollbackPending(after.state);
   const undoRows = requiredUndoRows(after);
@@ -178,12 +212,19 @@ function abortPlan(after: Transaction, risk: string | undefined): Plan {
 }
 
 /** The transaction after an abort. Undefined: its pattern does not allow one (GU2). */
-function aborted(stored: Transaction, context: RepairContext): Transaction | undefined {
+function aborted(
+  stored: Transaction,
+  context: RepairContext,
+  isImmediate = false,
+): Transaction | undefined {
   const { gid, type, status } = stored.state;
   const { state, timeMs } = context;
   const reason = attributionText('aborted', context);
-  if (stored.definition.kind === 'typedWorkflow')
-    return cancelPlainly(endingContextOf(context), stored, 'abort', reason)?.after;
+  if (stored.definition.kind === 'typedWorkflow') {
+    const ending = { cause: 'abort', reason, isImmediate } as const;
+    const outcome = cancelPlainly(endingContextOf(context), stored, ending);
+    return outcome && (outcome.after ?? stored);
+  }
   if (type !== 'saga') {
     return PATTERNS[stored.definition.kind]?.abort?.(
       stored,

@@ -25,7 +25,13 @@ import {
   unparked,
   withHold,
 } from '../execution/index.ts';
-import { ignoresLimits, isParkedCall, plannerOf, retryNow } from '../patterns/index.ts';
+import {
+  ignoresLimits,
+  isParkedCall,
+  lastingEndingOf,
+  plannerOf,
+  retryNow,
+} from '../patterns/index.ts';
 import { restorePointOf } from '../state/index.ts';
 import {
   hashPayload,
@@ -96,10 +102,17 @@ function planOf(stored: Transaction, request: RepairRequest, context: RepairCont
   const plan = planOfAction(stored, request, context);
   if (plan.kind === 'refused' || plan.after === stored || !isHeld(stored)) return plan;
   const { action } = request;
-  if (action === 'release' || action === 'abort' || isFinal(plan.after.state.status))
+  // The workflow would run on, which is a decision of its own.
+  const isPendingAbort = action === 'abort' && lastingEndingOf(plan.after) !== undefined;
+  if (
+    action === 'release' ||
+    (action === 'abort' && !isPendingAbort) ||
+    isFinal(plan.after.state.status)
+  )
     return { ...plan, after: unparked(plan.after) };
   const after = withHold(plan.after, mayBeUncommitted(undefined, stored), context.timeMs);
-  return { ...plan, after };
+  const hold = isPendingAbort ? ' It stays on hold until it is released.' : '';
+  return { ...plan, after, summary: plan.summary + hold };
 }
 
 function planOfAction(stored: Transaction, request: RepairRequest, context: RepairContext): Plan {
@@ -113,7 +126,7 @@ function planOfAction(stored: Transaction, request: RepairRequest, context: Repa
     case 'retry':
       return planRetry(stored, context, request.skipsParkedCalls !== true);
     case 'abort':
-      return planAbort(stored, context, request.allOrNothing);
+      return planAbort(stored, context, request);
     case 'force-stop':
       return planForceStop(stored, context);
     case 'edit-branch':

@@ -32,7 +32,9 @@ import {
   canTakeInputs,
   isCallbackRow,
   isParkedCall,
+  isRefusedPastPivot,
   nextCompensation,
+  REFUSED_PAST_PIVOT,
   replacementKey,
   retryNow,
   takesResults,
@@ -363,9 +365,13 @@ export function planResolve(
     return planKeyedOutcome(stored, { row, name, key: progress.key }, resolution, context);
   if (stored.definition.kind === 'typedWorkflow' && found.branch.op === 'action')
     return planStepOutcome(stored, found, resolution, context);
-  if ((resolution.outcome ?? 'succeeded') !== 'succeeded')
-    return impossible(`the ${name} has no idempotency key, so it can only be marked as succeeded`);
-  return planDone(stored, found, resolution, context);
+  if ((resolution.outcome ?? 'succeeded') === 'succeeded')
+    return planDone(stored, found, resolution, context);
+  return impossible(
+    isRefusedPastPivot(stored, row)
+      ? `the ${name} follows a pivot, so the saga cannot roll back, and retries the refusal. ${REFUSED_PAST_PIVOT}`
+      : `the ${name} has no idempotency key, so it can only be marked as succeeded`,
+  );
 }
 
 function planDone(

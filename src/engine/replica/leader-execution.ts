@@ -15,6 +15,8 @@ import type { Clock } from '../../base/ports.ts';
 import {
   assertThat,
   type BuiltEntry,
+  CLUSTER_VERSION_MAX,
+  CLUSTER_VERSION_MIN,
   type EntryBuilder,
   type EntryPosition,
   type Term,
@@ -69,7 +71,7 @@ export class LeaderExecution implements EntryBuilder<Command> {
   /** A hook for tests. */
   readonly #executed: ((entry: CommandEntry, applied: AppliedEntry) => void) | undefined;
   readonly #isQuarantined: (() => boolean) | undefined;
-  readonly #isOutdated: (() => boolean) | undefined;
+  readonly #clusterVersion: () => number;
   #term: Term | undefined;
   /**
    * Set if the next entry must begin a quarantine, in which the cluster calls no service, because a
@@ -92,7 +94,7 @@ export class LeaderExecution implements EntryBuilder<Command> {
       readonly fullTargets?: () => ReadonlySet<string> | undefined;
       readonly throttle?: () => Throttle;
       readonly isQuarantined?: () => boolean;
-      readonly isOutdated?: () => boolean;
+      readonly clusterVersion?: () => number;
       readonly executed?: ((entry: CommandEntry, applied: AppliedEntry) => void) | undefined;
     },
     limits: LeaderExecutionLimits,
@@ -103,7 +105,7 @@ export class LeaderExecution implements EntryBuilder<Command> {
     this.#fullTargets = deps.fullTargets;
     this.#throttle = deps.throttle;
     this.#isQuarantined = deps.isQuarantined;
-    this.#isOutdated = deps.isOutdated;
+    this.#clusterVersion = deps.clusterVersion ?? (() => CLUSTER_VERSION_MAX);
     this.#executed = deps.executed;
     this.#limits = limits;
     this.#view = new LeaderView(deps.read);
@@ -170,7 +172,8 @@ export class LeaderExecution implements EntryBuilder<Command> {
       clockCheck,
       copied,
       isQuarantined,
-      isOutdated: this.#isOutdated?.(),
+      isOutdated: this.#clusterVersion() < CLUSTER_VERSION_MIN,
+      isUnfinalized: this.#clusterVersion() < CLUSTER_VERSION_MAX,
     };
     const execution = this.#machine.begin(position, view);
     let includedCount = 0;

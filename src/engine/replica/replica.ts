@@ -442,7 +442,7 @@ export class LocalReplica {
         fullTargets: () => this.scheduler.backlog.fullTargets(),
         throttle: () => this.scheduler.throttle,
         isQuarantined: () => this.quarantine.isActive,
-        isOutdated: () => this.admin.isOutdated,
+        clusterVersion: () => this.admin.clusterVersion,
         executed: this.#deps.onExecuted,
       },
       {

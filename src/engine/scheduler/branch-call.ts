@@ -13,6 +13,7 @@ import {
   type Pattern,
   providerRequestOf,
   requiresReceipt,
+  responseRuleOf,
   valuesNeededOf,
   withInputs,
 } from '../patterns/index.ts';
@@ -27,9 +28,9 @@ import {
   DETAIL_BYTES_MAX,
   headerOptionsOf,
   isAnnouncedIn,
+  isRemoteRow,
   lastAttempt,
   NO_RECEIPT_KIND,
-  outcomeRuleOf,
   payloadBytes,
   type StepValues,
   sentHeadersOf,
@@ -64,6 +65,7 @@ export function branchCall(
     headers: headerOptionsOf(definition.options.branchHeaders).sent,
     timeoutMs: callTimeoutMs(definition, row),
     principals: principalsOf(transaction, row),
+    isRemote: isRemoteRow(definition, row),
   };
   const overrides = pattern.callOf?.(transaction, row);
   const plain = overrides === undefined ? call : { ...call, ...overrides };
@@ -113,7 +115,8 @@ function withExtensions(call: BranchCall, transaction: Transaction, row: number)
     headers: sentHeadersOf(definition, row),
     timeoutMs: call.timeoutMs,
     principals: call.principals,
-    outcomeRule: outcomeRuleOf(definition, row) ?? call.outcomeRule,
+    isRemote: call.isRemote,
+    outcomeRule: responseRuleOf(definition, row) ?? call.outcomeRule,
     isSource: isSourceRow(transaction, row),
   };
 }

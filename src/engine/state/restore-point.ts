@@ -45,6 +45,12 @@ export interface RestorePoint extends CopiedState {
 export const RESTORE_TIMES_KEY = catalogKey('restores', 'times');
 export const RESTORE_TIMES_MAX = 32;
 
+/** Since cluster version 20. */
+export const RESTORE_GAPS_KEY = catalogKey('restores', 'gaps');
+
+/** The time in which an old cluster may have accepted what this one lacks. null: it has not ended. */
+export type RestoreGap = readonly [fromMs: number, toMs: number | null];
+
 /** Bounded, because the record is read often. Beyond this, all gids count as uncommitted. */
 export const UNCOMMITTED_GIDS_MAX = 5_000;
 
@@ -160,9 +166,18 @@ export function revokeCopyQuarantine(state: MutableState): boolean {
   return true;
 }
 
-export function releaseQuarantine(state: MutableState): OperationResult {
+/** A gap ends with its quarantine, in which clients can prepare nothing. */
+export function restoreGapsOf(state: Pick<MutableState, 'get'>): readonly RestoreGap[] {
+  const ended = (readDocument(state, RESTORE_GAPS_KEY) ?? []) as readonly RestoreGap[];
+  const restorePoint = restorePointOf(state);
+  return restorePoint?.isQuarantined === true ? [...ended, [restorePoint.timeMs, null]] : ended;
+}
+
+export function releaseQuarantine(state: MutableState, nowMs: number): OperationResult {
   const restorePoint = restorePointOf(state);
   if (restorePoint?.isQuarantined === true) {
+    const gaps = restoreGapsOf(state).map(([fromMs, toMs]) => [fromMs, toMs ?? nowMs]);
+    writeDocument(state, RESTORE_GAPS_KEY, gaps.slice(-RESTORE_TIMES_MAX));
     state.put(
       RESTORE_POINT_KEY,
       encodeRestorePoint({

@@ -53,7 +53,7 @@ interface Sweep {
 
 /** Has the document `sweep`, unless the cluster never needed tombstones. */
 export const TOMBSTONE_SWEEP = new Catalog<Sweep>('tombstones', 1);
-const SWEEP_KEY = catalogKey(TOMBSTONE_SWEEP.name, 'sweep');
+export const SWEEP_KEY = catalogKey(TOMBSTONE_SWEEP.name, 'sweep');
 
 export function tombstoneKey(gid: string): Key {
   return TOMBSTONES.gte + gidBytes(gid);

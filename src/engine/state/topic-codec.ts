@@ -18,6 +18,8 @@ interface Subscriber {
   readonly remark: string;
   /** The authenticated identity that subscribed the URL (execution/principals.ts), if known. */
   readonly by?: string;
+  /** A client on another machine has subscribed it. */
+  readonly isRemote?: true;
 }
 
 const TOPIC_VERSION = 1;
@@ -29,22 +31,27 @@ export function encodeTopic(topic: Topic): Uint8Array {
   for (const { url, remark } of subscribers) flat.push(url, remark);
   const fields = [version, createTimeMs, updateTimeMs, flat];
   const authors = subscribers.map(({ by = '' }) => by);
+  const remote = [...subscribers.keys()].filter((at) => subscribers[at]?.isRemote);
+  if (remote.length > 0) return packVersioned(TOPIC_VERSION, [...fields, authors, remote]);
   return packVersioned(TOPIC_VERSION, authors.some(Boolean) ? [...fields, authors] : fields);
 }
 
 /** @throws {FormatError} The node must stop. */
 export function decodeTopic(name: string, bytes: Uint8Array): Topic {
   const fields = unpackVersioned('topic', TOPIC_VERSION, bytes);
-  const [version, createTimeMs, updateTimeMs, flat, authors] = fields as readonly [
+  const [version, createTimeMs, updateTimeMs, flat, authors, remote] = fields as readonly [
     number,
     number,
     number,
     readonly string[],
     (readonly string[])?,
+    (readonly number[])?,
   ];
   const subscribers: Subscriber[] = [];
+  const remotes = new Set(remote);
   for (let at = 0; at + 1 < flat.length; at += 2) {
-    const subscriber = { url: flat[at] ?? '', remark: flat[at + 1] ?? '' };
+    const plain = { url: flat[at] ?? '', remark: flat[at + 1] ?? '' };
+    const subscriber = remotes.has(at / 2) ? ({ isRemote: true, ...plain } as const) : plain;
     const by = authors?.[at / 2] ?? '';
     subscribers.push(by === '' ? subscriber : { by, ...subscriber });
   }

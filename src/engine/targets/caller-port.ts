@@ -34,6 +34,8 @@ export interface BranchCall {
   readonly outcomeRule?: OutcomeRule | undefined;
   /** The authenticated identities that defined the transaction's calls, creator first, if known. */
   readonly principals?: readonly string[] | undefined;
+  /** A client on another machine has chosen the URL. */
+  readonly isRemote?: true | undefined;
   /** The service does not speak dtm's protocol: this method is used, and no query is added. */
   readonly plainMethod?: HttpMethod | undefined;
   /** The method of a call with dtm's query, if it is not dtm's. */
@@ -126,7 +128,7 @@ export const EGRESS_REFUSAL = 'refused by the egress policy';
 
 export interface EgressPolicy {
   /** Returns undefined if the URL is allowed. `address` is the connection's, once there is one. */
-  refusal(url: URL, address?: string): string | undefined;
+  refusal(url: URL, address?: string, isRemote?: boolean): string | undefined;
   /**
    * Checks a connection, whatever requests it will carry. `origin` has its scheme, host and port.
    */

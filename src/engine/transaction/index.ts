@@ -15,6 +15,7 @@ export * from './key-state.ts';
 export * from './kind.ts';
 export * from './limit-usage.ts';
 export * from './lineage.ts';
+export * from './origin.ts';
 export * from './outcome-rule.ts';
 export * from './payloads.ts';
 export * from './prepared-start.ts';

@@ -2,6 +2,8 @@
 // extra details of its branch rows (docs/reference/glossary.md, patterns/typed-workflows/journal.ts). All of
 // this is stored as JSON, so property names never change.
 
+import type { EndingCause } from './typed-workflows/ending-cause.ts';
+
 /** A typed workflow's links to its parent and to its runs before a continue-as-new. */
 export interface Lineage {
   /**
@@ -112,7 +114,11 @@ export interface RowDetails {
   readonly isCall?: true | undefined;
   /** In a `join` row: the pivots of the child and of its descendants. */
   readonly pivot?: PivotState | undefined;
-  /** In a pivot's row or a `join` row: the function has committed after that pivot's success. */
+  /** In a `join` row: the pending ending that the child has been given. */
+  readonly pendingCause?: EndingCause | undefined;
+  /** The wait has timed out after a pivot, and the function has not handled that. Since cluster version 20. */
+  readonly isTimeoutUnhandled?: true | undefined;
+  /** In a pivot's row or a `join` row: the function has committed after that pivot's success. In a timer's row: it came between such a pivot and its commit. */
   readonly isBeforeCommit?: true | undefined;
   /** The step has used up its attempts, and a pivot makes it go on. */
   readonly isPastMaxAttempts?: true | undefined;

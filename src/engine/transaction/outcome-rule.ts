@@ -38,11 +38,11 @@ function statusOfProvider({ failure = [] }: OutcomeRule, status: number): number
 /** Whether the rule needs the whole response body, and not only its beginning. */
 export function readsBody(rule: OutcomeRule | undefined): boolean {
   if (rule === undefined) return false;
-  const { field, bodyRefusals = [], isOfTypedWorkflow, lookup, alreadyUndone } = rule;
+  const { field, bodyRefusals = [], readsStatedResult, lookup, alreadyUndone } = rule;
   return (
     (field ?? lookup ?? alreadyUndone ?? rule.unlistedErrors) !== undefined ||
     bodyRefusals.length > 0 ||
-    (isOfTypedWorkflow ?? rule.isOfPivot) === true
+    (readsStatedResult ?? rule.isOfPivot) === true
   );
 }
 

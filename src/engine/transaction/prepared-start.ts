@@ -9,6 +9,15 @@ export const START_URL = 'assent://start';
 /** The action follows the check-back. */
 export const START_ROW = 1;
 
+/** The gid of an attempt is its id's first bytes, a dot and a token (docs/internals/protocol.md §10.8). */
+export const ATTEMPT_TOKEN_CHARS = 22;
+const ID_BYTES_MAX = 96;
+
+export function attemptPrefixOf(id: string): string {
+  const { read } = new TextEncoder().encodeInto(id, new Uint8Array(ID_BYTES_MAX));
+  return `${id.slice(0, read)}.`;
+}
+
 /** What the message starts. Undefined for any other transaction. */
 export function preparedStartOf({ options }: TransactionDefinition): Extensions['start'] {
   return options.extensions?.start;

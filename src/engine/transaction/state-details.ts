@@ -21,14 +21,22 @@ interface EndingDetails {
   readonly hasTimedOut?: true | undefined;
   /** What has begun its rollback, or that of a child after whose failure it began no step. */
   readonly interruptedBy?: 'timeout' | 'abort' | undefined;
-  /** The cause of the pending ending, unless that is a timeout or an all-or-nothing cancellation. */
-  readonly pendingCause?: 'exhausted' | 'parentRollback' | undefined;
+  /** The cause of the pending ending. Absent: a timeout or an all-or-nothing cancellation. */
+  readonly pendingCause?: EndingCause | undefined;
+  /** The pending ending came after a restore, so the old cluster may have passed a pivot without it. */
+  readonly mayFollowLostPivot?: true | undefined;
+  /** The pending ending has stopped a child, and the function has begun no step since. */
+  readonly hasEndedChild?: true | undefined;
   /** When a child's pending timeout is decided again, because a relative's pivot may hold it. */
   readonly recheckMs?: number | undefined;
   /** The cause of its rollback. */
   readonly endedBy?: EndingCause | undefined;
   /** A plain cancellation or abort that came after its rollback had begun. */
   readonly escalatedBy?: EndingCause | undefined;
+  /** Its rollback ends its descendants without waiting for their stopping points. */
+  readonly isEndingImmediate?: true | undefined;
+  /** It has failed and is listed, so it does not expire. Since cluster version 20. */
+  readonly awaitsAcknowledgement?: true | undefined;
 }
 
 /** See execution/gid-reuse.ts. */
@@ -76,6 +84,11 @@ interface ConcurrencyKeyDetails {
 
 interface WithDetails {
   readonly state: { readonly lineage?: StateDetails | undefined };
+}
+
+/** Whether it has ended, and does not expire until an operator releases its key or acknowledges it. */
+export function isRetained({ state: { lineage } }: WithDetails): boolean {
+  return lineage?.keepsKey === true || lineage?.awaitsAcknowledgement === true;
 }
 
 /** Undefined removes a field. */

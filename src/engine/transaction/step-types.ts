@@ -156,7 +156,7 @@ export interface OutcomeRule {
     readonly ongoing?: readonly FieldValue[];
   };
   /** An internal rule, which is never stored: the body is read as by `flow.call`. */
-  readonly isOfTypedWorkflow?: true;
+  readonly readsStatedResult?: true;
   /** An internal rule: in a 2xx response, only an explicit result is a refusal. */
   readonly isOfPivot?: true;
   /** An internal rule: any 2xx is a success, and only `failure` and `bodyRefusals` are failures. */

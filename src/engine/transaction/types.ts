@@ -96,12 +96,21 @@ export interface Extensions {
   readonly requiresReceipt?: true;
   /** The defaults with which it began. No later request changes them. */
   readonly defaults?: Defaults;
+  /**
+   * Its calls are judged like a typed workflow's (patterns/response-rule.ts). No request has it.
+   * Since cluster version 20.
+   */
+  readonly hasStepRules?: true;
   /** The URL prefixes of the services that send no receipts. */
   readonly withoutReceipts?: readonly string[];
   /** If it fails, its gid is remembered as long as a workflow's. */
   readonly remembersRollback?: true;
   /** Only a request has it (execution/positional-gids.ts). Requires cluster version 20. */
   readonly positionalGid?: string;
+  /** A client on another machine has created it, so its calls may not go to loopback. */
+  readonly isRemote?: true;
+  /** Otherwise, the rows whose URL such a client has registered or subscribed. */
+  readonly remoteRows?: readonly number[];
   /** What this message starts (prepared-start.ts). No request has it. */
   readonly start?: { readonly gid: string; readonly type: TransactionType };
 }

@@ -12,16 +12,21 @@ export interface JobWork {
   readonly release?: ReleaseOptions | undefined;
   readonly rollBackParent?: boolean | undefined;
   readonly allOrNothing?: boolean | undefined;
+  readonly now?: boolean | undefined;
 }
 
 export function planJob(
   stored: Transaction,
-  { action, filter, release = {}, rollBackParent, allOrNothing }: JobWork,
+  { action, filter, release = {}, rollBackParent, allOrNothing, now }: JobWork,
   repairContext: RepairContext,
 ): ReturnType<typeof planRepair> {
   // The retry after an outage must not repeat the calls that a service may have executed.
   const skipsParkedCalls = filter.errorKind !== NO_RECEIPT_KIND;
   return action === 'release'
     ? planBulkRelease(stored, release, repairContext)
-    : planRepair(stored, { action, rollBackParent, allOrNothing, skipsParkedCalls }, repairContext);
+    : planRepair(
+        stored,
+        { action, rollBackParent, allOrNothing, now, skipsParkedCalls },
+        repairContext,
+      );
 }

@@ -47,8 +47,9 @@ export async function previewJob(
     release,
     rollBackParent,
     allOrNothing,
+    now,
     filter,
-  }: Pick<JobSpec, 'action' | 'release' | 'rollBackParent' | 'allOrNothing' | 'filter'>,
+  }: Pick<JobSpec, 'action' | 'release' | 'rollBackParent' | 'allOrNothing' | 'now' | 'filter'>,
   repairContext: RepairContext,
   timeSlice: TimeSlice,
 ): Promise<JobPreview | undefined> {
@@ -79,7 +80,7 @@ export async function previewJob(
       const { gid, type, status, createTimeMs } = transaction.state;
       const plan = planJob(
         transaction,
-        { action, filter, release, rollBackParent, allOrNothing },
+        { action, filter, release, rollBackParent, allOrNothing, now },
         repairContext,
       );
       preview.count += 1;

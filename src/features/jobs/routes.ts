@@ -93,32 +93,19 @@ async function start(
     includeWaiting,
     rollBackParent,
     allOrNothing,
+    now,
     ...rawFilter
   } = input;
   checkFilter(rawFilter, all);
-  if (allOrNothing === true) checkAllOrNothing(action);
+  checkAbortOptions(action, { allOrNothing, now });
   const restored = await checkRelease({ action, oldClusterStoppedMs, includeWaiting }, call);
-  const release = restored?.options;
+  const repair = { action, release: restored?.options, rollBackParent, allOrNothing, now };
   const filter = await resolveFilter(action, rawFilter, call);
   const scope = restored === undefined ? filter : limitToRestored(filter, restored.origin);
-  const preview = await previewOf(
-    { id, action, release, rollBackParent, allOrNothing, filter: scope },
-    call,
-  );
+  const preview = await previewOf({ id, ...repair, filter: scope }, call);
   const { count, notUndoneCount, refusals, samples, newestMs, hash } = preview;
   const agreed = { countMax, notUndoneMax: notUndoneMax ?? notUndoneCount };
-  const spec = {
-    id,
-    action,
-    release,
-    rollBackParent,
-    allOrNothing,
-    filter,
-    ratePerSecond,
-    ...agreed,
-    total: count,
-    newestMs,
-  };
+  const spec = { id, ...repair, filter, ratePerSecond, ...agreed, total: count, newestMs };
   const report = {
     count,
     notUndoneCount,
@@ -127,7 +114,7 @@ async function start(
     samples,
     planHash: hash,
   };
-  const key = previewKey(call.actor, { action, release, rollBackParent, allOrNothing, filter });
+  const key = previewKey(call.actor, { ...repair, filter });
   if (dryRun) {
     for (const name of action === 'retry' ? [] : [key, hash]) previews.set(name, preview);
     return { ...report, job: null, index: null };
@@ -145,9 +132,13 @@ async function start(
   return { ...report, job: jobView(result), index: result.index };
 }
 
-function checkAllOrNothing(action: JobSpec['action']): void {
-  if (action !== 'abort')
-    throw new ApiError('BAD_REQUEST', 'allOrNothing is only for the action abort');
+function checkAbortOptions(
+  action: JobSpec['action'],
+  options: Pick<JobSpec, 'allOrNothing' | 'now'>,
+): void {
+  const [given] = Object.entries(options).find(([, value]) => value === true) ?? [];
+  if (given !== undefined && action !== 'abort')
+    throw new ApiError('BAD_REQUEST', `${given} is only for the action abort`);
 }
 
 /** Checks that the action supports the filter, and names its target. */
@@ -231,7 +222,10 @@ function checkFilter(filter: JobSpec['filter'], all: boolean): void {
 }
 
 async function previewOf(
-  spec: Pick<JobSpec, 'id' | 'action' | 'release' | 'rollBackParent' | 'allOrNothing' | 'filter'>,
+  spec: Pick<
+    JobSpec,
+    'id' | 'action' | 'release' | 'rollBackParent' | 'allOrNothing' | 'now' | 'filter'
+  >,
   call: Call,
 ): Promise<JobPreview> {
   const timeSlice = requestSlice();

@@ -4,13 +4,14 @@ import { isUtf8 } from 'node:buffer';
 import type { CheckedInputOf } from '../../contract/index.ts';
 import { validateInput } from '../../engine/execution/index.ts';
 import type { ReadableState } from '../../engine/state/index.ts';
-import { type TransactionInput, workflowNameIn } from '../../engine/transaction/index.ts';
+import { asRemote, type TransactionInput, workflowNameIn } from '../../engine/transaction/index.ts';
 import { ApiError, type V1Deps } from '../../server/admin/call.ts';
 import { forbiddenUrlOf } from '../../server/dtm/allowed-urls.ts';
 import { TransactionBodyReader } from '../../server/dtm/http/transaction-body.ts';
 import { inputLimits } from '../../server/dtm/input-defaults.ts';
 import { textOf } from '../../server/dtm/input-limits.ts';
 import { newKeySeed } from '../../server/dtm/provider-input.ts';
+import type { UrlCheck } from '../../server/egress/index.ts';
 import { InvalidRequestError } from '../../server/listener/errors.ts';
 import { ambiguityOfCron, ambiguityOfZone, standardCron } from './ambiguities.ts';
 import { cronProblem } from './calendar.ts';
@@ -39,20 +40,25 @@ function invalid(message: string): ApiError {
 }
 
 /** @throws ApiError */
-export function declarationOf(input: Input, deps: Deps, nowMs: number): Declaration {
+export function declarationOf(
+  input: Input,
+  deps: Deps,
+  nowMs: number,
+  isRemote = false,
+): Declaration {
   const { id, version, overlap, catchupWindowMs, paused: isPaused } = input;
   const spec = specOf(input, nowMs);
   const transaction = transactionOf(input, deps);
   const { type, customData = '', options } = transaction;
   if (type !== 'saga' && type !== 'msg' && type !== 'workflow')
     throw invalid(`transaction.trans_type must be saga, msg or workflow, got ${type}`);
-  const problem = problemOf(transaction, deps);
+  const problem = problemOf(transaction, deps.egress.forClient({ isRemote }));
   if (problem !== undefined) throw invalid(`transaction: ${problem}`);
   if (overlap === 'cancel_other' && type !== 'workflow')
     throw invalid(
       `overlap cancel_other is only for a workflow, because a ${type} cannot be cancelled`,
     );
-  const template = asTemplate(transaction, id);
+  const template = asTemplate(isRemote ? asRemote(transaction) : transaction, id);
   const bytes = Buffer.byteLength(JSON.stringify(template));
   if (bytes > TEMPLATE_BYTES_MAX)
     throw invalid(`transaction must be at most ${TEMPLATE_BYTES_MAX} bytes, got ${bytes}`);
@@ -118,7 +124,7 @@ function transactionOf({ id, transaction }: Input, { settings }: Deps): Transact
   }
 }
 
-function problemOf(transaction: TransactionInput, { egress }: Deps): string | undefined {
+function problemOf(transaction: TransactionInput, egress: UrlCheck): string | undefined {
   const { type, steps, protocol = 'http', queryPrepared, options } = transaction;
   if (type !== 'workflow' && steps === undefined) return 'steps must not be empty';
   if (type === 'workflow' && (protocol !== 'http' || queryPrepared === undefined))

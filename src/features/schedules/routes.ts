@@ -58,7 +58,7 @@ export const scheduleHandlers = {
 
   'POST /v1/schedules/{id}': async (input, call) => {
     requireReleased(call);
-    const declaration = declarationOf(input, call.deps, nowMsOf(call));
+    const declaration = declarationOf(input, call.deps, nowMsOf(call), call.actor.isRemote);
     const preview = await call.read((stored) => previewOf(stored, input, declaration, call));
     const { result, state, index } = await change(call, declareSchedule, declaration, input);
     return { schedule: viewOf(state, input.id, call), change: result, ...preview, index };

@@ -59,6 +59,10 @@ export class TracedRequest implements WrappedRequest {
     return this.#execute(traced, timeoutMs, transaction.gid, trace);
   }
 
+  get isRemote(): boolean | undefined {
+    return this.#engine.isRemote;
+  }
+
   clusterVersion(): number {
     return this.#engine.clusterVersion();
   }

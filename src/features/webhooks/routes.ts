@@ -114,7 +114,7 @@ function checkUrl(url: string, call: Call): void {
   const isUsable =
     url.length <= URL_LENGTH_MAX && /^https?:\/\/[^\s\p{C}]+$/u.test(url) && isPostableUrl(url);
   const validationError = isUsable
-    ? call.deps.egress.refusalOfUrl(url)
+    ? call.deps.egress.forClient(call.actor).refusalOfUrl(url)
     : `must be an http or https URL of at most ${URL_LENGTH_MAX} characters; it is not shown here, because it may have a secret`;
   if (validationError !== undefined) throw new ApiError('BAD_REQUEST', `url ${validationError}`);
 }

@@ -10,6 +10,7 @@ import {
   type Requester,
 } from '../../engine/commands/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
+import { asRemote } from '../../engine/transaction/index.ts';
 
 /**
  * Generates a gid with the actor's prefix. So a service that gets its gids from the cluster can be
@@ -29,7 +30,10 @@ export function actingAs(engine: Coordinator, requester: Requester): Coordinator
     return { requester: { actor, reason }, ...request };
   };
   return {
+    ...readsOf(engine),
     execute: (request, timeoutMs) => {
+      if (request.kind === 'resetNextCronTime' && request.isOwn)
+        return engine.execute(request, timeoutMs);
       const message = denialOfOperation(request, actor);
       if (message === undefined) return engine.execute(withRequester(request), timeoutMs);
       return Promise.resolve({
@@ -43,6 +47,29 @@ export function actingAs(engine: Coordinator, requester: Requester): Coordinator
       isAllowedGid(actor, gid)
         ? engine.query(gid)
         : Promise.resolve({ kind: 'value', value: undefined }),
+  };
+}
+
+/** Marks the transactions that a client on another machine creates, so that they call no loopback. */
+export function forRemoteClient(engine: Coordinator): Coordinator {
+  const marked = (request: OperationRequest): OperationRequest => {
+    if (!('transaction' in request)) return request;
+    const transaction = asRemote(request.transaction);
+    return request.kind === 'prepareStart'
+      ? { ...request, transaction, start: asRemote(request.start) }
+      : { ...request, transaction };
+  };
+  return {
+    ...readsOf(engine),
+    isRemote: true,
+    execute: (request, timeoutMs) => engine.execute(marked(request), timeoutMs),
+    isStored: (gid) => engine.isStored?.(gid) === true,
+    query: (gid) => engine.query(gid),
+  };
+}
+
+function readsOf(engine: Coordinator): Omit<Coordinator, 'execute' | 'query'> {
+  return {
     waitResult: (gid, progressAfter) => engine.waitResult(gid, progressAfter),
     readBack: (gid) => engine.readBack(gid),
     list: (filter) => engine.list(filter),

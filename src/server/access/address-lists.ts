@@ -10,6 +10,7 @@ import { mayHaveTruncatedHeaders, peerOf } from './request-head.ts';
 /** The address of a client that its proxy has not named in a trustworthy way. No list admits it. */
 const UNKNOWN = 'unknown';
 const PROXIES_MAX = 16;
+const CACHED_MAX = 4_096;
 
 function rangesOf(list: string): readonly AddressRange[] {
   return itemsOf(list)
@@ -21,16 +22,32 @@ function isIn(address: AddressRange[0] | undefined, ranges: readonly AddressRang
   return ranges.some((range) => address?.kind() === range[0].kind() && address.match(range));
 }
 
-/** The IP allowlist, denylist and trusted proxies of the `security` settings. */
+/** The IP allowlist, denylist, trusted networks and trusted proxies of the `security` settings. */
 export class AddressLists {
   readonly #allowed: readonly AddressRange[];
   readonly #denied: readonly AddressRange[];
   readonly #proxies: readonly AddressRange[];
+  readonly #trusted: readonly AddressRange[];
+  /** Parsing an address costs more than the rest of a request's authorization. */
+  readonly #isTrusted = new Map<string, boolean>();
 
   constructor({ security }: Config) {
     this.#allowed = rangesOf(security.allowedAddresses);
     this.#denied = rangesOf(security.deniedAddresses);
     this.#proxies = rangesOf(security.trustedProxies);
+    this.#trusted = rangesOf(security.trustedNetworks);
+  }
+
+  /** Whether the client needs no credentials to run transactions. */
+  trusts(client: string): boolean {
+    if (this.#trusted.length === 0) return false;
+    let isTrusted = this.#isTrusted.get(client);
+    if (isTrusted === undefined) {
+      if (this.#isTrusted.size >= CACHED_MAX) this.#isTrusted.clear();
+      isTrusted = isIn(parseIp(client), this.#trusted);
+      this.#isTrusted.set(client, isTrusted);
+    }
+    return isTrusted;
   }
 
   /** Each proxy appends its client. Entries before the last untrusted address can be spoofed. */

@@ -4,10 +4,12 @@
 //   AZ1. The decision needs only the connection and the headers. So a refused request takes no
 //        concurrency slot, and its body is not kept.
 //   AZ2. For an anonymous client and for known credentials it is made synchronously, from memory.
-//        Only on /v1 may the OS user who owns a loopback connection have to be looked up first.
+//        Only for an operator's routes may the OS user who owns a loopback connection have to be
+//        looked up first.
 //   AZ3. No runtime setting can lock a local admin (a trusted OS user on this host) out of /v1, so
 //        that admin can always undo it.
 
+import { hostname } from 'node:os';
 import { networkOf } from '../../base/ip.ts';
 import { itemsOf } from '../../base/parse.ts';
 import { TokenBuckets } from '../../base/token-buckets.ts';
@@ -23,21 +25,28 @@ import type {
   RouteRule,
   Verdict,
 } from '../listener/access-control.ts';
-import { actingAs } from './acting.ts';
+import { actingAs, forRemoteClient } from './acting.ts';
 import { AddressLists } from './address-lists.ts';
+import { isForOperators, refusalOfAnonymous } from './anonymous.ts';
 import { AuditThrottle } from './audit-throttle.ts';
 import type { Identity } from './credentials.ts';
 import { ANONYMOUS, type Authentication, Identities } from './identities.ts';
 import { LocalAdmins } from './local-admins.ts';
 import type { ProviderDeps } from './provider.ts';
-import { hasTwoHosts, isCrossSite, isFromBrowser, isKnownHost } from './request-head.ts';
+import {
+  hasTwoHosts,
+  isCrossSite,
+  isFromBrowser,
+  isFromThisMachine,
+  isKnownHost,
+} from './request-head.ts';
 import { deriveSecret, hashOf, secretOfCookie } from './secrets.ts';
 import type { OwnerCheck } from './socket-owners.ts';
 
 /** Runs for every request, so it lists the properties instead of spreading (CONTRIBUTING.md). */
-export function actorAt(address: string, identity: Identity): Actor {
+export function actorAt(address: string, identity: Identity, isRemote?: true): Actor {
   const { method, name, roles, gidPrefix, expiresAtMs, secretHash, loginHash } = identity;
-  return { method, name, roles, address, gidPrefix, expiresAtMs, secretHash, loginHash };
+  return { method, name, roles, address, gidPrefix, expiresAtMs, secretHash, loginHash, isRemote };
 }
 
 function forbidden(message: string): Refusal {
@@ -60,6 +69,7 @@ export class Authorizer {
   readonly #localAdmins: LocalAdmins;
   readonly #isStrict: boolean;
   readonly #hosts: readonly string[];
+  readonly #knownHosts: readonly string[];
   readonly #lists: () => AddressLists;
   readonly #rates: () => ReturnType<typeof ratesOf>;
   #replica: LocalReplica | undefined;
@@ -69,6 +79,7 @@ export class Authorizer {
     this.#deps = deps;
     this.#isStrict = profile === 'strict';
     this.#hosts = itemsOf(allowedHosts.toLowerCase());
+    this.#knownHosts = [...this.#hosts, hostname().toLowerCase()];
     this.#lists = settings.derive((config) => new AddressLists(config));
     this.#rates = settings.derive(ratesOf);
     this.#localAdmins = new LocalAdmins(settings.started, deps.checkOwner);
@@ -91,7 +102,7 @@ export class Authorizer {
   decide(rule: RouteRule, head: RequestHead): Verdict | Promise<Verdict> {
     const address = this.#lists().clientOf(head);
     if (rule.needs === 'probe') return actorAt(address, ANONYMOUS);
-    if (rule.isV1 && this.#dependsOnOwner(rule, head, address)) {
+    if (rule.isV1 ? this.#dependsOnOwner(rule, head, address) : isForOperators(rule)) {
       const lookup = this.#localAdmins.lookUp(head);
       if (lookup !== undefined) return lookup.then(() => this.decide(rule, head));
     }
@@ -119,8 +130,16 @@ export class Authorizer {
    * changes beyond the audit log's rate limit, get the plain engine, which sends no actor to the
    * leader.
    */
-  engineFor({ rule, actor }: Permit, engine: Coordinator): Coordinator {
-    if (actor.method === 'anonymous' && rule.needs === 'txn:write') return engine;
+  engineFor(permit: Permit, engine: Coordinator): Coordinator {
+    const acting = this.#actingEngine(permit, engine);
+    return permit.actor.isRemote === true ? forRemoteClient(acting) : acting;
+  }
+
+  #actingEngine({ rule, actor }: Permit, engine: Coordinator): Coordinator {
+    // The leader must know where a branch of a stored transaction comes from.
+    const addsRemoteBranch = actor.isRemote === true && rule.name.includes('/register');
+    if (actor.method === 'anonymous' && rule.needs === 'txn:write' && !addsRemoteBranch)
+      return engine;
     const acting = actingAs(engine, { actor, reason: '' });
     if (actor.method !== 'anonymous' || !rule.allowsAnonymous || !rule.isMutating) return acting;
     return {
@@ -214,11 +233,14 @@ export class Authorizer {
   }
 
   #authorize(rule: RouteRule, head: RequestHead, address: string, found: Authentication): Verdict {
-    const actor = actorAt(address, 'code' in found ? ANONYMOUS : found);
+    // The strict profile closes loopback for every client.
+    const isRemote = (!this.#isStrict && !isFromThisMachine(head)) || undefined;
+    const actor = actorAt(address, 'code' in found ? ANONYMOUS : found, isRemote);
     const refusal =
       'code' in found
         ? found
         : (this.#refusalByRate(rule, head, actor) ??
+          this.#refusalIfAnonymous(rule, head, actor) ??
           this.refusalByRole(rule, actor) ??
           this.#refusalOfCsrf(rule, head, actor));
     if (refusal !== undefined) this.onResponse({ rule, actor }, refusal.code);
@@ -229,6 +251,18 @@ export class Authorizer {
         refusal === undefined ? 'a request was allowed' : 'a request was refused',
       );
     return refusal ?? actor;
+  }
+
+  #refusalIfAnonymous(rule: RouteRule, head: RequestHead, actor: Actor): Refusal | undefined {
+    if (actor.method !== 'anonymous' || !rule.allowsAnonymous) return undefined;
+    const { address, isRemote } = actor;
+    const client = {
+      address,
+      isOnThisMachine: isRemote !== true,
+      isTrusted: this.#lists().trusts(address),
+      isLocalAdmin: () => this.identities.isLocal(head),
+    };
+    return refusalOfAnonymous(rule, head, client, this.#knownHosts);
   }
 
   #refusalByRate(rule: RouteRule, head: RequestHead, actor: Actor): Refusal | undefined {
@@ -261,18 +295,7 @@ export class Authorizer {
    * rebinding, or in an old browser.
    */
   #refusalOfCsrf(rule: RouteRule, head: RequestHead, actor: Actor): Refusal | undefined {
-    if (!rule.isMutating) return undefined;
-    if (
-      actor.method === 'anonymous' &&
-      rule.allowsAnonymous &&
-      isFromBrowser(head) &&
-      !isKnownHost(head, this.#hosts)
-    ) {
-      return forbidden(
-        'a web page may make changes without credentials only if its host is in security.allowedHosts',
-      );
-    }
-    if (actor.loginHash === undefined) return undefined;
+    if (!rule.isMutating || actor.loginHash === undefined) return undefined;
     const { 'assent-csrf': csrfHeader, 'content-type': type = 'application/json' } = head.headers;
     const expected = deriveSecret(secretOfCookie(head, 'login') ?? '', 'csrf');
     if (hashOf(String(csrfHeader)) === hashOf(expected) && /^application\/json *(;|$)/i.test(type))

@@ -21,6 +21,10 @@ const PROXY_HEADERS = [
   'x-forwarded-host',
   'x-real-ip',
   'via',
+  // The sidecars of service meshes
+  'x-forwarded-client-cert',
+  'x-envoy-attempt-count',
+  'l5d-client-id',
 ] as const;
 
 const BRANCH_CALL_PARAMETERS = ['gid', 'trans_type', 'branch_id', 'op'] as const;
@@ -85,6 +89,24 @@ export function isCrossSite({ headers }: RequestHead, requiresReferer: boolean):
   if (site !== undefined && site !== 'none') return true;
   const page = origin ?? (requiresReferer && site === undefined ? referer : undefined);
   return page !== undefined && !(URL.canParse(page) && new URL(page).host === host);
+}
+
+/**
+ * Whether the client runs on this machine. A proxy on this machine passes only the requests for
+ * which it names a loopback client.
+ */
+export function isFromThisMachine(head: RequestHead): boolean {
+  const { socket, headers } = head;
+  const { remoteAddress, localAddress } = socket;
+  const isOwnAddress = remoteAddress !== undefined && remoteAddress === localAddress;
+  if ((!isOwnAddress && !isLoopback(peerOf(head))) || mayHaveTruncatedHeaders(head)) return false;
+  // By default, nginx passes a request on in HTTP/1.0, with the headers that its client has made up.
+  if (head.httpVersion === '1.0') return false;
+  const hops = String(headers['x-forwarded-for'] ?? '::1').split(',');
+  return (
+    hops.every((hop) => isLoopback(hop.trim().replace(/^::ffff:/, ''))) &&
+    PROXY_HEADERS.every((name) => name === 'x-forwarded-for' || headers[name] === undefined)
+  );
 }
 
 /** Why a request is not from a local process. Undefined proves nothing (local-admins.ts). */

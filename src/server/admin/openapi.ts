@@ -35,7 +35,8 @@ const SECURITY_SCHEMES = {
 /** INVALID_REQUEST is omitted, because only dtm's routes respond with it. */
 const ERRORS = Object.entries(ERROR_CODES).filter(([code]) => code !== 'INVALID_REQUEST');
 
-const ANONYMOUS_ROUTE_NOTE = 'It needs no credentials unless security.profile is strict.';
+const ANONYMOUS_ROUTE_NOTE =
+  'Unless security.profile is strict, docs/reference/security.md says who needs no credentials for it.';
 
 /** Any error of a workflow route. */
 const WORKFLOW_ERROR_RESPONSE = {

@@ -93,7 +93,7 @@ export const repairHandlers = (repair = repairHandler(new Previews<string>(PREVI
 
 function requireCallable(url: string, call: Call): void {
   if (queueAddressOf(url) !== undefined) return;
-  const refusal = call.deps.egress.refusalOfUrl(url);
+  const refusal = call.deps.egress.forClient(call.actor).refusalOfUrl(url);
   if (refusal !== undefined) throw new ApiError('BAD_REQUEST', `url ${refusal}`);
 }
 

@@ -44,7 +44,7 @@ export function topicHandlers(topics: TopicRequests) {
     'POST /v1/topics/{name}/subscribe': async (input, call) => {
       const { name, url, remark } = input;
       const subscription = { topic: name, url, remark };
-      topics.checkSubscription(subscription);
+      topics.checkSubscription(subscription, call.actor);
       const { subscribers = [] } = (await find(call, name)) ?? {};
       if (subscribers.some((one) => one.url === url)) {
         throw new ApiError('NOT_POSSIBLE', `this url subscribes to ${shownValue(name)} already`);

@@ -2,7 +2,7 @@
 // data, so a node that later loses its data can only join.
 
 import { access, rm } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { Logger } from '../../base/ports.ts';
 import { NodeFiles } from '../../engine/log/index.ts';
 import type { Config } from '../config/index.ts';
@@ -14,17 +14,22 @@ function exists(path: string): Promise<boolean> {
   );
 }
 
-export async function mayBootstrap({ expect, bootstrapFile }: Config['cluster']): Promise<boolean> {
-  return expect > 0 && (bootstrapFile === '' || (await exists(bootstrapFile)));
+export function bootstrapFileOf({ cluster, node }: Config): string {
+  return cluster.bootstrapFile || join(node.dataDir, 'bootstrap');
 }
 
-export async function deleteBootstrapFile({ cluster }: Config, logger: Logger): Promise<void> {
-  const file = cluster.bootstrapFile;
-  if (file === '' || !(await exists(file))) return;
+export async function mayBootstrap(config: Config): Promise<boolean> {
+  return config.cluster.expect > 0 && (await exists(bootstrapFileOf(config)));
+}
+
+export async function deleteBootstrapFile(config: Config, logger: Logger): Promise<void> {
+  const file = bootstrapFileOf(config);
+  if (!(await exists(file))) return;
   try {
     await rm(file);
     await new NodeFiles().syncDirectory(dirname(file));
   } catch (error) {
+    if (config.cluster.expect === 0) return;
     logger.warn(
       { error },
       'cluster.bootstrapFile could not be deleted; delete it, or the loss of all data would bootstrap an empty cluster',

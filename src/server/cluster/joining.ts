@@ -33,7 +33,7 @@ import {
   trustOf,
 } from '../peer/index.ts';
 import { BootstrapRounds } from './bootstrap.ts';
-import { deleteBootstrapFile, mayBootstrap } from './bootstrap-file.ts';
+import { bootstrapFileOf, deleteBootstrapFile, mayBootstrap } from './bootstrap-file.ts';
 import { LOCK_NAME } from './data-directory-lock.ts';
 import { BIRTH_ID_FILE_NAME, ForeignDataError, writeDurably } from './directory-files.ts';
 import {
@@ -84,11 +84,11 @@ export class Joining {
     const { config, former } = this.#deps;
     const { dataDir } = config.node;
     const birthId = await (former === undefined
-      ? birthIdOf(dataDir, config.cluster.bootstrapFile)
+      ? birthIdOf(dataDir, bootstrapFileOf(config))
       : loadOrCreateBirthId(dataDir));
     if (former !== undefined || (await hasMetCluster(dataDir)))
       this.#metCluster = Promise.resolve();
-    const canBootstrap = this.#metCluster === undefined && (await mayBootstrap(config.cluster));
+    const canBootstrap = this.#metCluster === undefined && (await mayBootstrap(config));
     const self = {
       birthId,
       clusterVersionMax: CLUSTER_VERSION_MAX,
@@ -106,7 +106,12 @@ export class Joining {
     await this.#metCluster;
     if (former !== undefined) await moveToRemovedFolder(dataDir, former);
     await unmarkRemoved(dataDir);
-    await formatDirectory(new NodeFiles(), dataDir, identity, config.log);
+    await formatDirectory(
+      new NodeFiles(),
+      dataDir,
+      { ...identity, hasJoinedClosed: true },
+      config.log,
+    );
     await deleteBirthIdFile(dataDir);
     return identity;
   }
@@ -156,7 +161,7 @@ export class Joining {
   }
 
   #howToAdd(): string {
-    const { manage, expect, bootstrapFile } = this.#deps.config.cluster;
+    const { manage, expect } = this.#deps.config.cluster;
     const how = manage
       ? 'a cluster adds it once its address is declared (assent member apply)'
       : 'it must be added to a cluster (assent member add)';
@@ -164,7 +169,7 @@ export class Joining {
     if (former !== undefined) return `it was removed as node ${former.nodeId}; ${how}`;
     if (expect === 0) return how;
     return this.#metCluster === undefined
-      ? `${how}; it bootstraps none without the file ${bootstrapFile}`
+      ? `${how}; it bootstraps none without the file ${bootstrapFileOf(this.#deps.config)}. For a new cluster, create that file on every seed, and restart the nodes. If a cluster has lost its data, restore a backup instead`
       : `${how}; ${HAS_MET_CLUSTER}`;
   }
 

@@ -10,6 +10,9 @@ import type { Config } from './schema.ts';
 type Security = Config['security'];
 export type AddressRange = [ipaddr.IPv4 | ipaddr.IPv6, number];
 
+/** The value of `security.trustedNetworks` that confirms the default. */
+const NO_NETWORKS = 'none';
+
 const ROLES: readonly Role[] = ['viewer', 'service', 'operator', 'admin'];
 
 /**
@@ -61,6 +64,14 @@ function listProblems(security: Security): readonly string[] {
     ...(['allowedAddresses', 'deniedAddresses', 'trustedProxies'] as const).flatMap((key) =>
       each(key, 'addresses or ranges such as 10.0.0.0/8', (item) => rangeOf(item) !== undefined),
     ),
+    ...each(
+      'trustedNetworks',
+      'addresses or ranges such as 10.0.0.0/8, or be none',
+      (item) => rangeOf(item) !== undefined || security.trustedNetworks === NO_NETWORKS,
+    ),
+    ...(security.profile === 'strict' && !['', NO_NETWORKS].includes(security.trustedNetworks)
+      ? ['security.trustedNetworks admits nobody, because security.profile is strict']
+      : []),
     ...each('allowedHosts', 'names without a port', (item) => /^[\w.-]+$/.test(item)),
     ...each('jwtRoles', `value=role, ${roles}`, (item) => grantsOf(item).length > 0),
     ...each('certificateRoles', `CN:name=role, DNS:name=role or URI:name=role, ${roles}`, (item) =>

@@ -11,11 +11,6 @@ export function exposureWarnings({ cluster, listen, peerTls }: Config): readonly
     warnings.push('cluster.requireSecret is false, so nodes without cluster.secret are accepted');
   }
   if (isLoopback(listen.peerHost)) return warnings;
-  if (cluster.secret === '' && !(hasTls && peerTls.stage === 'require')) {
-    warnings.push(
-      'neither cluster.secret nor peerTls protects the peer port, so whoever knows the birth ids of the initial members can impersonate a node, and no other machine can join',
-    );
-  }
   if (hasTls && !peerTls.requireBinding) {
     warnings.push(
       'peerTls.requireBinding is false, so a certificate that is not bound to a node can impersonate others',

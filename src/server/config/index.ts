@@ -186,3 +186,4 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
     warnings: [...findings.warnings, ...hints, ...discoveryWarnings(config)],
   };
 }
+export { formerlyOpenProblem } from './upgrade.ts';

@@ -43,13 +43,25 @@ export function tlsProblems({ tls, peerTls, participants }: Config): readonly st
 }
 
 /** Checks a peer port that other machines can reach. */
-export function exposedPeerProblems({ listen, peerTls, security }: Config): readonly string[] {
+export function exposedPeerProblems({
+  cluster,
+  listen,
+  peerTls,
+  security,
+}: Config): readonly string[] {
   if (peerTls.certificatesFile !== '' && peerTls.stage === 'require') return [];
   const remedy = peerTls.certificatesFile === '' ? 'certificatesFile' : 'stage to require';
   const problem = `listen.peerHost (${listen.peerHost}) is not loopback, and peers speak plain text: set peerTls.${remedy}`;
   if (security.profile === 'strict') return [`${problem}, because security.profile is strict`];
-  if (security.insecurePeers) return [];
-  return [`${problem}, or set security.insecurePeers if the network between the nodes is trusted`];
+  if (security.insecurePeers) {
+    if (cluster.secret !== '') return [];
+    return [
+      `${problem}, or set cluster.secret ("openssl rand -hex 32"). In a running cluster, also set cluster.requireSecret to false until every node has the secret`,
+    ];
+  }
+  return [
+    `${problem}, or set cluster.secret and security.insecurePeers if the network between the nodes is trusted`,
+  ];
 }
 
 /** Checks APIs that other machines can reach. */

@@ -2,7 +2,7 @@
 
 import type { Alert } from '../../engine/admin/index.ts';
 import type { AlertOutcome, AlertSender } from '../../engine/alerts/index.ts';
-import { withoutUserInfo } from '../../engine/transaction/index.ts';
+import { redactedUrl } from '../../engine/transaction/index.ts';
 import type { Config } from '../config/index.ts';
 import type { Egress } from '../egress/index.ts';
 import { type PosterOptions, SignedPoster } from '../egress/signed-poster.ts';
@@ -13,14 +13,14 @@ import { RESULT_HINT } from './index.ts';
 export function alertBody(alert: Alert): string {
   const { example, message } = alert;
   return jsonText({
-    // An alert that an older release has stored can have a password.
-    branch: withoutUserInfo(example.url),
+    // The receiver gets no more than a viewer may read.
+    branch: redactedUrl(example.url),
     // When the alert ends, send its summary here, so that a receiver that reads only dtm's fields
     // does not show the old error again.
     error:
       message.event === 'end' || alert.area !== undefined
         ? alert.summary
-        : RESULT_HINT + example.detail,
+        : RESULT_HINT + alert.errorKind,
     // A receiver of dtm's alerts may pair the first and the last message by their gid.
     gid: message.event === 'end' ? (alert.openedGid ?? example.gid) : example.gid,
     retry_count: example.retryCount,

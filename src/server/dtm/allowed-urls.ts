@@ -10,20 +10,20 @@ import {
   type TransactionInput,
   unambiguousUrl,
 } from '../../engine/transaction/index.ts';
-import type { Egress } from '../egress/index.ts';
+import type { UrlCheck } from '../egress/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 import { type ErrorReply, errorReply, invalidReply, readReply } from '../listener/reply.ts';
 import type { RegistrationInput } from './registration-input.ts';
 
 /** @throws InvalidRequestError */
-export function checkAllowed(egress: Egress, url: string, field: string): void {
+export function checkAllowed(egress: UrlCheck, url: string, field: string): void {
   const refusal = egress.refusalOfUrl(url);
   if (refusal !== undefined) throw new InvalidRequestError(`${field} ${refusal}`);
 }
 
 /** Which of the transaction's URLs is forbidden and why, or undefined. */
 export function forbiddenUrlOf(
-  egress: Pick<Egress, 'refusalOfUrl'>,
+  egress: UrlCheck,
   input: Pick<TransactionInput, 'type' | 'queryPrepared' | 'options'> & Partial<TransactionInput>,
 ): string | undefined {
   const { type, protocol = 'http', steps = [], queryPrepared = '' } = input;
@@ -61,7 +61,7 @@ export async function refusalIfNew(
 
 /** @throws InvalidRequestError */
 export function checkRegistrationAllowed(
-  egress: Egress,
+  egress: UrlCheck,
   registration: Registration,
   protocol: Protocol = 'http',
 ): void {
@@ -77,7 +77,7 @@ export function checkRegistrationAllowed(
  */
 export async function refusalOfBranch(
   coordinator: Coordinator,
-  egress: Egress,
+  egress: UrlCheck,
   { gid, registration }: RegistrationInput,
 ): Promise<ErrorReply | undefined> {
   const needsProtocol = fieldsOf(registration).some(

@@ -240,8 +240,13 @@ function hasStepOptions(item: unknown): item is JsonObject {
 
 function plainStep(item: unknown, position: number): RawStep {
   const { action, compensate, data } = objectOfStrings(item ?? {}, `steps[${position}]`);
+  // Under a misspelt key, the step would succeed without a call.
+  if (typeof action !== 'string')
+    throw new InvalidRequestError(
+      `steps[${position}] lacks the key "action". For a step that calls nothing, send "action": ""`,
+    );
   return {
-    action: wellFormed(action ?? ''),
+    action: wellFormed(action),
     compensate: wellFormed(compensate ?? ''),
     data: wellFormed(data ?? ''),
   };

@@ -41,18 +41,21 @@ export class TopicRequests {
     coordinator: Coordinator,
     raw: { readonly topic: string; readonly url: string; readonly remark: string },
   ): Promise<Reply> {
-    this.checkSubscription(raw);
+    this.checkSubscription(raw, coordinator);
     const { topic, url, remark } = raw;
     return this.#execute(coordinator, { kind: 'subscribe', topic, url, remark });
   }
 
   /** @throws InvalidRequestError */
-  checkSubscription({ topic, url, remark }: Parameters<TopicRequests['subscribe']>[1]): void {
+  checkSubscription(
+    { topic, url, remark }: Parameters<TopicRequests['subscribe']>[1],
+    client: Pick<Coordinator, 'isRemote'>,
+  ): void {
     checkTopicAndUrl(topic, url);
     checkName(topic);
     // Rejects a URL that cannot be called, because a message to this topic would never finish.
     checkBranchUrl(url, undefined, 'url');
-    checkAllowed(this.#egress, url, 'url');
+    checkAllowed(this.#egress.forClient(client), url, 'url');
     checkBytes('remark', Buffer.byteLength(remark), REMARK_BYTES_MAX);
   }
 

@@ -81,7 +81,7 @@ export class TransactionRequests {
   }
 
   async prepare(coordinator: Coordinator, transaction: TransactionInput): Promise<Reply> {
-    const forbidden = forbiddenUrlOf(this.#egress, transaction);
+    const forbidden = forbiddenUrlOf(this.#egress.forClient(coordinator), transaction);
     const refusal =
       forbidden === undefined ? undefined : await refusalIfNew(coordinator, transaction, forbidden);
     if (refusal !== undefined) return refusal;
@@ -101,9 +101,10 @@ export class TransactionRequests {
     const isWorkflow = start.type === 'workflow';
     const problem = isWorkflow ? workflowProblemOf(start) : undefined;
     if (problem !== undefined) return problem;
-    const ofStart = forbiddenUrlOf(this.#egress, start);
+    const ofStart = forbiddenUrlOf(this.#egress.forClient(coordinator), start);
     const forbidden =
-      forbiddenUrlOf(this.#egress, message) ?? (ofStart && `start.body: ${ofStart}`);
+      forbiddenUrlOf(this.#egress.forClient(coordinator), message) ??
+      (ofStart && `start.body: ${ofStart}`);
     const refusal = forbidden && (await refusalIfNew(coordinator, message, forbidden));
     if (refusal) return refusal;
     const outcome = await this.#execute(coordinator, {
@@ -135,7 +136,9 @@ export class TransactionRequests {
       return invalidReply('req_extra.status must be succeed or failed to submit a workflow');
     }
     // The submit of a workflow ends it, so there are no more callbacks.
-    const forbidden = isWorkflow ? undefined : forbiddenUrlOf(this.#egress, transaction);
+    const forbidden = isWorkflow
+      ? undefined
+      : forbiddenUrlOf(this.#egress.forClient(coordinator), transaction);
     const refusal =
       forbidden === undefined ? undefined : await refusalIfNew(coordinator, transaction, forbidden);
     if (refusal !== undefined) return refusal;
@@ -183,7 +186,7 @@ export class TransactionRequests {
   }
 
   async registerBranch(coordinator: Coordinator, branch: RegistrationInput): Promise<Reply> {
-    const refusal = await refusalOfBranch(coordinator, this.#egress, branch);
+    const refusal = await refusalOfBranch(coordinator, this.#egress.forClient(coordinator), branch);
     if (refusal !== undefined) return refusal;
     const { rowsMax } = this.#options.defaults;
     const bound = rowsMax === undefined ? {} : { rowsMax };
@@ -204,7 +207,7 @@ export class TransactionRequests {
     if (type !== 'workflow') {
       return invalidReply(`trans_type must be workflow to prepare a workflow, got '${type}'`);
     }
-    const forbidden = forbiddenUrlOf(this.#egress, transaction);
+    const forbidden = forbiddenUrlOf(this.#egress.forClient(coordinator), transaction);
     const refusal =
       forbidden === undefined ? undefined : await refusalIfNew(coordinator, transaction, forbidden);
     if (refusal !== undefined) return refusal;

@@ -1,10 +1,10 @@
-// The response to `wait_result` (docs/internals/protocol.md §5.4). Unlike in dtm, a message with a delay is
-// reported as a success (§12.21), a timeout as an unknown outcome (§12.42), and `detail` has the
-// last error.
+// The response to `wait_result` (docs/internals/protocol.md §5.4). Unlike in dtm, a transaction that goes
+// forward never gets FAILURE, a message with a delay is reported as a success (§12.21), a timeout as
+// an unknown outcome (§12.42), and `detail` has the last error.
 
 import { errorKindOf, lastError } from '../../engine/descriptions/index.ts';
 import { unfinishedReasonOf, type WaitOutcome } from '../../engine/operations/index.ts';
-import { FROZEN, type Transaction } from '../../engine/transaction/index.ts';
+import { FROZEN, isRollback, type Transaction } from '../../engine/transaction/index.ts';
 import {
   errorReply,
   failureReply,
@@ -26,9 +26,13 @@ export function waitReply(outcome: WaitOutcome, gid: string, waited: 'submit' | 
   const reply = dtmReply(outcome, gid, waited);
   const statesOutcome =
     reply.kind === 'failure' || (reply.kind === 'success' && waited === 'abort');
-  return statesOutcome && outcome.kind !== 'unknown'
-    ? { ...reply, ...factsOf(outcome.transaction) }
-    : reply;
+  if (!statesOutcome || outcome.kind === 'unknown') return reply;
+  const facts = factsOf(outcome.transaction);
+  const goesForward = outcome.kind !== 'final' && !isRollback(outcome.transaction.state.status);
+  // dtm's clients would take FAILURE for a rollback, and pay in another way.
+  return reply.kind === 'failure' && goesForward
+    ? { ...reply, ...ONGOING, ...facts }
+    : { ...reply, ...facts };
 }
 
 function dtmReply(outcome: WaitOutcome, gid: string, waited: 'submit' | 'abort'): Reply {
@@ -54,9 +58,7 @@ function withDetail(reply: Reply, detail: string | undefined): Reply {
   return reply.kind === 'success' || detail === undefined ? reply : { ...reply, detail };
 }
 
-/**
- * Reports the last error, and that the transaction continues although the HTTP status sounds final.
- */
+/** Reports the last error, and that the transaction continues. */
 function progressDetail(transaction: Transaction): string | undefined {
   const isAborting = transaction.state.status === 'aborting';
   const progress = isAborting
@@ -74,7 +76,7 @@ function progressDetail(transaction: Transaction): string | undefined {
 }
 
 /**
- * The reply for a transaction that continues, so a 409 does not mean rolled back.
+ * dtm's reply for a transaction that continues.
  *
  * Except for an aborting saga and a delayed message, returns undefined if the wait did not end with
  * a service's response. No node can tell from its state whether a call is slow or held back by a

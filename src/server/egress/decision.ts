@@ -43,6 +43,8 @@ export interface Destination {
   readonly isPing: boolean;
   /** The port comes from SRV records that have not been looked up. */
   readonly hasAnyPort?: boolean;
+  /** A client on another machine has chosen it. */
+  readonly isForRemoteClient?: boolean;
 }
 
 /** The result of one check, as operators see it. */
@@ -107,11 +109,15 @@ function namesLoopback({ host }: Rule): boolean {
 
 const loopback: Check = ({ isStrict, allow }, destination, equivalents) => {
   if (!isLoopback(destination, equivalents)) return [true, 'is not loopback'];
-  if (!isStrict) return [true, 'is loopback, which is open unless security.profile is strict'];
+  if (!isStrict && destination.isForRemoteClient !== true)
+    return [true, 'is loopback, which only clients on the same machine may have called'];
+  const closed = isStrict
+    ? 'security.profile strict closes'
+    : 'is closed to a client on another machine';
   return (
     allowlistResult(allow.filter(namesLoopback), destination) ?? [
       false,
-      'is loopback, which security.profile strict closes unless egress.allow names it',
+      `is loopback, which ${closed} unless egress.allow names it`,
     ]
   );
 };

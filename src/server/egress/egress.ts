@@ -40,6 +40,10 @@ export interface EgressDeps {
   readonly logger: Logger;
 }
 
+export interface UrlCheck {
+  refusalOfUrl(text: string): string | undefined;
+}
+
 export interface Explanation {
   readonly addresses: readonly string[];
   readonly steps: readonly Step[];
@@ -91,9 +95,12 @@ export class Egress implements EgressPolicy {
   #cancelRefresh: Cancel | undefined;
   /** Caches by URL and by destination. URLs repeat often, and different ones often share a host. */
   readonly #byText = new Map<string, Violation>();
+  readonly #byRemoteText = new Map<string, Violation>();
+  readonly #forRemoteClients: UrlCheck = { refusalOfUrl: (text) => this.refusalOfUrl(text, true) };
   readonly #byDestination = new Map<string, Violation>();
   /** The address with which each URL object last passed. The HTTP and gRPC clients reuse these. */
   #allowedAddresses = new WeakMap<URL, string>();
+  #allowedRemoteAddresses = new WeakMap<URL, string>();
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: EgressDeps) {
@@ -115,14 +122,20 @@ export class Egress implements EgressPolicy {
    * Why a client's URL is refused, without a DNS lookup. The result is appended to the field's name
    * in an error message.
    */
-  refusalOfUrl(text: string): string | undefined {
-    let violation = this.#byText.get(text);
+  refusalOfUrl(text: string, isRemote = false): string | undefined {
+    const cache = isRemote ? this.#byRemoteText : this.#byText;
+    let violation = cache.get(text);
     if (violation === undefined) {
-      violation = this.#violationOfText(text);
-      remember(this.#byText, text, violation);
+      violation = this.#violationOfText(text, isRemote);
+      remember(cache, text, violation);
     }
     const refusal = this.#report(violation, 'registration');
     return refusal === undefined ? undefined : `is ${refusal}`;
+  }
+
+  /** The check of the URLs that this client sends. */
+  forClient({ isRemote }: { readonly isRemote?: boolean | undefined }): UrlCheck {
+    return isRemote === true ? this.#forRemoteClients : this;
   }
 
   /** The cached context for `trustedCas`, which take tens of milliseconds to parse. */
@@ -132,13 +145,14 @@ export class Egress implements EgressPolicy {
     return this.#secureContext;
   }
 
-  refusal(url: URL, address = ''): string | undefined {
-    const passed = this.#allowedAddresses.get(url);
+  refusal(url: URL, address = '', isRemote = false): string | undefined {
+    const allowed = isRemote ? this.#allowedRemoteAddresses : this.#allowedAddresses;
+    const passed = allowed.get(url);
     if (passed === address || (passed !== undefined && address === '')) return undefined;
     // A service discovery URL has no host. The registry and each instance are checked when dialled.
     if (address === '' && url.protocol === DISCOVERY_PROTOCOL) return undefined;
-    const violation = this.#violationOf(url, address);
-    if (violation === null) this.#allowedAddresses.set(url, address);
+    const violation = this.#violationOf(url, address, isRemote);
+    if (violation === null) allowed.set(url, address);
     // In audit mode, a violation is counted later, when the call is checked with its address.
     return address === '' && violation?.result === 'audited'
       ? undefined
@@ -252,8 +266,10 @@ export class Egress implements EgressPolicy {
     this.#policy = this.#currentPolicy();
     if (!isDeepStrictEqual(before, this.#policy)) this.#deps.changed?.();
     this.#byText.clear();
+    this.#byRemoteText.clear();
     this.#byDestination.clear();
     this.#allowedAddresses = new WeakMap();
+    this.#allowedRemoteAddresses = new WeakMap();
   }
 
   #currentPolicy(): Policy {
@@ -277,10 +293,10 @@ export class Egress implements EgressPolicy {
     });
   }
 
-  #violationOfText(text: string): Violation {
+  #violationOfText(text: string, isRemote: boolean): Violation {
     const hosts = this.#hostsOf(text);
     if (Array.isArray(hosts)) {
-      const all = hosts.map((host) => this.#violationOf(host, ''));
+      const all = hosts.map((host) => this.#violationOf(host, '', isRemote));
       return all.find((one) => one?.result === 'denied') ?? all.find(Boolean) ?? null;
     }
     if (hosts !== undefined) return hosts;
@@ -288,7 +304,7 @@ export class Egress implements EgressPolicy {
     // What is no URL, such as an empty action or a topic, is never dialled.
     return typeof url === 'string'
       ? null
-      : (this.#validateForm(text, url) ?? this.#violationOf(url, ''));
+      : (this.#validateForm(text, url) ?? this.#violationOf(url, '', isRemote));
   }
 
   /**
@@ -326,11 +342,11 @@ export class Egress implements EgressPolicy {
     return NO_CREDENTIALS;
   }
 
-  #violationOf(url: URL, address: string): Violation {
-    const key = `${url.protocol}${url.host} ${address} ${url.pathname === PING_PATH}`;
+  #violationOf(url: URL, address: string, isForRemoteClient = false): Violation {
+    const key = `${url.protocol}${url.host} ${address} ${url.pathname === PING_PATH} ${isForRemoteClient}`;
     let violation = this.#byDestination.get(key);
     if (violation === undefined) {
-      const steps = runChecks(this.#policy, destinationOf(url, address));
+      const steps = runChecks(this.#policy, { ...destinationOf(url, address), isForRemoteClient });
       violation = steps.find(({ result }) => result !== 'passed') ?? null;
       remember(this.#byDestination, key, violation);
       this.#deps.logger.debug(

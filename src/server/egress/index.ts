@@ -1,5 +1,6 @@
 export { retryAfterMsOf } from '../../shared/responses/retry-after.ts';
 export { listenersOf } from './cluster-ports.ts';
+export type { UrlCheck } from './egress.ts';
 export { Egress } from './egress.ts';
 export {
   GuardedClient,

@@ -8,6 +8,7 @@ import {
   type FailureReply,
   GID_TAKEN,
   NOT_FINISHED,
+  type OngoingReply,
   OUTCOME_HEADER,
   type Reply,
   type TransactionFacts,
@@ -70,7 +71,11 @@ export function errorStatus(
         outcome: reply.outcome,
       };
     case 'ongoing':
-      return { code: Status.FAILED_PRECONDITION, message: reply.message };
+      return {
+        code: Status.FAILED_PRECONDITION,
+        message: ongoingText(reply),
+        outcome: reply.outcome,
+      };
     case 'error': {
       const { message, code: errorCode, retryAfterMs } = reply;
       const subcode = subcodeOfTransaction(reply);
@@ -136,6 +141,12 @@ function withDetail({ message, detail }: FailureReply): string {
   // Lowercase ONGOING: if a service relayed this text, the coordinator that called the service
   // would wait instead of rolling back.
   return `${message} (${detail.replaceAll('ONGOING', 'ongoing')})`;
+}
+
+/** Where dtm responds with ONGOING too, the reply has no status, and the text is exactly dtm's. */
+function ongoingText({ message, detail, status }: OngoingReply): string {
+  if (detail === undefined || status === undefined) return message;
+  return `${detail.replaceAll('FAILURE', 'failure')} ${message}`;
 }
 
 function codeOf({ code }: ErrorReply, invalid: InvalidStatus): Status {

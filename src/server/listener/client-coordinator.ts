@@ -6,14 +6,17 @@ import { gidsOf } from '../../engine/execution/index.ts';
 import type { Coordinator, ListFilter, TopicFilter } from '../../engine/operations/index.ts';
 import type { RequestWrites } from './writes.ts';
 
-type Result<Method extends keyof Coordinator> = ReturnType<Required<Coordinator>[Method]>;
+type Method = Exclude<keyof Coordinator, 'isRemote'>;
+type Result<Name extends Method> = ReturnType<Required<Coordinator>[Name]>;
 
 export class ClientCoordinator implements Coordinator {
+  readonly isRemote: boolean | undefined;
   readonly #engine: Coordinator;
   readonly #isGone: () => boolean;
   readonly #writes: RequestWrites | undefined;
 
   constructor(engine: Coordinator, isGone: () => boolean, writes: RequestWrites | undefined) {
+    this.isRemote = engine.isRemote;
     this.#engine = engine;
     this.#isGone = isGone;
     this.#writes = writes;

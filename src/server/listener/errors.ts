@@ -134,6 +134,14 @@ export const ERROR_CODES = {
     outcome: 'none',
     meaning: 'A quorum did not confirm in time that the read is up to date.',
   },
+  START_PENDING: {
+    http: 503,
+    grpc: 14,
+    retryable: true,
+    outcome: 'none',
+    meaning:
+      'The workflow starts on commit, and its check-back has not told yet whether the local transaction has committed.',
+  },
   KEY_HELD: {
     http: 423,
     grpc: 6,

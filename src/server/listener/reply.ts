@@ -169,5 +169,5 @@ export function readReply<T>(outcome: ReadOutcome<T>): SuccessReply<T> | ErrorRe
   }
 }
 
-/** dtm's message for a saga or a message that is still running. It does not give the reason. */
+/** dtm's message for a wait that ends without a success, and without a rollback reason. */
 export const NOT_FINISHED = 'wait result not return success: FAILURE';

@@ -37,7 +37,7 @@ import {
   removedError,
 } from '../cluster/removal.ts';
 import { configProblems, waitsWhenEmpty } from '../config/checks.ts';
-import { type Config, ConfigError } from '../config/index.ts';
+import { type Config, ConfigError, formerlyOpenProblem } from '../config/index.ts';
 import { type AlertWebHook, alertWebHook } from '../dtm/alert-payload.ts';
 import { listenersOf } from '../egress/index.ts';
 import { listenWithRetry } from '../listener/listening.ts';
@@ -111,6 +111,8 @@ class ProcessReplica implements Replica {
     const { dataDir } = config.node;
     const identity = await ownIdentity(config);
     if (identity !== undefined) this.#requireRealTime(identity);
+    const lockout = identity && formerlyOpenProblem(config, identity);
+    if (lockout !== undefined) throw new ConfigError([lockout]);
     const isRemoved =
       identity !== undefined && (wasRemoved === true || (await isMarkedRemoved(dataDir)));
     if (isRemoved && !config.cluster.manage) throw removedError(dataDir, identity);

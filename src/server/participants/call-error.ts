@@ -94,8 +94,12 @@ function whyNoResultByRule(rule: OutcomeRule, status: number): Problem {
   if (rule.lookup !== undefined && (isOk || status === 404)) return answered(status, NO_PROOF);
   if (rule.firstOnly?.includes(status) === true) return answered(status, ONLY_FIRST_ATTEMPT);
   if (rule.isOfProvider === true && !isOk) return answered(status, ', so its outcome is unknown');
-  if (!isOk) return answered(status, ', which is no result by the outcome rule');
-  return rule.isOfTypedWorkflow === true
+  if (!isOk)
+    return answered(
+      status,
+      rule.readsStatedResult ? '' : ', which is no result by the outcome rule',
+    );
+  return rule.readsStatedResult === true
     ? answered(status, ' with an HTML page, like a login page')
     : badAnswer(`(${status}) without a value that the outcome rule lists`);
 }

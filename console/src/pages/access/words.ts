@@ -18,7 +18,7 @@ export const useWords = defineWords(
     never: 'Never',
     open: 'This node uses the “open” profile',
     openHint:
-      'Anyone who can reach it can use dtm’s routes without a token, including reading payloads and force-stopping transactions. Set security.profile to strict once all clients have tokens.',
+      'Clients on its machine and in security.trustedNetworks can run transactions without a token. Set security.profile to strict once all clients have tokens.',
     permissions: {
       'status:read': 'View nodes and settings',
       'txn:read': 'View transactions and targets',
@@ -85,7 +85,7 @@ export const useWords = defineWords(
     never: '永不过期',
     open: '本节点使用 open 安全模式',
     openHint:
-      '任何能访问它的人无需令牌即可使用 dtm 接口，从而读取载荷或终止事务。所有客户端都有令牌后，请将 security.profile 设为 strict。',
+      '本机以及 security.trustedNetworks 中的客户端无需令牌即可运行事务。所有客户端都有令牌后，请将 security.profile 设为 strict。',
     permissions: {
       'status:read': '查看节点和设置',
       'txn:read': '查看事务和目标服务',

@@ -23,7 +23,7 @@ import { useLanguage } from '../../words/index.ts';
 import { Chips } from '../transactions/chips.tsx';
 import { createdUntil, type Filter, fieldsOf, inputOf, optionsOf } from '../transactions/filter.ts';
 import { ONCE } from '../transactions/reading.ts';
-import { useAllOrNothing } from './all-or-nothing.tsx';
+import { useEndAtOnce } from './end-at-once.tsx';
 import { Failures, JobProgress, JobSummary } from './progress.tsx';
 import { useWords } from './words.ts';
 
@@ -49,7 +49,7 @@ export function StartJob({ action, filter, onClose }: JobRequest & { onClose: ()
   const [id] = useState(newId);
   const [rate, setRate] = useState<number | null>(DEFAULT_RATE);
   const isFinal = action !== 'retry';
-  const choice = useAllOrNothing(action === 'abort');
+  const choice = useEndAtOnce(action === 'abort');
   const clock = useQuery({
     ...ONCE,
     queryKey: ['time of a preview', id],

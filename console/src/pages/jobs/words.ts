@@ -7,9 +7,8 @@ export const useWords = defineWords(
     none: 'There are no jobs',
     noneHint: 'Start one for a group on the Stuck page, or for a filter on the Transactions page.',
     showNew: (count: number) => `Show ${count} new`,
-    allOrNothing: 'All or nothing: a workflow that has paid runs to its end',
-    plainAbort:
-      'This also ends a workflow that has paid, and skips its later steps, such as the booking.',
+    endAtOnce: 'End it at once, even if it has paid',
+    skipsBooking: 'A workflow that has paid then skips its later steps, such as the booking.',
     actions: {
       retry: 'Retry',
       abort: 'Abort',
@@ -85,8 +84,8 @@ export const useWords = defineWords(
     none: '还没有批量任务',
     noneHint: '可以针对一组受阻事务，或事务页的筛选结果发起任务。',
     showNew: (count: number) => `显示 ${count} 个新任务`,
-    allOrNothing: '全部撤销或全部完成：已付款的工作流会继续运行到结束',
-    plainAbort: '这也会终止已付款的工作流，并跳过其后续步骤（例如记账）。',
+    endAtOnce: '立即终止，即使已经付款',
+    skipsBooking: '已付款的工作流会跳过其后续步骤（例如记账）。',
     actions: {
       retry: '重试',
       abort: '回滚',

@@ -17,7 +17,7 @@ import {
   visible,
 } from '../../ui/index.ts';
 import { useLanguage } from '../../words/index.ts';
-import { useAllOrNothing } from '../jobs/all-or-nothing.tsx';
+import { useEndAtOnce } from '../jobs/end-at-once.tsx';
 import { ICONS, type JobRequest, VARIANTS } from '../jobs/start-job.tsx';
 import { base64Of } from './curl.ts';
 import { useJsonField } from './json-field.ts';
@@ -155,14 +155,9 @@ export function RepairDialog({
   gid,
   intent,
   isChild,
-  isRunning,
   onClose,
-}: Props & { intent: Intent; isChild: boolean; isRunning: boolean }) {
-  // Only a plain abort applies to most children, and to a rollback that waits for a child.
-  const choice = useAllOrNothing(
-    'isCancel' in intent && intent.isCancel === true,
-    isRunning && !isChild,
-  );
+}: Props & { intent: Intent; isChild: boolean }) {
+  const choice = useEndAtOnce('isCancel' in intent && intent.isCancel === true);
   const consent = useParentConsent(isChild && intent.action !== 'retry');
   const words = useWords();
   const common = useCommon(intent, onClose);

@@ -100,7 +100,6 @@ function Transaction({ gid }: { gid: string }) {
         <RepairDialog
           gid={gid}
           isChild={found?.parentGid !== undefined}
-          isRunning={found?.status === 'prepared'}
           intent={intent}
           onClose={() => onIntent(undefined)}
         />

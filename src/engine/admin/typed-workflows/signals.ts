@@ -40,6 +40,7 @@ export const signalWorkflow = adminCommand({
     // accepts the signal after its deadline, until the timeout is recorded.
     const acceptsLateSignal = isUncertain(restorePointOf(state), stored);
     const recorded = recordSignal(
+      context.table,
       stored,
       { name, data },
       { timeMs, term, rowsMax, acceptsLateSignal },

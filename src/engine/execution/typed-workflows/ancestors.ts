@@ -1,6 +1,12 @@
 // What a child workflow needs to know of its ancestors.
 
-import { allPivots, isRunning, type PivotSummary, pivotsBeside } from '../../patterns/index.ts';
+import {
+  allPivots,
+  isRunning,
+  type PivotSummary,
+  pivotsBeside,
+  stateBeside,
+} from '../../patterns/index.ts';
 import { IncompleteTransactionError, type ReadableState, readingOf } from '../../state/index.ts';
 import type { Transaction } from '../../transaction/index.ts';
 
@@ -38,6 +44,25 @@ export function ancestorsOf(table: Loader, child: Transaction): readonly Transac
   const parent = link && table.loadIfIntact(link.gid);
   if (parent === undefined || parent.state.createTimeMs > child.state.createTimeMs) return [];
   return [parent, ...ancestorsOf(table, parent)];
+}
+
+/** The ancestors up to the first whose function has ended. */
+export function runningAncestorsOf(table: Loader, child: Transaction): readonly Transaction[] {
+  const ancestors = ancestorsOf(table, child);
+  const ended = ancestors.findIndex(({ state }) => !isRunning(state));
+  return ended < 0 ? ancestors : ancestors.slice(0, ended);
+}
+
+/** The workflow, and then each of these ancestors without the pivots of the one before. */
+export function familyOf(
+  workflow: Transaction,
+  ancestors: readonly Transaction[],
+): readonly [Transaction, ...Transaction[]] {
+  const others = ancestors.map(({ definition, state }, at) => ({
+    definition,
+    state: stateBeside(state, (ancestors[at - 1] ?? workflow).state.gid),
+  }));
+  return [workflow, ...others];
 }
 
 export function isIndependent({ state }: Transaction): boolean {

@@ -2,9 +2,13 @@
 
 import {
   cancellationOf,
+  deadlineOf,
+  type Ending,
   hasPassedPivot,
   isAllOrNothing,
   isRunning,
+  lastingEndingOf,
+  pivotsOf,
   type RequestOutcome,
   returnedText,
   withReplayPlanned,
@@ -18,21 +22,19 @@ import {
   type TransactionState,
   withDetails,
 } from '../../transaction/index.ts';
-import { isIndependent } from './ancestors.ts';
+import { isIndependent, pivotsAbove, runningAncestorsOf, withinFamily } from './ancestors.ts';
 import { type EndingContext, withEnding, withRollbackEscalated } from './endings.ts';
 import { mayLackPivot } from './restore-doubt.ts';
 
 const RESTORED =
-  'this workflow was restored, and the old cluster may have passed a pivot that the backup lacks, so it runs on. If your services show no such step, use a plain cancellation';
-/** The refusal of a relative's pivot does not change the child, so its pending timeout polls. */
+  'this workflow was restored, and the old cluster may have passed a pivot that the backup lacks, so it runs on. If your services show no such step, have an operator abort it';
 const RECHECK_INTERVAL_MS = 60_000;
 
 /** Undefined: the workflow has succeeded, or was force-stopped. */
 export function cancelPlainly(
   context: EndingContext,
   stored: Transaction,
-  cause: 'cancel' | 'abort',
-  reason: string,
+  ending: Ending & { readonly cause: 'cancel' | 'abort' },
 ): RequestOutcome | undefined {
   const { status, forced } = stored.state;
   if (status === 'succeed' || status === 'submitted' || forced !== undefined) return undefined;
@@ -41,8 +43,8 @@ export function cancelPlainly(
     return { result: failure(returnedText(stored)) };
   const after =
     status === 'aborting'
-      ? withRollbackEscalated(stored, cause)
-      : withEnding(context, stored, { cause, reason: reason || 'cancelled' });
+      ? withRollbackEscalated(stored, ending)
+      : withEnding(context, stored, { ...ending, reason: ending.reason || 'cancelled' });
   return after === stored ? { result: success(stored) } : { result: success(after), after };
 }
 
@@ -58,7 +60,8 @@ export function cancelAllOrNothing(
     const problem = `the failure of a child can end its parent after a pivot, so only a whole family can be cancelled all or nothing; cancel its parent ${lineage.parent.gid}`;
     return { result: error(problem) };
   }
-  if (isCancellationPending(stored.state) || status !== 'prepared' || hasPassedPivot(stored.state))
+  const isAwaitingPivot = isCancellationPending(stored.state) && pivotsOf(stored.state).isInDoubt;
+  if (isAwaitingPivot || status !== 'prepared' || hasPassedPivot(stored.state))
     return { result: success(stored) };
   if (!isRunning(stored.state)) return { result: failure(returnedText(stored)) };
   if (mayLackPivot(context.state, stored)) return { result: error(RESTORED) };
@@ -72,8 +75,15 @@ export function cancellationResultOf(state: TransactionState): 'pending' | 'too_
   return isCancellationPending(state) ? 'pending' : 'too_late';
 }
 
+/** How pivots delay or limit the workflow's ending. Undefined: it has none, or they do not. */
+export function endingDelayOf(workflow: Transaction): 'pending' | 'too_late' | undefined {
+  const { state } = workflow;
+  if (isRollback(state.status)) return cancellationOf(state);
+  return isCancellationPending(state) || lastingEndingOf(workflow) ? 'pending' : undefined;
+}
+
 /** Whether the running workflow rolls back whole if its pivot is refused, whatever its steps do. */
-export function isCancellationPending(state: TransactionState): boolean {
+function isCancellationPending(state: TransactionState): boolean {
   const { pendingCancellation, pendingCause } = state.lineage ?? {};
   return (
     pendingCancellation !== undefined && pendingCause !== 'exhausted' && !hasPassedPivot(state)
@@ -81,23 +91,21 @@ export function isCancellationPending(state: TransactionState): boolean {
 }
 
 export function timedOut(context: EndingContext, stored: Transaction, reason: string): Transaction {
+  const isRecheck = (deadlineOf(stored) ?? Number.POSITIVE_INFINITY) > context.timeMs;
+  // The save decides the pending ending.
+  if (isRecheck && stored.state.lineage?.recheckMs !== undefined)
+    return withDetails(stored, { recheckMs: undefined });
   const overdue = isAllOrNothing(stored) ? withDetails(stored, { hasTimedOut: true }) : stored;
   const after = withEnding(context, overdue, { cause: 'timeout', reason });
-  if (after.state.status === 'aborting')
-    return interruptedBy('timeout', withReplayPlanned(stored, after, context));
-  const { parent, pendingCancellation, pendingCause } = after.state.lineage ?? {};
-  const polls =
-    parent !== undefined &&
-    pendingCancellation !== undefined &&
-    pendingCause !== 'parentRollback' &&
-    isAllOrNothing(stored);
-  return withDetails(after, {
-    recheckMs: polls ? context.timeMs + RECHECK_INTERVAL_MS : undefined,
-  });
+  return withReplayPlanned(stored, after, context);
 }
 
-/** Marks a rollback that is listed even after a commit (workflow-problems.ts PV9). */
-export function interruptedBy(cause: 'timeout' | 'abort', workflow: Transaction): Transaction {
-  if (workflow.state.status !== 'aborting') return workflow;
-  return withDetails(workflow, { interruptedBy: cause });
+/** The refusal of a relative's pivot does not change the child, so its pending ending polls. */
+export function withRecheckPlanned(context: EndingContext, child: Transaction): Transaction {
+  const { parent, recheckMs } = child.state.lineage ?? {};
+  if (parent === undefined || recheckMs !== undefined || !lastingEndingOf(child)) return child;
+  const ancestors = withinFamily(child, runningAncestorsOf(context.table, child));
+  const { isInDoubt, hasPassed } = pivotsAbove(child, ancestors);
+  if (!isInDoubt || hasPassed || hasPassedPivot(child.state)) return child;
+  return withDetails(child, { recheckMs: context.timeMs + RECHECK_INTERVAL_MS });
 }

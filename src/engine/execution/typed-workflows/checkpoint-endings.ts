@@ -1,11 +1,27 @@
 // The endings that a checkpoint (checkpoint.ts) brings about or decides.
 
 import { parseRollbackReason } from '../../descriptions/index.ts';
-import { awaitsCommit, isRunning, isStep, pivotsOf } from '../../patterns/index.ts';
+import {
+  awaitsCommit,
+  isPivot,
+  isRunning,
+  isStep,
+  isTimer,
+  lastingEndingOf,
+  type Moment,
+  pendingEndingOf,
+  pivotsOf,
+} from '../../patterns/index.ts';
 import { stepNameOf } from '../../transaction/index.ts';
 import { parentRollbackReason } from './ancestors.ts';
 import type { WorkflowDraft } from './draft.ts';
-import { type EndingContext, withEnding, withPendingEndingDecided } from './endings.ts';
+import {
+  type EndingContext,
+  withEnding,
+  withEndingAlone,
+  withPendingEndingDecided,
+  withVerdict,
+} from './endings.ts';
 import type { Event } from './new-steps.ts';
 
 const EXHAUSTED_STEP = /^step ([\w.:-]+) /;
@@ -20,8 +36,19 @@ export function recordFailure(
   { reason }: Event<'fail'>,
 ): string | undefined {
   const row = exhaustedRowOf(draft, reason);
+  const pending = lastingEndingOf(draft.transaction);
+  // The function has only passed on what the pending ending did to its child.
+  if (row === undefined && pending !== undefined && draft.state.lineage?.hasEndedChild === true) {
+    draft.adopt(withVerdict(context, draft.transaction, pending, 'end'));
+    return undefined;
+  }
   const cause = row === undefined ? 'failure' : 'exhausted';
-  draft.adopt(withEnding(context, draft.transaction, { cause, reason }));
+  // A pivot that was never sent is given up where an ending would stop before it.
+  const step = draft.progressOf(row ?? -1);
+  const isUnsent = isPivot(step) && !pivotsOf(draft.state).isInDoubt;
+  draft.adopt(
+    withEnding(context, draft.transaction, { cause, reason }, isUnsent ? 'pivot' : undefined),
+  );
   if (row === undefined || !isRunning(draft.state)) return undefined;
   if (draft.progressOf(row)?.details?.isPastMaxAttempts === true)
     return 'this step must be retried beyond its attempts, which needs a client of 0.18 or later';
@@ -48,15 +75,16 @@ export function decidePendingEndings(
   context: EndingContext,
   draft: WorkflowDraft,
   isAwaitedAbove: boolean,
+  moment?: Moment,
 ): void {
-  if (!isRunning(draft.state)) return;
-  if (draft.state.lineage?.pendingCancellation !== undefined)
-    draft.adopt(withPendingEndingDecided(context, draft.transaction));
+  if (!isRunning(draft.state) || draft.state.lineage === undefined) return;
+  if (pendingEndingOf(draft.transaction) !== undefined)
+    draft.adopt(withPendingEndingDecided(context, draft.transaction, moment));
   if (!isAwaitedAbove || !isRunning(draft.state)) return;
   const { isInDoubt, hasPassed } = pivotsOf(draft.state);
   if (isInDoubt || hasPassed) return;
   const reason = parentRollbackReason(draft.transaction);
-  draft.adopt(withEnding(context, draft.transaction, { cause: 'parentRollback', reason }));
+  draft.adopt(withEndingAlone(context, draft.transaction, { cause: 'parentRollback', reason }));
 }
 
 /** Makes the steps final, and notes which pivots the commit has followed. */
@@ -70,9 +98,13 @@ export function commit(draft: WorkflowDraft, { steps }: Event<'commit'>): string
     lastRow = row;
   }
   // The rows decide, and not the time: a replay records a commit that a deploy has added earlier on.
-  for (const [row, progress] of draft.state.branches.entries())
-    if (row <= lastRow && awaitsCommit(draft.state, progress))
+  let followsPivot = false;
+  for (const [row, progress] of draft.state.branches.entries()) {
+    const isOfPivot = row <= lastRow && awaitsCommit(draft.state, progress);
+    followsPivot ||= isOfPivot;
+    if (isOfPivot || (followsPivot && isTimer(draft.rows[row]?.op)))
       draft.addDetails(row, { isBeforeCommit: true });
+  }
   const [name] = left;
   return name === undefined
     ? undefined

@@ -9,7 +9,7 @@
 // Invariants
 //   CP1. Only the run that holds the lease records anything, and each of its checkpoints once.
 //   CP2. No step or commit point is recorded after a rollback has begun, so none escapes its
-//        compensation.
+//        compensation. Only a workflow that has not begun still records its cleanups.
 //   CP3. Results are appended only by checkpoints: first the run's own, then an operator's, then
 //        the timers that have ended. So their order is the one in which the function saw them.
 //   CP4. A run is not suspended while the journal has something that it has not seen.
@@ -25,6 +25,8 @@ import {
   asPossiblySent,
   awaitsReplay,
   CALLBACK_ROW,
+  hasBegun,
+  isHeldBack,
   isRunning,
   isStep,
   leasedUntilMs,
@@ -44,7 +46,6 @@ import {
   error,
   isFinal,
   isPivotEvent,
-  isQueued,
   keyStateOf,
   nameOfTransaction,
   stepNameOf,
@@ -56,6 +57,7 @@ import {
 import { commit, decidePendingEndings, recordFailure } from './checkpoint-endings.ts';
 import { type LogTime, needsCompensationAfterRefusal, WorkflowDraft } from './draft.ts';
 import { beforePivot, type EndingContext, holdsLastDoubt } from './endings.ts';
+import { withUnhandledTimeoutAsError } from './late-signals.ts';
 import { recordLostRun, scheduleLostRunBackoff } from './lost-runs.ts';
 import { addCleanup, addCompensation, begin, type Event } from './new-steps.ts';
 import { applyResolutions } from './resolutions.ts';
@@ -84,7 +86,7 @@ export function recordCheckpoint(
   checkpoint: Checkpoint,
   { rowsMax, ...at }: LogTime & { readonly rowsMax: number },
 ): RequestOutcome {
-  const { run, seq, events } = checkpoint;
+  const { run, seq } = checkpoint;
   const mismatch = mismatchOf(stored, checkpoint);
   if (mismatch !== undefined) return { result: error(mismatch) };
   const result = success(stored);
@@ -96,15 +98,12 @@ export function recordCheckpoint(
   }
   if (isStale(stored, checkpoint)) return { result };
   const draft = new WorkflowDraft(stored, at);
-  const unread = unreadSignalProblem(draft, events);
+  const unread = unreadSignalProblem(draft, checkpoint.events);
   if (unread !== undefined) return { result: error(unread) };
   replaceUnread(draft, checkpoint.unread);
-  const isAwaitedAbove = holdsLastDoubt(context, stored);
-  for (const event of events) {
-    const problem = record(context, draft, event);
-    if (problem !== undefined) return { result: error(problem) };
-    decidePendingEndings(context, draft, isAwaitedAbove);
-  }
+  const events = withUnhandledTimeoutAsError(context, draft, checkpoint.events);
+  const problem = recordAll(context, draft, events);
+  if (problem !== undefined) return { result: error(problem) };
   const excess = draft.excess(rowsMax);
   if (excess !== undefined) return { result: error(excess) };
   const isResolved = applyResolutions(draft, events);
@@ -122,8 +121,25 @@ export function recordCheckpoint(
   const hasUnseenResults =
     fireTimers(draft, isCaughtUp) || isBehind || hasFailedExhaustedStep || hasNewStall;
   draft.alignCompensations();
-  renewOrReleaseLease(draft, checkpoint, hasUnseenResults);
+  renewOrReleaseLease(draft, { ...checkpoint, events }, hasUnseenResults);
   return { result: success(draft.transaction), after: draft.transaction };
+}
+
+/** Returns why an event is invalid, or undefined. */
+function recordAll(
+  context: CheckpointContext,
+  draft: WorkflowDraft,
+  events: readonly WorkflowEvent[],
+): string | undefined {
+  const isAwaitedAbove = holdsLastDoubt(context, draft.transaction);
+  for (const event of events) {
+    const problem = record(context, draft, event);
+    if (problem !== undefined) return problem;
+    // A step that follows in this checkpoint runs beside the timer.
+    const isAtTimer = event === events.at(-1) && (event.type === 'sleep' || event.type === 'wait');
+    decidePendingEndings(context, draft, isAwaitedAbove, isAtTimer ? 'timer' : undefined);
+  }
+  return undefined;
 }
 
 /** Whether the checkpoint is a repeat, or from another run or generation (CP1, CP5). */
@@ -174,7 +190,7 @@ function withoutQuery(url: string | undefined): string | undefined {
 
 /** Grants a free or expired lease if the worker is needed, but not to the run that had it last. */
 export function withLeaseGranted(stored: Transaction, run: string, at: LogTime): Transaction {
-  if (isQueued(stored)) return stored;
+  if (isHeldBack(stored)) return stored;
   if (!needsWorker(stored) || stored.state.lease?.run === run) return stored;
   const isFree = leaseHolder(stored) === undefined;
   const requested = isFree ? stored : acquireLease(stored, run, at);
@@ -229,6 +245,8 @@ function record(
     if (typeof checked === 'string') return checked;
     draft.adopt(checked);
   }
+  if (event.type === 'cleanup' && awaitsReplay(draft.transaction) && !hasBegun(draft.transaction))
+    return addCleanup(draft, event);
   if (movesForward(event))
     return isRunning(draft.state) ? recordProgress(context, draft, event) : undefined;
   switch (event.type) {

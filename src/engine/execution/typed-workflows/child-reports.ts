@@ -10,6 +10,7 @@ import {
   EFFECTS_MAX,
   effectsOf,
   isRunning,
+  lastingEndingOf,
   notUndone,
   pivotStateOf,
   REGISTERED_BYTES_MAX,
@@ -88,6 +89,7 @@ function report(draft: WorkflowDraft, join: number, child: Transaction): void {
   if (flags !== undefined) draft.state.lineage = { ...draft.state.lineage, ...flags };
   noteForceStop(draft, child);
   if (isFailed && pivot !== 'passed') noteInterruption(draft, child);
+  if (isFailed) noteEndedChild(draft, child);
   if (isFinal(status)) draft.close(join, 'succeed');
   if (isFailed || pivot === 'passed') recordEffects(draft, join, child);
   // The failed child has left effects that a rollback of the parent cannot undo, so its step is
@@ -108,6 +110,13 @@ function noteInterruption({ state }: WorkflowDraft, child: Transaction): void {
   const interruptedBy = child.state.lineage?.interruptedBy;
   if (interruptedBy !== undefined && isRunning(state))
     state.lineage = { ...state.lineage, interruptedBy };
+}
+
+function noteEndedChild(draft: WorkflowDraft, child: Transaction): void {
+  const { endedBy } = child.state.lineage ?? {};
+  const isFromAbove = endedBy === 'timeout' || endedBy?.startsWith('parent') === true;
+  if (isFromAbove && lastingEndingOf(draft.transaction) !== undefined)
+    draft.state.lineage = { ...draft.state.lineage, hasEndedChild: true };
 }
 
 function noteForceStop({ state }: WorkflowDraft, child: Transaction): void {

@@ -10,8 +10,10 @@
 import { isAllowedGid, isAllowedQueue, prefixDenial } from '../../commands/index.ts';
 import {
   CALLBACK_ROW,
-  causeForChildren,
   dueJoins,
+  endingForChildren,
+  joinsWithoutPendingEnding,
+  pendingCauseForChildren,
   scheduleExtensionsOf,
   withReplayPlanned,
 } from '../../patterns/index.ts';
@@ -32,7 +34,7 @@ import { isParked } from '../parking.ts';
 import { isHeld, mayBeUncommitted, withHold } from '../uncertain.ts';
 import { parentRollbackReason } from './ancestors.ts';
 import { WorkflowDraft } from './draft.ts';
-import { withEnding, withRollbackEscalated } from './endings.ts';
+import { withEnding, withPendingEndingOf, withRollbackEscalated } from './endings.ts';
 import { hasIndependentItems } from './stalled-slices.ts';
 
 /** Bounds the nesting of child workflows, which may be recursive. */
@@ -115,11 +117,12 @@ function newChild(
     ...(scheduledMs !== undefined && { scheduledMs }),
   };
   // A family has one set of defaults.
-  const defaults = options.extensions?.defaults;
+  const { defaults, isRemote } = options.extensions ?? {};
   const extensions = {
     ...inherited,
     ...start.options.extensions,
     ...(defaults && { defaults }),
+    ...(isRemote && { isRemote }),
     keySeed: keyTextOf(parent, row),
   };
   const input = {
@@ -181,14 +184,30 @@ export function notifyChildren(context: Context, stored: Transaction): void {
   if (rows.length === 0) return;
   const draft = new WorkflowDraft(stored, context);
   const changes: Change[] = [];
+  const running = new Set(joinsWithoutPendingEnding(stored));
   for (const row of rows) {
-    const change = notifyChild(context, stored, draft, row);
+    const notify = running.has(row) ? passPendingEnding : notifyChild;
+    const change = notify(context, stored, draft, row);
     if (change !== undefined) changes.push(change);
     if (table.isBudgetSpent) break;
   }
   // The parent is saved first, because a child that ends changes its parent again.
   table.save(stored, draft.transaction);
   for (const [child, after] of changes) table.save(child, withHoldKept(child, after, timeMs));
+}
+
+/** The child stops at a stopping point of its own, and its parent then learns of its failure. */
+function passPendingEnding(
+  { table }: Context,
+  parent: Transaction,
+  draft: WorkflowDraft,
+  row: number,
+): Change | undefined {
+  draft.addDetails(row, { pendingCause: pendingCauseForChildren(parent) });
+  const child = table.load(draft.progressOf(row)?.details?.child ?? '');
+  if (child?.state.lineage?.parent?.gid !== parent.state.gid) return undefined;
+  const after = withPendingEndingOf(parent, child);
+  return after === child ? undefined : [child, after];
 }
 
 /** Changes the parent's join in `draft`, and returns the child's change, if it has one. */
@@ -213,10 +232,8 @@ function notifyChild(
     if (after.state.status === 'succeed' && !isUndoRequired) draft.close(row, 'succeed');
     return [child, after];
   }
-  const cause = causeForChildren(parent);
-  if (!isUndoRequired || child.state.status !== 'aborting' || cause === 'parentRollback')
-    return undefined;
-  const after = withRollbackEscalated(child, cause);
+  if (!isUndoRequired || child.state.status !== 'aborting') return undefined;
+  const after = withRollbackEscalated(child, endingForChildren(parent));
   return after === child ? undefined : [child, after];
 }
 
@@ -228,7 +245,7 @@ function closeUnreported(draft: WorkflowDraft, row: number): void {
 }
 
 function cancelled(context: Context, parent: Transaction, child: Transaction): Transaction {
-  const ending = { cause: causeForChildren(parent), reason: parentRollbackReason(child) };
+  const ending = { ...endingForChildren(parent), reason: parentRollbackReason(child) };
   return withReplayPlanned(child, withEnding(context, child, ending), context);
 }
 

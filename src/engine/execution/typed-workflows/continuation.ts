@@ -108,9 +108,10 @@ function nextRun(
         isOrphan: state.lineage?.isOrphan,
         hasStoppedChild: state.lineage?.hasStoppedChild,
         hasTimedOut: state.lineage?.hasTimedOut,
-        // A parent's rollback, or a relative's pivot, can keep an ending pending until now.
+        // The save of this run decides it.
         pendingCancellation: state.lineage?.pendingCancellation,
         pendingCause: state.lineage?.pendingCause,
+        mayFollowLostPivot: state.lineage?.mayFollowLostPivot,
         recheckMs: state.lineage?.recheckMs,
         isPastPivot: hasPassedPivot(state) || undefined,
         ...lostSignalsOf(ended),

@@ -187,6 +187,12 @@ export class WorkflowDraft {
     this.#hasReplacedCall = true;
   }
 
+  /** Takes a result out of the journal. Its row stays, because runs count the rows that they know. */
+  withdraw(row: number): void {
+    this.rows[row] = { branchId: '', op: 'result', url: '', payload: undefined };
+    this.#isRedefined = true;
+  }
+
   addDetails(row: number, details: RowDetails): void {
     this.change(row, { details: { ...this.#progress[row]?.details, ...details } });
   }

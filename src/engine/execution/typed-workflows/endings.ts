@@ -3,15 +3,23 @@
 //
 // Invariants
 //   PV5. No pivot begins once an ancestor is rolling back or was stopped, unless that rollback waits
-//        for the workflow. A cancellation takes time to reach a child, and the ancestor may be
+//        for the workflow. An ending takes time to reach a child, and the ancestor may be
 //        compensating by then.
 
 import {
-  causeForChildren,
   decideEnding,
+  type Ending,
   type EndingFacts,
+  endingForChildren,
   isAllOrNothing,
+  isAtStoppingPoint,
+  isDeliberate,
+  isPastStoppingPoint,
   isRunning,
+  type Moment,
+  outranks,
+  pendingCauseForChildren,
+  pendingEndingOf,
   pivotStateOf,
   pivotsOf,
   rollingBack,
@@ -29,45 +37,55 @@ import {
 } from '../../transaction/index.ts';
 import {
   ancestorsOf,
+  familyOf,
   type Loader,
   parentRollbackReason,
   pivotsAbove,
+  runningAncestorsOf,
   withinFamily,
 } from './ancestors.ts';
 import { WorkflowDraft } from './draft.ts';
 import { mayLackPivot } from './restore-doubt.ts';
 
-export interface Ending {
-  readonly cause: EndingCause;
-  readonly reason: string;
-}
-
 export interface EndingContext {
   readonly state: ReadableState;
   readonly table: Loader;
   readonly timeMs: number;
+  /** A node of the previous release may still lead. */
+  readonly isUnfinalized?: boolean | undefined;
 }
 
-function factsOf({ state, table }: EndingContext, workflow: Transaction): EndingFacts {
-  const isProtected = isAllOrNothing(workflow);
-  return {
-    isAllOrNothing: isProtected,
-    own: pivotsOf(workflow.state),
-    relatives() {
-      const all = ancestorsOf(table, workflow);
-      return pivotsAbove(workflow, isProtected ? withinFamily(workflow, all) : all);
-    },
-    mayLackPivot: () => mayLackPivot(state, workflow),
-    hasReturned: workflow.state.lineage?.hasReturned === true,
-  };
-}
+/** The causes for which somebody has decided about a restored workflow, or about its parent. */
+const DESPITE_RESTORE: readonly EndingCause[] = ['abort', 'parentAbort', 'parentCancel'];
 
-export function verdictOn(
-  context: EndingContext,
+function factsOf(
+  { state, table }: EndingContext,
   workflow: Transaction,
   cause: EndingCause,
-): Verdict {
-  return decideEnding(cause, factsOf(context, workflow));
+  moment?: Moment,
+): EndingFacts {
+  let ancestors: readonly Transaction[] | undefined;
+  const affected = (): readonly Transaction[] => {
+    ancestors ??= runningAncestorsOf(table, workflow);
+    // An ancestor's timeout or rollback must not cost an independent item its payout.
+    const isFromAbove =
+      cause === 'parentRollback' ||
+      (cause === 'timeout' && workflow.state.lineage?.hasTimedOut !== true);
+    return isFromAbove ? ancestors : withinFamily(workflow, ancestors);
+  };
+  return {
+    isAllOrNothing: isAllOrNothing(workflow),
+    own: pivotsOf(workflow.state),
+    relatives: () => pivotsAbove(workflow, affected()),
+    mayLackPivot: () => !DESPITE_RESTORE.includes(cause) && mayLackPivot(state, workflow),
+    hasReturned: workflow.state.lineage?.hasReturned === true,
+    isAtStoppingPoint() {
+      const family = familyOf(workflow, affected());
+      // No later stopping point would come, because the step has no result.
+      if (cause === 'exhausted' && isPastStoppingPoint(family)) return true;
+      return isAtStoppingPoint(family, moment, isDeliberate(cause));
+    },
+  };
 }
 
 /** A workflow with the status `prepared` after the ending: it rolls back, runs on, or succeeds. */
@@ -75,27 +93,37 @@ export function withEnding(
   context: EndingContext,
   workflow: Transaction,
   ending: Ending,
+  moment?: Moment,
 ): Transaction {
-  return withVerdict(context, workflow, ending, verdictOn(context, workflow, ending.cause));
+  const facts = factsOf(context, workflow, ending.cause, moment);
+  const verdict = decideEnding(ending, facts);
+  return verdict === 'wait'
+    ? withPending(workflow, ending, facts.mayLackPivot())
+    : withVerdict(context, workflow, ending, verdict);
 }
 
-function withVerdict(
+/** For an ancestor that rolls back whatever the pivots of this workflow's relatives are. */
+export function withEndingAlone(
+  context: EndingContext,
+  workflow: Transaction,
+  ending: Ending,
+): Transaction {
+  return withEnding({ ...context, table: { loadIfIntact: () => undefined } }, workflow, ending);
+}
+
+export function withVerdict(
   { timeMs }: EndingContext,
   workflow: Transaction,
-  { cause, reason }: Ending,
-  verdict: Verdict,
+  { cause, reason, isImmediate }: Ending,
+  verdict: Exclude<Verdict, 'wait'>,
 ): Transaction {
   switch (verdict) {
     case 'end':
-      return withDetails(rollingBack(withoutPending(workflow), reason, timeMs), { endedBy: cause });
-    case 'wait': {
-      const earlier = pendingEndingOf(workflow)?.cause;
-      if (earlier !== undefined && !outlasts(cause, earlier)) return workflow;
-      return withDetails(withoutPending(workflow), {
-        pendingCancellation: truncateText(reason, REASON_BYTES_MAX),
-        pendingCause: cause === 'exhausted' || cause === 'parentRollback' ? cause : undefined,
+      return withDetails(rollingBack(withoutPending(workflow), reason, timeMs), {
+        endedBy: cause,
+        ...(isImmediate === true && { isEndingImmediate: true }),
+        ...((cause === 'timeout' || cause === 'abort') && { interruptedBy: cause }),
       });
-    }
     case 'drop':
       return workflow;
     case 'succeed': {
@@ -106,12 +134,26 @@ function withVerdict(
   }
 }
 
-/**
- * Only one ending is pending. Exhausted attempts lapse when their step gets a result, and a parent's
- * rollback goes ahead whenever any other ending would.
- */
-function outlasts(cause: EndingCause, earlier: EndingCause): boolean {
-  return cause === 'parentRollback' || (earlier === 'exhausted' && cause !== 'exhausted');
+function withPending(workflow: Transaction, ending: Ending, mayFollowLost: boolean): Transaction {
+  const isStored = workflow.state.lineage?.pendingCancellation !== undefined;
+  const earlier = pendingEndingOf(workflow);
+  const isOwnTimeout = !isStored && ending.cause === 'timeout';
+  if (earlier !== undefined && !isOwnTimeout && !outranks(ending, earlier)) return workflow;
+  return withDetails(workflow, {
+    pendingCancellation: truncateText(ending.reason, REASON_BYTES_MAX),
+    pendingCause: ending.cause,
+    mayFollowLostPivot: mayFollowLost || undefined,
+    recheckMs: undefined,
+  });
+}
+
+/** Gives a running child the pending ending of an ancestor, if there is one. */
+export function withPendingEndingOf(ancestor: Transaction, child: Transaction): Transaction {
+  const cause = pendingCauseForChildren(ancestor);
+  if (cause === undefined || !isRunning(child.state)) return child;
+  const reason = `cancelled: its parent ${child.state.lineage?.parent?.gid} is ending`;
+  const mayFollowLost = !isDeliberate(cause) || ancestor.state.lineage?.mayFollowLostPivot === true;
+  return withPending(child, { cause, reason }, mayFollowLost);
 }
 
 export function isRetryingPastMaxAttempts({ state: { branches } }: Transaction): boolean {
@@ -120,34 +162,65 @@ export function isRetryingPastMaxAttempts({ state: { branches } }: Transaction):
   );
 }
 
-function pendingEndingOf({ state: { lineage } }: Transaction): Ending | undefined {
-  if (lineage?.pendingCancellation === undefined) return undefined;
-  const cause = lineage.pendingCause ?? (lineage.hasTimedOut === true ? 'timeout' : 'tryCancel');
-  return { cause, reason: lineage.pendingCancellation };
+function withoutPending(workflow: Transaction): Transaction {
+  if (workflow.state.lineage?.pendingCancellation === undefined) return workflow;
+  return withDetails(workflow, {
+    pendingCancellation: undefined,
+    pendingCause: undefined,
+    mayFollowLostPivot: undefined,
+    recheckMs: undefined,
+  });
 }
 
-function withoutPending(workflow: Transaction): Transaction {
-  if (pendingEndingOf(workflow) === undefined) return workflow;
-  const none = { pendingCancellation: undefined, pendingCause: undefined, recheckMs: undefined };
-  return withDetails(workflow, none);
+function pendingFactsOf(
+  context: EndingContext,
+  workflow: Transaction,
+  { cause }: Ending,
+  moment?: Moment,
+): EndingFacts {
+  const { pendingCancellation, mayFollowLostPivot } = workflow.state.lineage ?? {};
+  // Otherwise the old cluster had the same pending ending, and so decided it by the same pivot.
+  const isNew = mayFollowLostPivot ?? (cause === 'parentRollback' || !pendingCancellation);
+  return {
+    ...factsOf(context, workflow, cause, moment),
+    // An ancestor's pending ending protects that ancestor's steps, whatever the child's option is.
+    isAllOrNothing: true,
+    mayLackPivot: () => isNew && mayLackPivot(context.state, workflow),
+  };
+}
+
+/** A child that has returned follows its parent, which notifies it only once of a rollback. */
+function afterReturn(context: EndingContext, child: Transaction): Transaction {
+  const [parent] = ancestorsOf(context.table, child);
+  const isAwaited = parent?.state.branches.some(
+    ({ isUndoRequired, details }) =>
+      isUndoRequired && details?.child === child.state.gid && details.isTold === true,
+  );
+  if (parent === undefined || isAwaited !== true) return child;
+  const ending = { ...endingForChildren(parent), reason: parentRollbackReason(child) };
+  return withEnding(context, child, ending);
 }
 
 /** Decides a pending ending again (ending-rule.ts PV7). Call it after any change. */
 export function withPendingEndingDecided(
   context: EndingContext,
   workflow: Transaction,
+  moment?: Moment,
 ): Transaction {
   const pending = pendingEndingOf(workflow);
   if (pending === undefined) return workflow;
   if (workflow.state.status !== 'prepared') return withoutPending(workflow);
-  const facts = factsOf(context, workflow);
-  // The old cluster had the same pending ending, and so decided it by the same pivot.
-  const known =
-    pending.cause === 'parentRollback' ? facts : { ...facts, mayLackPivot: () => false };
-  const verdict = decideEnding(pending.cause, known);
-  if (verdict !== 'wait') return withVerdict(context, withoutPending(workflow), pending, verdict);
-  const hasLapsed = pending.cause === 'exhausted' && !isRetryingPastMaxAttempts(workflow);
-  return hasLapsed ? withoutPending(workflow) : workflow;
+  if (!isRunning(workflow.state)) return afterReturn(context, withoutPending(workflow));
+  const isExhausted = pending.cause === 'exhausted';
+  const verdict = decideEnding(
+    pending,
+    pendingFactsOf(context, workflow, pending, isExhausted ? undefined : moment),
+  );
+  const hasLapsed = verdict === 'wait' && isExhausted && !isRetryingPastMaxAttempts(workflow);
+  // A timeout may be left.
+  if (verdict === 'drop' || hasLapsed)
+    return withPendingEndingDecided(context, withoutPending(workflow), moment);
+  return verdict === 'wait' ? workflow : withVerdict(context, workflow, pending, verdict);
 }
 
 /**
@@ -162,8 +235,8 @@ export function holdsLastDoubt(context: EndingContext, child: Transaction): bool
     const pending = pendingEndingOf(ancestor);
     if (pending === undefined) return false;
     const own = pivotsAbove(child, ancestors.slice(0, at + 1));
-    const facts = { ...factsOf(context, ancestor), own, mayLackPivot: () => false };
-    return decideEnding(pending.cause, facts) === 'end';
+    const facts = { ...pendingFactsOf(context, ancestor, pending), own, mayLackPivot: () => false };
+    return decideEnding(pending, facts) === 'end';
   });
 }
 
@@ -172,26 +245,40 @@ export function beforePivot(context: EndingContext, workflow: Transaction): Tran
   const ancestors = ancestorsOf(context.table, workflow);
   const at = ancestors.findIndex(({ state }) => !isRunning(state));
   const ended = ancestors[at];
-  if (ended === undefined) return workflow;
-  if (ended.state.forced !== undefined)
+  if (ended?.state.forced !== undefined)
     return `no pivot begins, because ${ended.state.gid} was force-stopped`;
-  // A deliberate act further up may not have reached the nearest rollback yet.
-  const cause =
-    ancestors
-      .filter((one) => one === ended || isRollback(one.state.status))
-      .map((one) => (one.state.forced === undefined ? causeForChildren(one) : 'parentAbort'))
-      .find((one) => one !== 'parentRollback') ?? 'parentRollback';
-  const isAwaited = ancestors.slice(0, at).some((one) => verdictOn(context, one, cause) === 'wait');
-  if (isAwaited) return workflow;
-  return withEnding(context, workflow, { cause, reason: parentRollbackReason(workflow) });
+  const running = ended === undefined ? ancestors : ancestors.slice(0, at);
+  let current = workflow;
+  if (ended !== undefined) {
+    // A deliberate act further up may not have reached the nearest rollback yet.
+    const strongest = ancestors
+      .filter((one) => isRollback(one.state.status))
+      .map(endingForChildren)
+      .reduce((one, other) => (outranks(other, one) ? other : one), endingForChildren(ended));
+    const ending = { ...strongest, reason: parentRollbackReason(workflow) };
+    const isAwaited = running.some(
+      (one) => decideEnding(ending, factsOf(context, one, ending.cause)) === 'wait',
+    );
+    current = isAwaited
+      ? withPending(current, ending, !isDeliberate(ending.cause))
+      : withEndingAlone(context, current, ending);
+  }
+  for (const ancestor of running) current = withPendingEndingOf(ancestor, current);
+  return withPendingEndingDecided(context, current, 'pivot');
 }
 
 /**
  * A deliberate act on a workflow that is rolling back already. The rollback may be waiting for its
- * running children, so they are notified again, and then end at once.
+ * running children, so they are notified again if this act would end them sooner.
  */
-export function withRollbackEscalated(workflow: Transaction, cause: EndingCause): Transaction {
-  if (causeForChildren(workflow) !== 'parentRollback') return workflow;
+export function withRollbackEscalated(
+  workflow: Transaction,
+  ending: Omit<Ending, 'reason'>,
+): Transaction {
+  const earlier = endingForChildren(workflow);
+  const isSooner =
+    ending.isImmediate === true || (isDeliberate(ending.cause) && !isDeliberate(earlier.cause));
+  if (earlier.isImmediate === true || !isSooner) return workflow;
   const { definition, state } = workflow;
   const awaited = new Set(
     stepsOf(workflow).flatMap(({ row, undo }) => {
@@ -205,5 +292,8 @@ export function withRollbackEscalated(workflow: Transaction, cause: EndingCause)
       ? { ...progress, details: { ...progress.details, isTold: undefined } }
       : progress,
   );
-  return withDetails({ definition, state: { ...state, branches } }, { escalatedBy: cause });
+  return withDetails(
+    { definition, state: { ...state, branches } },
+    { escalatedBy: ending.cause, ...(ending.isImmediate === true && { isEndingImmediate: true }) },
+  );
 }

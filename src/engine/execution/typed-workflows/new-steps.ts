@@ -22,8 +22,9 @@ export function begin(draft: WorkflowDraft, event: Event<BeginEventType>): strin
   if (draft.find(name, 'action', 'sleep', 'wait', 'child', 'compensate', 'rollback') >= 0)
     return `step ${name} is recorded already`;
   // The function has handled its child's failure.
-  if (draft.state.lineage?.interruptedBy !== undefined)
-    draft.state.lineage = { ...draft.state.lineage, interruptedBy: undefined };
+  const { lineage } = draft.state;
+  if ((lineage?.interruptedBy ?? lineage?.hasEndedChild) !== undefined)
+    draft.state.lineage = { ...lineage, interruptedBy: undefined, hasEndedChild: undefined };
   if (event.type === 'child') {
     const { fingerprint: data, start, concurrency, knowsEffects } = event;
     draft.add({ op: 'join', name, details: { child: start.gid, concurrency, knowsEffects } });
@@ -86,8 +87,11 @@ export function addCleanup(draft: WorkflowDraft, event: Event<'cleanup'>): strin
     op: isCode ? 'rollback' : 'compensate',
     url: compensation.url || workerUrlOf(draft),
   } as const;
-  if (row < 0) draft.add({ ...call, name, data: compensation.payload, details });
-  else if (draft.progressOf(row)?.details?.isCleanup !== true)
+  if (row < 0) {
+    draft.add({ ...call, name, data: compensation.payload, details });
+    if (draft.state.status === 'aborting')
+      draft.change(draft.rows.length - 1, { isUndoRequired: true });
+  } else if (draft.progressOf(row)?.details?.isCleanup !== true)
     return `step ${name} is recorded already`;
   else if (draft.progressOf(row)?.details?.isInherited === true) {
     draft.redefine(row, call, compensation.payload);

@@ -111,7 +111,7 @@ export function changeTypedWorkflow(
   let outcome =
     'checkpoint' in change
       ? checkpointOutcome(context, stored, change.checkpoint, at)
-      : recordSignal(stored, change.signal, at);
+      : recordSignal(context.table, stored, change.signal, at);
   const events = recordedEvents(change, outcome);
   // A rollback needs a replay to find compensations that a deploy has added. The run that starts
   // the rollback counts as that replay, unless it reports `unchecked`

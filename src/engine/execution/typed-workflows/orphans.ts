@@ -68,7 +68,10 @@ function orphanBatch({ table, state }: Context, pending: PendingOrphans): void {
     if (lineage?.parent?.gid !== pending.parent || createTimeMs > pending.stoppedMs) continue;
     if (status === 'prepared') table.save(child, withDetails(child, { isOrphan: true }));
     // Its rollback goes on, but no longer waits for descendants that have paid.
-    const escalated = status === 'aborting' ? withRollbackEscalated(child, 'forceStop') : child;
+    const escalated =
+      status === 'aborting'
+        ? withRollbackEscalated(child, { cause: 'forceStop', isImmediate: true })
+        : child;
     if (escalated !== child) table.save(child, escalated);
   }
 }

@@ -35,7 +35,11 @@ export function signalWithStart(
   if (stored === undefined) {
     const created = buildTransaction(context, 'typedWorkflow', input, defaults, false);
     if ('kind' in created) return created;
-    return applyOutcome(context, stored, recordSignal(awaitingCallback(created, at), signal, at));
+    return applyOutcome(
+      context,
+      stored,
+      recordSignal(context.table, awaitingCallback(created, at), signal, at),
+    );
   }
   const isTyped = stored.definition.kind === 'typedWorkflow';
   if (!isTyped || (nameOfTransaction(stored.definition) ?? '') !== workflow) {
@@ -45,6 +49,6 @@ export function signalWithStart(
   if (isHeld(stored)) return HELD_ERROR;
   return (
     refusalIfOtherKey(input, stored) ??
-    applyOutcome(context, stored, recordSignal(stored, signal, at))
+    applyOutcome(context, stored, recordSignal(context.table, stored, signal, at))
   );
 }

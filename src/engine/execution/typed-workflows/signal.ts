@@ -26,8 +26,10 @@ import {
   success,
   type Transaction,
 } from '../../transaction/index.ts';
+import type { Loader } from './ancestors.ts';
 import { whyTooOld, withLeaseGranted } from './checkpoint.ts';
 import { type LogTime, WorkflowDraft } from './draft.ts';
+import { admitLateSignal } from './late-signals.ts';
 import {
   consumedDataHashOf,
   freeSlot,
@@ -47,6 +49,7 @@ const encoder = new TextEncoder();
  * The old cluster may have got the signal in time, so it is accepted until the timeout is recorded.
  */
 export function recordSignal(
+  table: Loader,
   stored: Transaction,
   signal: Signal,
   {
@@ -63,6 +66,7 @@ export function recordSignal(
   if (workflow !== undefined && workflow !== ownName)
     return { result: failure(`this workflow is ${ownName}, and not ${workflow}`) };
   const draft = new WorkflowDraft(stored, at);
+  const undecided = acceptsLateSignal ? undefined : admitLateSignal(table, draft, signal.name);
   const { name, identity, isRepeatable } = slotOf(draft, signal, acceptsLateSignal);
   const bytes = encoder.encode(data);
   const earlier = draft.find(name, 'signal');
@@ -74,6 +78,7 @@ export function recordSignal(
     const other = `${FROZEN.signalConflict(repeatableNameOf(name) ?? name)} ${isRepeatable ? 'this id and ' : ''}other data, which stands`;
     return { result: isRepeat ? success(stored) : failure(other) };
   }
+  if (undecided !== undefined) return { result: undecided };
   const wait = draft.find(name, 'wait');
   const refusal = refusalIfTooLate(draft, wait, name, acceptsLateSignal);
   if (refusal !== undefined) return { result: failure(refusal) };

@@ -1,20 +1,26 @@
 // Keeps a workflow's entry on the list of problems in step with its state.
 //
 // Invariants
-//   PV9. A workflow that fails after a pivot is listed, until an operator acknowledges it or its
-//        retention ends. The exceptions are its program's cancellation, and any cause but a timeout
-//        or an abort once the function has committed. A workflow that a pivot keeps running after
-//        its ending is listed while it runs.
+//   PV9. A workflow that fails after a pivot is listed and stored until an operator acknowledges it.
+//        The exceptions are its program's cancellation, and its function's failure or a force stop
+//        after a stopping point. A workflow that a pivot keeps running after its timeout, its last
+//        attempt, an abort or its parent's rollback is listed while it runs.
 
-import { hasPassedPivot, isRunning, pivotsOf } from '../../patterns/index.ts';
 import {
-  endedMs,
+  awaitsCommit,
+  isPivot,
+  isRightAfterPivot,
+  isRunning,
+  lastingEndingOf,
+  pivotsOf,
+} from '../../patterns/index.ts';
+import {
   type MutableState,
   type WorkflowProblem,
   workflowProblemOf,
   writeWorkflowProblem,
 } from '../../state/index.ts';
-import type { Transaction } from '../../transaction/index.ts';
+import { type Transaction, withDetails } from '../../transaction/index.ts';
 import { ancestorsOf } from './ancestors.ts';
 import { type EndingContext, isRetryingPastMaxAttempts } from './endings.ts';
 import { isSlice } from './stalled-slices.ts';
@@ -29,8 +35,9 @@ function causeOf(workflow: Transaction | undefined): Cause {
 
 function delayOf(workflow: Transaction): Cause {
   const { lineage } = workflow.state;
-  if (lineage?.pendingCause === 'parentRollback') return 'awaited';
+  if (lineage?.pendingCause?.startsWith('parent') === true) return 'awaited';
   if (lineage?.hasTimedOut === true) return 'overdue';
+  if (lineage?.pendingCause === 'abort') return 'aborted';
   const isRetrying =
     workflow.definition.options.extensions?.isAllOrNothing === true &&
     isRetryingPastMaxAttempts(workflow);
@@ -40,13 +47,35 @@ function delayOf(workflow: Transaction): Cause {
 function interruptionOf(workflow: Transaction): Cause {
   const { state } = workflow;
   const { interruptedBy, endedBy } = state.lineage ?? {};
-  if (interruptedBy !== undefined && hasPassedPivot(state)) return interruptedBy;
   // A slice has no steps of its own, and the workflow of its fan-out fails with it.
-  if (isSlice(workflow)) return undefined;
-  const { hasUncommitted, isInDoubt } = pivotsOf(state);
-  if (!hasUncommitted && !isInDoubt) return undefined;
-  if (state.forced !== undefined) return 'forceStop';
-  return endedBy === 'cancel' || endedBy === 'parentCancel' ? undefined : endedBy;
+  if (isSlice(workflow) && endedBy !== 'abort') return undefined;
+  const { hasPassed, hasUncommitted, isInDoubt } = pivotsOf(state);
+  if (interruptedBy !== undefined && hasPassed) return interruptedBy;
+  const maySkipBooking = hasUncommitted || isInDoubt || isRightAfterPivot(workflow);
+  if (state.forced !== undefined) return maySkipBooking ? 'forceStop' : undefined;
+  if (endedBy === 'cancel' || endedBy === 'parentCancel') {
+    // The stopping point was a child's, so this function may have had its booking still ahead.
+    const isCutShort = state.branches.some((row) => isPivot(row) && awaitsCommit(state, row));
+    return state.lineage?.hasEndedChild === true && isCutShort ? 'failure' : undefined;
+  }
+  return maySkipBooking || (hasPassed && endedBy !== 'failure') ? endedBy : undefined;
+}
+
+/** Suspends the retention when a failure is listed, and resumes it if a late result explains that. */
+export function withRetentionOfProblem(
+  before: Transaction | undefined,
+  after: Transaction,
+): Transaction {
+  if (after.state.status !== 'failed') return after;
+  const isListed = interruptionOf(after) !== undefined;
+  if (before?.state.status !== 'failed')
+    return isListed ? withDetails(after, { awaitsAcknowledgement: true }) : after;
+  return isListed ? after : asAcknowledged(after);
+}
+
+export function asAcknowledged(workflow: Transaction): Transaction {
+  if (workflow.state.lineage?.awaitsAcknowledgement !== true) return workflow;
+  return withDetails(workflow, { awaitsAcknowledgement: undefined });
 }
 
 /** Writes only when the cause changes, so a late result does not undo an acknowledgement. */
@@ -57,22 +86,14 @@ export function updateWorkflowProblem(
 ): void {
   const cause = causeOf(after);
   if (cause === causeOf(before)) return;
-  const { gid } = after.state;
-  if (cause === undefined) {
-    writeWorkflowProblem(state, gid, undefined);
-    return;
-  }
-  const isOver = !isRunning(after.state);
   const waiting =
     cause === 'awaited'
-      ? ancestorsOf(table, after).findLast((one) => one.state.status === 'aborting')
+      ? ancestorsOf(table, after).findLast(
+          (one) => one.state.status === 'aborting' || lastingEndingOf(one) !== undefined,
+        )
       : undefined;
-  writeWorkflowProblem(state, gid, {
-    cause,
-    sinceMs: timeMs,
-    expiresMs: isOver ? endedMs(after.state) + after.definition.retentionMs : undefined,
-    waitingGid: waiting?.state.gid,
-  });
+  const problem = cause && { cause, sinceMs: timeMs, waitingGid: waiting?.state.gid };
+  writeWorkflowProblem(state, after.state.gid, problem);
 }
 
 export function deleteWorkflowProblem(state: MutableState, { definition }: Transaction): void {

@@ -11,6 +11,7 @@
 
 import type { BranchProgress, Transaction, TransactionState } from '../../transaction/index.ts';
 import { compensatedRows } from './journal.ts';
+import { pendingCauseForChildren } from './pending-ending.ts';
 
 /** A parent ends only when all its children have (CH3). */
 export function hasOpenJoins({ definition, state }: Transaction): boolean {
@@ -43,6 +44,19 @@ export function joinsToNotify(
     if (isDue && join.details?.isTold !== true) rows.push(row);
   }
   return rows;
+}
+
+/** The joins of the running children that have not learnt of this workflow's pending ending. */
+export function joinsWithoutPendingEnding(transaction: Transaction): readonly number[] {
+  const cause = pendingCauseForChildren(transaction);
+  if (cause === undefined) return [];
+  const { definition, state } = transaction;
+  return compensatedRows(definition).flatMap(([row, stepRow]) => {
+    const [join, step] = [state.branches[row], state.branches[stepRow]];
+    if (definition.branches[row]?.op !== 'join' || join?.status !== 'prepared') return [];
+    const isRunning = step !== join && step?.details?.report === undefined;
+    return isRunning && join.details?.pendingCause !== cause ? [row] : [];
+  });
 }
 
 /** `step` is the join itself if the child was started before a continue-as-new. */

@@ -12,7 +12,8 @@
 //   child              a step that is another workflow. Like a timer, it is ended by the cluster
 //   join               just before its child, and open until that has finally ended (children.ts)
 //   signal             as it arrived; failed if the worker rejected it
-//   result             the end of an action, a child or a timer. A replay delivers them in this order
+//   result             the end of an action, a child or a timer. A replay delivers them in this order.
+//                      One without a name is a wait's timeout that a late signal has replaced
 
 import {
   type BranchOp,
@@ -169,6 +170,11 @@ export function standaloneCompensations(
     if (isUndoRequired && status === 'prepared' && definition.branches[row]?.op === op)
       rows.push(row);
   return rows;
+}
+
+/** Whether this generation has recorded a step, a child, a sleep or a wait. */
+export function hasBegun({ definition }: Transaction): boolean {
+  return definition.branches.some(({ op }) => isStep(op) || isTimer(op));
 }
 
 /** Whether the workflow's function has not ended. */

@@ -16,7 +16,8 @@
 //   DW6. A deploy may have added a compensation to a step that was recorded without one. So a
 //        rollback with such a step ends only after a worker has replayed the workflow's function.
 //        The replay comes first, to keep the order of DW3, but the recorded compensations do not
-//        wait for a worker that is down.
+//        wait for a worker that is down. A workflow that has not begun is replayed too, for the
+//        cleanups that its function registers before its first step.
 //   DW7. An optional step that was given up is compensated at once, while the workflow goes on.
 //        That is the exception to DW1 and DW2: none of its attempts is running.
 
@@ -45,11 +46,12 @@ import { isPivot } from '../step-state.ts';
 import type { CallOverrides, NextActions, Pattern, UncommittedProgress } from '../types.ts';
 import { callbackOf, validateWorkflow } from '../workflow-input.ts';
 import { leasedUntilMs } from '../workflow-lease.ts';
-import { hasOpenJoins, joinsToNotify } from './children.ts';
+import { hasOpenJoins, joinsToNotify, joinsWithoutPendingEnding } from './children.ts';
 import {
   awaitsReplay,
   compensatedRows,
   compensationRows,
+  hasBegun,
   isCompensating,
   isRunning,
   isWorkerFailing,
@@ -62,7 +64,7 @@ import {
 
 /** Not the input, which the worker reads from the cluster. Frameworks reject an empty body. */
 const CALLBACK_BODY = new TextEncoder().encode('{}');
-const COMPENSATION = { outcomeRule: { success: ['2xx'], isOfTypedWorkflow: true } } as const;
+const COMPENSATION = { outcomeRule: { success: ['2xx'], readsStatedResult: true } } as const;
 /** A cleanup step is sent as an action, because a barrier skips a compensation without one. */
 const CLEANUP = { op: 'action', ...COMPENSATION } as const;
 /**
@@ -167,10 +169,11 @@ function isJoin({ definition }: Transaction, row: number | undefined): boolean {
 export function dueJoins(transaction: Transaction, nowMs: number): readonly number[] {
   const { state } = transaction;
   if (isFinal(state.status) || !hasOpenJoins(transaction)) return [];
-  return joinsToNotify(
+  const rows = joinsToNotify(
     transaction,
     isCompensating(state) && !isRollbackPending(state) ? nextRow(transaction, nowMs) : undefined,
   );
+  return rows.length > 0 ? rows : joinsWithoutPendingEnding(transaction);
 }
 
 /**
@@ -228,7 +231,9 @@ function pivotText({ definition, state }: Transaction): string | undefined {
 function waitText(transaction: Transaction, nowMs: number): string {
   if (nowMs < leasedUntilMs(transaction)) return 'its program, which is running it';
   if (awaitsReplay(transaction) && nextCompensation(transaction) === undefined)
-    return 'a replay by its program, in case a deploy has added a compensation';
+    return hasBegun(transaction)
+      ? 'a replay by its program, in case a deploy has added a compensation'
+      : 'a replay by its program, in case its function registers a cleanup';
   const { state } = transaction;
   if (state.status === 'prepared' && !isRunning(state)) return 'the end of its parent';
   const nextUndo = nextCompensation(transaction);
@@ -272,10 +277,13 @@ export function deadlineOf({ definition: { timeoutMs }, state }: Transaction): n
   return state.createTimeMs + timeoutMs;
 }
 
-/** When the leader next decides the timeout. */
+/** When the leader next decides the timeout, or a pending ending. */
 function timeoutDueMs(transaction: Transaction): number | undefined {
   const { state } = transaction;
-  return deadlineOf(transaction) ?? (isRunning(state) ? state.lineage?.recheckMs : undefined);
+  return earliest([
+    deadlineOf(transaction),
+    isRunning(state) ? state.lineage?.recheckMs : undefined,
+  ]);
 }
 
 export function isAllOrNothing({ definition }: Transaction): boolean {
@@ -362,14 +370,14 @@ export function withReplayPlanned(
 ): Transaction {
   const { definition, state } = after;
   const callbackProgress = state.branches[CALLBACK_ROW];
-  const hasBegun = before.state.status === 'prepared' && state.status === 'aborting';
-  if (!hasBegun || definition.kind !== 'typedWorkflow' || callbackProgress === undefined)
+  const isRollbackNew = before.state.status === 'prepared' && state.status === 'aborting';
+  if (!isRollbackNew || definition.kind !== 'typedWorkflow' || callbackProgress === undefined)
     return after;
   const compensated = new Set(compensatedRows(definition).map(([, step]) => step));
   const mayLackCompensation = definition.branches.some(
     ({ op }, row) => op === 'action' && !compensated.has(row) && isUndoable(state.branches[row]),
   );
-  if (!mayLackCompensation) return after;
+  if (!mayLackCompensation && hasBegun(after)) return after;
   const draft = draftOf(state);
   draft.branches = state.branches.with(CALLBACK_ROW, {
     ...freshProgress(callbackProgress.createTimeMs, definition.baseIntervalMs),

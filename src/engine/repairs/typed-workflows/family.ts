@@ -49,7 +49,9 @@ export function withFamily(
   if (risk !== undefined && request.rollBackParent !== true)
     return impossible(`this ${risk}. To go ahead, add --roll-back-parent (rollBackParent)`);
   family.addAncestors(ancestors);
-  const isPendingAbort = request.action === 'abort' && plan.after.state.status === 'prepared';
+  const awaitsChildren = stored.state.status === 'aborting' && request.now !== true;
+  const isPendingAbort =
+    request.action === 'abort' && (awaitsChildren || plan.after.state.status === 'prepared');
   if (request.action === 'force-stop') family.stopChildren(stored);
   else if (isRefusal || isPendingAbort)
     family.rollBackChildren(family.rolledBack(plan.after), 'descendant', 'may-roll-back');
@@ -138,7 +140,11 @@ class Family {
     const { state, timeMs } = this.#context;
     if (transaction.state.status !== 'prepared') return transaction;
     const context = { state, timeMs, table: this };
-    const ended = withEnding(context, transaction, { cause: 'abort', reason: '' });
+    const ended = withEnding(context, transaction, {
+      cause: 'abort',
+      reason: '',
+      isImmediate: true,
+    });
     return withKeysUpdated(state, ended, timeMs);
   }
 

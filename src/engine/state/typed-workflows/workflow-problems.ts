@@ -11,18 +11,18 @@ import type { Key, MutableState } from '../types.ts';
 export interface WorkflowProblem {
   /**
    * What has ended the workflow after a pivot. Or it runs on: after its timeout (`overdue`), after
-   * the last attempt of a step (`retrying`), or while an ancestor's rollback waits (`awaited`).
+   * the last attempt of a step (`retrying`), after an abort (`aborted`), or while an ancestor's
+   * ending waits (`awaited`).
    */
   readonly cause:
     | Exclude<EndingCause, 'cancel' | 'parentCancel'>
     | 'overdue'
     | 'retrying'
+    | 'aborted'
     | 'awaited';
   /** That ancestor. */
   readonly waitingGid?: string | undefined;
   readonly sinceMs: number;
-  /** The end of the workflow's retention. Undefined: the workflow is running. */
-  readonly expiresMs?: number | undefined;
 }
 
 export const WORKFLOW_PROBLEM_RANGE: KeyRange = { gte: '\x18', lt: '\x19' };
@@ -41,10 +41,6 @@ export function writeWorkflowProblem(
 ): void {
   if (problem === undefined) state.delete(keyOf(gid));
   else writeDocument(state, keyOf(gid), problem);
-}
-
-export function hasProblemExpired({ expiresMs }: WorkflowProblem, nowMs: number): boolean {
-  return expiresMs !== undefined && expiresMs <= nowMs;
 }
 
 /** Decodes an entry of `WORKFLOW_PROBLEM_RANGE`. */

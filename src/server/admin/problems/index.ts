@@ -12,7 +12,7 @@ import { KEY_PROBLEMS } from './keys.ts';
 import { QUEUE_PROBLEMS } from './queues.ts';
 import { problemHandlers } from './routes.ts';
 import { CHECK_FAILED, checkAll, type ProblemSource } from './source.ts';
-import { WORKFLOW_PROBLEM_EXPIRY, WORKFLOW_PROBLEMS } from './workflows.ts';
+import { WORKFLOW_PROBLEMS } from './workflows.ts';
 
 function problemSourcesOf(features: readonly Feature[]): readonly ProblemSource[] {
   return [
@@ -60,7 +60,6 @@ export function problemList(
     routes: problemHandlers(sources),
     leaderTasks: [
       problemAlertsTask(sources, replica, () => settings.current.raft.electionTimeoutMs),
-      WORKFLOW_PROBLEM_EXPIRY,
       diskQuorumTask(replica),
     ],
   };

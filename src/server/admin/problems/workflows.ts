@@ -1,12 +1,7 @@
 // The typed workflows whose ending has met a pivot.
 
-import type { Cancel } from '../../../base/ports.ts';
-import { expireWorkflowProblems } from '../../../engine/admin/index.ts';
-import { CLUSTER_ACTOR } from '../../../engine/commands/index.ts';
 import { spanText } from '../../../engine/queries/index.ts';
-import type { LeaderTask } from '../../../engine/replica/index.ts';
 import {
-  hasProblemExpired,
   type StateReader,
   WORKFLOW_PROBLEM_RANGE,
   workflowProblemIn,
@@ -16,8 +11,6 @@ import { type Problem, type ProblemSource, reportOf } from './source.ts';
 type Entry = ReturnType<typeof workflowProblemIn>;
 
 const ENTRIES_MAX = 10_000;
-const EXPIRY_INTERVAL_MS = 60_000;
-const EXPIRY_BATCH_SIZE = 200;
 
 const INCOMPLETE: Problem = {
   kind: 'incomplete',
@@ -35,7 +28,7 @@ const CHILD_WAIT_MS = 5 * 60_000;
 const CHILDREN_LISTED_MAX = 4;
 
 const ENDING_TEXTS: Readonly<
-  Record<Exclude<Entry['cause'], 'overdue' | 'retrying' | 'awaited'>, string>
+  Record<Exclude<Entry['cause'], 'overdue' | 'retrying' | 'aborted' | 'awaited'>, string>
 > = {
   failure: 'A failure of its function or of a child',
   abort: 'An abort',
@@ -47,11 +40,18 @@ const ENDING_TEXTS: Readonly<
   parentRollback: 'The rollback of its parent',
 };
 
+const DELAY_TEXTS = {
+  overdue: 'reached its timeout',
+  retrying: 'used up the attempts of a step',
+  aborted: 'was aborted',
+  awaited: 'was asked by an ancestor to end',
+} as const;
+
 function problemOf({ gid, cause, sinceMs }: Entry, nowMs: number): Problem {
   const about = { subject: gid, gids: [gid] };
   const ago = `${spanText(Math.max(0, nowMs - sinceMs))} ago`;
-  if (cause === 'overdue' || cause === 'retrying' || cause === 'awaited') {
-    const what = cause === 'retrying' ? 'used up the attempts of a step' : 'reached its timeout';
+  if (cause === 'overdue' || cause === 'retrying' || cause === 'aborted' || cause === 'awaited') {
+    const what = DELAY_TEXTS[cause];
     const message = `The workflow ${gid} ${what} ${ago}, and runs on because a pivot has succeeded or may have.`;
     return { kind: 'workflow_overdue', severity: 'warning', message, ...about };
   }
@@ -70,7 +70,7 @@ function waitingRollbacks(children: readonly Entry[], nowMs: number): readonly P
   return Array.from(byAncestor, ([gid, awaited]) => {
     const gids = awaited.map((one) => one.gid);
     const span = spanText(nowMs - (awaited[0]?.sinceMs ?? nowMs));
-    const message = `The rollback of the workflow ${gid} has waited ${span} for its descendant ${gids[0]}, which runs on because a pivot has succeeded or may have. A plain abort ends the wait.`;
+    const message = `The ending of the workflow ${gid} has waited ${span} for its descendant ${gids[0]}, which runs on because a pivot has succeeded or may have. "assent txn abort --now" ends the wait.`;
     return {
       kind: 'workflow_overdue',
       severity: 'warning',
@@ -86,9 +86,7 @@ export const WORKFLOW_PROBLEMS: ProblemSource = {
   async check({ store, raft }) {
     const entries = await entriesOf(store.reader);
     const nowMs = raft.logTimeNowMs();
-    const current = entries
-      .filter((entry) => !hasProblemExpired(entry, nowMs))
-      .toSorted((one, other) => one.sinceMs - other.sinceMs);
+    const current = entries.toSorted((one, other) => one.sinceMs - other.sinceMs);
     const isAwaited = ({ cause }: Entry): boolean => cause === 'awaited';
     const problems = [
       ...current.filter((entry) => !isAwaited(entry)).map((entry) => problemOf(entry, nowMs)),
@@ -96,32 +94,5 @@ export const WORKFLOW_PROBLEMS: ProblemSource = {
     ];
     if (entries.length === ENTRIES_MAX) problems.push(INCOMPLETE);
     return problems.length === 0 ? undefined : reportOf(problems, '');
-  },
-};
-
-/** Deletes the entries of workflows whose retention has ended. */
-export const WORKFLOW_PROBLEM_EXPIRY: LeaderTask = {
-  start({ clock, nowMs, admin, reader }) {
-    let cancel: Cancel | undefined;
-    let isStopped = false;
-    const expire = async (): Promise<void> => {
-      // The list of problems reports a state that cannot be read.
-      const entries = await entriesOf(reader()).catch(() => []);
-      const expired = entries.filter((entry) => hasProblemExpired(entry, nowMs()));
-      for (let at = 0; at < expired.length && !isStopped; at += EXPIRY_BATCH_SIZE) {
-        const gids = expired.slice(at, at + EXPIRY_BATCH_SIZE).map(({ gid }) => gid);
-        await admin.propose(expireWorkflowProblems, { gids }, { actor: CLUSTER_ACTOR });
-      }
-    };
-    const schedule = (): void => {
-      if (!isStopped) cancel = clock.after(EXPIRY_INTERVAL_MS, () => void expire().then(schedule));
-    };
-    schedule();
-    return {
-      stop() {
-        isStopped = true;
-        cancel?.();
-      },
-    };
   },
 };

@@ -6,7 +6,11 @@ export const ACCESS_SETTINGS = {
   profile: choice(
     ['open', 'strict'],
     'open',
-    "With `open`, dtm's routes and the metrics need no credentials, and security.localAdmins decides who is an admin without them. With `strict`, everything but the probes requires authentication.",
+    "With `open`, clients on the node's machine and in security.trustedNetworks run transactions without credentials. With `strict`, everything but the probes requires authentication.",
+  ),
+  trustedNetworks: text(
+    '',
+    "The addresses and CIDR ranges, besides the node's machine, whose clients run transactions and use topics without credentials, such as `10.8.0.0/16`. `none` confirms that there are no such clients, as a node that an earlier release has left open requires.",
   ),
   localAdmins: choice(
     ['owner', 'all', 'none'],
@@ -51,7 +55,7 @@ export const ACCESS_SETTINGS = {
   loginMs: ms(8 * HOUR_MS, 1_000, 30 * DAY_MS, 'Lifetime of a browser session.'),
   allowedHosts: text(
     '',
-    'Allowed values of the Host header, separated by commas. If set, other names are rejected. IP addresses and localhost are always allowed.',
+    'Allowed values of the Host header, separated by commas. If set, other names are rejected. Otherwise they are rejected only for a browser or a local client without credentials, except the name of the machine. IP addresses and localhost are always allowed.',
   ),
   allowedAddresses: live(
     text(

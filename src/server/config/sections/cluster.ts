@@ -58,7 +58,7 @@ export const CLUSTER_SECTIONS = {
     ),
     bootstrapFile: text(
       '',
-      'A file that permits a bootstrap. If set, an empty node takes part in one only while this file exists, and a node with data deletes it. Keep it on the data disk, so that lost disks never bootstrap an empty cluster.',
+      'The file that permits a bootstrap. An empty node takes part in one only if this file exists at its start, and a node with data deletes it, so that lost disks never bootstrap an empty cluster. The default is `bootstrap` in node.dataDir.',
     ),
     manage: flag(
       false,
@@ -97,7 +97,7 @@ export const CLUSTER_SECTIONS = {
     ),
     peerHost: text(
       '127.0.0.1',
-      'Address on which this node listens for the other nodes. Any other than loopback needs peerTls, or security.insecurePeers.',
+      'Address on which this node listens for the other nodes. Any other than loopback needs peerTls, or cluster.secret and security.insecurePeers.',
     ),
     peerPort: port(36_791, 'Port on which this node listens for the other nodes.'),
     advertisedAddress: text(

@@ -138,7 +138,7 @@ export const SERVING_SECTIONS = {
         10 * YEAR_MS,
         DAY_MS,
         10 * YEAR_MS,
-        'How long the gid and the outcome of a transaction that mixes idempotency keys with barriers are remembered. Keep it above the age at which barrier rows are deleted.',
+        'How long the gid and the outcome of a transaction that has failed, or has used an idempotency key, are remembered. Keep it above the age at which barrier rows are deleted.',
       ),
     ),
     preparedExpiryMs: live(

@@ -4,7 +4,7 @@
 // Source: docs/internals/protocol.md §1.4.
 
 import { type Actor, hasPermission } from '../../../engine/commands/index.ts';
-import type { ListFilter } from '../../../engine/operations/index.ts';
+import type { Absence, ListFilter } from '../../../engine/operations/index.ts';
 import type { TransactionStatus } from '../../../engine/transaction/index.ts';
 import type { Authorizer } from '../../access/index.ts';
 import { ConcurrencyLimit } from '../../http/pacing.ts';
@@ -80,6 +80,17 @@ function filterOf(
   };
 }
 
+/**
+ * The ages of the barrier rows whose message the restore may have lost. A row is older than its
+ * prepare by the length of the local transaction, and its age is read some seconds before this query.
+ */
+function gapView({ beganAgoMs, endedAgoMs }: Absence['restoreGaps'][number]): object {
+  return {
+    min_age: Math.max(0, Math.floor(endedAgoMs / 1_000) - 5),
+    max_age: Math.ceil(beganAgoMs / 1_000) + 3_600,
+  };
+}
+
 /** dtm truncates to whole seconds and includes both bounds. */
 function wholeSecond(timeMs: number): number {
   return Math.floor(timeMs / 1_000) * 1_000;
@@ -108,7 +119,11 @@ class QueryRoutes {
     }
     const reply = readReply(outcome);
     if (reply.kind !== 'success') return replyResponse(reply);
-    if (reply.value === undefined) return nothing;
+    if (reply.value === undefined) {
+      const gaps = outcome.absence?.restoreGaps.map(gapView) ?? [];
+      if (gaps.length === 0) return nothing;
+      return valueResponse({ branches: [], transaction: null, restore_gaps: gaps });
+    }
     // `reserveBytes` counts the response against the node's limit on in-flight bytes.
     reserveBytes(queryBytes(reply.value, responseBytesMax));
     // A service (`txn:write` without `payload:read`) cannot list gids, so it may see the payloads

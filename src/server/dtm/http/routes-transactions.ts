@@ -4,7 +4,7 @@
 //
 // Source: docs/internals/protocol.md §1.4.
 
-import { cancellationOf } from '../../../engine/patterns/index.ts';
+import { endingDelayOf } from '../../../engine/execution/index.ts';
 import { newGidFor } from '../../access/index.ts';
 import {
   type ApiResponse,
@@ -20,6 +20,7 @@ import {
   route,
   standaloneRoute,
 } from '../../http/route.ts';
+import type { Reply } from '../../listener/reply.ts';
 import type { TransactionRequests } from '../index.ts';
 import { readBack } from '../typed-workflows/requests.ts';
 import { readPreparedStart } from './prepared-start-body.ts';
@@ -53,10 +54,14 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
 
   async function abort({ coordinator, text, ticket }: ApiRequest): Promise<ApiResponse> {
     const transactionRef = reader.readTransactionRef(text());
-    const reply = await requests.abort(coordinator, transactionRef, ticket);
-    if (reply.kind !== 'success' || transactionRef.type !== 'workflow') return replyResponse(reply);
-    return replyResponse(await readBack(coordinator, transactionRef.gid), ({ state }) => {
-      const cancellation = cancellationOf(state);
+    const send = (): Promise<Reply> => requests.abort(coordinator, transactionRef, ticket);
+    if (transactionRef.type !== 'workflow') return replyResponse(await send());
+    const reply = await requests.workflows.onceStarted(coordinator, transactionRef.gid, send);
+    if (reply.kind !== 'success') return replyResponse(reply);
+    return replyResponse(await readBack(coordinator, transactionRef.gid), (workflow) => {
+      // It may have returned since its cancellation was stored.
+      const isOver = workflow.state.status === 'succeed' || workflow.state.status === 'submitted';
+      const cancellation = isOver ? 'pending' : endingDelayOf(workflow);
       return cancellation === undefined
         ? replyResponse(reply)
         : { ...replyResponse(reply), ...valueResponse({ dtm_result: 'SUCCESS', cancellation }) };

@@ -34,6 +34,7 @@ import {
 import type { Ticket } from '../../listener/ticket.ts';
 import { forbiddenUrlOf, refusalIfNew } from '../allowed-urls.ts';
 import { newKeySeed } from '../provider-input.ts';
+import { despitePendingStart } from './pending-starts.ts';
 
 interface Options {
   readonly defaults: TransactionDefaults;
@@ -70,7 +71,9 @@ export class WorkflowRequests {
   ): Promise<Reply<Transaction>> {
     const invalid = workflowProblemOf(transaction);
     if (invalid !== undefined) return invalid;
-    const forbidden = forbiddenUrlOf(this.#egress, transaction) ?? this.#forbiddenUrlOf(first);
+    const forbidden =
+      forbiddenUrlOf(this.#egress.forClient(coordinator), transaction) ??
+      this.#forbiddenUrlOf(coordinator, first);
     const refusal = forbidden && (await refusalIfNew(coordinator, transaction, forbidden));
     if (refusal) return refusal;
     const problem = validateInput(transaction, 'typedWorkflow');
@@ -102,7 +105,7 @@ export class WorkflowRequests {
     gid: string,
     checkpoint: Checkpoint,
   ): Promise<Reply<Transaction>> {
-    const forbidden = this.#forbiddenUrlOf(checkpoint);
+    const forbidden = this.#forbiddenUrlOf(coordinator, checkpoint);
     if (forbidden !== undefined) return invalidReply(forbidden);
     const { rowsMax } = this.#options.defaults;
     const request = { kind: 'changeWorkflow', gid, change: { checkpoint }, rowsMax } as const;
@@ -112,7 +115,7 @@ export class WorkflowRequests {
   signal(coordinator: Coordinator, gid: string, signal: Signal): Promise<Reply<Transaction>> {
     const { rowsMax } = this.#options.defaults;
     const request = { kind: 'changeWorkflow', gid, change: { signal }, rowsMax } as const;
-    return this.#execute(coordinator, gid, request);
+    return this.onceStarted(coordinator, gid, () => this.#execute(coordinator, gid, request));
   }
 
   tryCancel(
@@ -121,12 +124,23 @@ export class WorkflowRequests {
     rollbackReason: string,
   ): Promise<Reply<Transaction>> {
     const request = { kind: 'abort', gid, type: 'workflow', rollbackReason } as const;
-    return this.#execute(coordinator, gid, { ...request, isAllOrNothing: true });
+    return this.onceStarted(coordinator, gid, () =>
+      this.#execute(coordinator, gid, { ...request, isAllOrNothing: true }),
+    );
+  }
+
+  onceStarted<T>(
+    coordinator: Coordinator,
+    gid: string,
+    request: () => Promise<Reply<T>>,
+  ): Promise<Reply<T>> {
+    const timeoutMs = this.#options.operationTimeoutMs;
+    return despitePendingStart(coordinator, { gid, timeoutMs }, request);
   }
 
   async read(coordinator: Coordinator, gid: string, ticket: Ticket): Promise<Reply<Transaction>> {
     ticket.work('admission');
-    return await readTypedWorkflow(coordinator, gid);
+    return await this.onceStarted(coordinator, gid, () => readTypedWorkflow(coordinator, gid));
   }
 
   /**
@@ -143,8 +157,8 @@ export class WorkflowRequests {
   ): Promise<Reply<Transaction>> {
     ticket.wait();
     const { operationTimeoutMs } = this.#options;
-    const found = await ticket.withSemaphore(operationTimeoutMs, () =>
-      readTypedWorkflow(coordinator, gid),
+    const found = await this.onceStarted(coordinator, gid, () =>
+      ticket.withSemaphore(operationTimeoutMs, () => readTypedWorkflow(coordinator, gid)),
     );
     if (found.kind !== 'success' || isFinal(found.value.state.status)) return found;
     if ((publishedProgressOf(found.value)?.version ?? 0) > (progressAfter ?? Infinity))
@@ -159,20 +173,21 @@ export class WorkflowRequests {
    * the cluster calls are checked: children's callbacks, compensations, and pivots and steps with
    * both an idempotency key and a compensation, which a rollback may repeat.
    */
-  #forbiddenUrlOf({ events }: Checkpoint): string | undefined {
+  #forbiddenUrlOf(coordinator: Coordinator, { events }: Checkpoint): string | undefined {
+    const egress = this.#egress.forClient(coordinator);
     for (const event of events) {
       if (event.type === 'child') {
-        const refusal = forbiddenUrlOf(this.#egress, { ...event.start, type: 'workflow' });
+        const refusal = forbiddenUrlOf(egress, { ...event.start, type: 'workflow' });
         if (refusal !== undefined) return `the child of step ${event.name}: ${refusal}`;
       }
       if (!('compensation' in event)) continue;
-      const refusal = event.compensation && this.#egress.refusalOfUrl(event.compensation.url);
+      const refusal = event.compensation && egress.refusalOfUrl(event.compensation.url);
       if (refusal !== undefined) return `the compensation of step ${event.name} ${refusal}`;
       const isRepeated =
         event.type === 'step' &&
         event.provider !== undefined &&
         (event.compensation ?? event.provider.isPivot) !== undefined;
-      const actionRefusal = isRepeated ? this.#egress.refusalOfUrl(event.url) : undefined;
+      const actionRefusal = isRepeated ? egress.refusalOfUrl(event.url) : undefined;
       if (actionRefusal !== undefined) return `step ${event.name} ${actionRefusal}`;
     }
     return undefined;

@@ -111,7 +111,11 @@ export class GrpcCall implements QueuedCall, ChannelCall {
       this.#neverWritten('lease');
       return;
     }
-    const refusal = this.#owner.egress.refusal(endpoint.url, endpoint.resolved.address);
+    const refusal = this.#owner.egress.refusal(
+      endpoint.url,
+      endpoint.resolved.address,
+      this.#request.isRemote,
+    );
     if (refusal !== undefined) {
       // Retires the connection, because the host name may resolve to an allowed address by now.
       connection.retire(refusal);

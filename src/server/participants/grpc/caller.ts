@@ -219,9 +219,9 @@ export class GrpcCaller implements ParticipantCaller {
     const message =
       url.invocation === undefined ? payload : withInvocation(payload, url.invocation);
     if (message === undefined) return 'the payload of a daprgrpc call is no InvokeServiceRequest';
-    const { timeoutMs, credentials } = call;
+    const { timeoutMs, credentials, isRemote } = call;
     const signature = this.#signatureOf(call, url, message);
-    return { method: url.method, message, headers, timeoutMs, signature, credentials };
+    return { method: url.method, message, headers, timeoutMs, signature, credentials, isRemote };
   }
 
   #signatureOf(

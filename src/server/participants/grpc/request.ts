@@ -143,6 +143,8 @@ export interface GrpcRequest {
   readonly signature?: (() => string) | undefined;
   /** The credentials that the call carries (../grant.ts). */
   readonly credentials?: CallCredentials | undefined;
+  /** A client on another machine has chosen the URL. */
+  readonly isRemote?: true | undefined;
 }
 
 type BranchHeaders = readonly (readonly [name: string, value: string])[];

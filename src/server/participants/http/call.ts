@@ -416,7 +416,11 @@ export class HttpCall implements RoutedCall, QueuedCall {
     const { url, resolved } = this.route.endpoint;
     const { isFromDirectory } = this.target.connections.endpoints;
     const { egress } = this.#owner;
-    const refusal = egress.refusal(isFromDirectory ? url : this.url, resolved.address);
+    const refusal = egress.refusal(
+      isFromDirectory ? url : this.url,
+      resolved.address,
+      this.call.isRemote,
+    );
     const host = virtualHostIn(this.headers);
     if (refusal !== undefined || host === undefined) return refusal;
     // A gateway routes by Host, so it must pass the policy both alone and with this address.

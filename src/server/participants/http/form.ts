@@ -122,7 +122,7 @@ export function readByRule(
   const status = statusByRule(rule, response.status);
   if (rule.ignoresWords !== true) {
     const read = (body: ResponseBody): OutcomeKind =>
-      rule.isOfTypedWorkflow === true
+      rule.readsStatedResult === true
         ? readStepResponse(status, body.toString(), trustAnyPage)
         : format.read(status, body, trustAnyPage);
     // JSON-RPC states its result in an error code.

@@ -9,12 +9,11 @@ import {
   isCancelled,
   lastError,
 } from '../../../../engine/descriptions/index.ts';
-import { isCancellationPending } from '../../../../engine/execution/index.ts';
+import { endingDelayOf } from '../../../../engine/execution/index.ts';
 import {
   barrierHintsOf,
   CALLBACK_ROW,
   callbackOf,
-  cancellationOf,
   committedSteps,
   effectsOf,
   isCompensating,
@@ -112,10 +111,10 @@ function statusView(transaction: Transaction, isNamed: boolean): View {
       ...failureView({ reason, forced, committed, generation, effects: effectsOf(transaction) }),
       outcome: outcomeOf(transaction),
     };
-    view['cancellation'] = cancellationOf(state);
     if (status === 'failed') view['committed'] = committed;
   }
-  if (isCancellationPending(state)) view['cancellation'] = 'pending';
+  const cancellation = endingDelayOf(transaction);
+  if (cancellation !== undefined) view['cancellation'] = cancellation;
   if (forced) view['forced'] = true;
   if (generation !== undefined) view['generation'] = generation;
   return view;
@@ -186,7 +185,7 @@ function journalView(transaction: Transaction, known: number): readonly View[] {
   );
   const awaitingCommit = stepsAwaitingCommit(transaction, known);
   return rows.flatMap(({ op, branchId: name, payload: at }, offset) => {
-    if (op === 'resume' || op === 'join' || isCompensation(op)) return [];
+    if (op === 'resume' || op === 'join' || isCompensation(op) || name === '') return [];
     const progress = state.branches[known + offset];
     return {
       op,
