@@ -15,7 +15,7 @@ const resultHint = "your http/grpc result should be specified as in:"
 
 var (
 	// The codes whose outcome is none (docs/reference/errors.md). A response without one may be a proxy's.
-	notDoneCodes = []string{"RECEIVE_TIMEOUT", "NO_LEADER", "OVERLOADED", "NO_SPACE", "DRAINING", "STARTING", "RECOVERING", "QUARANTINED", "READ_TIMEOUT"}
+	notDoneCodes = []string{"RECEIVE_TIMEOUT", "NO_LEADER", "OVERLOADED", "NO_SPACE", "DRAINING", "STARTING", "RECOVERING", "QUARANTINED", "READ_TIMEOUT", "START_PENDING"}
 	endedCodes   = []string{"ALREADY_SUCCEEDED", "ALREADY_ROLLED_BACK", "ALREADY_FAILED"}
 	unknownGID   = regexp.MustCompile(`(?s)^no TransGlobal with gid: .* found$`)
 	failureWord  = regexp.MustCompile(`(?:^|:?\s+)FAILURE($| \()`)

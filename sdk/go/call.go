@@ -92,7 +92,7 @@ func (c *Client) callBranch(ctx context.Context, call core.Call, evidence *tryEv
 	case lost != nil:
 		return nil, fmt.Errorf("%w: %s %s", ErrOutcomeUnknown, shown, lost.Reason)
 	}
-	result := verdict.OfBranch(answer.Response)
+	result := verdict.OfStep(answer.Response, verdict.Rule{})
 	if doubt := answer.doubtOfReceipt(call, result); doubt != "" {
 		err := fmt.Errorf("%w: %s %s", ErrOutcomeUnknown, shown, answered(answer.Response, doubt))
 		if answer.isBareSuccess(result) {

@@ -74,6 +74,7 @@ type Client struct {
 	// current is the index of the endpoint that responded last, or of the next one to try.
 	current  atomic.Int64
 	retries  retryBudget
+	prepares prepares
 	cluster  *http.Client
 	services *http.Client
 	token    *secret.Value[string]

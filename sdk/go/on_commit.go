@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/url"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -52,12 +53,21 @@ func (conn) CheckOnCommit(id, checkBack string) error {
 	return errors.Join(checkGID(id), err)
 }
 
-func (c conn) PrepareAttempt(ctx context.Context, id, gid, checkBack string, origin core.Origin, content any) (core.EndAttempt, error) {
-	route, body, err := c.attemptRequest(id, gid, checkBack, origin, content)
+func (c conn) PrepareAttempt(ctx context.Context, id, gid, checkBack, databaseID string, origin core.Origin, content any) (core.EndAttempt, error) {
+	if msg, isMessage := content.(Msg); isMessage && msg.CheckBack != "" && msg.CheckBack != checkBack {
+		return nil, usagef("a message on commit has the check-back of its outbox, so leave Msg.CheckBack empty")
+	}
+	route, body, err := c.attemptRequest(id, gid, core.CheckBackAddress(checkBack, databaseID), origin, content)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.doBriefly(ctx, attemptRequestTimeout, route, body); err != nil {
+	end := c.prepares.begin()
+	err = c.doBriefly(ctx, attemptRequestTimeout, route, body)
+	var outage *error
+	if failure := err; isOutage(ctx, err) {
+		outage = &failure
+	}
+	if end(outage); err != nil {
 		return nil, notPrepared(ctx, id, route, err)
 	}
 	return func(ctx context.Context, hasCommitted bool) {
@@ -75,9 +85,6 @@ func (c conn) PrepareAttempt(ctx context.Context, id, gid, checkBack string, ori
 
 func (c conn) attemptRequest(id, gid, checkBack string, origin core.Origin, content any) (route string, body any, err error) {
 	if msg, isMessage := content.(Msg); isMessage {
-		if msg.CheckBack != "" && msg.CheckBack != checkBack {
-			return "", nil, usagef("a message on commit has the check-back of its outbox, so leave Msg.CheckBack empty")
-		}
 		msg.CheckBack = checkBack
 		prepared, err := msg.body(gid)
 		return prepare, c.startOf(prepared, origin), errors.Join(err, msg.Options.checkOnCommit())
@@ -137,13 +144,28 @@ func (c *Client) doBriefly(ctx context.Context, timeout time.Duration, route str
 	return err
 }
 
-func (c conn) Resubmit(ctx context.Context, gid string) {
+func (c conn) Resubmit(ctx context.Context, id, gid string, age int64) error {
 	ctx, cancel := context.WithTimeout(ctx, resubmitTimeout)
 	defer cancel()
-	// The submit of a gid that the cluster has forgotten would create an empty message.
-	if found, err := c.query(ctx, gid); err == nil && found.Status == StatusPrepared {
-		_ = c.doBriefly(ctx, resubmitTimeout, submit, bareMessage(gid)) // The check-back delivers.
+	var reply struct {
+		Transaction struct{ Status string }
+		Gaps        []struct {
+			MinAge int64 `json:"min_age"`
+			MaxAge int64 `json:"max_age"`
+		} `json:"restore_gaps"`
 	}
+	// Without the cluster, the check-back delivers.
+	_ = c.send(ctx, http.MethodGet, core.Request{Route: "query?gid=" + url.QueryEscape(gid)}, &reply)
+	// The submit of a gid that the cluster has forgotten would create an empty message.
+	if gid != id && reply.Transaction.Status == string(StatusPrepared) {
+		_ = c.doBriefly(ctx, resubmitTimeout, submit, bareMessage(gid))
+	}
+	for _, gap := range reply.Gaps {
+		if age < 0 || gap.MinAge <= age && age <= gap.MaxAge {
+			return fmt.Errorf("%w: the local transaction with the id %s has committed, but the cluster was restored from a backup that lacks %s, so its content may never have run. Reconcile it by hand", ErrOutcomeUnknown, id, gid)
+		}
+	}
+	return nil
 }
 
 func (c conn) AwaitStart(gid, attempt string) func(context.Context) error {

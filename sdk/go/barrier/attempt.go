@@ -6,6 +6,7 @@ package barrier
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -28,7 +29,10 @@ type attempt struct {
 	checkBack string
 	origin    core.Origin
 	// identity has the attempt's token as its reason.
-	identity row
+	identity   row
+	databaseID string
+	// outage fails if the cluster is down. The id is still claimed, because a repeat needs no cluster.
+	outage func() error
 	// content is what the function has returned.
 	content any
 	// end is set once the cluster has accepted the content.
@@ -38,6 +42,8 @@ type attempt struct {
 	isTaken bool
 	// committed is the gid of the attempt that has committed, which may be an earlier one, or is empty.
 	committed string
+	// age is that of an earlier transaction's row.
+	age int64
 }
 
 func newAttempt(ctx context.Context, conn core.Conn, id, barrierID, checkBack string) *attempt {
@@ -57,29 +63,70 @@ func (r row) isIdentity() bool { return r.barrierID == identitySent || r.barrier
 // claim takes the id, and waits for a concurrent attempt. The row is incomplete until [attempt.finish], so that a
 // COMMIT in the function, before which nothing is prepared, never counts as done.
 func (a *attempt) claim(ctx context.Context, t table, s session) error {
-	claimed := a.identity
-	claimed.reason = reasonIncomplete + ":" + claimed.reason
-	switch isFirst, err := t.insert(ctx, s, claimed); {
+	isTaken, err := a.findEarlier(ctx, t, s, func(r row) (bool, error) {
+		r.reason = reasonIncomplete + ":" + r.reason
+		isFirst, err := t.insert(ctx, s, r)
+		return !isFirst, err
+	})
+	if err == nil && !isTaken && a.identity.barrierID == identitySent {
+		isTaken, err = a.claimFence(ctx, t, s)
+	}
+	switch {
 	case err != nil:
 		return err
-	case !isFirst:
-		if err := a.readCommitted(ctx, t, s); err != nil {
-			return err
-		}
+	case isTaken:
 		return a.taken()
-	case claimed.barrierID == identityStarted:
-		return nil
 	}
-	// An id and the gid of a two-phase message exclude each other, through that message's row.
+	if err := a.outage(); err != nil {
+		return err
+	}
+	a.databaseID, err = t.databaseID(ctx, s)
+	return err
+}
+
+// An id and the gid of a two-phase message exclude each other, through that message's row.
+func (a *attempt) claimFence(ctx context.Context, t table, s session) (isTaken bool, err error) {
 	fence := messageRow(a.identity.gid)
 	fence.reason = opRollback
 	if isFirst, err := t.insert(ctx, s, fence); err != nil || isFirst {
-		return err
+		return false, err
 	}
 	if reason, err := t.read(ctx, s, fence, "reason"); err != nil || reason != opMsg {
-		return err
+		return false, err
 	}
-	return a.taken()
+	a.committed = fence.gid
+	a.age, err = t.age(ctx, s, fence)
+	return true, err
+}
+
+// findEarlier reads the attempt that has committed. On MySQL, the databases of a server can share a table, but not their
+// ids: if another database owns the identity row, this one has its own. A row without an owner counts for all.
+func (a *attempt) findEarlier(ctx context.Context, t table, s session, exists func(row) (bool, error)) (isFound bool, err error) {
+	owner, err := t.owner(ctx, s)
+	if err != nil {
+		return false, err
+	}
+	r := &a.identity
+	if r.branchID = "00"; owner != "" {
+		r.transType = opMsg + ":" + owner
+	}
+	if isFound, err = exists(*r); err == nil && isFound && owner != "" {
+		var stored string
+		if stored, err = t.read(ctx, s, *r, "trans_type"); err == nil && stored != opMsg && stored != r.transType {
+			r.branchID += ":" + owner
+			isFound, err = exists(*r)
+		}
+	}
+	if err != nil || !isFound {
+		return false, err
+	}
+	token, err := t.read(ctx, s, *r, "reason")
+	if err != nil {
+		return false, err
+	}
+	a.committed = attemptGID(r.gid, token)
+	a.age, err = t.age(ctx, s, *r)
+	return true, errors.Join(err, t.checkComplete(*r, token))
 }
 
 // taken returns the error that rolls back. In a branch it is no refusal, and a skipped debit is no success.
@@ -89,12 +136,11 @@ func (a *attempt) taken() error {
 }
 
 func (a *attempt) readCommitted(ctx context.Context, t table, s session) error {
-	token, err := t.readIfPresent(ctx, s, a.identity)
-	if err != nil || token == "" {
-		return err
-	}
-	a.committed = attemptGID(a.identity.gid, token)
-	return t.checkComplete(a.identity, token)
+	_, err := a.findEarlier(ctx, t, s, func(r row) (bool, error) {
+		token, err := t.readIfPresent(ctx, s, r)
+		return token != "", err
+	})
+	return err
 }
 
 // finish follows the function, once the transaction is known to be still open. Only the commit is left after it.
@@ -105,7 +151,7 @@ func (a *attempt) finish(ctx context.Context, t table, s session) error {
 	// This is the row that the check-back reads. The gid is new, and nobody knows it yet.
 	_, err := t.insert(ctx, s, messageRow(a.gid()))
 	if err == nil {
-		a.end, err = a.conn.PrepareAttempt(ctx, a.identity.gid, a.gid(), a.checkBack, a.origin, a.content)
+		a.end, err = a.conn.PrepareAttempt(ctx, a.identity.gid, a.gid(), a.checkBack, a.databaseID, a.origin, a.content)
 	}
 	return err
 }

@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"sync/atomic"
 
 	"assent.example/assent"
 	"assent.example/assent/internal/core"
@@ -34,7 +35,8 @@ type Barrier[Tx any] struct {
 	database any
 	begin    func(context.Context) (Tx, session, error)
 	// invalid is the error of an option, which every call returns.
-	invalid error
+	invalid       error
+	hasDatabaseID atomic.Bool
 }
 
 // Name returns that of [WithName], or an empty string.
@@ -266,6 +268,9 @@ func (b *Barrier[Tx]) enter(ctx context.Context, s session, own row, claim *row)
 func (b *Barrier[Tx]) CheckBack(ctx context.Context) error {
 	own, err := b.rowOf(ctx, 1)
 	if err != nil {
+		return err
+	}
+	if err := b.checkAddressee(ctx); err != nil {
 		return err
 	}
 	return b.checkBack(ctx, own, true)

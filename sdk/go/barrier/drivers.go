@@ -30,8 +30,7 @@ type options struct {
 // WithTable names the table, with or without a schema. Default: dtm_barrier.barrier.
 func WithTable(name string) Option { return func(o *options) { o.table = name } }
 
-// WithName names the barrier for check-backs through a queue. The name stands for one table in one database, in all
-// programs that poll the queue. A barrier on another database would answer that a committed message has not committed.
+// WithName lets a worker also answer the check-backs that an earlier release has addressed to this name.
 func WithName(name string) Option { return func(o *options) { o.name = name } }
 
 // WithIsolation sets the level of the transactions. Default: the database's.

@@ -26,14 +26,12 @@ type Outbox[Tx any] struct {
 	invalid error
 }
 
-// QueueOutbox has its check-backs answered by a worker of this queue that lists the barrier in its Barriers. The barrier
-// needs [WithName]. It sends no request.
+// QueueOutbox has its check-backs answered by a worker of this queue that lists the barrier in its Barriers.
+// It sends no request.
 func (b *Barrier[Tx]) QueueOutbox(client *assent.Client, queue string) *Outbox[Tx] {
-	o := &Outbox[Tx]{barrier: b, conn: core.Of(client), checkBack: core.CheckBackAddress(queue, b.name)}
+	o := &Outbox[Tx]{barrier: b, conn: core.Of(client), checkBack: core.QueueAddress(queue)}
 	if err := core.CheckQueueName(queue); err != nil {
 		o.invalid = usagef("the queue's name %v", err)
-	} else if b.name == "" {
-		o.invalid = usagef(`a check-back through a queue names its barrier, so add an option such as barrier.WithName("shop-db")`)
 	}
 	return o
 }
@@ -102,6 +100,13 @@ func (o *Outbox[Tx]) run(ctx context.Context, a *attempt, fn func(Tx) (any, erro
 	if isInBranch && branch.Op == opMsg {
 		return usagef("a transaction on commit cannot be nested in a two-phase message")
 	}
+	// An id that an attempt creates is lost with its rollback, and nobody could then answer its check-back.
+	if !b.hasDatabaseID.Load() {
+		if _, err := b.DatabaseID(ctx); err != nil {
+			return err
+		}
+	}
+	a.outage = a.conn.AwaitCluster(ctx, a.identity.gid, a.gid())
 	work := job[Tx]{attempt: a, run: func(tx Tx, entered entry) (err error) {
 		if entered.skips {
 			return a.readCommitted(ctx, b.table, entered.session)
@@ -117,7 +122,7 @@ func (o *Outbox[Tx]) run(ctx context.Context, a *attempt, fn func(Tx) (any, erro
 	}
 	if a.end == nil {
 		if err == nil && a.committed != "" {
-			a.conn.Resubmit(ctx, a.committed)
+			return a.conn.Resubmit(ctx, a.identity.gid, a.committed, a.age)
 		}
 		return err
 	}

@@ -161,6 +161,32 @@ func (t table) readIfPresent(ctx context.Context, s session, r row) (string, err
 	return t.read(ctx, s, r, "COALESCE(MAX(reason), '')")
 }
 
+// owner identifies the connection's database on MySQL, if others may share the table. The table's own database has a
+// constant, so that the table can move with a dump.
+func (t table) owner(ctx context.Context, s session) (string, error) {
+	schema, _, hasSchema := strings.Cut(t.name, ".")
+	if !t.isMySQL || !hasSchema {
+		return "", nil
+	}
+	const database = "CAST(LOWER(CONVERT(DATABASE() USING utf8mb4)) AS BINARY)"
+	query, _ := t.bind("SELECT COALESCE(IF("+database+" = %s, 'own', LEFT(SHA2("+database+", 256), 32)), '')", strings.ToLower(schema))
+	owner, err := s.text(ctx, query)
+	return owner, databaseError(err)
+}
+
+// age is in seconds, and -1 if the table does not record it. The database computes it, so no two clocks are compared.
+func (t table) age(ctx context.Context, s session, r row) (int64, error) {
+	expression := "COALESCE(EXTRACT(EPOCH FROM clock_timestamp() - create_time)::bigint, -1)::text"
+	if t.isMySQL {
+		expression = "CAST(COALESCE(FLOOR(UNIX_TIMESTAMP() - UNIX_TIMESTAMP(create_time)), -1) AS CHAR)"
+	}
+	text, err := t.read(ctx, s, r, expression)
+	if err != nil {
+		return 0, err
+	}
+	return strconv.ParseInt(text, 10, 64)
+}
+
 // remove deletes the row if it has this reason.
 func (t table) remove(ctx context.Context, s session, r row) error {
 	query, args := t.bind("DELETE FROM "+t.name+whereKey+" AND reason = %s", r.gid, r.branchID, r.op, r.barrierID, r.reason)

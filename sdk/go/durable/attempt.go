@@ -218,24 +218,40 @@ func (a *attempt) call(ctx context.Context, conn core.Conn) outcome {
 		call = a.recordedCall()
 	}
 	call.Branch, call.BarrierHints, call.Pivot = a.branch, a.open.BarrierHints, a.open.Pivot || a.step.isPivot()
+	call.RequireReceipt = call.RequireReceipt || call.NeedsProof && !a.hasTellingType()
 	end := outcome{Response: conn.Call(ctx, call)}
 	if end.Verdict == core.Success && a.step.work.keepsBody {
 		end.data = recordOfBody(end.Body)
-		if err := a.misfitOf(call, end.data); err != nil {
+		if err := a.misfitOf(call, end); err != nil {
+			kind := "no_receipt"
+			if call.Provider || call.ReadOnly {
+				kind = "bad_answer"
+			}
 			detail := fmt.Sprintf("answered %d with a body that does not fit its type (%v): %s", end.Status, err, strings.TrimSpace(end.Body))
-			return outcome{Response: core.Response{Detail: detail, ErrorKind: "bad_answer", RetryAfter: end.RetryAfter, Receipt: end.Receipt}}
+			return outcome{Response: core.Response{Detail: detail, ErrorKind: kind, RetryAfter: end.RetryAfter, Receipt: end.Receipt}}
 		}
 	}
 	return end
 }
 
+// hasTellingType reports whether the result's type rejects an empty object, and so a gateway's body.
+func (a *attempt) hasTellingType() bool {
+	if !a.step.work.keepsBody {
+		return false
+	}
+	_, err := a.step.decode("{}")
+	return err != nil
+}
+
 // misfitOf says why a 2xx does not count. Without a receipt or a field to check, only the result's type tells a
-// provider's success from the 200 of its gateway. The idempotency key makes the retry safe.
-func (a *attempt) misfitOf(sent core.Call, data string) error {
-	if !sent.Provider || sent.Field != nil || strings.HasPrefix(data, unrecordedPrefix) {
+// service's success from the 200 of its gateway. A read and a call with a key are retried. Any other is parked,
+// because the type may be what is wrong, and each retry would then repeat the effect.
+func (a *attempt) misfitOf(sent core.Call, end outcome) error {
+	isProven := sent.Field != nil || !sent.Provider && !sent.ReadOnly && core.IsReceipt(end.Receipt)
+	if isProven || strings.HasPrefix(end.data, unrecordedPrefix) {
 		return nil
 	}
-	_, err := a.step.decode(data)
+	_, err := a.step.decode(end.data)
 	return err
 }
 

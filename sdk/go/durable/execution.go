@@ -348,7 +348,8 @@ func (e *execution) beginNewSteps(b *batch) bool {
 	e.recordProgress(b)
 	if !e.ending.isBroken() {
 		e.additions = fill(b, e.additions)
-		if !e.journal.isRollingBack {
+		// A workflow that ends before its first step still gets the cleanups before that step.
+		if !e.journal.isRollingBack || len(e.journal.steps) == 0 {
 			e.cleanups = fill(b, e.cleanups)
 		}
 	}

@@ -103,7 +103,7 @@ type Cancellation string
 
 const (
 	CancelAccepted Cancellation = "accepted" // No pivot is in its way.
-	CancelPending  Cancellation = "pending"  // A pivot may have been sent, and its outcome decides.
+	CancelPending  Cancellation = "pending"  // It waits for a pivot's outcome, or after Cancel for a stopping point.
 	CancelTooLate  Cancellation = "too_late" // A pivot has succeeded, so it and the steps before it stay.
 )
 
@@ -211,7 +211,8 @@ func (h *handle) goesOn(cause error) error {
 	return fmt.Errorf("%w: waiting for workflow %s: %w", assent.ErrOutcomeUnknown, h.gid, cause)
 }
 
-// Cancel returns when the rollback is decided. The error matches [assent.ErrRefused] if the workflow has succeeded.
+// Cancel ends the workflow. After a [Pivot], that waits until the workflow would pay again, and a workflow that returns
+// first succeeds. The error matches [assent.ErrRefused] if the workflow has succeeded.
 func (h *Handle[Out]) Cancel(ctx context.Context, reason string) error {
 	_, err := h.RequestCancel(ctx, reason)
 	return err

@@ -78,8 +78,8 @@ func Deadline(t time.Time) WaitOption {
 }
 
 // CancelOnTimeout lets a [Timeout], exhausted attempts and a parent's rollback end the workflow even after a pivot, and so
-// skip its remaining steps. Without it, a workflow is all or nothing: nothing automatic ends it once a pivot of its
-// family may have succeeded.
+// skip its remaining steps. Without it, a workflow is all or nothing: once a pivot of its family may have
+// succeeded, an ending waits until the workflow would pay again.
 func CancelOnTimeout() DefineOption {
 	return plainOption(func(s *settings) { s.cancelsOnTimeout = true })
 }

@@ -79,6 +79,8 @@ type consumer interface {
 type queuePoller struct {
 	wire     wire
 	consumer consumer
+	// barriers returns the addresses that a poller of check-backs asks for.
+	barriers func(context.Context) ([]string, error)
 	// ctx ends when the poller halts, and then nothing more is sent.
 	ctx  context.Context
 	halt context.CancelFunc
@@ -102,7 +104,7 @@ type queuePoller struct {
 func newQueuePoller(w wire, request pollRequest, c consumer) *queuePoller {
 	host, _ := os.Hostname() // It is only shown.
 	request.Worker, request.Label = assent.NewGID(), fmt.Sprintf("%s:%d", truncate(host, hostBytesMax), os.Getpid())
-	if len(request.Barriers) > 0 {
+	if len(request.Workflows) == 0 {
 		request.Label += " check-backs"
 	}
 	p := &queuePoller{
@@ -191,6 +193,15 @@ func (p *queuePoller) pause(d time.Duration) {
 }
 
 func (p *queuePoller) poll(ctx context.Context, timeout time.Duration, room int, isLeaving bool) ([]workItem, time.Duration, error) {
+	if p.barriers != nil && !isLeaving {
+		addresses, err := p.barriers(p.staying)
+		p.mu.Lock()
+		p.request.Barriers, p.lastError = addresses, err
+		p.mu.Unlock()
+		if err != nil {
+			return nil, 0, err
+		}
+	}
 	p.mu.Lock()
 	// The farewell must have the highest number, or a later poll would register the worker again.
 	if !isLeaving && p.staying.Err() != nil {

@@ -132,7 +132,6 @@ func TestQueues(t *testing.T) {
 			"must be a letter":      {Queue: "shop?barrier=db", Workflows: all},
 			"Workflows or Barriers": {Queue: "shop"},
 			"Verifier is nil":       {Queue: "shop", Callback: p.url, Workflows: all},
-			"WithName":              {Queue: "shop", Barriers: []durable.Barrier{barrier.Postgres(new(sql.DB))}},
 			"Barriers is nil":       {Queue: "shop", Barriers: []durable.Barrier{nil}},
 			"is nil":                {Queue: "shop", Barriers: []durable.Barrier{(*barrier.Barrier[*sql.Tx])(nil)}},
 			"Queue is empty":        {Workflows: all},

@@ -19,6 +19,10 @@ func (s *settings) requiresReceipt(url string) bool {
 	return s.idempotency == nil && s.receipt.Or(!s.isReadOnly && !core.IsListed(s.withoutReceipts, url))
 }
 
+func (s *settings) needsProof(url string) bool {
+	return s.isReadOnly && s.idempotency == nil && s.receipt.Or(!core.IsListed(s.withoutReceipts, url))
+}
+
 // markReceipts sets the rule of the step's call, or else of its compensation's, which the cluster applies to both by default.
 func (s *settings) markReceipts(begin *event) {
 	undo := begin.Compensation

@@ -177,7 +177,7 @@ func callStep[T any](e *execution, target string, payload any, effect effect, op
 	maps.Copy(header, s.header)
 	call := &core.Call{
 		Method: method, URL: target, Header: header, Body: []byte(body), RefusedBy: s.refusedBy, TrustAnyPage: s.trustAnyPage,
-		RequireReceipt: begin.RequireReceipt, ReadOnly: s.isReadOnly,
+		RequireReceipt: begin.RequireReceipt, ReadOnly: s.isReadOnly, NeedsProof: s.needsProof(target),
 	}
 	keepsBody := hasResult || (s.compensation != nil && len(s.compensation.Inputs) > 0)
 	return &step{

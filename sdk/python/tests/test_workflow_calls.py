@@ -142,16 +142,24 @@ def test_credentials_go_only_to_their_prefix(module_node, credential):
             visits,
             [url + path for path in paths],
             credentials={f"{url}/api": credential},
+            without_receipts=[url],
         )
     assert got == paths | {"/moved": False}
 
 
 def test_an_echoed_credential_is_not_stored(module_node):
+    secret = {"Authorization": f"Bearer {SECRET}"}
     with (
         service(lambda request: (409, request.headers["Authorization"])) as url,
         pytest.raises(RolledBackError, match="redacted") as raised,
     ):
-        run(module_node, visits, [url], credentials={url: {"Authorization": f"Bearer {SECRET}"}})
+        run(
+            module_node,
+            visits,
+            [url],
+            credentials={url: secret},
+            without_receipts=[url],
+        )
     assert SECRET not in str(raised.value)
 
 
@@ -171,7 +179,7 @@ def test_a_call_has_neither_the_clients_auth_nor_in_a_test_credentials_for_https
 
     def respond(request):
         got.append(request.headers.get("Authorization"))
-        return httpx.Response(200, json={})
+        return httpx.Response(200, json={}, headers={"Assent-Barrier": "none"})
 
     http = httpx.Client(transport=httpx.MockTransport(respond), auth=("own", "secret"))
     client = Client(module_node.url, http=http)

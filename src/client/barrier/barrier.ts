@@ -5,6 +5,7 @@ import type { Branch } from '../branches/branch.ts';
 import { Attempt } from '../core/attempt.ts';
 import { checkBarrierName } from '../queues/address.ts';
 import { announceCommit } from './commit-channel.ts';
+import { DATABASE_ROW, foundDatabaseId, newDatabaseRow } from './database-id.ts';
 import { parseResult, resultText, rowToUndo, type StoredRow, storedResult } from './results.ts';
 import {
   attemptKeyOf,
@@ -12,6 +13,7 @@ import {
   type BarrierResult,
   type BarrierRow,
   type BarrierRows,
+  type OutboxRows,
   type RefusalOutcome,
   type SkipReason,
 } from './rules.ts';
@@ -20,10 +22,7 @@ import { runInSequence } from './sequence.ts';
 export interface BarrierOptions {
   /** Default: `dtm_barrier.barrier`, and `barrier` on SQLite. */
   readonly table?: string;
-  /**
-   * Identifies this table in this database, for check-backs through a queue. Barriers on different
-   * databases must have different names.
-   */
+  /** A worker also answers the check-backs that an earlier release has addressed to this name. */
   readonly name?: string;
 }
 
@@ -72,6 +71,8 @@ export interface Barrier<Connection> {
    * transaction committed. Throws a FailureError if it did not.
    */
   queryPrepared(branch: Branch): Promise<void>;
+  /** The random id in the barrier's table, to which check-backs are addressed. */
+  databaseId(): Promise<string>;
 }
 
 /** Access to the results in the barrier table, within one database transaction. */
@@ -112,6 +113,7 @@ async function runHandler<Connection, T>(
 
 export abstract class TransactionalBarrier<Connection> implements Barrier<Connection> {
   readonly name: string | undefined;
+  #hasDatabaseId = false;
 
   constructor(name?: string) {
     this.name = checkBarrierName(name);
@@ -135,8 +137,27 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
   /** The row's reason, or undefined. */
   protected abstract readRow(row: BarrierRow): Promise<unknown>;
 
+  /** It changes no row that exists. */
+  protected abstract insertRow(row: BarrierRow): Promise<void>;
+
   /** Deletes the row if it has this reason. */
   protected abstract removeRow(row: BarrierRow): Promise<void>;
+
+  async databaseId(): Promise<string> {
+    let id = await this.readRow(DATABASE_ROW);
+    if (typeof id !== 'string') {
+      await this.insertRow(newDatabaseRow());
+      id = await this.readRow(DATABASE_ROW);
+    }
+    this.#hasDatabaseId = true;
+    return foundDatabaseId(id);
+  }
+
+  /** An id that an attempt creates is lost with its rollback, and nobody could then answer its check-back. */
+  async #beforeAttempt({ beforeConnect }: OutboxRows): Promise<void> {
+    await beforeConnect();
+    if (!this.#hasDatabaseId) await this.databaseId();
+  }
 
   call<T>(
     branch: Branch,
@@ -181,7 +202,10 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
       BARRIER_CALL,
       async () =>
         await runInSequence(branch, {
-          transact: (rows) => this.transact(branch, rows, work),
+          transact: async (rows) => {
+            if (rows.outbox) await this.#beforeAttempt(rows.outbox);
+            return await this.transact(branch, rows, work);
+          },
           storeRefusal: (own) => this.storeRefusal(own),
           read: (row) => this.readRow(row),
           remove: (row) => this.removeRow(row),

@@ -17,6 +17,10 @@ export interface BarrierHints {
   readonly isRetried: boolean;
   /** The record of the action may be that of an earlier workflow with this gid. */
   readonly isReused: boolean;
+  /** This call is a cleanup, and its workflow's rollback has left nothing. */
+  readonly isAllUndone: boolean;
+  /** Of a check-back: the database that has run the local transaction. Empty if it is not stated. */
+  readonly databaseId: string;
 }
 
 export const NO_HINTS: BarrierHints = {
@@ -25,6 +29,8 @@ export const NO_HINTS: BarrierHints = {
   isPivot: false,
   isRetried: false,
   isReused: false,
+  isAllUndone: false,
+  databaseId: '',
 };
 
 export function hintsFrom(value: (name: string) => string | undefined): BarrierHints {
@@ -34,6 +40,8 @@ export function hintsFrom(value: (name: string) => string | undefined): BarrierH
     isPivot: value('barrier_pivot') === '1',
     isRetried: value('barrier_retried') === '1',
     isReused: value('barrier_reused') === '1',
+    isAllUndone: value('cleanup_outcome') === 'none',
+    databaseId: value('barrier_db') ?? '',
   };
 }
 

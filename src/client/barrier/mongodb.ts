@@ -13,10 +13,12 @@ import {
   TransactionalBarrier,
 } from './barrier.ts';
 import { LOCK_WAIT_SECONDS, stillOpenError } from './check-back.ts';
+import { checkAddressee } from './database-id.ts';
 import { noteIfCompensated } from './late-calls.ts';
-import { claimId, incompleteRow } from './outbox.ts';
+import { claimId, findEarlier, incompleteRow } from './outbox.ts';
 import { ClaimTakenError } from './pending.ts';
 import type { StoredRow } from './results.ts';
+import type { RowTransaction } from './row-transaction.ts';
 import {
   abortsMessage,
   type BarrierRow,
@@ -121,6 +123,8 @@ async function commit(session: MongoSession, deadlineMs: number): Promise<void> 
 }
 
 export class MongoBarrier<Session extends MongoSession> extends TransactionalBarrier<Session> {
+  /** A transaction that aborts may have read what a failover loses. @internal */
+  readonly readsUnconfirmed = true;
   readonly #client: MongoConnection<Session>;
   readonly #collection: MongoCollection;
   #indexed: Promise<void> | undefined;
@@ -132,8 +136,14 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
     this.#collection = client.db(database).collection(collection);
   }
 
-  /** Creates the unique index. The first barrier call does so too, if it has the privilege. */
+  /** Creates the unique index and the database's id. The first calls do so too, if they may. */
   async createIndex(): Promise<void> {
+    await this.#createIndex();
+    this.#indexed = Promise.resolve();
+    await this.databaseId();
+  }
+
+  async #createIndex(): Promise<void> {
     const keys = { gid: 1, branch_id: 1, op: 1, barrier_id: 1 } as const;
     await this.#collection.createIndex(keys, { unique: true, name: 'uniq_barrier' });
   }
@@ -163,6 +173,12 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
     );
   }
 
+  protected async insertRow(row: BarrierRow): Promise<void> {
+    await this.#insert(row, undefined).catch((error: unknown) => {
+      if (!hasCode(error, DUPLICATE_KEY)) throw error;
+    });
+  }
+
   protected async removeRow(row: BarrierRow): Promise<void> {
     if (this.#collection.deleteOne === undefined) throw new Error('the driver has no deleteOne');
     await this.#collection.deleteOne({ ...keyOf(row), reason: row.reason }, DURABLE);
@@ -190,7 +206,7 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
    * is slow, and safe only among clients that derive `_id` from the row's key.
    */
   #ensureIndex(): Promise<void> {
-    this.#indexed ??= this.createIndex().catch((error: unknown) => {
+    this.#indexed ??= this.#createIndex().catch((error: unknown) => {
       if (hasCode(error, INDEX_OPTIONS_CONFLICT)) return;
       if (!hasCode(error, UNAUTHORIZED, DUPLICATE_KEY)) this.#indexed = undefined;
       process.emitWarning(`the barrier cannot create its unique index: ${messageOf(error)}`);
@@ -200,6 +216,7 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
 
   async queryPrepared(branch: Branch): Promise<void> {
     const row = checkBackRow(branch);
+    await runSteps(checkAddressee(branch, this));
     await this.#ensureIndex();
     try {
       await this.#insert(row, undefined);
@@ -231,11 +248,9 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
       const why = skipReason(branch.op, inserted, found);
       if (why === undefined && isTaken) throw new ClaimTakenError();
       const identity = why === undefined ? outbox?.identity : undefined;
-      if (identity) {
-        const claimed = { identity: incompleteRow(identity), fence: outbox?.fence };
-        await runSteps(
-          claimId({ insert: (row) => this.#insert(row, session), readReason }, claimed),
-        );
+      if (outbox) {
+        const claimed = { ...outbox, identity: incompleteRow(outbox.identity) };
+        await runSteps((identity ? claimId : findEarlier)(this.#outboxIn(session), claimed));
       }
       if (why === undefined && message && !(await this.#insert(message, session)))
         throw messageDecidedError(message);
@@ -257,6 +272,21 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
   async #complete(identity: BarrierRow, session: Session): Promise<void> {
     const filter = { ...keyOf(identity), reason: incompleteRow(identity).reason };
     await this.#collection.updateOne(filter, { $set: { reason: identity.reason } }, { session });
+  }
+
+  #outboxIn(session: Session): RowTransaction {
+    return {
+      insert: (row) => this.#insert(row, session),
+      read: async (row) => {
+        const found = (await this.#collection.findOne(keyOf(row), { session })) as {
+          readonly reason: string;
+          readonly create_time?: Date;
+        } | null;
+        if (found === null) return undefined;
+        const ageSeconds = found.create_time && (Date.now() - Number(found.create_time)) / 1_000;
+        return { reason: found.reason, transactionType: 'msg', ageSeconds };
+      },
+    };
   }
 
   #rowsIn(session: Session): ResultRows<Session> {

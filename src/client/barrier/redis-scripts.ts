@@ -95,3 +95,11 @@ local found = redis.call('GET', KEYS[2])
 if not found and ARGV[3] ~= '' then remember(KEYS[2], ARGV[3]) end
 return found
 `;
+
+export const DATABASE_ID_KEY = 'assent-database-id';
+
+/** Sets KEYS[2] to ARGV[3] for ever, unless it exists, and returns its value. */
+export const GET_OR_KEEP = `
+redis.call('SET', KEYS[2], ARGV[3], 'NX')
+return redis.call('GET', KEYS[2])
+`;

@@ -15,15 +15,19 @@
 
 import type { Branch } from '../branches/branch.ts';
 import { FailureError, messageOf, UsageError } from '../core/errors.ts';
+import { newGid } from '../core/gid.ts';
 import { checkBarrierName } from '../queues/address.ts';
 import type { BarrierOptions } from './barrier.ts';
+import { checkAddressee } from './database-id.ts';
 import { noteIfCompensated } from './late-calls.ts';
 import { isMarker } from './markers.ts';
 import { ClaimTakenError } from './pending.ts';
 import {
   ADJUST,
+  DATABASE_ID_KEY,
   DELETE_IF_EQUAL,
   EVICTION_REPLY_PREFIX,
+  GET_OR_KEEP,
   POINTER_PREFIX,
   RESULT_PREFIX,
   SET_IF_ABSENT,
@@ -233,8 +237,14 @@ export class RedisBarrier {
     return (await read(refusalKeyOf(row))) !== null && (await read(keyOf(row))) === ROLLBACK;
   }
 
+  /** The random id of this Redis, to which check-backs are addressed. */
+  async databaseId(): Promise<string> {
+    return String(await this.#eval(GET_OR_KEEP, [DATABASE_ID_KEY], [newGid()]));
+  }
+
   async queryPrepared(branch: Branch): Promise<void> {
     const own = checkBackRow(branch);
+    await runSteps(checkAddressee(branch, this));
     const isOld = this.#mayHaveExpired(branch);
     const found = await this.#getOrSet(keyOf(own), isOld ? '' : ROLLBACK);
     if (isOld && found === null) throw lostRecordError(branch, { own, origin: undefined });

@@ -89,6 +89,18 @@ export interface OutboxRows {
   readonly identity: BarrierRow;
   /** Only of a message (OI3). */
   readonly fence: BarrierRow | undefined;
+  /** Awaited before the call takes a connection. */
+  readonly beforeConnect: () => Promise<void>;
+  /** What the local transaction has read. */
+  readonly found: { databaseId?: string; earlier?: Committed | undefined };
+}
+
+/** The transaction that has committed with an id. */
+export interface Committed {
+  /** Undefined if it is a two-phase message with the id as its gid. */
+  readonly attemptGid: string | undefined;
+  /** Of its row. Undefined if the table does not record that. */
+  readonly ageSeconds: number | undefined;
 }
 
 /** The rows of one barrier call. */

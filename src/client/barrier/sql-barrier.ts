@@ -6,12 +6,14 @@ import type { Branch } from '../branches/branch.ts';
 import { CommitUnknownError, OngoingError } from '../core/errors.ts';
 import { type OpenCall, type ResultRows, TransactionalBarrier } from './barrier.ts';
 import { withShortLockWait } from './check-back.ts';
+import { checkAddressee } from './database-id.ts';
 import { isDeadlock } from './driver-errors.ts';
 import { noteIfCompensated } from './late-calls.ts';
 import { literal, literalStatements, type PlainStatements } from './literals.ts';
-import { claimId } from './outbox.ts';
+import { claimId, findEarlier } from './outbox.ts';
 import { ClaimTakenError } from './pending.ts';
 import { withinShareOf } from './pool-share.ts';
+import type { RowTransaction } from './row-transaction.ts';
 import {
   abortsMessage,
   type BarrierRow,
@@ -25,6 +27,7 @@ import {
   skipReason,
 } from './rules.ts';
 import { checkAgainstHints, checkFoundRow } from './sequence.ts';
+import { outboxStatements } from './sql-outbox.ts';
 import { runSteps } from './steps.ts';
 
 const DEADLOCK_TRIES_MAX = 10;
@@ -117,9 +120,9 @@ export abstract class SqlTableBarrier<Connection> extends TransactionalBarrier<C
       if (why === undefined) {
         if (isTaken) throw new ClaimTakenError();
         await session.mark?.(own);
-        if (outbox) await runSteps(claimId(session, outbox));
+        if (outbox) await runSteps(claimId(outboxIn(session), outbox));
         if (message && !(await session.insert(message))) throw messageDecidedError(message);
-      }
+      } else if (outbox) await runSteps(findEarlier(outboxIn(session), outbox));
       try {
         return await work({ origin, own, why, rows: session });
       } catch (error) {
@@ -142,6 +145,10 @@ export abstract class SqlTableBarrier<Connection> extends TransactionalBarrier<C
     return this.inTransaction((session) => session.readReason(row));
   }
 
+  protected async insertRow(row: BarrierRow): Promise<void> {
+    await this.inTransaction((session) => session.insert(row));
+  }
+
   protected async removeRow(row: BarrierRow): Promise<void> {
     await this.withTable((table) => {
       const { key } = literalStatements(table.dialect, table.name, row);
@@ -149,6 +156,14 @@ export abstract class SqlTableBarrier<Connection> extends TransactionalBarrier<C
       return table.execute(`DELETE FROM ${table.name} WHERE ${key} AND reason = ${reason}`);
     });
   }
+}
+
+function outboxIn(rows: SqlRows<unknown>): RowTransaction {
+  return {
+    ...outboxStatements(rows.plainStatements()),
+    insert: (row) => rows.insert(row),
+    checkDuplicate: (row) => rows.checkDuplicate?.(row),
+  };
 }
 
 /** A barrier that begins and ends transactions itself, on a driver's connections. */
@@ -166,6 +181,7 @@ export class SqlBarrier<Connection> extends SqlTableBarrier<Connection> {
 
   async queryPrepared(branch: Branch): Promise<void> {
     const row = checkBackRow(branch);
+    await runSteps(checkAddressee(branch, this));
     const session = await this.#connect();
     let broken = true;
     try {

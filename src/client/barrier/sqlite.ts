@@ -8,8 +8,9 @@ import { UsageError } from '../core/errors.ts';
 import { checkBarrierName } from '../queues/address.ts';
 import type { BarrierOptions } from './barrier.ts';
 import { announceCommit } from './commit-channel.ts';
+import { checkAddressee, databaseIdIn } from './database-id.ts';
 import { noteIfCompensated } from './late-calls.ts';
-import { claimId } from './outbox.ts';
+import { claimId, findEarlier } from './outbox.ts';
 import { ClaimTakenError } from './pending.ts';
 import {
   parseResult,
@@ -19,6 +20,7 @@ import {
   storedResult,
   withMissingColumnHint,
 } from './results.ts';
+import type { FoundRow, RowTransaction } from './row-transaction.ts';
 import {
   abortsMessage,
   attemptKeyOf,
@@ -64,6 +66,10 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
   readonly #database: Database;
   readonly #table: string;
   readonly #statements: BarrierStatements;
+  readonly #outbox: RowTransaction = {
+    insert: (row) => this.#insert(row),
+    read: (row) => this.#read(row),
+  };
 
   constructor(database: Database, table: string, name?: string) {
     this.name = checkBarrierName(name);
@@ -169,8 +175,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
       checkFoundRow(branch, own, found);
       const why = skipReason(branch.op, inserted, found);
       if (why === undefined && isTaken) throw new ClaimTakenError();
-      if (why === undefined && outbox)
-        void runSteps(claimId({ insert: (row) => this.#insert(row), readReason }, outbox));
+      if (outbox) void runSteps((why ? findEarlier : claimId)(this.#outbox, outbox));
       if (why === undefined && message && !this.#insert(message))
         throw messageDecidedError(message);
       const result = asAttempt(attemptKeyOf(own), () => work(why, { origin, own }));
@@ -219,8 +224,18 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
     const row = checkBackRow(branch);
     // Its rollback would remove the row that blocks a late commit.
     this.#checkNoTransaction();
+    void runSteps(checkAddressee(branch, this));
     this.#insert(row);
     checkBackResult(this.#readReason(row));
+  }
+
+  /** The random id in the barrier's table, to which check-backs are addressed. */
+  databaseId(): string {
+    const insert = (row: BarrierRow): boolean => {
+      this.#checkNoTransaction();
+      return this.#insert(row);
+    };
+    return runSteps(databaseIdIn({ ...this.#outbox, insert })) as string;
   }
 
   /** Whether a transaction with this id has committed. @internal */
@@ -232,6 +247,14 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
   #readReason(row: BarrierRow): unknown {
     const select = this.#database.prepare(this.#statements.selectReason);
     return (select.get(...keyValues(row)) as StoredRow | undefined)?.reason;
+  }
+
+  #read(row: BarrierRow): FoundRow | undefined {
+    const age = "strftime('%s', 'now') - strftime('%s', create_time)";
+    const select = this.#database.prepare(this.#statements.select(`reason, ${age} AS age`));
+    const found = select.get(...keyValues(row)) as { reason: string; age: unknown } | undefined;
+    const ageSeconds = found?.age === null ? undefined : Number(found?.age);
+    return found && { reason: found.reason, transactionType: 'msg', ageSeconds };
   }
 
   #remove(row: BarrierRow): void {

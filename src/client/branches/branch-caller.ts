@@ -20,7 +20,7 @@ import { guardRedacted } from '../core/guarded-values.ts';
 import type { Targets } from '../credentials/targets.ts';
 import type { ClientDeps } from '../deps.ts';
 import type { WorkerSigner } from '../signature/worker-signer.ts';
-import { grpcBranchError, httpBranchError, httpStepError } from './branch-outcome.ts';
+import { grpcBranchError, httpBranchError, httpStepError, httpTryError } from './branch-outcome.ts';
 import { isHttpUrl, splitGrpcUrl } from './branch-url.ts';
 import { ReceiptRoutes } from './receipt-routes.ts';
 
@@ -227,7 +227,8 @@ export class BranchCaller {
       signal,
       branch: call,
     });
-    const errorOf = call.reading === 'status' ? httpStepError : httpBranchError;
+    const byWords = call.op === 'try' ? httpTryError : httpBranchError;
+    const errorOf = call.reading === 'status' ? httpStepError : byWords;
     const error = errorOf(response, call.url);
     this.#noteEvidence(call, response);
     checkReceipt(call, response, error);

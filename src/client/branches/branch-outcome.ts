@@ -3,6 +3,7 @@
 // Source: docs/internals/protocol.md §4.4, and §10.5 for workflow steps.
 
 import { dtmResultInError } from '../../shared/responses/gateway-pages.ts';
+import { readStepResponse } from '../../shared/responses/step-response.ts';
 import type { GrpcResponse } from '../coordinator/grpc-channels.ts';
 import { GrpcStatus } from '../coordinator/grpc-status.ts';
 import type { HttpResponse } from '../coordinator/http-response.ts';
@@ -33,6 +34,24 @@ export function httpBranchError(response: HttpResponse, url: string): DtmError |
   if (status === 425 || keywordText.includes('ONGOING')) return new OngoingError(body);
   if (status === 409 || keywordText.includes('FAILURE')) return new FailureError(body);
   return unexpectedStatusError(response, url);
+}
+
+/** A try is read like a typed workflow's call. */
+export function httpTryError({ status, text }: HttpResponse, url: string): DtmError | undefined {
+  const body = text.trim();
+  const isOk = status >= 200 && status < 300;
+  switch (readStepResponse(isOk ? 200 : status, body, false)) {
+    case 'success':
+      return undefined;
+    case 'ongoing':
+      return new OngoingError(body);
+    case 'failure':
+      return new FailureError(body);
+    case 'unknown': {
+      const why = isOk ? ' with an HTML page, like a login page' : '';
+      return new BranchError(`${url} answered ${status}${why}${body === '' ? '' : `: ${body}`}`);
+    }
+  }
 }
 
 export function httpStepError(response: HttpResponse, url: string): DtmError | undefined {

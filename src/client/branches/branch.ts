@@ -60,6 +60,14 @@ export class Branch {
   }
 
   /**
+   * In a cleanup (`flow.onRollback`): whether steps of the workflow remain or may remain, as after
+   * a payout. It is false only if the cluster has stated that nothing remains.
+   */
+  get effectsRemain(): boolean {
+    return !this.hints.isAllUndone;
+  }
+
+  /**
    * Returns a gid for a transaction that this call starts. Every retry of the call gets the same
    * gid. Give each transaction its own name, such as `fee` or the id of an item.
    *

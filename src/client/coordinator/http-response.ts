@@ -99,6 +99,7 @@ const NO_EFFECT_CODES: ReadonlySet<unknown> = new Set([
   'RECOVERING',
   'QUARANTINED',
   'READ_TIMEOUT',
+  'START_PENDING',
 ]);
 
 /** The body as a JSON object, or undefined for anything else, such as a proxy's page. */

@@ -185,7 +185,10 @@ export class ServiceFailure extends FailureError {
   }
 }
 
-/** Still in progress: poll again later. Sent as 425 or FAILED_PRECONDITION. */
+/**
+ * Still in progress: poll again later. Sent as 425 or FAILED_PRECONDITION. A submit with `waitResult`
+ * throws it for a transaction that goes on.
+ */
 export class OngoingError extends DtmError {
   override readonly name = 'OngoingError';
   readonly code = 'ONGOING';
@@ -196,8 +199,8 @@ export class OngoingError extends DtmError {
 }
 
 /**
- * The transaction's state forbids the request, or a submit with `wait_result` did not succeed. With
- * the outcome `unknown`, the transaction may still succeed (docs/internals/protocol.md §5.4).
+ * The transaction's state forbids the request, or a submit with `waitResult` has ended in a
+ * rollback. With the outcome `unknown`, the transaction may still succeed, or may leave effects.
  */
 export class RefusedError extends DtmError {
   override readonly name = 'RefusedError';

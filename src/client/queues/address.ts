@@ -3,16 +3,10 @@
 // Source: docs/workflow-protocol.md, "Queues".
 
 import { invalidOption } from '../core/arguments.ts';
-import { UsageError } from '../core/errors.ts';
 
 const NAME = /^[A-Za-z0-9][\w.:@-]{0,99}$/;
 const NAME_RULE = 'at most 100 letters, digits and _.:@-, beginning with a letter or a digit';
 const QUEUED_CHECK_BACK = /^queue:[^/]*\?barrier=/;
-
-/** A barrier, as far as its check-backs through a queue are concerned. */
-export interface NamedBarrier {
-  readonly name?: string | undefined;
-}
 
 export function queueAddress(queue: unknown): string {
   // `queue:80` would be a host and a port.
@@ -26,16 +20,13 @@ export function checkBarrierName(name: unknown): string | undefined {
   throw invalidOption("a barrier's name", NAME_RULE, name);
 }
 
-export function nameOfBarrier(barrier: NamedBarrier | undefined): string {
-  const name = checkBarrierName(barrier?.name);
-  if (name !== undefined) return name;
-  throw new UsageError(
-    "a check-back through a queue needs a barrier with a name, which stands for its table and database. Add the option name, as in postgresBarrier(pool, { name: 'shop-db' })",
-  );
+/** What a worker polls for, to get the check-backs of this database. */
+export function addressOfDatabase(databaseId: string): string {
+  return `db:${databaseId}`;
 }
 
-export function checkBackAddress(queue: unknown, barrier: NamedBarrier | undefined): string {
-  return `${queueAddress(queue)}?barrier=${nameOfBarrier(barrier)}`;
+export function checkBackAddress(queue: unknown, databaseId: string): string {
+  return `${queueAddress(queue)}?barrier=${addressOfDatabase(databaseId)}`;
 }
 
 /** A handwritten address could name another barrier than the one that commits. */

@@ -1,15 +1,15 @@
 // Answers the check-backs that a worker gets through its queue.
 //
 // Invariant
-//   WP4. Only the barrier with the check-back's name answers it, and only that barrier's refusal
-//        is "not committed", which is final.
+//   WP4. Only the database with the check-back's id answers it, and only its barrier's refusal is
+//        "not committed", which is final. An earlier release has addressed a barrier by its name.
 
 import { MSG_BRANCH, MSG_OP } from '../barrier/rules.ts';
 import { type Branch, branchFromQuery } from '../branches/branch.ts';
 import type { Context } from '../context.ts';
 import { invalidOption } from '../core/arguments.ts';
-import { OngoingError, refusalIn, UsageError } from '../core/errors.ts';
-import { type NamedBarrier, nameOfBarrier } from './address.ts';
+import { messageOf, OngoingError, refusalIn, UsageError } from '../core/errors.ts';
+import { addressOfDatabase, checkBarrierName } from './address.ts';
 import type { Consumer } from './poller.ts';
 import type { Reply, WorkItem } from './wire.ts';
 
@@ -17,40 +17,73 @@ import type { Reply, WorkItem } from './wire.ts';
 const CONCURRENCY = 4;
 /** A query on a dead connection may never end, and would take its room for ever. */
 const TIMEOUT_MS = 30_000;
+const READ_TIMEOUT_MS = 5_000;
 const BARRIERS_MAX = 100;
+/** An operator may have given a cloned database a new id. */
+const REREAD_MS = 60_000;
 
-/** A barrier of any kind that has the option `name`. */
-export interface CheckBackBarrier extends NamedBarrier {
+/** A barrier of any kind. */
+export interface CheckBackBarrier {
+  readonly name?: string | undefined;
+  databaseId(): string | Promise<string>;
   queryPrepared(branch: Branch): void | Promise<void>;
 }
 
-export function barriersByName(barriers: unknown): ReadonlyMap<string, CheckBackBarrier> {
+export function checkBarriers(barriers: unknown): readonly CheckBackBarrier[] {
   if (!Array.isArray(barriers) || barriers.length > BARRIERS_MAX || !barriers.every(isBarrier))
     throw new UsageError(`barriers must be a list of at most ${BARRIERS_MAX} barriers`);
-  const byName = new Map<string, CheckBackBarrier>();
-  for (const barrier of barriers) {
-    const name = nameOfBarrier(barrier);
-    if (byName.has(name)) throw new UsageError(`two barriers are named ${name}`);
-    byName.set(name, barrier);
-  }
-  return byName;
+  const names = barriers.flatMap(({ name }) => checkBarrierName(name) ?? []);
+  const twice = names.find((name, at) => names.indexOf(name) < at);
+  if (twice !== undefined) throw new UsageError(`two barriers are named ${twice}`);
+  return barriers;
 }
 
 export function isBarrier(value: unknown): value is CheckBackBarrier {
-  return typeof (value as Partial<CheckBackBarrier> | null)?.queryPrepared === 'function';
+  const { queryPrepared, databaseId } = Object(value) as Partial<CheckBackBarrier>;
+  return typeof queryPrepared === 'function' && typeof databaseId === 'function';
 }
 
 export class CheckBacks implements Consumer {
   readonly kind = 'check-backs';
-  readonly names: readonly string[];
   readonly #context: Context;
-  readonly #barriers: ReadonlyMap<string, CheckBackBarrier>;
+  readonly #barriers: readonly CheckBackBarrier[];
+  readonly #ids = new Map<CheckBackBarrier, string>();
+  #rereadMs = Number.NEGATIVE_INFINITY;
   #runningCount = 0;
 
-  constructor(context: Context, barriers: ReadonlyMap<string, CheckBackBarrier>) {
+  constructor(context: Context, barriers: readonly CheckBackBarrier[]) {
     this.#context = context;
     this.#barriers = barriers;
-    this.names = [...barriers.keys()];
+  }
+
+  get names(): readonly string[] {
+    return [
+      ...[...this.#ids.values()].map(addressOfDatabase),
+      ...this.#barriers.flatMap(({ name }) => name ?? []),
+    ];
+  }
+
+  /** A database that is down does not keep the others' check-backs from being answered. */
+  async beforePoll(): Promise<void> {
+    const nowMs = this.#context.clock.nowMs();
+    const isDue = nowMs >= this.#rereadMs;
+    if (isDue) this.#rereadMs = nowMs + REREAD_MS;
+    const unread = this.#barriers.filter((barrier) => isDue || !this.#ids.has(barrier));
+    const results = await Promise.allSettled(
+      unread.map((barrier) =>
+        this.#bounded(
+          async () => this.#ids.set(barrier, await barrier.databaseId()),
+          READ_TIMEOUT_MS,
+        ),
+      ),
+    );
+    const cause: unknown = results.find((result) => result.status === 'rejected')?.reason;
+    if (cause === undefined) return;
+    const error = new Error(`a barrier's database id cannot be read: ${messageOf(cause)}`, {
+      cause,
+    });
+    if (this.#ids.size === 0) throw error;
+    if (isDue) this.#context.onHiddenError(error, 'poll for check-backs');
   }
 
   room(): number {
@@ -58,14 +91,17 @@ export class CheckBacks implements Consumer {
   }
 
   async serve({ gid, barrier: name = '', barrier_age: age = 0 }: WorkItem): Promise<Reply> {
-    const barrier = this.#barriers.get(name);
+    const barrier = this.#barriers.find(
+      (one) => one.name === name || addressOfDatabase(this.#ids.get(one) ?? '') === name,
+    );
     if (barrier === undefined) throw invalidOption('a check-back', 'for a known barrier', name);
     if (this.room() <= 0) throw new OngoingError('this worker is full');
     const query = { gid, trans_type: 'msg', branch_id: MSG_BRANCH, op: MSG_OP };
-    const branch = branchFromQuery({ ...query, barrier_age: String(age) });
+    const databaseId = barrier.name === name ? '' : this.#ids.get(barrier);
+    const branch = branchFromQuery({ ...query, barrier_age: String(age), barrier_db: databaseId });
     this.#runningCount += 1;
     try {
-      await this.#ask(barrier, branch);
+      await this.#bounded(async () => await barrier.queryPrepared(branch), TIMEOUT_MS);
       return { outcome: 'committed' };
     } catch (error) {
       if (refusalIn(error) !== undefined) return { outcome: 'not_committed' };
@@ -77,15 +113,12 @@ export class CheckBacks implements Consumer {
     }
   }
 
-  #ask(barrier: CheckBackBarrier, branch: Branch): Promise<void> {
+  #bounded<T>(work: () => Promise<T>, timeoutMs: number): Promise<T> {
     const { clock } = this.#context;
     return new Promise((resolve, reject) => {
-      const silence = `the barrier ${nameOfBarrier(barrier)} has not answered within ${TIMEOUT_MS / 1_000} s`;
-      const cancel = clock.after(TIMEOUT_MS, () => reject(new Error(silence)), 'timeout');
-      void clock
-        .working(async () => await barrier.queryPrepared(branch))
-        .then(resolve, reject)
-        .finally(cancel);
+      const silence = `the barrier has not answered within ${timeoutMs / 1_000} s`;
+      const cancel = clock.after(timeoutMs, () => reject(new Error(silence)), 'timeout');
+      void clock.working(work).then(resolve, reject).finally(cancel);
     });
   }
 }

@@ -38,6 +38,8 @@ export interface Consumer {
   readonly kind: 'workflows' | 'check-backs';
   /** Of the workflows, or of the barriers. */
   readonly names: readonly string[];
+  /** May change `names`. If it rejects, so does the poll. */
+  beforePoll?(): Promise<void>;
   /** How many more items it can take now. */
   room(): number;
   /** Takes its room before it yields. An OngoingError answers `busy`, and undefined nothing. */
@@ -53,7 +55,7 @@ export interface PollerDeps {
 export class Poller {
   readonly #deps: PollerDeps;
   readonly #consumer: Consumer;
-  readonly #identity: Omit<Poll, 'seq' | 'room'>;
+  readonly #identity: Pick<Poll, 'worker' | 'label'>;
   readonly #log: ConnectionLog;
   readonly #halted = new AbortController();
   /** Aborts only the polls, so that answers still go out during a shutdown. */
@@ -71,14 +73,11 @@ export class Poller {
 
   constructor(deps: PollerDeps, consumer: Consumer) {
     const { clock, newRunId } = deps.context;
-    const { kind, names } = consumer;
+    const { kind } = consumer;
     const host = `${hostname().slice(0, LABEL_HOST_CHARS_MAX)}:${process.pid}`;
     this.#deps = deps;
     this.#consumer = consumer;
-    this.#identity =
-      kind === 'workflows'
-        ? { worker: newRunId(), label: host, workflows: names, barriers: [] }
-        : { worker: newRunId(), label: `${host} ${kind}`, workflows: [], barriers: names };
+    this.#identity = { worker: newRunId(), label: kind === 'workflows' ? host : `${host} ${kind}` };
     this.#log = new ConnectionLog(`the queue ${deps.wire.queue} for ${kind}`, clock, deps.log);
     setMaxListeners(0, this.#halted.signal);
     // The loop outlives the handler or the test function that has created the worker.
@@ -143,6 +142,8 @@ export class Poller {
     const sentMs = context.clock.nowMs();
     let work: readonly WorkItem[];
     try {
+      if (this.#consumer.beforePoll) await this.#consumer.beforePoll();
+      if (!this.#isOpen) return [];
       work = await wire.poll(this.#nextPoll(room), this.#polling.signal);
     } catch (error) {
       if (this.#isOpen) this.#log.failed(error);
@@ -158,7 +159,9 @@ export class Poller {
   }
 
   #nextPoll(room: number): Poll {
-    const { worker, label, workflows, barriers } = this.#identity;
+    const { worker, label } = this.#identity;
+    const { kind, names } = this.#consumer;
+    const [workflows, barriers] = kind === 'workflows' ? [names, []] : [[], names];
     this.#seq += 1;
     return { worker, label, seq: this.#seq, workflows, barriers, room };
   }

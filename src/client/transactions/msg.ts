@@ -17,11 +17,7 @@ import { type Payload, payloadBytes } from '../core/payload.ts';
 import type { RequestId } from '../core/request-id.ts';
 import { declareSchedule, type ScheduleOptions } from '../schedules/declare.ts';
 import type { ScheduleHandle } from '../schedules/handle.ts';
-import {
-  checkBackAddressOf,
-  checkBackOnCommit,
-  type QueuedCheckBack,
-} from './check-back-target.ts';
+import { checkBackAddressOf, type QueuedCheckBack } from './check-back-target.ts';
 import { Draft } from './draft.ts';
 import {
   checkOnCommit,
@@ -121,11 +117,11 @@ export class Msg {
    * ```
    */
   async prepare(queryPrepared: string | QueuedCheckBack, options: CallOptions = {}): Promise<void> {
-    const request = this.#request(checkBackAddressOf(queryPrepared));
+    const [content, address] = [this.#request(), checkBackAddressOf(queryPrepared)];
     const wasPrepared = this.#isPrepared;
     this.#isPrepared = true;
     try {
-      await this.#send('prepare', request, options);
+      await this.#send('prepare', { ...content, queryPrepared: await address }, options);
       this.#isStored = true;
     } catch (error) {
       if (error instanceof DtmError && error.outcome === 'none') this.#isPrepared = wasPrepared;
@@ -164,7 +160,6 @@ export class Msg {
     return trackedBy(options, async () => {
       checkFields(options, 'the options of sendOnCommit', { ...ON_COMMIT_OPTIONS, id: true });
       const { id } = options;
-      const checkBack = checkBackOnCommit(options);
       const own: MsgOptions = this.#spec.options;
       if (own.gid !== undefined)
         throw new UsageError('sendOnCommit takes the option id, so its message must have no gid');
@@ -184,10 +179,10 @@ export class Msg {
         kind: 'message',
         id,
         run: (connection) => draft.fill((message) => business(connection, message)),
-        content: () => draft.take().#request(checkBack),
-        prepare: ({ gid, positionalGid }, content, more) =>
-          coordinator.prepare(withPositionalGid({ ...content, gid }, positionalGid), more),
-        submission: (gid, content) => ({ ...content, gid }),
+        content: () => draft.take().#request(),
+        prepare: ({ positionalGid, ...message }, content, more) =>
+          coordinator.prepare(withPositionalGid({ ...content, ...message }, positionalGid), more),
+        submission: ({ gid, queryPrepared }, content) => ({ ...content, gid, queryPrepared }),
       });
       return result;
     });
@@ -202,7 +197,7 @@ export class Msg {
     else await sendNew(this.#context, change, [request, this.#id], options);
   }
 
-  #request(queryPrepared?: string): TransactionRequest {
+  #request(): TransactionRequest {
     if (this.#steps.length === 0) throw new UsageError('a message needs at least one step');
     const customData = this.#customData;
     return {
@@ -210,7 +205,6 @@ export class Msg {
       steps: this.#steps,
       payloads: this.#payloads,
       concurrent: this.#concurrent,
-      ...(queryPrepared === undefined ? {} : { queryPrepared }),
       ...(customData === undefined ? {} : { customData }),
     };
   }

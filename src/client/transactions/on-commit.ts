@@ -10,7 +10,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Barrier } from '../barrier/barrier.ts';
-import { attemptGidOf, committedGidOf, IdTakenError, outboxRows } from '../barrier/outbox.ts';
+import { attemptGidOf, IdTakenError, outboxRows } from '../barrier/outbox.ts';
 import {
   type BarrierResult,
   hasEndedEarly,
@@ -24,7 +24,6 @@ import { SqliteBarrier, type SqliteDatabase } from '../barrier/sqlite.ts';
 import { Branch } from '../branches/branch.ts';
 import { type Context, gidOf } from '../context.ts';
 import type { AttemptOptions, CallOptions } from '../coordinator/coordinator.ts';
-import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
 import { type FieldsOf, invalidOption } from '../core/arguments.ts';
 import { currentAttempt, positionalGidFor } from '../core/attempt.ts';
 import {
@@ -42,12 +41,15 @@ import {
 } from '../core/errors.ts';
 import { newGid } from '../core/gid.ts';
 import { PositionalGidError } from '../core/positional-gids.ts';
+import { checkBackOnCommit } from './check-back-target.ts';
+import { awaitCluster, bounded, REQUEST_MS_MAX, watchedPrepare } from './cluster-watch.ts';
+import { bareMessage, checkDurable, resubmit } from './repeats.ts';
 import { checkGid, type TransactionOptions, type TransactionRequest } from './transaction.ts';
 
 export interface OnCommitOptions<Connection> extends CallOptions {
   /** A barrier on a SQL database, an ORM or MongoDB. */
   readonly barrier: Barrier<Connection> | SqliteBarrier<Connection & SqliteDatabase>;
-  /** The queue of the workers that have the barrier, which needs a `name`. Give this or `checkBack`. */
+  /** The queue of the workers that have the barrier. Give this or `checkBack`. */
   readonly queue?: string;
   /** The URL of a route that serves `barrier.queryPrepared`. */
   readonly checkBack?: string;
@@ -67,6 +69,7 @@ export const ON_COMMIT_OPTIONS: FieldsOf<OnCommitOptions<unknown>> = {
 export interface AttemptMessage {
   readonly gid: string;
   readonly positionalGid: string | undefined;
+  readonly queryPrepared: string;
 }
 
 /** What a message and a start do differently. */
@@ -79,7 +82,7 @@ export interface Outgoing<Connection, T, Content> {
   content(ended?: { readonly value: T }): Content | Promise<Content>;
   prepare(message: AttemptMessage, content: Content, options: AttemptOptions): Promise<unknown>;
   /** Default: only the gid. */
-  submission?(gid: string, content: Content): TransactionRequest;
+  submission?(message: AttemptMessage, content: Content): TransactionRequest;
 }
 
 export interface Sent<T> {
@@ -87,10 +90,6 @@ export interface Sent<T> {
   /** The attempt that has committed, if one has. */
   readonly attemptGid: string | undefined;
 }
-
-/** A prepare holds a connection and locks, and a submit delays a caller who needs no answer. */
-const REQUEST_MS_MAX = 5_000;
-const RESUBMIT_MS_MAX = 2_000;
 
 /** Rejects the options that the cluster could act on only after the commit. */
 export function checkOnCommit({ waitResult, onConflict }: TransactionOptions): void {
@@ -150,7 +149,9 @@ class OutboxAttempt<Connection, T, Content> {
   readonly #own: Branch;
   readonly #pending: PendingMessage;
   readonly #positionalGid: string | undefined;
-  #prepared: { readonly content: Content } | undefined;
+  readonly #checkBackOf: (databaseId: string) => string;
+  #outage: (() => Error | undefined) | undefined;
+  #prepared: { readonly message: AttemptMessage; readonly content: Content } | undefined;
   /** Set once only the commit is left. */
   #ended: { readonly value: T } | undefined;
 
@@ -164,7 +165,14 @@ class OutboxAttempt<Connection, T, Content> {
     this.#context = context;
     this.#options = options;
     this.#outgoing = outgoing;
-    this.#rows = outboxRows(outgoing.kind, outgoing.id, token);
+    this.#checkBackOf = checkBackOnCommit(options);
+    this.#rows = {
+      ...outboxRows(outgoing.kind, outgoing.id, token),
+      beforeConnect: async () => {
+        this.#outage = await awaitCluster(context, row.gid, options.signal);
+      },
+      found: {},
+    };
     this.#own = new Branch(row);
     // The prepare runs in the barrier's function, but the position is one of the code around it.
     this.#positionalGid = positionalGidFor(outgoing.id);
@@ -202,6 +210,9 @@ class OutboxAttempt<Connection, T, Content> {
     const business = async (connection: Connection): Promise<T> => {
       if (this.#pending.store === undefined)
         throw new UsageError('the option barrier must be a barrier of this copy of the client');
+      // The id is claimed first, so a repeat needs no cluster.
+      const outage = this.#outage?.();
+      if (outage !== undefined) throw this.#notPrepared(outage);
       const value = await this.#outgoing.run(connection);
       await this.#prepare(await this.#outgoing.content({ value }));
       this.#ended = { value };
@@ -220,6 +231,7 @@ class OutboxAttempt<Connection, T, Content> {
     barrier: SqliteBarrier<Connection & SqliteDatabase>,
   ): Promise<BarrierResult<T>> {
     const callsBefore = this.#options.branch?.barrierCount;
+    this.#rows.found.databaseId = barrier.databaseId();
     if (!barrier.hasId(this.#rows)) await this.#prepare(await this.#outgoing.content());
     // A retry could number the calls in another order.
     if (this.#options.branch?.barrierCount !== callsBefore)
@@ -234,24 +246,28 @@ class OutboxAttempt<Connection, T, Content> {
   async #prepare(content: Content): Promise<void> {
     if (this.#prepared !== undefined) {
       if (isDeepStrictEqual(content, this.#prepared.content)) return;
-      throw this.#notPrepared(new Error('the database has run the code again, with other content'));
+      throw this.#failureOf(new Error('the database has run the code again, with other content'));
     }
     const { gid } = this.#own;
-    const { signal } = this.#options;
-    const message = { gid, positionalGid: this.#positionalGid };
+    const queryPrepared = this.#checkBackOf(this.#rows.found.databaseId ?? '');
+    const message = { gid, positionalGid: this.#positionalGid, queryPrepared };
     const prepare = (options: AttemptOptions) => this.#outgoing.prepare(message, content, options);
     try {
-      await gidOf(gid).send(() => bounded(this.#context, REQUEST_MS_MAX, prepare, signal));
+      await gidOf(gid).send(() => watchedPrepare(this.#context, prepare, this.#options.signal));
     } catch (error) {
-      const failure = this.#notPrepared(error);
-      // Another attempt of the handler may commit, so the error must not justify a fallback.
-      throw this.#options.branch === undefined ? failure : markOutcomeUnknown(failure);
+      throw this.#notPrepared(error);
     }
-    this.#prepared = { content };
+    this.#prepared = { message, content };
+  }
+
+  #notPrepared(cause: unknown): Error {
+    const failure = this.#failureOf(cause);
+    // Another attempt of the handler may commit, so the error must not justify a fallback.
+    return this.#options.branch === undefined ? failure : markOutcomeUnknown(failure);
   }
 
   /** Whatever has become of the request, the local transaction does not commit (OM1). */
-  #notPrepared(cause: unknown): Error {
+  #failureOf(cause: unknown): Error {
     const { id } = this.#outgoing;
     const message = `nothing has committed, and a retry with the id ${id} is safe: ${messageOf(cause)}`;
     if (cause instanceof PositionalGidError) return cause;
@@ -269,9 +285,7 @@ class OutboxAttempt<Connection, T, Content> {
 
   async #afterSkip(why: SkipReason): Promise<Sent<T>> {
     if (this.#prepared !== undefined) await this.#settle();
-    const token = await this.#pending.store?.read(this.#rows.identity);
-    const gid = typeof token === 'string' ? committedGidOf(this.#outgoing.id, token) : undefined;
-    return await this.#repeated(why, gid);
+    return await this.#repeated(why);
   }
 
   async #afterError(error: unknown): Promise<Sent<T>> {
@@ -279,8 +293,12 @@ class OutboxAttempt<Connection, T, Content> {
     const hasCommitted = this.#prepared === undefined ? false : await this.#settle();
     // In a handler, a skipped debit must not count as a success.
     if (isInHandler) throw error;
-    if (error instanceof IdTakenError) return await this.#repeated('repeated', error.attemptGid);
     const { id } = this.#outgoing;
+    const { earlier } = this.#rows.found;
+    if (error instanceof IdTakenError && earlier !== undefined) {
+      await checkDurable(this.#options.barrier, id, earlier);
+      return await this.#repeated('repeated');
+    }
     if (hasCommitted === undefined) {
       const message = `it is not known whether the local transaction has committed. A retry with the id ${id} tells: ${messageOf(error)}`;
       throw new CommitUnknownError(message, error);
@@ -315,7 +333,8 @@ class OutboxAttempt<Connection, T, Content> {
 
   #submit(): Promise<void> {
     const { gid } = this.#own;
-    const request = this.#prepared && this.#outgoing.submission?.(gid, this.#prepared.content);
+    const prepared = this.#prepared;
+    const request = prepared && this.#outgoing.submission?.(prepared.message, prepared.content);
     return this.#send('submit', request ?? bareMessage(gid));
   }
 
@@ -326,43 +345,9 @@ class OutboxAttempt<Connection, T, Content> {
     ).catch((error: unknown) => onHiddenError(error, `${change} of ${request.gid}`));
   }
 
-  /** Spares the attempt that has committed the wait for its check-back. */
-  async #repeated(why: SkipReason, gid: string | undefined): Promise<Sent<T>> {
-    const { coordinator } = this.#context;
-    if (gid !== undefined && coordinator instanceof HttpCoordinator) {
-      await bounded(this.#context, RESUBMIT_MS_MAX, async (options) => {
-        // The submit of a gid that the cluster has forgotten would create an empty message.
-        if ((await coordinator.query(gid, options))?.status === 'prepared')
-          await coordinator.submit(bareMessage(gid), options);
-      }).catch(() => undefined);
-    }
-    return { result: { kind: 'skipped', why }, attemptGid: gid };
-  }
-}
-
-function bareMessage(gid: string): TransactionRequest {
-  return { gid, transactionType: 'msg', options: {} };
-}
-
-/** Gives a request a deadline, and each endpoint half of it, so that one hung node cannot use it up. */
-async function bounded<T>(
-  { clock }: Context,
-  timeoutMs: number,
-  request: (options: AttemptOptions) => Promise<T>,
-  signal?: AbortSignal,
-): Promise<T> {
-  const controller = new AbortController();
-  const stop = (): void => controller.abort(signal?.reason);
-  const late = new Error(`the cluster has not accepted the request within ${timeoutMs} ms`);
-  const cancel = clock.after(timeoutMs, () => controller.abort(late), 'timeout');
-  signal?.addEventListener('abort', stop, { once: true });
-  if (signal?.aborted === true) stop();
-  try {
-    return await request({ signal: controller.signal, attemptTimeoutMs: timeoutMs / 2 });
-  } catch (error) {
-    throw error instanceof CancelledError && error.cause === late ? late : error;
-  } finally {
-    cancel();
-    signal?.removeEventListener('abort', stop);
+  async #repeated(why: SkipReason): Promise<Sent<T>> {
+    const { earlier } = this.#rows.found;
+    if (earlier !== undefined) await resubmit(this.#context, this.#outgoing.id, earlier);
+    return { result: { kind: 'skipped', why }, attemptGid: earlier?.attemptGid };
   }
 }

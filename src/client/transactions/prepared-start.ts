@@ -20,7 +20,6 @@ import {
 } from '../core/errors.ts';
 import { isJsonObject } from '../core/realms.ts';
 import { DEFAULTS_MARK } from '../rules.ts';
-import { checkBackOnCommit } from './check-back-target.ts';
 import { type AttemptMessage, type OnCommitOptions, type Outgoing, onCommit } from './on-commit.ts';
 import { headersOnWire, type TransactionRequest } from './transaction.ts';
 
@@ -40,19 +39,17 @@ export async function startOnCommit<Connection, T>(
   const { coordinator } = context;
   if (!(coordinator instanceof HttpCoordinator))
     throw new UsageError('startOnCommit needs an HTTP client, and this one uses gRPC');
-  const checkBack = checkBackOnCommit(options);
   const { attemptGid } = await onCommit(context, options, {
     ...start,
     kind: 'start',
-    prepare: (message, request, more) =>
-      prepareStart(coordinator, { ...message, checkBack }, request, more),
+    prepare: (message, request, more) => prepareStart(coordinator, message, request, more),
   });
   return new PreparedStart({ ...context, coordinator }, start.id, attemptGid);
 }
 
 async function prepareStart(
   coordinator: HttpCoordinator,
-  { gid, positionalGid, checkBack }: AttemptMessage & { readonly checkBack: string },
+  { gid, positionalGid, queryPrepared }: AttemptMessage,
   request: TransactionRequest,
   options: AttemptOptions,
 ): Promise<void> {
@@ -65,7 +62,7 @@ async function prepareStart(
     await coordinator.prepareStart(
       {
         gid,
-        query_prepared: checkBack,
+        query_prepared: queryPrepared,
         // A stray 200 must not start what has never committed.
         branch_headers: headersOnWire(
           { branchHeaders: Object.fromEntries(headers), requireReceipt: true },

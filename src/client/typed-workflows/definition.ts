@@ -225,9 +225,9 @@ export interface WorkflowSettings {
    */
   readonly timeout?: Duration;
   /**
-   * With `'tryCancel'`, nothing automatic ends the workflow once a pivot of its family may have
-   * succeeded: neither its timeout, nor exhausted attempts, nor its parent's rollback. That is
-   * the default. With `'cancel'`, each of those skips the remaining steps of a workflow that has paid.
+   * With `'tryCancel'`, the default, the timeout and a parent's rollback wait for a stopping point
+   * after a pivot, and exhausted steps are retried. With `'cancel'`, each of those skips the
+   * remaining steps of a workflow that has paid.
    */
   readonly onTimeout?: 'cancel' | 'tryCancel';
   /**
@@ -285,7 +285,7 @@ export function workflowsByName(workflows: readonly Workflow[]): ReadonlyMap<str
   return byName;
 }
 
-/** Whether nothing automatic ends the workflow after a pivot. */
+/** Whether the workflow's timeout waits for a stopping point after a pivot. */
 export function isAllOrNothing({ onTimeout }: WorkflowSettings): boolean {
   return onTimeout !== 'cancel';
 }

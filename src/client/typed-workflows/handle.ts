@@ -124,10 +124,9 @@ export class WorkflowHandle<
   }
 
   /**
-   * Ends the workflow, even after a pivot, as `assent txn abort` does. Resolves when the rollback
-   * is decided, and says whether a pivot is in its way. A running step may finish first, for up to
-   * 15 s, and the `signal` of a step in code fires. Throws a `RefusedError` if the workflow has
-   * succeeded.
+   * Ends the workflow. After a pivot the cancellation is `pending`, and takes effect before the
+   * workflow pays again, unless that returns first. A running step may finish, for up to 15 s, and
+   * the `signal` of a step in code fires. Throws a `RefusedError` if the workflow has succeeded.
    */
   async cancel(reason = '', options: CallOptions = {}): Promise<CancelResult> {
     return (await this.#cancel(reason, false, options)) as CancelResult;

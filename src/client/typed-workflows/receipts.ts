@@ -20,3 +20,12 @@ export function needsReceipt(
   flagOf(requireReceipt, 'requireReceipt');
   return requireReceipt ?? (readOnly !== true && requiresReceipt(rules, url));
 }
+
+/** Whether a read-only call needs a receipt, unless its result's schema tells it from a gateway's 200. */
+export function needsProof(
+  { rules = {} }: Ruled,
+  url: string,
+  { requireReceipt, readOnly }: { requireReceipt?: boolean | undefined; readOnly?: boolean },
+): boolean {
+  return readOnly === true && requireReceipt === undefined && requiresReceipt(rules, url);
+}

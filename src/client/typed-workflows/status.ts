@@ -37,8 +37,9 @@ export interface WorkflowStatus {
 
 export interface Cancellation {
   /**
-   * `pending`: a pivot may have been sent, and its outcome decides. `too_late`: a pivot has
-   * succeeded, so it and the steps before it stay. After `tryCancel`, the workflow then runs on.
+   * `pending`: the cancellation waits for a pivot's outcome, or after `cancel` for a stopping point.
+   * `too_late`: a pivot has succeeded, so it and the steps before it stay. After `tryCancel`, the
+   * workflow then runs on.
    */
   readonly state: 'accepted' | 'pending' | 'too_late';
 }

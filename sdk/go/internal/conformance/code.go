@@ -57,6 +57,9 @@ func runCode(ctx context.Context, address string, report object) (any, error) {
 // runAttempt is runCode for a step, a compensation or a cleanup.
 func runAttempt(ctx context.Context, address string, argument any, hasKey bool) (any, error) {
 	report := object{"argument": argument, "attempt": durable.Attempt(ctx)}
+	if branch, _ := assent.BranchFrom(ctx); !branch.EffectsRemain() {
+		report["isAllUndone"] = true
+	}
 	if hasKey {
 		report["idempotencyKey"] = durable.IdempotencyKey(ctx)
 	}

@@ -175,7 +175,7 @@ func (in *interpreter) await(s statement, get func() (any, error)) error {
 	switch result, err := get(); {
 	case err == nil:
 		in.variables[s.Name] = result
-	case errors.Is(err, durable.ErrTimeout):
+	case errors.Is(err, durable.ErrTimeout) && !s.FailsOnTimeout:
 		in.variables[s.Name] = "timed out"
 	case s.Catch && errors.Is(err, assent.ErrFailure):
 		in.flow.Handled(err)

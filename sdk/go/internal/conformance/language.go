@@ -26,8 +26,8 @@ type definition struct {
 
 // A statement has the fields of all kinds.
 type statement struct {
-	Do, Name     string
-	Catch, Async bool
+	Do, Name                     string
+	Catch, FailsOnTimeout, Async bool
 
 	target
 	Retry struct {

@@ -19,8 +19,14 @@ type Branch struct {
 	isPivot     bool
 	isRetried   bool
 	isReused    bool
+	isAllUndone bool
+	databaseID  string
 	age         time.Duration
 }
+
+// EffectsRemain tells a workflow's cleanup whether steps remain or may remain, as after a payout. It is
+// false only if the cluster has stated that nothing remains.
+func (b Branch) EffectsRemain() bool { return !b.isAllUndone }
 
 // Incoming returns the branch of one request.
 func Incoming(branch Branch) *Branch {

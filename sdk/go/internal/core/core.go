@@ -80,6 +80,8 @@ type Call struct {
 	RequireReceipt bool
 	// ReadOnly says that a repeat is harmless, so the call is never parked.
 	ReadOnly bool
+	// NeedsProof makes a read need a receipt, unless the type of its result tells it from a gateway's 200.
+	NeedsProof bool
 	// BarrierHints are the cluster's parameters for the service's barrier.
 	BarrierHints map[string]string
 }

@@ -44,6 +44,8 @@ func DeniesSuccess(word string) bool {
 func WithHints(branch Branch, parameter func(name string) string) Branch {
 	branch.recordedIDs, branch.isPivot = parameter("barrier_ids"), parameter("barrier_pivot") == "1"
 	branch.isRetried, branch.isReused = parameter("barrier_retried") == "1", parameter("barrier_reused") == "1"
+	branch.isAllUndone = parameter("cleanup_outcome") == "none"
+	branch.databaseID = parameter("barrier_db")
 	if seconds, err := strconv.ParseUint(parameter("barrier_age"), 10, 31); err == nil {
 		branch.age = time.Duration(seconds) * time.Second
 	}
@@ -52,6 +54,9 @@ func WithHints(branch Branch, parameter func(name string) string) Branch {
 
 // Age is the time since the first attempt that may have taken effect, or 0 if the cluster has not told it.
 func Age(branch *Branch) time.Duration { return branch.age }
+
+// DatabaseID names the database that a check-back is for. It is empty if the sender has not stated that.
+func DatabaseID(branch *Branch) string { return branch.databaseID }
 
 // WasRecorded reports whether the action, or an earlier attempt of this call, has recorded the barrier call.
 func WasRecorded(branch *Branch, barrierID string) bool {

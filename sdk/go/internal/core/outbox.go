@@ -9,9 +9,13 @@ type Attempts interface {
 	// CheckOnCommit validates what is known before the local transaction.
 	CheckOnCommit(id, checkBack string) error
 	// PrepareAttempt takes an assent.Msg or a [Start]. Its errors say that nothing has committed.
-	PrepareAttempt(ctx context.Context, id, gid, checkBack string, origin Origin, content any) (end EndAttempt, err error)
+	PrepareAttempt(ctx context.Context, id, gid, checkBack, databaseID string, origin Origin, content any) (end EndAttempt, err error)
 	// Resubmit spares an attempt that has committed the wait for its check-back, if the cluster is available.
-	Resubmit(ctx context.Context, gid string)
+	// It fails if a restore may have lost the attempt. The age of its row is in seconds, and negative if unknown.
+	Resubmit(ctx context.Context, id, gid string, age int64) error
+	// AwaitCluster waits if the cluster may be down, so that no attempt holds a connection meanwhile. Its result reports
+	// an outage that this wait or a later prepare has found, with an error which says that nothing has committed.
+	AwaitCluster(ctx context.Context, id, gid string) (outage func() error)
 	// AwaitStart returns a function that waits until the attempt has started gid. Until then, gid may belong to
 	// another transaction. The attempt is empty if none has committed.
 	AwaitStart(gid, attempt string) func(context.Context) error

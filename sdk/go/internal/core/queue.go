@@ -31,9 +31,21 @@ func CheckQueueName(name string) error {
 // QueueAddress replaces a workflow's callback URL.
 func QueueAddress(queue string) string { return queueScheme + queue }
 
-// CheckBackAddress replaces a message's check-back URL.
-func CheckBackAddress(queue, barrier string) string {
-	return QueueAddress(queue) + "?barrier=" + barrier
+// AddressOfDatabase is what a worker polls for, to get the check-backs of this database.
+func AddressOfDatabase(id string) string { return "db:" + id }
+
+// CheckBackAddress adds the id of the database that has run the local transaction to a queue or a URL.
+func CheckBackAddress(target, databaseID string) string {
+	url, _, _ := strings.Cut(target, "#")
+	switch {
+	case IsQueue(target):
+		return target + "?barrier=" + AddressOfDatabase(databaseID)
+	case !strings.HasPrefix(url, "http:") && !strings.HasPrefix(url, "https:"):
+		return target // The address of a gRPC method has no query.
+	case strings.Contains(url, "?"):
+		return url + "&barrier_db=" + databaseID
+	}
+	return url + "?barrier_db=" + databaseID
 }
 
 // IsQueue tells such an address from a URL.

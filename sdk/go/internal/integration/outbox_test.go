@@ -268,8 +268,6 @@ func TestAStartOnCommitFindsTheGIDByPosition(t *testing.T) {
 func TestCheckBackThroughAQueue(t *testing.T) {
 	node, b := assenttest.Start(t), pgxBank(t)
 	s, named := newTill(t, node, b), b.with(barrier.WithName("till"))
-	s.Outbox = b.QueueOutbox(node.NewClient(assent.Options{}), "shop")
-	is(t, errorOf(s.send(t, t.Context(), 1, nil)), assent.ErrUsage)
 
 	// The sender's submits and aborts are lost, as if it had died.
 	dying := node.NewClient(assent.Options{HTTPClient: &http.Client{Transport: onlyPrepares{}}})

@@ -110,24 +110,6 @@ func ofProvider(response Response, rule Rule) core.Verdict {
 	return rule.field.verdict(body)
 }
 
-// OfBranch judges the response to a try or a check-back, by dtm's rules: only 200 is a success, and
-// a word anywhere in the body takes precedence.
-func OfBranch(response Response) core.Verdict {
-	status, words := response.Status, Trim(response.Text)
-	if status >= 300 && status != http.StatusConflict && status != http.StatusTooEarly {
-		words = wordInError(status, words)
-	}
-	switch {
-	case status == http.StatusTooEarly || strings.Contains(words, ongoing):
-		return core.Ongoing
-	case status == http.StatusConflict || strings.Contains(words, failure):
-		return core.Failure
-	case status == http.StatusOK && !response.Unreadable:
-		return core.Success
-	}
-	return core.Unknown
-}
-
 // Doubt says why a status that looks like a result is none.
 func Doubt(response Response, rule Rule) string {
 	switch {

@@ -43,15 +43,17 @@ func TestPivots(t *testing.T) {
 				t.Fatalf("got %q, %v", state, err)
 			}
 			isCancelled.Store(true)
-			failed := failureOf(t, h)
-			var want []assent.Effect
 			if end == nil {
-				want = []assent.Effect{{GID: h.GID(), Step: "debit", State: "done"}, {GID: h.GID(), Step: "payout", State: "done"}}
+				// The function returns before it reaches a stopping point.
+				if _, err := resultOf(t, h); err != nil {
+					t.Fatal(err)
+				}
 				p.expectLedger("debit")
-			} else {
-				p.expectLedger("debit", "undo debit")
+				return
 			}
-			if !slices.Equal(failed.Effects, want) || errors.Is(failed, assent.ErrOutcomeUnknown) != (end == nil) {
+			failed := failureOf(t, h)
+			p.expectLedger("debit", "undo debit")
+			if len(failed.Effects) != 0 || errors.Is(failed, assent.ErrOutcomeUnknown) {
 				t.Fatalf("got %+v", *failed)
 			}
 		})

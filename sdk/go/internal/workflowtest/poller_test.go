@@ -152,6 +152,8 @@ type heldBarrier chan error
 
 func (heldBarrier) Name() string { return "db" }
 
+func (heldBarrier) DatabaseID(context.Context) (string, error) { return "id", nil }
+
 func (b heldBarrier) CheckBack(ctx context.Context) error {
 	select {
 	case err := <-b:
@@ -166,6 +168,8 @@ type namedBarrier string
 
 func (b namedBarrier) Name() string { return string(b) }
 
+func (b namedBarrier) DatabaseID(context.Context) (string, error) { return "id-" + string(b), nil }
+
 func (b namedBarrier) CheckBack(ctx context.Context) error {
 	if branch, _ := core.BranchFrom(ctx); branch.GID != string(b) {
 		return assent.Fail("no")
@@ -177,7 +181,7 @@ func TestCheckBacksGoToTheBarrierThatTheyName(t *testing.T) {
 	q := newScriptedQueue(t)
 	q.start(durable.WorkerOptions{Barriers: []durable.Barrier{namedBarrier("orders"), namedBarrier("users")}})
 	receive(t, q.polls).reply <- "{}"
-	receive(t, q.polls).reply <- `{"work":[{"gid":"orders","barrier":"orders"},{"gid":"users","barrier":"users"}]}`
+	receive(t, q.polls).reply <- `{"work":[{"gid":"orders","barrier":"orders"},{"gid":"users","barrier":"db:id-users"}]}`
 	q.expectAnswers(map[string]string{"orders": "committed", "users": "committed"})
 }
 

@@ -100,6 +100,7 @@ class Core(Generic[S]):
         self.database = database
         self.table = self._given_table = table
         self._is_in_session = is_in_session
+        self.has_database_id = False
 
     def in_session(self, session: object, purpose: Purpose) -> "Core[S]":
         if session is None:
@@ -110,6 +111,17 @@ class Core(Generic[S]):
         async with self.database.begin() as local:
             for statement in schema(self.table, is_mysql=local.is_mysql):
                 await local.execute(statement, {})
+        await self.database_id()
+
+    async def database_id(self) -> str:
+        """Return the random id of the table, to which check-backs are addressed."""
+
+        async def read(rows: Rows) -> str:
+            return await rows.database_id() or await rows.create_database_id()
+
+        found = await self._alone(Branch.of_message("-"), read)
+        self.has_database_id = True
+        return found
 
     def check_outside_transaction(self) -> None:
         if Watch.is_nested() or self.database.is_in_transaction():
@@ -153,13 +165,18 @@ class Core(Generic[S]):
             await self.run(branch, attempt, Results.NEVER, in_barrier, try_has_barrier=True)
         return attempt.has_committed
 
-    async def check_back(self, gid: str) -> bool:
+    async def check_back(self, gid: str, database_id: str = "") -> bool:
         """Return whether a message's local transaction has committed. If not, it never will.
 
         It raises `OngoingError` while that transaction is open.
         """
 
         async def rule_out(rows: Rows) -> str | None:
+            if database_id and (own := await rows.database_id()) != database_id:
+                raise BarrierError(
+                    f"the local transaction of {gid} has run in the database {database_id},"
+                    f" and this barrier is on the database {own}"
+                )
             async with rows.waiting_briefly():
                 return await rows.insert(MESSAGE, ID, ROLLBACK)
 
@@ -215,7 +232,7 @@ class Core(Generic[S]):
 class BaseBarrier(Generic[S]):
     def __init__(self, database: Database[S], table: str, name: str | None) -> None:
         self.name = "" if name is None else _checks.barrier_name(name)
-        """Check-backs through a queue find the barrier by it. Each database needs its own."""
+        """A worker also answers the check-backs that an earlier release has addressed to it."""
         self._core = Core(database, check_name(table))
 
 

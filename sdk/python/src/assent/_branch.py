@@ -23,6 +23,10 @@ class Branch:
     """The cluster would retry a refusal of this action."""
     is_reused: bool = False
     """The action on record may be that of an earlier workflow with this gid."""
+    effects_remain: bool = True
+    """False in a cleanup whose workflow's rollback has left nothing."""
+    database_id: str = ""
+    """Of a check-back: the database that has run the local transaction, if that is stated."""
 
     @classmethod
     def of_message(cls, gid: str) -> Branch:
@@ -37,6 +41,8 @@ class Branch:
             is_pivot=hint("barrier_pivot") == "1",
             is_retried=hint("barrier_retried") == "1",
             is_reused=hint("barrier_reused") == "1",
+            effects_remain=hint("cleanup_outcome") != "none",
+            database_id=hint("barrier_db"),
         )
 
     @property

@@ -49,17 +49,14 @@ def barrier_name(name: str) -> str:
     return name
 
 
-def check_back(url: str | None, queue: str | None, barrier: str) -> str:
+def check_back(url: str | None, queue: str | None) -> str:
     """Return where the cluster asks whether a local transaction has committed."""
     if url is not None:
         return text(url, "check_back")
     require(
         queue is not None, "it needs the queue of a worker with this barrier, or a check_back URL"
     )
-    require(
-        barrier, 'a check-back through a queue needs a barrier with a name, as in name="shop-db"'
-    )
-    return f"{workers(queue, None)}?barrier={barrier}"
+    return workers(queue, None)
 
 
 def seconds(duration: Duration, name: str) -> float:

@@ -74,7 +74,7 @@ class OnCommit:
             OutcomeUnknownError: The transaction may have committed. A retry tells.
         """
         local = _blocking(barrier, session, work)
-        check_back = _checks.check_back(check_back, queue, barrier.name)
+        check_back = _checks.check_back(check_back, queue)
         return run_sync(_message.on_commit(self._cluster, message_id, local, check_back, options))
 
     def start_saga_on_commit(
@@ -94,7 +94,7 @@ class OnCommit:
             GidTakenError: Another transaction has the gid, so nothing has committed.
         """
         local = _blocking(barrier, session, work)
-        check_back = _checks.check_back(check_back, queue, barrier.name)
+        check_back = _checks.check_back(check_back, queue)
         return SagaHandle(run_sync(_saga.on_commit(self._cluster, gid, local, check_back, options)))
 
     def start_workflow_on_commit(
@@ -112,7 +112,7 @@ class OnCommit:
     ) -> WorkflowHandle[Result, Progress]:
         """Is `start_saga_on_commit` for a workflow, whose input `work` returns."""
         local = _blocking(barrier, session, work)
-        check_back = _checks.check_back(check_back, queue, barrier.name)
+        check_back = _checks.check_back(check_back, queue)
         workers = _checks.workers(queue, callback)
         start = _handle.on_commit(self._cluster, workflow, gid, local, workers, check_back, options)
         return WorkflowHandle(run_sync(start))
@@ -134,7 +134,7 @@ class AsyncOnCommit:
     ) -> bool:
         """See `Client.send_on_commit`."""
         local = _async(barrier, session, work)
-        check_back = _checks.check_back(check_back, queue, barrier.name)
+        check_back = _checks.check_back(check_back, queue)
         return await _message.on_commit(self._cluster, message_id, local, check_back, options)
 
     async def start_saga_on_commit(
@@ -150,7 +150,7 @@ class AsyncOnCommit:
     ) -> AsyncSagaHandle:
         """See `Client.start_saga_on_commit`."""
         local = _async(barrier, session, work)
-        check_back = _checks.check_back(check_back, queue, barrier.name)
+        check_back = _checks.check_back(check_back, queue)
         return await _saga.on_commit(self._cluster, gid, local, check_back, options)
 
     async def start_workflow_on_commit(
@@ -168,7 +168,7 @@ class AsyncOnCommit:
     ) -> AsyncWorkflowHandle[Result, Progress]:
         """See `Client.start_workflow_on_commit`."""
         local = _async(barrier, session, work)
-        check_back = _checks.check_back(check_back, queue, barrier.name)
+        check_back = _checks.check_back(check_back, queue)
         workers = _checks.workers(queue, callback)
         return await _handle.on_commit(
             self._cluster, workflow, gid, local, workers, check_back, options

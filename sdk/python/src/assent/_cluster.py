@@ -19,6 +19,7 @@ from . import _json
 from ._errors import AssentError, GidTakenError, OutcomeUnknownError, Reason, RejectedError
 from ._io import Deadline, Exchange, Io, LostError, Reply, pause
 from ._json import Object
+from ._outage import Prepares
 from ._receipts import ReceiptRule
 
 if TYPE_CHECKING:
@@ -44,6 +45,7 @@ _NOT_DONE = frozenset(
         "RECOVERING",
         "QUARANTINED",
         "READ_TIMEOUT",
+        "START_PENDING",
         "PROVIDER_DOWN",
     }
 )
@@ -172,6 +174,7 @@ class Cluster:
     ) -> None:
         self.io = io
         self.receipts = receipts
+        self.prepares = Prepares()
         self._endpoints = endpoints
         self._token = token
         self._attempt_timeout = attempt_timeout

@@ -236,7 +236,7 @@ class AsyncWorkflowHandle(Generic[Result, Progress]):
             state_in(await self._cluster.post("signalWorkflow", body))
 
     async def cancel(self, reason: str = "") -> Cancellation:
-        """Start a rollback, which skips the steps after a pivot. Prefer `try_cancel`.
+        """End the workflow. After a pivot, that waits until the workflow would pay again.
 
         `result` waits for the end. A workflow that has succeeded raises `RejectedError`.
         """

@@ -66,6 +66,8 @@ class Call:
     """They are not signed."""
     attempt: int = 0
     """Of a workflow's step in code, counted from 1. A handler is not told, and gets 0."""
+    effects_remain: bool = True
+    """False only in a workflow's cleanup, after a rollback that has left nothing."""
     _attempt: Attempt = field(default_factory=Attempt, repr=False, compare=False)
 
     def __getstate__(self) -> dict[str, object]:
@@ -256,6 +258,7 @@ class Handler:
             trans_type=branch.trans_type,
             branch_id=branch.branch_id,
             op=branch.op,
+            effects_remain=branch.effects_remain,
             callers=incoming.callers,
             headers=incoming.headers,
             _attempt=attempt,
@@ -336,7 +339,7 @@ async def check_back(barrier: BaseBarrier[Any], incoming: Incoming) -> Response:
         if incoming.branch.op != MESSAGE:
             raise UsageError("this URL serves only check-backs")
         barrier._core.check_outside_transaction()
-        if await barrier._core.check_back(incoming.branch.gid):
+        if await barrier._core.check_back(incoming.branch.gid, incoming.branch.database_id):
             return Response.success(None).with_receipt(False)
     except Exception as error:
         return failed(error, incoming.branch)

@@ -6,6 +6,7 @@ attempt, and after the commit no failure of the cluster is an error: the check-b
 """
 
 import logging
+import re
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar, cast
@@ -39,6 +40,7 @@ _REQUEST_SECONDS_MAX = 5.0
 """A prepare holds a connection and its locks."""
 _RESUBMIT_SECONDS_MAX = 1.0
 _REASON_MAX = 250
+_DOWN = ClusterError("the cluster is down", Reason.UNAVAILABLE, False)
 
 
 @dataclass(frozen=True)
@@ -85,6 +87,8 @@ class Sending(Generic[S, T]):
         self._local = local
         self._request_of = request_of
         self._rows: Rows | None = None
+        self._outage: ClusterError | None = None
+        self._failure_count = 0
         self._prepared: Object | None = None
         self._stands = True
         self.attempt_gid = self._claim.gid
@@ -102,14 +106,17 @@ class Sending(Generic[S, T]):
         core = self._local.core.in_session(self._local.session, Purpose.MESSAGE)
         core.check_outside_transaction()
         reload = core.database.note_loaded()
+        await self._await_cluster()
+        # An id that an attempt creates is lost with its rollback.
+        if self._local.session is None and not core.has_database_id:
+            await core.database_id()
         try:
             await self._transact(core)
         except IdTakenError as taken:
             self.is_repeat, self.is_open, self.has_committed = True, False, True
             await reload()
-            if taken.attempt_gid is not None:
-                self.attempt_gid = taken.attempt_gid
-                await submit_if_prepared(self._cluster, taken.attempt_gid)
+            self.attempt_gid = taken.attempt_gid
+            await _resubmit(self._cluster, self._claim.key, taken)
         except Exception as error:
             key = self._claim.key
             if self._prepared is None or self.has_committed is False:
@@ -120,6 +127,24 @@ class Sending(Generic[S, T]):
                     f" tells. This call got {error!r}"
                 ) from error
             _log.warning("the transaction of %s has committed despite an error", key, exc_info=True)
+
+    async def _await_cluster(self) -> None:
+        """If the cluster may be down, wait for it without a connection."""
+        cluster = self._cluster
+        if cluster.prepares.suggest_outage:
+            try:
+                route = cluster.query_route(self._claim.gid)
+                await cluster.briefly(route, None, _REQUEST_SECONDS_MAX)
+            except ClusterError as error:
+                self._outage = error if error.reason is Reason.UNAVAILABLE else None
+        self._failure_count = cluster.prepares.failure_count
+
+    def _check_cluster(self) -> None:
+        """A prepare may have found an outage while this attempt was queued for its connection."""
+        prepares = self._cluster.prepares
+        has_failed_since = prepares.has_failed and prepares.failure_count != self._failure_count
+        if self._outage is not None or has_failed_since:
+            raise self._not_prepared(self._outage or _DOWN)
 
     def _scope_to_join(self) -> Scope[S] | None:
         scope, session = current_scope.get(), self._local.session
@@ -144,6 +169,8 @@ class Sending(Generic[S, T]):
         async with core.begin(branch, self._claim.insert) as (scope, rows, _):
             self._check_barrier(scope)
             scope.members.append(self)
+            # The id is claimed first, so a repeat needs no cluster.
+            self._check_cluster()
             with scope.local.watch.running():
                 content = await self._local.work(scope.local.session)
                 await scope.local.flush()
@@ -163,11 +190,15 @@ class Sending(Generic[S, T]):
                 f"another transaction has committed with the id {self._claim.key}, so this one"
                 " cannot. In a handler, use call.derive_gid(name)"
             )
+        # The transaction has its connection already, so only one at a time waits for the cluster.
+        if self._cluster.prepares.are_retrying:
+            raise self._not_prepared(_DOWN)
         await self._finish(rows, self._request_of(await self._local.work(scope.local.session)))
 
     async def _finish(self, rows: Rows, request: Object) -> None:
         await self._claim.complete(rows)
-        await self._prepare(request)
+        address = await _addressed(request["query_prepared"], rows)
+        await self._prepare({**request, "query_prepared": address})
 
     def _check_barrier(self, scope: Scope[S]) -> None:
         core = self._local.core
@@ -180,10 +211,15 @@ class Sending(Generic[S, T]):
     async def _prepare(self, request: Object) -> None:
         request = {**request, "gid": self._claim.gid}
         route = "prepareStart" if self._is_start else "prepare"
+        prepares = self._cluster.prepares
         try:
-            await _change(self._cluster, route, request, _REQUEST_SECONDS_MAX)
+            with prepares.watching():
+                await _change(self._cluster, route, request, _REQUEST_SECONDS_MAX)
         except ClusterError as error:
+            prepares.has_failed = error.reason is Reason.UNAVAILABLE
+            prepares.failure_count += prepares.has_failed
             raise self._not_prepared(error) from None
+        prepares.has_failed = False
         self._prepared = request
 
     def _not_prepared(self, error: ClusterError) -> AssentError:
@@ -228,15 +264,49 @@ class Sending(Generic[S, T]):
             _log.warning("the %s of %s has failed, so its check-back decides: %s", route, gid, why)
 
 
-async def submit_if_prepared(cluster: Cluster, gid: str) -> None:
-    """Spare an attempt that has committed the wait for its check-back."""
+async def _addressed(check_back: str, rows: Rows) -> str:
+    """Add the id of this transaction's database, so that no other database answers."""
+    found = await rows.database_id()
+    database_id = found or await rows.create_database_id()
+    if re.fullmatch(r"queue:[^/]+", check_back):
+        return f"{check_back}?barrier={address_of_database(database_id)}"
+    # A rollback would undo a new id, and gRPC has no query.
+    if found is None or not check_back.startswith(("http:", "https:")):
+        return check_back
+    url = check_back.partition("#")[0]
+    return f"{url}{'&' if '?' in url else '?'}barrier_db={database_id}"
+
+
+def address_of_database(database_id: str) -> str:
+    """What a worker polls for, to get the check-backs of this database."""
+    return f"db:{database_id}"
+
+
+async def _resubmit(cluster: Cluster, key: str, taken: IdTakenError) -> None:
+    """Raise if a restore may have lost the attempt."""
+    gid, age = taken.attempt_gid, taken.age
+    # A prepared message is submitted only by its own sender.
+    found = await submit_if_prepared(cluster, gid, submits=gid != key)
+    gaps = found.get("restore_gaps", ())
+    if any(age is None or gap["min_age"] <= age <= gap["max_age"] for gap in gaps):
+        raise OutcomeUnknownError(
+            f"the local transaction with the id {key} has committed, but the cluster was restored"
+            f" from a backup that lacks {gid}, so its content may never have run."
+            " Reconcile it by hand"
+        )
+
+
+async def submit_if_prepared(cluster: Cluster, gid: str, *, submits: bool = True) -> Object:
+    """Spare a committed attempt the wait for its check-back, and return the query's response."""
+    found: Object = {}
     try:
         # The submit of a gid that the cluster has forgotten would create an empty message.
         found = await cluster.briefly(cluster.query_route(gid), None, _RESUBMIT_SECONDS_MAX)
-        if (found.get("transaction") or {}).get("status") == State.PREPARED.value:
+        if submits and (found.get("transaction") or {}).get("status") == State.PREPARED.value:
             await _change(cluster, "submit", bare_message(gid), _RESUBMIT_SECONDS_MAX)
     except ClusterError as error:
         _log.debug("the check-back of %s decides, if it is due: %s", gid, error.message)
+    return found
 
 
 async def _change(cluster: Cluster, route: str, body: Object, seconds: float) -> None:

@@ -46,7 +46,7 @@ class _Keyed(_Common, total=False):
 
 class WorkflowOptions(_Keyed, total=False):
     on_timeout: Literal["try_cancel", "cancel"]
-    """With `try_cancel`, the default, nothing automatic ends it after a pivot."""
+    """With `try_cancel`, the default, a timeout after a pivot waits for a stopping point."""
 
 
 class TccOptions(_Common, total=False):

@@ -8,18 +8,15 @@ The identity row is incomplete until the application's code has returned. So no 
 in that code for a message that was sent.
 """
 
-import secrets
-import string
+from dataclasses import replace
 from enum import Enum
 
 from ._barrier import ID, ROLLBACK
 from ._branch import MESSAGE, Branch
 from ._errors import BarrierError, UsageError
-from ._table import INCOMPLETE, SENT, STARTED, Rows
+from ._table import INCOMPLETE, SENT, STARTED, Rows, new_token
 
 _ID_BYTES_MAX = 96
-_TOKEN_CHARS = 22
-_ALPHABET = string.ascii_letters + string.digits
 
 
 class Identity(Enum):
@@ -32,9 +29,11 @@ class Identity(Enum):
 class IdTakenError(Exception):
     """Rolls back a transaction whose id another transaction has committed."""
 
-    def __init__(self, attempt_gid: str | None) -> None:
+    def __init__(self, attempt_gid: str, age: float | None) -> None:
         self.attempt_gid = attempt_gid
-        """None if a prepared message has committed with the id as its gid."""
+        """The id itself, if a prepared message has committed with the id as its gid."""
+        self.age = age
+        """Of its row, in seconds."""
 
 
 def attempt_gid_of(key: str, token: str) -> str:
@@ -47,24 +46,39 @@ class Claim:
     def __init__(self, identity: Identity, key: str) -> None:
         self.key = key
         self._identity = identity
-        self._token = "".join(secrets.choice(_ALPHABET) for _ in range(_TOKEN_CHARS))
+        self._token = new_token()
         self._open_reason = f"{INCOMPLETE}:{self._token}"
+        self._branch = Branch.of_message(key)
         self.gid = attempt_gid_of(key, self._token)
 
     async def insert(self, rows: Rows) -> None:
         """Wait for a concurrent attempt, and raise `IdTakenError` if that has committed."""
-        of_id = _of(rows, self.key)
-        token = await of_id.insert(MESSAGE, self._identity.value, self._open_reason)
-        if token is not None:
-            raise IdTakenError(attempt_gid_of(self.key, token))
+        await self._insert_identity(rows)
         # With this row, an id and the gid of a prepared message exclude each other.
+        fence = _of(rows, self.key)
         is_message = self._identity is Identity.MESSAGE
-        if is_message and await of_id.insert(MESSAGE, ID, ROLLBACK) == MESSAGE:
-            raise IdTakenError(None)
+        if is_message and await fence.insert(MESSAGE, ID, ROLLBACK) == MESSAGE:
+            raise IdTakenError(self.key, (await fence.stored(MESSAGE, ID)).age)
+
+    async def _insert_identity(self, rows: Rows) -> None:
+        """On MySQL, the databases of a server can share a table, but not their ids.
+
+        If another database owns the row, this one has its own. A row without an owner is shared.
+        """
+        shared, owner = Branch.of_message(self.key), await rows.owner()
+        shared = replace(shared, trans_type=f"{MESSAGE}:{owner}") if owner else shared
+        for branch in (shared, replace(shared, branch_id=f"{shared.branch_id}:{owner}")):
+            self._branch, of_id = branch, rows.of(branch)
+            token = await of_id.insert(MESSAGE, self._identity.value, self._open_reason)
+            if token is None:
+                return
+            trans_type, age = await of_id.stored(MESSAGE, self._identity.value)
+            if not owner or branch is not shared or trans_type in (MESSAGE, branch.trans_type):
+                raise IdTakenError(attempt_gid_of(self.key, token), age)
 
     async def complete(self, rows: Rows) -> None:
         """Follow the work, and precede the prepare. Raise if a rollback has undone the claim."""
-        of_id = _of(rows, self.key)
+        of_id = rows.of(self._branch)
         await of_id.complete(self._identity.value, self._open_reason, None, reason=self._token)
         # This is the row that the check-back reads.
         if await _of(rows, self.gid).insert(MESSAGE, ID, MESSAGE) is not None:
@@ -72,7 +86,7 @@ class Claim:
 
     async def stands(self, rows: Rows, *, is_prepared: bool) -> bool:
         """Return False if a savepoint has undone the claim. Raise if the call has failed."""
-        reason = await _of(rows, self.key).read("reason", MESSAGE, self._identity.value)
+        reason = await rows.of(self._branch).read("reason", MESSAGE, self._identity.value)
         if reason not in (self._open_reason, self._token):
             return False
         if reason == self._open_reason or not is_prepared:

@@ -1,9 +1,11 @@
 """The barrier's table, which all SDKs share (docs/internals/protocol.md §10.1)."""
 
 import re
+import secrets
+import string
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from contextlib import asynccontextmanager, contextmanager
-from typing import Any, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from ._branch import Branch
 from ._checks import require
@@ -19,6 +21,9 @@ INCOMPLETE = "incomplete"
 _KEY = "gid, branch_id, op, barrier_id"
 _WHERE = "WHERE gid = :gid AND branch_id = :branch_id AND op = :op AND barrier_id = :barrier_id"
 _CHARS_MAX = {"gid": 128, "branch_id": 128, "op": 45, "trans_type": 45}
+_DATABASE_KEY = {"gid": "", "branch_id": "00", "op": "database", "barrier_id": "01"}
+"""No transaction has the empty gid, and pruning begins after it."""
+_TOKEN_CHARS = 22
 _LOCK_WAIT_SECONDS = 1
 _AUTOCOMMIT = "the barrier's connection is in autocommit mode. Use an engine without autocommit"
 
@@ -37,6 +42,17 @@ class Sql(Protocol):
 
 class DeadlockError(BarrierError):
     """The database has ended a statement of the barrier to resolve a conflict."""
+
+
+class Stored(NamedTuple):
+    trans_type: str
+    age: float | None
+    """In seconds. None if the table does not record it."""
+
+
+def new_token() -> str:
+    alphabet = string.ascii_letters + string.digits
+    return "".join(secrets.choice(alphabet) for _ in range(_TOKEN_CHARS))
 
 
 def check_name(table: str) -> str:
@@ -146,6 +162,14 @@ class Rows:
 
         It waits while another open transaction holds that row.
         """
+        values = {"trans_type": self.branch.trans_type, "reason": reason}
+        if await self._insert(self._key(op, barrier_id) | values):
+            return None
+        if (found := await self.reason(op, barrier_id)) is None:
+            raise BarrierError(f"a row of {self.branch} can be neither inserted nor read")
+        return found
+
+    async def _insert(self, values: Mapping[str, str]) -> bool:
         into = (
             f"INTO {self._name} ({_KEY}, trans_type, reason)"
             " VALUES (:gid, :branch_id, :op, :barrier_id, :trans_type, :reason)"
@@ -154,16 +178,8 @@ class Rows:
             statement = f"INSERT IGNORE {into}"
         else:
             statement = f"INSERT {into} ON CONFLICT ({_KEY}) DO NOTHING"
-        values = self._key(op, barrier_id) | {
-            "trans_type": self.branch.trans_type,
-            "reason": reason,
-        }
         with self._explained():
-            if await self._sql.execute(statement, values) == 1:
-                return None
-        if (found := await self.reason(op, barrier_id)) is None:
-            raise BarrierError(f"a row of {self.branch} can be neither inserted nor read")
-        return found
+            return await self._sql.execute(statement, values) == 1
 
     async def reason(self, op: str, barrier_id: str) -> str | None:
         reason = await self.read("reason", op, barrier_id)
@@ -197,6 +213,47 @@ class Rows:
                 " CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_bin"
             )
         return None if row[2] is None else str(row[2])
+
+    async def stored(self, op: str, barrier_id: str) -> Stored:
+        """The database computes the age, so that no two clocks are compared."""
+        age = "EXTRACT(EPOCH FROM clock_timestamp() - create_time)"
+        if self._sql.is_mysql:
+            age = "UNIX_TIMESTAMP() - UNIX_TIMESTAMP(create_time)"
+        seconds = await self.read(age, op, barrier_id)
+        trans_type = await self.read("trans_type", op, barrier_id) or ""
+        return Stored(trans_type, None if seconds is None else float(seconds))
+
+    async def owner(self) -> str:
+        """Identify the connection's database on MySQL, if others may share the table.
+
+        The table's own database has a constant, so that the table can move with a dump.
+        """
+        if not self._sql.is_mysql or "." not in self._name:
+            return ""
+        database = "CAST(LOWER(CONVERT(DATABASE() USING utf8mb4)) AS BINARY)"
+        digest = f"LEFT(SHA2({database}, 256), 32)"
+        statement = f"SELECT COALESCE(IF({database} = :schema, 'own', {digest}), '')"
+        schema_name = self._name.rpartition(".")[0].strip("`").lower()
+        [(owner,)] = await self._sql.fetch(statement, {"schema": schema_name})
+        return str(owner)
+
+    async def database_id(self, *, is_newest: bool = False) -> str | None:
+        """Return the random id of the table (docs/internals/protocol.md §10.11).
+
+        On MySQL, two transactions that have both locked the missing row would deadlock.
+        """
+        lock = " LOCK IN SHARE MODE" if is_newest and self._sql.is_mysql else ""
+        statement = f"SELECT reason FROM {self._name} {_WHERE}{lock}"
+        with self._explained():
+            found = await self._sql.fetch(statement, _DATABASE_KEY)
+        return str(found[0][0]) if found else None
+
+    async def create_database_id(self) -> str:
+        """Return the id that exists by now."""
+        await self._insert(_DATABASE_KEY | {"trans_type": "database", "reason": new_token()})
+        if (found := await self.database_id(is_newest=True)) is None:
+            raise BarrierError("the database's id can be neither inserted nor read")
+        return found
 
     async def complete(
         self, barrier_id: str, open_reason: str, result: str | None, *, reason: str | None = None

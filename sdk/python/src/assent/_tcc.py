@@ -19,6 +19,7 @@ from ._io import Deadline, Exchange, Io, LostError, Reply, pause, run_sync
 from ._options import TccOptions, body_of, requires_receipts
 from ._receipts import NO_RECEIPT_FIXES, ReceiptRoutes
 from ._signatures import HEADER, Signer
+from ._verdict import Response, Rule, Verdict
 
 T = TypeVar("T", default=None)
 
@@ -101,7 +102,7 @@ def _denies_success(reply: Reply) -> bool:
 
 def _check_receipt(name: str, reply: Reply) -> None:
     responded, text = f"{name} responded with {reply.status}", reply.text.strip()[:_SHOWN_MAX]
-    is_success = reply.status == 200 and not re.search("FAILURE|ONGOING", reply.text)
+    is_success = _verdict_of(reply) is Verdict.SUCCESS
     if not _has_receipt(reply):
         message = f"{responded}, without the required receipt (the header Assent-Barrier): {text}"
         raise OutcomeUnknownError(f"{message}. {NO_RECEIPT_FIXES}" if is_success else message)
@@ -112,22 +113,19 @@ def _check_receipt(name: str, reply: Reply) -> None:
         )
 
 
-def _judge(name: str, reply: Reply) -> str:
-    """Only 200 is a success, and a word in the body wins (docs/internals/protocol.md §4.4)."""
-    # An error page may be a gateway's.
-    is_own = reply.status < 300 or reply.status == 409
-    words = reply.text if is_own else str(_json.object_in(reply.text).get("dtm_result"))
-    message = f"{name} responded with {reply.status}: {reply.text.strip()[:_SHOWN_MAX]}"
-    is_ongoing = reply.status == 425 or "ONGOING" in words
-    if not is_ongoing and (reply.status == 409 or "FAILURE" in words):
-        raise RefusalError(message)
+def _verdict_of(reply: Reply) -> Verdict:
     # Without an optional library, httpx leaves these compressed, which could hide a refusal.
-    is_opaque = re.search(
-        "br|zstd|compress|x-gzip", reply.headers.get("Content-Encoding", ""), re.I
-    )
-    if is_ongoing or reply.status != 200 or is_opaque:
-        raise OutcomeUnknownError(message)
-    return reply.text
+    coding = reply.headers.get("Content-Encoding", "")
+    is_opaque = bool(re.search("br|zstd|compress|x-gzip", coding, re.I))
+    return Rule().judge(Response(reply.status, reply.text, is_unreadable=is_opaque))
+
+
+def _judge(name: str, reply: Reply) -> str:
+    verdict = _verdict_of(reply)
+    if verdict is Verdict.SUCCESS:
+        return reply.text
+    message = f"{name} responded with {reply.status}: {reply.text.strip()[:_SHOWN_MAX]}"
+    raise RefusalError(message) if verdict is Verdict.REFUSAL else OutcomeUnknownError(message)
 
 
 class AsyncTcc:

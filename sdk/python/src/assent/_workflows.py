@@ -80,7 +80,7 @@ class Cancellation(Enum):
     ACCEPTED = "accepted"
     """No pivot is in its way."""
     PENDING = "pending"
-    """A pivot may have been sent, and its outcome decides."""
+    """It waits for a pivot's outcome, or after `cancel` for a stopping point."""
     TOO_LATE = "too_late"
     """A pivot has succeeded, so it and the steps before it stay."""
 

@@ -65,6 +65,7 @@ async def run_code(url, call, argument, key=None):
     report = {"argument": argument, "attempt": call.attempt} | (
         {"idempotencyKey": key} if key else {}
     )
+    report |= {} if call.effects_remain else {"isAllUndone": True}
     response = await ASYNC_HTTP.post(url, params=query, content=dumps(report))
     return object() if response.json().get("unrecordable") else obey(response)
 
@@ -162,6 +163,8 @@ class Interpreter:
         try:
             self.variables[given["name"]] = await awaitable
         except SignalTimeoutError:
+            if given.get("failsOnTimeout"):
+                raise
             self.variables[given["name"]] = "timed out"
         except (RefusalError, StepExhaustedError) as error:
             if not given.get("catch"):

@@ -4,8 +4,10 @@ import type { Branch } from '../../branches/branch.ts';
 import { CommitUnknownError, UsageError } from '../../core/errors.ts';
 import type { Barrier, BarrierOptions } from '../barrier.ts';
 import { withShortLockWait } from '../check-back.ts';
+import { checkAddressee } from '../database-id.ts';
 import { checkBackResult, checkBackRow } from '../rules.ts';
 import { SqlTableBarrier } from '../sql-barrier.ts';
+import { runSteps } from '../steps.ts';
 import { checkTable, DEFAULT_TABLE } from '../table.ts';
 import type { OrmAdapter, OrmBarrierOptions, OrmTransaction } from './adapter.ts';
 import { Gate } from './gate.ts';
@@ -27,6 +29,7 @@ export class OrmBarrier<Handle> extends SqlTableBarrier<Handle> {
 
   async queryPrepared(branch: Branch): Promise<void> {
     const row = checkBackRow(branch);
+    await runSteps(checkAddressee(branch, this));
     const isInserted = await this.inTransaction(async (rows) => {
       if (await withShortLockWait(rows.plainStatements(), () => rows.insert(row))) return true;
       await rows.checkDuplicate(row);

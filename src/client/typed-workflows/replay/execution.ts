@@ -313,7 +313,9 @@ export class Execution {
   }
 
   #nextCleanup(): WorkflowEvent | undefined {
-    return this.#journal.isRollingBack ? undefined : this.#replayer.newCleanups.shift();
+    // A workflow that ends before its first step still gets the cleanups before that step.
+    const isTooLate = this.#journal.isRollingBack && this.#journal.recorded.size > 0;
+    return isTooLate ? undefined : this.#replayer.newCleanups.shift();
   }
 
   async #checkNewSteps(added: readonly Step[]): Promise<string | undefined> {

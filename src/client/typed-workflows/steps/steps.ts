@@ -15,7 +15,7 @@ import {
   signalOf,
   type Workflow,
 } from '../definition.ts';
-import { needsReceipt } from '../receipts.ts';
+import { needsProof, needsReceipt } from '../receipts.ts';
 import type { CallStep, RetryPolicy, StepContext, StepOptions } from '../step-options.ts';
 import { canonical, toJson } from '../wire.ts';
 import type { BeginEvent, Compensation } from '../wire-types.ts';
@@ -37,6 +37,8 @@ export interface HttpCall extends ResponseRule {
   readonly body: string;
   /** A repeat does no harm, so a success without a receipt does not park the call. */
   readonly isReadOnly?: boolean;
+  /** A read needs a receipt, unless its result's schema tells it from a gateway's 200. */
+  readonly needsProof?: boolean;
   readonly headers: Readonly<Record<string, string>> | undefined;
 }
 
@@ -182,6 +184,7 @@ export function callStep(
         trustAnyPage: options.trustAnyPage === true,
         requireReceipt,
         isReadOnly: options.readOnly === true,
+        needsProof: keyed === undefined && needsProof(workflow, url, options),
       },
       compensate: undefined,
       retries: options.retry === undefined ? DEFAULT_RETRIES : retriesOf(options.retry),

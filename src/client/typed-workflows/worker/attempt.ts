@@ -5,7 +5,7 @@ import { createHash } from 'node:crypto';
 import { DENIED_SUCCESS, NO_RECEIPT_KIND } from '../../../shared/responses/receipts.ts';
 import { retryAfterMsOf } from '../../../shared/responses/retry-after.ts';
 import { AMBIGUOUS_REFUSAL, NO_RECEIPT } from '../../../shared/responses/step-response.ts';
-import { EMPTY_RECEIPT, hintsFrom, receiptOf } from '../../barrier/evidence.ts';
+import { EMPTY_RECEIPT, hintsFrom, isReceipt, receiptOf } from '../../barrier/evidence.ts';
 import { Branch } from '../../branches/branch.ts';
 import type { Context } from '../../context.ts';
 import { AttemptError } from '../../coordinator/failover.ts';
@@ -318,7 +318,10 @@ async function call(
       isPlain: http.isProvider === true,
     } as const;
     const response = await exchange(send, request);
-    const outcome = outcomeOf(response, http, task.keepsBody);
+    // A schema that an empty object fits proves nothing.
+    const lacksProof = http.needsProof === true && (await task.misfitOf?.('{}')) === undefined;
+    const rule = lacksProof ? { ...http, requireReceipt: true } : http;
+    const outcome = outcomeOf(response, rule, task.keepsBody);
     const doubt = outcome.kind === 'done' && (await doubtOf(response, outcome.data, http, task));
     return { receipt: response.receipt, ...(doubt || outcome) };
   } catch (error) {
@@ -327,20 +330,27 @@ async function call(
 }
 
 /**
- * Without a receipt or a field to check, only the schema tells a provider's success from the 200 of
- * its gateway. The idempotency key makes the retry safe.
+ * Without a receipt or a field to check, only the schema tells a service's success from the 200 of
+ * its gateway. A read and a call with a key are retried. Any other is parked, because the schema may
+ * be what is wrong, and each retry would then repeat the effect.
  */
 async function doubtOf(
-  { status, text = '' }: ServiceResponse,
+  { status, text = '', receipt }: ServiceResponse,
   data: string,
-  { isProvider, field }: HttpCall,
+  { isProvider, isReadOnly, field }: HttpCall,
   { misfitOf }: Task,
 ): Promise<Outcome | undefined> {
-  if (isProvider !== true || field !== undefined) return undefined;
+  const isRepeatable = isProvider === true || isReadOnly === true;
+  if (field !== undefined || (!isRepeatable && isReceipt(receipt))) return undefined;
   const misfit = whyUnrecorded(data) === undefined ? await misfitOf?.(data) : undefined;
   if (misfit === undefined) return undefined;
   const detail = `answered ${status} with a body that does not fit the schema (${misfit}): ${text.trim()}`;
-  return { kind: 'unknown', detail, errorKind: 'bad_answer', delivery: 'sent' };
+  return {
+    kind: 'unknown',
+    detail,
+    errorKind: isRepeatable ? 'bad_answer' : NO_RECEIPT_KIND,
+    delivery: 'sent',
+  };
 }
 
 /** A step's own `traceparent` is sent unchanged. */

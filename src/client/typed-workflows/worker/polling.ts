@@ -4,8 +4,7 @@
 import type { Context } from '../../context.ts';
 import { invalidOption } from '../../core/arguments.ts';
 import { UsageError } from '../../core/errors.ts';
-import { type NamedBarrier, nameOfBarrier } from '../../queues/address.ts';
-import { barriersByName, type CheckBackBarrier, CheckBacks } from '../../queues/check-backs.ts';
+import { type CheckBackBarrier, CheckBacks, checkBarriers } from '../../queues/check-backs.ts';
 import { logToConsole } from '../../queues/connection-log.ts';
 import { type Consumer, Poller } from '../../queues/poller.ts';
 import { QueueWire } from '../../queues/wire.ts';
@@ -16,14 +15,14 @@ const WORKFLOW_NAMES_MAX = 1_000;
 export interface PollingOptions {
   /** The queue that the worker polls, and on which it starts workflows. */
   readonly queue: string;
-  /** The barriers whose check-backs the worker answers. Each needs a `name`. */
+  /** The barriers whose check-backs the worker answers. */
   readonly barriers?: readonly CheckBackBarrier[];
   /** Receives a line when polls fail, and when they succeed again. Default: `console.error`. */
   readonly log?: (message: string) => void;
 }
 
 export class Polling {
-  readonly #barriers: ReadonlyMap<string, CheckBackBarrier>;
+  readonly #barriers: readonly CheckBackBarrier[];
   readonly #pollers: readonly Poller[];
 
   constructor(context: Context, options: PollingOptions, workflows: Consumer) {
@@ -31,19 +30,21 @@ export class Polling {
     if (typeof log !== 'function') throw invalidOption('log', 'a function', log);
     if (workflows.names.length > WORKFLOW_NAMES_MAX)
       throw new UsageError(`a worker with a queue has at most ${WORKFLOW_NAMES_MAX - 2} workflows`);
-    this.#barriers = barriersByName(barriers);
+    this.#barriers = checkBarriers(barriers);
     const wire = new QueueWire(context.coordinator, queue);
-    this.#pollers = [workflows, new CheckBacks(context, this.#barriers)]
-      .filter(({ names }) => names.length > 0)
-      .map((consumer) => new Poller({ context, wire, log }, consumer));
+    this.#pollers = [
+      ...(workflows.names.length > 0 ? [workflows] : []),
+      ...(barriers.length > 0 ? [new CheckBacks(context, this.#barriers)] : []),
+    ].map((consumer) => new Poller({ context, wire, log }, consumer));
   }
 
   /** Otherwise nobody might answer the check-back after a crash. */
-  checkRegistered(barrier: NamedBarrier): void {
-    const name = nameOfBarrier(barrier);
-    if (this.#barriers.has(name)) return;
+  checkRegistered(barrier: CheckBackBarrier): void {
+    const name = (barrier as Partial<CheckBackBarrier> | undefined)?.name;
+    if (this.#barriers.some((one) => one === barrier || (name !== undefined && one.name === name)))
+      return;
     throw new UsageError(
-      `the barrier ${name} is not among the barriers of this worker. Add it to the option barriers of client.worker()`,
+      'this barrier is not among the barriers of this worker. Add it to the option barriers of client.worker()',
     );
   }
 

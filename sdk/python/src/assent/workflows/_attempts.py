@@ -20,6 +20,7 @@ from .._handler import is_refusal, refusal_advice
 from .._json import Object
 from .._signatures import IDS
 from .._trace import in_trace_of
+from .._verdict import FIRST_ATTEMPT_ONLY, Rule, Verdict
 from . import _results
 from ._code import Code, Invocation
 from ._definition import Definition
@@ -27,7 +28,6 @@ from ._errors import DETAIL_BYTES_MAX, described, truncated
 from ._names import derived_key
 from ._services import NoReplyError, Reply, Request, Services, origin_of
 from ._tasks import Task, Work
-from ._verdict import FIRST_ATTEMPT_ONLY, Rule, Verdict
 
 _log = logging.getLogger("assent")
 
@@ -200,6 +200,9 @@ class StepAttempt:
                 return self.unknown(_OTHER_ROUTE, "other", delivery="unsent")
         if self._has_expired() or (key is None and "idempotency" in self.task.event):
             return self.unknown(_KEY_EXPIRED, "other", delivery="unsent")
+        # A type that an empty object fits proves nothing.
+        if request.needs_proof and not self._misfit("{}"):
+            request = replace(request, requires_receipt=True)
         traced = replace(sent, headers={**self.trace, **sent.headers})
         return self._judge(services.send(traced, branch, query, self.work.timeout), rule, request)
 
@@ -225,16 +228,19 @@ class StepAttempt:
             doubt = _DENIED
         else:
             data = _results.record_of_body(response.text) if self.work.keeps_body else ""
-            if not (doubt := self._misfit(data, rule)):
+            # Any other call is parked, because the type may be what is wrong.
+            is_repeatable = rule.is_provider or self.task.event.get("read_only")
+            is_proven = rule.field is not None or (receipt and not is_repeatable)
+            if is_proven or not (doubt := self._misfit(data)):
                 return self._success(data, receipt)
+            kind = kind if is_repeatable else "no_receipt"
         detail = f"answered {response.status}{doubt}" + (f": {response.body}" * bool(response.body))
         delivery = "indirect" if response.redirect else "sent"
         return self.unknown(detail, kind, delivery, receipt, reply.retry_after_ms)
 
-    def _misfit(self, data: str, rule: Rule) -> str:
-        """Without a field to check, only the type tells a provider's 200 from its gateway's."""
-        is_checked = rule.is_provider and rule.field is None and self.task.result_type is not None
-        if is_checked and not data.startswith(_results.UNRECORDED):
+    def _misfit(self, data: str) -> str:
+        """Without a receipt or a field, only the type tells a service's 200 from its gateway's."""
+        if self.task.result_type is not None and not data.startswith(_results.UNRECORDED):
             try:
                 _results.read(data, self.task.result_type, is_body=True)
             except Exception as error:

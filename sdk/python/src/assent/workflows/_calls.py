@@ -94,6 +94,9 @@ def task_of(name: str, url: str, payload: object, options: Object, receipts: Rec
     if options.get("pivot"):
         event |= {"type": "pivot_step", "barrier": bool(options.get("uses_barrier"))}
     event |= given(read_only=bool(options.get("read_only")))
+    if options.get("read_only") and "idempotency" not in options:
+        needs_proof = options.get("require_receipt", not receipts.is_listed(url))
+        options = {**options, "needs_proof": needs_proof}
     return _task(name, event, payload, options.get("returns"), options)
 
 
@@ -139,6 +142,7 @@ def _task(name: str, event: Object, payload: object, returns: Any, options: Obje
         body=event["payload"],
         refused_by=event.get("refused_by", ()),
         requires_receipt=event.get("require_receipt", False),
+        needs_proof=bool(options.get("needs_proof")),
     )
     event = event | {"fingerprint": str(Fingerprint.of("call", content, is_keyed=is_keyed))}
     if event["type"] == "step":

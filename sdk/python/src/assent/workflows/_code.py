@@ -159,6 +159,7 @@ class Code:
                 trans_type=branch.trans_type,
                 branch_id=branch.branch_id,
                 op=branch.op,
+                effects_remain=branch.effects_remain,
                 callers=(),
                 headers=given.attempt.headers,
                 attempt=given.number,

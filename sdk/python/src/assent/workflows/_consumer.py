@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import logging
 import threading
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from .._barrier import AsyncBaseBarrier, BaseBarrier
@@ -15,6 +15,7 @@ from .._cluster import ClusterError
 from .._errors import OngoingError, Reason
 from .._io import Deadline
 from .._json import Object
+from ._addresses import Addresses
 from ._definition import Definition
 from ._executor import Threads
 from ._host import Host
@@ -36,11 +37,11 @@ class Consumer:
         host: Host,
         queue: str,
         workflows: Mapping[str, Definition[Any, Any]],
-        barriers: Mapping[str, BaseBarrier[Any]],
+        barriers: Sequence[BaseBarrier[Any]],
         concurrency: int,
     ) -> None:
         self._host, self._queue, self._concurrency = host, queue, concurrency
-        self._workflows, self._barriers = workflows, barriers
+        self._workflows, self._addresses = workflows, Addresses(host.executor, barriers)
         self._threads = Threads("assent-workflow")
         self._changed = threading.Condition()
         self._runs: set[Run] = set()
@@ -51,9 +52,9 @@ class Consumer:
             subscription = {"queue": queue, "workflows": sorted(workflows)}
             self.pollers.append(Poller(host.cluster, subscription, self._room, self._resume))
         if barriers:
-            subscription = {"queue": queue, "barriers": sorted(barriers)}
-            room = self._room_for_check_backs
-            self.pollers.append(Poller(host.cluster, subscription, room, self._check_back))
+            room, read = self._room_for_check_backs, self._addresses.read
+            poller = Poller(host.cluster, {"queue": queue}, room, self._check_back, barriers=read)
+            self.pollers.append(poller)
         host.on_room = self._note_room
 
     def start(self) -> None:
@@ -132,7 +133,7 @@ class Consumer:
         self._note_room()
 
     def _check_back(self, poller: Poller, item: Object) -> None:
-        barrier = self._barriers[item["barrier"]]
+        barrier, database_id = self._addresses.find(item["barrier"])
         if self._is_closed or not self._room_for_check_backs():
             poller.answer(item, "busy", _BUSY)
             return
@@ -141,7 +142,7 @@ class Consumer:
 
         async def ask() -> tuple[str, str]:
             try:
-                has_committed = await barrier._core.check_back(item["gid"])
+                has_committed = await barrier._core.check_back(item["gid"], database_id)
             except OngoingError as error:
                 return "busy", str(error)
             except BaseException as error:

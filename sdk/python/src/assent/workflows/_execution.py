@@ -315,7 +315,8 @@ class Execution:
             self._uncommitted = []
         if self.error is None:
             batch.take_from(self.changes.additions)
-            if not is_rolling_back:
+            # A workflow that ends before its first step still gets the cleanups before that step.
+            if not (is_rolling_back and self.journal.steps):
                 batch.take_from(self._cleanups)
         if is_rolling_back or self.has_stopped:
             return False

@@ -38,11 +38,14 @@ class Poller:
         subscription: Object,
         room: Callable[[], int],
         take: Callable[[Poller, Object], None],
+        *,
+        barriers: Callable[[], list[str]] | None = None,
     ) -> None:
+        self._barriers = barriers
         self._cluster, self._room, self._take = cluster, room, take
         self._queue = subscription["queue"]
         label = f"{socket.gethostname()[:64]}:{os.getpid()}"
-        label += " check-backs" if "barriers" in subscription else ""
+        label += " check-backs" if barriers else ""
         self._request = subscription | {"worker": uuid.uuid4().hex, "label": label}
         self._lock = threading.Lock()
         self._seq = 0
@@ -100,15 +103,22 @@ class Poller:
             if hasty_count > _HASTY_POLLS_MAX and self._room():
                 self._is_leaving.wait(_BACKOFF)
 
+    def _next_request(self) -> Object | None:
+        """None if it is leaving."""
+        if self._barriers and not self._is_leaving.is_set():
+            self._request = self._request | {"barriers": self._barriers()}
+        with self._lock:
+            if self._is_leaving.is_set():
+                return None
+            self._seq += 1
+            return self._request | {"seq": self._seq}
+
     def _poll_until_answered(self, room: Callable[[], int]) -> list[Object]:
         backoff, logged_at = _BACKOFF, None
         while True:
-            with self._lock:
-                if self._is_leaving.is_set():
-                    return []
-                self._seq += 1
-                request = self._request | {"seq": self._seq}
             try:
+                if (request := self._next_request()) is None:
+                    return []
                 reply = self._send("pollQueue", request | {"room": room()}, _POLL_TIMEOUT)
                 work: list[Object] = list(reply.get("work", ()))
             except Exception as error:

@@ -18,7 +18,7 @@ from .._branch import Branch
 from .._io import NEVER_SENT, Deadline
 from .._receipts import covers
 from .._signatures import HEADER, IDS, Signer
-from ._verdict import Redirect, Response
+from .._verdict import Redirect, Response
 
 Credentials = Mapping[str, Mapping[str, str] | httpx.Auth]
 
@@ -43,6 +43,8 @@ class Request:
     body: str
     refused_by: Sequence[Any] = ()
     requires_receipt: bool = False
+    needs_proof: bool = False
+    """It is a read, which needs a receipt unless its result's type tells it from a gateway's."""
 
 
 @dataclass(frozen=True)

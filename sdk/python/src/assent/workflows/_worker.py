@@ -46,7 +46,7 @@ class Worker:
     Args:
         client: Gives the worker its endpoints, token and `without_receipts`.
         queue: The name that starts give. Any number of workers may poll it.
-        barriers: Those whose check-backs come through the queue. Each needs a name.
+        barriers: Those whose check-backs come through the queue.
         credentials: For each URL prefix, the headers or the `httpx.Auth` of the worker's calls.
             They are never stored, so the cluster needs its own for compensations.
         concurrency: How many workflows, and how many steps, run at once. Waiting ones do not count.
@@ -70,17 +70,17 @@ class Worker:
         _checks.workers(queue, None)
         if not all(isinstance(one, Definition) for one in workflows):
             raise TypeError("a worker's workflows are functions with @workflow(…)")
-        _checks.require(all(one.name for one in barriers), "a worker's barriers each need a name=")
         self.queue = queue
         self._client = client
         self._workflows = {one.name: one for one in workflows}
-        self._barriers = {one.name: one for one in barriers}
+        self._barriers = tuple(barriers)
         self._credentials = checked_credentials(credentials or {})
         self._concurrency = concurrency
         self._observer = Observer()
         self._started: tuple[int, ExitStack] | None = None
         _checks.require(len(self._workflows) == len(workflows), "two workflows have one name")
-        _checks.require(len(self._barriers) == len(barriers), "two barriers have one name")
+        names = [one.name for one in barriers if one.name]
+        _checks.require(len(set(names)) == len(names), "two barriers have one name")
         _checks.require(workflows or barriers, "a worker needs workflows or barriers")
         _checks.require(
             len(workflows) <= _WORKFLOWS_MAX and len(barriers) <= _BARRIERS_MAX,

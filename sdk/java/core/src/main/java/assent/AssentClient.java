@@ -26,6 +26,7 @@ import java.util.function.Supplier;
 public final class AssentClient {
   final Cluster cluster;
   final Coordinator coordinator;
+  final Prepares prepares = new Prepares();
   final Participants participants;
   final JsonCodec codec;
   final boolean requiresReceipt;

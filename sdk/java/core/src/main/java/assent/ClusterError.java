@@ -25,6 +25,7 @@ final class ClusterError extends Exception {
           "RECOVERING",
           "QUARANTINED",
           "READ_TIMEOUT",
+          "START_PENDING",
           "PROVIDER_DOWN");
 
   final int status;

@@ -36,10 +36,14 @@ final class Coordinator {
   }
 
   Optional<Transaction> query(String gid) throws ClusterError {
-    JsonNode response = cluster.get("query?gid=" + Http.escape(gid));
+    JsonNode response = queryResponse(gid);
     return response.path("transaction").isNull()
         ? Optional.empty()
         : Optional.of(new Transaction(response));
+  }
+
+  JsonNode queryResponse(String gid) throws ClusterError {
+    return cluster.get("query?gid=" + Http.escape(gid));
   }
 
   /** Requires dtm_result, because any server can respond with 200. */

@@ -6,10 +6,12 @@ import assent.handler.Outbox;
 import assent.internal.Attempt;
 import assent.internal.Checks;
 import assent.internal.Json;
+import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.lang.System.Logger.Level;
 import java.sql.Connection;
 import java.time.Duration;
+import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 
 /** The requests of one attempt of {@code sendOnCommit} or {@code startOnCommit}. */
@@ -40,6 +42,11 @@ final class OnCommit<T> implements Outbox.Sender<T> {
   private final Coordinator briefly;
   private ObjectNode request;
 
+  /** A transaction that has its connection already waits for the cluster only if no other does. */
+  private BooleanSupplier isDown;
+
+  private ClusterError outage;
+
   private OnCommit(
       TransactionBuilder<?> builder,
       String checkBackUrl,
@@ -51,6 +58,7 @@ final class OnCommit<T> implements Outbox.Sender<T> {
     this.content = content;
     isStart = !(builder instanceof Message);
     briefly = builder.client.coordinator.within(SUBMIT_TIMEOUT);
+    isDown = builder.client.prepares::areRetrying;
   }
 
   static <T> Outbox.Result<T> send(
@@ -88,8 +96,26 @@ final class OnCommit<T> implements Outbox.Sender<T> {
   }
 
   @Override
+  public void awaitCluster(String gid) {
+    try {
+      if (builder.client.prepares.suggestOutage()) {
+        builder.client.coordinator.within(PREPARE_TIMEOUT).query(gid);
+      }
+    } catch (ClusterError e) {
+      outage = e.reason == Reason.UNAVAILABLE ? e : null;
+    }
+    isDown = builder.client.prepares.watch();
+  }
+
+  @Override
   public T work(Connection connection) throws Exception {
     checkOptions();
+    if (isDown.getAsBoolean()) {
+      outage = new ClusterError(0, "", Reason.UNAVAILABLE, true, "the cluster is down");
+    }
+    if (outage != null) {
+      throw notPrepared(outage.withUnknown(true));
+    }
     T value = work.run(connection);
     checkOptions();
     request = content.apply(value);
@@ -103,8 +129,11 @@ final class OnCommit<T> implements Outbox.Sender<T> {
   }
 
   @Override
-  public void prepare(String gid) {
-    request.put("gid", gid).put("query_prepared", checkBackUrl);
+  public void prepare(String gid, String databaseId) {
+    request.put("gid", gid).put("query_prepared", addressedTo(databaseId));
+    Prepares prepares = builder.client.prepares;
+    boolean isOutage = false;
+    prepares.begin(gid);
     try {
       builder
           .client
@@ -112,8 +141,20 @@ final class OnCommit<T> implements Outbox.Sender<T> {
           .within(PREPARE_TIMEOUT)
           .send(isStart ? "prepareStart" : "prepare", request);
     } catch (ClusterError e) {
+      isOutage = e.reason == Reason.UNAVAILABLE;
       throw notPrepared(e);
+    } finally {
+      prepares.end(gid, isOutage);
     }
+  }
+
+  /** No other database then answers the check-back. The address of a gRPC method has no query. */
+  private String addressedTo(String databaseId) {
+    if (databaseId.isEmpty() || !checkBackUrl.matches("https?:.*")) {
+      return checkBackUrl;
+    }
+    String url = checkBackUrl.split("#")[0];
+    return url + (url.contains("?") ? "&" : "?") + "barrier_db=" + databaseId;
   }
 
   /** Even if the cluster has stored the attempt, its local transaction now rolls back. */
@@ -143,13 +184,26 @@ final class OnCommit<T> implements Outbox.Sender<T> {
 
   /** The submit of a gid that the cluster has forgotten would create an empty message. */
   @Override
-  public void resubmit(String gid) {
+  public void resubmit(String gid, double age) {
+    JsonNode found;
     try {
-      if (briefly.query(gid).filter(found -> found.state() == State.PREPARED).isPresent()) {
-        submit(gid);
-      }
+      found = briefly.queryResponse(gid);
     } catch (ClusterError e) {
       LOG.log(Level.DEBUG, "message " + gid + " is left to its check-back: " + e.getMessage());
+      return;
+    }
+    if (found.at("/transaction/status").asText().equals("prepared")) {
+      submit(gid);
+    }
+    for (JsonNode gap : found.path("restore_gaps")) {
+      if (age < 0 || gap.path("min_age").asLong() <= age && age <= gap.path("max_age").asLong()) {
+        throw new OutcomeUnknownException(
+            ("the local transaction with the id %s has committed, but the cluster was restored from"
+                    + " a backup that lacks %s, so its content may never have run. Reconcile it by"
+                    + " hand")
+                .formatted(builder.gid, gid),
+            null);
+      }
     }
   }
 

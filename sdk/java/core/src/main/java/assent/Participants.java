@@ -4,7 +4,6 @@ import assent.handler.Response;
 import assent.internal.Checks;
 import assent.internal.Deadline;
 import assent.internal.Http;
-import assent.internal.Json;
 import assent.internal.Receipts;
 import assent.signature.Signer;
 import java.net.URI;
@@ -100,8 +99,7 @@ final class Participants {
 
   private static void checkReceipt(String name, HttpResponse<String> response) {
     String responded = name + " responded with " + response.statusCode();
-    boolean isSuccess =
-        response.statusCode() == 200 && !response.body().matches("(?s).*(FAILURE|ONGOING).*");
+    boolean isSuccess = verdictOf(response) == Verdict.SUCCESS;
     if (!hasReceipt(response)) {
       String message = responded + ", but without a handler's receipt";
       throw new OutcomeUnknownException(
@@ -116,26 +114,29 @@ final class Participants {
     }
   }
 
-  /** Only 200 is a success, and a word in the body wins (docs/internals/protocol.md §4.4). */
-  private static String judge(String name, HttpResponse<String> response) {
-    int status = response.statusCode();
-    String body = response.body().replaceFirst("^\\uFEFF", "");
-    // An error page may be a gateway's.
-    String words =
-        status < 300 || status == 409 ? body : Json.parse(body).path("dtm_result").asText();
-    String message =
-        name + " responded with " + status + ": " + Checks.cut(body.strip(), SHOWN_MAX);
-    boolean isOngoing = status == 425 || words.contains("ONGOING");
-    if (!isOngoing && (status == 409 || words.contains("FAILURE"))) {
-      throw new RefusalException(message);
-    }
-    // A compressed body could hide a refusal.
+  private static String bodyOf(HttpResponse<String> response) {
+    return response.body().replaceFirst("^\\uFEFF", "");
+  }
+
+  private static Verdict verdictOf(HttpResponse<String> response) {
     boolean isReadable =
         response.headers().allValues("Content-Encoding").stream()
             .noneMatch(coding -> coding.matches("(?i).*(gzip|deflate|br|zstd|compress).*"));
-    if (isOngoing || status != 200 || !isReadable) {
-      throw new OutcomeUnknownException(message, null);
-    }
-    return body;
+    return Verdict.of(response.statusCode(), bodyOf(response).strip(), isReadable);
+  }
+
+  private static String judge(String name, HttpResponse<String> response) {
+    String body = bodyOf(response);
+    String message =
+        name
+            + " responded with "
+            + response.statusCode()
+            + ": "
+            + Checks.cut(body.strip(), SHOWN_MAX);
+    return switch (verdictOf(response)) {
+      case SUCCESS -> body;
+      case REFUSAL -> throw new RefusalException(message);
+      case UNKNOWN -> throw new OutcomeUnknownException(message, null);
+    };
   }
 }

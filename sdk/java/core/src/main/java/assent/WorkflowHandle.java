@@ -25,7 +25,7 @@ public final class WorkflowHandle<R> {
   public enum Cancellation {
     /** No pivot is in its way. */
     ACCEPTED,
-    /** A pivot may have been sent, and its outcome decides. */
+    /** It waits for a pivot's outcome, or after {@code cancel} for a stopping point. */
     PENDING,
     /** A pivot has succeeded, so it and the steps before it stay. */
     TOO_LATE
@@ -153,7 +153,8 @@ public final class WorkflowHandle<R> {
   }
 
   /**
-   * Returns when the rollback is decided. {@link #result} waits for its end.
+   * Ends the workflow. After a pivot, that waits until the workflow would pay again, and a workflow
+   * that returns first succeeds. {@link #result} waits for its end.
    *
    * @throws RejectedException if the workflow has succeeded
    */

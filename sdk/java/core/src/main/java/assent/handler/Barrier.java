@@ -89,6 +89,7 @@ public final class Barrier {
         Branch.ofMessage("-"),
         rows -> {
           rows.create();
+          rows.createDatabaseId();
           return null;
         });
   }
@@ -105,10 +106,13 @@ public final class Barrier {
    *
    * @throws OngoingException if that transaction has not ended within about a second
    */
-  boolean checkBackBriefly(String gid) {
-    return !alone(Branch.ofMessage(gid), rows -> rows.insertBriefly(Branch.MESSAGE, ID, ROLLBACK))
-        .orElse(ROLLBACK)
-        .equals(ROLLBACK);
+  boolean checkBackBriefly(Branch branch) {
+    Function<BarrierTable, Optional<String>> ruleOut =
+        rows -> {
+          rows.checkDatabaseId(branch.databaseId());
+          return rows.insertBriefly(Branch.MESSAGE, ID, ROLLBACK);
+        };
+    return !alone(Branch.ofMessage(branch.gid()), ruleOut).orElse(ROLLBACK).equals(ROLLBACK);
   }
 
   /** Is {@link #checkBack} in an open transaction. */
@@ -150,7 +154,11 @@ public final class Barrier {
 
   /** Returns the rows of a message. */
   BarrierTable rowsOf(String gid, Connection connection) {
-    return new BarrierTable(connection, table, Branch.ofMessage(gid));
+    return rowsOf(Branch.ofMessage(gid), connection);
+  }
+
+  BarrierTable rowsOf(Branch branch, Connection connection) {
+    return new BarrierTable(connection, table, branch);
   }
 
   /**

@@ -1,12 +1,14 @@
 package assent.handler;
 
 import assent.OngoingException;
+import assent.internal.Names;
 import java.sql.Connection;
 import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Locale;
 import java.util.Optional;
 
 /** The rows of one branch, in one transaction (docs/internals/protocol.md §10.1). */
@@ -16,6 +18,7 @@ final class BarrierTable {
   /** Begins the reason of a row whose call has not ended. Every SDK fails if it finds one. */
   static final String INCOMPLETE = "incomplete";
 
+  private static final String DATABASE = "database";
   private static final String KEY = "gid, branch_id, op, barrier_id";
   private static final String WHERE_KEY =
       " WHERE gid = ? AND branch_id = ? AND op = ? AND barrier_id = ?";
@@ -57,12 +60,7 @@ final class BarrierTable {
    * transaction holds that row.
    */
   Optional<String> insert(String op, String barrierId, String reason) {
-    String into = "INTO " + name + " (" + KEY + ", trans_type, reason) VALUES (?, ?, ?, ?, ?, ?)";
-    String sql =
-        isMysql
-            ? "INSERT IGNORE " + into
-            : "INSERT " + into + " ON CONFLICT (" + KEY + ") DO NOTHING";
-    if (update(sql, branch.gid(), branch.id(), op, barrierId, branch.transType(), reason) == 1) {
+    if (insertRow(branch.gid(), branch.id(), op, barrierId, branch.transType(), reason)) {
       return Optional.empty();
     }
     return Optional.of(
@@ -71,6 +69,76 @@ final class BarrierTable {
                 () ->
                     new BarrierException(
                         "a row of " + branch + " can be neither inserted nor read")));
+  }
+
+  private boolean insertRow(String... values) {
+    String into = "INTO " + name + " (" + KEY + ", trans_type, reason) VALUES (?, ?, ?, ?, ?, ?)";
+    String sql =
+        isMysql
+            ? "INSERT IGNORE " + into
+            : "INSERT " + into + " ON CONFLICT (" + KEY + ") DO NOTHING";
+    return update(sql, values) == 1;
+  }
+
+  /**
+   * The random id of the table (docs/internals/protocol.md §10.11). It takes no lock, because on
+   * MySQL two transactions that have both locked the missing row would deadlock.
+   */
+  Optional<String> databaseId() {
+    return select("SELECT reason FROM " + name + WHERE_KEY, "", "00", DATABASE, Barrier.ID);
+  }
+
+  /** No transaction has the empty gid, and pruning begins after it. */
+  void createDatabaseId() {
+    insertRow("", "00", DATABASE, Barrier.ID, DATABASE, Names.randomToken());
+  }
+
+  /** Fails if a check-back is for another database. */
+  void checkDatabaseId(String wanted) {
+    String own = wanted.isEmpty() ? "" : databaseId().orElse("without an id");
+    if (!own.equals(wanted)) {
+      throw new BarrierException(
+          "the local transaction of %s has run in the database %s, and this barrier is on the database %s"
+              .formatted(branch.gid(), wanted, own));
+    }
+  }
+
+  /**
+   * Identifies the connection's database on MySQL, if others may share the table. The table's own
+   * database has a constant, so that the table can move with a dump.
+   */
+  Optional<String> owner() {
+    if (!isMysql || !name.contains(".")) {
+      return Optional.empty();
+    }
+    String database = "CAST(LOWER(CONVERT(DATABASE() USING utf8mb4)) AS BINARY)";
+    return select(
+        "SELECT IF(%1$s = ?, 'own', LEFT(SHA2(%1$s, 256), 32))".formatted(database),
+        name.substring(0, name.indexOf('.')).toLowerCase(Locale.ROOT));
+  }
+
+  String transType(String barrierId) {
+    return read("trans_type", branch.op(), barrierId).orElse("");
+  }
+
+  /** In seconds, and -1 if it is not recorded. No two clocks are compared. */
+  double age(String barrierId) {
+    String age =
+        isMysql
+            ? "UNIX_TIMESTAMP() - UNIX_TIMESTAMP(create_time)"
+            : "EXTRACT(EPOCH FROM clock_timestamp() - create_time)";
+    return read(age, branch.op(), barrierId).map(Double::parseDouble).orElse(-1.0);
+  }
+
+  private Optional<String> select(String sql, String... values) {
+    try (PreparedStatement statement = connection.prepareStatement(sql)) {
+      bind(statement, values);
+      try (ResultSet row = statement.executeQuery()) {
+        return Optional.ofNullable(row.next() ? row.getString(1) : null);
+      }
+    } catch (SQLException e) {
+      throw explained(e);
+    }
   }
 
   /**
@@ -101,14 +169,7 @@ final class BarrierTable {
   }
 
   private long lockWaitSeconds() {
-    try (PreparedStatement statement =
-            connection.prepareStatement("SELECT @@SESSION.innodb_lock_wait_timeout");
-        ResultSet row = statement.executeQuery()) {
-      row.next();
-      return row.getLong(1);
-    } catch (SQLException e) {
-      throw explained(e);
-    }
+    return Long.parseLong(select("SELECT @@SESSION.innodb_lock_wait_timeout").orElseThrow());
   }
 
   Optional<String> reason(String op, String barrierId) {

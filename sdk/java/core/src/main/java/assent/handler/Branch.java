@@ -9,6 +9,8 @@ import java.util.Map;
  * @param recordedIds the barrier calls that the action, or an earlier attempt, has put on record
  * @param isRetried whether the cluster would retry a refusal of this action
  * @param isReused whether the action on record may be that of an earlier workflow with this gid
+ * @param isAllUndone whether it is a cleanup whose workflow's rollback has left nothing
+ * @param databaseId the database that a check-back is for, or empty if the sender has not stated it
  */
 record Branch(
     String gid,
@@ -18,7 +20,9 @@ record Branch(
     List<String> recordedIds,
     boolean isPivot,
     boolean isRetried,
-    boolean isReused) {
+    boolean isReused,
+    boolean isAllUndone,
+    String databaseId) {
   static final String MESSAGE = "msg";
 
   /** The op that each op undoes. */
@@ -27,7 +31,11 @@ record Branch(
 
   /** The local transaction of a two-phase message. */
   static Branch ofMessage(String gid) {
-    return new Branch(gid, MESSAGE, "00", MESSAGE, List.of(), false, false, false);
+    return ofMessage(gid, MESSAGE, "00");
+  }
+
+  static Branch ofMessage(String gid, String transType, String id) {
+    return new Branch(gid, transType, id, MESSAGE, List.of(), false, false, false, false, "");
   }
 
   boolean undoes() {

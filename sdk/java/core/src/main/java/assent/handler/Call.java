@@ -85,6 +85,14 @@ public final class Call {
                     }));
   }
 
+  /**
+   * Tells a workflow's cleanup whether steps remain or may remain, as after a payout. It is false
+   * only if the cluster has stated that nothing remains.
+   */
+  public boolean effectsRemain() {
+    return !incoming.branch().isAllUndone();
+  }
+
   /** Returns whether it follows an action or a try, and so must succeed in the end. */
   public boolean isSecondPhase() {
     return incoming.branch().undoes() || op().equals("confirm");

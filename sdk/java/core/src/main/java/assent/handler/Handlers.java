@@ -140,7 +140,7 @@ public final class Handlers {
             Checks.require(
                 incoming.branch().op().equals(Branch.MESSAGE), "this URL serves only check-backs");
             Response response =
-                barrier.checkBackBriefly(incoming.branch().gid())
+                barrier.checkBackBriefly(incoming.branch())
                     ? Response.success(null)
                     : Response.error(409, "the local transaction has not committed");
             return response.withReceipt(false);

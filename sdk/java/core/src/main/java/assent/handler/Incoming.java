@@ -45,7 +45,9 @@ record Incoming(Request request, Branch branch, List<String> callers, byte[] bod
             recorded.isEmpty() ? List.of() : List.of(recorded.split("\\.")),
             first(query, "barrier_pivot").equals("1"),
             first(query, "barrier_retried").equals("1"),
-            first(query, "barrier_reused").equals("1"));
+            first(query, "barrier_reused").equals("1"),
+            first(query, "cleanup_outcome").equals("none"),
+            first(query, "barrier_db"));
     return new Incoming(request, branch, signed == null ? List.of() : signed.callers(), body);
   }
 

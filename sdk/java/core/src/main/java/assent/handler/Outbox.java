@@ -33,15 +33,20 @@ public final class Outbox<T> {
   public interface Sender<T> {
     T work(Connection connection) throws Exception;
 
-    void prepare(String gid);
+    /** Waits if the cluster may be down. If it is, {@link #work} throws. */
+    void awaitCluster(String gid);
+
+    /** The database's id is empty if a rollback would undo it. */
+    void prepare(String gid, String databaseId);
 
     /** Does not throw, and returns false if the cluster is unavailable. */
     boolean submit(String gid);
 
     /**
-     * Submits an earlier attempt that has committed, if that is still needed. It does not throw.
+     * Submits an earlier attempt that has committed, if that is still needed. It throws only if a
+     * restore may have lost the attempt. The age of its row is in seconds, or negative.
      */
-    void resubmit(String gid);
+    void resubmit(String gid, double age);
 
     /** Does not throw. */
     void abort(String gid, Exception cause);
@@ -54,14 +59,17 @@ public final class Outbox<T> {
   /** The attempt that has the id. The value of a repeat is null. */
   public record Result<T>(String attemptGid, boolean isRepeat, T value) {}
 
+  /** A transaction that has committed with the id. */
+  private record Earlier(String gid, double age) {}
+
   /** Rolls back the transaction of a repeat. */
   private static final class Repeat extends RuntimeException {
     private static final long serialVersionUID = 1L;
-    private final String attemptGid;
+    private final transient Earlier earlier;
 
-    Repeat(String attemptGid) {
+    Repeat(Earlier earlier) {
       super(null, null, false, false);
-      this.attemptGid = attemptGid;
+      this.earlier = earlier;
     }
   }
 
@@ -72,6 +80,7 @@ public final class Outbox<T> {
   private final String token = Names.randomToken();
   private final String attemptGid;
   private final String open = Barrier.newOpenReason();
+  private Branch identity;
   private Result<T> prepared;
 
   public Outbox(Barrier barrier, String id, String barrierId, Sender<T> sender) {
@@ -94,19 +103,20 @@ public final class Outbox<T> {
               + " so on the handler's own thread");
     }
     barrier.checkOutsideTransaction();
+    sender.awaitCluster(attemptGid);
     return runAlone();
   }
 
   /** A repeat throws, because the code around this call must not commit a second time. */
   private Result<T> runIn(OpenTransaction transaction, Connection connection) {
-    Optional<String> earlier = claim(connection);
+    Optional<Earlier> earlier = claim(connection);
     if (earlier.isPresent()) {
       // The row may be this transaction's own, which has not committed.
       if (transaction.sentIds().contains(id)) {
         throw new IllegalStateException("one transaction has used the id " + id + " twice");
       }
-      sender.resubmit(earlier.get());
-      throw sender.alreadyCommitted(earlier.get());
+      sender.resubmit(earlier.get().gid, earlier.get().age);
+      throw sender.alreadyCommitted(earlier.get().gid);
     }
     transaction.sentIds().add(id);
     try {
@@ -125,7 +135,7 @@ public final class Outbox<T> {
           () -> begun.get() != null,
           session -> {
             Connection connection = session.connection();
-            Optional<String> earlier = claim(connection);
+            Optional<Earlier> earlier = claim(connection);
             if (earlier.isPresent()) {
               throw new Repeat(earlier.get());
             }
@@ -135,12 +145,12 @@ public final class Outbox<T> {
             return null;
           });
     } catch (Repeat repeat) {
-      sender.resubmit(repeat.attemptGid);
-      return new Result<>(repeat.attemptGid, true, null);
+      sender.resubmit(repeat.earlier.gid, repeat.earlier.age);
+      return new Result<>(repeat.earlier.gid, true, null);
     } catch (Exception e) {
       if (prepared == null || !hasCommitted(e)) {
         if (begun.get() != null && begun.get().session.hasEscaped()) {
-          barrier.forbidRepeats(Branch.ofMessage(id), barrierId, e);
+          barrier.forbidRepeats(identity, barrierId, e);
         }
         throw rethrow(e);
       }
@@ -153,25 +163,51 @@ public final class Outbox<T> {
   }
 
   /**
-   * Returns the gid of an earlier attempt that has committed. Otherwise the identity row is now
-   * incomplete, so that a COMMIT within the work cannot count as the whole.
+   * Returns an earlier attempt that has committed. Otherwise the identity row is now incomplete, so
+   * that a COMMIT within the work cannot count as the whole.
    */
-  private Optional<String> claim(Connection connection) {
-    BarrierTable rows = barrier.rowsOf(id, connection);
-    Optional<String> earlier = rows.insert(Branch.MESSAGE, barrierId, open);
-    if (earlier.isPresent() || !barrierId.equals(SENT)) {
-      return earlier.map(found -> Names.attemptGid(id, found));
-    }
+  private Optional<Earlier> claim(Connection connection) {
+    Optional<Earlier> earlier = claimIdentity(connection);
     // A prepared message whose gid is the id competes for this row, so only one of them commits.
-    return barrier.checkBack(id, connection) ? Optional.of(id) : Optional.empty();
+    if (earlier.isEmpty() && barrierId.equals(SENT) && barrier.checkBack(id, connection)) {
+      return Optional.of(new Earlier(id, barrier.rowsOf(id, connection).age(Barrier.ID)));
+    }
+    return earlier;
+  }
+
+  /**
+   * On MySQL, the databases of a server can share a table, but not their ids. If another database
+   * owns the row, this one has its own. A row without an owner counts for every database.
+   */
+  private Optional<Earlier> claimIdentity(Connection connection) {
+    String owner = barrier.rowsOf(id, connection).owner().map(one -> ":" + one).orElse("");
+    identity = Branch.ofMessage(id, Branch.MESSAGE + owner, "00");
+    BarrierTable rows = barrier.rowsOf(identity, connection);
+    Optional<String> found = rows.insert(Branch.MESSAGE, barrierId, open);
+    if (found.isPresent() && !owner.isEmpty()) {
+      String stored = rows.transType(barrierId);
+      if (!stored.equals(Branch.MESSAGE) && !stored.equals(identity.transType())) {
+        identity = Branch.ofMessage(id, identity.transType(), identity.id() + owner);
+        rows = barrier.rowsOf(identity, connection);
+        found = rows.insert(Branch.MESSAGE, barrierId, open);
+      }
+    }
+    return found.isEmpty()
+        ? Optional.empty()
+        : Optional.of(new Earlier(Names.attemptGid(id, found.get()), rows.age(barrierId)));
   }
 
   private void prepare(Connection connection, T value) {
-    if (!barrier.rowsOf(id, connection).complete(barrierId, open, token, null)) {
+    if (!barrier.rowsOf(identity, connection).complete(barrierId, open, token, null)) {
       throw Barrier.rolledBackEarly();
     }
-    barrier.rowsOf(attemptGid, connection).insert(Branch.MESSAGE, Barrier.ID, Branch.MESSAGE);
-    sender.prepare(attemptGid);
+    BarrierTable rows = barrier.rowsOf(attemptGid, connection);
+    rows.insert(Branch.MESSAGE, Barrier.ID, Branch.MESSAGE);
+    Optional<String> databaseId = rows.databaseId();
+    if (databaseId.isEmpty()) {
+      rows.createDatabaseId();
+    }
+    sender.prepare(attemptGid, databaseId.orElse(""));
     prepared = new Result<>(attemptGid, false, value);
   }
 
@@ -192,7 +228,7 @@ public final class Outbox<T> {
   /** An exception of the commit does not settle it, because the response may have been lost. */
   private boolean hasCommitted(Exception cause) {
     try {
-      if (barrier.checkBackBriefly(attemptGid)) {
+      if (barrier.checkBackBriefly(Branch.ofMessage(attemptGid))) {
         return true;
       }
     } catch (RuntimeException e) {

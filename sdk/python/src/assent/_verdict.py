@@ -1,4 +1,4 @@
-"""What a service's response means for a workflow's call (docs/internals/protocol.md §4.4)."""
+"""What a service's response means for a call or a try (docs/internals/protocol.md §4.4)."""
 
 import json
 import re
@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Any
 
-from .._json import Object
+from ._json import Object
 
 FIRST_ATTEMPT_ONLY = frozenset({400, 403, 404, 405, 410, 412, 421, 422})
 """A provider may also answer the repeat of a success with these."""
