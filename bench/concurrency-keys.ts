@@ -69,7 +69,7 @@ async function cpuMs(): Promise<number[]> {
 
 /** Sagas on the key `hot`, of which the first holds it for good if it is `isBlocked`. */
 async function fill(wire: HttpWire, isBlocked: boolean): Promise<void> {
-  const holder = { trans_type: 'saga', steps: [{}], payloads: [''] };
+  const holder = { trans_type: 'saga', steps: [{ action: '' }], payloads: [''] };
   const headers = { 'Assent-Options': '{"concurrency_key":"hot"}' };
   if (isBlocked) await wire.toServer('prepare', { ...holder, branch_headers: headers })('holder');
   let left = Number(values.waiters);

@@ -17,6 +17,7 @@ import {
   createClient,
   FailureError,
   newGid,
+  OngoingError,
   RefusedError,
   serveBranch,
   sqliteBarrier,
@@ -113,7 +114,7 @@ async function transfer(amount: number): Promise<string> {
     await saga.submit();
   } catch (error) {
     // The saga is unfinished or rolling back, and the coordinator continues it.
-    if (!(error instanceof RefusedError)) throw error;
+    if (!(error instanceof OngoingError || error instanceof RefusedError)) throw error;
     console.log(`   answer: ${error.message}`);
   }
   return await ended(gid);

@@ -114,12 +114,18 @@ function* cancellationWaits({ state }: Transaction, rows: readonly Row[]): Gener
     rows.some(
       (row) => hasSucceeded(row) || (row.details?.pivot === 'passed' && !row.details.isInherited),
     );
-  // A parent's rollback also waits after a pivot, and a child's ending also waits for its relatives.
-  const { pendingCause, parent, hasReturned } = state.lineage ?? {};
+  // A child's ending also waits for its relatives, and a restored workflow's for a lost pivot.
+  const {
+    pendingCause = 'tryCancel',
+    parent,
+    hasReturned,
+    mayFollowLostPivot,
+  } = state.lineage ?? {};
   const isRunning = state.status === 'prepared' && hasReturned !== true;
-  const waits =
-    pendingCause === 'parentRollback' ||
-    ((pendingCause === 'exhausted' || !hasPassed) &&
-      (parent !== undefined || rows.some(isInDoubt)));
+  const isDropped = pendingCause === 'tryCancel' || pendingCause === 'exhausted';
+  const mayPass = parent !== undefined || rows.some(isInDoubt);
+  const waits = isDropped
+    ? mayPass && !hasPassed
+    : mayPass || hasPassed || mayFollowLostPivot === true;
   if (!isRunning || !waits) yield 'PV7: its ending is still pending, although it could be decided';
 }

@@ -145,4 +145,20 @@ export const REGRESSIONS: readonly Regression[] = [
     level: 'combined',
     found: "an abort's preview promised the rollback of a child that a pivot then committed",
   },
+  {
+    seed: 231_331_314,
+    level: 'combined',
+    found: 'the oracle kept the outcome of a force stop after a late compensation had settled it',
+  },
+  {
+    seed: 418_202_009,
+    level: 'combined',
+    found:
+      'a restored saga passed its pivot, and had no true repair for a step that was compensated',
+  },
+  {
+    seed: 113,
+    level: 'combined',
+    found: "a child returned with its parent's abort pending, and both waited for each other",
+  },
 ];

@@ -1,7 +1,16 @@
-// With ASSENT_RELEASE=VERSION, tests run that release's programs, unchanged, on today's SDK.
+// With ASSENT_RELEASE=VERSION, tests run that release's programs on today's SDK. They change only by
+// the upgrade steps of the changelog.
 
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll } from 'vitest';
@@ -14,6 +23,15 @@ export const RELEASE = process.env['ASSENT_RELEASE'];
 
 const git = (...args: string[]) => execFileSync('git', args, { cwd: ROOT, encoding: 'utf8' });
 
+const UPGRADE_STEPS = [
+  // After `waitResult`, a transaction that goes forward gets ONGOING.
+  {
+    file: 'examples/patterns/saga.ts',
+    from: '!(error instanceof RefusedError)',
+    to: "!(error instanceof RefusedError || (error as Error).name === 'OngoingError')",
+  },
+];
+
 /** Where the programs of this folder of the repository are. Call it outside a test. */
 export function programsIn(folder: string): string {
   if (RELEASE === undefined) return join(ROOT, folder);
@@ -21,6 +39,10 @@ export function programsIn(folder: string): string {
   afterAll(() => rmSync(copy, { recursive: true }));
   const input = execFileSync('git', ['archive', commitOf(RELEASE), folder], { cwd: ROOT });
   execFileSync('tar', ['-x', '-C', copy], { input });
+  for (const { file, from, to } of UPGRADE_STEPS) {
+    const path = join(copy, file);
+    if (existsSync(path)) writeFileSync(path, readFileSync(path, 'utf8').replace(from, to));
+  }
   writeFileSync(join(copy, 'package.json'), '{ "type": "module" }');
   for (const name of ['src', 'node_modules']) symlinkSync(join(ROOT, name), join(copy, name));
   return join(copy, folder);

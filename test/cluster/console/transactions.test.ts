@@ -98,7 +98,7 @@ describe('the list of transactions', () => {
   });
 
   it('scrolls over several pages with few rows in the document, and keeps a saved view', async () => {
-    await seed.sagas('scroll', 230, [], { fields: { steps: [{}], payloads: [''] } });
+    await seed.sagas('scroll', 230, [], { fields: { steps: [{ action: '' }], payloads: [''] } });
     const page = await open('/transactions?gidPrefix=scroll-');
     await button(page, 'Views').click();
     await page.getByLabel('Name for the current filter').fill(MARKUP);
@@ -227,7 +227,7 @@ describe('bulk repairs', () => {
   });
 
   it('gives the total as a lower bound if the node could not count them all', async () => {
-    await seed.sagas('bounded', 300, [], { fields: { steps: [{}], payloads: [''] } });
+    await seed.sagas('bounded', 300, [], { fields: { steps: [{ action: '' }], payloads: [''] } });
     const page = await open('/api/ping');
     await page.route('**/v1/count*', (route) =>
       route.fulfill({ json: { count: 5_000, complete: false } }),

@@ -49,7 +49,7 @@ async function send(url: string, target: string, body?: string, type = 'applicat
   const socket = connect(Number(new URL(url).port), '127.0.0.1');
   const length = `Content-Type: ${type}\r\nContent-Length: ${Buffer.byteLength(body ?? '')}`;
   const line = `${body === undefined ? 'GET' : 'POST'} /api/dtmsvr/${target} HTTP/1.0`;
-  socket.write(`${line}\r\nHost: a\r\n${length}\r\n\r\n${body ?? ''}`);
+  socket.write(`${line}\r\nHost: localhost\r\n${length}\r\n\r\n${body ?? ''}`);
   const [head = '', content = ''] = (await text(socket)).split('\r\n\r\n');
   return { status: Number(head.split(' ')[1]), content };
 }

@@ -12,7 +12,8 @@ import { saga } from '../../unit/server/fakes.ts';
 import { cut, cuts, damaged, latin1, runs, sometimesDamaged } from './bytes.ts';
 
 const TOKENS = ['\r\n', '\n', '\r', '\r\n\r\n', '\r\n\t', ' ', ':', ',', '\0', '0', '+', '%', '?'];
-const INNER = 'POST /api/dtmsvr/abort?\xc3\xa9 HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n{}';
+const INNER =
+  'POST /api/dtmsvr/abort?\xc3\xa9 HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\n\r\n{}';
 
 const line = fc.constantFrom(
   ...['Connection: Keep-Alive', 'Connection: close', 'Content-Type: application/json'],
@@ -32,7 +33,9 @@ function requestTo(target: fc.Arbitrary<string>) {
     .map(([verb, path, lines, text, chunked]) => {
       const framing = chunked ? 'Transfer-Encoding: chunked' : `Content-Length: ${text.length}`;
       const chunk = text === '' ? '' : `${text.length.toString(16)}\r\n${text}\r\n`;
-      const head = [`${verb} ${path} HTTP/1.1`, 'Host: a', framing, ...lines, '', ''].join('\r\n');
+      const head = [`${verb} ${path} HTTP/1.1`, 'Host: localhost', framing, ...lines, '', ''].join(
+        '\r\n',
+      );
       return { head, body: chunked ? `${chunk}0\r\n\r\n` : text };
     });
 }
@@ -74,7 +77,7 @@ it('Node reads every simple head alike, and the next request where its body ends
   tags: 'smoke',
 }, async () => {
   const [parse, heads] = [parserOf(false), new SimpleHeads()];
-  const next = latin1('GET /next HTTP/1.1\r\nHost: a\r\n\r\n');
+  const next = latin1('GET /next HTTP/1.1\r\nHost: localhost\r\n\r\n');
   const inputs = damaged(
     usual.map(({ head }) => latin1(head)),
     TOKENS,
@@ -121,7 +124,7 @@ it('both values of api.stack give the same responses and operations', async () =
   );
   const requests = fc.array(fc.tuple(request, fc.option(cuts, { freq: 2 })), { maxLength: 4 });
   // The fast path takes nothing before a connection's second request.
-  const first = latin1('GET /api/ping HTTP/1.1\r\nHost: a\r\n\r\n');
+  const first = latin1('GET /api/ping HTTP/1.1\r\nHost: localhost\r\n\r\n');
   const property = fc.asyncProperty(requests, async (all) => {
     const reads = [first, ...all.flatMap(([bytes, places]) => cut(bytes, places ?? []))];
     const seen = [];

@@ -14,6 +14,8 @@ export interface CodeReport {
   readonly attempt?: number;
   /** Only of a step with `idempotency` or `usesKey`, and of its compensation. */
   readonly idempotencyKey?: string;
+  /** Only of a cleanup that has learnt that no effect remains. */
+  readonly isAllUndone?: true;
 }
 
 /** The response, which the code obeys. Without a field it returns null. */
@@ -149,6 +151,8 @@ export type Step =
       readonly signal: string;
       readonly key?: string;
       readonly timeoutMs?: number;
+      /** The function lets the SDK's error of that timeout escape. */
+      readonly failsOnTimeout?: true;
     })
   /** The result lists the data of the queued signals. */
   | (Awaited & { readonly do: 'closeSignal'; readonly signal: string })

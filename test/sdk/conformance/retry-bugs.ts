@@ -6,7 +6,7 @@ export const RETRY_BUGS: readonly Bug[] = [
   {
     what: 'an id is not claimed, so a retry commits again',
     file: 'src/client/barrier/outbox.ts',
-    from: '    throw new IdTakenError(identity.gid, gid);\n',
+    from: '  if (found.earlier !== undefined) throw new IdTakenError(identity.gid);\n',
     to: '',
     caughtBy: 'orders: of a message on commit outside a handler',
     symptom: /the effects are msg,msg/,

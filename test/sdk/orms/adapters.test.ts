@@ -412,7 +412,8 @@ describe.each(SERVERS)('on %s', (database, start) => {
       const cluster = await fakeCluster();
       const { deletedRows } = await cluster.client.pruneBarrier(barrier, { clusterId: 'c' });
       expect(deletedRows).toBeGreaterThan(0);
-      expect(await ledger.query('SELECT gid FROM dtm_barrier.barrier')).toEqual([]);
+      // The row without a gid holds the database's id.
+      expect(await ledger.query("SELECT gid FROM dtm_barrier.barrier WHERE gid <> ''")).toEqual([]);
     });
 
     it('cannot be made of a transaction', async () => {

@@ -52,6 +52,18 @@ export class Eraser {
     return [...this.#deps.plans.all.values()].filter((plan) => isWithin(plan.gid, rootOf(gid)));
   }
 
+  /** A compensation that was in flight at a force stop can still end the doubt. */
+  #isInDoubt({ gid }: Plan): boolean {
+    const { observations, plans, ledger } = this.#deps;
+    const end = observations.endOf(gid);
+    if (end?.outcome !== 'unknown') return false;
+    const steps = plans.stepsWithin(gid);
+    const isUndoneLater = steps.some((step) =>
+      ledger.of(step).undone.some((atMs) => atMs > end.atMs),
+    );
+    return !isUndoneLater || steps.some((step) => ledger.stands(step));
+  }
+
   /** Whether it has erased something. */
   async #erase(gid: string, force: boolean): Promise<boolean> {
     const { world, api, operator, observations } = this.#deps;
@@ -69,9 +81,7 @@ export class Eraser {
     const { body } = await api.request<{ count: number }>('/v1/erasures', input);
     if (!body?.count) return false;
     world.note(force ? 'erasure.forced' : 'erasure', gid);
-    const doubted = this.#familyOf(gid).find(
-      (plan) => observations.endOf(plan.gid)?.outcome === 'unknown',
-    );
+    const doubted = this.#familyOf(gid).find((plan) => this.#isInDoubt(plan));
     if (!force && doubted !== undefined && observations.losses.length === 0)
       throw new InvariantViolated('ERASED', `${doubted.gid} was erased without force`);
     return true;

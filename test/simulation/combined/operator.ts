@@ -98,8 +98,12 @@ export class Operator {
   /** Does what a stuck transaction needs to end. */
   async unblock({ gid, isSaga }: Plan): Promise<void> {
     const { plans, ledger } = this.#deps;
+    // A barrier refuses a step that was compensated before a restore.
+    const isRefused = (step: Step): boolean =>
+      step.isDeclined ||
+      (step.service === 'wallet' && ledger.of(step).calls.some(({ isUndo }) => isUndo));
     const cannotGoOn = (step: Step): boolean =>
-      step.isDeclined && step.follows.some((earlier) => earlier.isPivot && ledger.stands(earlier));
+      isRefused(step) && step.follows.some((earlier) => earlier.isPivot && ledger.stands(earlier));
     if (isSaga && plans.stepsOf(gid).some(cannotGoOn)) return this.repair(gid, 'force-stop');
     const offer = (await this.offers(gid)).find(({ action }) => action === 'resolve-branch');
     // In any order, because each repair retries the other calls, which then cannot be resolved.
@@ -122,6 +126,7 @@ export class Operator {
     return {
       ...(mayRollBackParent && { rollBackParent: true }),
       ...(isAllOrNothing && { allOrNothing: true }),
+      ...(action === 'abort' && !isAllOrNothing && this.#repairCount % 2 === 0 && { now: true }),
     };
   }
 

@@ -156,6 +156,14 @@ function* pivotsCommit(facts: Facts): Violations {
   }
 }
 
+/** After a pivot, only a commit or a continuation of the family lets a timeout take effect. */
+function mayHaveStoppingPoint(plans: Facts['plans'], root: string): boolean {
+  return [...plans.all.values()].some(
+    ({ gid, runs }) =>
+      isWithin(gid, root) && (runs.length > 1 || runs.flat().some(({ kind }) => kind === 'commit')),
+  );
+}
+
 /** No automatic ending, and no all-or-nothing cancellation or abort, ends a root whose family has paid. */
 function* endingsAreAllOrNothing(facts: Facts): Violations {
   const { plans, ledger, observations, count } = facts;
@@ -170,7 +178,7 @@ function* endingsAreAllOrNothing(facts: Facts): Violations {
     const isEnded =
       isAbort ||
       reason === TRY_CANCEL_REASON ||
-      reason.startsWith('Timeout after') ||
+      (reason.startsWith('Timeout after') && !mayHaveStoppingPoint(plans, gid)) ||
       (exhausted !== undefined && neverCommits);
     if (isSaga || status !== 'failed' || !isEnded) continue;
     count('checked.allOrNothing');

@@ -18,7 +18,6 @@ const HOLD_MS = 10_000;
 const COUNT = 2;
 
 const OF_PARENT: readonly EndingCause[] = ['parentCancel', 'parentAbort', 'parentRollback'];
-const AUTOMATIC: readonly EndingCause[] = ['tryCancel', 'timeout', 'exhausted', 'parentRollback'];
 
 const shared = {
   input: typed<EndingCause>(),
@@ -174,9 +173,6 @@ export class Payouts {
   }
 
   async #violationOf({ gid, cause, calls, isDeclined }: Payout): Promise<string | undefined> {
-    const { world, observations } = this.#deps;
-    // The operator aborts all transactions with a job, and force-stops none of these.
-    const mayBeAborted = (world.stats['job.abort'] ?? 0) > 0 || observations.losses.length > 0;
     const isStopped = cause === 'forceStop';
     if (isDeclined) {
       if (calls.has('/book')) return 'has booked a payout that was declined';
@@ -187,11 +183,9 @@ export class Payouts {
     if (calls.has('/release')) return 'has paid, and has released the money';
     const own = await this.#ended(this.#all.get(gid)!.isNested ? `${gid}~payout` : gid);
     if (own === null || own.status === 'succeed') return undefined;
-    const isAborted =
-      mayBeAborted && (await this.#ended(gid))?.rollback_reason?.includes('aborted by');
-    if (AUTOMATIC.includes(cause) && !isAborted && !(cause === 'parentRollback' && mayBeAborted))
-      return 'has paid, and has ended unbooked';
-    return cause === 'cancel' || cause === 'parentCancel' ? undefined : this.#unlisted(gid);
+    return isStopped || cause === 'failure'
+      ? this.#unlisted(gid)
+      : 'has paid, and has ended unbooked';
   }
 
   async #unlisted(gid: string): Promise<string | undefined> {

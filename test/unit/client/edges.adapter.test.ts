@@ -179,7 +179,7 @@ describe('what the answer of a branch means', () => {
     [{ status: 409, body: 'ONGOING' }, OngoingError],
     [{ status: 500, body: 'FAILURE' }, FailureError],
     [{ status: 500, body: 'broken' }, BranchError],
-    [{ status: 204, body: '' }, BranchError],
+    [{ status: 202, body: 'fine' }, undefined],
   ] as const;
 
   it.each(tries)('a try: %o', async (reply, expected) => {

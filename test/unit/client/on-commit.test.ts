@@ -2,7 +2,7 @@
 // orders of their events.
 
 import Database from 'libsql';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import {
   Branch,
   barrierSchema,
@@ -278,4 +278,22 @@ it('an XA branch cannot send on commit', async () => {
     .add(MAIL)
     .sendOnCommit(options, () => 0);
   await expect(cluster.run(sent)).rejects.toThrow('an XA branch');
+});
+
+it('OM4: on MongoDB, a commit that the majority lacks is no repeat', async () => {
+  const { cluster } = await shop();
+  const barrier = mongoBarrier(new MemoryMongo());
+  const send = () =>
+    cluster.run(
+      cluster.client
+        .msg()
+        .add(MAIL)
+        .sendOnCommit({ id: 'm', barrier, checkBack }, () => 0),
+    );
+  await send();
+  const majority = vi
+    .spyOn(barrier, 'queryPrepared')
+    .mockRejectedValueOnce(new Error('no majority'));
+  await expect(send()).rejects.toMatchObject({ code: 'COMMIT_UNKNOWN' });
+  expect([await send(), majority.mock.calls.length]).toMatchObject([{ kind: 'skipped' }, 2]);
 });

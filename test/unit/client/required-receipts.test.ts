@@ -40,6 +40,8 @@ it("a cleanup and the cluster's repeat of a pivot count only with a receipt", as
   const { cluster, callsOf } = await behindEnvelope('/tell', '/pay');
   const workflow = createWorkflow({
     name: 'pay',
+    timeout: '1m',
+    onTimeout: 'cancel',
     async run(flow) {
       const retry = { initialInterval: '1h' } as const;
       const pay = { url: 'http://bank/pay', pivot: true, barrier: true, retry } as const;
@@ -54,10 +56,8 @@ it("a cleanup and the cluster's repeat of a pivot count only with a receipt", as
   await cluster.ended('refused');
   expect(callsOf('/tell')).toHaveLength(3);
 
-  const handle = await cluster.run(worker.start(workflow, undefined, { gid: 'cancelled' }));
-  await cluster.skip('1s');
-  await cluster.run(handle.cancel('too slow'));
-  await cluster.ended('cancelled');
+  await cluster.run(worker.start(workflow, undefined, { gid: 'slow' }));
+  await cluster.ended('slow');
   expect(callsOf('/pay').map(({ from }) => from)).toEqual(['program', 'cluster', 'cluster']);
 });
 

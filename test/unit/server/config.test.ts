@@ -347,7 +347,11 @@ describe('rules between settings', () => {
   it('the peer port binds loopback unless that is said to be safe', () => {
     const flags = { 'listen.peerHost': '0.0.0.0' };
     expect(problems({ flags })[0]).toMatch(/^listen\.peerHost \(0\.0\.0\.0\) is not loopback/);
-    load({ flags: { ...flags, 'security.insecurePeers': 'true' } });
+    const plain = { ...flags, 'security.insecurePeers': 'true' };
+    expect(problems({ flags: plain })[0]).toContain('set cluster.secret');
+    load({
+      flags: { ...plain, 'cluster.secret': 's'.repeat(32), 'cluster.requireSecret': 'false' },
+    });
   });
 });
 

@@ -280,7 +280,7 @@ export async function openAfterThree(flags: Flags): Promise<number> {
       }),
     );
     await new Promise<void>((resolve) => {
-      socket.write('GET /api/ping HTTP/1.1\r\nHost: a\r\n\r\n');
+      socket.write('GET /api/ping HTTP/1.1\r\nHost: localhost\r\n\r\n');
       socket.once('data', () => resolve());
     });
   }
@@ -301,7 +301,7 @@ export async function unreadAnswerEnds(flags: Flags): Promise<void> {
   const { port } = await api.listen({ host: '127.0.0.1', port: 0 });
   const socket = connect(port, '127.0.0.1');
   socket.on('error', () => undefined).pause();
-  socket.write('GET /api/dtmsvr/query?gid=pay-7 HTTP/1.1\r\nHost: a\r\n\r\n');
+  socket.write('GET /api/dtmsvr/query?gid=pay-7 HTTP/1.1\r\nHost: localhost\r\n\r\n');
   const held = async () => /assent_api_inflight_bytes (\d+)/.exec(await metrics.text())?.[1] ?? '';
   while ((await held()).length < 8) await new Promise(setImmediate);
   while ((await held()) !== '0') await new Promise(setImmediate);

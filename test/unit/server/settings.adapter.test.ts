@@ -390,7 +390,7 @@ const PROOFS: Proofs = {
   ...PEER_PROOFS,
   'security.insecurePeers': {
     shows: () => {
-      const open = { 'listen.peerHost': '0.0.0.0' };
+      const open = { 'listen.peerHost': '0.0.0.0', 'cluster.secret': 's'.repeat(32) };
       expect(() => configWith(open)).toThrow('security.insecurePeers');
       configWith({ ...open, 'security.insecurePeers': 'true' });
     },

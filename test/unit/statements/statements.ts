@@ -104,7 +104,7 @@ export const STATEMENTS: ReadonlyMap<string, string> = new Map([
   ['11.6', 'failure texts end in FAILURE; bodies of success never hold it'],
   ['11.7', 'submit waits by the request, abort by what is stored'],
   ['11.8', 'prepare and submit may be repeated'],
-  ['11.9', '409 under wait_result does not mean rolled back'],
+  ['11.9', 'an error under wait_result does not mean that the transaction has ended'],
   ['11.10', 'concurrent: the top level for msg, custom_data for saga'],
   ['11.11', 'a saga compensates the failed step, and what may have run'],
   ['11.12', 'tcc in reverse, xa in order; backward rows first'],
@@ -188,4 +188,6 @@ export const STATEMENTS: ReadonlyMap<string, string> = new Map([
   ['12.49', 'a proxy that is no HTTP proxy is ignored with a warning'],
   ['12.50', 'a finished transaction keeps its next_cron_time'],
   ['12.51', 'the query of a registry URL narrows its instances'],
+  ['12.52', 'a transaction that goes forward gets 425 under wait_result'],
+  ['12.53', 'a step without the key action is rejected'],
 ]);

@@ -47,5 +47,6 @@ it.each([false, true])(
   },
 );
 
-it('a plain cancellation skips the booking, and the report does not call that a rollback', () =>
-  expect(payThenBook('cancel', false)).rejects.toThrow('has failed, and some of its steps remain'));
+it('a plain cancellation lets the payout be booked too', async () => {
+  expect((await payThenBook('cancel', false)).runs).toBeGreaterThan(1);
+});

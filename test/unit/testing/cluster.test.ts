@@ -39,7 +39,7 @@ describe('the engine', () => {
     const { cluster, client, paths } = await started();
     const moved = { status: 307, headers: { location: '/moved' } };
     cluster.serve('http://bank/a', () => new Response(null, moved));
-    cluster.serve('http://bank/b', () => Response.json({ note: 'FAILURE' }, { headers }));
+    cluster.serve('http://bank/b', () => Response.json({ dtm_result: 'FAILURE' }, { headers }));
     await client.saga({ gid: 'g' }).add(step('a')).add(step('b')).submit();
     expect(await cluster.ended('g')).toMatchObject({ status: 'failed' });
     expect(paths()).toEqual(['/a', '/moved', '/b', '/undo-b', '/undo-a']);

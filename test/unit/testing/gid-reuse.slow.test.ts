@@ -138,15 +138,19 @@ it.each([
   },
 );
 
-it.each([
-  ['/credit', credit],
-  ['/charges', charge],
-])('runs a workflow again that only calls %s', async (path, run) => {
-  const { cluster, start, calls, forget } = await shop(run);
+it('runs a workflow again that only calls a barrier', async () => {
+  const { cluster, start, calls, forget } = await shop(credit);
   await forget();
   expect(await cluster.client.query('g')).toBeUndefined();
   await cluster.run((await start()).result());
-  expect(calls(path)).toBe(2);
+  expect(calls('/credit')).toBe(2);
+});
+
+it('GR1: does not pay again for a workflow that only calls a provider', async () => {
+  const { start, calls, forget } = await shop(charge);
+  await forget();
+  await expect(start()).rejects.toMatchObject({ ending: 'succeeded' });
+  expect(calls('/charges')).toBe(1);
 });
 
 it.each<[string, (flow: StrictFlow) => Promise<unknown>]>([

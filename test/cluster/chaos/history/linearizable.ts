@@ -52,7 +52,7 @@ function momentsOf(plan: Plan, operation: Operation): readonly Moment[] {
   const { request, outcome } = operation;
   if (outcome.kind === 'nothingDone' || outcome.kind === 'unknown') return [];
   const waits = request.kind === 'submitAndWait';
-  // This 409 only says that the saga was accepted and has not succeeded so far (docs/internals/protocol.md §5.4).
+  // A 425, or a 409 without a status, only says that the saga was accepted and has not succeeded so far (docs/internals/protocol.md §5.4).
   const isUnfinished = waits && outcome.kind === 'conflict' && outcome.status === undefined;
   const takesEffect = (state: State) => {
     const step = carryOut(plan, state, request);

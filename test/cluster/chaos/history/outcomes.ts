@@ -14,6 +14,7 @@ export function outcomeOfAnswer(request: Request, { status, text }: Answer): Out
     const named = /current status '(\w+)'/.exec(text)?.[1];
     return named === undefined ? { kind: 'conflict' } : { kind: 'conflict', status: named };
   }
+  if (status === 425 && request.kind === 'submitAndWait') return { kind: 'conflict' };
   if (status === 500 && text.includes('no TransGlobal with gid')) return { kind: 'noSuchGid' };
   const why = `${status} ${text.slice(0, 200)}`;
   // These words are reserved for transactions (P7).

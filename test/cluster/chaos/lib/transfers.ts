@@ -147,7 +147,7 @@ export class TransferRun {
     for (let attempt = 0; performance.now() - startedAt < 90_000; attempt += 1) {
       const node = nodes[(first + attempt) % nodes.length];
       const answer = await this.#call('POST', `${node?.url ?? ''}/api/dtmsvr/submit`, body);
-      if (answer?.status === 200 || answer?.status === 409) {
+      if (answer !== undefined && [200, 409, 425].includes(answer.status)) {
         this.#judge(transfer, answer);
         transfer.answeredMs = performance.now();
         transfer.waitedMs = transfer.answeredMs - startedAt;
@@ -163,12 +163,12 @@ export class TransferRun {
     this.wrongAnswers.push(`${transfer.gid}: no answer within 90 s`);
   }
 
-  /** A 409 must be about the transaction: the account that does not exist, or not finished yet. */
+  /** A 409 must be about the transaction: the account that does not exist, or an end. */
   #judge(transfer: Transfer, answer: { readonly status: number; readonly text: string }): void {
     if (answer.status === 200 && transfer.to === 'nobody') {
       this.wrongAnswers.push(`${transfer.gid}: success although its second step must fail`);
     }
-    const expected = /cannot pay|not return success|cannot sumbmit/;
+    const expected = /cannot pay|cannot sumbmit/;
     if (answer.status === 409 && !expected.test(answer.text)) {
       this.wrongAnswers.push(`${transfer.gid}: 409 ${answer.text.slice(0, 200)}`);
     }

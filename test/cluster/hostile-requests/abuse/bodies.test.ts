@@ -137,7 +137,7 @@ it('a saga with too many steps, or with an order that cannot be kept, is refused
   const ordered = (orders: object) =>
     victim.submit(
       sagaOf('', {
-        steps: [{}, {}],
+        steps: [{ action: '' }, { action: '' }],
         payloads: ['', ''],
         custom_data: JSON.stringify({ concurrent: true, orders }),
       }),

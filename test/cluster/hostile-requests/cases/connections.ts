@@ -20,7 +20,7 @@ export const CONNECTIONS: readonly HostileCase[] = [
         const gid = gids[Number(number) % gids.length] ?? '';
         const socket = await attack.connection();
         socket.pause();
-        socket.write(`GET /api/dtmsvr/query?gid=${gid} HTTP/1.1\r\nhost: node\r\n\r\n`);
+        socket.write(`GET /api/dtmsvr/query?gid=${gid} HTTP/1.1\r\nhost: localhost\r\n\r\n`);
       });
       await linger(8);
     },
@@ -31,7 +31,7 @@ export const CONNECTIONS: readonly HostileCase[] = [
     sends: '20 connections that ask for 3.6 MB 1,000 times each without reading',
     attack: async (attack) => {
       const [gid = ''] = await largeTransactions(attack, 1);
-      const question = `GET /api/dtmsvr/query?gid=${gid} HTTP/1.1\r\nhost: node\r\n\r\n`;
+      const question = `GET /api/dtmsvr/query?gid=${gid} HTTP/1.1\r\nhost: localhost\r\n\r\n`;
       await inParallel(list(20, String), 20, async () => {
         const socket = await attack.connection();
         socket.pause();
@@ -55,11 +55,11 @@ export const CONNECTIONS: readonly HostileCase[] = [
     sends: '3,000 requests whose headers never end, and 1,000 of 8 MB whose bodies never come',
     attack: async (attack) => {
       await openMany(attack, 3_000, (socket) =>
-        socket.write('POST /api/dtmsvr/submit HTTP/1.1\r\nhost: node\r\nx-slow: '),
+        socket.write('POST /api/dtmsvr/submit HTTP/1.1\r\nhost: localhost\r\nx-slow: '),
       );
       await openMany(attack, 1_000, (socket) =>
         socket.write(
-          'POST /api/dtmsvr/submit HTTP/1.1\r\nhost: node\r\ncontent-length: 8000000\r\n\r\n{"gid":',
+          'POST /api/dtmsvr/submit HTTP/1.1\r\nhost: localhost\r\ncontent-length: 8000000\r\n\r\n{"gid":',
         ),
       );
       await linger(5);
@@ -73,7 +73,7 @@ export const CONNECTIONS: readonly HostileCase[] = [
       const body = Buffer.alloc(8 * MB - 1, ' ');
       await openMany(attack, 200, (socket) => {
         socket.write(
-          `POST /api/dtmsvr/submit HTTP/1.1\r\nhost: node\r\ncontent-length: ${8 * MB}\r\n\r\n`,
+          `POST /api/dtmsvr/submit HTTP/1.1\r\nhost: localhost\r\ncontent-length: ${8 * MB}\r\n\r\n`,
         );
         socket.write(body);
       });
@@ -93,7 +93,7 @@ export const CONNECTIONS: readonly HostileCase[] = [
         if (number % 3 === 0) socket.write(noise);
         else if (number % 3 === 1) socket.write(endless);
         else {
-          socket.write('GET /api/dtmsvr/newGid HTTP/1.1\r\nhost: node\r\n');
+          socket.write('GET /api/dtmsvr/newGid HTTP/1.1\r\nhost: localhost\r\n');
           socket.write(headers);
         }
       });

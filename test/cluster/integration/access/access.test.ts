@@ -157,7 +157,7 @@ describe('a token', () => {
 
   it('does not outlive its revocation in a request that waits behind a stream', async () => {
     const { authorization = '' } = await tokenAt(one, { name: 'patient', role: 'admin' });
-    const rest = `HTTP/1.1\r\nHost: a\r\nAuthorization: ${authorization}\r\n`;
+    const rest = `HTTP/1.1\r\nHost: localhost\r\nAuthorization: ${authorization}\r\n`;
     const socket = connect(one.config.listen.httpPort, '127.0.0.1');
     socket.write(`GET /v1/events ${rest}\r\nGET /api/dtmsvr/all ${rest}Connection: close\r\n\r\n`);
     await once(socket, 'readable');
@@ -179,7 +179,7 @@ describe('a client without credentials', () => {
       await own.close();
     });
     for (const socket of sockets)
-      socket.write('POST /v1/login/oidc HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n');
+      socket.write('POST /v1/login/oidc HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\n\r\n');
     expect(String(await Promise.race(sockets.map((socket) => once(socket, 'data'))))).toContain(
       'OVERLOADED',
     );
@@ -190,7 +190,7 @@ describe('a client without credentials', () => {
       localAddress: '127.0.0.2',
     });
     sockets.push(other);
-    other.write('GET /v1/login HTTP/1.1\r\nHost: a\r\n\r\n');
+    other.write('GET /v1/login HTTP/1.1\r\nHost: localhost\r\n\r\n');
     expect(String(await once(other, 'data'))).toMatch(/^HTTP\/1.1 200/);
   });
 
@@ -203,7 +203,9 @@ describe('a client without credentials', () => {
 
   it('AZ1: is answered before it has sent its body', async () => {
     const socket = connect(one.config.listen.httpPort, '127.0.0.1');
-    socket.write('POST /api/dtmsvr/submit HTTP/1.1\r\nHost: a\r\nContent-Length: 1000000\r\n\r\n');
+    socket.write(
+      'POST /api/dtmsvr/submit HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1000000\r\n\r\n',
+    );
     expect(String(await once(socket, 'data'))).toMatch(/^HTTP\/1.1 401.*connection: close/s);
     socket.destroy();
   });

@@ -10,6 +10,7 @@ import { createClient } from '../../../../src/client/index.ts';
 import { ENDPOINTS } from '../../../../src/contract/index.ts';
 import { grpcMethods } from '../../../support/dtm-grpc.ts';
 import { freePorts } from '../../../support/free-ports.ts';
+import { newSeedDirectory } from '../../../support/seed-directory.ts';
 import { type RealNode, startCluster, until } from '../../../unit/server/real-nodes.ts';
 import { newAuthority, PemFiles, type Pems } from '../lib/ca.ts';
 import { Participant } from '../lib/participant.ts';
@@ -78,6 +79,7 @@ it('no request fails while all certificates and their authority are replaced, an
       const node = await cluster.startAnother({
         ...api.flags,
         ...peer.flags,
+        ...newSeedDirectory(),
         'cluster.expect': '3',
         'cluster.seeds': ports.map((one) => `127.0.0.1:${one}`).join(),
         'listen.peerPort': String(port),

@@ -34,7 +34,7 @@ export interface Scenario {
 }
 
 const OK: Answer = ['success', ''];
-const NOT_FINISHED: Answer = ['failure', 'wait result not return success: FAILURE'];
+const NOT_FINISHED = ['ongoing', 'ONGOING'] as const;
 const HINT =
   'your http/grpc result should be specified as in:\nhttps://dtm.pub/summary/arch.html#http\nunkown result will be retried: ';
 
@@ -203,7 +203,7 @@ export const TWO_PHASES: readonly Scenario[] = [
     name: 'tcc whose confirm takes its time',
     script: (gid) => busi.on(gid, '01 confirm', NOT_YET, {}),
     run: (ask, gid) => inTurn(ask, tcc(gid, ['01'], 'submit', { wait_result: true })),
-    answers: [OK, OK, ['ongoing', 'ONGOING']],
+    answers: [OK, OK, NOT_FINISHED],
     status: 'succeed',
     branches: ['prepared', 'succeed'],
     calls: ['01 confirm', '01 confirm'],
@@ -225,7 +225,7 @@ export const TWO_PHASES: readonly Scenario[] = [
     name: 'tcc whose confirm says no and is asked again',
     script: (gid) => busi.on(gid, '01 confirm', FAILED, {}),
     run: (ask, gid) => inTurn(ask, tcc(gid, ['01'], 'submit', { wait_result: true })),
-    answers: [OK, OK, ['failure', `${HINT}no stock FAILURE`]],
+    answers: [OK, OK, NOT_FINISHED],
     status: 'succeed',
     branches: ['prepared', 'succeed'],
     calls: ['01 confirm', '01 confirm'],

@@ -48,7 +48,7 @@ it.each(['1.0', '1.1'])(
     const { port, flags } = await monitored();
     cluster = await startCluster([1], flags);
     const request = (then: string) =>
-      `GET /metrics HTTP/${version}\r\nhost: a\r\nconnection: ${then}\r\n\r\n`;
+      `GET /metrics HTTP/${version}\r\nhost: localhost\r\nconnection: ${then}\r\n\r\n`;
     const scrapesFor = async (requests: string) => {
       const socket = connect(port, '127.0.0.1').on('error', () => undefined);
       const pieces: Buffer[] = [];

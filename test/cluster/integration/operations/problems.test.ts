@@ -84,7 +84,7 @@ it('a kept key and stopped schedules are reported until an operator acts', async
   expect(await listed()).toEqual([]);
 }, 120_000);
 
-it('a plain abort after a pivot is reported until an operator acknowledges it', {
+it('an abort at once after a pivot is reported until an operator acknowledges it', {
   tags: 'smoke',
   timeout: 120_000,
 }, async () => {
@@ -106,7 +106,9 @@ it('a plain abort after a pivot is reported until an operator acknowledges it', 
   expect(await run(`${abort} payout-1 --all-or-nothing`)).toMatch(/^7 .*too late/);
   expect(await run(`${abort} --gid-prefix payout- --all-or-nothing`)).toMatch(/too late/);
   expect(await listed()).toEqual([]);
-  expect(await run(`${abort} payout-1`)).toMatch(/^0 Done/);
+  expect(await run(`${abort} payout-1`)).toMatch(/^0 .*pending.*--now/s);
+  expect((await handle.status()).state).toBe('running');
+  expect(await run(`${abort} payout-1 --now`)).toMatch(/^0 Done/);
   await expect.poll(listed, LONG_WAIT).toEqual(['workflow_interrupted payout-1']);
   expect(await run('check')).toMatch(/^5 .*problem workflows .*An abort ended .* payout-1/);
   expect(await run('stuck')).toMatch(/^0 .*payout-1 after a pivot/);

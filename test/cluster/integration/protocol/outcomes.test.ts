@@ -308,7 +308,7 @@ describe.concurrent('what an answer means', () => {
 });
 
 describe.concurrent('wait_result', () => {
-  it('5.4.2, 5.4.3: an ongoing or unknown branch answers 409 without a reason, and the saga goes on', async () => {
+  it('5.4.2, 5.4.3: an ongoing or unknown branch answers 425, and the saga goes on', async () => {
     for (const [answer, said] of [
       [ONGOING, 'it answered that it has not finished yet'],
       [ERROR, 'answered 500; only 200 means done: out of order'],
@@ -316,9 +316,9 @@ describe.concurrent('wait_result', () => {
     ] as const) {
       const { gid, reply } = await oneStep([answer, {}], { ...QUICK, wait_result: true });
       expect(reply).toMatchObject({
-        status: 409,
+        status: 425,
         json: {
-          message: 'wait result not return success: FAILURE',
+          message: 'ONGOING',
           detail: expect.stringMatching(
             / goes on and may still succeed; the next call is made by 20\d\d-[-\d]+T[:.\d]+Z$/,
           ) as unknown,

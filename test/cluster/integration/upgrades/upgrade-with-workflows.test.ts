@@ -193,7 +193,12 @@ it.each(['0.20.4', '1.0.0-rc.4'])(
     }
 
     await restartOn('checkout');
-    const body = JSON.stringify({ gid: 'new', trans_type: 'saga', steps: [{}], payloads: [''] });
+    const body = JSON.stringify({
+      gid: 'new',
+      trans_type: 'saga',
+      steps: [{ action: '' }],
+      payloads: [''],
+    });
     const rejected = await fetch(`${shop.endpoints[0]}/api/dtmsvr/submit`, {
       method: 'POST',
       body,

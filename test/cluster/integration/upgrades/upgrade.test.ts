@@ -52,7 +52,7 @@ it('there are recorded versions', () => {
 it('LT4: data from before the previous release changes in nothing until it is finalized', async () => {
   const { node, client, answers } = await openUnfinalized('1.0.0-rc.4');
   const v1 = v1At(node.node(1).url);
-  const saga = { gid: 'new', trans_type: 'saga', steps: [{}], payloads: [''] };
+  const saga = { gid: 'new', trans_type: 'saga', steps: [{ action: '' }], payloads: [''] };
   const rejected = await client.post('submit', saga);
   expect([rejected.status, rejected.text]).toEqual([
     503,
@@ -82,7 +82,7 @@ it('a positional gid is rejected until the upgrade from the previous release is 
     client.post('submit', {
       gid,
       trans_type: 'saga',
-      steps: [{}],
+      steps: [{ action: '' }],
       payloads: [''],
       branch_headers: { 'Assent-Options': JSON.stringify(options) },
     });

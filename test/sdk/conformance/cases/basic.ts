@@ -10,7 +10,7 @@ const BEYOND_BASIC: Readonly<Record<string, readonly string[]>> = {
   children: [
     'children: ',
     'deploys: another input of a child',
-    "endings: attempts count again after a commit that follows a child's pivot",
+    "endings: so is a booking after a commit that follows a child's pivot",
     "function: the start's trace reaches",
     'queues: a child runs',
   ],

@@ -1,12 +1,14 @@
-// Nothing automatic ends an all-or-nothing workflow after its pivot (docs/reference/pivots.md).
+// Every ending respects a payout (docs/reference/pivots.md).
 
 import { expect } from 'vitest';
 import type { CallStatement, Definition, Statement } from '../language.ts';
 import type { Handle } from '../lib/handle.ts';
-import { gate, json, UNAVAILABLE } from '../lib/participants.ts';
+import { gate, instruct, json, UNAVAILABLE } from '../lib/participants.ts';
 import {
   type Case,
   type Cases,
+  COMMIT,
+  FAIL,
   GO,
   returns,
   type Stage,
@@ -22,15 +24,15 @@ function payout(s: Stage, more: Partial<CallStatement> = {}): CallStatement {
 }
 
 /** The second replay finds the payment committed by the cluster, and must still report its commit. */
-function subscription(pay: (s: Stage) => Statement): Case {
+function bookingAfterCommit(pay: (s: Stage) => Statement): Case {
   return async (s) => {
-    s.services.on('renew', UNAVAILABLE);
-    const body = [pay(s), GO, { do: 'commit' } as const, s.call('renew', TWICE)];
+    s.services.on('book', ...OUTAGE, json({}));
+    const body = [pay(s), GO, COMMIT, s.call('book', TWICE)];
     const run = await s.run(workflow(body), workflow([payout(s)], { name: 'payer' }));
     await run.evict();
     await run.signal();
-    expect(await run.failure()).toMatchObject({ isOutcomeUnknown: true });
-    expect(s.services.trace).toEqual(['payout', 'renew', 'renew', 'undo-renew']);
+    await run.result();
+    expect(s.services.counts('payout', 'book', 'undo-book')).toEqual([1, 5, 0]);
   };
 }
 
@@ -51,7 +53,82 @@ async function continued(s: Stage, before: Ending, after: Ending): Promise<Handl
   return run;
 }
 
+/** The cancellation comes while the first payout is under way. */
+async function cancelledInPayout(s: Stage, ...later: readonly Statement[]): Promise<Handle> {
+  const { held, open } = gate();
+  s.services.on('payout', held);
+  const run = await s.run([payout(s), ...later]);
+  await s.services.called('payout');
+  expect(await run.cancel()).toBe('pending');
+  open(json({}));
+  return run;
+}
+
+function nextPayout(s: Stage): CallStatement {
+  return s.bareCall('next', { idempotency: {}, pivot: true });
+}
+
+function cleanup(s: Stage): Statement {
+  s.services.on('free', instruct({}));
+  return { do: 'onRollback', name: 'free', url: s.services.url('free'), isCode: true };
+}
+
 export const ENDINGS: Cases = {
+  async 'a cancellation lets a payout be booked, and the workflow succeed'(s) {
+    await (await cancelledInPayout(s, COMMIT, s.call('book'))).result();
+    expect(s.services.trace).toEqual(['payout', 'book']);
+  },
+
+  async 'a cancellation stops a subscription before its next charge'(s) {
+    const run = await cancelledInPayout(s, s.call('book'), COMMIT, nextPayout(s));
+    expect(await run.failure()).toMatchObject({ cause: 'cancelled', isOutcomeUnknown: true });
+    expect(s.services.trace).toEqual(['payout', 'book']);
+  },
+
+  async 'a cancellation stops a workflow that continues as new'(s) {
+    const run = await cancelledInPayout(s, s.call('book'), { do: 'continueAsNew', value: 2 });
+    expect(await run.failure()).toMatchObject({ cause: 'cancelled' });
+    expect(s.services.trace).toEqual(['payout', 'book']);
+  },
+
+  async 'a timeout lets two pivots without a commit between them run, and stops the third'(s) {
+    await s.skipsTime();
+    const third = s.bareCall('third', { idempotency: {}, pivot: true });
+    const run = await s.run(
+      workflow([payout(s), GO, nextPayout(s), COMMIT, third], { timeoutMs: 60_000 }),
+    );
+    await run.evict();
+    await s.node.skip(120_000);
+    await run.signal();
+    expect(await run.failure()).toMatchObject({ cause: 'timeout' });
+    expect(s.services.trace).toEqual(['payout', 'next']);
+  },
+
+  async 'the timeout of a wait after a payout is no refusal, and a late signal counts'(s) {
+    const wait = { ...GO, timeoutMs: 50, failsOnTimeout: true } as const;
+    const run = await s.run([payout(s), wait, s.call('book'), returns('go')]);
+    await run.stuck(/Send the signal/);
+    await run.signal('go', 'returned');
+    expect(await run.result()).toBe('returned');
+    expect(s.services.trace).toEqual(['payout', 'book']);
+  },
+
+  async 'a workflow that ends before its first run has its cleanups run, and no step'(s) {
+    const app = await s.app();
+    const start = { workflow: 'main', gid: s.gid, input: 1, queue: s.gid };
+    await app.do('start', start);
+    expect(await s.handle(app).cancel()).toBe('accepted');
+    await s.app([workflow([cleanup(s), s.call('debit')])], { queue: s.gid });
+    expect(await s.handle(app).failure()).toMatchObject({ isOutcomeUnknown: false });
+    expect(s.services.trace).toEqual(['free']);
+    expect(s.services.reports('free')).toMatchObject([{ isAllUndone: true }]);
+  },
+
+  async 'a cleanup after a payout learns that effects remain'(s) {
+    await (await s.run([cleanup(s), payout(s), FAIL])).failure();
+    expect(s.services.reports('free').map(({ isAllUndone }) => isAllUndone)).toEqual([undefined]);
+  },
+
   async 'a workflow that a client starts ends all or nothing'(s) {
     s.services.on('book', ...OUTAGE, json({}));
     const app = await s.app([workflow([payout(s), s.call('book', TWICE)])]);
@@ -88,8 +165,8 @@ export const ENDINGS: Cases = {
     expect(s.services.to('undo-debit')).toHaveLength(1);
   },
 
-  'attempts count again after a commit that follows the pivot': subscription((s) => payout(s)),
-  "attempts count again after a commit that follows a child's pivot": subscription(() => ({
+  'a booking after a commit is retried beyond its attempts': bookingAfterCommit((s) => payout(s)),
+  "so is a booking after a commit that follows a child's pivot": bookingAfterCommit(() => ({
     do: 'child',
     name: 'pay',
     workflow: 'payer',

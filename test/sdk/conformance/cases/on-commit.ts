@@ -5,7 +5,16 @@ import type { Commands } from '../language.ts';
 import { callBranch } from '../lib/branch-call.ts';
 import type { Dialect } from '../lib/databases.ts';
 import { exchange, post } from '../lib/http.ts';
-import { type Call, gate, instruct, json, OK, REFUSE, reportOf } from '../lib/participants.ts';
+import {
+  type Call,
+  gate,
+  instruct,
+  json,
+  NEVER,
+  OK,
+  REFUSE,
+  reportOf,
+} from '../lib/participants.ts';
 import {
   type Case,
   type Cases,
@@ -116,6 +125,66 @@ export const ON_COMMIT: Cases = {
 
   'of concurrent attempts, one commits': concurrentAttempts('postgres'),
   'on MariaDB, of concurrent attempts, one commits': concurrentAttempts('mysql'),
+
+  async 'OI6: on MariaDB, each database has ids of its own, and a row of rc.5 counts for all'(s) {
+    const { app, database, message } = await shop(s, undefined, 'mysql');
+    const other = await s.app([], { database: await database.neighbour() });
+    const sendBy = (id: string) =>
+      [app, other].map((one) => () => one.do('sendOnCommit', { ...message, id }));
+    const old = `${s.gid}-old`;
+    await database.sendAsRc5(old);
+    const values: unknown[] = [];
+    for (const send of [s.gid, s.gid, old].flatMap(sendBy)) values.push(await send());
+    expect(values).toEqual(['done', 'done', 'repeated', 'repeated', 'repeated', 'repeated']);
+    await s.services.called('ship', 2);
+  },
+
+  async 'OI5: a barrier on another database does not answer a check-back at its URL'(s) {
+    await s.skipsTime();
+    const { app, message, prepared } = await shop(s, LOSES_SUBMITS);
+    const other = await s.app([], { database: (await s.world.database('mysql')).url });
+    // The first transaction on a table may have to create its id.
+    await app.do('sendOnCommit', { ...message, id: `${s.gid}-first` });
+    await app.do('sendOnCommit', { ...message, checkBack: other.url('check-back') });
+    await s.node.skip(120_000);
+    expect(await s.end(prepared[0])).toBe('succeed');
+    expect(await s.node.query(prepared[1]!)).toMatchObject({ status: 'prepared' });
+  },
+
+  async 'OM4: a retry fails if a restore may have lost its message, and runs nothing'(s) {
+    let gap = { min_age: 3_600, max_age: 7_200 };
+    const { app, message } = await shop(s, async ({ target }, forward) =>
+      target.includes('/query') ? json({ transaction: null, restore_gaps: [gap] }) : forward(),
+    );
+    await app.do('sendOnCommit', message);
+    expect(await app.do('sendOnCommit', message)).toBe('repeated');
+    gap = { min_age: 0, max_age: 3_600 };
+    expect(await app.problem('sendOnCommit', message)).toMatchObject({ isOutcomeUnknown: true });
+    expect(s.services.to('handler')).toHaveLength(1);
+  },
+
+  async 'while the cluster is down, further attempts hold no connection and run nothing'(s) {
+    let isDown = true;
+    const down = json({ code: 'NO_LEADER', message: 'no leader' }, 503);
+    const { app, message, effects } = await shop(s, async (_, forward) =>
+      isDown ? down : forward(),
+    );
+    await app.problem('sendOnCommit', message);
+    expect(await app.problem('sendOnCommit', message)).toMatchObject({ isOutcomeUnknown: false });
+    expect(s.services.to('handler')).toHaveLength(1);
+    isDown = false;
+    expect(await app.do('sendOnCommit', message)).toBe('done');
+    expect(await effects()).toEqual(['msg']);
+  },
+
+  async 'PT5: a cancellation finds a workflow whose start is not submitted'(s) {
+    const { app, start } = await shop(s, LOSES_SUBMITS);
+    s.services.on('ship', NEVER);
+    await app.do('workflowOnCommit', start);
+    expect(await app.do('tryCancel', { workflow: 'main', gid: s.gid, reason: 'asked' })).toBe(
+      'accepted',
+    );
+  },
 
   async 'a retry after the commit needs no cluster'(s) {
     let isDown = false;

@@ -5,7 +5,7 @@ import type { CallStatement, CodeStatement } from '../language.ts';
 import type { Handle } from '../lib/handle.ts';
 import { RESET, refusingAddress } from '../lib/http.ts';
 import { gate, instruct, json, NEVER, UNAVAILABLE } from '../lib/participants.ts';
-import { type Case, type Cases, GO, type Stage, workflow } from '../lib/stage.ts';
+import { type Case, type Cases, COMMIT, GO, type Stage, workflow } from '../lib/stage.ts';
 
 type Kind = 'call' | 'code';
 type Outcome = 'paid' | 'declined';
@@ -47,7 +47,7 @@ async function expectEnd(s: Stage, run: Handle, outcome: Outcome): Promise<void>
   expect(s.services.to('undo-debit')).toHaveLength(isPaid ? 0 : 1);
 }
 
-function cancelledInFlight(kind: Kind, outcome: Outcome): Case {
+function abortedInFlight(kind: Kind, outcome: Outcome): Case {
   return async (s) => {
     const { held, open } = gate();
     s.services.on('payout', held);
@@ -64,6 +64,7 @@ function cancelledInFlight(kind: Kind, outcome: Outcome): Case {
     ]);
     await s.services.called('payout');
     const { dropped } = await s.services.called('read');
+    expect(await s.node.repair(s.gid, 'abort', { now: true })).toBe(true);
     const cancel = { ...run.address, reason: 'asked', viaWorker: true };
     expect(await run.app.do('cancel', cancel)).toBe('pending');
     // The worker cancels other code once it knows of the rollback.
@@ -134,13 +135,13 @@ export const PIVOTS: Cases = {
     await expectEnd(s, await s.run([s.call('debit'), payout(s, 'call')]), 'declined');
   },
 
-  'a call that is cancelled in flight and pays keeps the debit': cancelledInFlight('call', 'paid'),
-  'a call that is cancelled in flight and declined undoes the debit': cancelledInFlight(
+  'a call that is aborted in flight and pays keeps the debit': abortedInFlight('call', 'paid'),
+  'a call that is aborted in flight and declined undoes the debit': abortedInFlight(
     'call',
     'declined',
   ),
-  'code that is cancelled in flight and pays keeps the debit': cancelledInFlight('code', 'paid'),
-  'code that is cancelled in flight and declined undoes the debit': cancelledInFlight(
+  'code that is aborted in flight and pays keeps the debit': abortedInFlight('code', 'paid'),
+  'code that is aborted in flight and declined undoes the debit': abortedInFlight(
     'code',
     'declined',
   ),
@@ -168,7 +169,7 @@ export const PIVOTS: Cases = {
     await run.stuck(/503/);
     await run.app.deploy();
     run.app.isUnreachable = true;
-    expect(await run.cancel()).toBe('pending');
+    expect(await s.node.repair(s.gid, 'abort', { now: true })).toBe(true);
     await s.hurrying(expectEnd(s, run, 'declined'));
     const sent = {
       ...request,
@@ -194,8 +195,10 @@ export const PIVOTS: Cases = {
     await expectEnd(s, run, 'declined');
   },
 
-  async 'a cancellation after the success is too late, and undoes only later steps'(s) {
-    const run = await s.run([s.call('debit'), payout(s, 'call'), s.call('book'), GO]);
+  async 'a cancellation after the commit is too late for the pivot, and undoes only later steps'(
+    s,
+  ) {
+    const run = await s.run([s.call('debit'), payout(s, 'call'), COMMIT, s.call('book'), GO]);
     await run.evict();
     expect(await run.cancel()).toBe('too_late');
     await expectEnd(s, run, 'paid');

@@ -3,7 +3,7 @@
 import { expect } from 'vitest';
 import type { Definition } from '../language.ts';
 import type { App, Settings } from '../lib/app.ts';
-import { RESET, type Request } from '../lib/http.ts';
+import { post, RESET, type Request } from '../lib/http.ts';
 import { gate, json, NEVER } from '../lib/participants.ts';
 import {
   type Case,
@@ -256,7 +256,7 @@ export const QUEUES: Cases = {
   async 'a check-back waits for a worker with its barrier, and no other barrier answers it'(s) {
     await s.hurries();
     const { app, prepared, database } = await sender(s, [], {});
-    const stranger = { database: (await s.world.database('mysql')).url, barrier: 'other-db' };
+    const stranger = { database: (await s.world.database('mysql')).url, barrier: 'shop-db' };
     const wrong = await worker(s, [], stranger);
     const given = { queue: s.gid, argument: { row: 1 } };
     await app.do('sendOnCommit', { ...given, id: s.gid, action: s.services.url('mail') });
@@ -303,11 +303,16 @@ export const QUEUES: Cases = {
     expect([await database.effects(s.gid), s.services.to('mail')]).toEqual([[], []]);
   },
 
-  async 'a message whose barrier has no name commits nothing'(s) {
-    const database = await s.world.database();
-    const app = await s.app([], { database: database.url });
-    const message = { id: s.gid, action: s.services.url('mail'), queue: s.gid, argument: 1 };
-    expect((await app.problem('sendOnCommit', message)).message).toMatch(/name/i);
-    expect(await database.effects(s.gid)).toEqual([]);
+  async 'a barrier needs no name, and is also asked by the name that rc.5 has addressed'(s) {
+    await s.hurries();
+    const { app, prepared, database } = await sender(s, [], { barrier: undefined });
+    const action = s.services.url('mail');
+    await app.do('sendOnCommit', { id: s.gid, action, queue: s.gid, argument: 1 });
+    const old = { gid: `${s.gid}-old`, trans_type: 'msg', steps: [{ action }], payloads: ['{}'] };
+    const address = `queue:${s.gid}?barrier=shop-db`;
+    await post(s.node.origin, '/api/dtmsvr/prepare', { ...old, query_prepared: address });
+    await (await s.world.database()).commitMessage(old.gid);
+    await worker(s, [], { database, barrier: 'shop-db' });
+    expect([await s.end(prepared[0]), await s.end(old.gid)]).toEqual(['succeed', 'succeed']);
   },
 };

@@ -273,7 +273,7 @@ export const WORKFLOW_RECEIPTS: Cases = {
     for (const name of ['quote', 'mail', 'undo-debit']) s.services.on(name, bare(OK));
     s.services.on('debit', ENVELOPE, DENIED, OK);
     for (const name of ['undo-mail', 'undo-code', 'tell']) s.services.on(name, ENVELOPE, OK);
-    const withoutReceipts = ['mail', 'undo-debit'].map((name) => s.services.url(name));
+    const withoutReceipts = ['quote', 'mail', 'undo-debit'].map((name) => s.services.url(name));
     const body: readonly Statement[] = [
       { do: 'onRollback', name: 'tell', url: s.services.url('tell'), payload: {} },
       s.bareCall('quote', { readOnly: true }),

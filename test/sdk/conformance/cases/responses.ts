@@ -134,11 +134,10 @@ function step(
   };
 }
 
-/** A try follows dtm's table, in which only 200 is a success, and a word counts anywhere. */
 const OF_TRIES: readonly (readonly [string, Behaviour, isRefusal: boolean])[] = [
   ['409', text('', 409), true],
-  ['200 that mentions FAILURE', json({ state: 'FAILURE' }), true],
-  ['201', json({}, 201), false],
+  ['200 with the result FAILURE', json(FAILURE), true],
+  ['200 with an HTML page', text(PAGE), false],
   ['425', text('', 425), false],
   ['502 with a text that ends in FAILURE', text('upstream FAILURE', 502), false],
   ['a closed connection', RESET, false],
@@ -183,7 +182,34 @@ function handled(instruction: Instruction, status: number, words: readonly strin
   };
 }
 
+function succeeding(response: Reply): Case {
+  return async (s) => {
+    for (const name of ['try-a', 'confirm-a', 'ship', 'mail']) s.services.on(name, response);
+    const app = await s.app();
+    const [tcc, saga, message] = [`${s.gid}-tcc`, `${s.gid}-saga`, `${s.gid}-message`];
+    await app.do('tcc', { gid: tcc, branches: [s.tccBranch('a')] });
+    await app.do('saga', { gid: saga, steps: [s.sagaStep('ship')] });
+    await app.do('message', {
+      gid: message,
+      steps: [{ action: s.services.url('mail'), payload: {} }],
+    });
+    for (const gid of [tcc, saga, message]) expect(await s.end(gid)).toBe('succeed');
+    expect(s.services.counts('try-a', 'confirm-a', 'ship', 'mail')).toEqual([1, 1, 1, 1]);
+  };
+}
+
 export const RESPONSES: Cases = {
+  'a try that gets 202 succeeds, and so do a saga and a message': succeeding(json({}, 202)),
+  'a try that gets FAILURE in its data succeeds, and so do a saga and a message': succeeding(
+    json({ street: 'HEART FAILURE CLINIC' }),
+  ),
+
+  async "a gateway's 200 passes no read-only check"(s) {
+    s.services.on('check', bare(json({})), bare(json({})), json({}));
+    await (await s.run([s.bareCall('check', { readOnly: true })])).result();
+    expect(s.services.to('check')).toHaveLength(3);
+  },
+
   ...Object.fromEntries(
     OF_SERVICES.map((row) => [`a call that gets ${row[0]} ${row[2]}`, step(row, {})]),
   ),

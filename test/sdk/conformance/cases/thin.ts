@@ -17,6 +17,7 @@ export const APPLICABLE: readonly string[] = [
   'receipts: ',
   'verdicts: ',
   'endings: a workflow that a client starts',
+  'endings: a cancellation lets a payout',
   'orders: of one barrier call',
   'orders: of a message on commit',
   'chaos: ',
@@ -50,7 +51,7 @@ export const APPLICABLE: readonly string[] = [
   'progress: a client reads it and waits for it',
   'progress: it outlasts continue-as-new',
   'progress: the status has fields',
-  'pivots: a cancellation after the success is too late',
+  'pivots: a cancellation after the commit is too late',
   'pivots: an all-or-nothing cancellation',
 ];
 

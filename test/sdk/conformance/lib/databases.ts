@@ -19,6 +19,10 @@ export interface Database {
    * keeps it out. Only for PostgreSQL.
    */
   commitMessage(gid: string): Promise<boolean>;
+  /** The URL of another database on the same server, with the table `effect`. Only for MariaDB. */
+  neighbour(): Promise<string>;
+  /** Inserts the identity row of a message as 1.0.0-rc.5 does. */
+  sendAsRc5(id: string): Promise<unknown>;
   /** Deletes the barrier's rows. */
   prune(gid: string): Promise<unknown>;
   /** Makes the barrier's rows of the gids that begin so two days old. Only for PostgreSQL. */
@@ -69,6 +73,16 @@ export async function startDatabase(dialect: Dialect): Promise<Database> {
       );
       return rows.length > 0;
     },
+    neighbour: async () => {
+      await query('CREATE DATABASE IF NOT EXISTS neighbour');
+      await query('CREATE TABLE IF NOT EXISTS neighbour.effect LIKE effect');
+      return Object.assign(new URL(server.url), { pathname: '/neighbour' }).href;
+    },
+    sendAsRc5: (id) =>
+      query(
+        "INSERT INTO dtm_barrier.barrier (trans_type, gid, branch_id, op, barrier_id, reason) VALUES ('msg', ?, '00', 'msg', '01-sent', '0aZ3kQ9xT2mB7cV5nL1pRw')",
+        id,
+      ),
     prune: (gid) => query('DELETE FROM dtm_barrier.barrier WHERE gid = ?', gid),
     age: (prefix) =>
       query(

@@ -119,7 +119,7 @@ const BUGS: readonly Bug[] = [
   },
   {
     what: 'a word in the data of a 2xx response refuses a pivot',
-    file: `${SOURCE}/assent/workflows/_verdict.py`,
+    file: `${SOURCE}/assent/_verdict.py`,
     from: 'self.is_pivot and response.is_ok and not is_explicit',
     to: 'False',
     caughtBy: 'pivots: a word in the data of a 2xx response leaves it in doubt',

@@ -18,7 +18,8 @@ export async function runCode(
   const { gid, transactionType, branchId, op } = branch;
   const query = new URLSearchParams({ gid, trans_type: transactionType, branch_id: branchId, op });
   const { attempt, signal = null } = context ?? {};
-  const body = JSON.stringify({ argument: argument ?? null, attempt, idempotencyKey });
+  const isAllUndone = !branch.effectsRemain || undefined;
+  const body = JSON.stringify({ argument: argument ?? null, attempt, idempotencyKey, isAllUndone });
   const response = await fetch(`${url}?${query.toString()}`, { method: 'POST', body, signal });
   const instruction = (await response.json()) as Instruction;
   if (instruction.fail !== undefined) throw new FailureError(instruction.fail);

@@ -202,9 +202,11 @@ class Interpreter {
           : flow.sleepUntil(it.name, new Date(Number(this.#valueOf(it.after)) + it.ms));
       case 'wait': {
         const options = defined({ key: it.key, timeout: it.timeoutMs }) as { timeout: number };
-        return flow
-          .waitFor(it.signal, options)
-          .then((data) => (data === undefined ? 'timed out' : data));
+        return flow.waitFor(it.signal, options).then((data) => {
+          if (data !== undefined) return data;
+          if (it.failsOnTimeout !== true) return 'timed out';
+          throw new FailureError(`the wait for the signal ${it.signal} has timed out`);
+        });
       }
       case 'closeSignal':
         return flow.closeSignal(it.signal);

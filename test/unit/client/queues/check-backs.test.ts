@@ -27,6 +27,12 @@ function barrierNamed(name?: string) {
   return sqliteBarrier(database, name === undefined ? {} : { name });
 }
 
+const fakeBarrier = (queryPrepared: (branch: Branch) => Promise<void>) => ({
+  name: 'db',
+  databaseId: () => 'id',
+  queryPrepared,
+});
+
 /** A cluster that accepts every request but a poll at once. */
 function acceptingCluster(): ScriptedCluster {
   const cluster = new ScriptedCluster();
@@ -34,21 +40,23 @@ function acceptingCluster(): ScriptedCluster {
   return cluster;
 }
 
-it('WP4: only the barrier that a check-back names answers it', async () => {
+it('WP4, OI5: only the database that a check-back is addressed to answers it', async () => {
   const cluster = acceptingCluster();
-  const [orders, users] = [barrierNamed('orders'), barrierNamed('users')];
+  const [orders, users] = [barrierNamed('orders'), barrierNamed()];
+  const [own, other] = [`db:${orders.databaseId()}`, `db:${users.databaseId()}`];
   cluster.client.worker({ ...cluster.shop, barriers: [users, orders] });
   await cluster.client
     .msg()
     .add(MAIL)
     .sendOnCommit({ id: 'm', barrier: orders, queue: 'shop' }, () => undefined);
   const { gid, query_prepared: address } = cluster.sent('prepare')[0]!.body;
-  expect(address).toBe('queue:shop?barrier=orders');
+  expect(address).toBe(`queue:shop?barrier=${own}`);
   const poll = await cluster.poll('barriers');
-  expect(poll.body).toMatchObject({ barriers: ['users', 'orders'], workflows: [] });
+  expect(poll.body).toMatchObject({ barriers: [other, own, 'orders'], workflows: [] });
   await poll.respond({
     work: [
-      { id: 'right', gid, barrier: 'orders' },
+      { id: 'right', gid, barrier: own },
+      { id: 'by name', gid, barrier: 'orders' },
       { id: 'unknown', gid, barrier: 'Orders' },
       { id: 'unnamed', gid },
       { id: 'never sent', gid: 'other', barrier: 'orders' },
@@ -57,6 +65,7 @@ it('WP4: only the barrier that a check-back names answers it', async () => {
   const answers = cluster.answers as { id: string; outcome: string }[];
   expect(Object.fromEntries(answers.map(({ id, outcome }) => [id, outcome]))).toEqual({
     right: 'committed',
+    'by name': 'committed',
     unknown: 'error',
     unnamed: 'error',
     'never sent': 'not_committed',
@@ -70,7 +79,7 @@ it('WP4: a failure of the database, or an open transaction, is not "not committe
     seen.push(branch);
     throw branch.gid === 'open' ? new OngoingError('locked') : new Error('connection refused');
   };
-  cluster.client.worker({ ...cluster.shop, barriers: [{ name: 'db', queryPrepared }] });
+  cluster.client.worker({ ...cluster.shop, barriers: [fakeBarrier(queryPrepared)] });
   const work = ['open', 'down'].map((gid) => ({ id: gid, gid, barrier: 'db', barrier_age: 7_200 }));
   await (await cluster.poll('barriers')).respond({ work });
   expect(cluster.answers).toMatchObject([
@@ -85,7 +94,7 @@ it('answers a few check-backs at a time, also while it has no room for workflows
   const cluster = new ScriptedCluster();
   let running = 0;
   const queryPrepared = (): Promise<void> => new Promise(() => (running += 1));
-  const barriers = [{ name: 'db', queryPrepared }];
+  const barriers = [fakeBarrier(queryPrepared)];
   cluster.client.worker({ ...cluster.shop, workflows: [order], barriers, runsMax: 1 });
   await (await cluster.poll()).respond({ work: [{ id: 'w', gid: 'w', workflow: 'order' }] });
   const poll = await cluster.poll('barriers');
@@ -101,23 +110,24 @@ it('gets its room back from check-backs that fail, or whose database never respo
   const cluster = acceptingCluster();
   const queryPrepared = ({ gid }: Branch): Promise<void> =>
     gid === 'down' ? Promise.reject(new Error('connection refused')) : new Promise(() => undefined);
-  cluster.client.worker({ ...cluster.shop, barriers: [{ name: 'db', queryPrepared }] });
+  cluster.client.worker({ ...cluster.shop, barriers: [fakeBarrier(queryPrepared)] });
   const workOf = (...gids: string[]) => gids.map((gid) => ({ id: gid, gid, barrier: 'db' }));
   await (await cluster.poll('barriers')).respond({ work: workOf('down') });
   await (await cluster.poll('barriers')).respond({ work: workOf('a', 'b', 'c', 'd') });
   expect(cluster.answers).toMatchObject([{ id: 'down', outcome: 'error' }]);
   await cluster.clock.advance(45_000);
   expect(cluster.sent('pollQueue').at(-1)?.body['room']).toBe(4);
-  const timedOut = { outcome: 'error', detail: 'the barrier db has not answered within 30 s' };
+  const timedOut = { outcome: 'error', detail: 'the barrier has not answered within 30 s' };
   expect(cluster.answers.slice(1)).toMatchObject([timedOut, timedOut, timedOut, timedOut]);
 });
 
 it('a prepared message can name a queue and a barrier for its check-back', async () => {
   const cluster = acceptingCluster();
   const message = cluster.client.msg({ gid: 'm' }).add(MAIL);
-  await message.prepare({ queue: 'shop', barrier: barrierNamed('orders') });
+  const barrier = barrierNamed();
+  await message.prepare({ queue: 'shop', barrier });
   expect(cluster.sent('prepare')).toMatchObject([
-    { body: { gid: 'm', query_prepared: 'queue:shop?barrier=orders' } },
+    { body: { gid: 'm', query_prepared: `queue:shop?barrier=db:${barrier.databaseId()}` } },
   ]);
 });
 
@@ -135,8 +145,11 @@ it("a start on commit names its workflow's queue for the check-back, unless it h
   await cluster.client.startOnCommit(order, byUrl, () => undefined);
   const start = (address: string) => ({ body: { query_prepared: address } });
   expect(cluster.sent('prepareStart').map(({ body }) => body)).toMatchObject([
-    { query_prepared: 'queue:shop?barrier=orders', start: start('queue:shop') },
-    { query_prepared: 'http://shop/check', start: start('queue:billing') },
+    { query_prepared: `queue:shop?barrier=db:${barrier.databaseId()}`, start: start('queue:shop') },
+    {
+      query_prepared: `http://shop/check?barrier_db=${barrier.databaseId()}`,
+      start: start('queue:billing'),
+    },
   ]);
   await expect(
     worker.startOnCommit(
@@ -144,10 +157,10 @@ it("a start on commit names its workflow's queue for the check-back, unless it h
       { ...options, gid: 'c', barrier: barrierNamed('users') },
       () => undefined,
     ),
-  ).rejects.toThrow(/users is not among the barriers of this worker/);
+  ).rejects.toThrow(/is not among the barriers of this worker/);
 });
 
-it('rejects a check-back whose barrier is unnamed, ambiguous or written by hand', async () => {
+it('rejects a check-back whose barrier is ambiguous or written by hand', async () => {
   const { client, shop } = new ScriptedCluster();
   const barrier = barrierNamed('orders');
   const send = (options: object) =>
@@ -155,16 +168,45 @@ it('rejects a check-back whose barrier is unnamed, ambiguous or written by hand'
       .msg()
       .add(MAIL)
       .sendOnCommit({ id: 'm', barrier, ...options }, () => undefined);
-  await expect(send({ queue: 'shop', barrier: barrierNamed() })).rejects.toThrow(
-    /Add the option name/,
-  );
   await expect(send({ queue: 'shop', checkBack: 'http://shop' })).rejects.toThrow(/not both/);
   await expect(send({ checkBack: 'queue:shop?barrier=users' })).rejects.toThrow(/For a queue/);
   await expect(send({})).rejects.toThrow(/unless there is the option queue/);
   const barriers = [barrier, barrierNamed('orders')];
   expect(() => client.worker({ ...shop, barriers })).toThrow('two barriers are named orders');
-  expect(() => client.worker({ ...shop, barriers: [barrierNamed()] })).toThrow(/option name/);
   expect(() => barrierNamed('my db')).toThrow(/a barrier's name must be/);
+});
+
+it('OI5: a clone that has got a new id answers nothing for its original', async () => {
+  const cluster = acceptingCluster();
+  const database = new Database(':memory:');
+  database.exec(barrierSchema('sqlite').join(';'));
+  const barrier = sqliteBarrier(database);
+  const original = `db:${barrier.databaseId()}`;
+  cluster.client.worker({ ...cluster.shop, barriers: [barrier] });
+  const poll = await cluster.poll('barriers');
+  database.exec("DELETE FROM barrier WHERE gid = ''");
+  await poll.respond({ work: [{ id: 'a', gid: 'm', barrier: original }] });
+  expect(cluster.answers).toMatchObject([{ outcome: 'error' }]);
+  expect(database.prepare("SELECT 1 FROM barrier WHERE gid = 'm'").all()).toEqual([]);
+  await cluster.clock.advance(90_000);
+  expect(cluster.sent('pollQueue').at(-1)?.body['barriers']).toEqual([
+    `db:${barrier.databaseId()}`,
+  ]);
+});
+
+it('polls once its database has a table, and says why it cannot before', async () => {
+  const cluster = acceptingCluster();
+  const [database, lines] = [new Database(':memory:'), [] as string[]];
+  const log = (line: string) => void lines.push(line);
+  cluster.client.worker({ ...cluster.shop, barriers: [sqliteBarrier(database)], log });
+  await cluster.clock.advance(60_000);
+  expect([cluster.sent('pollQueue'), lines[0]]).toEqual([
+    [],
+    expect.stringContaining('no such table'),
+  ]);
+  database.exec(barrierSchema('sqlite').join(';'));
+  await cluster.clock.advance(6_000);
+  expect(cluster.sent('pollQueue')).not.toEqual([]);
 });
 
 it('a barrier of any kind has its name', () => {

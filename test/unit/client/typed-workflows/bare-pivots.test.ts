@@ -46,9 +46,9 @@ it('a refused connection is retried', async () => {
 });
 
 it.each([
-  [200, 'unknown', 0],
-  [422, 'none', 1],
-])('a cancellation awaits the %i of the call in flight', async (status, outcome, credits) => {
+  [200, { status: 'succeed' }, 0],
+  [422, { status: 'failed', outcome: 'none' }, 1],
+])('a cancellation awaits the %i of the call in flight', async (status, end, credits) => {
   const at = await bank();
   let respond!: (response: Response) => void;
   at.answers.set('/payout', () =>
@@ -58,7 +58,7 @@ it.each([
   expect(await at.cluster.run(handle.cancel())).toEqual({ state: 'pending' });
   await at.cluster.skip('2s');
   respond(Response.json({}, { status }));
-  expect(await at.cluster.ended('g')).toMatchObject({ status: 'failed', outcome });
+  expect(await at.cluster.ended('g')).toMatchObject(end);
   expect([at.count('/payout'), at.count('/undo-debit')]).toEqual([1, credits]);
 });
 

@@ -62,10 +62,10 @@ describe.each<[string, string, (at: Bank) => Promise<unknown>]>([
 
 it("BF1: so does a refusal of the rollback's own repeat", async () => {
   const at = await bank();
-  const handle = await at.start(workflow);
+  await at.start(workflow);
   at.crash();
   at.respond(409);
-  await at.cluster.run(handle.cancel());
+  await at.operator.abortNow();
   await at.cluster.skip('10m');
   expect(await at.operator.obstacle()).toMatchObject({ errorKind: 'outcome_unknown' });
   expect(at.count('/undo-debit')).toBe(0);

@@ -144,9 +144,26 @@ it.each(Object.entries(PAYMENTS))(
     await at.cluster.skip('15d');
     await at.cluster.skip('10m');
     expect(await at.failure(handle)).toMatchObject({ kind: 'exhausted' });
-    expect([at.count('/payout'), await listed(at)]).toEqual([2, []]);
+    expect([at.count('/payout'), await listed(at)]).toEqual([2, ['workflow_interrupted g']]);
   },
 );
+
+it('a booking is retried after a sleep that came before the commit', async () => {
+  const at = await bank();
+  at.respond(200);
+  at.respond(503, '/book');
+  await at.start(
+    safe('w', async (flow) => {
+      await flow.call('payout', PIVOT);
+      await flow.sleep('settlement', '1m');
+      await flow.commit();
+      await flow.call('book', { ...undoable('book'), ...TWICE });
+    }),
+  );
+  await at.cluster.skip('1h');
+  at.respond(200, '/book');
+  expect((await at.cluster.ended('g')).status).toBe('succeed');
+});
 
 it('PV6: a commit that a deploy has added before the pivot releases nothing', async () => {
   const at = await bank();
@@ -192,10 +209,7 @@ it("PV6: a fan-out's rollback waits for the items that pay, and is listed", asyn
   expect(await listed(at)).toEqual(['workflow_interrupted g']);
 });
 
-it.each([
-  ['cancel', []],
-  ['abort', ['workflow_interrupted g~c']],
-])('a plain %s ends the descendants for which a rollback waits', async (how, children) => {
+it('an abort at once ends the descendants for which a rollback waits', async () => {
   const at = await bank();
   at.respond(200);
   const slow = safe('slow', async (flow) => {
@@ -209,13 +223,12 @@ it.each([
       flow.sleep('wait', '5s').then(() => Promise.reject(new FailureError('no'))),
     ]),
   );
-  const handle = await at.start(root, middle, slow);
+  await at.start(root, middle, slow);
   expect([await statusOf(at), await statusOf(at, 'g~c')]).toEqual(['aborting', 'prepared']);
-  await (how === 'cancel' ? at.cluster.run(handle.cancel()) : at.operator.repair('g', 'abort'));
+  await at.operator.abortNow();
   await at.cluster.skip('1m');
   expect([await statusOf(at), await statusOf(at, 'g~c')]).toEqual(['failed', 'failed']);
-  const others = ['workflow_interrupted g', 'workflow_interrupted g~m'];
-  expect(await listed(at)).toEqual([...others, ...children].sort());
+  expect(await listed(at)).toEqual(['g', 'g~c', 'g~m'].map((gid) => `workflow_interrupted ${gid}`));
 });
 
 it("a parent's rollback ends a subscription at its next commit", async () => {

@@ -46,12 +46,14 @@ it('PV9: an operator acknowledges many workflows at once', async () => {
   expect(await listed()).toEqual([]);
 });
 
-it('PV9: the entry ends with the retention of its workflow', async () => {
+it('PV9: the workflow and its entry outlast the retention, until it is acknowledged', async () => {
   const { at, listed } = await begin(TIMEOUT);
-  await at.cluster.skip('22h');
+  await at.cluster.skip('30d');
   expect(await listed()).toEqual(['workflow_interrupted']);
-  await at.cluster.skip('2h');
-  expect(await listed()).toEqual([]);
+  expect((await at.operator.read()).state.status).toBe('failed');
+  await at.operator.acknowledge('g');
+  await at.cluster.skip('2d');
+  await expect(at.operator.read()).rejects.toThrow('no g');
 });
 
 it('PV9: the entry is erased with its workflow', async () => {

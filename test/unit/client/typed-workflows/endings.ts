@@ -22,6 +22,9 @@ type Bank = Awaited<ReturnType<typeof bank>>;
 interface Trigger {
   /** It happens to a parent of the root. */
   readonly isAbove?: true;
+  /** It waits for no pivot. */
+  readonly isImmediate?: true;
+  /** It waits even without the option. */
   readonly isDeliberate?: true;
   /** What the function does when it gets a signal. */
   readonly inFunction?: (flow: StrictFlow) => Promise<unknown>;
@@ -32,23 +35,33 @@ const ANY = createWorkflow({ name: 'any', async run() {} });
 const fail = () => Promise.reject(new FailureError('no'));
 const handleOf = (at: Bank, gid: string) =>
   at.cluster.client.workflow({ ...ANY, name: gid.split('~').at(-1)!.replace(/^g$/, 'top') }, gid);
-const repair = (action: string, allOrNothing?: true) => (at: Bank, gid: string) =>
-  at.operator.repair(gid, action, { allOrNothing, rollBackParent: true });
+const repair =
+  (action: string, flags = {}) =>
+  (at: Bank, gid: string) =>
+    at.operator.repair(gid, action, { ...flags, rollBackParent: true });
 const cancel = (at: Bank, gid: string) => at.cluster.run(handleOf(at, gid).cancel());
 
 const TRIGGERS: Record<EndingCause, Record<string, Trigger>> = {
-  failure: { failure: { isDeliberate: true, inFunction: fail } },
+  failure: { failure: { isImmediate: true, inFunction: fail } },
   cancel: { cancel: { isDeliberate: true, request: cancel } },
-  abort: { abort: { isDeliberate: true, request: repair('abort') } },
-  forceStop: { 'force stop': { isDeliberate: true, request: repair('force-stop') } },
+  abort: {
+    abort: { isDeliberate: true, request: repair('abort') },
+    'abort at once': { isImmediate: true, request: repair('abort', { now: true }) },
+  },
+  forceStop: { 'force stop': { isImmediate: true, request: repair('force-stop') } },
   parentCancel: { "parent's cancel": { isAbove: true, isDeliberate: true, request: cancel } },
   parentAbort: {
     "parent's abort": { isAbove: true, isDeliberate: true, request: repair('abort') },
+    "parent's abort at once": {
+      isAbove: true,
+      isImmediate: true,
+      request: repair('abort', { now: true }),
+    },
   },
   parentRollback: { "parent's failure": { isAbove: true, inFunction: fail } },
   tryCancel: {
     tryCancel: { request: (at, gid) => at.cluster.run(handleOf(at, gid).tryCancel()) },
-    'all-or-nothing abort': { request: repair('abort', true) },
+    'all-or-nothing abort': { request: repair('abort', { allOrNothing: true }) },
   },
   timeout: { timeout: {} },
   exhausted: {
@@ -194,18 +207,18 @@ export async function begin(ending: Ending) {
 /** What the manual's rule says of the ending. */
 function ruleFor(ending: Ending) {
   const { cause, hasOption, stand, family, target } = ending;
-  const { isDeliberate, isAbove } = triggerOf(ending);
+  const { isImmediate, isDeliberate = false } = triggerOf(ending);
   const isOfChild = cause === 'tryCancel' && target === 'member';
   const isPaid = stand.endsWith('paid') || isOfChild;
   const isCommitted = family === 'an earlier run pays' && stand === 'paid';
-  const isHeld = cause === 'tryCancel' || (hasOption && !isDeliberate);
-  const isReleased =
-    (cause === 'exhausted' && isCommitted) ||
-    (cause === 'parentRollback' && family === 'an earlier run pays');
+  const isHeld = cause === 'tryCancel' || isDeliberate || (hasOption && !isImmediate);
+  const isDropped = cause === 'tryCancel' || cause === 'exhausted';
+  // Its continue-as-new is a stopping point.
+  const isReleased = !isDropped && family === 'an earlier run pays';
   const goesOn = isPaid && isHeld && !isReleased;
   const isChildAwaited =
     hasOption && cause === 'failure' && target === 'root' && family === 'a child pays and books';
-  const succeeds = goesOn && !isAbove;
+  const succeeds = goesOn && cause !== 'parentRollback';
   // A force stop leaves a pivot in doubt as it is, and compensates nothing in its workflow.
   const mayBePaid = isPaid || (cause === 'forceStop' && stand !== 'unsent');
   return {
@@ -240,11 +253,11 @@ function expectedCalls(ending: Ending) {
 
 function expectedProblems(ending: Ending) {
   const { cause, stand, target } = ending;
+  const { isDeliberate } = triggerOf(ending);
   const { isCommitted, isHeld, isReleased, isChildAwaited, succeeds, mayBePaid } = ruleFor(ending);
   const isCancelled = cause === 'parentCancel' || (cause === 'cancel' && target === 'root');
-  const isExempt =
-    isCommitted && !triggerOf(ending).isAbove && cause !== 'timeout' && cause !== 'abort';
-  const isLate = isHeld && cause !== 'tryCancel' && !(isReleased && isCommitted);
+  const isExempt = isCommitted && (cause === 'failure' || cause === 'forceStop');
+  const isLate = isHeld && !isDeliberate && cause !== 'tryCancel' && !(isReleased && isCommitted);
   return {
     isOverdue: stand !== 'unsent' && (isLate || isChildAwaited),
     isInterrupted: mayBePaid && !succeeds && !isCancelled && !isExempt,

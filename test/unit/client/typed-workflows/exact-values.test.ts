@@ -21,9 +21,10 @@ async function credited(options: object, result: object, body = `{"id":${ID},"ok
     await flow.step('credit', () => ids.push(id), { pivot: true });
   };
   const workflow = createWorkflow({ name: 'w', run, ...options });
-  await at.cluster.run(at.deploy(workflow).start(workflow, undefined));
+  const handle = await at.cluster.run(at.deploy(workflow).start(workflow, undefined));
   await at.cluster.skip('1s');
-  return { ids, error: at.errors[0] };
+  const found = await at.cluster.run(at.cluster.client.query(handle.gid));
+  return { ids, error: at.errors[0] ?? found?.lastError };
 }
 
 it.each([

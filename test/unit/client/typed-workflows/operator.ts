@@ -43,6 +43,7 @@ export function operatorOf({ cluster }: { readonly cluster: TestCluster }, servi
     resume: () => change({ kind: 'resume' }),
     repair: (gid: string, action: string, more = {}) =>
       command('repairTransaction', { gid, action, ...more }),
+    abortNow: (gid = 'g') => command('repairTransaction', { gid, action: 'abort', now: true }),
     acknowledge: (gid: string) => command('acknowledgeWorkflow', { gid }),
     acknowledgeAll: (...gids: string[]) => command('acknowledgeWorkflows', { gids }),
     signal: (name: string, data: unknown) =>

@@ -200,12 +200,18 @@ describe('onRollback', () => {
       await flow.continueAsNew(undefined);
     };
     await begun(at, run);
-    if (when === 'before') at.cluster.serve('http://program/assent', status(503));
+    const endOutage =
+      when === 'before' ? at.cluster.serve('http://program/assent', status(503)) : undefined;
     await at.cluster.skip('1m');
     at.crash();
     await at.cluster.run(at.cluster.client.workflow(workflowOf(run), 'g').cancel());
+    await at.cluster.skip('10m');
+    endOutage?.();
+    at.deploy(workflowOf(run));
     await at.cluster.ended('g');
     expect(at.calls()).toEqual(['action close~2']);
-    expect(at.cluster.calls.at(-1)?.body).toBe(when === 'before' ? '1' : '2');
+    expect(at.cluster.calls.find(({ url }) => url.startsWith(S))?.body).toBe(
+      when === 'before' ? '1' : '2',
+    );
   });
 });

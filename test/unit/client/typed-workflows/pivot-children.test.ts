@@ -14,7 +14,7 @@ it("PV2: a debit in doubt beside a child's payout is kept and reported", async (
     Promise.all([flow.call('debit', undoable('debit')), flow.executeChild('pay', pay, null)]),
   );
   const handle = await at.start(parent, pay);
-  await at.cluster.run(handle.cancel());
+  await at.operator.abortNow();
   const failure = await at.failure(handle);
   expect(at.count('/undo-debit')).toBe(0);
   expect(failure).toMatchObject({

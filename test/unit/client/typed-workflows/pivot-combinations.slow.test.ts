@@ -103,7 +103,7 @@ it.each([
     await flow.executeChild('pay', pay, null);
   });
   const handle = await at.start(root, pay);
-  await at.cluster.run(handle.cancel());
+  await at.operator.abortNow();
   await at.cluster.skip('1m');
   const summary = await at.operator.repair(gid, action, more);
   await at.failure(handle);
@@ -121,7 +121,7 @@ it('the cluster repeats a large pivot after a change of leader', async () => {
   };
   const handle = await at.start(named('w', (flow) => withdraw(flow, payout)));
   at.crash();
-  await at.cluster.run(handle.cancel());
+  await at.operator.abortNow();
   await at.cluster.crashLeader();
   at.respond(201);
   expect(await at.failure(handle)).toMatchObject({ committed: ['debit', 'payout'] });

@@ -27,7 +27,7 @@ it.each([
   ['{"dtm_result":"FAILURE"}', 'failed', 'failed'],
   ['FAILURE\n', 'failed', 'failed'],
   ['"FAILURE"', 'failed', 'failed'],
-  ['{"note":"BOILER FAILURE"}', 'submitted', 'succeed'],
+  ['{"note":"BOILER FAILURE"}', 'succeed', 'succeed'],
   ['{"metadata":{"dtm_result":"FAILURE"}}', 'submitted', 'prepared'],
   ['paid for BOILER FAILURE', 'submitted', 'prepared'],
   ['paid for "dtm_result":"FAILURE" today', 'submitted', 'prepared'],

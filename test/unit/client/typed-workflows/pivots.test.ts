@@ -20,11 +20,11 @@ describe.each([
   ['a key', PIVOT],
   ['a barrier', BEHIND_BARRIER],
 ])('a call with %s', (_kind, payout) => {
-  async function cancelledInFlight() {
+  async function abortedInFlight() {
     const at = await bank();
     const handle = await at.start(named('w', (flow) => withdraw(flow, payout)));
     at.crash();
-    expect(await at.cluster.run(handle.cancel())).toEqual({ state: 'pending' });
+    await at.operator.abortNow();
     await at.cluster.skip('10m');
     expect(at.count('/undo-debit')).toBe(0);
     expect(await at.operator.obstacle()).toMatchObject({ errorKind: 'http_504' });
@@ -32,7 +32,7 @@ describe.each([
   }
 
   it('PV1, PV2: the cluster learns of its success while the program is down, and keeps the debit', async () => {
-    const { at, handle } = await cancelledInFlight();
+    const { at, handle } = await abortedInFlight();
     at.respond(200);
     expect(await at.failure(handle)).toMatchObject({
       outcome: 'unknown',
@@ -50,14 +50,14 @@ describe.each([
   });
 
   it('a refusal lets the rollback go on', async () => {
-    const { at, handle } = await cancelledInFlight();
+    const { at, handle } = await abortedInFlight();
     at.respond(402, '/payout', '01');
     expect(await at.failure(handle)).toMatchObject({ outcome: 'none', effects: [] });
     expect(at.count('/undo-debit')).toBe(1);
   });
 
   it('is not repeated once that may have expired, and waits for an operator', async () => {
-    const { at, handle } = await cancelledInFlight();
+    const { at, handle } = await abortedInFlight();
     await at.operator.pause();
     await at.cluster.skip('8d');
     const sent = at.count('/payout');
@@ -131,7 +131,7 @@ describe('code', () => {
     async (options) => {
       const { at, code, workflow, handle } = await inDoubt(options);
       at.crash();
-      await at.cluster.run(handle.cancel());
+      await at.operator.abortNow();
       await at.cluster.skip('10m');
       code.mockResolvedValue();
       at.deploy(workflow);
@@ -144,7 +144,7 @@ describe('code', () => {
     const { at, code, handle } = await inDoubt({});
     await at.operator.retry();
     await at.cluster.skip('1m');
-    await at.cluster.run(handle.cancel());
+    await at.operator.abortNow();
     await at.cluster.skip('10m');
     expect(await at.operator.obstacle()).toMatchObject({ errorKind: 'outcome_unknown' });
     await at.operator.resolve('payout', { response: 'null' });
@@ -216,7 +216,7 @@ describe('in a child', () => {
     const at = await bank();
     const handle = await at.start(beside(middle), middle, pay);
     at.crash();
-    expect(await at.cluster.run(handle.cancel())).toEqual({ state: 'pending' });
+    await at.operator.abortNow();
     await at.cluster.skip('10m');
     at.respond(status);
     expect(await at.failure(handle)).toMatchObject({ effects });
@@ -232,7 +232,7 @@ describe('in a child', () => {
       await flow.continueAsNew(true);
     });
     const handle = await at.start(beside(loop), loop);
-    expect(await at.cluster.run(handle.cancel())).toEqual({ state: 'too_late' });
+    await at.operator.abortNow();
     await at.failure(handle);
     expect([at.count('/undo-debit'), at.count('/undo-book')]).toEqual([0, 1]);
   });

@@ -9,6 +9,7 @@ const result = z.object({ id: z.string() });
 
 async function stuckAt(step: { readonly url: string }) {
   const at = await bank();
+  at.respond(200, '/answers', '01');
   const workflow = named('w', async (flow) => {
     const { id } = await flow.call('payout', { ...step, result });
     await flow.call('book', undoable('book', { id }));

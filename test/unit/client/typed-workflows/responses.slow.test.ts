@@ -1,11 +1,14 @@
 // One table of responses, read three times: by `flow.call`, by the cluster for a workflow's
 // compensation, and by the cluster for a saga.
 
+import assert from 'node:assert/strict';
 import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { FailureError, typed } from '../../../../src/client/index.ts';
 import { retryAfterMsOf } from '../../../../src/shared/responses/retry-after.ts';
 import type { Verdict } from '../../../../src/shared/responses/step-response.ts';
+import { MemoryCluster } from '../../../../src/testing/cluster.ts';
+import { CLUSTER_URL } from '../../../../src/testing/messages.ts';
 import { begun, S, type World, world } from './world.ts';
 
 interface Reply {
@@ -25,7 +28,7 @@ const coded = (coding: string, body: string | Uint8Array, status = 200): Reply =
   headers: { 'content-encoding': coding },
 });
 
-/** The last column is a saga's verdict, where dtm's protocol demands another. */
+/** The last column is the verdict of a saga of dtm's clients, where dtm's protocol demands another. */
 const TABLE: readonly [string, Reply, Verdict, Verdict?][] = [
   ['200', ok('{}'), 'success'],
   ['201', { status: 201, body: '{}' }, 'success', 'unknown'],
@@ -110,6 +113,16 @@ const READERS = {
       await flow.call('a', { url: `${S}/other`, compensate: { url: CALL } });
       throw new FailureError('no');
     }).then(() => 'compensate'),
+  'saga of dtm': ({ cluster }: World) => {
+    assert(cluster instanceof MemoryCluster);
+    const saga = { gid: 'g', trans_type: 'saga', steps: [{ action: CALL }], payloads: ['{}'] };
+    const [url, body] = [
+      new URL(`${CLUSTER_URL}/api/dtmsvr/submit`),
+      Buffer.from(JSON.stringify(saga)),
+    ];
+    const request = { from: 'program', method: 'POST', url, headers: [], body };
+    return cluster.run(cluster.network.send(request as never)).then(() => 'action');
+  },
   saga: ({ cluster }: World, retryLimit = 0) =>
     cluster
       .run(
@@ -148,7 +161,12 @@ it.each(TABLE)('%s', async (...[, reply, verdict, ofSaga = verdict]) => {
     const at = await serving(reply);
     verdicts[name] = await verdictIn(at, await read(at));
   }
-  expect(verdicts).toEqual({ step: verdict, compensation: verdict, saga: ofSaga });
+  expect(verdicts).toEqual({
+    step: verdict,
+    compensation: verdict,
+    saga: verdict,
+    'saga of dtm': ofSaga,
+  });
 });
 
 it.each<[string, Reply, unknown]>([

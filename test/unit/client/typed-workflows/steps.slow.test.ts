@@ -194,8 +194,10 @@ describe('the response to a call', () => {
   });
 
   it('that does not fit its schema stops the workflow without repeating the call', async () => {
-    const { cluster, handle, calls } = await running((flow) =>
-      flow.call('pay', { ...undoable('pay'), result: z.object({ id: z.string() }) }),
+    const { cluster, handle, calls } = await running(
+      (flow) => flow.call('pay', { ...undoable('pay'), result: z.object({ id: z.string() }) }),
+      (at) =>
+        at.answers.set('/pay', () => Response.json({}, { headers: { 'assent-barrier': '01' } })),
     );
     await cluster.skip('5m');
     expect((await cluster.run(handle.status())).error).toMatch(

@@ -69,11 +69,11 @@ describe.each([
     expect(counts()).toEqual([1, 0, 0]);
   });
 
-  it('a plain cancellation still stops it', async () => {
+  it('an abort at once still stops it', async () => {
     const { at, handle, tryCancel, counts } = await started();
     await at.cluster.skip('2m');
     await tryCancel();
-    await at.cluster.run(handle.cancel());
+    await at.operator.abortNow();
     at.respond(200);
     expect(await at.failure(handle)).toMatchObject({ outcome: 'unknown' });
     expect([counts(), await tryCancel()]).toEqual([[0, 0, 0], 'too_late']);

@@ -7,7 +7,7 @@ import {
   ACCEPTED_BEFORE,
   type TransactionInput,
 } from '../../../../src/engine/transaction/index.ts';
-import { bareInput, DEFAULTS, sagaInput } from '../machine/fixtures.ts';
+import { bareInput, DEFAULTS, result, sagaInput } from '../machine/fixtures.ts';
 import { WithHistory } from '../machine/history-fixtures.ts';
 import { KEYED, keyedInput, keyedStep, restore } from '../machine/keyed-fixtures.ts';
 
@@ -55,26 +55,53 @@ it('GR1, GR3: no request under a remembered gid starts anything, or reports a fa
   expect(replica.placeOf('g')).not.toContain('live');
 });
 
-it('writes no tombstone for a plain saga, for keys alone, or against the option', () => {
+/** A workflow that succeeds after one step with a barrier, and is deleted four days later. */
+function succeeded(): WithHistory {
+  const replica = new WithHistory().expire(0);
+  const events = [
+    { type: 'step', name: 'a', url: 'http://a/', fingerprint: 'f', compensation: undefined },
+    { type: 'result', name: 'a', status: 'succeed', data: '' },
+    { type: 'complete', result: '' },
+  ] as const;
+  const start = { transaction: WORKFLOW, defaults: DEFAULTS, run: '0', events };
+  expect(replica.operate({ kind: 'startWorkflow', ...start })).toMatchObject({ status: 'succeed' });
+  replica.nowMs += 4 * DAY_MS;
+  return replica.expire(replica.nowMs);
+}
+
+it('GR1: remembers every failed gid, except against the option', () => {
   const extensions = { ...MIXED.options.extensions, gidRetentionMs: DAY_MS };
   const replicas = [
     expired(sagaInput('g', 2)),
     expired(keyedInput([KEYED, KEYED])),
+    expired(WORKFLOW),
     expired({ ...MIXED, options: { extensions } }),
   ];
-  expect(replicas.map(({ state }) => state.keys(TOMBSTONES).length)).toEqual([0, 0, 0]);
+  expect(replicas.map(({ state }) => state.keys(TOMBSTONES).length)).toEqual([1, 1, 1, 0]);
+  expect(replicas[0]?.submit(sagaInput('g', 2))).toMatchObject({ code: ACCEPTED_BEFORE });
+});
+
+it.each([
+  ['without a key costs no disk', sagaInput('g', 1), 0],
+  ['with a key is remembered', keyedInput([KEYED]), 1],
+])('GR1: the gid of a successful saga %s', (_, saga, count) => {
+  const replica = new WithHistory().expire(0);
+  replica.submit(saga);
+  replica.advance('g', 'submitted', [result(1, 'success')], { to: 'succeed' });
+  expect(replica.get('g').state.status).toBe('succeed');
+  expect(replica.state.keys(TOMBSTONES)).toHaveLength(count);
 });
 
 it('GR2: the gid of a workflow with barriers is free for a plain saga, and not for keys', () => {
-  const replica = expired(WORKFLOW);
+  const replica = succeeded();
   expect([replica.submit(MIXED).kind, replica.submit(sagaInput('g', 1)).kind]).toEqual([
     'error',
     'success',
   ]);
 });
 
-it('keeps tombstones for 30 days in a cluster without keys', () => {
-  const replica = expired(WORKFLOW);
+it('keeps such a tombstone for 30 days in a cluster without keys', () => {
+  const replica = succeeded();
   expect(survivesSweep(replica, 100 * DAY_MS)).toBe(true);
   replica.nowMs += 27 * DAY_MS;
   expect(survivesSweep(replica, 100 * DAY_MS)).toBe(false);

@@ -23,10 +23,14 @@ it('a child that has returned is rolled back with it, and a running one stays on
   const saved = new Map<string, Transaction>();
   const table = {
     load: (gid: string) => withHold(node.get(gid), false, node.nowMs),
+    loadIfIntact: (gid: string) => node.get(gid),
     save: (before: Transaction, after: Transaction) =>
       saved.set(after.state.gid, unparkedOnStatusChange(before, after)),
   };
-  notifyChildren({ table: table as never, timeMs: node.nowMs, term: 1 }, node.get('g'));
+  notifyChildren(
+    { state: node.state, table: table as never, timeMs: node.nowMs, term: 1 },
+    node.get('g'),
+  );
   const children = ['running', 'returned'].map((gid) => saved.get(gid)!);
   expect(children.map(({ state }) => state.status)).toEqual(['aborting', 'aborting']);
   expect(children.map(isHeld)).toEqual([true, false]);

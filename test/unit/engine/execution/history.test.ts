@@ -62,7 +62,7 @@ it('state/history.ts HR1: a late result makes a live copy, which is not purged b
   history.apply({ kind: 'purge', gids: ['g'] });
   expect(history.rows('g')).toBe('prepared succeed');
   history.expire(EXPIRY_MS).apply({ kind: 'purge', gids: ['g'] });
-  expect(history.submit(sagaInput('g', 2))).toMatchObject({ status: 'submitted' });
+  expect(history.submit(sagaInput('g', 2))).toMatchObject({ code: 'ACCEPTED_BEFORE' });
 });
 
 it('HR3: the migration moves what is intact and not expired, and changes nothing else', () => {

@@ -80,7 +80,7 @@ describe.each<readonly [string, TransactionInput]>([
     expectAsLive(replica, live);
   });
 
-  it('state/history.ts HR1: keeps a late result until its gid is new again', () => {
+  it('state/history.ts HR1: keeps a late result until its record has expired', () => {
     const [live, replica] = [withoutHistory(), withHistory()];
     for (const one of [live, replica]) {
       one.submit(input);
@@ -94,7 +94,7 @@ describe.each<readonly [string, TransactionInput]>([
     expect(plain(replica.get('g'))).toEqual(plain(live.get('g')));
     replica.expire(EXPIRY_MS).apply({ kind: 'purge', gids: ['g'] });
     expect(liveKeys(replica)).toEqual([]);
-    expect(replica.submit(sagaInput('g', 1))).toMatchObject({ status: 'submitted' });
+    expect(replica.submit(sagaInput('g', 1))).toMatchObject({ code: 'ACCEPTED_BEFORE' });
   });
 
   it.each([false, true])('is read whole if it moves during the read (changed: %s)', (isChanged) => {

@@ -205,7 +205,7 @@ it('keeps retrying a refusal without a receipt', async () => {
 it.each([
   ['a listed service', { without_receipts: ['http://mail'] }, {}, 'succeed'],
   ['a listed path', { without_receipts: ['http://mail/send'] }, {}, 'succeed'],
-  ['a read-only step', {}, { read_only: true }, 'succeed'],
+  ['a read-only step', {}, { read_only: true }, 'submitted'],
   ['a step that opts out', {}, { require_receipt: false }, 'succeed'],
   [
     'a longer host name',

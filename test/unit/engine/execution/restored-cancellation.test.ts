@@ -22,11 +22,16 @@ function restored(durationMs: number, ...beside: WorkflowEvent[]): Workflows {
   return node;
 }
 
-it('PV6: only a plain cancellation rolls back what the old cluster may have paid', () => {
+it('PV6: only an operator rolls back what the old cluster may have paid', () => {
   const node = restored(HOUR_MS);
   expect(node.operate({ ...CANCEL, isAllOrNothing: true }).kind).toBe('error');
   expect(node.get('g').state.status).toBe('prepared');
   node.operate(CANCEL);
+  expect(node.get('g').state).toMatchObject({
+    status: 'prepared',
+    lineage: { pendingCause: 'cancel' },
+  });
+  propose(node, repairTransaction, { action: 'abort', gid: 'g' });
   expect(node.get('g').state.status).toBe('aborting');
 });
 

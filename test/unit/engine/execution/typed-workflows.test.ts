@@ -248,7 +248,7 @@ it('a suspended workflow is due at the earliest of its retries', () => {
 });
 
 it('a rollback does not end while a run holds the lease, whose step may still be running', () => {
-  const { node, state } = started([]);
+  const { node, state } = started([{ type: 'sleep', name: 'nap', durationMs: 1_000 }]);
   node.operate({ kind: 'abort', gid: 'g', type: 'workflow', rollbackReason: '' });
   node.nowMs += 14_999;
   node.advance('g', 'aborting', [], { to: 'failed', reason: '' });

@@ -13,8 +13,8 @@ it.each([
   ['cancel', 'paid', 'g', /skips the remaining steps after its pivot/],
   ['tryCancel', 'unsent', 'g', /^its timeout rolls it back$/],
   ['tryCancel', 'unsent', 'g~c', /unless a related workflow has begun a pivot/],
-  ['tryCancel', 'in doubt', 'g', /rolls it back only if its pivot is refused/],
-  ['tryCancel', 'paid', 'g', /^nothing$/],
+  ['tryCancel', 'in doubt', 'g', /rolls it back if its pivot is refused, and otherwise ends it/],
+  ['tryCancel', 'paid', 'g', /ends it at its next stopping point/],
 ] as const)('with %s and a pivot that is %s, for %s', async (onTimeout, stand, gid, expected) => {
   const at = await bank();
   if (stand === 'paid') at.respond(200);

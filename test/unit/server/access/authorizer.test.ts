@@ -12,10 +12,11 @@ import { ADMIN_TOKEN, authorizerWith, type Texts } from './authorizers.ts';
 
 const SUBMIT = 'POST /api/dtmsvr/submit';
 const BROWSER = { 'user-agent': 'Mozilla/5.0', 'accept-language': 'en' };
+const TRUSTING = { 'security.trustedNetworks': '0.0.0.0/0,::/0' };
 const STRANGER: Actor = { method: 'anonymous', name: 'anonymous', roles: [], address: '10.0.0.1' };
 
 describe('the open profile', () => {
-  const { ask, authorizer } = authorizerWith({ 'security.adminToken': ADMIN_TOKEN });
+  const { ask, authorizer } = authorizerWith({ 'security.adminToken': ADMIN_TOKEN, ...TRUSTING });
 
   it('hands an anonymous submit to the engine as it is', () => {
     const engine = new FakeCoordinator();
@@ -29,7 +30,8 @@ describe('the open profile', () => {
     ['bootstrap', { authorization: `Bearer ${ADMIN_TOKEN}` }],
   ])('AZ2: admits %s without a promise', (name, headers) => {
     const rule = ruleOf('POST', '/api/dtmsvr/submit');
-    expect(authorizer.decide(rule, { socket: new Socket(), headers })).toMatchObject({ name });
+    const socket = Object.defineProperty(new Socket(), 'remoteAddress', { value: '10.0.0.1' });
+    expect(authorizer.decide(rule, { socket, headers })).toMatchObject({ name });
   });
 
   it.each(['Bearer a.b.c', `Basic ${btoa('proxy:word')}`, 'Negotiate x', ''])(
@@ -50,7 +52,7 @@ describe('the open profile', () => {
   it.each<[string, Texts]>([
     ['FORBIDDEN', BROWSER],
     ['FORBIDDEN', { ...BROWSER, referer: 'http://evil.example/' }],
-    ['FORBIDDEN', { ...BROWSER, host: 'evil.example', referer: 'http://evil.example/' }],
+    ['WRONG_HOST', { ...BROWSER, host: 'evil.example', referer: 'http://evil.example/' }],
     ['anonymous', { ...BROWSER, referer: 'http://localhost/' }],
     ['anonymous', { ...BROWSER, 'sec-fetch-site': 'none' }],
     ['anonymous', { host: 'dtm.example', 'user-agent': 'Mozilla/5.0 PowerShell' }],
@@ -64,6 +66,7 @@ describe('the address lists', () => {
     'security.allowedAddresses': '10.1.0.0/16, 2001:db8::/32',
     'security.deniedAddresses': '10.1.6.6',
     'security.trustedProxies': '10.0.0.0/24',
+    ...TRUSTING,
   });
 
   it.each([
@@ -86,7 +89,7 @@ describe('the address lists', () => {
 
 describe('a rate limit', () => {
   it('counts an IPv6 network as one client, and lets it in again in time', async () => {
-    const { ask, pass } = authorizerWith({ 'security.addressRequestsPerSecond': '2' });
+    const { ask, pass } = authorizerWith({ 'security.addressRequestsPerSecond': '2', ...TRUSTING });
     const from = (...addresses: string[]) =>
       Promise.all(addresses.map((address) => ask(SUBMIT, {}, address)));
     expect(await from('1::1', '1::2', '1::3', '2::1')).toEqual([

@@ -61,7 +61,21 @@ function tellsProvider(value: string, field: string) {
 }
 
 export const ACCESS_PROOFS = {
-  'security.profile': answers('strict', 'UNAUTHENTICATED'),
+  'security.profile': {
+    shows: async (path: string) => {
+      const ask = (flags: Texts) =>
+        authorizerWith({ 'listen.host': '127.0.0.1', ...flags }).ask(
+          'POST /api/dtmsvr/submit',
+          {},
+          '127.0.0.1',
+        );
+      expect([await ask({}), await ask({ [path]: 'strict' })]).toEqual([
+        'anonymous',
+        'UNAUTHENTICATED',
+      ]);
+    },
+  },
+  'security.trustedNetworks': answers('10.0.0.0/8', 'anonymous'),
   'security.localAdmins': {
     shows: async (path: string) => {
       const ask = (value: string, objection?: string) =>

@@ -91,6 +91,13 @@ describe('an empty node', () => {
     expect(await ours.find('c', lenient)).toMatchObject({ kind: 'empty' });
   });
 
+  it('bootstraps no cluster without the file, as after the loss of all volumes', async () => {
+    const directory = directoryWith();
+    const seeds = { 'cluster.expect': '3', 'cluster.seeds': `127.0.0.1:${await freePort()}` };
+    const { reason } = await waiting(directory, seeds);
+    expect(reason).toContain(`bootstraps none without the file ${join(directory, 'bootstrap')}`);
+  });
+
   it('may have its bootstrap file in its directory, but no other', async () => {
     const start = (directory: string) =>
       waiting(directory, { 'cluster.bootstrapFile': join(directory, 'permit') });

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { freePort, freePorts } from '../../../support/free-ports.ts';
+import { newSeedDirectory } from '../../../support/seed-directory.ts';
 import { type RealCluster, startCluster, until } from '../real-nodes.ts';
 
 async function withCluster(
@@ -30,7 +31,8 @@ export function foundsFromSeeds(): Promise<void> {
       'cluster.expect': '2',
       'cluster.seeds': ports.map((port) => `127.0.0.1:${port}`).join(),
     };
-    for (const port of ports) await startAnother({ ...seeds, 'listen.peerPort': String(port) });
+    for (const port of ports)
+      await startAnother({ ...seeds, ...newSeedDirectory(), 'listen.peerPort': String(port) });
     await until(async () => (await nodes[0]?.metric('assent_peer_connected{peer="2"}')) === 1);
     expect(nodes.map(({ id }) => id)).toEqual([1, 2]);
   });

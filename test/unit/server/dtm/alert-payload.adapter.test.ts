@@ -57,13 +57,13 @@ function answering(status: number, body = ''): (response: ServerResponse) => voi
 describe('the alert webhook (docs/internals/protocol.md §9)', () => {
   it("writes dtm's keys in dtm's order, escaped as Go does, and then its own", () => {
     expect(alertBody(ALERT)).toBe(
-      '{"branch":"http://b/in?a=1\\u0026b=2","error":"your http/grpc result should be specified as in:\\nhttps://dtm.pub/summary/arch.html#http\\nunkown result will be retried: no route","gid":"pay-7","retry_count":3,"status":"submitted","id":"mjl4x2k0-1","event":"open","sequence":1,"target":"http://b:80","error_kind":"http_503","count":2,"oldest_age_seconds":60,"gids":["pay-7","pay-8"],"text":"2 transactions are stuck on http://b:80 with http_503; the oldest began 60 s ago."}',
+      '{"branch":"http://b/in","error":"your http/grpc result should be specified as in:\\nhttps://dtm.pub/summary/arch.html#http\\nunkown result will be retried: http_503","gid":"pay-7","retry_count":3,"status":"submitted","id":"mjl4x2k0-1","event":"open","sequence":1,"target":"http://b:80","error_kind":"http_503","count":2,"oldest_age_seconds":60,"gids":["pay-7","pay-8"],"text":"2 transactions are stuck on http://b:80 with http_503; the oldest began 60 s ago."}',
     );
   });
 
-  it('leaves out the password of a stored alert', () => {
+  it('leaves out the password and the query of the URL', () => {
     const example = { ...ALERT.example, url: 'https://u:can@ary@b/in?a=1' };
-    expect(alertBody({ ...ALERT, example })).toContain('{"branch":"https://b/in?a=1",');
+    expect(alertBody({ ...ALERT, example })).toContain('{"branch":"https://b/in",');
   });
 
   it('posts JSON to the URL, its query included', async () => {

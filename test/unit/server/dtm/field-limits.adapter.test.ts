@@ -20,7 +20,7 @@ const padded = (json: string): string => `{"pad":"${'x'.repeat(1_100)}","a":${js
 const values = (count: number): string => padded(`[${'0,'.repeat(count - 4)}0]`);
 const headers = (count: number): Record<string, string> =>
   Object.fromEntries(Array.from({ length: count }, (_, at) => [`x-${at}`, '']));
-const steps = (count: number): object[] => Array.from({ length: count }, () => ({}));
+const steps = (count: number): object[] => Array.from({ length: count }, () => ({ action: '' }));
 const payloads = (count: number): string[] => Array.from({ length: count }, () => '');
 
 const base = { gid: 'g' };
@@ -81,21 +81,21 @@ const BODIES: readonly [string, string, number, string, (size: number) => object
     'steps[].compensate',
     4_096,
     'steps[0].compensate must be',
-    (n) => saga({ steps: [{ compensate: url(n) }] }),
+    (n) => saga({ steps: [{ action: '', compensate: url(n) }] }),
   ],
   [
     'submit',
     'steps[].data',
     4 * MIB,
     'all payloads and texts',
-    (n) => saga({ steps: [{ data: text(n) }], payloads: [] }),
+    (n) => saga({ steps: [{ action: '', data: text(n) }], payloads: [] }),
   ],
   [
     'submit',
     'payloads[]',
     4 * MIB,
     'all payloads and texts',
-    (n) => saga({ steps: [{}], payloads: [text(n)] }),
+    (n) => saga({ steps: [{ action: '' }], payloads: [text(n)] }),
   ],
   [
     'submit',

@@ -105,13 +105,19 @@ describe('Steps as text', () => {
   });
 
   it('is the array of the HTTP body', () => {
-    const text = '[{"action":"a:1/p.S/M","compensate":"a:1/p.S/U"},null,{"data":"x"}]';
+    const text = '[{"action":"a:1/p.S/M","compensate":"a:1/p.S/U"},{"action":"","data":"x"}]';
     expect(rawStepsOfText(text, limits)).toEqual([
       { action: 'a:1/p.S/M', compensate: 'a:1/p.S/U', data: '' },
-      { action: '', compensate: '', data: '' },
       { action: '', compensate: '', data: 'x' },
     ]);
   });
+
+  it.each(['[null]', '[{}]', '[{"url":"http://a/"}]'])(
+    '12.53: rejects %s, which has no action',
+    (text) => {
+      expect(() => rawStepsOfText(text, limits)).toThrow('steps[0] lacks the key "action"');
+    },
+  );
 
   it('anything else is refused', () => {
     for (const text of ['{', '{}', '"x"', '[1]', '[{"action":1}]', '['.repeat(2_000)]) {

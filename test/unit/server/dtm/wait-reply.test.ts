@@ -67,7 +67,6 @@ function final(changes: Partial<State>, waited: 'submit' | 'abort'): Reply {
   return waitReply({ kind: 'final', transaction: transaction(changes) }, 'pay-7', waited);
 }
 
-const NOT_FINISHED = { kind: 'failure', message: 'wait result not return success: FAILURE' };
 const UNKNOWN = { kind: 'error', code: 'OUTCOME_UNKNOWN', gid: 'pay-7' };
 const ONGOING = { kind: 'ongoing', message: 'ONGOING' };
 const GOES_ON = {
@@ -100,11 +99,13 @@ describe.each(['tcc', 'xa'] as const)('5.4: waiting for %s', (type) => {
       expect('message' in reply && reply.message).toMatch(LONG);
     });
 
-    it('5.4.4: a failure is answered FAILURE with the cause, though it is retried', () => {
+    it('5.4.4, 12.52: a failure that is retried is FAILURE only in a rollback', () => {
       const reply = notFinished(stuck(type, status, 'failure'), waited);
-      expect(reply.kind).toBe('failure');
-      expect('message' in reply && reply.message).toMatch(LONG);
-      expect('message' in reply && reply.message).toMatch(/ accounts FAILURE$/);
+      const rollback = {
+        kind: 'failure',
+        message: expect.stringMatching(/ accounts FAILURE$/) as unknown,
+      };
+      expect(reply).toMatchObject(waited === 'abort' ? rollback : ONGOING);
     });
   });
 
@@ -130,14 +131,14 @@ describe('5.4: waiting for a message', () => {
   it('5.4.2: a branch that is ongoing is not finished', () => {
     const ongoing = notFinished(stuck('msg', 'submitted', 'ongoing'), 'submit');
     const detail = `${notYet('action')}; ${GOES_ON.submitted}; ${NEXT}`;
-    expect(ongoing).toEqual({ ...NOT_FINISHED, detail, status: 'submitted', outcome: 'unknown' });
+    expect(ongoing).toEqual({ ...ONGOING, detail, status: 'submitted', outcome: 'unknown' });
   });
 
-  it('5.4.3, 5.4.4: an unknown error is a plain error, a failure is FAILURE, both with the cause', () => {
+  it('5.4.3, 5.4.4: an unknown error is a plain error, and a failure is ONGOING', () => {
     const unknown = notFinished(stuck('msg', 'submitted', 'unknown'), 'submit');
     expect(unknown).toMatchObject({ kind: 'error', code: undefined });
     const failure = notFinished(stuck('msg', 'submitted', 'failure'), 'submit');
-    expect(failure).toMatchObject({ kind: 'failure' });
+    expect(failure).toMatchObject(ONGOING);
   });
 });
 

@@ -153,7 +153,12 @@ describe('bounds', () => {
 
   it.each<[string, string, object, string]>([
     ['the depth of Steps', 'Submit', { Steps: deep('[') }, 'Steps has more than 64 levels'],
-    ['Steps', 'Submit', { Steps: `[${'null,'.repeat(1_000)}null]` }, 'steps must be at most 1000'],
+    [
+      'Steps',
+      'Submit',
+      { Steps: JSON.stringify(Array(1_001).fill({ action: '' })) },
+      'steps must be at most 1000',
+    ],
     ['CustomedData', 'Submit', { CustomedData: ' '.repeat(65_537) }, 'custom_data must be at most'],
     [
       'the depth of CustomedData',

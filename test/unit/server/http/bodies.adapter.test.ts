@@ -83,7 +83,8 @@ describe('11.30: what a strict parser would refuse', () => {
 });
 
 describe('a payload that is not text (docs/internals/protocol.md §1.3)', () => {
-  const sagaWith = (payload: object): object => saga({ steps: [{}], payloads: [payload] });
+  const sagaWith = (payload: object): object =>
+    saga({ steps: [{ action: '' }], payloads: [payload] });
 
   it('comes in base64, and keeps its bytes', async () => {
     const { payloads = [] } = await accepted(sagaWith({ base64: 'CJYB' }));
@@ -192,7 +193,7 @@ describe('steps and payloads', () => {
 
   it('payloads keep their bytes: escapes, astral characters, and U+FFFD for half of one', async () => {
     const input = await accepted(
-      '{"gid":"a","trans_type":"saga","steps":[{},{},{}],"payloads":["{\\"a\\":\\"\\u00e9\\"}","\\ud83d\\ude00","\\ud800"]}',
+      '{"gid":"a","trans_type":"saga","steps":[{"action":""},{"action":""},{"action":""}],"payloads":["{\\"a\\":\\"\\u00e9\\"}","\\ud83d\\ude00","\\ud800"]}',
     );
     expect(texts(input.payloads)).toEqual(['{"a":"é"}', '😀', '\ufffd']);
   });

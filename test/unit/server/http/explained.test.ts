@@ -96,8 +96,6 @@ describe('a stuck transaction in query and all', () => {
 });
 
 describe('who waits for a stuck transaction', () => {
-  const WORDS = 'wait result not return success: FAILURE';
-
   it('reads dtm’s words, and beside them what the branch answered', async () => {
     const { coordinator, post, rpc } = testApi();
     coordinator.wait = { kind: 'notFinished', transaction: called('unknown', CREATED) };
@@ -105,26 +103,26 @@ describe('who waits for a stuck transaction', () => {
     const detail = expect.stringContaining(`action of branch 01: ${CREATED}; ${goesOn}`) as string;
     const waiting = saga({ wait_result: true });
     expect(await post('submit', waiting)).toMatchObject({
-      status: 409,
-      json: { dtm_result: 'FAILURE', message: WORDS, detail },
+      status: 425,
+      json: { dtm_result: 'ONGOING', message: 'ONGOING', detail },
     });
     const call = { jsonrpc: '2.0', id: 1, method: 'submit', params: waiting };
     expect((await rpc(call)).json.error).toEqual({
-      code: -32_901,
-      message: WORDS,
-      data: { detail, subcode: 'STATUS_SUBMITTED', outcome: 'unknown' },
+      code: -32_603,
+      message: 'ONGOING',
+      data: { detail },
     });
   });
 
-  it('P7: is not told by a quoted answer that a failure is ongoing', async () => {
+  it('P7: is not told by a quoted answer that it has failed', async () => {
     const { coordinator, post, rpc } = testApi();
-    const said = 'POST /ONGOING answered 500; only 200 means done';
+    const said = 'POST /FAILURE answered 500; only 200 means done';
     coordinator.wait = { kind: 'notFinished', transaction: called('unknown', said) };
     const waiting = saga({ wait_result: true });
     const call = { jsonrpc: '2.0', id: 1, method: 'submit', params: waiting };
     for (const { text } of [await post('submit', waiting), await rpc(call)]) {
-      expect(text).not.toContain('ONGOING');
-      expect(text).toContain('NGOING answered 500');
+      expect(text).not.toContain('FAILURE');
+      expect(text).toContain('AILURE answered 500');
     }
   });
 });

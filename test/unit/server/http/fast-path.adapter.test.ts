@@ -8,11 +8,11 @@ import { expect, it, onTestFinished } from 'vitest';
 import type { OperationOutcome } from '../../../../src/engine/operations/index.ts';
 import { applied, saga, testApi, transaction } from '../fakes.ts';
 
-const PING = 'GET /api/ping HTTP/1.1\r\nHost: a\r\n\r\n';
+const PING = 'GET /api/ping HTTP/1.1\r\nHost: localhost\r\n\r\n';
 /** A head that is not simple leaves the rest of its connection to Node. */
-const ODD_PING = 'GET /api/ping HTTP/1.1\r\nHost:a\r\n\r\n';
+const ODD_PING = 'GET /api/ping HTTP/1.1\r\nHost:localhost\r\n\r\n';
 
-function post(route: string, body: unknown, lines = 'Host: a\r\n'): string {
+function post(route: string, body: unknown, lines = 'Host: localhost\r\n'): string {
   const text = typeof body === 'string' ? body : JSON.stringify(body);
   const length = `Content-Length: ${Buffer.byteLength(text)}\r\n`;
   return `POST /api/${route} HTTP/1.1\r\n${lines}${length}\r\n${text}`;
@@ -96,7 +96,7 @@ const BRANCH = { gid: 'g', trans_type: 'tcc', branch_id: '01', confirm: 'http://
 const WORKFLOW = { gid: 'g', trans_type: 'workflow', query_prepared: 'http://a/resume' };
 const SMALL = { 'api.transactionBytesMax': '1024', 'api.bodyBytesMax': '2048' };
 const CASES: readonly Case[] = [
-  ['a submit', 200, submit('g', 'Host: a\r\nConnection: Keep-Alive\r\nX_y: a  b\r\n')],
+  ['a submit', 200, submit('g', 'Host: localhost\r\nConnection: Keep-Alive\r\nX_y: a  b\r\n')],
   ['a prepare', 200, post('dtmsvr/prepare', { gid: 'g', trans_type: 'tcc' })],
   ['an abort', 200, post('dtmsvr/abort', { gid: 'g', trans_type: 'tcc' })],
   ['a branch', 200, post('dtmsvr/registerBranch', BRANCH)],
@@ -109,11 +109,15 @@ const CASES: readonly Case[] = [
   ['an empty body', 500, post('dtmsvr/submit', '')],
   ['an error that is not ASCII', 500, post('dtmsvr/submit', saga({ trans_type: 'é€' }))],
   ['a long body', 413, post('dtmsvr/submit', 'x'.repeat(2_049)), SMALL],
-  ['a token too early', 503, submit('g', 'Host: a\r\nAuthorization: Bearer assent_x\r\n')],
-  ['a foreign page', 403, submit('g', 'Host: a\r\nOrigin: http://b\r\n')],
+  ['a token too early', 503, submit('g', 'Host: localhost\r\nAuthorization: Bearer assent_x\r\n')],
+  ['a foreign page', 403, submit('g', 'Host: localhost\r\nOrigin: http://b\r\n')],
   ['a denied address', 403, submit('g'), { 'security.deniedAddresses': '127.0.0.1' }],
-  ['an unknown host', 421, submit('g'), { 'security.allowedHosts': 'b' }],
-  ['a call of a node', 403, submit('g', 'Host: a\r\nAssent-Call: 1\r\nassent-redirected: 1\r\n')],
+  ['an unknown host', 421, submit('g', 'Host: a\r\n')],
+  [
+    'a call of a node',
+    403,
+    submit('g', 'Host: localhost\r\nAssent-Call: 1\r\nassent-redirected: 1\r\n'),
+  ],
   ['a node that stops', 200, submit('g'), {}, ({ health }) => health.drain()],
   [
     'a failure',
@@ -156,14 +160,20 @@ it.for(CASES)('answers and counts %s as Node does', async ([, status, request, f
 it('answers as Node does, whichever lines a head has', async () => {
   const test = await served();
   const line = fc.constantFrom(
-    ...['Host: b', 'host: a', 'Content-Length: 0', 'Content-Length : 5', 'Connection: close'],
+    ...[
+      'Host: b',
+      'host: localhost',
+      'Content-Length: 0',
+      'Content-Length : 5',
+      'Connection: close',
+    ],
     ...['Transfer-Encoding: chunked, gzip, chunked', 'Proxy-Connection: close', 'Expect: more'],
     ...['Origin: http://a', 'Origin: http://b', 'origin: http://b ', ' folded', 'A: b\nC: d'],
     ...['A: b\rC: d', 'A: \0', 'A: é', 'A:', '__proto__: a', 'constructor: a', 'A: b', ': b'],
   );
   await fc.assert(
     fc.asyncProperty(fc.array(line, { maxLength: 3 }), async (lines) => {
-      const request = submit('g', ['Host: a', ...lines, ''].join('\r\n'));
+      const request = submit('g', ['Host: localhost', ...lines, ''].join('\r\n'));
       const [fast, ordinary] = [await test.open(PING), await test.open(ODD_PING)];
       expect(await fast.ask(request)).toBe(await ordinary.ask(request));
     }),
@@ -184,7 +194,7 @@ it('FP1: leaves a split request to Node, and takes requests again after it', asy
 });
 
 const INNER = submit('inner');
-const OUTER = 'POST /nowhere HTTP/1.1\r\nHost: a\r\n';
+const OUTER = 'POST /nowhere HTTP/1.1\r\nHost: localhost\r\n';
 
 it.each([
   ['a body', `${OUTER}Content-Length: ${INNER.length}\r\n\r\n`, ''],
@@ -206,7 +216,7 @@ it.each([
 });
 
 it.each([
-  ['a taken one', submit('a'), 'GET /nowhere HTTP/1.1\r\nHost: a\r\n\r\n', '404'],
+  ['a taken one', submit('a'), 'GET /nowhere HTTP/1.1\r\nHost: localhost\r\n\r\n', '404'],
   ['a taken one, and garbage after it', submit('a'), 'garbage\r\n\r\n', '400'],
   ['a parsed one', submit('a').replace('submit', 'submit?'), post('dtmsvr/submit', ''), '500'],
 ])('FP3: nothing overtakes the response to %s', async (_what, slow, quick, status) => {
@@ -258,7 +268,7 @@ it('parses nothing behind a CONNECT, with which Node gives its parser away', asy
   await expect.poll(gids).toEqual(['a']);
   // Both wait as reads of their own.
   let heldBytes = 0;
-  for (const piece of ['CONNECT a:1 HTTP/1.1\r\nHost: a\r\n\r\n', submit('b')]) {
+  for (const piece of ['CONNECT a:1 HTTP/1.1\r\nHost: localhost\r\n\r\n', submit('b')]) {
     socket.write(piece);
     heldBytes += piece.length;
     await expect.poll(() => own.readableLength).toBe(heldBytes);

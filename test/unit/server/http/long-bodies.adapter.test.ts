@@ -23,7 +23,7 @@ describe('long bodies', () => {
     const body = Buffer.alloc(BODY_BYTES, 'x');
     const sockets = Array.from({ length: CLIENTS }, () => {
       const socket = connect(port, '127.0.0.1');
-      socket.write(`POST / HTTP/1.1\r\nHost: a\r\nContent-Length: ${BODY_BYTES}\r\n\r\n`);
+      socket.write(`POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${BODY_BYTES}\r\n\r\n`);
       socket.write(body);
       return socket;
     });

@@ -42,7 +42,7 @@ function heldBytes(): number {
   return heapUsed + external;
 }
 
-const HEAD = 'POST /api/dtmsvr/submit HTTP/1.1\r\nHost: a\r\n';
+const HEAD = 'POST /api/dtmsvr/submit HTTP/1.1\r\nHost: localhost\r\n';
 const BODY = JSON.stringify(saga());
 const SUBMIT = `${HEAD}Content-Length: ${Buffer.byteLength(BODY)}\r\n\r\n${BODY}`;
 
@@ -70,7 +70,7 @@ describe('memory', () => {
     const client = dial(port);
     client.write(SUBMIT);
     while (coordinator.requests.length === 0) await new Promise(setImmediate);
-    const piece = Buffer.from('GET / HTTP/1.1\r\nHost:a\r\n\r\n'.repeat(5_000));
+    const piece = Buffer.from('GET / HTTP/1.1\r\nHost:localhost\r\n\r\n'.repeat(5_000));
     // What the two sockets can hold is taken, and then no more.
     const ping = async () => (await fetch(`http://127.0.0.1:${port}/api/ping`)).text();
     expect(await writeUntilStalled(client, piece, 400, ping)).toBeLessThan(200);
@@ -88,7 +88,7 @@ describe('nothing behind an answer with "Connection: close" is carried out', () 
     health.drain();
     const client = dial(port);
     const reply = spoken(client);
-    client.write(`GET /api/dtmsvr/version HTTP/1.1\r\nHost: a\r\n\r\n${submit}`);
+    client.write(`GET /api/dtmsvr/version HTTP/1.1\r\nHost: localhost\r\n\r\n${submit}`);
     expect((await reply).match(/HTTP\/1\.1 /g)).toHaveLength(1);
     expect(coordinator.requests).toEqual([]);
   });
@@ -98,7 +98,7 @@ it('a client that leaves with many requests open changes nothing for errors else
   const { port, metrics } = await listening();
   const { stackTraceLimit } = Error;
   const client = dial(port);
-  client.write('GET /api/dtmsvr/newGid HTTP/1.1\r\nHost: a\r\n\r\n'.repeat(1_000));
+  client.write('GET /api/dtmsvr/newGid HTTP/1.1\r\nHost: localhost\r\n\r\n'.repeat(1_000));
   while (!(await metrics.text()).includes('OVERLOADED')) await new Promise(setImmediate);
   client.destroy();
   while (!(await metrics.text()).includes('assent_api_connections 0')) {
@@ -120,8 +120,8 @@ it('what one connection asks for is carried out in its order', async () => {
   const reply = spoken(client);
   const abort = JSON.stringify({ gid: 'pay-7', trans_type: 'saga' });
   client.write(
-    `GET /api/dtmsvr/query?gid=pay-7 HTTP/1.1\r\nHost: a\r\n\r\n${SUBMIT.replace('submit', 'submit?a=1')}` +
-      'POST /api/dtmsvr/abort HTTP/1.1\r\nHost: a\r\nConnection: close\r\n' +
+    `GET /api/dtmsvr/query?gid=pay-7 HTTP/1.1\r\nHost: localhost\r\n\r\n${SUBMIT.replace('submit', 'submit?a=1')}` +
+      'POST /api/dtmsvr/abort HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n' +
       `Content-Length: ${abort.length}\r\n\r\n${abort}`,
   );
   const before = answer;

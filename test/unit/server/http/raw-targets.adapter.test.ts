@@ -7,13 +7,13 @@ import { startHttpPort } from '../../../support/http-port.ts';
 import { saga } from '../fakes.ts';
 
 const TOPIC = '订单1';
-const SUBSCRIBE = `GET /api/dtmsvr/subscribe?topic=${TOPIC}&url=http://a/é HTTP/1.1\r\nHost: a\r\n`;
+const SUBSCRIBE = `GET /api/dtmsvr/subscribe?topic=${TOPIC}&url=http://a/é HTTP/1.1\r\nHost: localhost\r\n`;
 const LAST = `${SUBSCRIBE}Connection: close\r\n\r\n`;
 /** It looks like a request line, also behind an empty line, and must arrive as it is. */
 const PAYLOAD = 'GET /订单 HTTP/1.1';
 const BODY = `\r\n\r\n${JSON.stringify(saga({ payloads: [PAYLOAD] }))}`;
 const LENGTH = Buffer.byteLength(BODY);
-const POST = 'POST /api/dtmsvr/submit HTTP/1.1\r\nHost: a\r\n';
+const POST = 'POST /api/dtmsvr/submit HTTP/1.1\r\nHost: localhost\r\n';
 const PLAIN = `${POST}Content-Length: ${LENGTH}\r\n\r\n${BODY}`;
 const CHUNKED = `${POST}Transfer-Encoding: chunked\r\n\r\n${LENGTH.toString(16)}\r\n${BODY}\r\n0\r\n`;
 
@@ -23,10 +23,22 @@ const BEFORE: readonly (readonly [string, string, number[]])[] = [
   ['a plain POST', PLAIN, [200]],
   ['a chunked POST', `${CHUNKED}\r\n`, [200]],
   ['trailers', `${CHUNKED}X-T: é\r\n\r\n`, [200]],
-  ['an unusual header', PLAIN.replace('Host: a', 'Host:a\r\nX: GET /é'), [200]],
-  ['an upgrade', PLAIN.replace('Host: a', 'Host: a\r\nConnection: Upgrade\r\nUpgrade: h2c'), [200]],
-  ['an expectation', PLAIN.replace('Host: a', 'Host: a\r\nExpect: 100-continue'), [100, 200]],
-  ['a request that Node refuses itself', PLAIN.replace('Host: a', 'Host: a\r\nExpect: x'), [417]],
+  ['an unusual header', PLAIN.replace('Host: localhost', 'Host:localhost\r\nX: GET /é'), [200]],
+  [
+    'an upgrade',
+    PLAIN.replace('Host: localhost', 'Host: localhost\r\nConnection: Upgrade\r\nUpgrade: h2c'),
+    [200],
+  ],
+  [
+    'an expectation',
+    PLAIN.replace('Host: localhost', 'Host: localhost\r\nExpect: 100-continue'),
+    [100, 200],
+  ],
+  [
+    'a request that Node refuses itself',
+    PLAIN.replace('Host: localhost', 'Host: localhost\r\nExpect: x'),
+    [417],
+  ],
 ];
 
 it.each(BEFORE)('behind %s', async (_what, before, statuses) => {
@@ -58,7 +70,7 @@ it('in a POST, behind others that the fast path could take', async () => {
 it('in a pipeline whose responses make Node pause the connection', async () => {
   const { port, coordinator } = await startHttpPort();
   // Node responds to each of these itself, behind the first, whose response is still to come.
-  const refused = 'GET /é HTTP/1.1\r\nHost: a\r\nExpect: x\r\n\r\n';
+  const refused = 'GET /é HTTP/1.1\r\nHost: localhost\r\nExpect: x\r\n\r\n';
   const socket = connect(port, '127.0.0.1');
   let text = '';
   socket.on('data', (bytes) => (text += bytes.toString()));

@@ -6,7 +6,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { saga, testApi } from '../fakes.ts';
 
 const MIB = 1024 * 1024;
-const HEAD = 'POST /api/dtmsvr/submit HTTP/1.1\r\nHost: a\r\n';
+const HEAD = 'POST /api/dtmsvr/submit HTTP/1.1\r\nHost: localhost\r\n';
 const ENDLESS = `${HEAD}Content-Length: 1000000000000\r\n\r\n`;
 const ends: (() => unknown)[] = [];
 

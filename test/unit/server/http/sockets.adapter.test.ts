@@ -35,7 +35,7 @@ async function spoken(socket: Socket): Promise<string> {
   return text;
 }
 
-const HEAD = 'POST /api/dtmsvr/submit HTTP/1.1\r\nHost: a\r\n';
+const HEAD = 'POST /api/dtmsvr/submit HTTP/1.1\r\nHost: localhost\r\n';
 
 describe('abuse of connections', () => {
   it('a body one byte too long is 413 and the connection is closed', async () => {
@@ -88,7 +88,7 @@ describe('abuse of connections', () => {
     ],
     ['no HTTP at all', '\x16\x03\x01\x02\x00\x01\x00\r\n\r\n'],
     ['a missing Host', 'GET /api/ping HTTP/1.1\r\nConnection: close\r\n\r\n'],
-    ['a malformed path', 'GET /api/%zz HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n'],
+    ['a malformed path', 'GET /api/%zz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n'],
   ])('%s is 400', async (_name, bytes) => {
     const { port } = await listening();
     const socket = dial(port);
@@ -99,7 +99,9 @@ describe('abuse of connections', () => {
   it("malformed HTTP gets a `transaction`, without which dtm's Go workflow client panics", async () => {
     const { port } = await listening();
     const socket = dial(port);
-    socket.write('POST /api/dtmsvr/prepareWorkflow HTTP/1.1\r\nHost: a\r\nno header\r\n\r\n');
+    socket.write(
+      'POST /api/dtmsvr/prepareWorkflow HTTP/1.1\r\nHost: localhost\r\nno header\r\n\r\n',
+    );
     const [, body = ''] = (await spoken(socket)).split('\r\n\r\n');
     expect(JSON.parse(body)).toMatchObject({
       code: 'MALFORMED_HTTP',
@@ -156,7 +158,7 @@ describe('abuse of connections', () => {
   });
 });
 
-const QUERY = 'GET /api/dtmsvr/query?gid=pay-7 HTTP/1.1\r\nHost: a\r\n\r\n';
+const QUERY = 'GET /api/dtmsvr/query?gid=pay-7 HTTP/1.1\r\nHost: localhost\r\n\r\n';
 
 /** A client that asks, and reads nothing of what it is answered. */
 function deaf(port: number): Socket {
@@ -352,7 +354,7 @@ describe('idle connections', () => {
       const [first] = idle.length === 2 ? idle.splice(0, 1) : [];
       const isClosed = first === undefined ? undefined : once(first, 'close');
       // Served: so it is known to the server before the next one comes.
-      socket.write('GET /api/ping HTTP/1.1\r\nHost: a\r\n\r\n');
+      socket.write('GET /api/ping HTTP/1.1\r\nHost: localhost\r\n\r\n');
       await once(socket, 'data');
       await isClosed;
       idle.push(socket);

@@ -232,9 +232,9 @@ describe('a node that waits', () => {
   });
 });
 
-it('a peer port that others can reach without a secret is warned of', () => {
+it('a peer port that others can reach needs a secret', () => {
   const exposed = { 'listen.peerHost': '0.0.0.0', 'security.insecurePeers': 'true' };
-  expect(exposureWarnings(configWith(exposed)).join()).toContain('cluster.secret');
+  expect(() => configWith(exposed)).toThrow('cluster.secret');
   expect(exposureWarnings(configWith({ ...exposed, 'cluster.secret': 's'.repeat(32) }))).toEqual(
     [],
   );

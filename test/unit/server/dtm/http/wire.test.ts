@@ -151,15 +151,14 @@ describe('wait_result of a saga (docs/internals/protocol.md §5.4)', () => {
     expect(coordinator.waits).toEqual(['pay-7']);
   });
 
-  it('11.9: not finished is 409, though it is not rolled back', async () => {
+  it('11.9, 12.52: a saga that goes forward gets 425', async () => {
     const { coordinator, post } = testApi();
     const running = ongoing('submitted');
     coordinator.wait = { kind: 'notFinished', transaction: running };
     expect(await post('submit', waiting)).toMatchObject({
-      status: 409,
+      status: 425,
       text:
-        '{"dtm_result":"FAILURE","message":"wait result not return success: FAILURE",' +
-        '"code":"STATUS_SUBMITTED","outcome":"unknown",' +
+        '{"dtm_result":"ONGOING","message":"ONGOING","outcome":"unknown",' +
         '"detail":"action of branch 01: it answered that it has not finished yet; the transaction goes on and may still succeed"}',
     });
   });

@@ -1,0 +1,87 @@
+// What a client on another machine can make a whole node do. A trusted proxy on loopback names that client.
+
+import { createServer } from 'node:http';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { served, trap } from '../../../support/guarded-callers.ts';
+import { type RealCluster, startCluster } from '../../../unit/server/real-nodes.ts';
+
+const LISTED = '10.8.1.1';
+
+let cluster: RealCluster;
+beforeAll(async () => {
+  cluster = await startCluster([1], {
+    'security.trustedProxies': '127.0.0.1',
+    'security.trustedNetworks': '10.8.0.0/16',
+  });
+});
+afterAll(() => cluster.close());
+
+async function send(from: string | undefined, route: string, body?: object) {
+  const port = cluster.nodes[0]!.config.listen.httpPort;
+  const response = await fetch(`http://127.0.0.1:${port}/api/dtmsvr/${route}`, {
+    headers: from === undefined ? {} : { 'x-forwarded-for': from },
+    ...(body && { method: 'POST', body: JSON.stringify(body) }),
+  });
+  return { status: response.status, text: await response.text() };
+}
+
+const saga = (gid: string, action: string) => ({
+  gid,
+  trans_type: 'saga',
+  wait_result: true,
+  steps: [{ action, compensate: '' }],
+  payloads: ['{}'],
+});
+
+it('a stranger is told both remedies, and never FAILURE', async () => {
+  const { status, text } = await send('10.9.1.1', 'submit', saga('stranger', ''));
+  expect(status).toBe(401);
+  expect(text).toMatch(/Send a token.*10\.9\.1\.1|10\.9\.1\.1.*Send a token/);
+  expect(text).toContain('security.trustedNetworks');
+  expect(text).not.toContain('FAILURE');
+  expect((await send(undefined, 'query?gid=stranger')).text).toContain('"transaction":null');
+});
+
+it('a listed client runs transactions, but cannot list or stop them', async () => {
+  expect((await send(LISTED, 'submit', saga('listed', ''))).status).toBe(200);
+  expect((await send(LISTED, 'all')).status).toBe(401);
+  expect((await send(LISTED, 'forceStop', { gid: 'listed' })).status).toBe(401);
+});
+
+it('a listed client cannot name a loopback service', async () => {
+  const { url, connections } = await trap();
+  const tcc = { gid: 'tcc', trans_type: 'tcc' };
+  await send(LISTED, 'prepare', tcc);
+  const answers = [
+    await send(LISTED, 'submit', saga('direct', url)),
+    await send(LISTED, 'registerBranch', { ...tcc, branch_id: '01', confirm: url, cancel: url }),
+    await send(LISTED, 'prepare', { ...saga('msg', ''), trans_type: 'msg', query_prepared: url }),
+    await send(LISTED, `subscribe?topic=t&url=${url}`),
+  ];
+  for (const { text } of answers) expect(text).toContain('closed to a client on another machine');
+  expect(connections).toEqual([]);
+});
+
+it("a local client's saga calls loopback, unless a listed client adds the call", async () => {
+  const { url, connections } = await served(createServer((_call, response) => response.end()));
+  expect((await send(undefined, 'submit', saga('local', url))).status).toBe(200);
+  expect(connections).toHaveLength(1);
+  const tcc = { gid: 'shared', trans_type: 'tcc' };
+  await send(undefined, 'prepare', tcc);
+  const branch = { ...tcc, branch_id: '01', confirm: url, cancel: url };
+  expect((await send(LISTED, 'registerBranch', branch)).status).not.toBe(200);
+});
+
+it('egress.allow opens the loopback service that it names, and the call checks that again', async () => {
+  const { url, port, connections } = await served(createServer((_call, reply) => reply.end()));
+  const [node] = cluster.nodes;
+  await node!.v1('POST /v1/settings', { values: { 'egress.allow': `127.0.0.1:${port}` } });
+  const tcc = { gid: 'later', trans_type: 'tcc' };
+  await send(LISTED, 'prepare', tcc);
+  const branch = { ...tcc, branch_id: '01', confirm: url, cancel: url };
+  expect((await send(LISTED, 'registerBranch', branch)).status).toBe(200);
+  await node!.v1('POST /v1/settings', { values: { 'egress.allow': null } });
+  const { text } = await send(LISTED, 'submit', { ...tcc, wait_result: true });
+  expect(text).toContain('refused by the egress policy');
+  expect(connections).toEqual([]);
+});
