@@ -128,7 +128,7 @@ function saidBy({ node, answer }: Asked): string {
     : `${who} is not running: its port is closed, or used by another process`;
 }
 
-/** Retries on the next node until one returns a result (200 or 409). */
+/** Retries on the next node until one says that the saga has succeeded, has failed or goes on. */
 async function submit(transfer: Transfer, banks: readonly string[], first: number): Promise<void> {
   const outBank = banks[transfer.payer] ?? '';
   const inBank = banks[1 - transfer.payer] ?? '';
@@ -149,7 +149,7 @@ async function submit(transfer: Transfer, banks: readonly string[], first: numbe
   const startedAt = performance.now();
   for (let attempt = 0; ; attempt += 1) {
     const asked = await ask(first + attempt, 'POST', '/api/dtmsvr/submit', body);
-    if (asked.answer?.status === 200 || asked.answer?.status === 409) break;
+    if (asked.answer !== undefined && [200, 409, 425].includes(asked.answer.status)) break;
     seen.repeats += 1;
     if (performance.now() - startedAt > GIVE_UP_MS) {
       throw new Error(

@@ -34,7 +34,8 @@ x-node: &node
     # Prevents DNS rebinding: a web page could otherwise read transactions through the published
     # ports.
     ASSENT_SECURITY__ALLOWED_HOSTS: node1,node2,node3,host.docker.internal
-    # Requests through a published port are not local, so the console and the CLI need a token.
+    # Requests through a published port are not local, so they need a token or a trusted network.
+    ASSENT_SECURITY__TRUSTED_NETWORKS: ${TRUSTED_NETWORKS:-none}
     ASSENT_SECURITY__ADMIN_TOKEN: ${ASSENT_TOKEN:?make one as README.md shows}
 
 services:

@@ -119,11 +119,14 @@ metadata:
     app.kubernetes.io/name: assent
     app.kubernetes.io/instance: "assent"
 data:
+  bootstrap: ""
   node.yaml: |
     cluster:
       # Every pod is a seed, so there is no bootstrap while any pod has data or is unreachable.
       expect: 3
       seeds: assent-0.assent-peers.assent.svc.cluster.local:36791,assent-1.assent-peers.assent.svc.cluster.local:36791,assent-2.assent-peers.assent.svc.cluster.local:36791
+      # The ConfigMap NAME-bootstrapped withdraws this permission.
+      bootstrapFile: /etc/assent/bootstrap
     listen:
       grpcPort: 36790
       httpPort: 36789

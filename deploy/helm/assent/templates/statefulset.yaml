@@ -77,6 +77,9 @@ spec:
             # Not in the file, which a pod of the previous release may read while the rollout has not reached it.
             - { name: ASSENT_CLUSTER__MANAGE, value: "true" }
             {{- end }}
+            {{- with dig "security" "trustedNetworks" "" .Values.settings }}
+            - { name: ASSENT_SECURITY__TRUSTED_NETWORKS, value: {{ quote . }} }
+            {{- end }}
             {{- include "assent.clusterSecretEnv" . | nindent 12 }}
             {{- if not (dig "required" true (.Values.clusterSecret | default dict)) }}
             - { name: ASSENT_CLUSTER__REQUIRE_SECRET, value: "false" }
