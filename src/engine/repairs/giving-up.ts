@@ -57,6 +57,8 @@ const PATTERNS = createPatterns();
 const END_AT_ONCE = 'To end it at once, add --now';
 const SKIPS_STEPS =
   'A workflow that has passed a pivot skips its remaining steps, such as a booking.';
+const AT_STOPPING_POINT =
+  'The workflow is at a stopping point after a pivot, and skips its remaining steps. It stays on the list of problems until "assent txn acknowledge".';
 
 export function planAbort(
   stored: Transaction,
@@ -88,8 +90,9 @@ export function planAbort(
   if (after.state.status === 'prepared') return pendingAbortPlan(after, risk);
   const plan = abortPlan(withKeysUpdated(context.state, after, context.timeMs), risk);
   const { hasPassed, isInDoubt } = pivotsOf(after.state);
-  const isCutShort = now === true && type === 'workflow' && (hasPassed || isInDoubt);
-  return isCutShort ? { ...plan, warnings: [...(plan.warnings ?? []), SKIPS_STEPS] } : plan;
+  if (type !== 'workflow' || !(hasPassed || isInDoubt)) return plan;
+  const warning = now === true ? SKIPS_STEPS : AT_STOPPING_POINT;
+  return { ...plan, warnings: [...(plan.warnings ?? []), warning] };
 }
 
 /** The answer to an abort that has nothing to start. */
@@ -181,11 +184,14 @@ function abortPlan(after: Transaction, risk: string | undefined): PlannedRepair 
       ? undoRows.filter(({ op }) => op === 'rollback').map(({ branchId }) => branchId)
       : [];
   const committed = committedSteps(after);
-  const undo = `ran or may have run is undone in ${branchesText(compensated)}.`;
+  const undo =
+    compensated.length === 0
+      ? 'no compensation is called.'
+      : `what ran or may have run is undone in ${branchesText(compensated)}.`;
   const onSuccess = type === 'saga' ? 'the saga goes forward' : 'it and the steps before it stay';
   const rollback = isPending
-    ? `The rollback is pending until the outcome of a pivot is known. If that succeeds, ${onSuccess}. Otherwise, what ${undo}`
-    : `The ${type} is rolled back. What ${undo}`;
+    ? `The rollback is pending until the outcome of a pivot is known. If that succeeds, ${onSuccess}. Otherwise, ${undo}`
+    : `The ${type} is rolled back, and ${undo}`;
   const summary = isFinal(status)
     ? `The ${type} fails at once, and none of its steps is called.`
     : rollback;

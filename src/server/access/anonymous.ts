@@ -38,9 +38,10 @@ export function refusalOfAnonymous(
       : unauthenticated(`${rule.name} needs a token with the permission ${rule.needs}`);
   }
   if (!isOnThisMachine && !isTrusted) {
+    const sign = head.httpVersion === '1.0' ? ', as its use of HTTP/1.0 suggests' : '';
     return unauthenticated(
       isLoopback(address)
-        ? `this request has no credentials, and comes through a proxy at ${address}. Send a token, or list the proxy in security.trustedProxies and its clients in security.trustedNetworks on every node`
+        ? `this request has no credentials, and comes through a proxy at ${address}${sign}. Send a token, or list the proxy in security.trustedProxies and its clients in security.trustedNetworks on every node`
         : `this request has no credentials, and comes from ${address}. Send a token, or add that address to security.trustedNetworks on every node`,
     );
   }

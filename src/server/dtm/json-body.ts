@@ -243,7 +243,7 @@ function plainStep(item: unknown, position: number): RawStep {
   // Under a misspelt key, the step would succeed without a call.
   if (typeof action !== 'string')
     throw new InvalidRequestError(
-      `steps[${position}] lacks the key "action". For a step that calls nothing, send "action": ""`,
+      `steps[${position}] lacks the key "action", or has null in it. For a step that calls nothing, send "action": ""`,
     );
   return {
     action: wellFormed(action),

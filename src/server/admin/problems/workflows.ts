@@ -55,7 +55,7 @@ function problemOf({ gid, cause, sinceMs }: Entry, nowMs: number): Problem {
     const message = `The workflow ${gid} ${what} ${ago}, and runs on because a pivot has succeeded or may have.`;
     return { kind: 'workflow_overdue', severity: 'warning', message, ...about };
   }
-  const message = `${ENDING_TEXTS[cause]} ended the workflow ${gid} after a pivot ${ago}. Check which steps it and its children have skipped, complete those by hand, and then run "assent txn acknowledge".`;
+  const message = `${ENDING_TEXTS[cause]} ended the workflow ${gid} after a pivot ${ago}. Check whether it or its children have skipped a step that belongs to that pivot, such as a booking. Do any such step by hand, and then run "assent txn acknowledge".`;
   return { kind: 'workflow_interrupted', severity: 'problem', message, ...about };
 }
 
