@@ -32,8 +32,8 @@ export const COMBINED_MUTANTS: readonly Mutant[] = [
   }),
   mutant('startDropsSignal', 'a signal-with-start only starts the workflow (SW1)', 5, {
     file: 'engine/execution/typed-workflows/signal-with-start.ts',
-    replace: 'recordSignal(awaitingCallback(created, at), signal, at)',
-    by: '{ ...recordSignal(awaitingCallback(created, at), signal, at), after: awaitingCallback(created, at) }',
+    replace: 'recordSignal(context.table, awaitingCallback(created, at), signal, at)',
+    by: '{ ...recordSignal(context.table, awaitingCallback(created, at), signal, at), after: awaitingCallback(created, at) }',
   }),
   mutant('endSwallowsSignal', 'a signal-with-start succeeds for an ended workflow (SW2)', 5, {
     file: 'engine/execution/typed-workflows/signal-with-start.ts',
