@@ -89,9 +89,13 @@ export function planAbort(
   }
   if (after.state.status === 'prepared') return pendingAbortPlan(after, risk);
   const plan = abortPlan(withKeysUpdated(context.state, after, context.timeMs), risk);
-  const { hasPassed, isInDoubt } = pivotsOf(after.state);
-  if (type !== 'workflow' || !(hasPassed || isInDoubt)) return plan;
-  const warning = now === true ? SKIPS_STEPS : AT_STOPPING_POINT;
+  return withPivotWarning(plan, now === true ? SKIPS_STEPS : AT_STOPPING_POINT);
+}
+
+function withPivotWarning(plan: PlannedRepair, warning: string): PlannedRepair {
+  const { state } = plan.after;
+  const { hasPassed, isInDoubt } = pivotsOf(state);
+  if (state.type !== 'workflow' || !(hasPassed || isInDoubt)) return plan;
   return { ...plan, warnings: [...(plan.warnings ?? []), warning] };
 }
 

@@ -13,6 +13,8 @@ import { InvariantViolated } from '../violation.ts';
 import { PreparedStarts } from './prepared-starts.ts';
 
 const QUEUE = 'bank';
+const OWN_DATABASE = 'a'.repeat(22);
+const OTHER_DATABASE = 'b'.repeat(22);
 
 export class QueuedWork implements Scenario {
   readonly #world: ScenarioWorld;
@@ -25,9 +27,12 @@ export class QueuedWork implements Scenario {
     this.#world = world;
     this.#random = random;
     this.#workflows = new DurableWorkflows(world, random.split('workflows'), (awake, at) => {
-      const foreign = { name: 'other', queryPrepared: () => Promise.reject(new FailureError()) };
+      const foreign = {
+        databaseId: () => OTHER_DATABASE,
+        queryPrepared: () => Promise.reject(new FailureError()),
+      };
       const own = {
-        name: 'sender',
+        databaseId: () => OWN_DATABASE,
         queryPrepared: async ({ gid }: { readonly gid: string }) => {
           await awake();
           this.#checkBack(gid);
@@ -35,7 +40,7 @@ export class QueuedWork implements Scenario {
       };
       return { queue: QUEUE, barriers: at === 0 ? [foreign] : [foreign, own] };
     });
-    const checkBack = `queue:${QUEUE}?barrier=sender`;
+    const checkBack = `queue:${QUEUE}?barrier=db:${OWN_DATABASE}`;
     this.#starts = new PreparedStarts(world, random.split('starts'), checkBack);
   }
 

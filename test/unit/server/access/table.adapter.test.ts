@@ -77,10 +77,9 @@ describe('the table of access', () => {
     );
   });
 
-  it("leaves all of dtm's routes open by default, and little of /v1", async () => {
-    const dtm = Object.keys(RULES).filter((name) => !name.includes(' /v1/'));
+  it('leaves another machine no more open by default than the strict profile does', async () => {
     expect(await openToStrangers({}, '10.0.0.1')).toEqual(
-      [...dtm, ...LOGIN, 'GET /v1/members', 'GET /v1/membership', 'GET /v1/node'].sort(),
+      await openToStrangers(STRICT, '127.0.0.1'),
     );
   });
 

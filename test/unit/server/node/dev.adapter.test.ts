@@ -33,7 +33,11 @@ describe('a node for development', () => {
     ['ASSENT_LISTEN__PEER_HOST', '::', 'listen.peerHost must be loopback'],
     ['ASSENT_CLUSTER__JOIN', 'true', 'cluster.join must not be set'],
   ])('refuses %s=%s', (name, value, complaint) => {
-    const loaded = load({ [name]: value, ASSENT_SECURITY__INSECURE_PEERS: 'true' });
+    const loaded = load({
+      [name]: value,
+      ASSENT_SECURITY__INSECURE_PEERS: 'true',
+      ASSENT_CLUSTER__SECRET: 's'.repeat(64),
+    });
     expect(() => requireAloneOnLoopback(loaded)).toThrow(complaint);
   });
 
