@@ -27,10 +27,10 @@ function setup(cluster: TestCluster) {
       'POST /charges': ({ body }) => {
         if (state.declines-- > 0) return Response.json({}, { status: 402 });
         charges.set(`c${++lastId}`, { month: Number(body['month']), cents: Number(body['cents']) });
-        return { id: `c${lastId}` };
+        return { id: `c${lastId}`, paid: true };
       },
       'POST /refunds': ({ body }) => ({ refunded: charges.delete(String(body['charge'])) }),
-      'POST /fees': () => ({ count: ++state.fees }),
+      'POST /fees': () => ({ count: ++state.fees, paid: true }),
     },
   });
   cluster.serve(`${SHOP}/mail`, () => Response.json({}, { status: state.isMailUp ? 200 : 503 }));
@@ -48,7 +48,12 @@ function setup(cluster: TestCluster) {
 function withFee(isCharged: (flow: StrictFlow) => boolean): typeof subscription {
   async function run(flow: StrictFlow, input: never) {
     if (isCharged(flow))
-      await flow.call('fee', { url: `${PROVIDER}/fees`, idempotency: 'key', compensate: false });
+      await flow.call('fee', {
+        url: `${PROVIDER}/fees`,
+        idempotency: 'key',
+        outcome: { field: { path: '/paid', success: [true] } },
+        compensate: false,
+      });
     return await subscription.run(flow as never, input);
   }
   return { ...subscription, run };

@@ -29,7 +29,13 @@ export const subscription = createWorkflow({
           payload: { customer, month, cents: plan.cents },
           idempotency: 'key',
           refusedBy: [402],
-          compensate: { url: `${PROVIDER}/refunds`, payload: {}, inputs: { charge: '/id' } },
+          outcome: { field: { path: '/paid', success: [true] } },
+          compensate: {
+            url: `${PROVIDER}/refunds`,
+            payload: {},
+            inputs: { charge: '/id' },
+            outcome: { field: { path: '/refunded', success: [true] } },
+          },
         });
         break;
       } catch (error) {

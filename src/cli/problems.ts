@@ -10,6 +10,7 @@ const NEXT_COMMANDS: Readonly<Record<Finding['name'], string>> = {
   cluster: 'member list',
   transactions: 'stuck',
   workflows: 'stuck',
+  payments: 'stuck',
   targets: 'target list',
   queues: 'queue list',
   keys: 'concurrency-key list',

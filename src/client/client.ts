@@ -25,6 +25,12 @@ import { Targets } from './credentials/targets.ts';
 import { type ClientDeps, SYSTEM_DEPS } from './deps.ts';
 import { WorkflowEngine, type WorkflowEngineOptions } from './dtm-workflows/engine.ts';
 import { type EraseOptions, type EraseResult, erase } from './erase.ts';
+import {
+  type Webhook,
+  WebhookForwarder,
+  type WebhookOptions,
+  type WebhookSource,
+} from './providers/webhooks.ts';
 import { checkedRules } from './rules.ts';
 import { ScheduleHandle } from './schedules/handle.ts';
 import { workerSignerOf } from './signature/worker-signer.ts';
@@ -162,6 +168,7 @@ export class AssentClient {
   readonly #channels: GrpcChannels;
   readonly #targets: Targets | undefined;
   readonly #context: Context;
+  readonly #webhooks: WebhookForwarder;
   readonly #foreign = new Map<string, Context>();
 
   /** `deps` lets tests replace the clock and the transport. @internal */
@@ -186,6 +193,7 @@ export class AssentClient {
     const { clock, random, newRunId } = deps;
     const rules = checkedRules(options);
     this.#context = { coordinator, caller, clock, random, newRunId, rules, onHiddenError };
+    this.#webhooks = new WebhookForwarder(this.#context);
   }
 
   /**
@@ -419,6 +427,24 @@ export class AssentClient {
     options: CallOptions = {},
   ): Promise<TransactionStatus | undefined> {
     return (await this.query(gid, options))?.status;
+  }
+
+  /**
+   * Verifies a provider's webhook, and passes it on to the steps whose payments it is about. Respond
+   * with 200 once this has returned. A `SignatureError` deserves a 401, and after any other error
+   * the provider must retry. HTTP only.
+   *
+   * @example
+   * ```ts
+   * await client.forwardWebhook(stripe, request, { secret: process.env.STRIPE_WEBHOOK_SECRET! });
+   * ```
+   */
+  forwardWebhook(
+    provider: WebhookSource,
+    webhook: Webhook,
+    options: WebhookOptions,
+  ): Promise<void> {
+    return this.#webhooks.forward(provider, webhook, options);
   }
 
   /** Erases finished transactions for good. It needs the role `operator`. HTTP only. */

@@ -93,6 +93,7 @@ export type { ExpressMiddleware } from './handlers/express.ts';
 export type { CallbackServer, Routes } from './handlers/routes.ts';
 export { adyen, paypal, square, stripe } from './providers/presets.ts';
 export type { Preset } from './providers/types.ts';
+export type { WebhookRules } from './providers/webhook-rules.ts';
 export type { OverlapPolicy, ScheduleOptions } from './schedules/declare.ts';
 export type {
   BackfilledOccurrence,
@@ -112,6 +113,7 @@ export {
 } from './signature/verifier.ts';
 export { generateWorkerKeys } from './signature/worker-signer.ts';
 export type { QueuedCheckBack } from './transactions/check-back-target.ts';
+export type { Follow } from './transactions/follow.ts';
 export type {
   CallKeyOptions,
   KeyOptions,

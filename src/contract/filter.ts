@@ -31,6 +31,8 @@ export const ATTEMPT_ERROR_KIND = new RegExp(`^(http_\\d{3}|${ATTEMPT_ERROR_KIND
 const PLAIN_ERROR_KINDS = [
   ...ATTEMPT_ERROR_KINDS,
   'outcome_unknown',
+  'payment_overdue',
+  'refund_rejected',
   'ongoing',
   'refused',
   'not_called',

@@ -29,6 +29,7 @@ import { WEBHOOK_ENDPOINTS } from './webhooks.ts';
 export type { LogLevel, LogModule } from './debugging.ts';
 export { DEV_ENDPOINTS } from './dev.ts';
 export type { Endpoint, Permission } from './endpoint.ts';
+export { PAYMENT_ROUTES } from './payment-protocol.ts';
 export { QUEUE_ROUTES } from './queue-protocol.ts';
 export { WORKFLOW_ROUTES, WORKFLOW_SCHEMAS, WORKFLOW_VIEW } from './workflows.ts';
 

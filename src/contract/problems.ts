@@ -7,6 +7,7 @@ export const problemArea = z.enum([
   'cluster',
   'transactions',
   'workflows',
+  'payments',
   'targets',
   'queues',
   'keys',

@@ -55,7 +55,7 @@ const activity = {
     .optional()
     .describe('What a typed workflow is doing. Absent in a rollback, and after its end.'),
   waitingOn: z
-    .enum(['signal', 'child', 'parent', 'key'])
+    .enum(['signal', 'child', 'parent', 'key', 'provider'])
     .optional()
     .describe('Present while it is waiting. A child that has returned waits for its parent.'),
   cancelled: z
@@ -94,6 +94,7 @@ const explanation = z.object({
     'running',
     'client',
     'delay',
+    'provider',
     'concurrency_key',
     'schedule',
     'failing',
@@ -168,6 +169,13 @@ const row = z.object({
   headers: stringMap.optional().describe("The step's own headers. Shown with the payloads."),
   inputs: stringMap.optional().describe('Fields that are added to the payload, and their sources.'),
   idempotencyKey: z.string().optional().describe('Present if the step has `idempotency`.'),
+  payment: z
+    .object({
+      ids: z.array(z.string()),
+      pending: z.boolean().describe('The provider has yet to decide.'),
+    })
+    .optional()
+    .describe("The provider's ids of the payment, if the call has `follow`."),
   needsResponse: z
     .literal(true)
     .optional()

@@ -66,9 +66,41 @@ const outcome = named(
   object({
     field: object({
       path: z.string().describe('A JSON Pointer into the response.'),
-      success: fieldValues,
+      success: fieldValues.describe('It is empty only if a webhook reports the success.'),
       failure: fieldValues.optional(),
       ongoing: fieldValues.optional(),
+    }).optional(),
+  }),
+);
+const follow = named(
+  'Follow',
+  object({
+    id: z.string().describe("A JSON Pointer to the provider's id of the payment."),
+    url: z.string().optional().describe('Its lookup, in which {payment} stands for the id.'),
+    cancel_url: z.string().optional(),
+    webhooks: z.string().optional().describe('The `provider` of `reportPayments`.'),
+    overdue_ms: durationMs.min(1_000).optional(),
+  }),
+).optional();
+const implied = z
+  .record(z.string(), z.record(z.string(), z.unknown()))
+  .optional()
+  .describe(
+    "Fields of the request, by the JSON Pointer of the action's value that calls for them.",
+  );
+const compensationRules = named(
+  'CompensationRules',
+  object({
+    follow,
+    implied,
+    fallback: object({
+      when: refusedBy.max(32),
+      url: z.string(),
+      inputs: stringMap.optional(),
+      outcome,
+      already_undone: refusedBy.max(32).optional(),
+      follow,
+      implied,
     }).optional(),
   }),
 );
@@ -90,6 +122,8 @@ const idempotency = named(
       'The payload has {idempotency_key}. The cluster also detects that.',
     ),
     already_undone: refusedBy.max(32).optional().describe('Only for a compensation.'),
+    follow,
+    compensation: compensationRules.optional().describe('Only for a compensation.'),
   }),
 );
 /** The request fields of a call with an idempotency key. */
@@ -149,6 +183,7 @@ function event<Type extends string, Shape extends z.ZodRawShape>(
   return named(id, object({ type: z.literal(type), ...shape }).describe(summary));
 }
 
+const timeoutMs = durationMs.min(1).optional().describe("For the cluster's calls of this step.");
 const step = {
   name,
   url,
@@ -157,6 +192,7 @@ const step = {
   service: z.string().optional().describe('The URL that code calls.'),
   read_only: flag.describe('It has no effect, so it never makes an outcome unknown.'),
   require_receipt: flag.describe("The cluster's calls for this step count only with a receipt."),
+  timeout_ms: timeoutMs,
 };
 const receipt = z.string().optional().describe('The recorded barrier calls: `01.02`, or `none`.');
 const result = {
@@ -204,6 +240,7 @@ const events = z
           name,
           compensation,
           require_receipt: step.require_receipt,
+          timeout_ms: timeoutMs,
         }),
         event('cleanup', 'A rollback runs it last.', {
           name,
@@ -233,6 +270,10 @@ const events = z
           name,
           op: z.enum(['action', 'rollback']),
           outcome: z.enum(['unknown', 'ongoing']),
+          response: z
+            .string()
+            .optional()
+            .describe('The body, if it is `ongoing` and the call `follows`.'),
           detail,
           duration_ms: durationMs.optional(),
           retry_in_ms: durationMs.min(1),
@@ -316,6 +357,7 @@ const openStep = named(
       refused_by: refusedBy.optional(),
       unlisted_errors: unlistedErrors.optional(),
       outcome: outcome.optional(),
+      follows: trueOrAbsent.describe('The call has `follow`, so its response is always reported.'),
       request: object({
         url: z.string(),
         method: z.string(),
@@ -381,6 +423,7 @@ const pending = named(
       'child',
       'parent',
       'concurrency_key',
+      'provider',
       'worker',
     ]),
     name: z.string(),

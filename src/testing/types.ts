@@ -7,6 +7,7 @@ import type {
   ClientOptions,
   TransactionRecord,
 } from '../client/index.ts';
+import type { WebhookRules } from '../client/providers/webhook-rules.ts';
 
 export type FetchHandler = (request: Request) => Response | Promise<Response>;
 
@@ -140,6 +141,15 @@ export interface Provider {
    * while its request runs, or 404.
    */
   lookup(key: string): Response;
+  /**
+   * A webhook with this content, signed by the rules of a preset or by your own. Give it to your
+   * application's handler whenever, and as often as, the test wants.
+   */
+  readonly webhook: (
+    source: { readonly webhooks: WebhookRules },
+    content: object,
+    options: { readonly secret: string; readonly url?: string },
+  ) => Request;
 }
 
 export interface TestCluster<Client = AssentClient> {

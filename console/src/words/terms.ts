@@ -65,6 +65,8 @@ const ERROR_KINDS: Pairs = {
   no_access_token: ['No access token', '未获得访问令牌'],
   exception: ['Exception in the program', '程序抛出异常'],
   nondeterminism: ['Code does not match the record', '代码与记录不一致'],
+  payment_overdue: ['Payment overdue', '支付超期未决'],
+  refund_rejected: ['Refund rejected', '退款被拒绝'],
   no_receipt: ['Success without a receipt', '成功响应缺少回执'],
   lease_lost: ['Worker crashed or blocked', '工作进程崩溃或阻塞'],
   bad_answer: ['Invalid response', '响应无效'],
@@ -90,7 +92,7 @@ const ADVICE: readonly (readonly [english: string, chinese: string, kinds: RegEx
   [
     'The call is not retried. Ask the service what happened, and record the outcome of the step.',
     '该调用不会重试。请向服务确认实际结果，并记录该步骤的结果。',
-    /^outcome_unknown$/,
+    /^(outcome_unknown|refund_rejected|payment_overdue)$/,
   ],
   [
     'Let the gateway forward the header Assent-Barrier, and retry. For a service without an SDK, record the outcome, and list the service in withoutReceipts.',

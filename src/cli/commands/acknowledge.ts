@@ -1,4 +1,4 @@
-// assent txn acknowledge: takes workflows off the list of problems.
+// assent txn acknowledge: takes transactions off the list of problems.
 
 import { command } from '../definition.ts';
 import { many, optional, REASON } from '../parameters.ts';
@@ -10,9 +10,9 @@ const BATCH_SIZE = 100;
 
 export const ACKNOWLEDGE_COMMAND = command({
   name: 'txn acknowledge',
-  summary: 'Take workflows whose ending has met a pivot off the list of problems.',
+  summary: 'Take interrupted workflows and contradicted payments off the list of problems.',
   details:
-    'The workflows themselves do not change. Complete the steps that they have skipped first.',
+    'The transactions themselves do not change. Complete their skipped steps, or correct your books, first.',
   example: 'payout-7 payout-8 --reason "booked by hand"',
   args: { gid: many(GID) },
   options: { reason: optional(REASON) },
@@ -32,7 +32,7 @@ export const ACKNOWLEDGE_COMMAND = command({
     'gid' in result
       ? [`Acknowledged ${result.gid}.`]
       : [
-          `Acknowledged ${result.acknowledged.length} of the workflows.`,
+          `Acknowledged ${result.acknowledged.length} of the transactions.`,
           ...result.notListed.map((gid) => `${gid} was not on the list.`),
         ],
 });

@@ -2,6 +2,7 @@
 
 import type { OutputOf } from '../../contract/command.ts';
 import type { ResponseOf } from '../../contract/index.ts';
+import { needsResolution } from '../../shared/responses/error-kinds.ts';
 import { command } from '../definition.ts';
 import { integer, orElse } from '../parameters.ts';
 import { showFindings } from '../problems.ts';
@@ -97,7 +98,7 @@ function suggestedCommands(largest: OutputOf<'stuck'>['groups'][number]) {
   const filter = `${target === null ? '' : `--target ${shellQuote(target)} `}--error ${errorKind}`;
   return {
     'Explain one': gid && `txn explain ${operand(gid)}`,
-    'Resolve each one': errorKind === 'outcome_unknown' && 'txn resolve --help',
+    'Resolve each one': needsResolution(errorKind) && 'txn resolve --help',
     'If it has no SDK': errorKind === 'no_receipt' && 'txn resolve --help',
     'Pause the target':
       target !== null && isService && hold === null && `target pause ${operand(target)}`,
@@ -107,10 +108,7 @@ function suggestedCommands(largest: OutputOf<'stuck'>['groups'][number]) {
       `target resume ${operand(target)}${pathOption(pausedPath)}`,
     'If it was restored': errorKind === 'parked' && gid && `txn release ${operand(gid)}`,
     [errorKind === 'no_receipt' ? 'If a gateway was at fault' : 'Once it is fixed']:
-      isService &&
-      hold !== 'quarantine' &&
-      errorKind !== 'outcome_unknown' &&
-      `txn retry ${filter}`,
+      isService && hold !== 'quarantine' && !needsResolution(errorKind) && `txn retry ${filter}`,
   };
 }
 

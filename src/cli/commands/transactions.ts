@@ -1,6 +1,7 @@
 // assent txn list, show and explain.
 
 import type { ResponseOf } from '../../contract/index.ts';
+import { needsResolution } from '../../shared/responses/error-kinds.ts';
 import { command } from '../definition.ts';
 import { usageFailure } from '../failure.ts';
 import { flag, integer, optional, orElse, REASON, text } from '../parameters.ts';
@@ -157,7 +158,7 @@ function repairSuggestions(
   const step =
     (stepArguments.some((arg) => arg.startsWith('-')) ? '-- ' : '') +
     stepArguments.map(shellQuote).join(' ');
-  if (blocker.errorKind === 'outcome_unknown')
+  if (needsResolution(blocker.errorKind) || blocker.errorKind === 'payment_overdue')
     return { 'Record the outcome': `txn resolve --outcome OUTCOME --reason WHY ${step}` };
   if (blocker.errorKind === 'no_receipt') {
     const response = type === 'workflow' && blocker.op === 'action' ? '--response JSON ' : '';
@@ -216,9 +217,7 @@ function suggestedCommands(stuck: Stuck, url: string | null | undefined) {
       `target resume ${target}${pathOption(blocker.pausedPath)}`,
     'See the quarantine': blocker?.hold === 'quarantine' && 'quarantine status',
     [blocker?.errorKind === 'no_receipt' ? 'If a gateway was at fault' : 'Retry now']:
-      blocker?.hold === null &&
-      blocker.errorKind !== 'outcome_unknown' &&
-      `txn retry ${operand(gid)}`,
+      blocker?.hold === null && !needsResolution(blocker.errorKind) && `txn retry ${operand(gid)}`,
     ...repairSuggestions(stuck, url),
   };
 }
@@ -284,14 +283,17 @@ function showRows(detail: Detail, view: View): Lines {
     ),
     showTraces(attempts, view),
     view.section(
-      rows.flatMap(({ branchId, op, awaited, idempotencyKey, payload, headers, inputs, values }) =>
-        [
-          awaited && idempotencyKey && `Idempotency key of ${branchId} ${op}: ${idempotencyKey}`,
-          payload && `Payload of ${branchId} ${op} (${payload.encoding}): ${payload.data}`,
-          headers && `Headers of ${branchId} ${op}: ${pairsText(headers, ': ', '; ')}`,
-          inputs && `Inputs of ${branchId} ${op}: ${pairsText(inputs, ' from ', ', ')}`,
-          values && `Result of ${branchId} ${op}: ${pairsText(values, ' is ', ', ')}`,
-        ].filter((line) => typeof line === 'string'),
+      rows.flatMap(
+        ({ branchId, op, awaited, idempotencyKey, payment, payload, headers, inputs, values }) =>
+          [
+            awaited && idempotencyKey && `Idempotency key of ${branchId} ${op}: ${idempotencyKey}`,
+            payment &&
+              `Provider's id of ${branchId} ${op}: ${payment.ids.join(', ')}${payment.pending ? ' (pending at the provider)' : ''}`,
+            payload && `Payload of ${branchId} ${op} (${payload.encoding}): ${payload.data}`,
+            headers && `Headers of ${branchId} ${op}: ${pairsText(headers, ': ', '; ')}`,
+            inputs && `Inputs of ${branchId} ${op}: ${pairsText(inputs, ' from ', ', ')}`,
+            values && `Result of ${branchId} ${op}: ${pairsText(values, ' is ', ', ')}`,
+          ].filter((line) => typeof line === 'string'),
       ),
     ),
   ];

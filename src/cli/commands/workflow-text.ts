@@ -16,6 +16,7 @@ const AWAITED = {
   child: 'a child',
   parent: 'its parent',
   key: 'its concurrency key',
+  provider: 'its provider',
 };
 /** The status to show for an unfinished row, by its op. */
 const OPEN_STATES: Readonly<Record<string, string>> = {

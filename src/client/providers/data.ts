@@ -10,7 +10,19 @@
 
 import type { OperationRules, ProviderRules } from './rules.ts';
 
+import {
+  ADYEN_WEBHOOKS,
+  PAYPAL_WEBHOOKS,
+  SQUARE_WEBHOOKS,
+  STRIPE_WEBHOOKS,
+} from './webhook-data.ts';
+
 const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+/** A bank debit takes up to ten business days. */
+const DEBIT_OVERDUE_MS = 14 * DAY_MS;
+/** A refund can wait for its debit, or for the account's balance. */
+const REFUND_OVERDUE_MS = 10 * DAY_MS;
 
 // ---------------------------------------------------------------------------------------- Stripe
 
@@ -43,9 +55,31 @@ const STRIPE_INVALID = {
 const STRIPE_MISSING = { status: 404, path: '/error/code', values: ['resource_missing'] } as const;
 const STRIPE_REFUSALS = [402, 400, STRIPE_INVALID, STRIPE_MISSING] as const;
 const STRIPE_INTENT_STATUS = '/error/payment_intent/status';
-/** Stripe replays its first response, so a pending refund cannot be polled. */
-const STRIPE_REFUNDED = { path: '/status', success: ['succeeded', 'pending'] } as const;
+const STRIPE_REFUNDED = {
+  outcome: {
+    path: '/status',
+    success: ['succeeded'],
+    failure: ['failed', 'canceled'],
+    pending: ['pending', 'requires_action'],
+  },
+  follow: { id: '/id', url: '/v1/refunds/{payment}', overdueMs: REFUND_OVERDUE_MS },
+} as const;
 const STRIPE_UNPAID = ['requires_payment_method', 'canceled'];
+const STRIPE_PAID = {
+  outcome: {
+    path: '/status',
+    success: ['succeeded'],
+    failure: STRIPE_UNPAID,
+    pending: ['processing'],
+  },
+  // Stripe cancels most bank debits for a while after they have begun.
+  follow: {
+    id: '/id',
+    url: '/v1/payment_intents/{payment}',
+    cancelUrl: '/v1/payment_intents/{payment}/cancel',
+    overdueMs: DEBIT_OVERDUE_MS,
+  },
+} as const;
 /** The error shows the PaymentIntent that it is about. */
 const STRIPE_STILL_UNPAID = {
   status: 400,
@@ -102,12 +136,15 @@ const STRIPE_REFUND = {
   path: '/v1/refunds',
   // Otherwise the platform would pay the refund of a destination charge alone.
   implied: {
-    transfer_data: { reverse_transfer: true },
-    application_fee_amount: { refund_application_fee: true },
+    '/transfer_data': { reverse_transfer: true },
+    '/application_fee_amount': { refund_application_fee: true },
   },
   inputs: { payment_intent: '/id' },
-  outcome: STRIPE_REFUNDED,
+  ...STRIPE_REFUNDED,
   alreadyUndone: [{ status: 400, path: '/error/code', values: ['charge_already_refunded'] }],
+} as const;
+const STRIPE_COMPENSATION = {
+  ...STRIPE_REFUND,
   // The error for an unpaid PaymentIntent has no code, and does not say whether money can still come.
   undoneIf: {
     url: '/v1/payment_intents/{payment_intent}',
@@ -120,6 +157,7 @@ const stripe: ProviderRules = {
   keyHeader: 'Idempotency-Key',
   keyLifetimeMs: 24 * HOUR_MS,
   encoding: 'form',
+  webhooks: STRIPE_WEBHOOKS,
   headers: { 'Stripe-Version': '2026-12-16.endive' },
   unlistedErrors: {
     path: '/error/code',
@@ -136,13 +174,8 @@ const stripe: ProviderRules = {
   operations: {
     paymentIntent: {
       ...stripeIntent('automatic'),
-      outcome: {
-        path: '/status',
-        success: ['succeeded'],
-        failure: STRIPE_UNPAID,
-        pending: ['processing'],
-      },
-      compensation: STRIPE_REFUND,
+      ...STRIPE_PAID,
+      compensation: STRIPE_COMPENSATION,
     },
     authorize: {
       ...stripeIntent('manual'),
@@ -151,28 +184,25 @@ const stripe: ProviderRules = {
         path: '/v1/payment_intents/{intent}/cancel',
         inputs: { intent: '/id' },
         outcome: { path: '/status', success: ['canceled'] },
-        // A rollback comes here after it has refunded the capture.
-        alreadyUndone: [
-          { status: 400, path: STRIPE_INTENT_STATUS, values: ['canceled', 'succeeded'] },
-        ],
+        alreadyUndone: [{ status: 400, path: STRIPE_INTENT_STATUS, values: ['canceled'] }],
+        // Somebody has captured it. The cluster leaves a capture that is a step to that step.
+        fallback: {
+          when: [{ status: 400, path: STRIPE_INTENT_STATUS, values: ['succeeded'] }],
+          ...STRIPE_REFUND,
+        },
       },
     },
     capture: {
       path: '/v1/payment_intents/{id}/capture',
       // No plain 400: somebody else may have captured it, and that money would not be refunded.
       refusedBy: [402, STRIPE_INVALID, STRIPE_MISSING, STRIPE_STILL_UNPAID],
-      outcome: {
-        path: '/status',
-        success: ['succeeded'],
-        failure: STRIPE_UNPAID,
-        pending: ['processing'],
-      },
-      compensation: STRIPE_REFUND,
+      ...STRIPE_PAID,
+      compensation: STRIPE_COMPENSATION,
     },
     refund: {
       path: '/v1/refunds',
       refusedBy: STRIPE_REFUSALS,
-      outcome: { ...STRIPE_REFUNDED, failure: ['failed', 'canceled'] },
+      ...STRIPE_REFUNDED,
     },
     transfer: {
       path: '/v1/transfers',
@@ -190,7 +220,6 @@ const stripe: ProviderRules = {
 
 // ----------------------------------------------------------------------------------------- Adyen
 
-/** The codes are those of invalid cards, amounts and missing fields. */
 /** The merchant has no acquirer for such a payment, as for its brand or its currency. */
 const ADYEN_UNSUPPORTED = [
   '905',
@@ -202,6 +231,7 @@ const ADYEN_UNSUPPORTED = [
   '905_6',
   '907',
 ] as const;
+/** The codes are those of invalid cards, amounts and missing fields. */
 const ADYEN_REFUSALS = [
   400,
   {
@@ -222,11 +252,15 @@ const ADYEN_REFUSALS = [
   },
   { status: 500, path: '/errorCode', values: ADYEN_UNSUPPORTED },
 ] as const;
-const ADYEN_RECEIVED = { path: '/status', success: ['received'] } as const;
+/** Adyen has no lookup, and reports the result only by a webhook, usually within minutes. */
+const ADYEN_RECEIVED = {
+  outcome: { path: '/status', success: [], pending: ['received'] },
+  follow: { id: '/pspReference', overdueMs: DAY_MS },
+} as const;
 const ADYEN_MODIFICATION = {
   required: ['amount', 'merchantAccount'],
   refusedBy: ADYEN_REFUSALS,
-  outcome: ADYEN_RECEIVED,
+  ...ADYEN_RECEIVED,
 } as const;
 
 const adyen: ProviderRules = {
@@ -234,6 +268,7 @@ const adyen: ProviderRules = {
   keyHeader: 'Idempotency-Key',
   keyLifetimeMs: 7 * 24 * HOUR_MS,
   encoding: 'json',
+  webhooks: ADYEN_WEBHOOKS,
   // 703 says that the key cannot be checked, 704 that it is in use, and 705 is a rate limit.
   unlistedErrors: { path: '/errorCode', except: ['703', '704', '705'] },
   operations: {
@@ -255,11 +290,12 @@ const adyen: ProviderRules = {
         ],
         pending: ['Pending', 'Received'],
       },
+      follow: { id: '/pspReference', overdueMs: DEBIT_OVERDUE_MS },
       compensation: {
         path: '/v72/payments/{payment}/reversals',
         copied: ['merchantAccount', 'reference'],
         inputs: { payment: '/pspReference' },
-        outcome: ADYEN_RECEIVED,
+        ...ADYEN_RECEIVED,
       },
     },
     capture: { path: '/v72/payments/{id}/captures', ...ADYEN_MODIFICATION },
@@ -270,14 +306,23 @@ const adyen: ProviderRules = {
 // ---------------------------------------------------------------------------------------- PayPal
 
 const PAYPAL_ISSUE = '/details/0/issue';
-const PAYPAL_CAPTURE = '/purchase_units/0/payments/captures/0';
-const PAYPAL_REFUNDED = { path: '/status', success: ['COMPLETED', 'PENDING'] } as const;
+const PAYPAL_CAPTURE = '/purchase_units/*/payments/captures/0';
+const PAYPAL_REFUNDED = {
+  outcome: {
+    path: '/status',
+    success: ['COMPLETED'],
+    failure: ['FAILED', 'CANCELLED'],
+    pending: ['PENDING'],
+  },
+  follow: { id: '/id', url: '/v2/payments/refunds/{payment}', overdueMs: REFUND_OVERDUE_MS },
+} as const;
 
 const paypal: ProviderRules = {
   url: 'https://api-m.paypal.com',
   keyHeader: 'PayPal-Request-Id',
   keyLifetimeMs: 6 * HOUR_MS,
   encoding: 'json',
+  webhooks: PAYPAL_WEBHOOKS,
   // The minimal response need not have the capture.
   headers: { Prefer: 'return=representation' },
   unlistedErrors: {
@@ -350,10 +395,15 @@ const paypal: ProviderRules = {
         failure: ['DECLINED', 'FAILED'],
         pending: ['PENDING'],
       },
+      follow: {
+        id: `${PAYPAL_CAPTURE}/id`,
+        url: '/v2/checkout/orders/{id}',
+        overdueMs: DEBIT_OVERDUE_MS,
+      },
       compensation: {
         path: '/v2/payments/captures/{capture}/refund',
         inputs: { capture: `${PAYPAL_CAPTURE}/id` },
-        outcome: PAYPAL_REFUNDED,
+        ...PAYPAL_REFUNDED,
         alreadyUndone: [{ status: 422, path: PAYPAL_ISSUE, values: ['CAPTURE_FULLY_REFUNDED'] }],
         undoneIf: {
           url: '/v2/payments/captures/{capture}',
@@ -380,7 +430,7 @@ const paypal: ProviderRules = {
           ],
         },
       ],
-      outcome: { ...PAYPAL_REFUNDED, failure: ['FAILED', 'CANCELLED'] },
+      ...PAYPAL_REFUNDED,
     },
   },
 };
@@ -428,7 +478,15 @@ const SQUARE_REFUSALS = [
   { status: 400, path: SQUARE_CODE, values: SQUARE_DECLINES },
   { status: 402, path: SQUARE_CODE, values: SQUARE_DECLINES },
 ] as const;
-const SQUARE_REFUNDED = { path: '/refund/status', success: ['COMPLETED', 'PENDING'] } as const;
+const SQUARE_REFUNDED = {
+  outcome: {
+    path: '/refund/status',
+    success: ['COMPLETED'],
+    failure: ['REJECTED', 'FAILED'],
+    pending: ['PENDING'],
+  },
+  follow: { id: '/refund/id', url: '/v2/refunds/{payment}', overdueMs: REFUND_OVERDUE_MS },
+} as const;
 
 const square: ProviderRules = {
   url: 'https://connect.squareup.com',
@@ -436,6 +494,7 @@ const square: ProviderRules = {
   keyLifetimeMs: 24 * HOUR_MS,
   encoding: 'json',
   headers: { 'Square-Version': '2025-08-20' },
+  webhooks: SQUARE_WEBHOOKS,
   unlistedErrors: {
     path: SQUARE_CODE,
     except: ['IDEMPOTENCY_KEY_REUSED', 'RATE_LIMITED', 'TEMPORARY_ERROR'],
@@ -452,12 +511,13 @@ const square: ProviderRules = {
         failure: ['FAILED', 'CANCELED'],
         pending: ['PENDING'],
       },
+      follow: { id: '/payment/id', url: '/v2/payments/{payment}', overdueMs: DEBIT_OVERDUE_MS },
       compensation: {
         path: '/v2/refunds',
         fixed: SQUARE_KEY,
         // The total includes a tip.
         inputs: { payment_id: '/payment/id', amount_money: '/payment/total_money' },
-        outcome: SQUARE_REFUNDED,
+        ...SQUARE_REFUNDED,
         undoneIf: {
           url: '/v2/payments/{payment_id}',
           field: { path: '/payment/status', success: ['FAILED', 'CANCELED'], ongoing: ['PENDING'] },
@@ -469,7 +529,7 @@ const square: ProviderRules = {
       required: ['payment_id', 'amount_money'],
       fixed: SQUARE_KEY,
       refusedBy: SQUARE_REFUSALS,
-      outcome: { ...SQUARE_REFUNDED, failure: ['REJECTED', 'FAILED'] },
+      ...SQUARE_REFUNDED,
     },
   },
 };

@@ -19,9 +19,11 @@ interface AdyenModification {
 }
 
 interface PayPalOrder extends Resource {
-  readonly purchase_units: readonly [
-    { readonly payments: { readonly captures: readonly [Resource] } },
-  ];
+  readonly purchase_units: readonly [PayPalUnit, ...PayPalUnit[]];
+}
+
+interface PayPalUnit {
+  readonly payments: { readonly captures: readonly [Resource] };
 }
 
 export interface StripeOperations {
@@ -50,7 +52,7 @@ export interface AdyenOperations {
 }
 
 export interface PayPalOperations {
-  /** Captures the approved order `id`, which has one purchase unit. A rollback refunds it. */
+  /** Captures the approved order `id`. A rollback refunds each of its purchase units. */
   readonly captureOrder: Operation<PayPalOrder, 'id', 'undoable'>;
   /** Refunds the capture `id`: fully, unless the payload has an `amount`. */
   readonly refund: Operation<Resource, 'id', 'pivot'>;
@@ -81,6 +83,7 @@ function presetOf(
     ...operations(workflowStepOf),
     saga: operations(sagaStepOf),
     url: provider.url,
+    webhooks: provider.webhooks,
     idempotency: { lifetime: provider.keyLifetimeMs },
     at(url: unknown, more?: Readonly<Record<string, string>>): unknown {
       if (typeof url !== 'string' || !BASE_URL.test(url) || !URL.canParse(url))

@@ -1,8 +1,10 @@
 // The form of a preset: what a provider's API needs and what its responses prove. It is plain JSON,
 // because the SDKs for Go and Python read the same data.
 
+import type { ImpliedFields } from '../transactions/follow.ts';
 import type { ProviderRefusal, UndoneIf, UnlistedErrors } from '../transactions/idempotency.ts';
 import type { JsonPointer } from '../transactions/outcome-rule.ts';
+import type { WebhookRules } from './webhook-rules.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
 
@@ -15,6 +17,24 @@ export interface ProviderRules {
   readonly headers?: Readonly<Record<string, string>>;
   readonly unlistedErrors: UnlistedErrors;
   readonly operations: Readonly<Record<string, OperationRules>>;
+  readonly webhooks: WebhookRules;
+}
+
+/** A value in none of the lists waits for an operator. */
+export interface StatusRules {
+  readonly path: JsonPointer;
+  readonly success: readonly string[];
+  readonly failure?: readonly string[];
+  /** The money is on its way, and the payment can still fail. */
+  readonly pending?: readonly string[];
+}
+
+/** Like `Follow`. Its URLs are paths, in which `{id}` stands for the option `id`. */
+export interface FollowRules {
+  readonly id: JsonPointer;
+  readonly url?: string;
+  readonly cancelUrl?: string;
+  readonly overdueMs: number;
 }
 
 export interface OperationRules {
@@ -31,14 +51,8 @@ export interface OperationRules {
   /** What a step's fingerprint has in place of `defaults` and `fixed` (PS2). */
   readonly fingerprinted?: AddedFields;
   readonly refusedBy: readonly ProviderRefusal[];
-  /** A value in none of the lists waits for an operator. */
-  readonly outcome: {
-    readonly path: JsonPointer;
-    readonly success: readonly string[];
-    readonly failure?: readonly string[];
-    /** The money is on its way, and the payment can still fail. */
-    readonly pending?: readonly string[];
-  };
+  readonly outcome: StatusRules;
+  readonly follow?: FollowRules;
   /** Without one, the operation is a pivot. */
   readonly compensation?: CompensationRules;
 }
@@ -54,17 +68,21 @@ interface Variant extends AddedFields {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-export interface CompensationRules {
+export interface UndoRules {
   /** `{name}` stands for that entry of `inputs`. */
   readonly path: string;
+  readonly implied?: ImpliedFields;
+  readonly inputs: Readonly<Record<string, JsonPointer>>;
+  readonly outcome: StatusRules;
+  readonly follow?: FollowRules;
+  readonly alreadyUndone?: readonly ProviderRefusal[];
+}
+
+export interface CompensationRules extends UndoRules {
   readonly fixed?: Fields;
   /** Fields that are copied from the action's payload. */
   readonly copied?: readonly string[];
-  /** Fields that are added if the action's payload has a field, by the name of that. */
-  readonly implied?: Readonly<Record<string, Fields>>;
-  readonly inputs: Readonly<Record<string, JsonPointer>>;
-  readonly outcome: { readonly path: JsonPointer; readonly success: readonly string[] };
-  readonly alreadyUndone?: readonly ProviderRefusal[];
   /** For a step that accepts a pending payment. Its `url` is a path. */
   readonly undoneIf?: UndoneIf;
+  readonly fallback?: UndoRules & { readonly when: readonly ProviderRefusal[] };
 }

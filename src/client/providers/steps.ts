@@ -4,10 +4,18 @@ import { checkFields, checkObject, checkStringMap, invalidOption } from '../core
 import { UsageError } from '../core/errors.ts';
 import { fingerprintedAs } from '../core/payload.ts';
 import { typed } from '../core/schema.ts';
+import type { Fallback } from '../transactions/follow.ts';
 import type { SagaStep } from '../transactions/saga.ts';
 import type { StepResult } from '../transactions/step-options.ts';
 import type { CallStep, CompensationCall } from '../typed-workflows/step-options.ts';
-import type { CompensationRules, Fields, OperationRules, ProviderRules } from './rules.ts';
+import type {
+  Fields,
+  FollowRules,
+  OperationRules,
+  ProviderRules,
+  StatusRules,
+  UndoRules,
+} from './rules.ts';
 import type { PresetCallOptions, PresetOptions, PresetSagaOptions, UndoOptions } from './types.ts';
 
 /** An operation at a provider. `name` is like `stripe.refund`. */
@@ -21,13 +29,10 @@ export interface Endpoint {
 
 type Options = PresetOptions & UndoOptions & { readonly id?: unknown };
 type Shared = Required<
-  Pick<
-    CallStep,
-    'encoding' | 'idempotency' | 'headers' | 'refusedBy' | 'unlistedErrors' | 'outcome'
-  >
-> & {
-  readonly payload: Fields;
-};
+  Pick<CallStep, 'encoding' | 'idempotency' | 'headers' | 'refusedBy' | 'unlistedErrors'>
+> &
+  Pick<Undo, 'outcome' | 'follow'> & { readonly payload: Fields };
+type Undo = Omit<Fallback, 'when'> & Required<Pick<Fallback, 'inputs'>>;
 
 const ID = '{id}';
 
@@ -74,6 +79,7 @@ export function sagaStepOf(endpoint: Endpoint, options: Options & PresetSagaOpti
       Object.entries(undo.inputs).map(([field, path]) => [field, { path }]),
     ),
     compensateOutcome: undo.outcome,
+    compensateRules: { follow: undo.follow, implied: undo.implied, fallback: undo.fallback },
     ...(undo.alreadyUndone && { alreadyUndone: undo.alreadyUndone }),
     ...(undo.undoneIf && { undoneIf: undo.undoneIf }),
   };
@@ -128,8 +134,6 @@ function sharedOf(
     (field) => given[field] === undefined && !later.includes(field),
   );
   if (missing !== undefined) throw new UsageError(`${what} needs ${missing}`);
-  const { pending = [], ...field } = rules.outcome;
-  const isPendingDone = options.acceptPending === true;
   const variant = rules.variants?.find(({ when }) =>
     when.every((one) => given[one] || later.includes(one)),
   );
@@ -145,13 +149,47 @@ function sharedOf(
     headers: mergedHeaders(provider.headers, variant?.headers, headers, options.headers),
     refusedBy: [...rules.refusedBy, ...(options.refusedBy ?? [])],
     unlistedErrors: provider.unlistedErrors,
-    outcome: {
-      field: {
-        ...field,
-        ...(isPendingDone && { success: [...field.success, ...pending] }),
-        ...(!isPendingDone && pending.length > 0 && { ongoing: pending }),
-      },
-    },
+    outcome: outcomeOf(rules.outcome, options.acceptPending),
+    ...followOf(provider, rules.follow, options.id),
+  };
+}
+
+function outcomeOf(
+  { pending = [], ...field }: StatusRules,
+  acceptsPending = false,
+): Undo['outcome'] {
+  if (acceptsPending) return { field: { ...field, success: [...field.success, ...pending] } };
+  return { field: { ...field, ...(pending.length > 0 && { ongoing: pending }) } };
+}
+
+/** An `id` that is no text comes from an earlier step of a saga, so the cluster fills it in. */
+function followOf(
+  provider: ProviderRules,
+  rules: FollowRules | undefined,
+  id?: unknown,
+): Pick<Undo, 'follow'> {
+  if (rules === undefined) return {};
+  const urlOf = (path: string): string =>
+    provider.url + (typeof id === 'string' ? path.replace(ID, encodeURIComponent(id)) : path);
+  const { url, cancelUrl, overdueMs } = rules;
+  const urls = {
+    ...(url && { url: urlOf(url) }),
+    ...(cancelUrl && { cancelUrl: urlOf(cancelUrl) }),
+  };
+  return {
+    follow: { id: rules.id, ...urls, webhooks: provider.webhooks.name, overdueAfter: overdueMs },
+  };
+}
+
+function undoOf(provider: ProviderRules, rules: UndoRules): Undo {
+  const { path, inputs, outcome, follow, implied, alreadyUndone } = rules;
+  return {
+    url: provider.url + path,
+    inputs,
+    outcome: outcomeOf(outcome),
+    ...followOf(provider, follow),
+    ...(implied && { implied }),
+    ...(alreadyUndone && { alreadyUndone }),
   };
 }
 
@@ -159,7 +197,7 @@ function compensationOf(
   { name, provider, rules }: Endpoint,
   { pivot, acceptPending, compensatePayload = {} }: Options,
   payload: Fields,
-): (CompensationCall & Required<Pick<CompensationCall, 'inputs' | 'outcome'>>) | undefined {
+): (CompensationCall & Undo) | undefined {
   const undo = rules.compensation;
   if (undo === undefined || pivot) return undefined;
   const what = `the compensatePayload of ${name}`;
@@ -167,24 +205,15 @@ function compensationOf(
   const taken = Object.keys(undo.inputs).find((field) => field in given);
   if (taken !== undefined)
     throw new UsageError(`${what} cannot have ${taken}, which the preset sets`);
+  const { copied = [], fallback, undoneIf } = undo;
+  const derived = Object.fromEntries(copied.map((field) => [field, payload[field]]));
   return {
-    url: provider.url + undo.path,
-    payload: withFixed({ ...derivedFields(undo, payload), ...given }, undo.fixed, what),
-    inputs: undo.inputs,
-    outcome: { field: undo.outcome },
-    ...(undo.alreadyUndone && { alreadyUndone: undo.alreadyUndone }),
+    ...undoOf(provider, undo),
+    payload: withFixed({ ...derived, ...given }, undo.fixed, what),
+    ...(fallback && { fallback: { when: fallback.when, ...undoOf(provider, fallback) } }),
     ...(acceptPending &&
-      undo.undoneIf && { undoneIf: { ...undo.undoneIf, url: provider.url + undo.undoneIf.url } }),
+      undoneIf && { undoneIf: { ...undoneIf, url: provider.url + undoneIf.url } }),
   };
-}
-
-function derivedFields({ copied = [], implied = {} }: CompensationRules, payload: Fields): Fields {
-  return Object.fromEntries([
-    ...copied.map((field): [string, unknown] => [field, payload[field]]),
-    ...Object.entries(implied).flatMap(([cause, fields]) =>
-      payload[cause] ? Object.entries(fields) : [],
-    ),
-  ]);
 }
 
 function withFixed(payload: Fields, fixed: Fields | undefined, what: string): Fields {

@@ -2,10 +2,11 @@
 
 import type { Duration } from '../core/duration.ts';
 import type { Schema } from '../core/schema.ts';
-import type { KeyOptions, ProviderRefusal } from '../transactions/idempotency.ts';
+import type { KeyOptions, ProviderOutcome, ProviderRefusal } from '../transactions/idempotency.ts';
 import type { SagaStep } from '../transactions/saga.ts';
 import type { StepResult } from '../transactions/step-options.ts';
 import type { CallStep, CompensationCall, RetryPolicy } from '../typed-workflows/step-options.ts';
+import type { WebhookRules } from './webhook-rules.ts';
 
 export interface PresetOptions {
   /** The fields of the provider's request, by the provider's names. */
@@ -13,8 +14,8 @@ export interface PresetOptions {
   /** They are stored, and also sent with the compensation. */
   readonly headers?: Readonly<Record<string, string>>;
   /**
-   * Counts a pending payment, such as a bank debit, as a success. It can still fail, so wait for
-   * the provider's webhook before you deliver.
+   * Counts a pending payment, such as a bank debit, as a success, instead of waiting for its result.
+   * If it then fails, its forwarded webhook puts it on the list of problems.
    */
   readonly acceptPending?: boolean;
   /** Further responses that refuse the step, besides the preset's. */
@@ -42,8 +43,11 @@ export interface PresetSagaOptions extends PresetOptions {
 
 type Call<Result> = Omit<CallStep, 'compensate' | 'pivot' | 'readOnly' | 'barrier'> & {
   readonly result: Schema<Result>;
+  readonly outcome: ProviderOutcome;
 };
-export type CompensatedCall<Result> = Call<Result> & { readonly compensate: CompensationCall };
+export type CompensatedCall<Result> = Call<Result> & {
+  readonly compensate: CompensationCall & { readonly outcome: ProviderOutcome };
+};
 export type PivotCall<Result> = Call<Result> & { readonly pivot: true };
 
 /** Describes an operation to the compiler. */
@@ -85,6 +89,8 @@ export type Preset<Operations extends Readonly<Record<keyof Operations, AnyOpera
 } & {
   readonly url: string;
   readonly idempotency: KeyOptions;
+  /** For `client.forwardWebhook`. */
+  readonly webhooks: WebhookRules;
   /** The same operations as steps of a saga. */
   readonly saga: { readonly [Name in keyof Operations]: SagaStepOf<Operations[Name]> };
   /** The same preset with another base URL, such as a sandbox's, and with headers for every step. */

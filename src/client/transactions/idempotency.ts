@@ -33,7 +33,7 @@ export interface CallKeyOptions extends KeyOptions {
     /** The part that stands for the action's response, such as `/data/0` in a search. */
     readonly result?: JsonPointer;
     /** Is applied to that part. Default: the action's. */
-    readonly outcome?: ProviderOutcome;
+    readonly outcome?: { readonly field: FieldRule };
   };
 }
 
@@ -75,9 +75,23 @@ export interface UndoneIf {
   readonly field: Omit<FieldRule, 'failure'>;
 }
 
-/** Reads the outcome from a response field, for a provider that can reject a call with a 2xx. */
-export interface ProviderOutcome {
-  readonly field: FieldRule;
+/**
+ * What proves the success of a call to a provider, because a gateway can send an error with the
+ * status 200. `{ success: ['2xx'] }` is for a response that has no such field, like a 204.
+ */
+export type ProviderOutcome =
+  | { readonly field: FieldRule }
+  | { readonly success: readonly ['2xx'] };
+
+/** The cluster takes any 2xx for a success if a call has no rule. */
+export function providerOutcomeOnWire<Rule extends object>(
+  rule: Rule | undefined,
+): Exclude<Rule, { readonly success: readonly ['2xx'] }> | undefined {
+  return JSON.stringify(rule) === '{"success":["2xx"]}' ? undefined : (rule as never);
+}
+
+export function lacksOutcomeText(option: string): string {
+  return `a call with an idempotency key must say what its success looks like, because a gateway can send an error with the status 200. Use a preset, or add ${option}: { field: { path: '/status', success: ['paid'] } }. If the response has no such field, add ${option}: { success: ['2xx'] }`;
 }
 
 interface LookupOnWire

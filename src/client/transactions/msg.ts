@@ -26,7 +26,12 @@ import {
   onCommit,
   trackedBy,
 } from './on-commit.ts';
-import { STEP_OPTIONS, type StepOptions, stepOptionsOnWire } from './step-options.ts';
+import {
+  type ProvenStep,
+  STEP_OPTIONS,
+  type StepOptions,
+  stepOptionsOnWire,
+} from './step-options.ts';
 import {
   type NewTransaction,
   type Step,
@@ -34,10 +39,11 @@ import {
   withPositionalGid,
 } from './transaction.ts';
 
-export interface MsgStep extends StepOptions {
-  readonly action: string;
-  readonly payload?: Payload;
-}
+export type MsgStep = StepOptions &
+  ProvenStep & {
+    readonly action: string;
+    readonly payload?: Payload;
+  };
 
 export interface MsgOptions extends StartOptions {
   /** Calls all receivers at once. Not available over gRPC. */

@@ -28,16 +28,22 @@ import { checkOnCommit, ON_COMMIT_OPTIONS, type OnCommitOptions, trackedBy } fro
 import { startOnCommit } from './prepared-start.ts';
 import { SagaHandle } from './saga-handle.ts';
 import { awaitSaga, type RunOptions, type SagaResult } from './saga-result.ts';
-import { type SagaStepOptions, STEP_OPTIONS, stepOptionsOnWire } from './step-options.ts';
+import {
+  type ProvenStep,
+  type SagaStepOptions,
+  STEP_OPTIONS,
+  stepOptionsOnWire,
+} from './step-options.ts';
 import type { Step, TransactionRequest } from './transaction.ts';
 import type { TransactionRecord } from './transaction-record.ts';
 
-export interface SagaStep extends SagaStepOptions {
-  readonly action: string;
-  /** Undoes the action. `''`: there is nothing to undo. */
-  readonly compensate: string;
-  readonly payload?: Payload;
-}
+export type SagaStep = SagaStepOptions &
+  ProvenStep & {
+    readonly action: string;
+    /** Undoes the action. `''`: there is nothing to undo. */
+    readonly compensate: string;
+    readonly payload?: Payload;
+  };
 
 export interface SagaOptions extends StartOptions {
   /** Starts each step as soon as its `runAfter` dependencies have succeeded. */
@@ -79,6 +85,8 @@ export class Saga {
       alreadyUndone: true,
       unlistedErrors: true,
       undoneIf: true,
+      follow: true,
+      compensateRules: true,
       compensatePayload: true,
       compensateMethod: true,
       compensateEncoding: true,

@@ -10,10 +10,18 @@ import { checkObject, checkStep, checkString, checkStringMap, flagOf } from '../
 import { UsageError } from '../core/errors.ts';
 import { type Payload, payloadBytes, payloadText } from '../core/payload.ts';
 import {
+  type CompensationRules,
+  compensationRulesOnWire,
+  type Follow,
+  followOnWire,
+} from './follow.ts';
+import {
   type CallKeyOptions,
   idempotencyOnWire,
+  lacksOutcomeText,
   type ProviderRefusal,
   type ProviderRequestOptions,
+  providerOutcomeOnWire,
   refusalsOnWire,
   type UndoneIf,
   type UnlistedErrors,
@@ -28,7 +36,10 @@ export interface StepOptions extends ProviderRequestOptions {
   readonly name?: string;
   /** Added to `branchHeaders` for the calls of this step. */
   readonly headers?: Readonly<Record<string, string>>;
-  /** Which responses mean success, failure or ongoing. Replaces the transaction's `outcome`. */
+  /**
+   * Which responses mean success, failure or ongoing. Replaces the transaction's `outcome`. A step
+   * with `idempotency` needs it.
+   */
   readonly outcome?: OutcomeRule;
   /** Replaces the transaction's `requireReceipt`, for the action and its compensation. */
   readonly requireReceipt?: boolean;
@@ -55,7 +66,7 @@ export interface SagaStepOptions extends StepOptions {
   readonly barrier?: boolean;
   /** The step has no effect, so a rollback is complete without a compensation. */
   readonly readOnly?: boolean;
-  /** Replaces `outcome` for the compensation. */
+  /** Replaces `outcome` for the compensation. The compensation of a step with `idempotency` needs it. */
   readonly compensateOutcome?: OutcomeRule;
   /** Fields that are added to the payload, for the action and its compensation. */
   readonly inputs?: Readonly<Record<string, StepResult>>;
@@ -74,6 +85,10 @@ export interface SagaStepOptions extends StepOptions {
   readonly alreadyUndone?: readonly ProviderRefusal[];
   /** With `idempotency`: asks whether a rejected compensation has anything to undo. */
   readonly undoneIf?: UndoneIf;
+  /** With `idempotency`: follows a payment that the provider decides later. */
+  readonly follow?: Follow;
+  /** With `idempotency`: the compensation's `follow`, `implied` and `fallback`. */
+  readonly compensateRules?: CompensationRules;
   /** With `idempotency`. Default: the action's payload and encoding, by POST. */
   readonly compensatePayload?: Payload;
   readonly compensateMethod?: ProviderRequestOptions['method'];
@@ -91,7 +106,7 @@ export const STEP_OPTIONS = {
 } as const;
 
 export function stepOptionsOnWire(
-  step: SagaStepOptions & { readonly action: string },
+  step: SagaStepOptions & { readonly action: string; readonly compensate?: string },
   transaction: TransactionOptions,
 ): Readonly<Record<string, unknown>> {
   const { idempotency, compensatePayload: payload } = step;
@@ -108,8 +123,9 @@ export function stepOptionsOnWire(
   const fields = {
     name,
     headers,
-    outcome: outcomeOnWire(outcome),
-    compensate_outcome: outcomeOnWire(compensateOutcome),
+    ...(idempotency === undefined
+      ? { outcome: outcomeOnWire(outcome), compensate_outcome: outcomeOnWire(compensateOutcome) }
+      : providerOutcomesOf(step)),
     inputs: references(step.inputs, 'inputs'),
     compensate_inputs: references(step.compensateInputs, 'compensateInputs'),
     pivot: flagOf(step.pivot, 'pivot'),
@@ -133,15 +149,41 @@ export function stepOptionsOnWire(
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 }
 
+/** @throws UsageError */
+function providerOutcomesOf({
+  outcome,
+  compensateOutcome,
+  compensate = '',
+}: SagaStepOptions & { readonly compensate?: string }): object {
+  const proofOf = (rule: OutcomeRule | undefined, option: string): object | undefined => {
+    if ((rule?.field ?? rule?.success) === undefined)
+      throw new UsageError(lacksOutcomeText(option));
+    return outcomeOnWire(providerOutcomeOnWire(rule));
+  };
+  return {
+    outcome: proofOf(outcome, 'outcome'),
+    compensate_outcome:
+      compensate === ''
+        ? outcomeOnWire(compensateOutcome)
+        : proofOf(compensateOutcome, 'compensateOutcome'),
+  };
+}
+
 function idempotencyOf(step: SagaStepOptions): object | undefined {
-  const { idempotency, alreadyUndone } = step;
+  const { idempotency, alreadyUndone, follow, compensateRules = {} } = step;
   if (idempotency === undefined) {
-    if (alreadyUndone === undefined) return undefined;
-    throw new UsageError("alreadyUndone needs idempotency: 'key'");
+    const option = (['alreadyUndone', 'follow', 'compensateRules'] as const).find(
+      (name) => step[name] !== undefined,
+    );
+    if (option === undefined) return undefined;
+    throw new UsageError(`${option} needs idempotency: 'key'`);
   }
+  checkStep(compensateRules, 'compensateRules', { follow: true, implied: true, fallback: true });
   return {
     ...idempotencyOnWire(idempotency, 'call'),
     already_undone: alreadyUndone,
+    follow: followOnWire(follow, 'follow'),
+    compensation: compensationRulesOnWire(compensateRules),
   };
 }
 
@@ -167,3 +209,11 @@ function references(
     }),
   );
 }
+
+/** Makes the compiler ask a step with `idempotency` for its outcomes. */
+export type ProvenStep =
+  | { readonly idempotency?: undefined }
+  | ({ readonly outcome: OutcomeRule } & (
+      | { readonly compensate?: '' }
+      | { readonly compensateOutcome: OutcomeRule }
+    ));

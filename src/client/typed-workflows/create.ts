@@ -3,6 +3,7 @@
 import type { Branch } from '../branches/branch.ts';
 import type { Payload } from '../core/payload.ts';
 import type { HasBigint, InputOf, OutputOf, Schema, Serialized } from '../core/schema.ts';
+import type { ProviderOutcome } from '../transactions/idempotency.ts';
 import { checkedDefinition } from './check-definition.ts';
 import type { Flow, NoSignals, Signals, Workflow, WorkflowSettings } from './definition.ts';
 import type {
@@ -26,7 +27,16 @@ export type StepEffect<Compensation> =
 
 type WithoutEffect<Options> = Omit<Options, 'compensate' | 'pivot' | 'readOnly'>;
 
-export type StrictCall = WithoutEffect<CallStep> & StepEffect<CompensationCall>;
+/** A call with `idempotency`, and its compensation, must say what their success looks like. */
+export type StrictCall = WithoutEffect<CallStep> &
+  (
+    | ({ readonly idempotency?: undefined } & StepEffect<CompensationCall>)
+    | (Proven & StepEffect<CompensationCall & Proven>)
+  );
+
+interface Proven {
+  readonly outcome: ProviderOutcome;
+}
 
 export interface StrictStepContext extends StepContext {
   readonly idempotencyKey: string;

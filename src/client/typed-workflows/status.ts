@@ -7,7 +7,7 @@ export interface WorkflowStatus {
   /** Only `succeed` and `failed` are final. */
   readonly status: 'running' | 'aborting' | 'succeed' | 'failed';
   /**
-   * `queued`: it waits for its concurrency key. `waiting`: for a signal, a child or its parent.
+   * `queued`: it waits for its concurrency key. `waiting`: for a signal, a child, a provider or its parent.
    * Absent after its end.
    */
   readonly activity?: NonNullable<WorkflowView['activity']>;

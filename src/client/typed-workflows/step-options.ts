@@ -3,6 +3,7 @@
 import type { Branch } from '../branches/branch.ts';
 import type { Duration } from '../core/duration.ts';
 import type { Payload } from '../core/payload.ts';
+import type { CompensationRules, Follow } from '../transactions/follow.ts';
 import type {
   CallKeyOptions,
   KeyOptions,
@@ -37,7 +38,7 @@ export interface RetryPolicy {
  * Fields other than `url` and `payload` need a step with `idempotency`. The encoding defaults to
  * the step's.
  */
-export interface CompensationCall extends ProviderRequestOptions {
+export interface CompensationCall extends ProviderRequestOptions, CompensationRules {
   /** `{name}` is replaced by that entry of `inputs`, which is then not added to the payload. */
   readonly url: string;
   /** Default: the step's. */
@@ -50,9 +51,7 @@ export interface CompensationCall extends ProviderRequestOptions {
   readonly alreadyUndone?: readonly ProviderRefusal[];
   /** With `idempotency`: asks whether a rejected compensation has anything to undo. */
   readonly undoneIf?: UndoneIf;
-  /**
-   * The compensation is retried until this field of its response has a value listed in `success`.
-   */
+  /** What proves the compensation's success. A step with `idempotency` needs it. */
   readonly outcome?: ProviderOutcome;
 }
 
@@ -91,8 +90,10 @@ export interface CallStep extends ProviderRequestOptions, EffectOptions {
   readonly refusedBy?: readonly ProviderRefusal[];
   /** With `idempotency`: lets the provider's other errors refuse a first attempt. */
   readonly unlistedErrors?: UnlistedErrors;
-  /** With `idempotency`: a field of the response decides what a 2xx means. */
+  /** What proves the call's success. A step with `idempotency` needs it. */
   readonly outcome?: ProviderOutcome;
+  /** With `idempotency`: follows a payment that the provider decides later. */
+  readonly follow?: Follow;
   /**
    * Accepts an HTML page, or any response after a redirect, as the step's outcome. Off by default,
    * because such a response may be a login page.
@@ -116,7 +117,10 @@ export interface CallStep extends ProviderRequestOptions, EffectOptions {
    * catch, and only this step is compensated.
    */
   readonly optional?: boolean;
-  /** The timeout of one attempt. Default: the client's `branchTimeoutMs`, which is 10 s. */
+  /**
+   * The timeout of one attempt, also of the compensation. Default: the client's `branchTimeoutMs`,
+   * which is 10 s.
+   */
   readonly timeout?: Duration;
 }
 
@@ -133,7 +137,8 @@ export interface StepContext {
    *
    * In a step with `provider` or `idempotency`, this is a UUID. Otherwise it has 32 hex digits, and
    * follows from the workflow's name, the gid and the step, so two environments that share an
-   * account at a provider need different gids.
+   * account at a provider need different gids. A step whose compensation is a function must name
+   * its `provider` to read the key.
    */
   readonly idempotencyKey?: string;
   /** `traceparent` and `tracestate`, if the workflow is traced. Send them with your own calls. */

@@ -1,15 +1,15 @@
 // The events that a worker sends, and the state of a workflow that the cluster returns
 // (docs/workflow-protocol.md). test/unit/client/wire-types.check.ts compares them with src/contract.
 
+import type { FollowedIdempotencyOnWire } from '../transactions/follow.ts';
 import type {
-  IdempotencyOnWire,
-  ProviderOutcome,
   ProviderRefusal,
   ProviderRequestOptions,
   RefusalsOnWire,
   UndoneIf,
   UnlistedErrors,
 } from '../transactions/idempotency.ts';
+import type { FieldRule } from '../transactions/outcome-rule.ts';
 import type { FailedView } from './errors.ts';
 import type { TraceFields } from './worker/stack-trace.ts';
 
@@ -27,11 +27,11 @@ type Headers = Readonly<Record<string, string>>;
 /** The fields of a call with an idempotency key. All but `payload` require `idempotency`. */
 interface IdempotentCallFields {
   readonly payload?: string;
-  readonly idempotency?: IdempotencyOnWire;
+  readonly idempotency?: FollowedIdempotencyOnWire;
   readonly method?: ProviderRequestOptions['method'];
   readonly encoding?: ProviderRequestOptions['encoding'];
   readonly headers?: Headers | undefined;
-  readonly outcome?: ProviderOutcome | undefined;
+  readonly outcome?: { readonly field: FieldRule } | undefined;
 }
 
 /** The request of a pivot that calls a URL. */
@@ -48,13 +48,15 @@ export type BeginEvent =
       readonly compensation: Compensation | undefined;
       readonly service?: string | undefined;
       readonly read_only?: true;
+      /** For the calls that the cluster makes for this step. */
+      readonly timeout_ms?: number;
       readonly require_receipt?: true;
       /** The further fields of a pivot. The event is then sent with the type `pivot_step`. */
       readonly pivot?: PivotRequest & { readonly barrier: true | undefined };
       /** For a step with an idempotency key. The event is then sent with the type `keyed_step`. */
       readonly keyed?: IdempotentCallFields &
         RefusalsOnWire & {
-          readonly idempotency: IdempotencyOnWire;
+          readonly idempotency: FollowedIdempotencyOnWire;
           readonly unlisted_errors?: UnlistedErrors | undefined;
         };
     }
@@ -97,6 +99,8 @@ export interface AttemptEvent extends TraceFields {
   readonly name: string;
   readonly op: 'action' | 'rollback';
   readonly outcome: 'unknown' | 'ongoing';
+  /** The whole body, which names a pending payment. */
+  readonly response?: string;
   readonly detail: string;
   readonly duration_ms: number;
   readonly retry_in_ms: number;
@@ -116,6 +120,7 @@ export type WorkflowEvent =
       readonly name: string;
       readonly compensation: Compensation;
       readonly require_receipt?: true | undefined;
+      readonly timeout_ms?: number | undefined;
     }
   | { readonly type: 'compensated'; readonly name: string; readonly receipt?: string }
   | { readonly type: 'reject'; readonly name: string; readonly detail: string }
@@ -172,7 +177,7 @@ export interface OpenStep {
   readonly queued?: true;
   /**
    * An optional step has used up its attempts, but must be repeated, because a request with its
-   * idempotency key may have been sent.
+   * idempotency key may have been sent. Or the step's payment is pending, which uses up no attempts.
    */
   readonly exhausted?: true;
 }
@@ -182,13 +187,15 @@ export interface IssuedIdempotencyKey {
   /** The key's remaining lifetime, counted from the request that this response belongs to. */
   readonly expires_in_ms: number;
   /**
-   * This field and the next four are only for a step that calls a URL. The request is the recorded
+   * This field and the following are only for a step that calls a URL. The request is the recorded
    * one, so that every attempt is the same.
    */
   readonly header?: string;
   readonly refused_by?: readonly ProviderRefusal[];
   readonly unlisted_errors?: UnlistedErrors;
-  readonly outcome?: Partial<ProviderOutcome>;
+  readonly outcome?: { readonly field?: FieldRule };
+  /** The cluster follows the call's payment, so it needs the response. */
+  readonly follows?: true;
   readonly request?: {
     readonly url: string;
     readonly method: string;

@@ -4,6 +4,7 @@
 // callbacks all count; dtm alerts on branches only (docs/internals/protocol.md §12.36). The tally receives
 // only the transactions that change or that the scheduler loads anyway, so it causes no reads.
 
+import { needsResolution } from '../../shared/responses/error-kinds.ts';
 import type { AlertExample } from '../admin/index.ts';
 import { errorKindOf, isFailing } from '../descriptions/index.ts';
 import { isParkedCall } from '../patterns/index.ts';
@@ -107,7 +108,7 @@ export class Tally {
       // A call whose outcome is unknown is not retried, so it never reaches the limit.
       const awaitsOperator =
         parked !== undefined ||
-        cause.errorKind === 'outcome_unknown' ||
+        needsResolution(cause.errorKind) ||
         (cause.errorKind === NO_RECEIPT_KIND && branches.some(isParkedCall));
       const isPersistent = awaitsOperator || cause.example.retryCount >= this.#rule.retryLimit;
       const { size } = isPersistent ? group.persistent : group.members;

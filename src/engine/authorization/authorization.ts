@@ -40,6 +40,7 @@ const OPERATION_PERMISSIONS: Readonly<Record<DtmOperation['kind'], Permission>> 
   prepareStart: 'txn:write',
   startWorkflow: 'txn:write',
   changeWorkflow: 'txn:write',
+  reportPayments: 'txn:write',
   forceStop: 'txn:operate',
   resetNextCronTime: 'txn:operate',
   subscribe: 'topic:write',
@@ -172,6 +173,7 @@ function auditProbeOf(context: OperationContext, request: DtmOperation): AuditPr
     case 'prepareStart':
     case 'startWorkflow':
     case 'changeWorkflow':
+    case 'reportPayments':
     case 'registerBranch':
       return undefined;
   }

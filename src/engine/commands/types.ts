@@ -10,6 +10,7 @@ import type {
   KeyChanges,
   OperationResult,
   OwnCallsOf,
+  PaymentEvent,
   RegisterRequest,
   Signal,
   Transaction,
@@ -115,6 +116,12 @@ type BareRequest =
     }
   | { readonly kind: 'unsubscribe'; readonly topic: string; readonly url: string }
   | { readonly kind: 'deleteTopic'; readonly topic: string }
+  /** What a provider's webhook says. The application has verified its signature. */
+  | {
+      readonly kind: 'reportPayments';
+      readonly provider: string;
+      readonly events: readonly PaymentEvent[];
+    }
   /**
    * Ends the post-restore quarantine, in which no service is called.
    */

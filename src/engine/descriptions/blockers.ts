@@ -89,6 +89,7 @@ export function isRunByWorker(transaction: Transaction, row: number | undefined)
   if ((op !== 'action' && op !== 'rollback') || transaction.definition.kind !== 'typedWorkflow')
     return false;
   const { key } = transaction.state.branches[row ?? -1] ?? {};
+  if (key?.payment !== undefined) return false;
   return key === undefined || key.call.isCode === true || transaction.state.status !== 'aborting';
 }
 

@@ -3,7 +3,14 @@
 //
 // Terms: docs/reference/glossary.md.
 
-import { createPatterns, isCallbackRow, type NextActions, notUndone } from '../patterns/index.ts';
+import {
+  createPatterns,
+  isCallbackRow,
+  isFollowedQuietly,
+  isPendingAtProvider,
+  type NextActions,
+  notUndone,
+} from '../patterns/index.ts';
 import {
   awaitsOperator,
   type BranchDefinition,
@@ -68,9 +75,21 @@ function nextOf(
   nowMs: number,
 ): Pick<NextActions, 'waitingFor' | 'waitUntilMs'> | undefined {
   const { parked } = transaction.state;
-  if (parked === undefined) return plannedActions(transaction, nowMs);
+  if (parked === undefined) {
+    const [next, row] = [plannedActions(transaction, nowMs), pendingPaymentRow(transaction)];
+    const branch = transaction.definition.branches[row ?? -1];
+    if (next === undefined || branch === undefined) return next;
+    const waitingFor = (): string => `the ${nameOf(branch)}, which is pending at the provider`;
+    return { waitingFor, waitUntilMs: next.waitUntilMs };
+  }
   const waitingFor = () => `the next attempt to run it, which failed: ${parked.reason}`;
   return { waitingFor, waitUntilMs: parked.untilMs };
+}
+
+/** The first row of an unfinished transaction whose payment is pending at its provider. */
+export function pendingPaymentRow({ state }: Transaction): number | undefined {
+  const row = isFinal(state.status) ? -1 : state.branches.findIndex(isPendingAtProvider);
+  return row < 0 ? undefined : row;
 }
 
 function notUndoneOf(transaction: Transaction): readonly string[] {
@@ -85,7 +104,7 @@ function notUndoneOf(transaction: Transaction): readonly string[] {
 
 /** Describes the error of the row's last call. Undefined: it was not called, or that succeeded. */
 export function rowError(branch: BranchDefinition, progress: BranchProgress): string | undefined {
-  const last = lastAttempt(progress);
+  const last = isFollowedQuietly(progress) ? undefined : lastAttempt(progress);
   switch (last?.outcome) {
     case undefined:
     case 'success':
@@ -126,6 +145,7 @@ export function lastError({ definition, state }: Transaction): LastError | undef
     const last = lastAttempt(progress);
     if (progress.status !== 'prepared' || last === undefined || last.outcome === 'success')
       continue;
+    if (isFollowedQuietly(progress)) continue;
     const isBlocking = blocksTransaction(state.status, definition.branches[row], progress);
     const isLater = latest === undefined || last.atMs >= latest.atMs;
     if (latest?.isBlocking === isBlocking ? isLater : isBlocking || latest === undefined) {
@@ -163,6 +183,7 @@ export function blocksTransaction(
   progress: BranchProgress,
 ): boolean {
   if (progress.status !== 'prepared' || progress.attemptCount === 0) return false;
+  if (isFollowedQuietly(progress)) return false;
   if (branch?.op === 'resume') return !isFinal(status) && lastAttempt(progress) !== undefined;
   // A rollback needs only required compensations and the outcomes of actions with an idempotency
   // key. A check-back (asking a message's sender whether it committed) matters only until the

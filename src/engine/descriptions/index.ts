@@ -18,6 +18,7 @@ export {
   blocksTransaction,
   describeTransaction,
   lastError,
+  pendingPaymentRow,
   plannedActions,
   rowError,
 } from './describe.ts';

@@ -44,6 +44,7 @@ import { expiresMs } from './index-keys.ts';
 import { withKeysInDoubt, withSendIntents, withUnsent } from './keys.ts';
 import { withLateResults } from './late-results.ts';
 import { isParked, PatternFault, unparked, withParked } from './parking.ts';
+import { awaitsCheckpoint, withProviderResults } from './payments/call-results.ts';
 import { attemptStart } from './prepared-starts.ts';
 import { withReceiptRule } from './receipts.ts';
 import { withRetryLimit } from './retry-limit.ts';
@@ -101,6 +102,7 @@ function record(
     const known = keys === undefined ? stored : withUnsent(stored, keys, context.term);
     after = recordResults(known, command.results, pattern, context);
     after = withLateResults(known, after, command.results);
+    after = withProviderResults(context, known, after, command.results);
     const decision =
       command.decision !== undefined && after.state.status === command.expectStatus
         ? pattern.checkDecision(
@@ -165,7 +167,9 @@ function recordResults(
     const how = {
       timeMs,
       rowCount: branches.length,
-      ended: finalRowStatus(pattern, op, result.outcome),
+      ended: awaitsCheckpoint(stored, result.row)
+        ? undefined
+        : finalRowStatus(pattern, op, result.outcome),
       // A workflow that records progress during its callback moves `retryAtMs` later. Keep that
       // time if the leader has planned an earlier retry.
       leasedUntilMs: op === 'callback' ? progress.retryAtMs : undefined,

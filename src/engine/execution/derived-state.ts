@@ -14,6 +14,7 @@ import {
 import { keepsKey, withKeptKey } from './concurrency-keys.ts';
 import { withKeysUpdated } from './keys.ts';
 import { unparkedOnStatusChange } from './parking.ts';
+import { withPaymentsSettled } from './payments/settlement.ts';
 import { withRecheckPlanned } from './typed-workflows/cancellation.ts';
 import { type EndingContext, withPendingEndingDecided } from './typed-workflows/endings.ts';
 import { withRestoreDoubt } from './typed-workflows/restore-doubt.ts';
@@ -34,6 +35,7 @@ interface Change {
 type Step = (context: SaveContext, after: Transaction, change: Change) => Transaction;
 
 const STEPS: readonly Step[] = [
+  settlePayments,
   decidePendingEnding,
   markRestoreDoubt,
   unpark,
@@ -54,7 +56,12 @@ export function withDerivedState(
   return after;
 }
 
-/** First, because it alone can change the status, which all later steps read. */
+/** First, because a pivot's result decides a pending ending. */
+function settlePayments(context: SaveContext, after: Transaction, { before }: Change): Transaction {
+  return withPaymentsSettled(context, after, before);
+}
+
+/** Early, because it alone can change the status, which all later steps read. */
 function decidePendingEnding(context: SaveContext, after: Transaction): Transaction {
   // A rollback would end the hold of a restored workflow.
   if (after.state.lineage === undefined || isHeld(after)) return after;

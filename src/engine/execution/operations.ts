@@ -22,6 +22,7 @@ import {
 } from '../transaction/index.ts';
 import { abort, forceStop } from './abort.ts';
 import { applyOutcome, load, type OperationContext, refusalIfOverloaded } from './creation.ts';
+import { reportPayments } from './payments/webhooks.ts';
 import { withPositionalGidsChecked } from './positional-gids.ts';
 import { withCheckBackDue } from './prepared-starts.ts';
 import { subscribingPrincipal, withAuthorRecorded, withOriginRecorded } from './principals.ts';
@@ -65,6 +66,8 @@ function dispatch(context: OperationContext, request: DtmOperation): OperationRe
         subscribingPrincipal(context),
         context.actor?.isRemote,
       );
+    case 'reportPayments':
+      return reportPayments(context, request);
     case 'resetNextCronTime':
       return resetNextCronTime(context, request);
     case 'releaseQuarantine':
@@ -92,6 +95,7 @@ export function gidsOf(request: OperationRequest): readonly string[] {
     case 'subscribe':
     case 'unsubscribe':
     case 'deleteTopic':
+    case 'reportPayments':
     case 'releaseQuarantine':
     case 'directive':
       return [];

@@ -61,6 +61,7 @@ import { type SaveContext, withDerivedState } from './derived-state.ts';
 import { writeErasure } from './erasure.ts';
 import { writeTombstone } from './gid-reuse.ts';
 import { expiresMs, historyIndexesOf, indexesOf } from './index-keys.ts';
+import { erasePaymentRecords, updatePaymentRecords } from './payments/records.ts';
 import { withoutEndedStart } from './start-payload.ts';
 import type { RecordKeys, Records, TransactionCache } from './transaction-cache.ts';
 import { type IsLarge, type PartsCache, TransactionParts } from './transaction-parts.ts';
@@ -245,6 +246,7 @@ export class TransactionTable {
     // Also for an imported transaction. An earlier run's record has succeeded under a derived gid.
     if (isFinal(saved.state.status) && saved.state.lineage?.runOf === undefined)
       writeTombstone(this.#state, this, saved);
+    updatePaymentRecords(this.#context, before, saved);
     if (by.isHistorical !== true) this.#propagate(before, saved, by.opId);
     return stored;
   }
@@ -404,6 +406,7 @@ export class TransactionTable {
     const { gid } = transaction.definition;
     writeErasure(this.#state, transaction);
     deleteWorkflowProblem(this.#state, transaction);
+    erasePaymentRecords(this.#state, transaction);
     if (this.#records(gid) !== undefined) this.remove(transaction);
     else this.#report(transaction, undefined, undefined);
   }

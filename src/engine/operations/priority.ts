@@ -16,6 +16,7 @@ export function priorityOf(request: OperationRequest, gids: Gids): Priority {
     case 'forceStop':
     case 'registerBranch':
     case 'changeWorkflow':
+    case 'reportPayments':
     case 'resetNextCronTime':
     case 'releaseQuarantine':
     case 'directive':

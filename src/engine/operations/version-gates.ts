@@ -2,7 +2,13 @@
 // would ignore them.
 
 import type { OperationRequest } from '../commands/index.ts';
-import { POSITIONAL_GID_VERSION, type TransactionInput } from '../transaction/index.ts';
+import {
+  FOLLOWED_PAYMENTS_VERSION,
+  POSITIONAL_GID_VERSION,
+  type ProviderCall,
+  type TransactionInput,
+  type WorkflowEvent,
+} from '../transaction/index.ts';
 
 export interface VersionGate {
   readonly version: number;
@@ -18,7 +24,34 @@ export const VERSION_GATES: readonly VersionGate[] = [
     isUsedBy: (request) =>
       inputsOf(request).some(({ options }) => options.extensions?.positionalGid !== undefined),
   },
+  {
+    version: FOLLOWED_PAYMENTS_VERSION,
+    feature: 'it follows a payment to its result',
+    isUsedBy: (request) =>
+      request.kind === 'reportPayments' ||
+      providerCallsOf(request).some(
+        (call) => (call?.follow ?? call?.implied ?? call?.fallback) !== undefined,
+      ),
+  },
 ];
+
+function providerCallsOf(request: OperationRequest): readonly (ProviderCall | undefined)[] {
+  const steps = inputsOf(request).flatMap(({ options }) => options.extensions?.steps ?? []);
+  return [
+    ...steps.flatMap(({ provider, compensateProvider }) => [provider, compensateProvider]),
+    ...eventsOf(request).flatMap((event) => [
+      'provider' in event ? event.provider : undefined,
+      'compensation' in event ? event.compensation?.provider : undefined,
+    ]),
+  ];
+}
+
+function eventsOf(request: OperationRequest): readonly WorkflowEvent[] {
+  if (request.kind === 'startWorkflow') return request.events;
+  return request.kind === 'changeWorkflow' && 'checkpoint' in request.change
+    ? request.change.checkpoint.events
+    : [];
+}
 
 function inputsOf(request: OperationRequest): readonly TransactionInput[] {
   if (request.kind === 'prepareStart') return [request.transaction, request.start];

@@ -13,6 +13,7 @@ import {
   stepNameOf,
   type Transaction,
 } from '../transaction/index.ts';
+import { isFollowed } from './payments.ts';
 import { hasChildPivot } from './pivots.ts';
 import { mayHaveEffect, type Step, stepsOf } from './step-state.ts';
 import { hasOpenJoins } from './typed-workflows/children.ts';
@@ -26,7 +27,9 @@ function remainingSteps(transaction: Transaction): readonly Step[] {
   return stepsOf(transaction).filter(({ state, undo }) => {
     if (!mayHaveEffect(state) || undo.kind === 'read_only') return false;
     if (!('row' in undo)) return true;
-    return !undo.isDue || hasChildPivot(transaction.state.branches[undo.row]);
+    const progress = transaction.state.branches[undo.row];
+    // A provider may still reject a compensation that it has accepted.
+    return !undo.isDue || hasChildPivot(progress) || isFollowed(progress);
   });
 }
 
@@ -47,7 +50,8 @@ export function effectsOf(transaction: Transaction, countMax = EFFECTS_MAX): rea
       effects.push(...(undo.effects ?? [{ gid: undo.gid, step: ALL_STEPS, state }]));
     else effects.push({ gid, step: hasNamedSteps ? stepNameOf(branchId) : branchId, state });
   }
-  if (effects.length <= countMax && !mayLackSteps(transaction)) return effects;
+  const isComplete = !mayLackSteps(transaction) && lineage?.hasPaymentDifference !== true;
+  if (effects.length <= countMax && isComplete) return effects;
   return [...effects.slice(0, countMax - 1), { gid, step: ALL_STEPS, state: 'in_doubt' }];
 }
 

@@ -76,12 +76,13 @@ export {
 export {
   checkInputs,
   firstOnlyRefusalsOf,
+  followUpOf,
   isLookup,
   mayBeResponseToRetry,
   mergeHeaders,
+  outcomeFieldOf,
   providerRequestOf,
   refusalsOf,
-  valuesNeededOf,
 } from './provider-request.ts';
 export { isHeldBack } from './queueing.ts';
 export {
@@ -166,6 +167,8 @@ export function createPatterns(): Patterns {
     typedWorkflow: withQueueing(createTypedWorkflowPattern()),
   };
 }
+export * from './payments.ts';
+export { hasNextPart, valuesNeededOf, valuesOf } from './provider-inputs.ts';
 export {
   isEffectFree,
   isParkedCall,

@@ -47,7 +47,7 @@ export function hasKeys({ state }: Transaction): boolean {
 /** The new idempotency key that the row gets from the transaction's next operator repair. */
 export function replacementKey(key: IdempotencyKey, { state }: Transaction): IdempotencyKey {
   const repairSeq = (state.repairs?.at(-1)?.seq ?? 0) + 1;
-  return { ...asUnsent(key), generation: key.generation + 1, repairSeq };
+  return { ...asUnsent(key), generation: key.generation + 1, repairSeq, payment: undefined };
 }
 
 /**

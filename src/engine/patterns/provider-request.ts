@@ -6,16 +6,12 @@
 // An input is a value that a call takes from an earlier response, for its URL or its body. A
 // refusal is a response that fails the step for good.
 
-import { redactionProblem } from '../../shared/responses/redaction-mark.ts';
 import {
-  actionRowOf,
   type BodyRefusal,
   type BranchResult,
   FORM_TYPE,
   formOf,
   type HttpMethod,
-  isReadableJson,
-  jsonValueAt,
   KEY_HEADER,
   KEY_PLACEHOLDER,
   keyStateOf,
@@ -24,13 +20,13 @@ import {
   type LookupRule,
   lastAttempt,
   type OutcomeRule,
+  PAYMENT_PLACEHOLDER,
   PLACEHOLDERS,
   type ProviderCall,
   parseKeepingDigits,
   payloadBytes,
   percentEncoded,
   placeholdersIn,
-  type StepValues,
   sentHeadersOf,
   splitStepPayload,
   stepOptionsOf,
@@ -38,7 +34,8 @@ import {
   withKeyFilledIn,
 } from '../transaction/index.ts';
 import { isResolving } from './keyed-steps.ts';
-import { inputValuesOf, valuesAt, valuesIn, withFields } from './saga-results.ts';
+import { impliedFieldsOf, missingInputText, valuesOf } from './provider-inputs.ts';
+import { withFields } from './saga-results.ts';
 
 type Headers = Readonly<Record<string, string>>;
 
@@ -69,6 +66,47 @@ export function isLookup(transaction: Transaction, row: number): boolean {
   return dueUndoneIf(transaction, row) !== undefined;
 }
 
+/** The request that follows a named payment (payments.ts PF1). */
+interface FollowUp {
+  readonly url: string;
+  readonly isCancellation?: true;
+  /** Replaces the call's rule. */
+  readonly field?: OutcomeRule['field'];
+}
+
+/** Undefined: only a webhook or an operator can tell the payment's result. */
+export function followUpOf(transaction: Transaction, row: number): FollowUp | undefined {
+  const { call, payment } = transaction.state.branches[row]?.key ?? {};
+  if (call?.follow === undefined || payment === undefined) return undefined;
+  if (payment.rejection !== undefined) return dueUndoneIf(transaction, row);
+  const { url, cancelUrl } = call.follow;
+  const cancels = cancelUrl !== undefined && !payment.isCancelSent && isResolving(transaction, row);
+  const template = cancels ? cancelUrl : url;
+  if (template === undefined) return undefined;
+  const id = [PAYMENT_PLACEHOLDER, JSON.stringify(payment.ids[0])] as const;
+  const filled = filledUrl(
+    transaction,
+    row,
+    template,
+    new Map([...valuesOf(transaction, row, call), id]),
+  );
+  return filled === undefined
+    ? undefined
+    : { url: filled, ...(cancels && { isCancellation: true }) };
+}
+
+/** Undefined: an operator has moved the row's call, or has supplied an input that is not recorded. */
+function filledUrl(
+  { definition }: Transaction,
+  row: number,
+  url: string,
+  values: ReadonlyMap<string, string | undefined>,
+): string | undefined {
+  if (originOf(url) !== originOf(definition.branches[row]?.url ?? '')) return undefined;
+  if (placeholdersIn(url).some((name) => idIn(values.get(name)) === undefined)) return undefined;
+  return url.replace(PLACEHOLDERS, (_, name: string) => idIn(values.get(name)) ?? '');
+}
+
 /**
  * A compensation's `undoneIf`, if that is its next call: after the provider has rejected the
  * compensation, and for as long as the action is pending. After any other response to it, the
@@ -79,17 +117,13 @@ function dueUndoneIf(transaction: Transaction, row: number): ProviderCall['undon
   if (progress?.key?.call.undoneIf === undefined) return undefined;
   const { url, field } = progress.key.call.undoneIf;
   const { outcome, error } = lastAttempt(progress) ?? {};
-  const isRejected = error?.delivery === 'sent' && error.kind.startsWith('http_4');
+  const isRejected =
+    progress.key.payment?.rejection !== undefined ||
+    (error?.delivery === 'sent' && error.kind.startsWith('http_4'));
   if (keyStateOf(progress.key).kind !== 'sent' || !(isRejected || outcome === 'ongoing'))
     return undefined;
-  // An operator may have moved the compensation, or supplied an input that is not recorded.
-  if (originOf(url) !== originOf(transaction.definition.branches[row]?.url ?? '')) return undefined;
-  const values = valuesOf(transaction, row, progress.key.call);
-  if (placeholdersIn(url).some((name) => idIn(values.get(name)) === undefined)) return undefined;
-  return {
-    url: url.replace(PLACEHOLDERS, (_, name: string) => idIn(values.get(name)) ?? ''),
-    field,
-  };
+  const filled = filledUrl(transaction, row, url, valuesOf(transaction, row, progress.key.call));
+  return filled === undefined ? undefined : { url: filled, field };
 }
 
 function originOf(url: string): string | undefined {
@@ -104,12 +138,22 @@ export function providerRequestOf(
   isFirst = false,
 ): ProviderRequest {
   const { definition } = transaction;
-  const { op, url = '' } = definition.branches[row] ?? {};
+  const { url = '' } = definition.branches[row] ?? {};
   const key = keyTextOf(transaction, row);
   const shared = mergeHeaders(sentHeadersOf(definition, row), call.headers ?? {});
-  const step = stepOptionsOf(definition, row);
-  const field = call.field ?? (op === 'action' ? step?.outcome : step?.compensateOutcome)?.field;
-  const rule = { isOfProvider: true, ignoresWords: true, ...(field && { field }) } as const;
+  const field = outcomeFieldOf(transaction, row);
+  const rule = {
+    isOfProvider: true,
+    ignoresWords: true,
+    ...(field && { field }),
+    ...(call.follow && { isFollowed: true as const }),
+  } as const;
+  const followUp = followUpOf(transaction, row) ?? dueUndoneIf(transaction, row);
+  if (followUp !== undefined) {
+    const outcomeRule = { ...rule, lookup: { notFound: [], field: followUp.field ?? field } };
+    const method = 'isCancellation' in followUp ? 'POST' : 'GET';
+    return { url: followUp.url, method, headers: shared, body: NO_BODY, outcomeRule };
+  }
   if (call.lookup !== undefined && isLookup(transaction, row)) {
     return {
       url: call.lookup.url.replaceAll(`{${KEY_PLACEHOLDER}}`, key),
@@ -119,16 +163,13 @@ export function providerRequestOf(
       outcomeRule: { ...rule, lookup: lookupRuleOf(call.lookup, field) },
     };
   }
-  const undoneIf = dueUndoneIf(transaction, row);
-  if (undoneIf !== undefined) {
-    const outcomeRule = { ...rule, lookup: { notFound: [], field: undoneIf.field } };
-    return { url: undoneIf.url, method: 'GET', headers: shared, body: NO_BODY, outcomeRule };
-  }
   const values = valuesOf(transaction, row, call);
   const inUrl = new Set(
     (call.urlInputs ?? placeholdersIn(originalUrlOf(transaction, row))).concat(placeholdersIn(url)),
   );
-  const inBody = [...values].filter(([name]) => !inUrl.has(name));
+  const inBody = [...values, ...impliedFieldsOf(transaction, row, call)].filter(
+    ([name]) => !inUrl.has(name),
+  );
   const missingIn = (part: 'payload' | 'URL') => (name: string) =>
     new Error(missingInputText(transaction, row, name, part));
   const json = withFields(bodyOf(transaction, row, call), new Map(inBody), missingIn('payload'));
@@ -141,6 +182,17 @@ export function providerRequestOf(
     body: isForm ? encoder.encode(formOf(decoder.decode(json).trim() || '{}')) : json,
     outcomeRule: { ...rule, ...ruleOf(call, isFirst) },
   };
+}
+
+/** The field of the response that says what has become of the row's call. */
+export function outcomeFieldOf(
+  { definition, state }: Transaction,
+  row: number,
+): OutcomeRule['field'] {
+  const step = stepOptionsOf(definition, row);
+  const ofSaga =
+    definition.branches[row]?.op === 'action' ? step?.outcome : step?.compensateOutcome;
+  return state.branches[row]?.key?.call.field ?? ofSaga?.field;
 }
 
 /** @throws if the row is a workflow's compensation that lacks an input. */
@@ -190,30 +242,11 @@ function ruleOf(call: ProviderCall, isFirst: boolean): OutcomeRule {
   const refusedBy = refusalsOf(call, isFirst);
   return {
     failure: refusedBy.filter((one) => typeof one === 'number'),
-    bodyRefusals: refusedBy.filter((one) => typeof one !== 'number'),
+    bodyRefusals: call.fallback?.when ?? refusedBy.filter((one) => typeof one !== 'number'),
     firstOnly: isFirst ? [] : firstOnlyRefusalsOf(call),
     unlistedErrors: isFirst ? call.unlistedErrors : undefined,
     alreadyUndone: call.alreadyUndone,
   };
-}
-
-/**
- * The values that later calls need from the row's response, or a string that says what is wrong
- * with it. Extends `valuesIn` to workflow steps, whose compensation lists its own inputs.
- */
-export function valuesNeededOf(
-  transaction: Transaction,
-  row: number,
-  response: string,
-): StepValues | string | undefined {
-  const { definition, state } = transaction;
-  if (definition.kind !== 'typedWorkflow') return valuesIn(definition, row, response);
-  const { op, branchId } = definition.branches[row] ?? {};
-  if (op !== 'action') return undefined;
-  const undo = definition.branches.findIndex(
-    (one) => one.op === 'compensate' && one.branchId === branchId,
-  );
-  return valuesAt(Object.values(state.branches[undo]?.key?.call.inputs ?? {}), response);
 }
 
 /**
@@ -243,54 +276,6 @@ function payloadOf(transaction: Transaction, row: number): Uint8Array {
   // edits that. It points to another payload only once an operator has edited the compensation.
   const isCorrected = at !== definition.branches[row + 1]?.payload;
   return own === undefined || isCorrected ? stored : encoder.encode(own);
-}
-
-/** Each input's value as JSON text, by name. A value that is not recorded is undefined. */
-function valuesOf(
-  transaction: Transaction,
-  row: number,
-  { inputs = {} }: ProviderCall,
-): ReadonlyMap<string, string | undefined> {
-  if (transaction.definition.kind !== 'typedWorkflow') return inputValuesOf(transaction, row);
-  const named = Object.entries(inputs);
-  if (named.length === 0) return new Map();
-  const action = transaction.state.branches[actionRowOf(transaction, row)];
-  const recorded = action && lastAttempt(action)?.values;
-  const response = stepResultOf(transaction, row);
-  const valueAt = (pointer: string): string | undefined => {
-    const value = isReadableJson(response) ? jsonValueAt(response, pointer) : undefined;
-    const isUsable = value !== 'null' && redactionProblem(value ?? '') === undefined;
-    return recorded?.[pointer] ?? (isUsable ? value : undefined);
-  };
-  return new Map(named.map(([field, pointer]) => [field, valueAt(pointer)]));
-}
-
-/** What a worker or an operator has recorded as the response of the row's step. */
-function stepResultOf({ definition: { branches, payloads } }: Transaction, row: number): string {
-  const name = branches[row]?.branchId;
-  const result = branches.find(({ op, branchId }) => op === 'result' && branchId === name);
-  return decoder.decode(payloadBytes(payloads[result?.payload ?? -1] ?? NO_BODY));
-}
-
-/**
- * Explains a missing input. A worker records a success without checking the response for inputs, so
- * a wrong JSON Pointer is first noticed here.
- */
-function missingInputText(
-  transaction: Transaction,
-  row: number,
-  name: string,
-  part: 'payload' | 'URL',
-): string {
-  const { definition, state } = transaction;
-  const call = state.branches[row]?.key?.call ?? {};
-  const pointer = call.inputs?.[name];
-  if (pointer === undefined)
-    return `the input ${name} is not on record${part === 'URL' ? ' as an id' : ''}; correct the ${part} of its step`;
-  const isRecorded = valuesOf(transaction, row, call).get(name) !== undefined;
-  const found = isRecorded ? undefined : valuesAt([pointer], stepResultOf(transaction, row));
-  const reason = typeof found === 'string' ? found : `${pointer} is no id`;
-  return `the compensation of step ${definition.branches[row]?.branchId} lacks its input ${name} from the step's response: ${reason}. Put it into the ${part} with "assent txn edit"`;
 }
 
 function withPlaceholdersFilled(

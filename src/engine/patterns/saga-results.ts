@@ -19,10 +19,12 @@
 import { redactionProblem } from '../../shared/responses/redaction-mark.ts';
 import {
   detached,
+  hasWildcard,
   isJsonPayload,
   isJsonPointer,
   isReadableJson,
   jsonValueAt,
+  jsonValuesAt,
   lastAttempt,
   placeholdersIn,
   READ_RESPONSE_LENGTH_MAX,
@@ -109,6 +111,11 @@ function inputsOfRow(definition: TransactionDefinition, row: number): readonly I
   return all.filter((input) => !input.isForAction || isInherited(input));
 }
 
+/** The JSON Pointers of the row's inputs, by field. */
+export function inputPointersOf(definition: TransactionDefinition, row: number): StepValues {
+  return Object.fromEntries(inputsOfRow(definition, row).map((one) => [one.field, one.pointer]));
+}
+
 /** Whether the row's call has inputs: values taken from the responses of steps. */
 export function takesResults(definition: TransactionDefinition, row: number): boolean {
   return inputsOfRow(definition, row).length > 0;
@@ -116,7 +123,9 @@ export function takesResults(definition: TransactionDefinition, row: number): bo
 
 export function hasSameInputs(input: TransactionInput, stored: TransactionDefinition): boolean {
   const [incoming, known] = [inputsOf(input), inputsOf(stored)];
-  return incoming === known || JSON.stringify([...incoming]) === JSON.stringify([...known]);
+  // A later preset may take every item of a list, where the stored saga takes the first.
+  const textOf = (inputs: Inputs): string => JSON.stringify([...inputs]).replaceAll('/*/', '/0/');
+  return incoming === known || textOf(incoming) === textOf(known);
 }
 
 // ------------------------------------------------------------------------------------ validation
@@ -223,7 +232,7 @@ export function valuesAt(
   if (!isReadableJson(response)) return `it is not JSON of up to ${READ_RESPONSE_LENGTH_MAX} bytes`;
   const values: Record<string, string> = {};
   for (const pointer of pointers) {
-    const value = jsonValueAt(response, pointer) ?? 'null';
+    const value = inputAt(response, pointer) ?? 'null';
     const what = pointer === '' ? 'the response' : pointer;
     if (value === 'null') return `${what} is missing or null`;
     const redaction = redactionProblem(value);
@@ -233,6 +242,13 @@ export function valuesAt(
     values[pointer] = detached(value);
   }
   return values;
+}
+
+/** The value as JSON text. For a pointer with `*` that is a list, in which no value is missing. */
+export function inputAt(response: string, pointer: string): string | undefined {
+  if (!hasWildcard(pointer)) return jsonValueAt(response, pointer);
+  const all = jsonValuesAt(response, pointer).map((value = 'null') => value);
+  return all.length === 0 || all.includes('null') ? undefined : `[${all.join()}]`;
 }
 
 /**

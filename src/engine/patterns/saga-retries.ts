@@ -8,6 +8,7 @@
 // Compensations are not counted, and keep their usual backoff.
 
 import { lastAttempt, type Transaction } from '../transaction/index.ts';
+import { isFollowed } from './payments.ts';
 import { ignoresLimits } from './saga-pivot.ts';
 import { isActionRow, type SagaView } from './saga-view.ts';
 
@@ -38,7 +39,8 @@ export function notBeforeOf(transaction: Transaction): (row: number) => number |
   const delayMs = doublings < 0 ? 0 : QUICK_RETRY_DELAY_MS * 2 ** Math.min(doublings, 20);
   return (row) => {
     const progress = branches[row];
-    if (progress?.retryAtMs === undefined || !isActionRow(row)) return progress?.retryAtMs;
+    if (progress?.retryAtMs === undefined || !isActionRow(row) || isFollowed(progress))
+      return progress?.retryAtMs;
     const last = lastAttempt(progress);
     // A retried call has a `status` only if the service sent Retry-After, whose time is then kept.
     return last === undefined || last.status !== undefined || last.parkedFor !== undefined
@@ -58,8 +60,10 @@ export function retriesOf(view: SagaView): {
   const { definition, state } = view.transaction;
   if (!hasRetryLimit(view.transaction)) return { retries: 0, exceeded: false };
   let count = endedWithoutResult(view.transaction);
-  for (const { row, outcome } of view.uncommittedResults) {
-    if (isActionRow(row) && (outcome === 'ongoing' || outcome === 'unknown')) count += 1;
+  for (const { row, outcome, provider } of view.uncommittedResults) {
+    // Only its command shows whether a payment is pending, which does not count (payments.ts PF3).
+    const isOngoing = outcome === 'ongoing' && provider === undefined;
+    if (isActionRow(row) && (isOngoing || outcome === 'unknown')) count += 1;
   }
   const limit = definition.options.retryLimit;
   return {

@@ -6,6 +6,7 @@
 //       (scheme, host and port). So everybody may read it. (A paused path prefix may appear, but an
 //       operator wrote that.)
 
+import { needsResolution } from '../../shared/responses/error-kinds.ts';
 import {
   awaitedRows,
   type Blocker,
@@ -14,6 +15,7 @@ import {
   isCancelled,
   isRunByWorker,
   pathOfRow,
+  pendingPaymentRow,
   plannedActions,
   targetOfRow,
 } from '../descriptions/index.ts';
@@ -27,6 +29,7 @@ import {
   isRollbackPending,
   lastingEndingOf,
   openTimers,
+  overdueMsOf,
   plannerOf,
   REFUSED_PAST_PIVOT,
   sagaCancellationOf,
@@ -92,6 +95,7 @@ interface Explanation {
     | 'running'
     | 'client'
     | 'delay'
+    | 'provider'
     | 'concurrency_key'
     | 'schedule'
     | 'failing'
@@ -187,7 +191,11 @@ function waitOf(transaction: Transaction, queryContext: QueryContext): Wait {
   if (blocker === undefined && isHeldBack(transaction))
     return withAlternatives(transaction, keyWait(transaction, queryContext));
   if (blocker === undefined)
-    return queuedWait(transaction, queryContext) ?? ordinaryWait(transaction, queryContext);
+    return (
+      paymentWait(transaction) ??
+      queuedWait(transaction, queryContext) ??
+      ordinaryWait(transaction, queryContext)
+    );
   const call = callName(transaction, blocker.row ?? 0, others.length);
   if (awaitsOperator(transaction.state)) return retryLimitWait(call, blocker);
   if (blocker.errorKind === 'parked') return parkedWait(blocker);
@@ -220,6 +228,21 @@ function startWait(transaction: Transaction, blocker: Blocker | undefined): Wait
     event: 'the next attempt is due',
     unblock: 'fewer transactions wait for its targets and its concurrency key',
   };
+}
+
+function paymentWait(transaction: Transaction): Wait | undefined {
+  const row = pendingPaymentRow(transaction);
+  const { call, payment } = transaction.state.branches[row ?? -1]?.key ?? {};
+  if (row === undefined || payment === undefined) return undefined;
+  return withAlternatives(transaction, {
+    cause: 'provider',
+    waitsFor: `${callName(transaction, row, 0)}, which is pending at the provider`,
+    untilMs: overdueMsOf(call?.follow, payment),
+    event: 'it is overdue',
+    ...(call?.follow?.url === undefined && {
+      unblock: "the application forwards the provider's webhook",
+    }),
+  });
 }
 
 function waitForWorker(transaction: Transaction, { workerWait }: QueryContext): Wait | undefined {
@@ -381,7 +404,7 @@ function failingWait(transaction: Transaction, call: string, blocker: Blocker): 
       event: 'the next attempt is due',
       unblock: `the service accepts it. ${REFUSED_PAST_PIVOT}`,
     };
-  if (errorKind === 'outcome_unknown')
+  if (needsResolution(errorKind) || errorKind === 'payment_overdue')
     return { cause: 'failing', waitsFor: `${call}, which ${what}`, unblock: fix };
   return {
     cause: 'failing',
@@ -411,7 +434,7 @@ function withAlternatives({ definition, state }: Transaction, wait: Wait): Wait 
 function ordinaryWait(transaction: Transaction, { nowMs, isLimited }: QueryContext): Wait {
   const [row, ...others] = awaitedRows(transaction, nowMs);
   if (row !== undefined) {
-    const limit = spanText(callTimeoutMs(transaction.definition, row));
+    const limit = spanText(callTimeoutMs(transaction, row));
     const limitsClause =
       isLimited?.(targetOfRow(transaction, row), pathOfRow(transaction, row)) === true
         ? ' once the limits of the target let it be called'

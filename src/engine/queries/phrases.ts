@@ -71,6 +71,14 @@ const ERRORS: Readonly<Record<string, readonly [string, string]>> = {
     'has an unknown outcome, and cannot be repeated safely',
     'an operator asks the provider, and records the outcome as succeeded, refused or not-done',
   ],
+  payment_overdue: [
+    'is pending at the provider, and overdue',
+    'the provider decides and its webhook is forwarded, or an operator asks the provider and records the outcome ("assent txn resolve")',
+  ],
+  refund_rejected: [
+    'was rejected by the provider',
+    'an operator removes the cause and records the outcome as not-done, or refunds by hand and records it as succeeded ("assent txn resolve")',
+  ],
   nondeterminism: [
     'found that the code does not match the recorded steps',
     'matching code is deployed, or the workflow is aborted',

@@ -12,8 +12,16 @@ import {
   type Resolution,
 } from '../commands/index.ts';
 import { awaitedRows, isRunByWorker, pathOfRow, targetOfRow } from '../descriptions/index.ts';
-import { pauseOf, recordResult, TARGETS, targetAsOf, WorkflowDraft } from '../execution/index.ts';
 import {
+  beginNextPart,
+  namePayment,
+  pauseOf,
+  TARGETS,
+  targetAsOf,
+  WorkflowDraft,
+} from '../execution/index.ts';
+import {
+  hasNextPart,
   isPastPivot,
   isResolving,
   keyedStateOf,
@@ -105,6 +113,11 @@ export function planKeyedOutcome(
     );
     return planned(after, 'counts as refused, and is not compensated.');
   }
+  if (hasNextPart(stored, row)) {
+    const draft = new WorkflowDraft(stored, { timeMs, term: 0 });
+    beginNextPart(draft, row);
+    return planned(draft.transaction, 'counts as a success, and its next request is sent.');
+  }
   const values = valuesNeededOf(stored, row, response ?? '');
   const isStepResult = isAction && stored.definition.kind === 'typedWorkflow';
   if ((isStepResult || typeof values === 'string') && !isReadableJson(response ?? ''))
@@ -171,6 +184,8 @@ function mayBeInFlight(
 ): boolean {
   const { key, retryAtMs = 0 } = stored.state.branches[row] ?? {};
   if (key?.sinceMs === undefined || keyStateOf(key).kind === 'restored') return false;
+  // Only lookups follow a payment that the provider has named.
+  if (key.payment !== undefined) return false;
   // A workflow's worker sends only while it holds the lease (see `outcomeRefusal`). A parked
   // transaction makes no calls, nor does a cluster in post-restore quarantine.
   if (isRunByWorker(stored, row) || stored.state.parked !== undefined) return false;
@@ -179,7 +194,7 @@ function mayBeInFlight(
   const record = TARGETS.get(state, targetOfRow(stored, row));
   const pause = record && pauseOf(targetAsOf(record, timeMs), pathOfRow(stored, row));
   const lastSentMs = Math.min(keyExpiresMs(key), pause?.sinceMs ?? timeMs);
-  return timeMs < lastSentMs + callTimeoutMs(stored.definition, row);
+  return timeMs < lastSentMs + callTimeoutMs(stored, row);
 }
 
 /** With a retry limit, a retry can be sent before `retryAtMs`. */
@@ -220,24 +235,9 @@ function withRowEnded(
   },
   timeMs: number,
 ): Transaction {
-  // Raft term 0 belongs to no leader, so no real call's result can be mistaken for this one.
   const draft = new WorkflowDraft(stored, { timeMs, term: 0 });
-  const progress = draft.progressOf(row);
-  if (progress === undefined) return stored;
-  const result = {
-    ...(values && { values }),
-    row,
-    attempt: progress.attemptCount + 1,
-    term: 0,
-    atMs: timeMs,
-    durationMs: 0,
-    outcome: status === 'succeed' ? 'success' : 'failure',
-    detail,
-    retryAtMs: undefined,
-    intervalMs: stored.definition.baseIntervalMs,
-  } as const;
-  const how = { timeMs, rowCount: draft.rows.length, ended: status };
-  draft.change(row, recordResult(progress, result, how) ?? {});
+  draft.conclude(row, status, detail, values);
+  namePayment(draft, row, data);
   if (stored.definition.kind !== 'typedWorkflow' || draft.rows[row]?.op !== 'action')
     return draft.transaction;
   draft.end(row, status, data);

@@ -31,6 +31,7 @@ import {
   isRemoteRow,
   lastAttempt,
   NO_RECEIPT_KIND,
+  type ProviderResult,
   payloadBytes,
   type StepValues,
   sentHeadersOf,
@@ -63,7 +64,7 @@ export function branchCall(
     protocol: definition.protocol,
     payload: payload === undefined ? NO_PAYLOAD : payloadBytes(payload),
     headers: headerOptionsOf(definition.options.branchHeaders).sent,
-    timeoutMs: callTimeoutMs(definition, row),
+    timeoutMs: callTimeoutMs(transaction, row),
     principals: principalsOf(transaction, row),
     isRemote: isRemoteRow(definition, row),
   };
@@ -82,8 +83,14 @@ export function branchCall(
   if (key !== undefined) {
     const isFirst = isAnnouncedIn(key, term);
     const { method, body, ...request } = providerRequestOf(transaction, row, key.call, isFirst);
-    const isSource = isSourceRow(transaction, row);
-    return { ...call, ...request, protocol: 'http', plainMethod: method, payload: body, isSource };
+    return {
+      ...call,
+      ...request,
+      protocol: 'http',
+      plainMethod: method,
+      payload: body,
+      isSource: true,
+    };
   }
   return definition.options.extensions === undefined
     ? plain
@@ -178,6 +185,8 @@ export interface StartedCall {
   readonly repairSeq: number | undefined;
   /** The number of the workflow's run, which continue-as-new raises. */
   readonly generation?: number | undefined;
+  /** Set if its result has a `ProviderResult`. */
+  readonly provider?: ProviderResult | undefined;
   /** When the request was written or, until then, queued, in cluster time (docs/reference/glossary.md). */
   atMs: number;
   /** Set once the transport was allowed to write the request. */

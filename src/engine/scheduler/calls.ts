@@ -54,6 +54,7 @@ import {
 import { CommitDelay } from './commit-delay.ts';
 import type { SchedulerConfig } from './config.ts';
 import { clockReadingsOf, keyedResult, verdictOf } from './keyed-calls.ts';
+import { isStillWanted, providerResultAtStart, withProviderResult } from './payment-calls.ts';
 import type { SchedulerDeps } from './ports.ts';
 import { audienceOfRow, isQueueCallOver } from './queue-calls.ts';
 import type { CallSlot, Run } from './run.ts';
@@ -286,6 +287,7 @@ export class Calls {
       term: this.#term,
       repairSeq: run.transaction.state.repairs?.at(-1)?.seq,
       generation: run.transaction.state.lineage?.generation,
+      provider: providerResultAtStart(run.transaction, row),
       atMs: nowMs,
     };
     const leadershipId = this.#leadershipId;
@@ -374,6 +376,8 @@ export class Calls {
       }
       const { key } = progressOf(run.transaction, row);
       if (key !== undefined) {
+        // A webhook may have ended the row, or that part of it.
+        if (call.provider && !isStillWanted(run.transaction, row, call.provider)) return false;
         // The idempotency key may have expired while the call was queued.
         const at = clockReadingsOf(this.#deps, call.term, writtenMs);
         if (verdictOf(run.transaction, row, at) !== 'call' && !call.mayBeSent) return false;
@@ -433,10 +437,16 @@ export class Calls {
       random: this.#deps.random.next(),
       capMs: this.#config.retryIntervalMsMax,
     });
-    const computed =
+    const keyed =
       progressOf(run.transaction, call.row).key === undefined
         ? plain
         : keyedResult(run.transaction, request, call, plain);
+    const computed = call.provider
+      ? withProviderResult(run.transaction, keyed, call.provider, {
+          response: outcome.detail,
+          isLookup: request.outcomeRule?.lookup !== undefined,
+        })
+      : keyed;
     const { attempt, retryAtMs } = computed;
     const retryInMs = retryAtMs === undefined ? undefined : Math.max(0, retryAtMs - nowMs);
     this.#deps.observer?.callEnded({ call: request, end, attempt, retryInMs });

@@ -42,8 +42,7 @@ import {
   type AdvanceCommand,
   clockReadingsOf,
   gateKeyedCalls,
-  notRepeatedResult,
-  verdictOf,
+  resultWithoutCall,
   withKeyChanges,
 } from './keyed-calls.ts';
 import type { ProposeOutcome, SchedulerDeps } from './ports.ts';
@@ -276,23 +275,18 @@ export class Driver {
       // The command that records the result of a prepared start makes that start.
       const needsNoCall = (row: number): boolean =>
         definition.branches[row]?.url === '' || isStartRow(definition, row);
-      const isStuck = (row: number): boolean =>
-        run.transaction.state.branches[row]?.key !== undefined &&
-        verdictOf(run.transaction, row, this.#clockReadingsAt(nowMs)) === 'stuck';
-      const ended = run.isDeciding
-        ? []
-        : actions.call.filter((row) => needsNoCall(row) || isStuck(row));
-      if (ended.length === 0) {
-        return actions;
-      }
-      for (const row of ended) {
-        const resultOf = needsNoCall(row) ? emptyUrlResult : notRepeatedResult;
+      const at = (): ClockReadings => this.#clockReadingsAt(nowMs);
+      let hasEnded = false;
+      for (const row of run.isDeciding ? NO_ROWS : actions.call) {
+        const result = needsNoCall(row)
+          ? emptyUrlResult(run.transaction, row, at())
+          : resultWithoutCall(run.transaction, row, at);
+        if (result === undefined) continue;
         run.started.add(row);
-        run.uncommittedResults.set(
-          row,
-          resultOf(run.transaction, row, this.#clockReadingsAt(nowMs)),
-        );
+        run.uncommittedResults.set(row, result);
+        hasEnded = true;
       }
+      if (!hasEnded) return actions;
     }
   }
 

@@ -4,6 +4,7 @@
 
 import {
   type ClockReadings,
+  followUpOf,
   isLookup,
   isResolving,
   isUnprovenRefusal,
@@ -25,6 +26,7 @@ import {
   type Transaction,
 } from '../transaction/index.ts';
 import { emptyUrlResult, progressOf, type StartedCall } from './branch-call.ts';
+import { awaitedPaymentResult, providerResultAtStart } from './payment-calls.ts';
 import type { SchedulerDeps } from './ports.ts';
 import type { LeaderCommand, Run } from './run.ts';
 
@@ -47,13 +49,15 @@ export function clockReadingsOf(deps: SchedulerDeps, term: number, nowMs: number
  *   logIntent  first record in the log that it may be sent
  *   unsent     record that it was never sent after all
  *   stuck      its outcome is unknown and a repeat is unsafe, so an operator must resolve it
+ *   await      its payment is named, and no request can tell the result
  */
-type Verdict = 'call' | 'logIntent' | 'unsent' | 'stuck';
+type Verdict = 'call' | 'logIntent' | 'unsent' | 'stuck' | 'await';
 
 /** Requires that the row has no call in flight, and no uncommitted result. */
 export function verdictOf(transaction: Transaction, row: number, at: ClockReadings): Verdict {
   const { key } = progressOf(transaction, row);
   if (key === undefined) return 'call';
+  if (key.payment !== undefined) return followUpOf(transaction, row) ? 'call' : 'await';
   const isOnlyForRollback = isResolving(transaction, row);
   const hasExpired = keyMayHaveExpired(key, at, isAnnouncedIn(key, at.term));
   // `sender` is the Raft term of the only leader that may have sent the key. If that is still this
@@ -107,20 +111,26 @@ export function withKeyChanges(command: AdvanceCommand, changes?: KeyChanges): A
     : { ...command, keys: { sendIntents, unsent } };
 }
 
-/**
- * Returns the result of an attempt that is not made, so that the transaction shows as stuck with
- * the reason (keyed-steps.ts IK4).
- */
-export function notRepeatedResult(
+/** The result of a due row that gets no call. Undefined: it is called, or has no key. */
+export function resultWithoutCall(
   transaction: Transaction,
   row: number,
-  at: ClockReadings,
-): BranchResult {
+  at: () => ClockReadings,
+): BranchResult | undefined {
+  if (transaction.state.branches[row]?.key === undefined) return undefined;
+  const verdict = verdictOf(transaction, row, at());
+  if (verdict === 'await') return awaitedPaymentResult(transaction, row, at());
+  return verdict === 'stuck' ? notRepeatedResult(transaction, row, at()) : undefined;
+}
+
+/** Makes the transaction show as stuck, with the reason (keyed-steps.ts IK4). */
+function notRepeatedResult(transaction: Transaction, row: number, at: ClockReadings): BranchResult {
   return {
     ...emptyUrlResult(transaction, row, at),
     atMs: Math.round(at.nowMs),
     repairSeq: transaction.state.repairs?.at(-1)?.seq ?? 0,
     outcome: 'unknown',
+    provider: providerResultAtStart(transaction, row),
     detail: notRepeatedText(transaction, row),
     error: NOT_REPEATED,
     parkedFor: 'resolution',
@@ -134,7 +144,7 @@ export function keyedResult(
   call: StartedCall,
   result: BranchResult,
 ): BranchResult {
-  if (request.plainMethod === 'GET') return withSettleTime(transaction, call, result);
+  if (request.outcomeRule?.lookup !== undefined) return withSettleTime(transaction, call, result);
   const progress = progressOf(transaction, result.row);
   // A workflow's worker has sent its pivot before the cluster repeats it.
   const isOnlySender = transaction.state.type === 'saga' && progress.key?.term === call.term;
@@ -170,7 +180,7 @@ function withSettleTime(
   if (result.error !== undefined)
     return { ...result, error: { kind: result.error.kind, delivery: 'indirect' } };
   const { key } = progressOf(transaction, result.row);
-  if (result.outcome !== 'failure' || key?.closedMs === undefined) return result;
+  if (result.outcome !== 'failure' || key?.closedMs === undefined || key.payment) return result;
   // A miss proves nothing if the lookup is by an idempotency key that may have expired at the
   // provider (keyed-steps.ts IK4).
   const isByKey = placeholdersIn(key.call.lookup?.url ?? '').includes(KEY_PLACEHOLDER);

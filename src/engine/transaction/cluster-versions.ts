@@ -9,6 +9,9 @@ import type { OperationResult } from './types.ts';
 /** The previous release would ignore a positional gid. */
 export const POSITIONAL_GID_VERSION = 20;
 
+/** The previous release would not follow a pending payment. */
+export const FOLLOWED_PAYMENTS_VERSION = 20;
+
 const FINALIZE = 'upgrade all nodes, and then run "assent upgrade finalize"';
 
 export function notFinalized(version: number): string {

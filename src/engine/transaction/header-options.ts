@@ -1,7 +1,7 @@
 // The options that dtm does not have. They are written as branch headers, because every client of
 // dtm can send those, in every pattern and protocol (docs/reference/extensions.md §13).
 
-import type { TransactionDefinition, TransactionInput } from './types.ts';
+import type { Transaction, TransactionInput } from './types.ts';
 
 type Headers = Readonly<Record<string, string>>;
 
@@ -66,9 +66,11 @@ function readTimeouts(value: string, options: HeaderOptions): void {
 
 /** A step's timeout also applies to its topic's subscribers, whose ids are like `01-02`. */
 export function callTimeoutMs(
-  { options, branches, requestTimeoutMs }: TransactionDefinition,
+  { definition: { options, branches, requestTimeoutMs }, state }: Transaction,
   row: number,
 ): number {
+  const ofWorkflowStep = state.branches[row]?.details?.timeoutMs;
+  if (ofWorkflowStep !== undefined) return Math.max(ofWorkflowStep, requestTimeoutMs);
   const { timeoutsMs } = headerOptionsOf(options.branchHeaders);
   const branch = branches[row];
   if (timeoutsMs === undefined || branch === undefined) return requestTimeoutMs;

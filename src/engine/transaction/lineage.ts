@@ -104,8 +104,10 @@ export interface RowDetails {
   readonly exception?: (StackTrace & { readonly attempt: number }) | undefined;
   /** Set if the worker runs this row at a target service with a rate or concurrency limit. */
   readonly throttle?: Throttle | undefined;
-  /** The outcome that an operator has given a step. A checkpoint turns it into a result. */
+  /** The outcome that an operator or a provider has given a step. A checkpoint turns it into a result. */
   readonly resolution?: StepResolution | undefined;
+  /** The timeout of its step, for the calls that the cluster makes. */
+  readonly timeoutMs?: number | undefined;
   /** The step has no effect. Nodes before 0.22 keep this and the following, but ignore them. */
   readonly isReadOnly?: true | undefined;
   /** A response counts only with a receipt (patterns/receipt-rule.ts). */
@@ -153,7 +155,8 @@ export const ALL_STEPS = '*';
 
 export interface StepResolution {
   readonly status: 'succeed' | 'failed';
-  readonly data: string;
+  /** The result, or the position of its payload. */
+  readonly data: string | number;
   /** Who recorded it, and why. */
   readonly detail: string;
   /** No attempt was running when the outcome was recorded. */

@@ -13,6 +13,8 @@ export const KEY_LIFETIME_MS = 86_400_000;
 export const LOOKUP_SETTLE_MS = 5 * 60_000;
 /** Stands for a call's own key in its payload, and for the action's key in a lookup URL. */
 export const KEY_PLACEHOLDER = 'idempotency_key';
+/** Stands for the provider's id of a payment in the URLs of `follow`. */
+export const PAYMENT_PLACEHOLDER = 'payment';
 export const PLACEHOLDERS = /\{(\w+)\}/g;
 const OPEN_BRACE = 0x7b;
 
@@ -55,7 +57,8 @@ export function keyTextOf({ definition, state }: Transaction, row: number): stri
   // A workflow that was started before `keySeed` was introduced has none.
   const seed =
     definition.options.extensions?.keySeed ?? `${state.createTimeMs} ${definition.queryPrepared}`;
-  const parts = [seed, definition.gid, branchId, op, state.branches[row]?.key?.generation ?? 0];
+  const { generation = 0, part } = state.branches[row]?.key ?? {};
+  const parts = [seed, definition.gid, branchId, op, generation, ...(part ? [part] : [])];
   const hex = hashPayload(new TextEncoder().encode(JSON.stringify(parts)));
   return hex.replace(/^(.{8})(.{4}).(.{3}).(.{3})/, '$1-$2-4$3-a$4-');
 }
@@ -110,4 +113,9 @@ export function splitStepPayload(text: string): {
 } {
   const at = text.indexOf('\n');
   return { fingerprint: text.slice(0, at), body: text.slice(at + 1) };
+}
+
+/** Operators see such a name, so it must not carry free text. */
+export function isProviderName(text: unknown): text is string {
+  return typeof text === 'string' && /^\w[\w.:=+@-]{0,127}$/.test(text);
 }

@@ -11,7 +11,10 @@ export interface StateDetails
     RestoreDetails,
     SignalDetails,
     FanOutDetails,
-    ConcurrencyKeyDetails {}
+    ConcurrencyKeyDetails {
+  /** A provider has contradicted a refusal or a compensation, also of a descendant. */
+  readonly hasPaymentDifference?: true | undefined;
+}
 
 /** What ends a typed workflow early (execution/typed-workflows/endings.ts). */
 interface EndingDetails {

@@ -45,6 +45,11 @@ export interface ProviderCall {
   /** A node that does not know these two ignores them, and leaves more calls to an operator. */
   readonly unlistedErrors?: UnlistedErrors | undefined;
   readonly undoneIf?: UndoneIf | undefined;
+  /** These three need cluster version 20. */
+  readonly follow?: Follow | undefined;
+  /** Fields of a compensation, by the JSON Pointer of the action's value that calls for them. */
+  readonly implied?: Readonly<Record<string, StepValues>> | undefined;
+  readonly fallback?: Fallback | undefined;
   /** These four are for workflows. `inputs`: JSON Pointers into the result of the action. */
   readonly inputs?: StepValues | undefined;
   readonly headers?: Readonly<Record<string, string>> | undefined;
@@ -60,6 +65,63 @@ export interface ProviderCall {
   readonly deduplication?: 'barrier' | 'none' | undefined;
   /** The inputs that appeared in the URL of a workflow's step before an operator replaced it. */
   readonly urlInputs?: readonly string[] | undefined;
+}
+
+/** How a call follows a payment that its provider decides later (patterns/payments.ts). */
+export interface Follow {
+  /** A JSON Pointer to the provider's id of the payment in the response. */
+  readonly id: string;
+  /** A GET whose response is read like the call's. `{payment}` stands for the id. */
+  readonly url?: string | undefined;
+  /** A POST with which a rollback cancels the pending payment. */
+  readonly cancelUrl?: string | undefined;
+  /** The name under which applications forward the provider's webhooks. */
+  readonly webhooks?: string | undefined;
+  readonly overdueMs?: number | undefined;
+}
+
+/** The request that replaces a compensation after one of the responses `when`. */
+export interface Fallback
+  extends Pick<ProviderCall, 'inputs' | 'field' | 'follow' | 'implied' | 'alreadyUndone'> {
+  readonly when: readonly BodyRefusal[];
+  readonly url: string;
+}
+
+/** The payment that a provider has named in its response to a call with `follow`. */
+export interface Payment {
+  /** There are several if `Follow.id` has a `*`. */
+  readonly ids: readonly string[];
+  readonly sinceMs: number;
+  /**
+   * What the call records if a webhook reports its success: the payload of a workflow's result, and
+   * the values that other calls need. Absent: the pending response lacks them, so a lookup decides.
+   */
+  readonly success?:
+    | { readonly result?: number | undefined; readonly values?: StepValues | undefined }
+    | undefined;
+  readonly isCancelSent?: true | undefined;
+  readonly isOverdue?: true | undefined;
+  /** What has said that this compensation has failed. */
+  readonly rejection?: string | undefined;
+}
+
+/** What a webhook says of a payment. `reversal` is a dispute or the like, which decides no step. */
+export interface PaymentEvent {
+  readonly id: string;
+  readonly result: 'success' | 'failure' | 'reversal';
+  /** The provider's name of the event, such as REFUND_FAILED. */
+  readonly type: string;
+}
+
+/** What the leader adds to the result of a call that has `follow`, or is one of several requests. */
+export interface ProviderResult {
+  /** The key's `part` when the call began. */
+  readonly part?: number | undefined;
+  /** The whole response, if it names the payment or is the step's result. */
+  readonly response?: string | undefined;
+  readonly isCancellation?: true | undefined;
+  /** The request has succeeded, and its compensation has a further one. */
+  readonly isPartDone?: true | undefined;
 }
 
 /** A GET by which a rollback learns an action's outcome, instead of repeating the action. */
@@ -127,6 +189,11 @@ export interface IdempotencyKey {
    * this call after it.
    */
   readonly checkedForMs?: number | undefined;
+  readonly payment?: Payment | undefined;
+  /** Counts the earlier requests of a compensation that takes several (patterns/compensation-parts.ts). */
+  readonly part?: number | undefined;
+  /** The payments of those requests. */
+  readonly earlierIds?: readonly string[] | undefined;
 }
 
 /** What the leader logs about calls with idempotency keys, as positions of branch rows. */
@@ -162,6 +229,8 @@ export interface OutcomeRule {
   /** An internal rule: any 2xx is a success, and only `failure` and `bodyRefusals` are failures. */
   readonly isOfProvider?: true;
   readonly bodyRefusals?: readonly BodyRefusal[];
+  /** An internal rule: the whole response is kept with any result, because it names a payment. */
+  readonly isFollowed?: true;
   /** Set only for a first attempt. */
   readonly unlistedErrors?: UnlistedErrors | undefined;
   readonly alreadyUndone?: ProviderCall['alreadyUndone'];

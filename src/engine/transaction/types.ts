@@ -6,7 +6,13 @@
 
 import type { Continuation, RowDetails } from './lineage.ts';
 import type { StateDetails } from './state-details.ts';
-import type { IdempotencyKey, OutcomeRule, StepOptions, StepValues } from './step-types.ts';
+import type {
+  IdempotencyKey,
+  OutcomeRule,
+  ProviderResult,
+  StepOptions,
+  StepValues,
+} from './step-types.ts';
 import type { WorkflowProgress } from './typed-workflows/progress.ts';
 import type { CallWait, ParkingCause, WaitReason } from './waits.ts';
 
@@ -488,6 +494,7 @@ export interface BranchResult extends Attempt {
   readonly generation?: number;
   /** No byte was written. Only the leader that called knows that: it is not encoded. */
   readonly isUnsent?: true;
+  readonly provider?: ProviderResult | undefined;
   /** The row's new backoff interval, which the scheduler chooses. */
   readonly intervalMs: number;
 }

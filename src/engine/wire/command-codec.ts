@@ -24,6 +24,8 @@ import {
   type Decision,
   extensionsLength,
   OUTCOMES,
+  type PaymentEvent,
+  type ProviderResult,
   type Registration,
   TRANSACTION_STATUSES,
   type TransactionInput,
@@ -66,6 +68,7 @@ const REQUEST_KINDS = [
   'startWorkflow',
   'changeWorkflow',
   'prepareStart',
+  'reportPayments',
 ] as const satisfies readonly OperationRequest['kind'][];
 
 const REGISTRATIONS = ['tcc', 'xa', 'workflow'] as const satisfies readonly Registration['kind'][];
@@ -121,7 +124,12 @@ export function sizeOfCommand(command: Command): number {
       return COMMAND_BYTES + sizeOfRequest(command.request);
     case 'advance':
       return command.results.reduce(
-        (sum, { detail, values }) => sum + RESULT_BYTES + detail.length + valuesLength(values),
+        (sum, { detail, values, provider }) =>
+          sum +
+          RESULT_BYTES +
+          detail.length +
+          valuesLength(values) +
+          (provider?.response?.length ?? 0),
         COMMAND_BYTES,
       );
     case 'purge':
@@ -154,6 +162,8 @@ function sizeOfRequest(request: OperationRequest): number {
       return request.gids.reduce((sum, gid) => sum + gid.length, 0);
     case 'directive':
       return request.input.length;
+    case 'reportPayments':
+      return request.events.reduce((sum, { id, type }) => sum + id.length + type.length, 0);
     case 'abort':
     case 'forceStop':
     case 'subscribe':
@@ -203,6 +213,7 @@ type AdvanceFields = readonly [
   (readonly number[] | null)?,
   (readonly number[] | null)?,
   (readonly unknown[])?,
+  string?,
 ];
 
 function readCommand(kind: Command['kind'], fields: readonly unknown[]): Command {
@@ -220,13 +231,30 @@ function readCommand(kind: Command['kind'], fields: readonly unknown[]): Command
       return { kind, opId, lowestOpenSeq, request };
     }
     case 'advance': {
-      const [, gid, status, results, decision, retries, sendIntents, unsent, evidence] =
-        fields as AdvanceFields;
+      const [
+        ,
+        gid,
+        status,
+        results,
+        decision,
+        retries,
+        sendIntents,
+        unsent,
+        evidence,
+        json = '[]',
+      ] = fields as AdvanceFields;
+      const providers = JSON.parse(json) as readonly (ProviderResult | null)[];
       return {
         kind,
         gid,
         expectStatus: enumValueOf(TRANSACTION_STATUSES, status),
-        results: results.map((one, at) => withPackedEvidence(unpackResult(one), evidence?.[at])),
+        results: results.map((one, at) => {
+          const [result, provider] = [
+            withPackedEvidence(unpackResult(one), evidence?.[at]),
+            providers[at],
+          ];
+          return provider ? { provider, ...result } : result;
+        }),
         decision: decision === null ? undefined : unpackDecision(decision),
         retries,
         ...(sendIntents && unsent && { keys: { sendIntents, unsent } }),
@@ -283,6 +311,8 @@ function packRequest(request: OperationRequest): readonly unknown[] {
       return [kind, request.topic, request.url];
     case 'deleteTopic':
       return [kind, request.topic];
+    case 'reportPayments':
+      return [kind, request.provider, JSON.stringify(request.events)];
     case 'releaseQuarantine':
       return [kind];
     case 'directive':
@@ -363,6 +393,10 @@ function unpackRequest(fields: readonly unknown[]): OperationRequest {
     }
     case 'deleteTopic':
       return { kind, topic: fields[1] as string };
+    case 'reportPayments': {
+      const [, provider, events] = fields as readonly [number, string, string];
+      return { kind, provider, events: JSON.parse(events) as PaymentEvent[] };
+    }
     case 'releaseQuarantine':
       return { kind };
     case 'directive': {
@@ -430,7 +464,10 @@ function optionalAdvanceFields({
   results,
 }: Extract<Command, { readonly kind: 'advance' }>): readonly unknown[] {
   const evidence = results.map(packEvidence);
-  if (evidence.some((one) => one !== undefined)) return [keys?.sendIntents, keys?.unsent, evidence];
+  const fields = [keys?.sendIntents, keys?.unsent, evidence];
+  if (results.some(({ provider }) => provider !== undefined))
+    return [...fields, JSON.stringify(results.map(({ provider }) => provider))];
+  if (evidence.some((one) => one !== undefined)) return fields;
   return keys === undefined ? [] : [keys.sendIntents, keys.unsent];
 }
 

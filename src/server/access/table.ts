@@ -74,6 +74,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   'POST /api/dtmsvr/checkpointWorkflow': anonymousOr('txn:write'),
   'POST /api/dtmsvr/signalWorkflow': anonymousOr('txn:write'),
   'POST /api/dtmsvr/tryCancelWorkflow': anonymousOr('txn:write'),
+  'POST /api/dtmsvr/reportPayments': anonymousOr('txn:write'),
   'POST /api/dtmsvr/signalWithStartWorkflow': anonymousOr('txn:write'),
   'POST /api/dtmsvr/pollQueue': anonymousOr('txn:write'),
   'POST /api/dtmsvr/answerQueue': anonymousOr('txn:write'),

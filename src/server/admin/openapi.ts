@@ -6,6 +6,7 @@ import {
   DEV_ENDPOINTS,
   ENDPOINTS,
   type Endpoint,
+  PAYMENT_ROUTES,
   QUEUE_ROUTES,
   WORKFLOW_ROUTES,
   WORKFLOW_SCHEMAS,
@@ -78,7 +79,8 @@ export function openApiDocument(): Json {
     add(name, operation(name, endpoint));
   for (const [name, route] of Object.entries(WORKFLOW_ROUTES))
     add(name, workflowOperation(name, route));
-  for (const [name, route] of Object.entries(QUEUE_ROUTES)) add(name, queueOperation(name, route));
+  for (const [name, route] of Object.entries({ ...QUEUE_ROUTES, ...PAYMENT_ROUTES }))
+    add(name, plainOperation(name, route));
   return {
     openapi: '3.1.0',
     info: {
@@ -136,9 +138,13 @@ function workerRouteOf(name: string, summary: string): Json {
   };
 }
 
-function queueOperation(
+function plainOperation(
   name: string,
-  { summary, input, response }: (typeof QUEUE_ROUTES)[keyof typeof QUEUE_ROUTES],
+  {
+    summary,
+    input,
+    response,
+  }: { readonly summary: string; readonly input: z.ZodType; readonly response: z.ZodType },
 ): Json {
   const contentOf = (type: z.ZodType): Json => ({
     [JSON_TYPE]: { schema: schemaOf(type, 'output') },

@@ -23,6 +23,7 @@ import {
 import { isHeld as awaitsRelease } from '../../engine/execution/index.ts';
 import {
   effectsOf,
+  isPendingAtProvider,
   isPivot,
   isTimer,
   outcomeOf,
@@ -308,7 +309,10 @@ function stepView(
   { definition, state }: Transaction,
   row: number,
   visibility: Visibility,
-): Pick<Row, 'stepName' | 'headers' | 'inputs' | 'idempotencyKey' | 'needsResponse' | 'values'> {
+): Pick<
+  Row,
+  'stepName' | 'headers' | 'inputs' | 'idempotencyKey' | 'payment' | 'needsResponse' | 'values'
+> {
   const { headers, inputs, compensateInputs } = stepOptionsOf(definition, row) ?? {};
   const extraInputs = definition.branches[row]?.op === 'compensate' ? compensateInputs : undefined;
   const progress = state.branches[row];
@@ -319,6 +323,10 @@ function stepView(
   return {
     stepName: isBranchId ? null : name,
     idempotencyKey: idempotencyKeyView({ definition, state }, row),
+    payment: progress?.key?.payment && {
+      ids: progress.key.payment.ids,
+      pending: isPendingAtProvider(progress),
+    },
     inputs: extraInputs === undefined ? inputs : { ...inputs, ...extraInputs },
     needsResponse: isResult || valuesIn(definition, row, '') !== undefined ? true : undefined,
     ...(visibility.payloads ? { headers, values: progress && lastAttempt(progress)?.values } : {}),

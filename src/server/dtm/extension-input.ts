@@ -328,7 +328,10 @@ function stepOf(
 ): StepOptions {
   const rule = (name: string) => {
     const object = objectIn(raw[name], `${step}.${name}`, limits);
-    return object && outcomeRuleOf(object, `${step}.${name}`);
+    return (
+      object &&
+      outcomeRuleOf(object, `${step}.${name}`, (raw['idempotency'] ?? undefined) !== undefined)
+    );
   };
   const texts = (name: string) => textsIn(raw[name], `${step}.${name}`, limits);
   const options = withoutUndefined<

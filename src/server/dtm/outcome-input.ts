@@ -41,10 +41,11 @@ const VALUE: ItemRule<FieldValue> = {
 };
 
 /**
- * `ignore_words` turns off dtm's search of the response body for FAILURE and ONGOING.
+ * `ignore_words` turns off dtm's search of the response body for FAILURE and ONGOING. `isFollowed`:
+ * the call has `follow`, so perhaps only a webhook reports its success.
  * @throws InvalidRequestError
  */
-export function outcomeRuleOf(raw: JsonObject, name: string): OutcomeRule {
+export function outcomeRuleOf(raw: JsonObject, name: string, isFollowed = false): OutcomeRule {
   const rule = objectOf(raw, name, [...VERDICTS, 'ignore_words', 'field']);
   const ignoresWords = rule['ignore_words'] ?? false;
   if (typeof ignoresWords !== 'boolean')
@@ -53,15 +54,20 @@ export function outcomeRuleOf(raw: JsonObject, name: string): OutcomeRule {
   return {
     ...listsOf(rule, name, STATUS),
     ...(ignoresWords || field !== undefined ? { ignoresWords: true } : {}),
-    ...(field === undefined ? {} : { field: fieldOf(field, `${name}.field`) }),
+    ...(field === undefined ? {} : { field: fieldOf(field, `${name}.field`, isFollowed) }),
   };
 }
 
-function fieldOf(raw: unknown, name: string): NonNullable<OutcomeRule['field']> {
+function fieldOf(
+  raw: unknown,
+  name: string,
+  isFollowed: boolean,
+): NonNullable<OutcomeRule['field']> {
   const field = objectOf(raw, name, ['path', ...VERDICTS]);
   const path = pointerOf(field['path'], `${name}.path`);
   const lists = listsOf(field, name, VALUE);
-  if (lists.success !== undefined) return { path, ...lists };
+  if (lists.success !== undefined || (isFollowed && lists.ongoing !== undefined))
+    return { path, ...lists };
   throw new InvalidRequestError(`${name}.success must list the values that mean success`);
 }
 

@@ -5,17 +5,14 @@ import { randomUUID } from 'node:crypto';
 import {
   type Extensions,
   hasKeyPlaceholder,
-  isHttpUrl,
   isJsonPointer,
   KEY_PLACEHOLDER,
-  type OutcomeRule,
-  PLACEHOLDERS,
   type ProviderCall,
-  placeholdersIn,
   type StepOptions,
   unkeyedCall,
 } from '../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
+import { checkFollowedOutcome, compensationRulesOf, followOf } from './follow-input.ts';
 import { checkBytes } from './input-limits.ts';
 import {
   type JsonObject,
@@ -26,19 +23,32 @@ import {
 } from './json-body.ts';
 import { outcomeRuleOf, pointerOf } from './outcome-input.ts';
 import {
+  checkProviderUrl,
+  checkRuleHasNoStatuses,
+  durationOf,
+  fieldRuleOf,
+  siblingUrlOf,
+} from './provider-checks.ts';
+import {
   checkUnkeyedPivotRefusals,
   refusalsOf,
   responseListOf,
   unlistedErrorsOf,
 } from './refusal-input.ts';
-import { checkBranchHeaders, checkBranchUrl } from './validation.ts';
+import { checkBranchHeaders } from './validation.ts';
 
 const METHODS = ['POST', 'PUT', 'PATCH', 'DELETE'] as const;
 /** Options that no node may ignore are members of `idempotency`, where an older node rejects what it does not know. */
-const KEY_FIELDS = ['header', 'lifetime_ms', 'lookup', 'in_body', 'already_undone'];
+const KEY_FIELDS = [
+  'header',
+  'lifetime_ms',
+  'lookup',
+  'in_body',
+  'already_undone',
+  'follow',
+  'compensation',
+];
 const LOOKUP_FIELDS = ['url', 'settle_ms', 'found', 'not_found', 'result', 'outcome'];
-const DURATION_MS_MIN = 1_000;
-const DURATION_MS_MAX = 3_650 * 86_400_000;
 const CALL_BYTES_MAX = 8 * 1024;
 const PLACEHOLDER_BYTES = Buffer.from(`{${KEY_PLACEHOLDER}}`);
 /** Only members that name a key count, so that no customer's free text can block a step. */
@@ -94,7 +104,11 @@ function providerCallOf({
 }
 
 /** `url`: that of the action. @throws InvalidRequestError */
-function providerActionOf(raw: RawProviderOptions, url: string): ProviderCall {
+function providerActionOf(
+  raw: RawProviderOptions,
+  url: string,
+  inputs: readonly string[] = [],
+): ProviderCall {
   const { idempotency, holder, path } = raw;
   const lists = [
     ['refused_by', holder['refused_by'] ?? undefined],
@@ -109,6 +123,7 @@ function providerActionOf(raw: RawProviderOptions, url: string): ProviderCall {
     refusedBy: refusals.length === 0 ? undefined : refusals.flat(),
     unlistedErrors: unlistedErrorsOf(ruleIn(raw, 'unlisted_errors'), `${path}.unlisted_errors`),
     lookup: lookup === undefined ? undefined : lookupOf(lookup, url, `${path}.idempotency.lookup`),
+    follow: followOf(idempotency, { url, name: 'action', inputs }, `${path}.idempotency`),
   };
 }
 
@@ -123,7 +138,17 @@ function providerCompensationOf(
     'already_undone',
     `${raw.path}.idempotency`,
   );
-  return { ...providerCallOf(raw), alreadyUndone, undoneIf: undoneIfOf(raw, url, inputs) };
+  const rules = compensationRulesOf(
+    raw.idempotency,
+    { url, name: 'compensation', inputs },
+    `${raw.path}.idempotency`,
+  );
+  return {
+    ...providerCallOf(raw),
+    alreadyUndone,
+    undoneIf: undoneIfOf(raw, url, inputs),
+    ...rules,
+  };
 }
 
 /** A saga's step has these rules as JSON text, which an older node ignores. */
@@ -148,14 +173,12 @@ function undoneIfOf(
     `${options.path}.${options.prefix ?? ''}undone_if`,
   ];
   if (raw === undefined) return undefined;
-  const { url, ...rule } = objectOf(raw, name, ['url', 'field']);
-  if (typeof url !== 'string') throw wrongType(`${name}.url`, 'a URL', url);
-  checkBranchUrl(url, 'http', `${name}.url`);
-  checkProviderUrl(url, inputs, `${name}.url`);
-  if (new URL(url).origin !== new URL(compensationUrl).origin)
-    throw new InvalidRequestError(
-      `${name}.url must have the scheme, host and port of its compensation`,
-    );
+  const { url: given, ...rule } = objectOf(raw, name, ['url', 'field']);
+  const url = siblingUrlOf(
+    given,
+    { url: compensationUrl, name: 'compensation', inputs },
+    `${name}.url`,
+  );
   const { field } = outcomeRuleOf(rule, name);
   if (field === undefined || field.failure !== undefined)
     throw new InvalidRequestError(`${name} needs a field, which can list only success and ongoing`);
@@ -163,8 +186,11 @@ function undoneIfOf(
 }
 
 function checkHasNoUndoRule({ idempotency, path }: RawProviderOptions): void {
-  if ((idempotency['already_undone'] ?? undefined) === undefined) return;
-  throw new InvalidRequestError(`${path}.idempotency.already_undone is only for a compensation`);
+  const name = ['already_undone', 'compensation'].find(
+    (one) => (idempotency[one] ?? null) !== null,
+  );
+  if (name !== undefined)
+    throw new InvalidRequestError(`${path}.idempotency.${name} is only for a compensation`);
 }
 
 /** Marks the call if one of the payloads has the key's placeholder. */
@@ -189,34 +215,14 @@ function isKeyHeader(name: unknown): name is string {
   return typeof name === 'string' && HEADER_NAME.test(name) && !RESERVED_HEADER.test(name);
 }
 
-/**
- * Rejects an outcome rule that lists statuses: it may only name a field of the response body.
- * @throws InvalidRequestError
- */
-function checkRuleHasNoStatuses(rule: OutcomeRule | undefined, field: string): void {
-  if ((rule?.success ?? rule?.failure ?? rule?.ongoing) === undefined) return;
-  throw new InvalidRequestError(
-    `${field} can only have a field: its step has an idempotency key, so refused_by lists its statuses`,
-  );
-}
-
-function durationOf(value: unknown, field: string): number | undefined {
-  if (value === undefined || value === null) return undefined;
-  const isInteger = typeof value === 'number' && Number.isInteger(value);
-  if (isInteger && value >= DURATION_MS_MIN && value <= DURATION_MS_MAX) return value;
-  throw wrongType(field, `an integer from ${DURATION_MS_MIN} to ${DURATION_MS_MAX}`, value);
-}
-
 function lookupOf(raw: unknown, actionUrl: string, field: string): ProviderCall['lookup'] {
   const lookup = objectOf(raw, field, LOOKUP_FIELDS);
-  const { url, settle_ms: settleMs, result = null } = lookup;
-  if (typeof url !== 'string') throw wrongType(`${field}.url`, 'a URL', url);
-  checkBranchUrl(url, 'http', `${field}.url`);
-  checkProviderUrl(url, [KEY_PLACEHOLDER], `${field}.url`);
-  // The lookup, which asks the provider for the action's outcome, shares the action's rate and
-  // concurrency limits, pauses and egress check.
-  if (new URL(url).origin !== new URL(actionUrl).origin)
-    throw new InvalidRequestError(`${field}.url must have the scheme, host and port of its action`);
+  const { settle_ms: settleMs, result = null } = lookup;
+  const url = siblingUrlOf(
+    lookup['url'],
+    { url: actionUrl, name: 'action', inputs: [KEY_PLACEHOLDER] },
+    `${field}.url`,
+  );
   const rule = {
     found: responseListOf(lookup, 'found', field),
     notFound: responseListOf(lookup, 'not_found', field),
@@ -225,20 +231,6 @@ function lookupOf(raw: unknown, actionUrl: string, field: string): ProviderCall[
   };
   const hasRule = Object.values(rule).some((one) => one !== undefined);
   return { url, settleMs: durationOf(settleMs, `${field}.settle_ms`), ...(hasRule && { rule }) };
-}
-
-/** `inputs`: the names that its placeholders can have. @throws InvalidRequestError */
-function checkProviderUrl(url: string, inputs: readonly string[], field: string): void {
-  const [origin = ''] = /^https?:\/\/[^/?#]*/.exec(url) ?? [];
-  if (!isHttpUrl(url) || /[{}]/.test(origin) || !URL.canParse(url.replace(PLACEHOLDERS, 'x'))) {
-    throw new InvalidRequestError(
-      `${field} must be an HTTP URL without a placeholder in its host, because its step has an idempotency key`,
-    );
-  }
-  const unknown = placeholdersIn(url).find((name) => !inputs.includes(name));
-  if (unknown === undefined) return;
-  const known = inputs.length === 0 ? 'it has no inputs' : `it can have ${inputs.join(', ')}`;
-  throw new InvalidRequestError(`${field} has the placeholder {${unknown.slice(0, 60)}}; ${known}`);
 }
 
 /** Form encoding and inputs both need a JSON object. @throws InvalidRequestError */
@@ -292,7 +284,12 @@ export function providerOptionsOf(step: RawProviderStep, path: string): StepOpti
   checkProviderUrl(action, Object.keys(inputs), `${path}.action`);
   const idempotency = objectOf(fields['idempotency'], `${path}.idempotency`);
   const raw = { idempotency, holder: fields, path };
-  const provider = bounded(providerActionOf(raw, action), path);
+  const provider = bounded(providerActionOf(raw, action, Object.keys(inputs)), path);
+  checkFollowedOutcome(provider, outcome?.field, `${path}.outcome`);
+  if (!isSagaStep && provider.follow !== undefined)
+    throw new InvalidRequestError(
+      `${path}.idempotency.follow is not for a message, which cannot be refused`,
+    );
   if (!hasCompensation) {
     checkHasNoUndoRule(raw);
     return { provider };
@@ -311,6 +308,7 @@ export function providerOptionsOf(step: RawProviderStep, path: string): StepOpti
     ),
     path,
   );
+  checkFollowedOutcome(compensateProvider, compensateOutcome?.field, `${path}.compensate_outcome`);
   const compensatePayload = fields['compensate_payload'];
   if (compensatePayload === undefined) return { provider, compensateProvider };
   if (typeof compensatePayload !== 'string')
@@ -367,8 +365,10 @@ export function workflowActionOf(event: JsonObject, path: string, url: string): 
   if (url === '') return codeCallOf(raw);
   checkProviderUrl(url, [], `${path}.url`);
   checkHasNoUndoRule(raw);
-  const own = { headers: headersOf(event, path), field: fieldRuleOf(event, path) };
-  return bounded({ ...providerActionOf(raw, url), ...own }, path);
+  const own = { headers: headersOf(event, path), field: fieldRuleOf(event, path, true) };
+  const call = { ...providerActionOf(raw, url), ...own };
+  checkFollowedOutcome(call, call.field, `${path}.outcome`);
+  return bounded(call, path);
 }
 
 /** @throws InvalidRequestError */
@@ -388,9 +388,10 @@ export function workflowCompensationOf(undo: JsonObject, path: string, url: stri
   const call = {
     ...providerCompensationOf(raw, url, [...inputs.keys()]),
     headers: headersOf(undo, path),
-    field: fieldRuleOf(undo, path),
+    field: fieldRuleOf(undo, path, true),
     inputs: inputs.size === 0 ? undefined : Object.fromEntries(inputs),
   };
+  checkFollowedOutcome(call, call.field, `${path}.outcome`);
   return bounded(call, path);
 }
 
@@ -414,13 +415,6 @@ function codeCallOf({ idempotency, path }: RawProviderOptions): ProviderCall {
   const field = `${path}.idempotency`;
   const { lifetime_ms: lifetimeMs } = objectOf(idempotency, field, ['lifetime_ms']);
   return { isCode: true, lifetimeMs: durationOf(lifetimeMs, `${field}.lifetime_ms`) };
-}
-
-function fieldRuleOf(holder: JsonObject, path: string): ProviderCall['field'] {
-  const [raw, field] = [holder['outcome'] ?? {}, `${path}.outcome`];
-  const rule = outcomeRuleOf(objectOf(raw, field), field);
-  checkRuleHasNoStatuses(rule, field);
-  return rule.field;
 }
 
 function textsOf(holder: JsonObject, name: string, path: string): ReadonlyMap<string, string> {

@@ -1,6 +1,6 @@
 // Reads a call's outcome from a field of its JSON response (docs/reference/extensions.md §13.3, §15). Pure.
 
-import { jsonValueAt } from '../json/json-pointer.ts';
+import { jsonValueAt, jsonValuesAt } from '../json/json-pointer.ts';
 
 type Values = readonly (string | number | boolean | null)[];
 type Verdict = (typeof VERDICTS)[number];
@@ -27,14 +27,22 @@ export const READ_RESPONSE_LENGTH_MAX = 64 * 1024;
 
 const VERDICTS = ['success', 'failure', 'ongoing'] as const;
 
-/** Undefined: the body is not JSON, lacks the field, or has a value that is not listed. */
+/**
+ * Undefined: the body is not JSON, lacks the field, or has a value that is not listed. Several values
+ * that a `*` finds must agree, unless one is `ongoing`.
+ */
 export function verdictByField(
   field: FieldRule,
   body: string,
   lengthMax?: number,
 ): Verdict | undefined {
-  const value = parsedValueAt(body, field.path, lengthMax);
-  return VERDICTS.find((verdict) => field[verdict]?.some((listed) => listed === value));
+  const texts = isReadableJson(body, lengthMax) ? jsonValuesAt(body, field.path) : [];
+  const verdicts = texts.map((text) => {
+    const value: unknown = text === undefined ? undefined : JSON.parse(text);
+    return VERDICTS.find((verdict) => field[verdict]?.some((listed) => listed === value));
+  });
+  if (verdicts.includes('ongoing')) return 'ongoing';
+  return verdicts.every((verdict) => verdict === verdicts[0]) ? verdicts[0] : undefined;
 }
 
 /**

@@ -12,6 +12,7 @@ import type { VirtualTime } from '../time.ts';
 import type { Provider, ProviderOptions, ProviderRequest, ServiceCall } from '../types.ts';
 import { type KeyState, Keys } from './keys.ts';
 import { fieldsOf, parametersOf, type Route, routesOf } from './routes.ts';
+import { WebhookSigner } from './webhooks.ts';
 
 const FLAGS = ['storesErrors', 'comparesRequests'] as const;
 const OPTIONS = [
@@ -46,6 +47,7 @@ export class MemoryProvider implements Provider {
   readonly #routes: readonly Route[];
   readonly #authorize: ProviderOptions['authorize'];
   readonly #keys: Keys;
+  readonly #signer: WebhookSigner;
   readonly #slow = new Map<string, SlowCall>();
   readonly #time: VirtualTime;
   readonly #network: Network;
@@ -59,6 +61,7 @@ export class MemoryProvider implements Provider {
     this.declineStatus = options.declineStatus ?? 402;
     this.#declineBody = options.declineBody ?? DECLINED;
     this.#prefix = prefixOf(url);
+    this.#signer = new WebhookSigner(this.#prefix);
     this.#header = header;
     this.#routes = routesOf(options.routes);
     this.#authorize = options.authorize;
@@ -84,6 +87,9 @@ export class MemoryProvider implements Provider {
     return responseOf(responseTo(this.#keys.find(key)) ?? unknown);
   }
 
+  readonly webhook: Provider['webhook'] = ({ webhooks }, content, options) =>
+    this.#signer.request(webhooks, content, options, this.#time.nowMs);
+
   readonly fetch: Provider['fetch'] = async (input, init) => {
     const { work } = this.#time;
     const request = new Request(input, init);
@@ -106,6 +112,8 @@ export class MemoryProvider implements Provider {
   };
 
   async handle(sent: SentRequest): Promise<ReceivedResponse> {
+    const certificate = this.#signer.certificateAt(sent.url.href);
+    if (certificate !== undefined) return await receivedOf(new Response(certificate));
     const headers = new Headers([...sent.headers]);
     const isAllowed = (await this.#authorize?.(headers)) ?? this.#authorize === undefined;
     if (!isAllowed) return errorOf(401, 'unauthorized', 'the credentials are not valid');

@@ -32,7 +32,9 @@ function Cause({ group, groups, show }: { group: Group; groups: readonly Group[]
   const { noTargetHint } = useStuckWords();
   const { target, route, errorKind, hold, pausedPath } = group;
   const filter = filterOf(group, groups);
-  const whyNoRetry = errorKind === 'outcome_unknown' ? terms.advice(errorKind) : undefined;
+  const whyNoRetry = /^(outcome_unknown|refund_rejected)$/.test(errorKind)
+    ? terms.advice(errorKind)
+    : undefined;
   const close = (): void => show(undefined);
   const [Toggle, icon, label] =
     hold === 'paused' ? [ResumeDialog, Play, words.resume] : [PauseDialog, Pause, words.pause];

@@ -18,6 +18,7 @@ export const useWords = defineWords(
     areas: {
       cluster: 'The members need attention.',
       workflows: 'A timeout or an abort has met a pivot.',
+      payments: 'Payments need attention.',
       targets: 'Targets need attention.',
       queues: 'Work waits for a worker.',
       keys: 'Concurrency keys are blocked.',
@@ -95,6 +96,7 @@ export const useWords = defineWords(
     areas: {
       cluster: '集群成员需要关注。',
       workflows: '有工作流在不可撤销的步骤之后超时或被中止。',
+      payments: '有支付需要关注。',
       targets: '目标服务需要关注。',
       queues: '有任务在等待工作进程。',
       keys: '有并发键受阻。',

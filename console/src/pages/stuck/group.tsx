@@ -179,7 +179,9 @@ function Actions({ group, groups, onIntent }: Props) {
     : coversOthers(group, groups)
       ? words.coversOthers
       : undefined;
-  const whyNoRetry = errorKind === 'outcome_unknown' ? terms.advice(errorKind) : undefined;
+  const whyNoRetry = /^(outcome_unknown|refund_rejected)$/.test(errorKind)
+    ? terms.advice(errorKind)
+    : undefined;
   const toggle = hold === 'paused' ? 'resume' : 'pause';
   return (
     <div className="row stuck-actions">

@@ -87,6 +87,7 @@ export function Call({
         {notKept > 0 && <p className="small muted">{words.notKept(notKept)}</p>}
         <StackTrace row={row} />
         <Text label={words.idempotencyKey} text={row.idempotencyKey ?? ''} />
+        <Text label={words.paymentIds} text={row.payment?.ids.join('\n') ?? ''} />
         <Text label={words.inputs} text={linesOf(row.inputs, ' ← ')} />
         {detail.redacted && <p className="small muted">{words.redacted}</p>}
         {dataRow && row.op !== 'resume' && (

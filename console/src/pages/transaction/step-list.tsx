@@ -192,6 +192,8 @@ function Note({ line: { row } }: { line: StepLine }) {
         {op === 'sleep' ? words.ends : words.timesOut} <Time ms={untilMs} />
       </>
     );
+  // The lookups of a payment are no failed attempts.
+  if (row.payment !== undefined) return row.payment.pending ? words.pendingAtProvider : null;
   if (row.cleanup) return words.cleanup;
   if (row.inherited) return words.inherited;
   if (op === 'child' || op === 'sleep' || op === 'wait') return words.kinds[op];

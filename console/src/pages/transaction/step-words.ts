@@ -19,6 +19,7 @@ export const useStepWords = defineWords(
     cleanup: 'cleanup',
     inherited: 'earlier run',
     outcomeUnknown: 'outcome unknown',
+    pendingAtProvider: 'pending at the provider',
     failedAttempts: (count: number) =>
       `${count.toLocaleString('en')} failed attempt${count === 1 ? '' : 's'}`,
     allSignals: (count: number) => `Show all ${count.toLocaleString('en')} signals`,
@@ -44,6 +45,7 @@ export const useStepWords = defineWords(
     cleanup: '清理',
     inherited: '较早的轮次',
     outcomeUnknown: '结果未知',
+    pendingAtProvider: '支付服务商处理中',
     failedAttempts: (count) => `${count.toLocaleString('en')} 次尝试未成功`,
     allSignals: (count) => `显示全部 ${count.toLocaleString('en')} 个信号`,
     child: (name) => `子工作流 ${name}`,

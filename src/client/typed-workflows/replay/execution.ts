@@ -171,6 +171,17 @@ export class Execution {
     );
   }
 
+  /** What the journal says of a step: its fingerprint, and whether it has a result. */
+  recordOf(name: string): {
+    readonly fingerprint: string | undefined;
+    readonly hasResult: boolean;
+  } {
+    return {
+      fingerprint: this.#journal.recorded.get(name)?.data,
+      hasResult: this.#journal.results.has(name),
+    };
+  }
+
   /** Whether a deploy may have added a compensation that is in no checkpoint yet. */
   mayLackCompensation(): boolean {
     return (

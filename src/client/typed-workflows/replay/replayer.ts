@@ -376,6 +376,8 @@ export class Replayer {
       const recorded = this.journal.recorded.get(step.name);
       if (recorded !== undefined) this.#checkPatchesBefore(recorded);
       if (recorded !== undefined) this.comparison.check(step, recorded, this.skippedCount > 0);
+      const unproven = step.unproven?.action ?? step.unproven?.compensation;
+      if (recorded === undefined && unproven && this.#isLive) throw new UsageError(unproven);
       this.commits.noteRequested(step.name);
       this.unreadSignals.noteProgress();
       // A cleanup (`flow.onRollback`) has no result, and no position among the steps.

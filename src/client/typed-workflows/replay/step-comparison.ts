@@ -1,7 +1,7 @@
 // Compares the steps of a replay with their records, and collects the compensations that a deploy
 // has added to them.
 
-import { NondeterminismError } from '../../core/errors.ts';
+import { NondeterminismError, UsageError } from '../../core/errors.ts';
 import type { Workflow } from '../definition.ts';
 import type { Step } from '../steps/steps.ts';
 import type { JournalRow, WorkflowEvent } from '../wire-types.ts';
@@ -12,7 +12,7 @@ export class StepComparison {
   /** The added compensations that are in no checkpoint yet. */
   readonly added: WorkflowEvent[] = [];
   /** Why an added compensation cannot be recorded. */
-  unrecordable: NondeterminismError | undefined;
+  unrecordable: NondeterminismError | UsageError | undefined;
   readonly #workflow: Workflow;
   readonly #gid: string;
   readonly #journal: Journal;
@@ -39,7 +39,12 @@ export class StepComparison {
       this.unrecordable = new NondeterminismError(this.#gid, difference);
       throw this.unrecordable;
     }
-    const { require_receipt } = step.begin.type === 'step' ? step.begin : {};
-    this.added.push({ type: 'compensation', name, compensation, require_receipt });
+    const unproven = step.unproven?.compensation;
+    if (unproven !== undefined) {
+      this.unrecordable = new UsageError(unproven);
+      throw this.unrecordable;
+    }
+    const { require_receipt, timeout_ms } = step.begin.type === 'step' ? step.begin : {};
+    this.added.push({ type: 'compensation', name, compensation, require_receipt, timeout_ms });
   }
 }

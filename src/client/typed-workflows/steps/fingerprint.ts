@@ -1,5 +1,5 @@
 // A step's fingerprint lets a replay detect that the code has changed (changes.ts). It is
-// `kind:hash`, and ends in `:named` if the step's name appears as a literal in the function's
+// `kind:hash`, followed by `:named` if the step's name appears as a literal in the function's
 // source. It is stored, so its format never changes. Pure.
 
 import { createHash } from 'node:crypto';
@@ -18,6 +18,17 @@ export function fingerprintOf(
 ): string {
   const hash = createHash('sha256').update(content).digest('base64url').slice(0, 10);
   return `${kind}:${hash}${isNamedIn(workflow, name) ? ':named' : ''}`;
+}
+
+const KEY_WITHHELD = ':nokey';
+
+/** Marks a step whose code gets no idempotency key (worker/step-key.ts). Earlier releases gave it one. */
+export function withKeyWithheld(fingerprint: string): string {
+  return fingerprint + (fingerprint.endsWith(':named') ? '' : ':') + KEY_WITHHELD;
+}
+
+export function isKeyWithheld(fingerprint = ''): boolean {
+  return fingerprint.endsWith(KEY_WITHHELD);
 }
 
 const literals = new WeakMap<Workflow['run'], ReadonlySet<string>>();

@@ -7,7 +7,13 @@ import { UsageError } from '../../core/errors.ts';
 import { fingerprintedPayload } from '../../core/payload.ts';
 import { isDate } from '../../core/realms.ts';
 import type { Schema } from '../../core/schema.ts';
-import { idempotencyOnWire, refusalsOnWire } from '../../transactions/idempotency.ts';
+import { compensationRulesOnWire, followOnWire } from '../../transactions/follow.ts';
+import {
+  idempotencyOnWire,
+  lacksOutcomeText,
+  providerOutcomeOnWire,
+  refusalsOnWire,
+} from '../../transactions/idempotency.ts';
 import {
   type Cleanup,
   checkSchema,
@@ -20,7 +26,7 @@ import type { CallStep, RetryPolicy, StepContext, StepOptions } from '../step-op
 import { canonical, toJson } from '../wire.ts';
 import type { BeginEvent, Compensation } from '../wire-types.ts';
 import type { ResponseRule } from '../worker/response.ts';
-import { fingerprintOf, IDEMPOTENCY_KEY_SUFFIX, PATCH } from './fingerprint.ts';
+import { fingerprintOf, IDEMPOTENCY_KEY_SUFFIX, PATCH, withKeyWithheld } from './fingerprint.ts';
 import { effectFields, effectFieldsOfCall, withEffectChecked } from './pivots.ts';
 import { checkService, withProviderApplied } from './service.ts';
 
@@ -64,6 +70,11 @@ export interface Step {
   readonly schema?: Schema | undefined;
   /** Undefined for a sleep, a wait, a child workflow and a cleanup that is a URL. */
   readonly work?: Work;
+  /** Why the call, or else its compensation, must not be recorded. One that is on record goes on. */
+  readonly unproven?: {
+    readonly action: string | undefined;
+    readonly compensation: string | undefined;
+  };
   /** Set for an optional child workflow. */
   readonly isOptional?: boolean;
   /** Set for an item of a fan-out. A result that could not be recorded is then an `Unrecorded`. */
@@ -85,6 +96,7 @@ const CALL_FIELDS: FieldsOf<CallStep & { result: unknown }> = {
   refusedBy: true,
   unlistedErrors: true,
   outcome: true,
+  follow: true,
   trustAnyPage: true,
   requireReceipt: true,
   result: true,
@@ -118,6 +130,9 @@ const COMPENSATION_FIELDS: FieldsOf<CompensationOptions> = {
   undoneIf: true,
   requireReceipt: true,
   outcome: true,
+  follow: true,
+  implied: true,
+  fallback: true,
 };
 const RETRY_FIELDS: FieldsOf<RetryPolicy> = {
   maxAttempts: true,
@@ -161,6 +176,7 @@ export function callStep(
     compensate === undefined ? undefined : compensationOf(compensate, body, keyed);
   const requireReceipt = keyed === undefined && needsReceipt(workflow, url, options);
   const ofCompensation = compensate?.requireReceipt ?? options.requireReceipt;
+  const timeoutMs = timeout === undefined ? undefined : timeoutMsOf(timeout);
   const all = (workflow.headers ?? headers) && { ...workflow.headers, ...headers };
   return {
     name,
@@ -172,8 +188,10 @@ export function callStep(
       ...withReceiptFields(workflow, compensation, ofCompensation, requireReceipt),
       ...(keyed && { keyed }),
       ...effectFieldsOfCall(options, body),
+      ...(timeoutMs !== undefined && { timeout_ms: timeoutMs }),
     },
     schema: result,
+    ...(keyed && { unproven: unprovenOf(options) }),
     work: {
       action: {
         url,
@@ -189,8 +207,17 @@ export function callStep(
       compensate: undefined,
       retries: options.retry === undefined ? DEFAULT_RETRIES : retriesOf(options.retry),
       isOptional: isOptional(options),
-      timeoutMs: timeout === undefined ? undefined : timeoutMsOf(timeout),
+      timeoutMs,
     },
+  };
+}
+
+function unprovenOf({ outcome, compensate }: CallStep): NonNullable<Step['unproven']> {
+  const problemOf = (rule: object | undefined, option: string): string | undefined =>
+    'field' in Object(rule) || 'success' in Object(rule) ? undefined : lacksOutcomeText(option);
+  return {
+    action: problemOf(outcome, 'outcome'),
+    compensation: compensate && problemOf(compensate.outcome, 'compensate.outcome'),
   };
 }
 
@@ -242,10 +269,8 @@ type IdempotencyFields = Extract<BeginEvent, { readonly type: 'step' }>['keyed']
 function idempotencyFieldsOf(options: CallStep, payload: string): IdempotencyFields {
   const { idempotency, method, encoding, headers, outcome, refusedBy = [] } = options;
   if (idempotency === undefined) {
-    if (encoding !== undefined) throw new UsageError("encoding needs idempotency: 'key'");
-    if (outcome !== undefined) throw new UsageError("outcome needs idempotency: 'key'");
-    if (options.unlistedErrors !== undefined)
-      throw new UsageError("unlistedErrors needs idempotency: 'key'");
+    for (const option of ['encoding', 'outcome', 'unlistedErrors', 'follow'] as const)
+      if (options[option] !== undefined) throw new UsageError(`${option} needs idempotency: 'key'`);
     if (payload.includes('{idempotency_key}') && PLACEHOLDER_AS_KEY.test(payload))
       throw new UsageError(
         'the payload has {idempotency_key} as a key, but its step has no idempotency, so every call would send that same text',
@@ -256,12 +281,15 @@ function idempotencyFieldsOf(options: CallStep, payload: string): IdempotencyFie
     if (options[option] === true)
       throw new UsageError(`${option} is not for a step with idempotency`);
   return {
-    idempotency: idempotencyOnWire(idempotency, 'call'),
+    idempotency: {
+      ...idempotencyOnWire(idempotency, 'call'),
+      follow: followOnWire(options.follow, 'follow'),
+    },
     payload,
     method,
     encoding,
     headers,
-    outcome,
+    outcome: providerOutcomeOnWire(outcome),
     ...refusalsOnWire(refusedBy),
     unlisted_errors: options.unlistedErrors,
   };
@@ -292,7 +320,8 @@ export function codeStep(
   if (keyed && call)
     throw invalidOption('compensate', 'code, in a step with idempotency', compensate);
   const kind = keyed ? `code${IDEMPOTENCY_KEY_SUFFIX}` : 'code';
-  const fingerprint = fingerprintOf(workflow, name, kind, String(execute));
+  const plain = fingerprintOf(workflow, name, kind, String(execute));
+  const fingerprint = isCode && !keyed ? withKeyWithheld(plain) : plain;
   const compensation = isCode ? { url: '', ...keyed } : call;
   const service = checkService(options.service);
   return {
@@ -306,6 +335,7 @@ export function codeStep(
       service,
       ...effectFields(options),
       ...(keyed && { keyed }),
+      ...(call && options.timeout !== undefined && { timeout_ms: timeoutMsOf(timeout) }),
     },
     work: {
       action: execute,
@@ -426,10 +456,9 @@ function compensationOf(
   if (typeof url !== 'string' || url === '') throw invalidOption('compensate.url', 'a URL', url);
   const payload = bodyOf(compensate, stepBody);
   if (keyed === undefined) {
-    if (alreadyUndone !== undefined)
-      throw new UsageError("alreadyUndone needs a call with idempotency: 'key'");
-    if (compensate.undoneIf !== undefined)
-      throw new UsageError("undoneIf needs a call with idempotency: 'key'");
+    for (const option of ['alreadyUndone', 'undoneIf', 'follow', 'implied', 'fallback'] as const)
+      if (compensate[option] !== undefined)
+        throw new UsageError(`${option} needs a call with idempotency: 'key'`);
     if ((method ?? encoding ?? inputs ?? outcome) === undefined) return { url, payload };
     throw new UsageError(
       "method, encoding, inputs and outcome of compensate need a call with idempotency: 'key'",
@@ -441,7 +470,9 @@ function compensationOf(
   const idempotency = {
     ...keyed.idempotency,
     lookup: undefined,
+    follow: undefined,
     already_undone: alreadyUndone,
+    compensation: compensationRulesOnWire(compensate),
   };
   return {
     url,
@@ -450,7 +481,7 @@ function compensationOf(
     method,
     encoding,
     inputs,
-    outcome,
+    outcome: providerOutcomeOnWire(outcome),
     headers: keyed.headers,
     undone_if: compensate.undoneIf,
   };

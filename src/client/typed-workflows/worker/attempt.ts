@@ -2,6 +2,7 @@
 // the outcome is returned as an event for the cluster.
 
 import { createHash } from 'node:crypto';
+import { READ_RESPONSE_LENGTH_MAX } from '../../../shared/responses/body-rules.ts';
 import { DENIED_SUCCESS, NO_RECEIPT_KIND } from '../../../shared/responses/receipts.ts';
 import { retryAfterMsOf } from '../../../shared/responses/retry-after.ts';
 import { AMBIGUOUS_REFUSAL, NO_RECEIPT } from '../../../shared/responses/step-response.ts';
@@ -26,6 +27,7 @@ import {
   verdictOf,
 } from './response.ts';
 import { type TraceFields, traceOf } from './stack-trace.ts';
+import { checkNotInDoubt, idempotencyKeyOf, type KeyedTask } from './step-key.ts';
 
 /** The event that reports the outcome of one attempt to the cluster. */
 export type AttemptEnd =
@@ -34,15 +36,10 @@ export type AttemptEnd =
   | { readonly type: 'compensated'; readonly name: string; readonly receipt?: string };
 
 /** One attempt to run: of a step's action, or of its compensation. */
-export interface Task {
-  readonly workflow: string;
+export interface Task extends KeyedTask {
   /** The W3C trace headers. */
   readonly trace: Readonly<Record<string, string>> | undefined;
-  readonly gid: string;
   readonly name: string;
-  /** The step's name. After a continue-as-new, the generation (the run's number) is appended. */
-  readonly branchId: string;
-  readonly op: 'action' | 'rollback';
   /** Set for a cleanup step. Its `op` is rollback, but a barrier sees it as an action. */
   readonly isCleanup?: boolean;
   /** The attempt's number, from 1. */
@@ -55,7 +52,6 @@ export interface Task {
   readonly barrierHints?: Readonly<Record<string, string>> | undefined;
   readonly hasCompensation?: boolean;
   readonly isPivot?: boolean;
-  readonly key: IssuedIdempotencyKey | undefined;
   /** The time since the request that fetched the idempotency key `key` was sent. */
   readonly waitedMs: number;
   /** The step is in `changedSteps`, so its method and URL may differ from the recorded ones. */
@@ -156,6 +152,7 @@ export async function attempt(
     op,
     outcome: outcome.kind,
     detail: outcome.detail.slice(0, DETAIL_CHARS_MAX),
+    ...(isPendingPayment(outcome, task) && { response: outcome.detail }),
     duration_ms: Math.round(clock.nowMs() - startedMs),
     retry_in_ms: Math.max(
       backoffMs(work.retries, task),
@@ -166,6 +163,11 @@ export async function attempt(
     ...receipt,
     ...outcome.trace,
   };
+}
+
+function isPendingPayment({ kind, ...rest }: Outcome, { key }: Task): boolean {
+  const isReadable = 'detail' in rest && rest.detail.length <= READ_RESPONSE_LENGTH_MAX;
+  return kind === 'ongoing' && key?.follows === true && isReadable;
 }
 
 /**
@@ -207,10 +209,13 @@ async function outcomeOfCode(
 ): Promise<Outcome> {
   const { op, number } = task;
   try {
+    checkNotInDoubt(task);
     const stepContext = {
       attempt: number,
       signal,
-      idempotencyKey: task.key?.key ?? stepKeyOf(task.workflow, task.gid, task.branchId, op),
+      get idempotencyKey(): string {
+        return idempotencyKeyOf(task);
+      },
       traceHeaders: task.trace ?? {},
     };
     const execute = (): Promise<unknown> =>
@@ -430,16 +435,4 @@ function backoffMs(
     createHash('sha256').update(`${gid} ${name} ${number}`).digest().readUInt16BE() / 0xffff;
   const fullMs = Math.min(maxMs, initialMs * coefficient ** (number - 1));
   return Math.max(1, Math.round(fullMs * (1 - JITTER * jitter)));
-}
-
-/** Alipay's and WeChat Pay's order numbers take 32 letters and digits. */
-const KEY_CHARS = 32;
-
-/**
- * The idempotency key of a step in code that names no provider (docs/workflow-protocol.md §11).
- * Like a barrier's record, it follows from the gid. Providers have seen it, so it must never change.
- */
-export function stepKeyOf(workflow: string, gid: string, branchId: string, op: string): string {
-  const text = ['assent-step-key', workflow, gid, branchId, op].join('\n');
-  return createHash('sha256').update(text).digest('hex').slice(0, KEY_CHARS);
 }

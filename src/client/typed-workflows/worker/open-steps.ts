@@ -22,10 +22,11 @@ export class OpenSteps {
     this.byName = new Map(steps.map((open) => [open.name, open]));
   }
 
-  noteFailure({ name, op, detail, retry_in_ms }: AttemptEvent): void {
+  noteFailure({ name, op, detail, retry_in_ms, response }: AttemptEvent): void {
     if (op !== 'action') return;
     const open = this.byName.get(name);
-    const exhausted = open?.exhausted && { exhausted: open.exhausted };
+    // A pending payment uses up no attempts.
+    const exhausted = (open?.exhausted ?? response !== undefined) && { exhausted: true as const };
     this.byName.set(name, { name, attempts: (open?.attempts ?? 0) + 1, retry_in_ms, ...exhausted });
     const step = this.#execution.openSteps().find((one) => one.name === name);
     if (step !== undefined) this.failIfExhausted(step, detail);

@@ -37,7 +37,7 @@ import { type AttemptEnd, attempt, needsResult, type Task, thrownText } from './
 import { isDueSoon, OpenSteps } from './open-steps.ts';
 import { substituteFor } from './rejected-ends.ts';
 import { traceOf } from './stack-trace.ts';
-import { actionTask, rollbackTask, type StepTask } from './tasks.ts';
+import { actionTask, rollbackTask, type StepTask, withCallTimeout } from './tasks.ts';
 
 export interface RunDeps {
   readonly context: Context;
@@ -259,7 +259,11 @@ export class Run {
     const isIdle = this.#running.size === 0 && !batch.isFull;
     const last = isIdle ? await this.#terminalEvents(hasNewEvents || batch.events.length > 0) : [];
     const defersTimers = hasStoppedEarly && this.#execution.hasPendingSignal();
-    return { events: [...batch.events, ...last], defersTimers };
+    const { timeoutMs } = this.#deps.context.caller;
+    return {
+      events: [...batch.events.map((one) => withCallTimeout(one, timeoutMs)), ...last],
+      defersTimers,
+    };
   }
 
   /** The events that end this run, if nothing is left to start (RU3). */
@@ -442,7 +446,8 @@ export class Run {
     const generation = this.#view?.generation;
     const branchId = generation === undefined ? task.name : `${task.name}~${generation}`;
     const ids = { workflow: this.#deps.workflow.name, gid, branchId, trace: this.#trace };
-    void attempt(context, { ...ids, waitedMs, ...task }, abort).then((end) => {
+    const record = this.#execution.recordOf(task.name);
+    void attempt(context, { ...ids, waitedMs, ...record, ...task }, abort).then((end) => {
       this.#ended.push(end);
       this.#notify();
     });

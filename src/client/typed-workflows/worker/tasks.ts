@@ -8,11 +8,14 @@ import { isPivot } from '../steps/pivots.ts';
 import type { Code, Step, Work } from '../steps/steps.ts';
 import { safeValidate } from '../validation.ts';
 import { readResponse } from '../values.ts';
-import type { OpenStep } from '../wire-types.ts';
+import type { BeginEvent, OpenStep, WorkflowEvent } from '../wire-types.ts';
 import type { Task } from './attempt.ts';
 
 /** A task without the fields that its run adds. */
-export type StepTask = Omit<Task, 'workflow' | 'gid' | 'branchId' | 'waitedMs' | 'trace'>;
+export type StepTask = Omit<
+  Task,
+  'workflow' | 'gid' | 'branchId' | 'waitedMs' | 'trace' | 'fingerprint' | 'hasResult'
+>;
 
 export function actionTask(
   workflow: Workflow,
@@ -20,8 +23,9 @@ export function actionTask(
   work: Work,
   open: OpenStep,
 ): StepTask {
-  const isInput = begin.type === 'step' && begin.compensation?.inputs !== undefined;
-  const hasCompensation = begin.type === 'step' && begin.compensation !== undefined;
+  const undo = begin.type === 'step' ? begin.compensation : undefined;
+  const isInput =
+    (undo?.inputs ?? undo?.idempotency?.compensation ?? open.idempotency?.follows) !== undefined;
   return {
     name,
     op: 'action',
@@ -32,7 +36,8 @@ export function actionTask(
     misfitOf: schema && ((data) => misfitOf(schema, () => readResponse(workflow, name, data))),
     key: open.idempotency,
     barrierHints: open.barrier_hints,
-    hasCompensation,
+    hasCompensation: undo !== undefined,
+    namesProvider: namesProvider(begin),
     isPivot: open.pivot ?? isPivot(begin),
     isListedAsChanged: isListedAsChanged(workflow, name),
   };
@@ -65,6 +70,7 @@ export function rollbackTask(
     name,
     op: 'rollback',
     isCleanup,
+    namesProvider: namesProvider(begin),
     number: due.attempts + 1,
     action: undo,
     work,
@@ -72,4 +78,19 @@ export function rollbackTask(
     barrierHints: due.barrier_hints,
     key: due.idempotency,
   };
+}
+
+function namesProvider(begin: BeginEvent): boolean {
+  return begin.type === 'step' && begin.keyed !== undefined;
+}
+
+/** Gives the cluster's calls for a step the client's timeout, unless the step has its own. */
+export function withCallTimeout(event: WorkflowEvent, timeoutMs: number): WorkflowEvent {
+  if (event.type !== 'step' && event.type !== 'compensation') return event;
+  const isRepeated =
+    event.type === 'step' && event.url !== '' && (event.keyed ?? event.pivot) !== undefined;
+  const isCalled = isRepeated || (event.compensation?.url ?? '') !== '';
+  return isCalled && event.timeout_ms === undefined
+    ? { ...event, timeout_ms: Math.ceil(timeoutMs) }
+    : event;
 }

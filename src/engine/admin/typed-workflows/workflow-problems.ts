@@ -1,11 +1,25 @@
-// Takes workflows off the list of problems (execution/typed-workflows/workflow-problems.ts PV9).
+// Takes transactions off the list of problems (execution/typed-workflows/workflow-problems.ts PV9,
+// execution/payments/records.ts PF5).
 
 import { type AdminOutcome, refuse } from '../../commands/index.ts';
 import { type AdminContext, asAcknowledged } from '../../execution/index.ts';
-import { workflowProblemOf, writeWorkflowProblem } from '../../state/index.ts';
+import {
+  paymentProblemsOf,
+  workflowProblemOf,
+  writePaymentProblems,
+  writeWorkflowProblem,
+} from '../../state/index.ts';
 import { adminCommand } from '../command.ts';
 
+/** For the audit log, which has no ids of payments. Undefined: the transaction is not listed. */
+function problemOf({ state }: AdminContext, gid: string): object | undefined {
+  const payments = paymentProblemsOf(state, gid).map(({ kind }) => kind);
+  const problem = workflowProblemOf(state, gid);
+  return payments.length === 0 ? problem : { ...problem, payments };
+}
+
 function acknowledge({ state, table }: AdminContext, gid: string): void {
+  writePaymentProblems(state, gid, []);
   writeWorkflowProblem(state, gid, undefined);
   const stored = table.loadIfIntact(gid);
   const after = stored && asAcknowledged(stored);
@@ -16,11 +30,11 @@ export const acknowledgeWorkflow = adminCommand({
   name: 'acknowledgeWorkflow',
   needs: 'txn:operate',
   run(context, { gid }: { readonly gid: string }): AdminOutcome<null> {
-    const problem = workflowProblemOf(context.state, gid);
+    const problem = problemOf(context, gid);
     if (problem === undefined)
       return refuse(
         'NO_SUCH_THING',
-        `the list of problems has no workflow ${JSON.stringify(gid)} to acknowledge`,
+        `the list of problems has no transaction ${JSON.stringify(gid)} to acknowledge`,
       );
     acknowledge(context, gid);
     const auditEvent = { action: 'txn.acknowledge', subject: gid, before: problem };
@@ -38,7 +52,7 @@ export const acknowledgeWorkflows = adminCommand({
   needs: 'txn:operate',
   run(context, input: { readonly gids: readonly string[] }): AdminOutcome<Acknowledged> {
     const gids = [...new Set(input.gids)];
-    const acknowledged = gids.filter((gid) => workflowProblemOf(context.state, gid) !== undefined);
+    const acknowledged = gids.filter((gid) => problemOf(context, gid) !== undefined);
     const result = { acknowledged, notListed: gids.filter((gid) => !acknowledged.includes(gid)) };
     const [subject] = acknowledged;
     if (subject === undefined) return { kind: 'done', result };

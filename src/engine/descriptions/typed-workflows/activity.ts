@@ -1,12 +1,17 @@
 // What a typed workflow is doing: running, sleeping or waiting. Its status does not
 // tell, because that is `prepared` in all three cases. Pure.
 
-import { isWorkerFailing, openTimers, pendingSignals } from '../../patterns/index.ts';
+import {
+  isPendingAtProvider,
+  isWorkerFailing,
+  openTimers,
+  pendingSignals,
+} from '../../patterns/index.ts';
 import { isQueued, type Transaction } from '../../transaction/index.ts';
 
 interface Activity {
   readonly activity?: 'running' | 'sleeping' | 'waiting';
-  readonly waitingOn?: 'signal' | 'child' | 'parent' | 'key';
+  readonly waitingOn?: 'signal' | 'child' | 'parent' | 'key' | 'provider';
 }
 
 const RUNNING: Activity = { activity: 'running' };
@@ -33,7 +38,8 @@ function suspendedActivity(transaction: Transaction, nowMs: number): Activity {
   for (const [row, { op }] of definition.branches.entries()) {
     const { status, details } = state.branches[row] ?? {};
     if (status !== 'prepared') continue;
-    if (op === 'action' && !details?.isExhausted) return RUNNING;
+    if (op === 'action' && !details?.isExhausted && !isPendingAtProvider(state.branches[row]))
+      return RUNNING;
     if (op === 'child' && details?.report !== undefined) return RUNNING;
     hasChild ||= op === 'child';
   }
@@ -42,6 +48,8 @@ function suspendedActivity(transaction: Transaction, nowMs: number): Activity {
   const isOver = ({ op, name, endMs }: (typeof timers)[number]): boolean =>
     (endMs !== undefined && endMs <= nowMs) || (op === 'wait' && arrived.has(name));
   if (timers.some(isOver)) return RUNNING;
+  if (state.branches.some(isPendingAtProvider))
+    return { activity: 'waiting', waitingOn: 'provider' };
   if (hasChild) return { activity: 'waiting', waitingOn: 'child' };
   // Report the timer that ends first, as `assent txn explain` does.
   const [first] = timers;

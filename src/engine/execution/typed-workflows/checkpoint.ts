@@ -26,6 +26,7 @@ import {
   awaitsReplay,
   CALLBACK_ROW,
   hasBegun,
+  isFollowed,
   isHeldBack,
   isRunning,
   isStep,
@@ -406,9 +407,12 @@ function maySuspend(draft: WorkflowDraft, hasUnseenResults: boolean, isForced = 
 function retryTimeOf(draft: WorkflowDraft, retries: readonly string[]): number | undefined {
   const { timeMs } = draft.at;
   const { transaction } = draft;
-  const rows = retries.map((name) => draft.find(name, 'action'));
+  const steps = retries.map((name) => draft.find(name, 'action'));
+  // A payment's result wakes the workflow.
+  const rows = steps.filter((row) => !isFollowed(draft.progressOf(row)));
   rows.push(...standaloneCompensations(transaction, 'rollback').slice(0, 1));
-  if (rows.length === 0) return openTimers(transaction).length > 0 ? undefined : timeMs;
+  if (rows.length === 0)
+    return steps.length + openTimers(transaction).length > 0 ? undefined : timeMs;
   return Math.min(...rows.map((row) => draft.progressOf(row)?.retryAtMs ?? timeMs));
 }
 

@@ -30,6 +30,7 @@ import {
   type ProviderCall,
   type RowDetails,
   type StateDraft,
+  type StepValues,
   type Transaction,
   type TransactionDefinition,
   withRows,
@@ -275,6 +276,28 @@ export class WorkflowDraft {
       ...attempt,
     };
     const how = { timeMs, rowCount: this.rows.length, ended: undefined };
+    this.#progress[row] = recordResult(progress, result, how) ?? progress;
+  }
+
+  /** Ends the row by an attempt that no call has made, such as an operator's statement. */
+  conclude(row: number, status: 'succeed' | 'failed', detail: string, values?: StepValues): void {
+    const progress = this.#progress[row];
+    if (progress === undefined) return;
+    const { timeMs } = this.at;
+    const result = {
+      ...(values && { values }),
+      row,
+      attempt: progress.attemptCount + 1,
+      // No leader has term 0, so no real call's result is mistaken for this one.
+      term: 0,
+      atMs: timeMs,
+      durationMs: 0,
+      outcome: status === 'succeed' ? 'success' : 'failure',
+      detail,
+      retryAtMs: undefined,
+      intervalMs: progress.intervalMs,
+    } as const;
+    const how = { timeMs, rowCount: this.rows.length, ended: status };
     this.#progress[row] = recordResult(progress, result, how) ?? progress;
   }
 

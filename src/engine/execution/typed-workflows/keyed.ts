@@ -5,6 +5,7 @@
 import {
   ageUncertaintyMs,
   hasKeys,
+  isFollowed,
   keyMayHaveExpired,
   leaseHolder,
   nextCompensation,
@@ -70,8 +71,9 @@ export function rowsOfWorker(transaction: Transaction): readonly number[] {
   const { definition, state } = transaction;
   if (state.status === 'prepared') {
     const rows: number[] = [];
-    state.branches.forEach(({ status }, row) => {
-      if (status === 'prepared' && definition.branches[row]?.op === 'action') rows.push(row);
+    state.branches.forEach((progress, row) => {
+      const isOpen = progress.status === 'prepared' && !isFollowed(progress);
+      if (isOpen && definition.branches[row]?.op === 'action') rows.push(row);
     });
     const hasCompensation = state.branches.some(({ isUndoRequired }) => isUndoRequired);
     return hasCompensation

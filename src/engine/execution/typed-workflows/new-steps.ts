@@ -41,6 +41,9 @@ export function begin(draft: WorkflowDraft, event: Event<BeginEventType>): strin
   if (compensation !== undefined) appendCompensation(draft, name, compensation, service);
   const data = provider === undefined ? fingerprint : `${fingerprint}\n${body}`;
   draft.add({ op: 'action', name, url: event.url || service, data, provider });
+  // The cluster repeats only a call with a key, or of a pivot.
+  if (provider && event.timeoutMs)
+    draft.addDetails(draft.rows.length - 1, { timeoutMs: event.timeoutMs });
   if (event.isReadOnly) draft.addDetails(draft.rows.length - 1, { isReadOnly: true });
   if (event.requiresReceipt)
     draft.addDetails(draft.rows.length - 1, {
@@ -124,12 +127,13 @@ function workerUrlOf(draft: WorkflowDraft): string {
 function appendCompensation(
   draft: WorkflowDraft,
   name: string,
-  { url, payload, provider, requiresReceipt }: Compensation,
+  { url, payload, provider, requiresReceipt, timeoutMs }: Compensation,
   service: string,
 ): void {
   if (url === '') draft.add({ op: 'rollback', name, url: service, provider });
   else draft.add({ op: 'compensate', name, url, data: payload, provider });
   if (requiresReceipt) draft.addDetails(draft.rows.length - 1, { requiresReceipt });
+  if (url !== '' && timeoutMs) draft.addDetails(draft.rows.length - 1, { timeoutMs });
 }
 
 /** Adds a compensation to a step that was recorded without one. In a rollback it is due at once. */

@@ -1,5 +1,5 @@
-// Turns a resolution, the outcome that an operator has entered for a typed workflow's step, into
-// the step's result. A run is one execution of the workflow function by a worker, under a lease. It
+// Turns a resolution, the outcome that an operator or a provider has given a typed workflow's
+// step, into the step's result. A run is one execution of the workflow function by a worker, under a lease. It
 // records its progress in the workflow's journal with requests called checkpoints.
 //
 // Invariants
@@ -9,8 +9,12 @@
 //        starts. If that attempt has a result, the function has seen it, so that result is kept and
 //        the operator's is dropped.
 
-import { type StepResolution, stepNameOf, type WorkflowEvent } from '../../transaction/index.ts';
-import { recordResult } from '../branch-progress.ts';
+import {
+  type BranchProgress,
+  type StepResolution,
+  stepNameOf,
+  type WorkflowEvent,
+} from '../../transaction/index.ts';
 import type { WorkflowDraft } from './draft.ts';
 
 /** Ends the step in branch row `row`, and records a synthetic attempt that names the operator. */
@@ -19,23 +23,7 @@ export function resolveStep(
   row: number,
   { status, data, detail }: StepResolution,
 ): void {
-  const progress = draft.progressOf(row);
-  if (progress === undefined) return;
-  const { timeMs } = draft.at;
-  const result = {
-    row,
-    attempt: progress.attemptCount + 1,
-    // No leader has term 0, so this attempt is never confused with that of a real call.
-    term: 0,
-    atMs: timeMs,
-    durationMs: 0,
-    outcome: status === 'succeed' ? 'success' : 'failure',
-    detail,
-    retryAtMs: undefined,
-    intervalMs: progress.intervalMs,
-  } as const;
-  const how = { timeMs, rowCount: draft.rows.length, ended: status };
-  draft.change(row, recordResult(progress, result, how) ?? {});
+  draft.conclude(row, status, detail);
   draft.end(row, status, data);
 }
 
@@ -43,10 +31,15 @@ export function resolveStep(
  * Applies the pending resolutions, and returns whether it has appended any result. `events`: those
  * of the checkpoint, or undefined for a run that has just acquired the lease.
  */
-export function applyResolutions(draft: WorkflowDraft, events?: readonly WorkflowEvent[]): boolean {
+export function applyResolutions(
+  draft: WorkflowDraft,
+  events?: readonly WorkflowEvent[],
+  isSelected: (progress: BranchProgress) => boolean = () => true,
+): boolean {
   let hasApplied = false;
-  draft.state.branches.forEach(({ details }, row) => {
-    if (details?.resolution === undefined) return;
+  draft.state.branches.forEach((progress, row) => {
+    const { details } = progress;
+    if (details?.resolution === undefined || !isSelected(progress)) return;
     const { resolution, ...others } = details;
     const isOpen = draft.isOpen(row);
     const name = stepNameOf(draft.rows[row]?.branchId ?? '');

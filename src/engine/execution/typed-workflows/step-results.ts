@@ -9,7 +9,8 @@ import {
   UNPROVEN_REFUSAL,
 } from '../../patterns/index.ts';
 import type { MutableState } from '../../state/index.ts';
-import { asUnsent, keyStateOf, withEvidence } from '../../transaction/index.ts';
+import { asUnsent, keyStateOf, parsedValueAt, withEvidence } from '../../transaction/index.ts';
+import { keepFollowing, namePayment } from '../payments/rows.ts';
 import { noteReceipt, withReceiptRule } from '../receipts.ts';
 import type { FailedAttempt, WorkflowDraft } from './draft.ts';
 import type { Event } from './new-steps.ts';
@@ -32,12 +33,18 @@ export function recordStepResult(
   if (receipt !== undefined) draft.addDetails(row, { receipt });
   noteReceipt(state, draft.transaction, row, receipt);
   if (status === 'failed' && mayFollowRollbackRetry(draft, row)) return undefined;
+  if (progress.key?.call.follow) namePayment(draft, row, responseIn(event));
   if (status === 'succeed' || !isUnprovenRefusal(progress, receipt, true))
     draft.end(row, status, data, nowMs);
   // The function has seen the refusal, so what follows it must not be recorded either.
   else if (isRunning(draft.state)) return `the pivot ${name} ${UNPROVEN_REFUSAL}`;
   else draft.leaveToOperator(row, UNPROVEN_REFUSAL);
   return undefined;
+}
+
+function responseIn({ status, data }: Event<'result'>): string {
+  const body = status === 'succeed' ? data : parsedValueAt(data, '/body');
+  return typeof body === 'string' ? body : '';
 }
 
 /**
@@ -81,6 +88,7 @@ export function recordAttempt(
     const attempt = withEvidence<FailedAttempt>({ outcome, detail, durationMs, intervalMs }, event);
     draft.recordAttempt(row, withReceiptRule(state, draft.transaction, row, attempt));
     recordTrace(draft, row, event.trace);
+    keepFollowing(draft, row, outcome === 'ongoing' ? event.response : undefined);
   }
   return undefined;
 }

@@ -228,8 +228,8 @@ export function isWorkerFailing({ state }: Transaction): boolean {
 }
 
 /**
- * Whether a call's result is outdated and must not be recorded: it is for an earlier generation, or
- * it is an error for an idempotency key that an operator has replaced since.
+ * Whether a call's result is outdated and must not be recorded: it is for an earlier generation, for
+ * an earlier part of a compensation, or for a payment whose result is known, or it is an error for an idempotency key that an operator has replaced since.
  *
  * So is the response to a callback after a worker has taken the lease, however late it comes,
  * because taking the lease counts as that callback's attempt. Otherwise the response's backoff
@@ -237,10 +237,13 @@ export function isWorkerFailing({ state }: Transaction): boolean {
  */
 export function isSuperseded(
   transaction: Transaction,
-  { row, attempt, outcome, repairSeq = 0, generation }: BranchResult,
+  { row, attempt, outcome, repairSeq = 0, generation, provider }: BranchResult,
 ): boolean {
   if (generation !== transaction.state.lineage?.generation) return true;
-  const replacedSeq = transaction.state.branches[row]?.key?.repairSeq;
+  const { key, details } = transaction.state.branches[row] ?? {};
+  if (provider?.part !== key?.part) return true;
+  if (key?.payment !== undefined && details?.resolution !== undefined) return true;
+  const replacedSeq = key?.repairSeq;
   if (replacedSeq !== undefined) return repairSeq < replacedSeq && outcome !== 'success';
   if (row !== CALLBACK_ROW || transaction.definition.kind !== 'typedWorkflow') return false;
   const attemptCount = transaction.state.branches[row]?.attemptCount ?? 0;

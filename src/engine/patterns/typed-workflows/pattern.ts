@@ -19,7 +19,8 @@
 //        wait for a worker that is down. A workflow that has not begun is replayed too, for the
 //        cleanups that its function registers before its first step.
 //   DW7. An optional step that was given up is compensated at once, while the workflow goes on.
-//        That is the exception to DW1 and DW2: none of its attempts is running.
+//        A payment that is pending at its provider is looked up meanwhile too. Those are the
+//        exceptions to DW1 and DW2: none of their attempts is running.
 
 import {
   BAD_ANSWER,
@@ -41,6 +42,7 @@ import { CALLBACK_ROW, earliest, recordedResults, uncommittedResultsOf } from '.
 import { withActionsResolvedFirst } from '../keyed-steps.ts';
 import { freshProgress } from '../new-transaction.ts';
 import { newWorkflow } from '../new-workflow.ts';
+import { followedSteps } from '../payments.ts';
 import { awaitedPivotRow, isRollbackPending, isUndoable } from '../pivots.ts';
 import { isPivot } from '../step-state.ts';
 import type { CallOverrides, NextActions, Pattern, UncommittedProgress } from '../types.ts';
@@ -109,9 +111,8 @@ function pivotCallOf({ definition, state }: Transaction, row: number): CallOverr
 
 function next(transaction: Transaction, nowMs: number, pending: UncommittedProgress): NextActions {
   const actions = nextSequentialActions(transaction, nowMs, pending);
-  const standalone = standaloneCompensations(transaction, 'compensate');
+  const standalone = standaloneCalls(transaction);
   if (standalone.length === 0 || actions.record !== undefined) return actions;
-  // An abandoned optional step is compensated while the workflow goes on (DW7).
   const idle = standalone.filter((row) => !pending.inflight.has(row));
   const atMs = (row: number): number => transaction.state.branches[row]?.retryAtMs ?? 0;
   const later = idle.map(atMs).filter((timeMs) => timeMs > nowMs);
@@ -120,6 +121,11 @@ function next(transaction: Transaction, nowMs: number, pending: UncommittedProgr
     call: [...actions.call, ...idle.filter((row) => atMs(row) <= nowMs)],
     waitUntilMs: earliest([actions.waitUntilMs, ...later]),
   };
+}
+
+/** The rows that the cluster calls while the workflow goes on (DW7). */
+function standaloneCalls(transaction: Transaction): readonly number[] {
+  return standaloneCompensations(transaction, 'compensate').concat(followedSteps(transaction));
 }
 
 function nextSequentialActions(
@@ -320,9 +326,7 @@ function dueMs(transaction: Transaction, nowMs: number): number | undefined {
   if (isFinal(transaction.state.status)) return undefined;
   if (hasParentOrChildWork(transaction, nowMs)) return nowMs;
   const { branches } = transaction.state;
-  const standalone = standaloneCompensations(transaction, 'compensate').map(
-    (row) => branches[row]?.retryAtMs ?? 0,
-  );
+  const standalone = standaloneCalls(transaction).map((row) => branches[row]?.retryAtMs ?? 0);
   const isChildUndoNext =
     isCompensating(transaction.state) && isJoin(transaction, nextRow(transaction, nowMs));
   const callMs = isChildUndoNext ? undefined : callAtMs(transaction);

@@ -14,6 +14,7 @@ export interface Compensation {
   /** The idempotency options. Present if its step has an idempotency key. */
   readonly provider?: ProviderCall | undefined;
   readonly requiresReceipt?: true | undefined;
+  readonly timeoutMs?: number | undefined;
 }
 
 /** A child without a callback URL inherits its parent's. */
@@ -37,6 +38,7 @@ export type WorkflowEvent =
       readonly isReadOnly?: true | undefined;
       /** It matters to the cluster's repeats of a pivot. */
       readonly requiresReceipt?: true | undefined;
+      readonly timeoutMs?: number | undefined;
     }
   /** A deploy has given a compensation to a step that was recorded without one. */
   | { readonly type: 'compensation'; readonly name: string; readonly compensation: Compensation }
@@ -94,6 +96,8 @@ export type WorkflowEvent =
       readonly name: string;
       readonly op: 'action' | 'rollback';
       readonly outcome: 'unknown' | 'ongoing';
+      /** The whole response of a call with `follow`, if its payment is pending. */
+      readonly response?: string | undefined;
       readonly detail: string;
       readonly durationMs: number;
       readonly retryInMs: number;

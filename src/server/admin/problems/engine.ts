@@ -4,6 +4,7 @@
 import type { ResponseOf } from '../../../contract/index.ts';
 import { type Count, spanText } from '../../../engine/queries/index.ts';
 import { START_URL } from '../../../engine/transaction/index.ts';
+import { needsResolution } from '../../../shared/responses/error-kinds.ts';
 import { targetViews } from '../targets.ts';
 import {
   type AreaReport,
@@ -78,7 +79,7 @@ export function transactionProblems(patienceMs: number): ProblemSource {
         sinceMs,
         nextTryMs,
       }: Count['groups'][number]): boolean => {
-        if (errorKind === 'outcome_unknown') return true;
+        if (needsResolution(errorKind)) return true;
         if (errorKind === 'no_receipt' && nextTryMs === undefined) return true;
         // The end of a pause retries a call that has failed before, but not a parked one.
         const isPaused = errorKind !== 'parked' && holdOf(target, path)?.kind === 'paused';

@@ -9,6 +9,7 @@ import type { Feature, FeatureDeps } from '../feature.ts';
 import { problemAlertsTask } from './alerts.ts';
 import { ALERT_PROBLEMS } from './deliveries.ts';
 import { KEY_PROBLEMS } from './keys.ts';
+import { PAYMENT_PROBLEM_SOURCE } from './payments.ts';
 import { QUEUE_PROBLEMS } from './queues.ts';
 import { problemHandlers } from './routes.ts';
 import { CHECK_FAILED, checkAll, type ProblemSource } from './source.ts';
@@ -17,6 +18,7 @@ import { WORKFLOW_PROBLEMS } from './workflows.ts';
 function problemSourcesOf(features: readonly Feature[]): readonly ProblemSource[] {
   return [
     WORKFLOW_PROBLEMS,
+    PAYMENT_PROBLEM_SOURCE,
     QUEUE_PROBLEMS,
     KEY_PROBLEMS,
     ALERT_PROBLEMS,

@@ -6,6 +6,7 @@ import type { Egress } from '../../egress/index.ts';
 import type { Route } from '../../http/route.ts';
 import { TopicRequests, TransactionRequests } from '../index.ts';
 import { inputLimits, requestsOptionsOf, responseBytesMax } from '../input-defaults.ts';
+import { paymentRoute } from './payment-routes.ts';
 import { type QueuesSource, queueRoutes } from './queue-routes.ts';
 import { type QueryRoutesOptions, queryRoutes } from './routes-queries.ts';
 import { topicRoutes } from './routes-topics.ts';
@@ -56,6 +57,7 @@ export function dtmRoutes(
     }),
     ...queryRoutes({ ...responseLimits, viewOptions, timeoutToFailMs, requests, authorizer }),
     ...queueRoutes(deps.queues ?? (() => undefined), inputLimits(config)),
+    paymentRoute(requestsOptions, inputLimits(config)),
     ...topicRoutes({ ...responseLimits, time, topics }),
   ];
   return { routes, requests, topics };

@@ -47,6 +47,7 @@ const CHILDREN_MAX = 200;
 /** The year 9999. */
 const DATE_MS_MAX = 253_402_300_799_999;
 const DURATION_MS_MAX = 3_650 * 86_400_000;
+const TIMEOUT_MS_MAX = 7 * 86_400_000;
 const FINGERPRINT_BYTES_MAX = 128;
 const CALLBACKS_MAX = 16;
 const CALLBACK_CHARS_MAX = 8_192;
@@ -316,6 +317,9 @@ function reportEventOf(event: JsonFields, limits: InputLimits): WorkflowEvent {
         op: event.oneOf('op', 'action', 'rollback'),
         outcome: event.oneOf('outcome', 'unknown', 'ongoing'),
         detail: detail(),
+        ...(event.has('response') && {
+          response: event.text('response', limits.transactionBytesMax),
+        }),
         durationMs: event.count('duration_ms', DURATION_MS_MAX),
         retryInMs: event.count('retry_in_ms', DURATION_MS_MAX, 1),
         ...(event.isTrue('not_sent') ? { isUnsent: true } : {}),
@@ -403,7 +407,14 @@ function stepOf(event: JsonFields, name: string, limits: InputLimits): StepEvent
     ...serviceOf(event),
     ...(event.isTrue('read_only') && { isReadOnly: true }),
     ...receiptRuleOf(event),
+    ...timeoutOf(event),
   };
+}
+
+function timeoutOf(event: JsonFields): { readonly timeoutMs: number } | undefined {
+  return event.has('timeout_ms')
+    ? { timeoutMs: event.count('timeout_ms', TIMEOUT_MS_MAX, 1) }
+    : undefined;
 }
 
 function receiptRuleOf(event: JsonFields): { readonly requiresReceipt: true } | undefined {
@@ -491,6 +502,10 @@ function childOf(
 }
 
 function compensationOf(event: JsonFields, limits: InputLimits): Compensation {
+  return { ...compensationCallOf(event, limits), ...timeoutOf(event) };
+}
+
+function compensationCallOf(event: JsonFields, limits: InputLimits): Compensation {
   const undo = event.nested('compensation');
   const [url, payload] = [urlOf(undo), undo.text('payload', limits.transactionBytesMax)];
   if (!undo.has('idempotency')) {

@@ -458,7 +458,8 @@ export class HttpCall implements RoutedCall, QueuedCall {
         ? this.#format.read(status, responseBody, trustAnyPage)
         : readByRule(this.#format, rule, { status, responseBody }, trustAnyPage);
     const text = responseBody.toString();
-    const detail = kind === 'success' ? this.#resultIn(text) : truncateText(text, detailBytesMax);
+    const isKept = kind === 'success' || (kind !== 'unknown' && rule?.isFollowed === true);
+    const detail = isKept ? this.#resultIn(text) : truncateText(text, detailBytesMax);
     if (
       rule !== undefined &&
       status === 401 &&

@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import {
   DEV_ENDPOINTS,
   ENDPOINTS,
+  PAYMENT_ROUTES,
   QUEUE_ROUTES,
   WORKFLOW_ROUTES,
 } from '../../../../src/contract/index.ts';
@@ -30,6 +31,7 @@ describe('docs/openapi.json', () => {
       ...DEV_ENDPOINTS,
       ...WORKFLOW_ROUTES,
       ...QUEUE_ROUTES,
+      ...PAYMENT_ROUTES,
     });
     expect(new Set(text.match(/"operationId": "\w+"/g)).size).toBe(length);
     expect(text.match(/"x-permission": "/g)).toHaveLength(length);

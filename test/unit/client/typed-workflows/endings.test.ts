@@ -35,7 +35,7 @@ it('PV9: a plain timeout after a payout is listed until it is acknowledged', asy
   expect(await listed()).toEqual(['workflow_interrupted']);
   await at.operator.acknowledge('g');
   expect(await listed()).toEqual([]);
-  await expect(at.operator.acknowledge('g')).rejects.toThrow('has no workflow "g"');
+  await expect(at.operator.acknowledge('g')).rejects.toThrow('has no transaction "g"');
 });
 
 it('PV9: an operator acknowledges many workflows at once', async () => {

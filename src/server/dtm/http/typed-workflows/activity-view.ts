@@ -10,6 +10,7 @@ import {
 import {
   awaitsReplay,
   CALLBACK_ROW,
+  isFollowedQuietly,
   isRunning,
   isStep,
   isTimer,
@@ -97,6 +98,7 @@ function rowView({ definition, state }: Transaction, row: number): Pending | und
   const [name = ''] = stepNameOf(branch.branchId).split(SIGNAL_NUMBER_SEPARATOR, 1);
   if (kind === 'child') return { kind, name, gid: progress.details?.child };
   if (isTimer(branch.op)) return { kind, name, until_ms: timerEndMs(progress) };
+  if (isFollowedQuietly(progress)) return { kind: 'provider', name };
   // The callback's row also counts the runs that have succeeded.
   const isWorker = row === CALLBACK_ROW;
   return {

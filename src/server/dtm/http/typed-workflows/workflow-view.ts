@@ -222,7 +222,8 @@ function idempotencyView(transaction: Transaction, row: number): View | undefine
     header: key.call.header ?? KEY_HEADER,
     refused_by: refusalsOf(key.call, isFirst),
     unlisted_errors: isFirst ? key.call.unlistedErrors : undefined,
-    outcome: key.call.field && { field: key.call.field },
+    outcome: key.call.field && { field: { success: [], ...key.call.field } },
+    follows: key.call.follow && true,
     request,
   };
 }
@@ -282,7 +283,7 @@ export function runView(
       barrier_hints: barrierHintsOf(transaction, row, state.updateTimeMs),
       pivot: key?.call.isPivot,
       queued,
-      exhausted: details?.isExhausted ?? details?.isPastMaxAttempts,
+      exhausted: details?.isExhausted ?? details?.isPastMaxAttempts ?? (key?.payment && true),
     };
   };
   const compensationView = (row: number): View => {

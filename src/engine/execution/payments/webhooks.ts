@@ -1,0 +1,92 @@
+// Records what a provider's webhook says of its payments. The reports of a payment form a set, so a
+// webhook may come twice, late, out of order, or before the response that names the payment.
+
+import type { RequestOf } from '../../commands/index.ts';
+import {
+  encodeTombstone,
+  type PaymentReport,
+  type PaymentStep,
+  paymentRecordOf,
+  rememberedIn,
+  tombstoneIn,
+  tombstoneKey,
+  WEBHOOK_USES,
+  writePaymentRecord,
+} from '../../state/index.ts';
+import { type OperationResult, withDetails } from '../../transaction/index.ts';
+import type { OperationContext } from '../creation.ts';
+import { ancestorsOf } from '../typed-workflows/ancestors.ts';
+import {
+  appliesTo,
+  changeProblem,
+  differenceOf,
+  leavesMoney,
+  type PaymentName,
+} from './records.ts';
+
+/** Senders with a gid prefix have this many for each payment, so that they cannot crowd others out. */
+const PREFIXED_REPORTS_MAX = 12;
+
+export function reportPayments(
+  context: OperationContext,
+  { provider, events }: RequestOf<'reportPayments'>,
+): OperationResult {
+  const { state, actor } = context;
+  const use = WEBHOOK_USES.get(state, provider);
+  if (use === undefined || use.awaited !== undefined)
+    WEBHOOK_USES.put(state, provider, { provider });
+  const gidPrefix = actor?.gidPrefix || undefined;
+  for (const { id, result, type } of events)
+    addReport(context, { provider, id }, { result, type, gidPrefix });
+  return { kind: 'success', gid: '', status: 'succeed', count: events.length, waitResult: false };
+}
+
+function addReport(context: OperationContext, name: PaymentName, report: PaymentReport): void {
+  const { state, table, timeMs } = context;
+  const { steps, reports } = paymentRecordOf(state, name.provider, name.id);
+  if (
+    reports.some(
+      ({ result, gidPrefix }) => result === report.result && gidPrefix === report.gidPrefix,
+    )
+  )
+    return;
+  const affected = steps.filter(({ gid }) => appliesTo(report, gid));
+  if (
+    report.gidPrefix !== undefined &&
+    affected.length === 0 &&
+    reports.length >= PREFIXED_REPORTS_MAX
+  )
+    return;
+  writePaymentRecord(state, { ...name, timeMs }, { steps, reports: [...reports, report] });
+  for (const step of affected) {
+    const earlier = reports.filter((one) => appliesTo(one, step.gid));
+    const difference = differenceOf(step.state, [...earlier, report]);
+    changeProblem(context, step, name.id, [differenceOf(step.state, earlier), difference]);
+    if (leavesMoney(step.op, difference?.kind)) markDifference(context, step);
+    const stored = ['pending', 'abandoned'].includes(step.state)
+      ? table.loadIfIntact(step.gid)
+      : undefined;
+    // The save applies the report (settlement.ts).
+    if (stored !== undefined) table.save(stored, stored);
+  }
+}
+
+/** So the outcome of the step's transaction, and of its ancestors, is no longer `none`. */
+function markDifference({ state, table }: OperationContext, { gid }: PaymentStep): void {
+  const stored = table.loadIfIntact(gid);
+  const remembered = stored === undefined ? rememberedIn(tombstoneIn(state, gid)) : undefined;
+  if (remembered?.ending === 'rolled-back') {
+    const laterEnding = remembered.laterEnding && 'failed';
+    state.put(
+      tombstoneKey(gid),
+      encodeTombstone({ ...remembered, ending: 'failed', ...(laterEnding && { laterEnding }) }),
+    );
+  }
+  if (stored === undefined) return;
+  for (const { state: member } of [stored, ...ancestorsOf(table, stored)]) {
+    // The save of a child can change its parent.
+    const current = table.loadIfIntact(member.gid);
+    if (current !== undefined && current.state.lineage?.hasPaymentDifference !== true)
+      table.save(current, withDetails(current, { hasPaymentDifference: true }));
+  }
+}

@@ -1,0 +1,91 @@
+// Payments that a provider accepts, and decides later (docs/reference/payments.md). A call with
+// `follow` whose response is `ongoing` and names its payment is *pending at the provider*. Its result
+// comes from a lookup, or from a webhook (execution/payments).
+//
+// Invariants
+//   PF1. Once the provider has named the payment, its call is never sent again. So the lifetime of
+//        the idempotency key no longer matters, and no worker has anything to do for the step.
+//   PF2. A pending payment is in doubt, so a rollback waits for its result (keyed-steps.ts IK2).
+//   PF3. A pending payment is no error, and uses up no attempts, until it is overdue.
+//   PF4. A compensation that its provider has rejected stays open, and is not sent under a new key
+//        unless an operator asks for that. The provider may still retry it by itself.
+
+import {
+  type BranchProgress,
+  type Follow,
+  isProviderName,
+  isReadableJson,
+  jsonValuesAt,
+  lastAttempt,
+  type Payment,
+  parseKeepingDigits,
+  type Transaction,
+} from '../transaction/index.ts';
+
+const DAY_MS = 86_400_000;
+const OVERDUE_MS = 7 * DAY_MS;
+const LOOKUP_MS_MIN = 5_000;
+const LOOKUP_MS_MAX = 3_600_000;
+const JITTER = 0.2;
+const IDS_MAX = 16;
+
+/** Whether the row is open, and the provider has named its payment (PF1). */
+export function isFollowed(progress: BranchProgress | undefined): boolean {
+  return progress?.key?.payment !== undefined && progress.status === 'prepared';
+}
+
+/** Whether the provider has yet to decide. */
+export function isPendingAtProvider(progress: BranchProgress | undefined): boolean {
+  const isDecided = progress?.key?.payment?.rejection ?? progress?.details?.resolution;
+  return isFollowed(progress) && isDecided === undefined;
+}
+
+/** Whether the row follows its payment, and nothing is wrong with that (PF3). */
+export function isFollowedQuietly(progress: BranchProgress): boolean {
+  if (!isFollowed(progress) || progress.key?.payment?.rejection !== undefined) return false;
+  return progress.details?.resolution !== undefined || lastAttempt(progress)?.outcome !== 'unknown';
+}
+
+/** The pending steps of a running workflow. The cluster follows them beside the worker's steps. */
+export function followedSteps({ definition, state }: Transaction): readonly number[] {
+  const rows: number[] = [];
+  if (state.status !== 'prepared') return rows;
+  for (const [row, progress] of state.branches.entries())
+    if (isPendingAtProvider(progress) && definition.branches[row]?.op === 'action') rows.push(row);
+  return rows;
+}
+
+/** Undefined: the response does not name its payment. */
+export function paymentIdsIn({ id }: Follow, response: string): readonly string[] | undefined {
+  const texts = isReadableJson(response) ? jsonValuesAt(response, id) : [];
+  const ids = texts.map((text = 'null') => parseKeepingDigits(text));
+  return ids.length > 0 && ids.length <= IDS_MAX && ids.every(isProviderName) ? ids : undefined;
+}
+
+export function overdueMsOf(follow: Follow | undefined, { sinceMs }: Payment): number {
+  return sinceMs + (follow?.overdueMs ?? OVERDUE_MS);
+}
+
+/**
+ * When the cluster next attends to the payment. The delay of a lookup is the payment's age, so it
+ * doubles each time. The jitter keeps payments that began together from staying together.
+ */
+export function nextFollowUpMs(
+  follow: Follow | undefined,
+  payment: Payment,
+  nowMs: number,
+): number {
+  const overdueMs = overdueMsOf(follow, payment);
+  if (follow?.url === undefined && payment.rejection === undefined)
+    return nowMs < overdueMs ? overdueMs : nowMs + DAY_MS;
+  const delayMs = Math.min(Math.max(nowMs - payment.sinceMs, LOOKUP_MS_MIN), LOOKUP_MS_MAX);
+  return nowMs + Math.round(delayMs * (1 - JITTER * fractionOf(`${nowMs}${payment.ids[0]}`)));
+}
+
+/** A hash in [0, 1), because a command has no randomness. */
+function fractionOf(text: string): number {
+  let hash = 0;
+  for (let at = 0; at < text.length; at += 1)
+    hash = Math.imul(hash ^ text.charCodeAt(at), 0x9e3779b1);
+  return (hash >>> 0) / 2 ** 32;
+}

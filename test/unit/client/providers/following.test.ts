@@ -1,0 +1,303 @@
+// A step follows its payment to the final result (engine/patterns/payments.ts).
+
+import { describe, expect, it } from 'vitest';
+import { createWorkflow, FailureError } from '../../../../src/client/index.ts';
+import { lateAdyen, lateStripe } from '../../../support/late-providers.ts';
+import { ADYEN, ADYEN_PAYMENT, CARD, DEBIT, SHIP, SOLD_OUT, shop } from './late-payments.ts';
+
+const sent = (calls: readonly { method: string; url: string }[], method: string) =>
+  calls.filter((call) => call.method === method).map(({ url }) => new URL(url).pathname);
+
+describe('a bank debit', () => {
+  it('PF1, PF3: is looked up past the lifetime of its key, and is no error meanwhile', async () => {
+    const at = await shop();
+    const { preset, provider, decide } = lateStripe(at.cluster);
+    const handle = await at.workflow(async (flow) => {
+      const { status } = await flow.call(
+        'charge',
+        preset.paymentIntent({ payload: DEBIT, retry: { maxAttempts: 1 } }),
+      );
+      await flow.call('ship', SHIP);
+      return status;
+    });
+    await at.cluster.skip('2d');
+    await at.cluster.crashLeader();
+    expect(await at.cluster.run(handle.status())).toMatchObject({
+      activity: 'waiting',
+      pending: [{ kind: 'provider', name: 'charge' }],
+      error: undefined,
+    });
+    expect([await at.operator.obstacle(), await at.listed(), at.served]).toEqual([
+      undefined,
+      [],
+      [],
+    ]);
+    decide('pi_1', 'succeeded');
+    expect(await at.cluster.run(handle.result())).toBe('succeeded');
+    expect(sent(provider.calls, 'POST')).toEqual(['/v1/payment_intents']);
+    expect(sent(provider.calls, 'GET').length).toBeLessThan(80);
+  });
+
+  it('gives the same result by a webhook as by a lookup', async () => {
+    const at = await shop();
+    const { preset, forward } = lateStripe(at.cluster);
+    const handle = await at.workflow((flow) =>
+      flow.call('charge', preset.paymentIntent({ payload: DEBIT })),
+    );
+    await forward('payment_intent.succeeded', { id: 'pi_1' });
+    expect(await at.cluster.run(handle.result())).toMatchObject({
+      id: 'pi_1',
+      status: 'succeeded',
+      amount: 900,
+    });
+  });
+
+  it('that bounces refuses its step, and is not refunded', async () => {
+    const at = await shop();
+    const { preset, decide, refunds } = lateStripe(at.cluster);
+    await at.workflow((flow) => flow.call('charge', preset.paymentIntent({ payload: DEBIT })));
+    decide('pi_1', 'requires_payment_method');
+    expect(await at.cluster.ended('g')).toMatchObject({ status: 'failed', outcome: 'none' });
+    expect(refunds()).toEqual([]);
+  });
+
+  it('PF3: uses up no retry limit of a saga', async () => {
+    const at = await shop();
+    const { preset, provider, decide } = lateStripe(at.cluster);
+    await at.saga([preset.saga.paymentIntent({ payload: DEBIT })], { retryLimit: 1 });
+    await at.cluster.skip('1h');
+    expect(provider.calls.length).toBeLessThan(16);
+    decide('pi_1', 'succeeded');
+    expect(await at.cluster.ended('g')).toMatchObject({ status: 'succeed' });
+  });
+
+  it('PF6: is listed and stuck once it is overdue, until it settles', async () => {
+    const at = await shop();
+    const { preset, decide } = lateStripe(at.cluster);
+    await at.saga([preset.saga.paymentIntent({ payload: DEBIT })]);
+    await at.cluster.skip('13d');
+    expect(await at.listed()).toEqual([]);
+    await at.cluster.skip('26h');
+    expect(await at.listed()).toEqual(['payment_overdue']);
+    expect(await at.operator.obstacle()).toMatchObject({ errorKind: 'payment_overdue' });
+    decide('pi_1', 'succeeded');
+    await at.cluster.ended('g');
+    expect(await at.listed()).toEqual([]);
+  });
+});
+
+describe('a rollback', () => {
+  it('cancels a pending debit where the provider allows that', async () => {
+    const at = await shop();
+    const { preset, behaviour, objects, refunds } = lateStripe(at.cluster);
+    behaviour.cancelsDebits = true;
+    const handle = await at.workflow((flow) =>
+      flow.call('charge', preset.paymentIntent({ payload: DEBIT })),
+    );
+    await at.cluster.run(handle.cancel());
+    expect(await at.cluster.ended('g')).toMatchObject({ status: 'failed', outcome: 'none' });
+    expect([objects.get('pi_1')?.['status'], refunds()]).toEqual(['canceled', []]);
+  });
+
+  it('PF2: otherwise waits for the debit, and then for its refund, while the program is down', async () => {
+    const at = await shop();
+    const { preset, provider, behaviour, decide, refunds } = lateStripe(at.cluster);
+    behaviour.refundStatus = 'pending';
+    const handle = await at.workflow(
+      (flow) => flow.call('charge', preset.paymentIntent({ payload: DEBIT })),
+      { timeout: '1h' },
+    );
+    await at.cluster.run(handle.worker.close());
+    await at.cluster.skip('2d');
+    expect(refunds()).toEqual([]);
+    decide('pi_1', 'succeeded');
+    await at.cluster.skip('2d');
+    expect(await at.record()).toMatchObject({ status: 'aborting' });
+    decide('re_2', 'succeeded');
+    expect(await at.cluster.ended('g')).toMatchObject({ status: 'failed', outcome: 'none' });
+    expect(sent(provider.calls, 'POST')).toEqual([
+      '/v1/payment_intents',
+      '/v1/payment_intents/pi_1/cancel',
+      '/v1/refunds',
+    ]);
+  });
+
+  it('PF4, PF6: stays open and listed if its refund is rejected, until an operator has it sent anew', async () => {
+    const at = await shop();
+    const { preset, behaviour, decide, refunds } = lateStripe(at.cluster);
+    behaviour.refundStatus = 'pending';
+    await at.saga([preset.saga.paymentIntent({ payload: CARD }), SOLD_OUT]);
+    decide('re_2', 'failed');
+    await at.cluster.skip('3d');
+    await at.operator.retry();
+    await at.cluster.skip('1m');
+    expect([await at.listed(), refunds().length]).toEqual([['refund_rejected'], 1]);
+    expect(await at.operator.obstacle()).toMatchObject({
+      errorKind: 'refund_rejected',
+      nextTryMs: undefined,
+    });
+    behaviour.refundStatus = 'succeeded';
+    await at.operator.resolve('01', { op: 'compensate', outcome: 'not-done' });
+    expect(await at.cluster.ended('g')).toMatchObject({ status: 'failed', outcome: 'none' });
+    expect([await at.listed(), refunds().length]).toEqual([[], 2]);
+  });
+
+  it('ends if the provider cancels the refund of an accepted debit that has bounced', async () => {
+    const at = await shop();
+    const { preset, behaviour, decide } = lateStripe(at.cluster);
+    behaviour.refundStatus = 'pending';
+    await at.saga([preset.saga.paymentIntent({ payload: DEBIT, acceptPending: true }), SOLD_OUT]);
+    decide('re_2', 'canceled');
+    await at.cluster.skip('1h');
+    expect(await at.record()).toMatchObject({ status: 'aborting' });
+    decide('pi_1', 'requires_payment_method');
+    expect(await at.cluster.ended('g')).toMatchObject({ status: 'failed', outcome: 'none' });
+    expect(await at.listed()).toEqual([]);
+  });
+});
+
+describe("Adyen's refund", () => {
+  async function refunding() {
+    const at = await shop();
+    const provider = lateAdyen(at.cluster);
+    const start = () =>
+      at.workflow(async (flow) => {
+        await flow.call('debit', {
+          url: 'http://shop/debit',
+          payload: {},
+          compensate: { url: 'http://shop/credit' },
+        });
+        await flow.call('refund', provider.preset.refund({ id: 'PAY', payload: ADYEN }));
+      });
+    return { at, start, ...provider };
+  }
+
+  it.each([
+    [true, 'succeed', ['/debit']],
+    [false, 'failed', ['/debit', '/credit']],
+  ])('waits for its webhook, whose success is %s', async (success, status, served) => {
+    const { at, start, forward, provider } = await refunding();
+    await start();
+    await at.cluster.skip('5m');
+    expect(await at.record()).toMatchObject({ status: 'prepared' });
+    await forward('REFUND', 'MOD1', success);
+    await forward('REFUND', 'MOD1', success);
+    expect(await at.cluster.ended('g')).toMatchObject({ status });
+    expect([at.served, provider.calls.length, await at.listed()]).toEqual([served, 1, []]);
+  });
+
+  it('takes a webhook that comes before the response', async () => {
+    const { at, start, send, behaviour } = await refunding();
+    behaviour.beforeResponse = (id) => at.cluster.waitFor(send('REFUND', id));
+    await start();
+    expect(await at.record()).toMatchObject({ status: 'succeed' });
+  });
+
+  it('lets the list of problems say that no webhook was ever forwarded', async () => {
+    const { at, start, forward } = await refunding();
+    await start();
+    await at.cluster.skip('11m');
+    expect(await at.listed()).toEqual(['webhooks_not_forwarded']);
+    await at.cluster.skip('1d');
+    expect(await at.listed()).toEqual(['webhooks_not_forwarded', 'payment_overdue']);
+    await forward('AUTHORISATION', 'FOREIGN');
+    await at.operator.resolve('refund', { response: '{"pspReference":"MOD1"}' });
+    expect(await at.cluster.ended('g')).toMatchObject({ status: 'succeed' });
+    expect(await at.listed()).toEqual([]);
+  });
+
+  it('PF5: is listed if it fails after its workflow has been deleted, and only once', async () => {
+    const { at, start, forward } = await refunding();
+    await start();
+    await forward('REFUND', 'MOD1');
+    await at.cluster.skip('30d');
+    await expect(at.operator.read()).rejects.toThrow();
+    await forward('REFUND_FAILED', 'MOD1');
+    expect(await at.listed()).toEqual(['payment_reversed']);
+    await at.operator.acknowledge('g');
+    await forward('REFUND_FAILED', 'MOD1');
+    expect(await at.listed()).toEqual([]);
+  });
+
+  it('PF5: is listed if its failure overtakes its success', async () => {
+    const { at, start, forward } = await refunding();
+    await start();
+    await forward('REFUND_FAILED', 'MOD1');
+    await at.cluster.ended('g');
+    await forward('REFUND', 'MOD1');
+    expect(await at.listed()).toEqual(['payment_unexpected']);
+    expect(await at.record()).toMatchObject({ status: 'failed', outcome: 'unknown' });
+  });
+});
+
+describe('a reversal after a success', () => {
+  it('of a compensation takes back the outcome none, also of the parent', async () => {
+    const at = await shop();
+    const { preset, forward } = lateAdyen(at.cluster);
+    const child = createWorkflow({
+      name: 'child',
+      run: (flow) => flow.call('pay', preset.payment({ payload: ADYEN_PAYMENT })),
+    });
+    const parent = createWorkflow({
+      name: 'parent',
+      async run(flow) {
+        await flow.child('child', child, undefined);
+        throw new FailureError('sold out');
+      },
+    });
+    const worker = at.cluster.client.worker({ queue: 'shop', workflows: [parent, child] });
+    await at.cluster.run(worker.start(parent, undefined, { gid: 'g' }));
+    await at.cluster.skip('1m');
+    await forward('CANCEL_OR_REFUND', 'MOD2');
+    expect(await at.cluster.ended('g')).toMatchObject({ outcome: 'none' });
+    await forward('REFUND_FAILED', 'MOD2');
+    expect(await at.record()).toMatchObject({ outcome: 'unknown' });
+    expect(await at.listed()).toEqual(['payment_reversed']);
+  });
+
+  it.each([
+    ['payment_intent.payment_failed', { id: 'pi_1' }],
+    ['charge.dispute.created', { id: 'du_1', payment_intent: 'pi_1' }],
+  ])('of an accepted debit is listed at %s', async (type, object) => {
+    const at = await shop();
+    const { preset, forward } = lateStripe(at.cluster);
+    await at.workflow(
+      async (flow) =>
+        void (await flow.call(
+          'charge',
+          preset.paymentIntent({ payload: DEBIT, acceptPending: true }),
+        )),
+    );
+    expect(await at.record()).toMatchObject({ status: 'succeed' });
+    await forward(type, object);
+    expect(await at.listed()).toEqual(['payment_reversed']);
+  });
+});
+
+it('follows the payout of a provider without a preset, beside a step that the worker runs', async () => {
+  const at = await shop();
+  const bank = at.cluster.provider('http://bank', {
+    routes: { 'POST /payouts': () => ({ ref: 7, state: 'queued' }) },
+  });
+  const webhooks = {
+    name: 'bank',
+    signature: { header: 'Bank-Signature', signed: '{body}', encoding: 'hex' },
+    type: '/event',
+    events: [{ types: ['payout.paid'], id: '/ref', result: 'success' }],
+  } as const;
+  const handle = await at.workflow(async (flow) => {
+    const outcome = { field: { path: '/state', success: ['paid'], ongoing: ['queued'] } } as const;
+    const paid = flow.call('payout', {
+      url: 'http://bank/payouts',
+      idempotency: 'key',
+      outcome,
+      follow: { id: '/ref', webhooks: 'bank' },
+      compensate: false,
+    });
+    const slow = flow.step('slow', () => at.cluster.sleep('1m'), { readOnly: true });
+    return await Promise.race([paid.then(() => 'payout'), slow.then(() => 'slow')]);
+  });
+  const webhook = bank.webhook({ webhooks }, { event: 'payout.paid', ref: 7 }, { secret: 's' });
+  await at.cluster.run(at.cluster.client.forwardWebhook({ webhooks }, webhook, { secret: 's' }));
+  expect(await at.cluster.run(handle.result())).toBe('payout');
+});
