@@ -89,6 +89,29 @@ export interface FieldRule {
   readonly path: `/${string}`;
   readonly success: readonly string[];
   readonly failure: readonly string[];
+  readonly ongoing?: readonly string[];
+}
+
+export interface Follow {
+  readonly id: `/${string}`;
+  readonly url?: string;
+  readonly cancelUrl?: string;
+  readonly webhooks?: string;
+}
+
+/** The SDK's preset of this name at this base URL. */
+export interface PresetAt {
+  readonly provider: 'stripe' | 'adyen' | 'paypal' | 'square';
+  readonly url: string;
+}
+
+/** An operation of a preset, by its name in presets.json. Its result is the `status` of the response, or null. */
+export interface PresetStatement extends Started, PresetAt {
+  readonly do: 'preset';
+  readonly operation: string;
+  readonly id?: Expression;
+  readonly payload: Expression;
+  readonly acceptPending?: true;
 }
 
 export interface CallStatement extends Attempted {
@@ -102,7 +125,11 @@ export interface CallStatement extends Attempted {
   readonly headers?: Texts;
   readonly encoding?: 'form';
   readonly refusedBy?: readonly Refusal[];
+  /** Without it, a call with `idempotency` declares any 2xx a success, and so does its compensation. */
   readonly field?: FieldRule;
+  /** It declares no success at all. */
+  readonly unproven?: true;
+  readonly follow?: Follow;
   readonly trustAnyPage?: boolean;
   readonly requireReceipt?: true;
   readonly compensate?: {
@@ -110,6 +137,8 @@ export interface CallStatement extends Attempted {
     readonly payload?: Expression;
     readonly inputs?: Readonly<Record<string, `/${string}`>>;
     readonly alreadyUndone?: readonly Refusal[];
+    readonly field?: FieldRule;
+    readonly follow?: Follow;
   };
 }
 
@@ -141,6 +170,7 @@ export interface ChildStatement extends Started {
 
 export type Step =
   | CallStatement
+  | PresetStatement
   | CodeStatement
   | ChildStatement
   /** With `after`, it sleeps until `ms` after that time, which a `now` has given. */
@@ -263,7 +293,10 @@ export interface SagaStep {
   /** Pointers into its own result. */
   readonly compensateInputs?: Readonly<Record<string, `/${string}`>>;
   readonly outcome?: { readonly success: readonly number[]; readonly failure: readonly number[] };
+  /** Without `outcome`, the step and its compensation declare any 2xx a success. */
   readonly idempotency?: { readonly header?: string };
+  /** It declares no success at all. */
+  readonly unproven?: true;
   readonly refusedBy?: readonly Refusal[];
   readonly requireReceipt?: boolean;
 }
@@ -381,6 +414,14 @@ export interface Commands {
   readonly workflowOnCommit: OnCommit &
     Addressed &
     Concurrency & { labels?: Texts; callback?: string; run?: boolean };
+  /** Passes a webhook on. A signature that does not match is the problem `other`, whose message has `signature`. */
+  readonly forwardWebhook: PresetAt & {
+    headers: Texts;
+    body: string;
+    secret: string;
+    /** Where the provider has sent it. */
+    webhookUrl?: string;
+  };
   /** Prunes the barrier's rows that are older than a day. */
   readonly prune: { clusterId: string };
 }
