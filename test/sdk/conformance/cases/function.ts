@@ -22,6 +22,13 @@ function keyOf(gid: string, step: string, op: string): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 32);
 }
 
+function keyedCode(s: Stage): Statement {
+  return s.code('charge', {
+    usesKey: true,
+    compensate: { url: s.services.url('refund'), payload: {} },
+  });
+}
+
 export const FUNCTION: Cases = {
   async 'code is cancelled when its worker is cut off from the cluster'(s) {
     let isCutOff = false;
@@ -186,22 +193,26 @@ export const FUNCTION: Cases = {
     expect((await run.status()).untakenSignals).toMatchObject([{ name: 'plan', count: 1 }]);
   },
 
-  async 'code has one key in all attempts, and its compensation another'(s) {
+  async 'code has one key in all attempts'(s) {
     s.services.on('charge', instruct({ throw: 'lost' }), OK);
-    const run = await s.run(workflow([s.code('charge', { usesKey: true }), GO, FAIL]));
-    await run.evict();
-    await run.signal();
-    await run.failure();
-    const keys = [...s.services.reports('charge'), ...s.services.reports('undo-charge')];
-    expect(keys.map(({ idempotencyKey }) => idempotencyKey)).toEqual(
-      ['action', 'action', 'rollback'].map((op) => keyOf(s.gid, 'charge', op)),
-    );
+    await (await s.run([keyedCode(s)])).result();
+    const key = keyOf(s.gid, 'charge', 'action');
+    expect(s.services.reports('charge').map(({ idempotencyKey }) => idempotencyKey)).toEqual([
+      key,
+      key,
+    ]);
   },
 
   async 'code that was refused under its key is rolled back'(s) {
     s.services.on('charge', instruct({ fail: 'declined' }));
-    const run = await s.run(workflow([s.code('charge', { usesKey: true })]));
+    const run = await s.run([keyedCode(s)]);
     expect(await run.failure()).toMatchObject({ cause: 'refused', isOutcomeUnknown: false });
+  },
+
+  async 'code has no key for a charge that its compensation could miss'(s) {
+    const run = await s.run([s.code('charge', { usesKey: true })]);
+    await run.stuck(/provider/i);
+    expect(s.services.trace).toEqual([]);
   },
 
   async "the start's trace reaches the calls after a suspension, and those of children"(s) {

@@ -14,6 +14,7 @@ import { KEYS } from './keys.ts';
 import { ON_COMMIT, PRUNING } from './on-commit.ts';
 import { ORDERS } from './orders.ts';
 import { PATTERNS } from './patterns.ts';
+import { PAYMENTS } from './payments.ts';
 import { PIVOTS } from './pivots.ts';
 import { PROGRESS } from './progress.ts';
 import { QUEUES } from './queues.ts';
@@ -50,6 +51,7 @@ const GROUPS = {
   children: CHILDREN,
   deploys: DEPLOYS,
   keys: KEYS,
+  payments: PAYMENTS,
   'concurrency keys': CONCURRENCY_KEYS,
   progress: PROGRESS,
   'signal-with-start': SIGNAL_WITH_START,

@@ -30,6 +30,7 @@ export const APPLICABLE: readonly string[] = [
   'responses: a handler that ',
   'responses: a payload that is not JSON',
   "keys: a saga's step has a key",
+  "payments: a saga's step that",
   'function: a handler refuses with a failed workflow only if',
   'function: a repeated start is the same',
   'workflows: any text stays as it is',

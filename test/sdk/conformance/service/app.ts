@@ -20,6 +20,7 @@ import { type Connection, type Database, openDatabase } from './database.ts';
 import { defined } from './defined.ts';
 import { type Workflows, workflowNamed, workflowsOf } from './interpreter.ts';
 import { concurrencyOf, message, operateSchedule, RUN_WAIT_MS, saga, tcc } from './patterns.ts';
+import { presetAt } from './payments.ts';
 
 type Handlers = {
   readonly [Name in Exclude<keyof Commands, 'deploy' | 'close'>]: (
@@ -178,6 +179,12 @@ export class App {
         : this.#client.startOnCommit(workflow, { ...options, ...to }, save));
       return given.run === true ? await handle.result() : null;
     },
+    forwardWebhook: ({ headers, body, secret, webhookUrl, ...at }) =>
+      this.#client.forwardWebhook(
+        presetAt(at),
+        { headers, body },
+        { secret, ...defined({ url: webhookUrl }) },
+      ),
     prune: ({ clusterId }) =>
       this.#client.pruneBarrier(this.#database.barrier, { clusterId, olderThan: '1d' }),
   };

@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import {
   type Branch,
+  type CallStep,
   createWorkflow,
   FailureError,
   type Flow,
@@ -19,6 +20,8 @@ import type {
   CodeStatement,
   Definition,
   Expression,
+  FieldRule,
+  PresetStatement,
   Statement,
   Step,
   Undo,
@@ -26,6 +29,7 @@ import type {
 import { CHECKED } from './checked.ts';
 import { runCode } from './code.ts';
 import { defined } from './defined.ts';
+import { ANY_2XX, presetAt } from './payments.ts';
 import { problemOf } from './problem.ts';
 
 export type Workflows = ReadonlyMap<string, Workflow>;
@@ -194,6 +198,8 @@ class Interpreter {
     switch (it.do) {
       case 'call':
         return this.#call(it);
+      case 'preset':
+        return this.#preset(it);
       case 'code':
         return this.#code(it);
       case 'sleep':
@@ -251,12 +257,16 @@ class Interpreter {
       headers,
       encoding,
       refusedBy,
-      field,
+      follow,
       trustAnyPage,
       requireReceipt,
       compensate,
     } = it;
+    const needsOutcome = it.idempotency !== undefined && it.unproven !== true;
+    const outcomeBy = (field: FieldRule | undefined) =>
+      field === undefined ? needsOutcome && { outcome: ANY_2XX } : { outcome: { field } };
     const step = {
+      ...outcomeBy(it.field),
       ...this.#requestOf({ url, payload: it.payload }),
       ...attemptOptionsOf(it),
       ...this.#effectOf(it),
@@ -267,12 +277,17 @@ class Interpreter {
         refusedBy,
         trustAnyPage,
         requireReceipt,
-        outcome: field && { field },
+        follow,
       }),
       ...(compensate && {
         compensate: {
           ...this.#requestOf(compensate),
-          ...defined({ inputs: compensate.inputs, alreadyUndone: compensate.alreadyUndone }),
+          ...outcomeBy(compensate.field),
+          ...defined({
+            inputs: compensate.inputs,
+            alreadyUndone: compensate.alreadyUndone,
+            follow: compensate.follow,
+          }),
         },
       }),
     };
@@ -282,6 +297,19 @@ class Interpreter {
           result: it.unchecked === true ? typed() : CHECKED,
         })
       : this.#flow.call(it.name, step);
+  }
+
+  async #preset(it: PresetStatement): Promise<unknown> {
+    const operation = Reflect.get(presetAt(it), it.operation) as (options: object) => CallStep;
+    const step = operation({
+      payload: this.#valueOf(it.payload),
+      ...defined({ id: this.#valueOf(it.id) ?? undefined, acceptPending: it.acceptPending }),
+    });
+    const response = await this.#flow.call(it.name, {
+      ...step,
+      result: typed<{ status?: string }>(),
+    });
+    return response.status ?? null;
   }
 
   #code(it: CodeStatement): Promise<unknown> {

@@ -1,8 +1,9 @@
 // The commands that start sagas, TCCs and messages, and operate schedules.
 
-import { type AssentClient, FailureError } from '../../../../src/client/index.ts';
+import { type AssentClient, FailureError, type SagaStep } from '../../../../src/client/index.ts';
 import type { Commands, SagaEnd, ScheduleState } from '../language.ts';
 import { defined } from './defined.ts';
+import { ANY_2XX } from './payments.ts';
 
 export const RUN_WAIT_MS = 120_000;
 
@@ -38,14 +39,16 @@ export async function saga(
 ): Promise<SagaEnd | undefined> {
   const { concurrent, retryLimit } = given;
   const built = client.saga({ ...optionsOf(given), ...defined({ concurrent, retryLimit }) });
-  for (const [at, { after, compensateInputs, ...step }] of given.steps.entries()) {
+  for (const [at, { after, compensateInputs, unproven, ...step }] of given.steps.entries()) {
     const own = Object.entries(compensateInputs ?? {}).map(
       ([field, path]) => [field, { path }] as const,
     );
+    const needsOutcome = step.idempotency !== undefined && unproven !== true;
     built.add({
+      ...(needsOutcome && { outcome: ANY_2XX, compensateOutcome: ANY_2XX }),
       ...step,
       ...(compensateInputs && { compensateInputs: Object.fromEntries(own) }),
-    });
+    } as SagaStep);
     if (after !== undefined)
       built.runAfter(
         at,
