@@ -80,6 +80,8 @@ type Client struct {
 	token    *secret.Value[string]
 	signer   *secret.Value[jws.Signer]
 	targets  targets.Set
+	// signerKeys verify webhooks.
+	signerKeys signerKeys
 }
 
 func newClient(options Options) (*Client, error) {

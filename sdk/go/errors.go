@@ -39,6 +39,8 @@ var (
 	// ErrOutcomeUnknown comes with another error if the call may have taken effect. Retry with the
 	// same gid.
 	ErrOutcomeUnknown = errors.New("assent: outcome unknown")
+	// ErrSignature says that a webhook is not provably its provider's. Nothing was forwarded. Answer it with 401.
+	ErrSignature = errors.New("assent: invalid signature")
 	// ErrUsage says that the SDK was used incorrectly.
 	ErrUsage = errors.New("assent: incorrect use")
 	// ErrInvalidInput says that a workflow's input or gid, or a signal's data, is invalid, and that nothing was

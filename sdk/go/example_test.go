@@ -71,13 +71,16 @@ func ExampleClient_RunTCC() {
 }
 
 func ExampleIdempotency() {
+	succeeded := &assent.Outcome{Field: &assent.OutcomeField{Path: "/status", Success: []any{"succeeded"}}}
 	err := client.SubmitSaga(context.Background(), "order-17", assent.Saga{Steps: []assent.SagaStep{
 		{
-			Action:           "https://pay.example/charges",
-			Payload:          map[string]any{"amount": 500, "currency": "eur"},
-			Compensate:       "https://pay.example/charges/{id}/refund",
-			CompensateInputs: map[string]assent.Input{"id": {Path: "/id"}},
-			Idempotency:      &assent.Idempotency{Encoding: "form", RefusedBy: []assent.Refusal{{Status: 402}}},
+			Action:            "https://pay.example/charges",
+			Payload:           map[string]any{"amount": 500, "currency": "eur"},
+			Compensate:        "https://pay.example/charges/{id}/refund",
+			CompensateInputs:  map[string]assent.Input{"id": {Path: "/id"}},
+			Outcome:           succeeded,
+			CompensateOutcome: succeeded,
+			Idempotency:       &assent.Idempotency{Encoding: "form", RefusedBy: []assent.Refusal{{Status: 402}}},
 		},
 		{Action: "http://warehouse/ship", Compensate: assent.NoCall},
 	}})

@@ -38,8 +38,10 @@ func TestADurationWithoutAUnit(t *testing.T) {
 		{Steps: steps, Options: assent.TxOptions{CallTimeout: 30}},
 		{Steps: steps, Options: assent.TxOptions{RetryInterval: 30}},
 		{Steps: steps, Options: assent.TxOptions{StepTimeouts: map[string]time.Duration{"01": 30}}},
-		{Steps: []assent.MsgStep{{Action: "http://a", Idempotency: &assent.Idempotency{Lifetime: 86400}}}},
-		{Steps: []assent.MsgStep{{Action: "http://a", Idempotency: &assent.Idempotency{LookupSettleTime: 300}}}},
+		{Steps: []assent.MsgStep{{Action: "http://a", Outcome: &assent.Outcome{SuccessAny2xx: true}, Idempotency: &assent.Idempotency{Lifetime: 86400}}}},
+		{Steps: []assent.MsgStep{{Action: "http://a", Outcome: &assent.Outcome{SuccessAny2xx: true}, Idempotency: &assent.Idempotency{LookupSettleTime: 300}}}},
+		{Steps: []assent.MsgStep{{Action: "http://a", Idempotency: &assent.Idempotency{}}}},
+		{Steps: []assent.MsgStep{{Action: "http://a", Outcome: &assent.Outcome{IgnoreWords: true}, Idempotency: &assent.Idempotency{}}}},
 	} {
 		err := client.SubmitMsg(t.Context(), "g", msg)
 		is(t, err, assent.ErrUsage)

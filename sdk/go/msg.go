@@ -34,7 +34,7 @@ type MsgStep struct {
 	Payload any
 	// Headers are added to those of the transaction.
 	Headers map[string]string
-	// Outcome replaces the transaction's rule.
+	// Outcome replaces the transaction's rule. A step with Idempotency needs it.
 	Outcome     *Outcome
 	Idempotency *Idempotency
 	// RequireReceipt replaces the transaction's option, unless it is nil.

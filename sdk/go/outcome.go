@@ -2,7 +2,10 @@ package assent
 
 import (
 	"encoding/json"
+	"reflect"
 	"time"
+
+	"assent.example/assent/internal/core"
 )
 
 // An Outcome says what a service's responses mean, in addition to 200, 409 and 425. These keep their
@@ -22,7 +25,8 @@ type Outcome struct {
 // An OutcomeField lists the strings, numbers, booleans or nil that a response may have at a place. Any
 // other value is retried.
 type OutcomeField struct {
-	// Path is a JSON Pointer, such as /state.
+	// Path is a JSON Pointer, such as /state. The token * stands for every item of an array. Their values must
+	// then agree, unless one is Ongoing.
 	Path    string `json:"path"`
 	Success []any  `json:"success"`
 	Failure []any  `json:"failure,omitempty"`
@@ -49,9 +53,20 @@ func (o Outcome) MarshalJSON() ([]byte, error) {
 	}{statuses(o.Success, o.SuccessAny2xx, "2xx"), statuses(o.Failure, o.FailureAny4xx, "4xx"), o.Ongoing, o.IgnoreWords, o.Field})
 }
 
+// asProof returns the rule of a call with an idempotency key. The cluster takes any 2xx for a success if it has none.
+func (o *Outcome) asProof(option string) (*Outcome, error) {
+	switch {
+	case o == nil || o.Field == nil && !o.SuccessAny2xx && len(o.Success) == 0:
+		return nil, usagef(`%s is missing: %s a Field such as {Path: "/status", Success: []any{"paid"}}. If the response has no such field, set SuccessAny2xx`, option, core.NeedsProof)
+	case reflect.DeepEqual(*o, Outcome{SuccessAny2xx: true}):
+		return nil, nil
+	}
+	return o, nil
+}
+
 // Idempotency is for a step at a provider that has idempotency keys and no barrier, such as Stripe. The
-// cluster makes the keys. Any 2xx is a success, and only RefusedBy refuses.
-// See docs/reference/payments.md.
+// cluster makes the keys, and only RefusedBy refuses. The step and its compensation each need an [Outcome] with a
+// Field, or with SuccessAny2xx if the response has no such field. See docs/reference/payments.md.
 type Idempotency struct {
 	// Header carries the key. Default: Idempotency-Key.
 	Header string
@@ -66,6 +81,8 @@ type Idempotency struct {
 
 	// RefusedBy lists the errors that refuse the action.
 	RefusedBy []Refusal
+	// Follow is for a payment that the provider decides later.
+	Follow *Follow
 	// UnlistedErrors lets the provider's other errors refuse a first attempt.
 	UnlistedErrors *UnlistedErrors
 	// LookupURL is asked by GET in a rollback, instead of repeating an action of unknown outcome.
@@ -83,6 +100,7 @@ type Idempotency struct {
 	CompensatePayload any
 	// CompensateMethod defaults to POST, and CompensateEncoding to Encoding.
 	CompensateMethod, CompensateEncoding string
+	CompensateRules                      CompensationRules
 }
 
 // UnlistedErrors says that a 400, 402, 403, 404 or 422 with an error code refuses an attempt that is provably the first.

@@ -92,6 +92,7 @@ func TestSaga(t *testing.T) {
 			{
 				Action: s.url + "/charges", Compensate: s.url + "/charges/{id}/refund", Payload: map[string]int{"amount": 5},
 				CompensateInputs: map[string]assent.Input{"id": {Path: "/id"}},
+				Outcome:          &assent.Outcome{SuccessAny2xx: true}, CompensateOutcome: &assent.Outcome{SuccessAny2xx: true},
 				Idempotency: &assent.Idempotency{
 					Header: "Request-Id", Lifetime: time.Hour, Method: "PUT", Encoding: "form", LookupURL: s.url + "/keys/{idempotency_key}",
 					CompensatePayload: map[string]bool{"all": true}, CompensateEncoding: "json",
@@ -99,7 +100,7 @@ func TestSaga(t *testing.T) {
 				},
 			},
 			{
-				Action: s.url + "/payouts", Compensate: assent.NoCall, Payload: struct{}{},
+				Action: s.url + "/payouts", Compensate: assent.NoCall, Payload: struct{}{}, Outcome: &assent.Outcome{SuccessAny2xx: true},
 				Idempotency: &assent.Idempotency{RefusedBy: []assent.Refusal{{Status: 402}, {Status: 422, AnyAttempt: true}, {Status: 400, Path: "/code", Values: []any{"closed"}}}},
 			},
 		}}), assent.ErrRolledBack)
@@ -131,6 +132,8 @@ func TestSaga(t *testing.T) {
 			{},
 			{Steps: []assent.SagaStep{{Action: "http://a/pay"}}},
 			{Steps: []assent.SagaStep{{Action: assent.NoCall, Compensate: assent.NoCall, After: []string{"typo"}}}},
+			{Steps: []assent.SagaStep{{Action: "http://a/pay", Pivot: true, Idempotency: &assent.Idempotency{}}}},
+			{Steps: []assent.SagaStep{{Action: "http://a/pay", Compensate: "http://a/refund", Outcome: &assent.Outcome{SuccessAny2xx: true}, Idempotency: &assent.Idempotency{}}}},
 			one(assent.NoCall, &lower{amount: 5}),
 		} {
 			is(t, client.SubmitSaga(t.Context(), "bad", saga), assent.ErrUsage)

@@ -38,6 +38,7 @@ type SagaStep struct {
 	// Headers are added to those of the transaction.
 	Headers map[string]string
 	// Outcome replaces the transaction's rule, and CompensateOutcome replaces both for the compensation.
+	// A step with Idempotency needs one for each of its calls.
 	Outcome, CompensateOutcome *Outcome
 	// Inputs are fields that are added to the payload, for the action and its compensation.
 	Inputs map[string]Input
@@ -153,6 +154,11 @@ func (s Saga) body(gid string) (txBody, error) {
 			return body, err
 		}
 		added.Compensate, added.CompensateOutcome = &compensate, step.CompensateOutcome
+		if step.Idempotency != nil && compensate != "" {
+			if added.CompensateOutcome, err = step.CompensateOutcome.asProof(fmt.Sprintf("Steps[%d].CompensateOutcome", at)); err != nil {
+				return body, err
+			}
+		}
 		if added.Inputs, err = references(step.Inputs); err != nil {
 			return body, err
 		}

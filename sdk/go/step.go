@@ -42,10 +42,12 @@ type jsonText[T any] struct{ value *T }
 func (j jsonText[T]) MarshalText() ([]byte, error) { return core.Marshal(j.value) }
 
 type idempotencyBody struct {
-	Header        string     `json:"header,omitempty"`
-	LifetimeMs    int64      `json:"lifetime_ms,omitempty"`
-	Lookup        lookupBody `json:"lookup,omitzero"`
-	AlreadyUndone []Refusal  `json:"already_undone,omitempty"`
+	Header        string            `json:"header,omitempty"`
+	LifetimeMs    int64             `json:"lifetime_ms,omitempty"`
+	Lookup        lookupBody        `json:"lookup,omitzero"`
+	AlreadyUndone []Refusal         `json:"already_undone,omitempty"`
+	Follow        *Follow           `json:"follow,omitempty"`
+	Compensation  CompensationRules `json:"compensation,omitzero"`
 }
 
 type lookupBody struct {
@@ -70,8 +72,14 @@ func (t *txBody) addStep(step MsgStep) (*stepBody, error) {
 		if err := cmp.Or(checkDuration(place+"Idempotency.Lifetime", key.Lifetime), checkDuration(place+"Idempotency.LookupSettleTime", key.LookupSettleTime)); err != nil {
 			return nil, err
 		}
+		if body.Outcome, err = step.Outcome.asProof(place + "Outcome"); err != nil {
+			return nil, err
+		}
 		lookup := lookupBody{key.LookupURL, core.RoundUp(key.LookupSettleTime, time.Millisecond), key.LookupRule}
-		body.Idempotency = &idempotencyBody{Header: key.Header, LifetimeMs: key.Lifetime.Milliseconds(), Lookup: lookup, AlreadyUndone: key.AlreadyUndone}
+		body.Idempotency = &idempotencyBody{
+			Header: key.Header, LifetimeMs: key.Lifetime.Milliseconds(), Lookup: lookup, AlreadyUndone: key.AlreadyUndone,
+			Follow: key.Follow, Compensation: key.CompensateRules,
+		}
 		body.RefusedBy, body.RefusedBy5xx = core.SplitRefusals(key.RefusedBy)
 		body.Method, body.Encoding = key.Method, key.Encoding
 		body.UnlistedErrors.value, body.UndoneIf.value = key.UnlistedErrors, key.UndoneIf

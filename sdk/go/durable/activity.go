@@ -9,14 +9,15 @@ const (
 	ActivityQueued      Activity = "queued" // It waits for its concurrency key.
 	ActivityRunning     Activity = "running"
 	ActivitySleeping    Activity = "sleeping"
-	ActivityWaiting     Activity = "waiting" // For a signal, a child or its parent.
+	ActivityWaiting     Activity = "waiting" // For a signal, a child, a provider or its parent.
 	ActivityRollingBack Activity = "rolling_back"
 )
 
 // PendingWork is something that a workflow waits for.
 type PendingWork struct {
-	// Kind is step, compensation, signal, sleep, child, parent, concurrency_key, or worker. The last means that a
-	// callback or the function has failed, or that a rollback needs a replay.
+	// Kind is step, compensation, signal, sleep, child, parent, concurrency_key, provider, or worker. A provider has
+	// yet to decide a payment. A worker means that a callback or the function has failed,
+	// or that a rollback needs a replay.
 	Kind string
 	// Name is that of the step or signal, or the key. For a worker, it is that of the workflow.
 	Name string

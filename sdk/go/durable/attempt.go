@@ -23,7 +23,9 @@ const (
 	refusalBytesMax = 4096
 	detailBytesMax  = 1024
 	receiptBytesMax = 64
-	backoffJitter   = 0.1
+	// The longest response in which the cluster looks for the id of a payment.
+	followedBytesMax = 64 << 10
+	backoffJitter    = 0.1
 	// The longest backoff that the protocol allows.
 	backoffMax = 3650 * 24 * time.Hour
 
@@ -140,6 +142,10 @@ func (a *attempt) eventOf(end outcome, took time.Duration) *event {
 	if end.Verdict == core.Ongoing {
 		word, detail, kind, delivery = "ongoing", end.Body, "", ""
 	}
+	var response string
+	if end.Verdict == core.Ongoing && a.isFollowed() && len(end.Body) <= followedBytesMax {
+		response = end.Body
+	}
 	return &event{
 		Type: "attempt", Name: name, Op: a.op, request: request{Outcome: word}, trace: end.trace, Receipt: receipt,
 		Detail:     truncate(detail, detailBytesMax),
@@ -148,8 +154,11 @@ func (a *attempt) eventOf(end outcome, took time.Duration) *event {
 		NotSent:    (a.key != nil || a.step.isPivot()) && end.NotSent,
 		ErrorKind:  kind,
 		Delivery:   delivery,
+		Response:   response,
 	}
 }
+
+func (a *attempt) isFollowed() bool { return a.key != nil && a.key.Follows }
 
 func (a *attempt) runCode(ctx context.Context, ended chan<- outcome) {
 	w := a.step.work
@@ -194,7 +203,7 @@ func (a *attempt) runCode(ctx context.Context, ended chan<- outcome) {
 	}
 	err = core.ScopeFrom(ctx).Settle(err)
 	if err == nil {
-		err = a.checkDoubt(core.ScopeFrom(ctx).Receipt())
+		err = a.checkDoubt()
 	}
 	switch {
 	case err == nil:
@@ -220,7 +229,7 @@ func (a *attempt) call(ctx context.Context, conn core.Conn) outcome {
 	call.Branch, call.BarrierHints, call.Pivot = a.branch, a.open.BarrierHints, a.open.Pivot || a.step.isPivot()
 	call.RequireReceipt = call.RequireReceipt || call.NeedsProof && !a.hasTellingType()
 	end := outcome{Response: conn.Call(ctx, call)}
-	if end.Verdict == core.Success && a.step.work.keepsBody {
+	if end.Verdict == core.Success && (a.step.work.keepsBody || a.isFollowed()) {
 		end.data = recordOfBody(end.Body)
 		if err := a.misfitOf(call, end); err != nil {
 			kind := "no_receipt"

@@ -31,11 +31,14 @@ func (e *execution) compare(s *step, recorded *row) error {
 	if err == nil && e.skipped > 0 {
 		err = e.nondeterminism("step %s has a new compensation, but comes after a new step that never ran. Deploy the earlier code", s.name)
 	}
+	if err == nil && s.unprovenCompensation != nil {
+		err = usagef("step %s: %v", s.name, s.unprovenCompensation)
+	}
 	if err != nil {
 		e.unrecordable = err
 		return err
 	}
-	e.additions = append(e.additions, &event{Type: "compensation", Name: s.name, Compensation: s.begin.Compensation, RequireReceipt: s.begin.RequireReceipt})
+	e.additions = append(e.additions, &event{Type: "compensation", Name: s.name, Compensation: s.begin.Compensation, RequireReceipt: s.begin.RequireReceipt, TimeoutMs: s.begin.TimeoutMs})
 	return nil
 }
 

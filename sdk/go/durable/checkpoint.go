@@ -57,6 +57,7 @@ func (r *run) nextBatch() (events []*event, holdsTimers bool) {
 func (r *run) noteFailure(end *event) {
 	open := r.open[end.Name]
 	open.Attempts, open.RetryInMs = open.Attempts+1, end.RetryInMs
+	open.Exhausted = open.Exhausted || end.Response != ""
 	r.open[end.Name] = open
 	if s := r.execution.find(end.Name); s != nil {
 		r.failIfExhausted(s, end.Detail)

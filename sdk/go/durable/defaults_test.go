@@ -50,9 +50,9 @@ func TestAProvidersResponseThatDoesNotFitItsType(t *testing.T) {
 		option durable.CallOption
 		ledger []string
 	}{
-		"is retried if it is invalid":      {gateways, nil, []string{"pay", "pay", "book po_1"}},
-		"is retried if it does not decode": {"upstream timed out", nil, []string{"pay", "pay", "book po_1"}},
-		"is retried if it is empty":        {"", nil, []string{"pay", "pay", "book po_1"}},
+		"is retried if it is invalid":      {gateways, durable.SuccessAny2xx(), []string{"pay", "pay", "book po_1"}},
+		"is retried if it does not decode": {"upstream timed out", durable.SuccessAny2xx(), []string{"pay", "pay", "book po_1"}},
+		"is retried if it is empty":        {"", durable.SuccessAny2xx(), []string{"pay", "pay", "book po_1"}},
 		"is a success by its Outcome": {
 			`{"state":"paid"}`, durable.Outcome(assent.OutcomeField{Path: "/state", Success: []any{"paid"}}), []string{"pay"},
 		},

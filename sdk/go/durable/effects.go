@@ -124,14 +124,21 @@ type Compensation struct {
 	Method string
 	// Encoding is "json" or "form". It defaults to the step's.
 	Encoding string
-	// Inputs adds fields to the payload, by JSON Pointers into the action's response: {"charge": "/id"}.
+	// Inputs adds fields to the payload, by JSON Pointers into the action's response: {"charge": "/id"}. With the token *,
+	// the compensation is made once for each item of that array.
 	Inputs map[string]string
-	// Outcome repeats the compensation until the field has a value of Success.
-	Outcome *assent.OutcomeField
+	// Outcome repeats the compensation until the field has a value of Success. With [Idempotency], it needs this
+	// or SuccessAny2xx, which is for a response without such a field.
+	Outcome       *assent.OutcomeField
+	SuccessAny2xx bool
 	// AlreadyUndone lists the errors that count as its success.
 	AlreadyUndone []assent.Refusal
 	// UndoneIf asks whether it has anything to undo, after it was rejected.
 	UndoneIf *assent.UndoneIf
+	// Follow is for a refund that the provider decides later. The rollback waits for its result.
+	Follow   *assent.Follow
+	Implied  assent.ImpliedFields
+	Fallback *assent.Fallback
 }
 
 func (c Compensation) apply(s *settings) error {

@@ -62,9 +62,10 @@ func Example() {
 // A payment provider has idempotency keys instead of a barrier. The refund gets the charge's id from its response.
 func ExampleIdempotency() {
 	durable.Define("charge", func(flow *durable.Flow, o Order) (Payment, error) {
+		succeeded := assent.OutcomeField{Path: "/status", Success: []any{"succeeded"}}
 		return durable.Call[Payment](flow, "charge", "https://provider.example/v1/charges", map[string]int{"amount": o.Cents},
-			durable.Compensation{URL: "https://provider.example/v1/refunds", Inputs: map[string]string{"charge": "/id"}},
-			durable.Idempotency{}, durable.Form(), durable.RefusedBy(402))
+			durable.Compensation{URL: "https://provider.example/v1/refunds", Inputs: map[string]string{"charge": "/id"}, Outcome: &succeeded},
+			durable.Idempotency{}, durable.Outcome(succeeded), durable.Form(), durable.RefusedBy(402))
 	})
 }
 

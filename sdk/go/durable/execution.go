@@ -69,8 +69,9 @@ type execution struct {
 	onStray func(error)
 	strays  strays
 
-	// withoutReceipts is the option of the worker's client.
+	// withoutReceipts and callTimeout are options of the worker's client.
 	withoutReceipts []string
+	callTimeout     time.Duration
 
 	logger  *slog.Logger
 	watcher core.ValueWatcher

@@ -7,8 +7,6 @@ package durable
 import (
 	"context"
 	"runtime"
-
-	"assent.example/assent/internal/core"
 )
 
 const (
@@ -42,9 +40,9 @@ func (a *attempt) mayMissCharge() bool {
 	return a.key == nil && a.step.op == opAction && a.step.work.compensate != nil
 }
 
-// checkDoubt is for a compensation that has returned. Only a barrier would have known what the action did.
-func (a *attempt) checkDoubt(receipt string) error {
-	if a.isInDoubt && a.mayMissCharge() && a.step.work.usesKey && receipt == core.EmptyReceipt {
+// checkDoubt is for a compensation that has returned. A barrier does not help, because it knows only its database.
+func (a *attempt) checkDoubt() error {
+	if a.isInDoubt && a.mayMissCharge() && a.step.work.usesKey {
 		return usagef("%s", uncheckedDoubt)
 	}
 	return nil

@@ -53,7 +53,8 @@ type (
 )
 
 // Timeout bounds one attempt of a step (default: 5 minutes for code, the client's for a call), a wait, or a whole
-// workflow, which is then rolled back. Waits and workflows have no default.
+// workflow, which is then rolled back. Waits and workflows have no default. A step's also bounds a compensation that
+// is a call.
 func Timeout(d time.Duration) interface {
 	DefineOption
 	StepOption
@@ -162,7 +163,8 @@ func Optional() interface {
 
 // Idempotency asks for the rules of a provider that has idempotency keys and no barrier. The cluster makes the keys,
 // and none is sent after its lifetime. A rollback first repeats an action of unknown outcome, and compensates only a
-// success. A call is refused only by [RefusedBy] and [Refusals], and the compensation of code must be code too.
+// success. A call needs [Outcome] or [SuccessAny2xx], and is refused only by [RefusedBy] and [Refusals]. The
+// compensation of code must be code too.
 //
 // Code that has begun keeps its key and its rules when a deploy adds or removes this option.
 type Idempotency struct {
@@ -189,11 +191,13 @@ type CallIdempotency struct {
 	LookupSettleTime time.Duration
 	// UnlistedErrors lets errors that no refusal lists refuse a first attempt.
 	UnlistedErrors *assent.UnlistedErrors
+	// Follow is for a payment that the provider decides later.
+	Follow *assent.Follow
 }
 
 func (i CallIdempotency) apply(s *settings) error {
 	return option{"Idempotency", func(s *settings) error {
-		s.idempotency = &idempotency{Header: i.Header, LifetimeMs: core.RoundUp(i.Lifetime, time.Millisecond)}
+		s.idempotency = &idempotency{Header: i.Header, LifetimeMs: core.RoundUp(i.Lifetime, time.Millisecond), Follow: i.Follow}
 		s.unlisted = i.UnlistedErrors
 		if i.LookupURL != "" || i.LookupSettleTime != 0 || i.LookupRule != nil {
 			s.idempotency.Lookup = &lookup{URL: i.LookupURL, SettleMs: core.RoundUp(i.LookupSettleTime, time.Millisecond), LookupRule: i.LookupRule}
@@ -205,8 +209,7 @@ func (i CallIdempotency) apply(s *settings) error {
 func (CallIdempotency) forCall() {}
 
 // UsesKey lets code that is compensated in code take its [IdempotencyKey] without [Idempotency]. If the step then has
-// no result in a rollback, and its compensation makes no barrier call, the rollback waits for an operator, because the
-// provider may have charged.
+// no result in a rollback, the rollback waits for an operator, because the provider may have charged.
 func UsesKey() StepOption { return plainOption(func(s *settings) { s.usesKey = true }) }
 
 // SafeToRepeat tells assent-vet that a step's code needs neither its [IdempotencyKey] nor a barrier, because a repeat
@@ -271,6 +274,10 @@ func Refusals(refusals ...assent.Refusal) CallOption {
 func Outcome(field assent.OutcomeField) CallOption {
 	return plainOption(func(s *settings) { s.outcome = &field })
 }
+
+// SuccessAny2xx replaces [Outcome] for a response that has no field to prove its success, like a 204. The 200 of a
+// gateway's error then counts too. It needs [Idempotency].
+func SuccessAny2xx() CallOption { return plainOption(func(s *settings) { s.isAny2xx = true }) }
 
 // TrustAnyPage lets an HTML page, or any response behind a redirect, decide a call. It may be a login page.
 func TrustAnyPage() CallOption {

@@ -132,6 +132,7 @@ func (r *run) newExecution() *execution {
 		r.inbox.post(func() {})
 	})
 	e.logger, e.watcher, e.withoutReceipts = r.wire.Logger(), r.watcher, r.wire.WithoutReceipts()
+	e.callTimeout = r.wire.CallTimeout()
 	return e
 }
 

@@ -44,6 +44,7 @@ type settings struct {
 	refusedBy    []json.RawMessage
 	unlisted     *assent.UnlistedErrors
 	outcome      *assent.OutcomeField
+	isAny2xx     bool
 	trustAnyPage bool
 
 	receipt core.Switch

@@ -25,7 +25,11 @@ const (
 	stepTimeoutMax = 7 * 24 * time.Hour
 )
 
-var errNoCode = errors.New("its code is nil")
+var (
+	errNoCode               = errors.New("its code is nil")
+	errUnproven             = errors.New(core.NeedsProof + ` with the option Outcome(assent.OutcomeField{Path: "/status", Success: []any{"paid"}}). If the response has no such field, give it SuccessAny2xx()`)
+	errUnprovenCompensation = errors.New("its compensation: " + core.NeedsProof + " in Compensation.Outcome. If the response has no such field, set Compensation.SuccessAny2xx")
+)
 
 // A step is anything that the function takes under a name.
 type step struct {
@@ -45,6 +49,8 @@ type step struct {
 	values []any
 	// hasOwnResult says that this program writes the result, from the type that it is read into.
 	hasOwnResult bool
+	// These say why the call, or its compensation, must not be recorded. One that is on record goes on.
+	unproven, unprovenCompensation error
 
 	promise     *promise
 	isBegun     bool
@@ -111,6 +117,9 @@ func codeStep[T any](e *execution, name string, code func(context.Context) (T, e
 		return nil, errors.New("RequireReceipt is for a call, and neither the step nor its compensation is one")
 	}
 	s.markReceipts(begin)
+	if s.compensation != nil {
+		begin.TimeoutMs = e.callTimeoutMs(s)
+	}
 	run := func(ctx context.Context) (string, error) {
 		value, err := code(ctx)
 		if err != nil {
@@ -172,6 +181,9 @@ func callStep[T any](e *execution, target string, payload any, effect effect, op
 		return nil, err
 	}
 	s.markReceipts(begin)
+	if keyed != nil || s.isPivot || s.compensation != nil {
+		begin.TimeoutMs = e.callTimeoutMs(s)
+	}
 	header := map[string]string{}
 	maps.Copy(header, e.def.header)
 	maps.Copy(header, s.header)
@@ -179,11 +191,24 @@ func callStep[T any](e *execution, target string, payload any, effect effect, op
 		Method: method, URL: target, Header: header, Body: []byte(body), RefusedBy: s.refusedBy, TrustAnyPage: s.trustAnyPage,
 		RequireReceipt: begin.RequireReceipt, ReadOnly: s.isReadOnly, NeedsProof: s.needsProof(target),
 	}
-	keepsBody := hasResult || (s.compensation != nil && len(s.compensation.Inputs) > 0)
-	return &step{
+	undo := s.compensation
+	keepsBody := hasResult || (undo != nil && (len(undo.Inputs) > 0 || undo.hasRules()))
+	taken := &step{
 		op: opAction, begin: begin, decode: bodyDecoderOf[T](), isOptional: s.isOptional, values: []any{payload, s.compensation.payload()},
 		work: &work{call: call, keepsBody: keepsBody, retry: s.retry, timeout: s.timeout},
-	}, s.markEffect(begin, body)
+	}
+	if keyed != nil && s.outcome == nil && !s.isAny2xx {
+		taken.unproven = errUnproven
+	}
+	if keyed != nil && undo != nil && undo.Outcome == nil && !undo.SuccessAny2xx {
+		taken.unprovenCompensation = errUnprovenCompensation
+	}
+	return taken, s.markEffect(begin, body)
+}
+
+// callTimeoutMs bounds the calls that the cluster makes for a step.
+func (e *execution) callTimeoutMs(s *settings) int64 {
+	return core.RoundUp(min(cmp.Or(s.timeout, e.callTimeout), stepTimeoutMax), time.Millisecond)
 }
 
 func (s *settings) checkCall() error {
@@ -193,8 +218,10 @@ func (s *settings) checkCall() error {
 		return errors.New("TrustAnyPage is not for a step with Idempotency")
 	case s.idempotency != nil && s.receipt == core.On:
 		return errors.New("RequireReceipt is not for a step with Idempotency, because a provider sends no receipt")
-	case s.idempotency == nil && (s.encoding != "" || s.outcome != nil || slices.ContainsFunc(s.refusedBy, isRule)):
-		return errors.New("the options Form, Outcome and Refusals need Idempotency")
+	case s.idempotency == nil && (s.encoding != "" || s.outcome != nil || s.isAny2xx || slices.ContainsFunc(s.refusedBy, isRule)):
+		return errors.New("the options Form, Outcome, SuccessAny2xx and Refusals need Idempotency")
+	case s.outcome != nil && s.isAny2xx, s.compensation != nil && s.compensation.Outcome != nil && s.compensation.SuccessAny2xx:
+		return errors.New("a call takes an Outcome or SuccessAny2xx, but not both")
 	}
 	return nil
 }
@@ -236,6 +263,10 @@ func (c *Compensation) payload() any {
 	return c.Payload
 }
 
+func (c *Compensation) hasRules() bool {
+	return c.Follow != nil || c.Implied != nil || c.Fallback != nil
+}
+
 // request returns nil for a nil compensation. keyed is the action, if that has an idempotency key.
 func (c *Compensation) request(stepBody string, keyed *request) (*request, error) {
 	if c == nil {
@@ -249,13 +280,14 @@ func (c *Compensation) request(stepBody string, keyed *request) (*request, error
 		return nil, fmt.Errorf("its compensation: %w", err)
 	}
 	if keyed == nil {
-		if c.Method != "" || c.Encoding != "" || c.Inputs != nil || c.Outcome != nil || c.AlreadyUndone != nil || c.UndoneIf != nil {
-			return nil, errors.New("the Method, Encoding, Inputs, Outcome, AlreadyUndone and UndoneIf of a Compensation need a call with Idempotency")
+		if c.Method != "" || c.Encoding != "" || c.Inputs != nil || c.Outcome != nil || c.SuccessAny2xx || c.AlreadyUndone != nil || c.UndoneIf != nil || c.hasRules() {
+			return nil, errors.New("all fields of a Compensation but URL and Payload need a call with Idempotency")
 		}
 		return &request{URL: c.URL, Payload: payload}, nil
 	}
 	key := *keyed.Idempotency
-	key.Lookup, key.AlreadyUndone = nil, slices.Clone(c.AlreadyUndone)
+	key.Lookup, key.Follow, key.AlreadyUndone = nil, nil, slices.Clone(c.AlreadyUndone)
+	key.Compensation = assent.CompensationRules{Follow: c.Follow, Implied: c.Implied, Fallback: c.Fallback}
 	return &request{
 		URL: c.URL, Payload: payload, Idempotency: &key, Method: c.Method, Encoding: cmp.Or(c.Encoding, keyed.Encoding),
 		Inputs: maps.Clone(c.Inputs), Outcome: outcomeRule(c.Outcome), Headers: keyed.Headers, UndoneIf: c.UndoneIf,

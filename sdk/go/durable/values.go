@@ -3,6 +3,7 @@ package durable
 // Keeps JSON from changing a value silently, and a Validator from rejecting what it has accepted before.
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -74,6 +75,9 @@ func (e *execution) checkResultFields(s *step, data string, value any) error {
 
 // checkNew is for a step that is not on record. It must not stop a replay, which may be that of a rollback.
 func (s *step) checkNew() error {
+	if err := cmp.Or(s.unproven, s.unprovenCompensation); err != nil {
+		return usagef("step %s: %v", s.name, err)
+	}
 	for _, value := range s.values {
 		if err := core.CheckContent(value); err != nil {
 			return usagef("step %s: %v", s.name, err)

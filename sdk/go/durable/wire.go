@@ -53,7 +53,9 @@ type event struct {
 	UntilMs      *int64        `json:"until_ms,omitempty"`
 	Barrier      bool          `json:"barrier,omitempty"`
 	ReadOnly     bool          `json:"read_only,omitempty"`
-	KnowsEffects bool          `json:"knows_effects,omitempty"`
+	// TimeoutMs is for the cluster's own calls for the step.
+	TimeoutMs    int64 `json:"timeout_ms,omitempty"`
+	KnowsEffects bool  `json:"knows_effects,omitempty"`
 	// RequireReceipt is for the cluster's own calls of a compensation or a pivot.
 	RequireReceipt bool `json:"require_receipt,omitempty"`
 
@@ -68,6 +70,8 @@ type event struct {
 	NotSent   bool   `json:"not_sent,omitempty"`
 	ErrorKind string `json:"error_kind,omitempty"`
 	Delivery  string `json:"delivery,omitempty"`
+	// Response is the whole body, which names a pending payment.
+	Response string `json:"response,omitempty"`
 	trace
 
 	// AllOrNothing is for the next generation.
@@ -110,6 +114,9 @@ type idempotency struct {
 	LifetimeMs    int64            `json:"lifetime_ms,omitempty"`
 	Lookup        *lookup          `json:"lookup,omitempty"`
 	AlreadyUndone []assent.Refusal `json:"already_undone,omitempty"`
+	// Follow is for an action, and Compensation for a compensation.
+	Follow       *assent.Follow           `json:"follow,omitempty"`
+	Compensation assent.CompensationRules `json:"compensation,omitzero"`
 }
 
 type lookup struct {
@@ -152,7 +159,8 @@ type openStep struct {
 	Resolve bool `json:"resolve"`
 	// Queued says that it waits for a limit of its target.
 	Queued bool `json:"queued"`
-	// Exhausted says that an optional step is repeated because its key may have been sent.
+	// Exhausted says that an optional step is repeated because its key may have been sent, or that its payment
+	// is pending, which uses up no attempts.
 	Exhausted bool `json:"exhausted"`
 }
 
@@ -166,6 +174,8 @@ type handedKey struct {
 	Outcome     struct {
 		Field json.RawMessage `json:"field"`
 	} `json:"outcome"`
+	// Follows says that the cluster follows the payment, so it needs the response.
+	Follows bool `json:"follows"`
 	// Request is as recorded, so that every attempt is the same. It is nil for code.
 	Request *struct {
 		URL     string            `json:"url"`

@@ -3,6 +3,9 @@
 //
 //	intent, err := providers.Stripe.PaymentIntent(payload).Call(flow, "charge")
 //
+// A step whose provider decides later waits for the result. Pass the provider's webhooks to
+// [assent.Client.ForwardWebhook], which Adyen's preset cannot do without.
+//
 // A payload is a struct or a map with the provider's own field names. A mistake in a step is reported when it is
 // used, before anything is sent. See docs/payments.md.
 package providers
@@ -32,7 +35,8 @@ func (p StripePreset) PaymentIntent(payload any) Step[Resource] {
 	return stepOf[Resource](p.Preset, "paymentIntent", "", payload)
 }
 
-// Authorize creates and confirms a PaymentIntent with manual capture. A rollback cancels it.
+// Authorize creates and confirms a PaymentIntent with manual capture. A rollback cancels it, or refunds it if
+// somebody else has captured it.
 func (p StripePreset) Authorize(payload any) Step[Resource] {
 	return stepOf[Resource](p.Preset, "authorize", "", payload)
 }
@@ -82,7 +86,7 @@ func (p AdyenPreset) Refund(pspReference string, payload any) Step[AdyenResult] 
 // PayPalPreset is the type of [PayPal].
 type PayPalPreset struct{ Preset }
 
-// A PayPalOrder has the capture in its first purchase unit.
+// A PayPalOrder has a capture in each purchase unit.
 type PayPalOrder struct {
 	Resource
 	PurchaseUnits []struct {
@@ -95,7 +99,7 @@ type PayPalOrder struct {
 // At returns the preset with another base URL.
 func (p PayPalPreset) At(url string) PayPalPreset { return PayPalPreset{p.at(url)} }
 
-// CaptureOrder captures an approved order that has one purchase unit. The payload may be nil. A rollback refunds it.
+// CaptureOrder captures an approved order. The payload may be nil. A rollback refunds each of its purchase units.
 func (p PayPalPreset) CaptureOrder(id string, payload any) Step[PayPalOrder] {
 	return stepOf[PayPalOrder](p.Preset, "captureOrder", id, payload)
 }

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"assent.example/assent"
 	"assent.example/assent/durable"
@@ -93,7 +94,7 @@ func (s spec) complete(r *request, rules operationRules, isForSaga bool) error {
 			return fmt.Errorf("the payload needs %s", field)
 		}
 	}
-	r.payload = payload
+	r.payload, r.idempotency.Follow = payload, s.followOf(rules.Follow)
 	if added := rules.Fingerprinted; added != nil && !isForSaga {
 		fingerprinted, _ := merged("the payload", added.Defaults, s.payload, nil) // It was valid above.
 		maps.Copy(fingerprinted, added.Fixed)
@@ -132,11 +133,6 @@ func (s spec) compensationOf(rules compensationRules, action fields) (*durable.C
 		}
 		derived[field] = action[field]
 	}
-	for cause, implied := range rules.Implied {
-		if !slices.Contains([]string{"", "0", "{}"}, string(action[cause])) {
-			maps.Copy(derived, implied)
-		}
-	}
 	payload, err := merged("the CompensatePayload", derived, s.compensatePayload, rules.Fixed)
 	if err != nil {
 		return nil, err
@@ -150,11 +146,45 @@ func (s spec) compensationOf(rules compensationRules, action fields) (*durable.C
 	if rules.UndoneIf != nil && s.acceptsPending {
 		undoneIf = &assent.UndoneIf{URL: s.preset.URL() + rules.UndoneIf.URL, Field: rules.UndoneIf.Field}
 	}
-	outcome := rules.Outcome.field(false)
-	return &durable.Compensation{
-		URL: s.preset.URL() + rules.Path, Payload: payload, Inputs: maps.Clone(rules.Inputs),
-		Outcome: &outcome, AlreadyUndone: refusalsOf(rules.AlreadyUndone), UndoneIf: undoneIf,
-	}, nil
+	undo := s.undoOf(rules.undoRules)
+	compensation := &durable.Compensation{
+		URL: undo.URL, Payload: payload, Inputs: undo.Inputs, Outcome: undo.Outcome.Field,
+		AlreadyUndone: undo.AlreadyUndone, UndoneIf: undoneIf, Follow: undo.Follow, Implied: undo.Implied,
+	}
+	if rules.Fallback != nil {
+		compensation.Fallback = s.undoOf(rules.Fallback.undoRules)
+		compensation.Fallback.When = refusalsOf(rules.Fallback.When)
+	}
+	return compensation, nil
+}
+
+// undoOf returns what a compensation and its fallback both have.
+func (s spec) undoOf(rules undoRules) *assent.Fallback {
+	outcome, implied := rules.Outcome.field(false), maps.Clone(rules.Implied)
+	for cause, fields := range implied {
+		implied[cause] = maps.Clone(fields)
+	}
+	return &assent.Fallback{
+		URL: s.preset.URL() + rules.Path, Inputs: maps.Clone(rules.Inputs), Outcome: assent.Outcome{Field: &outcome},
+		AlreadyUndone: refusalsOf(rules.AlreadyUndone), Follow: s.followOf(rules.Follow), Implied: implied,
+	}
+}
+
+func (s spec) followOf(rules *followRules) *assent.Follow {
+	if rules == nil {
+		return nil
+	}
+	urlOf := func(path string) string {
+		if path == "" {
+			return ""
+		}
+		address, _ := s.urlOf(path) // The action's URL has the same error.
+		return address
+	}
+	return &assent.Follow{
+		ID: rules.ID, URL: urlOf(rules.URL), CancelURL: urlOf(rules.CancelURL),
+		Webhooks: s.preset.rules.Webhooks.Name, OverdueAfter: time.Duration(rules.OverdueMs) * time.Millisecond,
+	}
 }
 
 // merged keeps values as JSON text, so that no number is rounded. A nil field counts as absent.

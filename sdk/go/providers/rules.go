@@ -3,6 +3,7 @@ package providers
 import (
 	_ "embed"
 	"encoding/json"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,6 +24,7 @@ type providerRules struct {
 	Headers                  map[string]string
 	UnlistedErrors           assent.UnlistedErrors
 	Operations               map[string]operationRules
+	Webhooks                 assent.WebhookRules
 }
 
 type operationRules struct {
@@ -33,6 +35,7 @@ type operationRules struct {
 	Fingerprinted   *variant
 	RefusedBy       []refusal
 	Outcome         outcome
+	Follow          *followRules
 	Compensation    *compensationRules
 }
 
@@ -42,15 +45,29 @@ type variant struct {
 	Headers         map[string]string
 }
 
-type compensationRules struct {
+type undoRules struct {
 	Path          string
-	Fixed         fields
-	Copied        []string
-	Implied       map[string]fields
+	Implied       assent.ImpliedFields
 	Inputs        map[string]string
 	Outcome       outcome
+	Follow        *followRules
 	AlreadyUndone []refusal
-	UndoneIf      *assent.UndoneIf
+}
+
+type compensationRules struct {
+	undoRules
+	Fixed    fields
+	Copied   []string
+	UndoneIf *assent.UndoneIf
+	Fallback *struct {
+		undoRules
+		When []refusal
+	}
+}
+
+type followRules struct {
+	ID, URL, CancelURL string
+	OverdueMs          int64
 }
 
 type outcome struct {
@@ -96,6 +113,17 @@ func (p Preset) at(url string) Preset {
 
 // URL is the base URL, as [durable.Service] takes it.
 func (p Preset) URL() string { return p.rules.URL }
+
+// Webhooks returns the rules for [assent.Client.ForwardWebhook]. Their lists are shared, so do not change them.
+func (p Preset) Webhooks() assent.WebhookRules {
+	rules := p.rules.Webhooks
+	if rules.Signature.Certificate != nil {
+		certificate := *rules.Signature.Certificate
+		certificate.Origins = append(slices.Clip(certificate.Origins), p.URL())
+		rules.Signature.Certificate = &certificate
+	}
+	return rules
+}
 
 // Idempotency is the option for a [durable.Step] whose code calls the provider with its own SDK.
 func (p Preset) Idempotency() durable.Idempotency {

@@ -35,8 +35,8 @@ func (s Step[T]) Pivot() Step[T] {
 	return s
 }
 
-// AcceptPending counts a pending payment, such as a bank debit, as a success. It can still fail, so wait for the
-// provider's webhook before you deliver.
+// AcceptPending counts a pending payment, such as a bank debit, as a success, instead of waiting for its result.
+// If it then fails, its forwarded webhook puts it on the list of problems.
 func (s Step[T]) AcceptPending() Step[T] {
 	s.acceptsPending = true
 	return s
@@ -100,7 +100,7 @@ func (s Step[T]) CallAsync(flow *durable.Flow, name string, options ...durable.C
 func (s Step[T]) Saga(name string) assent.SagaStep {
 	r := s.request(true)
 	key := &assent.Idempotency{Header: r.idempotency.Header, Lifetime: r.idempotency.Lifetime, Encoding: r.encoding, RefusedBy: r.refusedBy}
-	key.UnlistedErrors = r.idempotency.UnlistedErrors
+	key.UnlistedErrors, key.Follow = r.idempotency.UnlistedErrors, r.idempotency.Follow
 	step := assent.SagaStep{
 		Name: name, Action: r.url, Payload: r.payload, Headers: r.header, Inputs: maps.Clone(s.inputs),
 		Outcome: &assent.Outcome{Field: &r.outcome}, Idempotency: key, Pivot: r.compensation == nil,
@@ -108,6 +108,7 @@ func (s Step[T]) Saga(name string) assent.SagaStep {
 	if undo := r.compensation; undo != nil {
 		step.Compensate, step.CompensateOutcome = undo.URL, &assent.Outcome{Field: undo.Outcome}
 		key.CompensatePayload, key.AlreadyUndone, key.UndoneIf = undo.Payload, undo.AlreadyUndone, undo.UndoneIf
+		key.CompensateRules = assent.CompensationRules{Follow: undo.Follow, Implied: undo.Implied, Fallback: undo.Fallback}
 		for field, path := range undo.Inputs {
 			step.CompensateInputs = with(step.CompensateInputs, field, assent.Input{Path: path})
 		}

@@ -42,7 +42,7 @@ func TestAStepInFlightKeepsItsRequestThroughAnUpgrade(t *testing.T) {
 		return durable.Call[Resource](flow, "pay", server.URL+"/v1/payment_intents", map[string]any{
 			"amount": 900, "currency": "eur", "confirm": true, "error_on_requires_action": true, "capture_method": "automatic",
 			"automatic_payment_methods": map[string]any{"enabled": true, "allow_redirects": "never"},
-		}, durable.Pivot{}, durable.CallIdempotency{}, durable.Form())
+		}, durable.Pivot{}, durable.CallIdempotency{}, durable.SuccessAny2xx(), durable.Form())
 	}, durable.RetryInterval(time.Second))
 	worker := must(durable.NewWorker(client, durable.WorkerOptions{
 		Callback: server.URL + "/resume", Workflows: []durable.Definition{order}, Verifier: durable.Unsigned{}, SkipProbe: true,

@@ -64,7 +64,7 @@ func TestCallsOfANode(t *testing.T) {
 	defer cancel()
 	err := node.NewClient(assent.Options{}).RunSaga(ctx, "g é", assent.Saga{Steps: []assent.SagaStep{
 		{Action: server.URL + "/bank/é%2Fx|y?a=b+c", Compensate: assent.NoCall, Payload: "é"},
-		{Action: server.URL + "/bank/keyed", Compensate: assent.NoCall, Payload: struct{}{}, Idempotency: &assent.Idempotency{}},
+		{Action: server.URL + "/bank/keyed", Compensate: assent.NoCall, Payload: struct{}{}, Idempotency: &assent.Idempotency{}, Outcome: &assent.Outcome{SuccessAny2xx: true}},
 	}})
 	if err != nil || served.Load() != 2 {
 		t.Fatalf("got %v after %d calls", err, served.Load())

@@ -43,7 +43,7 @@ func pay(flow *durable.Flow, p payout) (none durable.Void, err error) {
 	url, payload := origin+"/bank/"+p.GID, map[string]string{"customer": p.GID}
 	key, timeout := durable.Idempotency{}, durable.Timeout(time.Second)
 	if p.Kind != "code" {
-		return none, flow.Call("pay", url, payload, durable.Pivot{}, key, timeout, durable.RefusedBy(402))
+		return none, flow.Call("pay", url, payload, durable.Pivot{}, key, durable.SuccessAny2xx(), timeout, durable.RefusedBy(402))
 	}
 	return none, flow.Step("pay", func(ctx context.Context) error {
 		body, _ := json.Marshal(payload)

@@ -203,6 +203,8 @@ func (a *app) execute(ctx context.Context, name string, c command) (any, error) 
 		return a.sagaOnCommit(ctx, c)
 	case "workflowOnCommit":
 		return a.workflowOnCommit(ctx, c)
+	case "forwardWebhook":
+		return nil, a.forwardWebhook(ctx, c)
 	case "prune":
 		return a.barrier.Prune(ctx, a.client, barrier.PruneOptions{ClusterID: c.ClusterID, OlderThan: 24 * time.Hour})
 	}

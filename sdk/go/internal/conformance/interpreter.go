@@ -110,7 +110,7 @@ func (in *interpreter) execute(s statement) (result any, hasReturned bool, err e
 	case "return":
 		return in.value(s.Value), true, nil
 	case "patched":
-		return in.branch(flow.Patched(s.ID), s)
+		return in.branch(flow.Patched(s.ID.(string)), s)
 	case "if":
 		return in.branch(reflect.DeepEqual(in.value(s.Value), s.Equals), s)
 	case "continueAsNew":
@@ -220,6 +220,8 @@ func (in *interpreter) start(s statement) future {
 	switch s.Do {
 	case "call":
 		return in.call(s)
+	case "preset":
+		return in.preset(s)
 	case "code":
 		return in.code(s)
 	case "sleep":

@@ -49,7 +49,11 @@ type statement struct {
 	Method, Encoding                string
 	Headers                         map[string]string
 	RefusedBy                       []refusal
-	Field                           *assent.OutcomeField
+
+	Unproven bool
+
+	Provider, Operation string
+	AcceptPending       bool
 
 	Workflow, GID, Queue, Callback string
 	Input                          any
@@ -63,7 +67,9 @@ type statement struct {
 	Signal, Key string
 	Of          []string
 
-	ID, Message            string
+	// ID is the text of a patch, or an expression for a preset.
+	ID                     any
+	Message                string
 	Value, Equals          any
 	Yes, No, Body, Finally []statement
 	Joined                 bool
@@ -75,6 +81,8 @@ type target struct {
 	Payload       any
 	Inputs        map[string]string
 	AlreadyUndone []refusal
+	Field         *assent.OutcomeField
+	Follow        *assent.Follow
 }
 
 type idempotency struct {
@@ -143,6 +151,8 @@ type command struct {
 
 	Argument  any
 	ClusterID string
+
+	Provider, URL, Body, Secret, WebhookURL string
 }
 
 type step struct {
@@ -155,6 +165,7 @@ type step struct {
 	Idempotency              *idempotency
 	RefusedBy                []refusal
 	RequireReceipt           *bool
+	Unproven                 bool
 }
 
 // is reads an option that may be absent.

@@ -35,6 +35,9 @@ func (s step) ofSaga() assent.SagaStep {
 	}
 	if s.Idempotency != nil {
 		built.Idempotency = &assent.Idempotency{Header: s.Idempotency.Header}
+		if any2xx := (&assent.Outcome{SuccessAny2xx: true}); !s.Unproven {
+			built.Outcome, built.CompensateOutcome = cmp.Or(built.Outcome, any2xx), when(s.Compensate != "", any2xx)
+		}
 		for _, r := range s.RefusedBy {
 			built.Idempotency.RefusedBy = append(built.Idempotency.RefusedBy, assent.Refusal(r))
 		}

@@ -13,6 +13,10 @@ func (s statement) retry() durable.Retry {
 	return durable.Retry{MaxAttempts: s.Retry.MaxAttempts, InitialInterval: s.Retry.InitialMs.duration()}
 }
 
+func (s statement) isAny2xx(field *assent.OutcomeField) bool {
+	return s.Idempotency != nil && field == nil && !s.Unproven
+}
+
 func (in *interpreter) call(s statement) future {
 	payload, effect, options := in.value(s.Payload), in.callEffect(s), s.callOptions()
 	switch {
@@ -32,7 +36,10 @@ func (in *interpreter) callEffect(s statement) durable.CallEffect {
 		for _, r := range undo.AlreadyUndone {
 			undone = append(undone, assent.Refusal(r))
 		}
-		return durable.Compensation{URL: undo.URL, Payload: in.value(undo.Payload), Inputs: undo.Inputs, AlreadyUndone: undone}
+		return durable.Compensation{
+			URL: undo.URL, Payload: in.value(undo.Payload), Inputs: undo.Inputs, AlreadyUndone: undone,
+			Outcome: undo.Field, SuccessAny2xx: s.isAny2xx(undo.Field), Follow: undo.Follow,
+		}
 	case s.Pivot:
 		return durable.Pivot{UsesBarrier: s.Barrier}
 	case s.ReadOnly:
@@ -50,13 +57,14 @@ func (s statement) callOptions() []durable.CallOption {
 		when(s.Encoding == "form", durable.Form()),
 		when(is(s.RequireReceipt, true), durable.RequireReceipt()),
 		when(is(s.RequireReceipt, false), durable.WithoutReceipt()),
+		when(s.isAny2xx(s.Field), durable.SuccessAny2xx()),
 		when(s.TrustAnyPage, durable.TrustAnyPage()),
 	}
 	for name, value := range s.Headers {
 		options = append(options, durable.Header(name, value))
 	}
 	if key := s.Idempotency; key != nil {
-		options = append(options, durable.CallIdempotency{Header: key.Header, Lifetime: key.LifetimeMs.duration(), LookupURL: key.Lookup.URL, LookupRule: key.Lookup.LookupRule})
+		options = append(options, durable.CallIdempotency{Header: key.Header, Lifetime: key.LifetimeMs.duration(), LookupURL: key.Lookup.URL, LookupRule: key.Lookup.LookupRule, Follow: s.Follow})
 	}
 	if field := s.Field; field != nil {
 		options = append(options, durable.Outcome(*field))

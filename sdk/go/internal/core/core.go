@@ -121,3 +121,6 @@ type Response struct {
 func RefusesOnlyFirst(status int) bool {
 	return slices.Contains([]int{400, 403, 404, 405, 410, 412, 421, 422}, status)
 }
+
+// NeedsProof begins the error for a call with an idempotency key and no outcome. The remedy follows it.
+const NeedsProof = "a call with an idempotency key must say what its success looks like, because a gateway can send an error with the status 200. Use a preset, or give its outcome"

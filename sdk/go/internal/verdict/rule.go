@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"assent.example/assent/internal/core"
+	"assent.example/assent/internal/pointer"
 )
 
 // A Rule has the options of a step that change what a response means.
@@ -114,8 +115,23 @@ func isExcepted(value any, except []any) bool {
 	return slices.ContainsFunc(except, func(other any) bool { return textOf(other) == textOf(value) })
 }
 
+// verdict needs the values that a * finds to agree, unless one is ongoing.
 func (f *field) verdict(body string) core.Verdict {
-	switch value, ok := valueAt(body, f.Path); {
+	var verdicts []core.Verdict
+	for _, raw := range pointer.Each(json.RawMessage(body), f.Path) {
+		verdicts = append(verdicts, f.verdictOf(raw))
+	}
+	if slices.Contains(verdicts, core.Ongoing) {
+		return core.Ongoing
+	}
+	if verdicts = slices.Compact(verdicts); len(verdicts) == 1 {
+		return verdicts[0]
+	}
+	return core.Unknown
+}
+
+func (f *field) verdictOf(raw json.RawMessage) core.Verdict {
+	switch value, ok := scalarOf(raw); {
 	case !ok:
 		return core.Unknown
 	case slices.Contains(f.Success, value):
@@ -128,25 +144,10 @@ func (f *field) verdict(body string) core.Verdict {
 	return core.Unknown
 }
 
-var pointerEscapes = strings.NewReplacer("~1", "/", "~0", "~")
-
 // valueAt returns the scalar or null at a JSON Pointer.
-func valueAt(body, pointer string) (any, bool) {
-	raw := json.RawMessage(body)
-	for _, token := range strings.Split(pointer, "/")[1:] {
-		key := pointerEscapes.Replace(token)
-		var object map[string]json.RawMessage
-		var list []json.RawMessage
-		if json.Unmarshal(raw, &object) == nil {
-			raw = object[key]
-			continue
-		}
-		at, _ := strconv.Atoi(key)
-		if json.Unmarshal(raw, &list) != nil || strconv.Itoa(at) != key || at < 0 || at >= len(list) {
-			return nil, false
-		}
-		raw = list[at]
-	}
+func valueAt(body, path string) (any, bool) { return scalarOf(pointer.At(json.RawMessage(body), path)) }
+
+func scalarOf(raw json.RawMessage) (any, bool) {
 	var value any
 	err := json.Unmarshal(raw, &value)
 	switch value.(type) {

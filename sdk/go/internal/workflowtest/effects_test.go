@@ -71,8 +71,8 @@ func TestAChargeWhoseResponseIsLostIsRefunded(t *testing.T) {
 			}))
 			defer provider.Close()
 			h := p.start(func(f flow) error {
-				refund := durable.Compensation{URL: provider.URL + "/refund"}
-				return f.Call("charge", provider.URL+"/charge", 100, refund, durable.Idempotency{}, durable.Retry{MaxAttempts: 1})
+				refund := durable.Compensation{URL: provider.URL + "/refund", SuccessAny2xx: true}
+				return f.Call("charge", provider.URL+"/charge", 100, refund, durable.Idempotency{}, durable.SuccessAny2xx(), durable.Retry{MaxAttempts: 1})
 			})
 			p.node.Skip(time.Hour)
 			expectFailure(t, h, durable.KindExhausted)

@@ -29,8 +29,8 @@ const shopFolder = "internal/workflowtest/testdata/shop"
 func TestWorkflowsOfEarlierReleasesFinish(t *testing.T) {
 	node, current := assenttest.Start(t), buildShop(t, "../..", "ported.go", "durable.go")
 	v0204 := buildShop(t, checkOut(t, "a79716fb"), "released.go")
-	rc2 := buildShop(t, checkOut(t, "cfa8fa1d"), "released.go", "durable.go")
-	rc5 := buildShop(t, checkOut(t, "22ed6440"), "released.go", "durable.go")
+	rc2 := buildShop(t, checkOut(t, "cfa8fa1d"), "released.go", "durable.go", "unproven.go")
+	rc5 := buildShop(t, checkOut(t, "22ed6440"), "released.go", "durable.go", "unproven.go")
 	for _, c := range []struct{ release, binary, workflow string }{
 		{"0.20.4", v0204, "order"}, {"1.0.0-rc.2", rc2, "order"}, {"1.0.0-rc.2", rc2, "durableOrder"},
 		{"1.0.0-rc.5", rc5, "order"}, {"1.0.0-rc.5", rc5, "durableOrder"},

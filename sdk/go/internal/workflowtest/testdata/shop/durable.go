@@ -1,6 +1,6 @@
 package main
 
-// Workflows whose code is the same in all releases since 1.0.0-rc.2.
+// Workflows whose code is the same in all releases since 1.0.0-rc.2, but for the outcomes of keyed calls.
 
 import (
 	"context"
@@ -23,7 +23,7 @@ var durableParcel = durable.Define("durableParcel", func(flow *durable.Flow, o O
 
 var durableOrder = durable.Define("durableOrder", func(flow *durable.Flow, o Order) (int, error) {
 	must(durable.Step(flow, "hold", o.hold, durable.Compensate(o.release), durable.Idempotency{}, durable.SafeToRepeat()))
-	check(flow.Call("charge", o.url("charge"), o, durable.Compensation{URL: o.url("refund")}, durable.Idempotency{}))
+	check(flow.Call("charge", o.url("charge"), o, proven(durable.Compensation{URL: o.url("refund")}), durable.Idempotency{}, outcome))
 	cents := must(durable.Child(flow, "first", durableParcel, o))
 	cents += must(durable.FanOutIndependent(flow, "rest", durableParcel, []Order{o}, 1))[0].Value
 	flow.Sleep("review", time.Hour)

@@ -14,6 +14,18 @@ import (
 // isHandling is false for a port that has missed a fallback.
 var isHandling = os.Getenv("FORGETS_HANDLED") == ""
 
+// A keyed call needs an outcome, which the earlier programs lack. This one matches no response, so a step on record
+// finishes only under its recorded rule.
+var (
+	neverSeen = assent.OutcomeField{Path: "/state", Success: []any{"never seen"}}
+	outcome   = durable.Outcome(neverSeen)
+)
+
+func proven(refund durable.Compensation) durable.Compensation {
+	refund.Outcome = &neverSeen
+	return refund
+}
+
 type host = durable.Host
 
 var workflows = []durable.Definition{order, parcel}
@@ -31,7 +43,7 @@ var order = durable.Define("order", func(flow *durable.Flow, o Order) (int, erro
 	must(durable.Step(flow, "hold", o.hold, durable.Compensate(o.release)))
 	// A replay stops at a changed payload, so this also compares the time, the random number and the patch.
 	payload := []any{o, flow.Now(), flow.Random(), flow.Patched("fee")}
-	check(flow.Call(durable.StepName("charge", "Zoë"), o.url("charge"), payload, durable.Compensation{URL: o.url("refund")}, durable.Idempotency{}))
+	check(flow.Call(durable.StepName("charge", "Zoë"), o.url("charge"), payload, proven(durable.Compensation{URL: o.url("refund")}), durable.Idempotency{}, outcome))
 	cents := must(durable.Child(flow, "first", parcel, o)) + must(durable.FanOut(flow, "rest", parcel, []Order{o}, 1))[0]
 	if err := flow.Step("voucher", func(context.Context) error { return assent.Fail("it has expired") }, durable.ReadOnly{}); err == nil {
 		return 0, nil
