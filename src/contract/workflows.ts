@@ -226,6 +226,7 @@ const events = z
           fingerprint,
           service: step.service,
           require_receipt: step.require_receipt,
+          timeout_ms: timeoutMs,
           ...idempotentCallFields,
           idempotency: idempotency.optional(),
           refused_by: z.union([refusedBy, z.array(z.int().min(400).max(599))]).optional(),

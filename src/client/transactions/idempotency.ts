@@ -81,7 +81,7 @@ export interface UndoneIf {
  */
 export type ProviderOutcome =
   | { readonly field: FieldRule }
-  | { readonly success: readonly ['2xx'] };
+  | { readonly success: readonly ['2xx']; readonly field?: undefined };
 
 /** The cluster takes any 2xx for a success if a call has no rule. */
 export function providerOutcomeOnWire<Rule extends object>(

@@ -268,6 +268,7 @@ export interface PendingOnWire {
     | 'child'
     | 'parent'
     | 'concurrency_key'
+    | 'provider'
     | 'worker';
   readonly name: string;
   readonly gid?: string;

@@ -142,7 +142,7 @@ const RETRY_FIELDS: FieldsOf<RetryPolicy> = {
 };
 const METHODS = ['POST', 'PUT', 'PATCH', 'DELETE'];
 const CODE_TIMEOUT_MS = 5 * 60_000;
-const TIMEOUT_MS_MAX = 7 * 86_400_000;
+export const TIMEOUT_MS_MAX = 7 * 86_400_000;
 const BACKOFF_MS_MAX = 5 * 60_000;
 const DEFAULT_RETRIES = retriesOf({});
 

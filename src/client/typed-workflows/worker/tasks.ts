@@ -5,7 +5,7 @@ import type { Schema } from '../../core/schema.ts';
 import type { Workflow } from '../definition.ts';
 import { isListedAsChanged } from '../replay/changes.ts';
 import { isPivot } from '../steps/pivots.ts';
-import type { Code, Step, Work } from '../steps/steps.ts';
+import { type Code, type Step, TIMEOUT_MS_MAX, type Work } from '../steps/steps.ts';
 import { safeValidate } from '../validation.ts';
 import { readResponse } from '../values.ts';
 import type { BeginEvent, OpenStep, WorkflowEvent } from '../wire-types.ts';
@@ -91,6 +91,6 @@ export function withCallTimeout(event: WorkflowEvent, timeoutMs: number): Workfl
     event.type === 'step' && event.url !== '' && (event.keyed ?? event.pivot) !== undefined;
   const isCalled = isRepeated || (event.compensation?.url ?? '') !== '';
   return isCalled && event.timeout_ms === undefined
-    ? { ...event, timeout_ms: Math.ceil(timeoutMs) }
+    ? { ...event, timeout_ms: Math.min(Math.ceil(timeoutMs), TIMEOUT_MS_MAX) }
     : event;
 }
