@@ -59,7 +59,7 @@ const provider = createServer((request, response) => {
     )
     .then(() => pause(Number(values['provider-ms'])))
     .then(
-      () => response.end('{}'),
+      () => response.end('{"state":"done"}'),
       () => response.destroy(),
     );
 });

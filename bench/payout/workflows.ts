@@ -2,6 +2,8 @@
 
 import { createWorkflow, typed } from '../../src/client/index.ts';
 
+const outcome = { field: { path: '/state', success: ['done'] } } as const;
+
 export const paySeller = createWorkflow({
   name: 'pay-seller',
   input: typed<{ api: string; seller: number }>(),
@@ -10,7 +12,8 @@ export const paySeller = createWorkflow({
       url: `${api}/transfers`,
       payload: { seller },
       idempotency: 'key',
-      compensate: { url: `${api}/reversals` },
+      outcome,
+      compensate: { url: `${api}/reversals`, outcome },
     });
   },
 });

@@ -23,6 +23,8 @@ export const RELEASE = process.env['ASSENT_RELEASE'];
 
 const git = (...args: string[]) => execFileSync('git', args, { cwd: ROOT, encoding: 'utf8' });
 
+const OUTCOME = "outcome: { success: ['2xx'] }";
+
 const UPGRADE_STEPS = [
   // After `waitResult`, a transaction that goes forward gets ONGOING.
   {
@@ -30,7 +32,30 @@ const UPGRADE_STEPS = [
     from: '!(error instanceof RefusedError)',
     to: "!(error instanceof RefusedError || (error as Error).name === 'OngoingError')",
   },
+  // A call with an idempotency key, and its compensation, must have an outcome.
+  {
+    file: 'examples/subscription/workflow.ts',
+    from: 'compensate: {',
+    to: `${OUTCOME}, $& ${OUTCOME},`,
+  },
+  ...['examples/subscription/subscription.test.ts', 'docs/reference/pivots.md'].map((file) => ({
+    file,
+    from: "idempotency: 'key',",
+    to: `$& ${OUTCOME},`,
+  })),
+  {
+    file: 'docs/reference/payments.md',
+    from: "payload: {}, inputs: { charge: '/id' }",
+    to: `$&, ${OUTCOME}`,
+  },
 ];
+
+function upgraded(file: string, text: string): string {
+  return UPGRADE_STEPS.filter((step) => step.file === file).reduce(
+    (result, { from, to }) => result.replace(from, to),
+    text,
+  );
+}
 
 /** Where the programs of this folder of the repository are. Call it outside a test. */
 export function programsIn(folder: string): string {
@@ -39,9 +64,9 @@ export function programsIn(folder: string): string {
   afterAll(() => rmSync(copy, { recursive: true }));
   const input = execFileSync('git', ['archive', commitOf(RELEASE), folder], { cwd: ROOT });
   execFileSync('tar', ['-x', '-C', copy], { input });
-  for (const { file, from, to } of UPGRADE_STEPS) {
+  for (const file of new Set(UPGRADE_STEPS.map((step) => step.file))) {
     const path = join(copy, file);
-    if (existsSync(path)) writeFileSync(path, readFileSync(path, 'utf8').replace(from, to));
+    if (existsSync(path)) writeFileSync(path, upgraded(file, readFileSync(path, 'utf8')));
   }
   writeFileSync(join(copy, 'package.json'), '{ "type": "module" }');
   for (const name of ['src', 'node_modules']) symlinkSync(join(ROOT, name), join(copy, name));
@@ -61,5 +86,5 @@ export function blocksInRelease(release: string): readonly Block[] {
     .split('\n')
     .filter((page) => /^(?:README|(?:docs|sdk|examples|src\/client)\/.*)\.md$/.test(page))
     .filter((page) => !/\/(?:deprecated|DESIGN)\.md$|^docs\/internals\//.test(page))
-    .flatMap((page) => blocksIn(page, git('show', `${commit}:${page}`)));
+    .flatMap((page) => blocksIn(page, upgraded(page, git('show', `${commit}:${page}`))));
 }

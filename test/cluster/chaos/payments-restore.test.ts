@@ -12,6 +12,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { createClient, createWorkflow, UnavailableError } from '../../../src/client/index.ts';
 import { Prng } from '../../simulation/prng.ts';
 import { LocalCluster, type LocalNode, until } from '../../support/local-cluster.ts';
+import { ANY_2XX } from '../../support/outcomes.ts';
 import { insist } from './lib/insist.ts';
 import { FlakyProvider } from './lib/provider.ts';
 
@@ -43,6 +44,7 @@ function paymentOf(gid: string) {
   return {
     idempotency: { lifetime: isLong ? 3_600_000 : SHORT_MS },
     refusedBy: [402],
+    outcome: ANY_2XX,
     // The grace covers a slow machine.
     payload: { customer: gid, ...(!isLong && { keptMs: SHORT_MS + 2_000 }) },
   };
@@ -116,7 +118,7 @@ it('charges nobody twice across the expiry of keys and a restore', async () => {
         ...paymentOf(flow.gid),
         url: charges,
         retry: { maxInterval: '2s' },
-        compensate: { url: refunds, inputs: { charge: '/id' } },
+        compensate: { url: refunds, inputs: { charge: '/id' }, outcome: ANY_2XX },
       });
       await flow.call('ship', { url: `${origin}/ship`, compensate: false });
     },
@@ -139,6 +141,7 @@ it('charges nobody twice across the expiry of keys and a restore', async () => {
             ...paymentOf(gid),
             action: charges,
             compensate: refunds,
+            compensateOutcome: ANY_2XX,
             compensateInputs: { charge: { path: '/id' } },
           })
           .add({ action: `${origin}/ship`, compensate: '' })

@@ -17,6 +17,7 @@ import {
 } from '../../../src/client/index.ts';
 import { Prng } from '../../simulation/prng.ts';
 import { LocalCluster, until } from '../../support/local-cluster.ts';
+import { ANY_2XX, WITH_KEY } from '../../support/outcomes.ts';
 import { insist } from './lib/insist.ts';
 import { FlakyProvider } from './lib/provider.ts';
 import { LANGUAGES, Workers } from './lib/workers.ts';
@@ -47,7 +48,7 @@ it.for(LANGUAGES)(
     onTestFinished(() => server.close().closeAllConnections());
     const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
     const [charges, refund] = [`${origin}/pay/charges`, `${origin}/pay/refunds`];
-    const keyed = { idempotency: 'key', refusedBy: [402] } as const;
+    const keyed = { ...WITH_KEY, refusedBy: [402] } as const;
     const order = createWorkflow({
       name: 'order',
       retryInterval: '1s',
@@ -59,7 +60,7 @@ it.for(LANGUAGES)(
               url: charges,
               payload: { customer: flow.gid },
               timeout: TIMEOUT_MS,
-              compensate: { url: refund, inputs: { charge: '/id' } },
+              compensate: { url: refund, inputs: { charge: '/id' }, outcome: ANY_2XX },
             });
           } catch (error) {
             if (error instanceof StepRefusedError) continue;
@@ -99,7 +100,11 @@ it.for(LANGUAGES)(
             retryIntervalSeconds: 1,
             requestTimeoutSeconds: TIMEOUT_MS / 1_000,
           })
-          .add({ ...step, compensateInputs: { charge: { path: '/id' } } })
+          .add({
+            ...step,
+            compensateOutcome: ANY_2XX,
+            compensateInputs: { charge: { path: '/id' } },
+          })
           .add({ action: `${origin}/ship`, compensate: '' })
           .submit(),
       );

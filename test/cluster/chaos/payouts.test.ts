@@ -14,6 +14,7 @@ import {
 } from '../../../src/client/index.ts';
 import { Prng } from '../../simulation/prng.ts';
 import { LocalCluster, until } from '../../support/local-cluster.ts';
+import { WITH_KEY } from '../../support/outcomes.ts';
 import { insist } from './lib/insist.ts';
 import {
   CALL_TIMEOUT_MS,
@@ -125,7 +126,7 @@ it.for(LANGUAGES)(
           compensate: '',
           payload: { customer: gid },
           pivot: true,
-          idempotency: 'key',
+          ...WITH_KEY,
           refusedBy: [402],
         })
         .submit();

@@ -14,6 +14,7 @@ import {
   type Workflow,
   WorkflowFailedError,
 } from '../../../src/client/index.ts';
+import { ANY_2XX } from '../../support/outcomes.ts';
 import type { Send } from './node.ts';
 import type { Observations } from './observations.ts';
 import { type Plan, type Plans, progressAt, type Statement, type Step } from './plans.ts';
@@ -42,7 +43,8 @@ function callOptionsOf(step: Step) {
   if (step.service !== 'bank') return { ...pivot };
   const url = urlOf(step, 'lookup') + (step.lookup === 'key' ? '&key={idempotency_key}' : '');
   const lookup = step.lookup && { lookup: { url, settleTime: 2 * DELIVERY_MS_MAX } };
-  return { ...pivot, idempotency: { lifetime: KEY_LIFETIME_MS, ...lookup }, refusedBy: [402] };
+  const idempotency = { lifetime: KEY_LIFETIME_MS, ...lookup };
+  return { ...pivot, idempotency, refusedBy: [402], outcome: ANY_2XX };
 }
 
 export function submitSaga(client: AssentClient, plan: Plan, plans: Plans): Promise<void> {
@@ -56,7 +58,14 @@ export function submitSaga(client: AssentClient, plan: Plan, plans: Plans): Prom
   });
   for (const step of plans.stepsOf(plan.gid)) {
     const compensate = step.hasCompensation ? urlOf(step, 'undo') : '';
-    saga.add({ action: urlOf(step, 'do'), compensate, payload: {}, ...callOptionsOf(step) });
+    const proof = step.service === 'bank' && step.hasCompensation && { compensateOutcome: ANY_2XX };
+    saga.add({
+      action: urlOf(step, 'do'),
+      compensate,
+      payload: {},
+      ...callOptionsOf(step),
+      ...proof,
+    });
   }
   return saga.submit();
 }
@@ -194,7 +203,12 @@ export class Workflows {
           ...callOptionsOf(step),
           url: urlOf(step, 'do'),
           payload: {},
-          ...(hasCompensation && { compensate: { url: urlOf(step, 'undo') } }),
+          ...(hasCompensation && {
+            compensate: {
+              url: urlOf(step, 'undo'),
+              ...(service === 'bank' && { outcome: ANY_2XX }),
+            },
+          }),
         });
     await result.catch((error: unknown) => {
       if (!(isOptional && error instanceof StepExhaustedError)) throw error;
@@ -207,7 +221,7 @@ export class Workflows {
       method: 'POST',
       url: new URL(urlOf(step, path)),
       ofCode: branch,
-      headers: [['idempotency-key', context.idempotencyKey ?? '']],
+      headers: [['idempotency-key', step.service === 'bank' ? (context.idempotencyKey ?? '') : '']],
       body: undefined,
     });
     if (status === 402 || status === 409) throw new FailureError('declined');

@@ -3,6 +3,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { GidTakenError, RefusedError } from '../../../src/client/index.ts';
 import { startCluster } from '../../../src/testing/index.ts';
+import { ANY_2XX } from '../../support/outcomes.ts';
 
 async function declined() {
   const cluster = await startCluster({
@@ -19,6 +20,8 @@ async function declined() {
           payload: { cents },
           idempotency: { lifetime: '1h' },
           refusedBy: [402],
+          outcome: ANY_2XX,
+          compensateOutcome: ANY_2XX,
           method: 'PUT',
           encoding: 'form',
           compensatePayload: { reason: 'rollback' },

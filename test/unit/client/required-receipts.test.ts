@@ -9,6 +9,7 @@ import {
   httpAnswerOf,
 } from '../../../src/client/index.ts';
 import { startCluster } from '../../../src/testing/index.ts';
+import { WITH_KEY } from '../../support/outcomes.ts';
 
 /**
  * Each URL first gets two error envelopes, and then the response of a hand-written handler.
@@ -119,7 +120,7 @@ it("a message's receivers count only with a receipt, and its provider needs none
   const message = cluster.client
     .msg({ gid: 'g', requireReceipt: true })
     .add({ action: 'http://bank/credit' })
-    .add({ action: 'http://bank/provider', idempotency: 'key' });
+    .add({ action: 'http://bank/provider', ...WITH_KEY });
   await cluster.run(message.submit());
   expect((await cluster.ended('g')).status).toBe('succeed');
   expect([callsOf('/credit').length, callsOf('/provider').length]).toEqual([3, 1]);
@@ -127,7 +128,7 @@ it("a message's receivers count only with a receipt, and its provider needs none
 
 it('a step with an idempotency key cannot require one', async () => {
   const { cluster } = await behindEnvelope();
-  const step = { action: 'http://bank/pay', idempotency: 'key', requireReceipt: true } as const;
+  const step = { action: 'http://bank/pay', ...WITH_KEY, requireReceipt: true } as const;
   await expect(cluster.run(cluster.client.msg().add(step).submit())).rejects.toThrow(
     'require_receipt is not for a step with idempotency',
   );

@@ -14,6 +14,7 @@ import {
 } from '../../../src/client/index.ts';
 import { type MemoryCluster, startMemoryCluster } from '../../../src/testing/cluster.ts';
 import type { TestClientOptions } from '../../../src/testing/index.ts';
+import { WITH_KEY } from '../../support/outcomes.ts';
 import { operatorOf } from './typed-workflows/operator.ts';
 
 const RECEIPT = { 'assent-barrier': 'none' };
@@ -368,7 +369,7 @@ it("a provider's 200 that does not fit the schema is retried", async () => {
   );
   const payout = {
     url: 'http://provider/payouts',
-    idempotency: 'key',
+    ...WITH_KEY,
     refusedBy: [402],
     pivot: true,
     result: z.object({ id: z.string() }),

@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { createRouter, createWorkflow, type StrictFlow, typed } from '../../../src/client/index.ts';
 import { explore, type Failure, type TestCluster } from '../../../src/testing/index.ts';
+import { ANY_2XX, WITH_KEY } from '../../support/outcomes.ts';
 
 const pay = createWorkflow({
   name: 'pay',
@@ -12,8 +13,8 @@ const pay = createWorkflow({
     await flow.call('transfer', {
       url: 'http://pay/transfers',
       payload: { seller },
-      idempotency: 'key',
-      compensate: { url: 'http://pay/reversals' },
+      ...WITH_KEY,
+      compensate: { url: 'http://pay/reversals', outcome: ANY_2XX },
     });
     if (seller === 'waits') await flow.waitFor('never');
     if (seller === 'throws') throw new Error('no such seller');

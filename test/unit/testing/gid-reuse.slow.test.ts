@@ -9,14 +9,15 @@ import {
   type StrictFlow,
 } from '../../../src/client/index.ts';
 import { type ClusterOptions, startCluster } from '../../../src/testing/index.ts';
+import { ANY_2XX, WITH_KEY } from '../../support/outcomes.ts';
 import { operatorOf } from '../client/typed-workflows/operator.ts';
 
 const charge = (flow: StrictFlow): Promise<unknown> =>
   flow.call('charge', {
     url: 'http://pay/charges',
     payload: {},
-    idempotency: 'key',
-    compensate: { url: 'http://pay/refunds' },
+    ...WITH_KEY,
+    compensate: { url: 'http://pay/refunds', outcome: ANY_2XX },
   });
 const credit = (flow: StrictFlow): Promise<unknown> =>
   flow.call('credit', {
@@ -60,7 +61,7 @@ async function shop(
   await skipDays(2);
   /** Skips the 90 days of every gid. Only a cluster that has seen a key knows a reuse after those. */
   const forget = async () => {
-    const keyed = { action: 'http://pay/other', compensate: '', idempotency: 'key' } as const;
+    const keyed = { action: 'http://pay/other', compensate: '', ...WITH_KEY } as const;
     await cluster.run(cluster.client.saga({ gidRetention: '2d' }).add(keyed).submit());
     await skipDays(90);
   };

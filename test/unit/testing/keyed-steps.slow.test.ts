@@ -7,6 +7,7 @@ import {
   type StrictFlow,
 } from '../../../src/client/index.ts';
 import { explore, startCluster, type TestCluster } from '../../../src/testing/index.ts';
+import { ANY_2XX, WITH_KEY } from '../../support/outcomes.ts';
 import { type Account, CHARGES, ordering, sceneOf } from './payment-scenes.ts';
 
 const REFUND = `${CHARGES}/{id}/refund`;
@@ -16,9 +17,9 @@ const UUID = /^[\da-f]{8}-[\da-f]{4}-4[\da-f]{3}-a[\da-f]{3}-[\da-f]{12}$/;
 const charge = (more: Partial<CallStep> = {}): CallStep => ({
   url: CHARGES,
   payload: { card: 'good' },
-  idempotency: 'key',
+  ...WITH_KEY,
   refusedBy: [402],
-  compensate: { url: REFUND, payload: {}, inputs: { id: '/id' } },
+  compensate: { url: REFUND, payload: {}, inputs: { id: '/id' }, outcome: ANY_2XX },
   ...more,
 });
 
@@ -26,7 +27,8 @@ const sagaStep = (more: object = {}) => ({
   action: CHARGES,
   compensate: REFUND,
   payload: { card: 'good' },
-  idempotency: 'key' as const,
+  ...WITH_KEY,
+  compensateOutcome: ANY_2XX,
   refusedBy: [402],
   compensateInputs: { id: { path: '/id' as const } },
   ...more,
@@ -158,7 +160,7 @@ describe('the requests of a keyed step', () => {
       const { cluster, keys } = await started((_, count) =>
         count < 3 ? new Response('{"dtm_result":"FAILURE"}', { status }) : undefined,
       );
-      const step = { action: CHARGES, idempotency: 'key' as const };
+      const step = { action: CHARGES, ...WITH_KEY };
       await cluster.run(cluster.client.msg({ gid: 'g' }).add(step).submit());
       expect((await cluster.ended('g')).status).toBe('succeed');
       expect(keys()).toEqual(Array(3).fill(keys()[0]));
@@ -173,7 +175,7 @@ describe('the requests of a keyed step', () => {
     [{ idempotency: { lookup: { url: 'http://other/x' } } }, /host and port of its action/],
     [{ idempotency: undefined }, /refused_by is only for a step with idempotency/],
     [{ idempotency: undefined, refusedBy: undefined, method: 'PUT' }, /method .*idempotency/],
-    [{ outcome: { failure: [400] } }, /refused_by lists its statuses/],
+    [{ outcome: { ...ANY_2XX, failure: [400] } }, /refused_by lists its statuses/],
   ])('are rejected with %j', async (more, message) => {
     const { cluster } = await started();
     const submit = async () => cluster.client.saga({ gid: 'g' }).add(sagaStep(more)).submit();

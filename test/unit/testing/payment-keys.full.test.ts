@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { FailureError, type StepContext, type StrictFlow } from '../../../src/client/index.ts';
 import { explore } from '../../../src/testing/index.ts';
+import { ANY_2XX, WITH_KEY } from '../../support/outcomes.ts';
 import {
   CHARGES,
   CREDITS,
@@ -14,12 +15,16 @@ import {
   withAnyCard,
 } from './payment-scenes.ts';
 
-const keyed = { url: CHARGES, idempotency: 'key', refusedBy: [402] } as const;
-const byId = { url: `${CHARGES}/{id}/refund`, inputs: { id: '/id' } } as const;
+const keyed = { url: CHARGES, ...WITH_KEY, refusedBy: [402] } as const;
+const byId = { url: `${CHARGES}/{id}/refund`, inputs: { id: '/id' }, outcome: ANY_2XX } as const;
 const paying = (cards: string[]) =>
   ordering((flow) =>
     withAnyCard(cards, (card) =>
-      flow.call(card, { ...keyed, payload: { card }, compensate: { url: REFUNDS } }),
+      flow.call(card, {
+        ...keyed,
+        payload: { card },
+        compensate: { url: REFUNDS, outcome: ANY_2XX },
+      }),
     ),
   );
 const outOfStock = (charge: (flow: StrictFlow) => Promise<unknown>): Scene => ({
@@ -36,7 +41,7 @@ const SCENES: Record<string, Scene> = {
   'two cards': sceneOf(paying(['first', 'second'])),
   'a declined card': sceneOf(paying(['empty', 'second'])),
   'a refund that is not idempotent by itself': outOfStock((flow) =>
-    flow.call('charge', { ...keyed, compensate: { url: CREDITS } }),
+    flow.call('charge', { ...keyed, compensate: { url: CREDITS, outcome: ANY_2XX } }),
   ),
   "a refund by the charge's id": outOfStock((flow) =>
     flow.call('charge', { ...keyed, compensate: byId }),
@@ -75,7 +80,8 @@ const SCENES: Record<string, Scene> = {
         action: CHARGES,
         compensate: CREDITS,
         payload: {},
-        idempotency: 'key',
+        ...WITH_KEY,
+        compensateOutcome: ANY_2XX,
         refusedBy: [402],
       })
       .add({ action: 'http://shop/ship', compensate: '' })

@@ -3,6 +3,7 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { CallStep, ProviderRefusal } from '../../../src/client/index.ts';
 import { startCluster, type TestCluster } from '../../../src/testing/index.ts';
+import { ANY_2XX, WITH_KEY } from '../../support/outcomes.ts';
 import { accountOn, CHARGES, ordering, REFUNDS } from './payment-scenes.ts';
 
 type Options = Pick<CallStep, 'idempotency' | 'payload' | 'encoding'> & {
@@ -23,8 +24,9 @@ const saga =
       .add({
         action: CHARGES,
         compensate: REFUNDS,
+        compensateOutcome: ANY_2XX,
         compensateInputs: { charge: { path: '/id' } },
-        idempotency: 'key',
+        ...WITH_KEY,
         ...options,
       })
       .add({ action: SHIP, compensate: '' })
@@ -32,10 +34,15 @@ const saga =
 
 const workflow = ({ alreadyUndone = [], ...options }: Options) =>
   ordering(async (flow) => {
-    const compensate = { url: REFUNDS, inputs: { charge: '/id' }, alreadyUndone } as const;
+    const compensate = {
+      url: REFUNDS,
+      inputs: { charge: '/id' },
+      alreadyUndone,
+      outcome: ANY_2XX,
+    } as const;
     await flow.call('charge', {
       url: CHARGES,
-      idempotency: 'key',
+      ...WITH_KEY,
       retry: { maxAttempts: 2 },
       compensate,
       ...options,

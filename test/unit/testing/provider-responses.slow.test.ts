@@ -9,6 +9,7 @@ import type {
   ProviderRefusal,
 } from '../../../src/client/index.ts';
 import { explore, startCluster, type TestCluster } from '../../../src/testing/index.ts';
+import { ANY_2XX, WITH_KEY } from '../../support/outcomes.ts';
 import {
   type Account,
   accountOn,
@@ -43,24 +44,24 @@ const DECLINED = {
 } as const;
 
 const saga =
-  ({ refund, ...rules }: Rules) =>
+  ({ refund = ANY_2XX, ...rules }: Rules) =>
   ({ client }: TestCluster): Promise<unknown> =>
     client
       .saga({ gid: 'order-1' })
       .add({
         action: CHARGES,
         compensate: REFUNDS,
-        idempotency: 'key',
+        ...WITH_KEY,
         ...rules,
-        ...(refund && { compensateOutcome: refund }),
+        compensateOutcome: refund,
       })
       .add({ action: SHIP, compensate: '' })
       .submit();
 
-const workflow = ({ refund, ...rules }: Rules, more: Partial<CallStep> = {}) =>
+const workflow = ({ refund = ANY_2XX, ...rules }: Rules, more: Partial<CallStep> = {}) =>
   ordering(async (flow) => {
-    const compensate = { url: REFUNDS, ...(refund && { outcome: refund }) };
-    await flow.call('charge', { url: CHARGES, idempotency: 'key', compensate, ...rules, ...more });
+    const compensate = { url: REFUNDS, outcome: refund };
+    await flow.call('charge', { url: CHARGES, ...WITH_KEY, compensate, ...rules, ...more });
     await flow.call('ship', { url: SHIP, compensate: false });
   });
 
@@ -180,7 +181,7 @@ describe.each([
     [{ refusedBy: [{ status: 422, values: [1] }] }, /\[0\].path must be a JSON Pointer/],
     [{ refusedBy: [{ ...DECLINED, values: [] }] }, /values must be an array of 1 to 32/],
     [{ refusedBy: [{ status: 422, value: 1 }] }, /has no field "value"/],
-    [{ outcome: { failure: [402] } }, /outcome can only have a field/],
+    [{ outcome: { ...RESULT_CODE, failure: [402] } }, /outcome can only have a field/],
     [{ refund: { success: [404] } }, /outcome can only have a field/],
     [{ outcome: { field: { path: '/a' } } }, /success must list the values/],
   ])('%j is rejected', async (given, message) => {
@@ -238,17 +239,29 @@ it.each<[object, string]>([
     'idempotency.lookup.settleTime, in ms, must be',
   ],
   [
-    { outcome: { failure: [402] } },
+    { outcome: { ...RESULT_CODE, failure: [402] } },
     'outcome can only have a field: its step has an idempotency key, so refusedBy lists',
   ],
-  [{ compensate: { url: REFUNDS, inputs: { refused_by: 'id' } } }, 'compensate.inputs.refused_by '],
   [
-    { payload: { ID: 'order-1' }, compensate: { url: REFUNDS, inputs: { id: '/id' } } },
+    { compensate: { url: REFUNDS, inputs: { refused_by: 'id' }, outcome: ANY_2XX } },
+    'compensate.inputs.refused_by ',
+  ],
+  [
+    {
+      payload: { ID: 'order-1' },
+      compensate: { url: REFUNDS, inputs: { id: '/id' }, outcome: ANY_2XX },
+    },
     'compensate.inputs.id is a field that the payload has already',
   ],
   [{ headers: { a: 'x'.repeat(8_180) } }, 'the headers, inputs, rules and lookup of its call'],
-  [{ compensate: { url: `${REFUNDS}/{id}` } }, 'compensate.url has the placeholder {id}'],
-  [{ compensate: { url: 'refunds' }, idempotency: undefined }, 'compensate.url must be'],
+  [
+    { compensate: { url: `${REFUNDS}/{id}`, outcome: ANY_2XX } },
+    'compensate.url has the placeholder {id}',
+  ],
+  [
+    { compensate: { url: 'refunds' }, idempotency: undefined, outcome: undefined },
+    'compensate.url must be',
+  ],
 ])("the cluster's error about %j names the step and the option", async (more, message) => {
   await expect(ordered(workflow({}, more), [])).rejects.toThrow(`step charge: ${message}`);
 });
@@ -260,7 +273,7 @@ it('so does that about a later step, as the error of its workflow', async () => 
     await flow.call('first', { url: CHARGES, compensate: false });
     await flow.call('second', {
       url: CHARGES,
-      idempotency: 'key',
+      ...WITH_KEY,
       refusedBy: [409],
       compensate: false,
     });
@@ -273,7 +286,7 @@ describe.each<[string, Reply, string]>([
   ['without it', [200, { ID: 'ch_1' }], '/id is missing or null'],
   ['over 64 KiB', [200, { id: 'ch_1', more: 'x'.repeat(70_000) }], 'not JSON of up to 65536'],
 ])('no refund is sent without its id, after a response %s', (_, reply, why) => {
-  const compensate = { url: REFUNDS, inputs: { id: '/id' } } as const;
+  const compensate = { url: REFUNDS, inputs: { id: '/id' }, outcome: ANY_2XX } as const;
   const compensateInputs = { id: { path: '/id' } };
 
   it.each([
@@ -299,11 +312,11 @@ describe('a refund gets the id from a response of 60 KB', () => {
       })
       .add({ action: SHIP, compensate: '' })
       .submit();
-  const compensate = { url: REFUNDS, inputs: { id: '/id' } } as const;
+  const compensate = { url: REFUNDS, inputs: { id: '/id' }, outcome: ANY_2XX } as const;
 
   it.each([
     ['in a saga', sagaWith({})],
-    ['in a saga with keys', sagaWith({ idempotency: 'key' })],
+    ['in a saga with keys', sagaWith({ ...WITH_KEY, compensateOutcome: ANY_2XX })],
     ['that a program has received', workflow({}, { compensate })],
     ['that the cluster has repeated', workflow({}, { compensate, retry: { maxAttempts: 1 } })],
   ])('%s', async (_, paying) => {

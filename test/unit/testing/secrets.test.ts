@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { createWorkflow, type StrictFlow, typed } from '../../../src/client/index.ts';
 import { explore } from '../../../src/testing/index.ts';
+import { WITH_KEY } from '../../support/outcomes.ts';
 import { CHARGES, findingOf, only, ordering, type Scene, sceneOf } from './payment-scenes.ts';
 
 const SECRET = 'sk_test/4eC39+Hq';
@@ -43,7 +44,7 @@ const publishing: Scene['transaction'] = ({ client }) => {
 
 it.each<[string, Scene['transaction']]>([
   ['the headers', saga({ headers })],
-  ['the headers', calling({ headers, idempotency: 'key' })],
+  ['the headers', calling({ headers, ...WITH_KEY })],
   ['a URL', saga({ action: `${CHARGES}?key=${encodeURIComponent(SECRET)}` })],
   ['the input', withInput],
   ['a payload, signal or result', saga({ payload: { key: SECRET } })],

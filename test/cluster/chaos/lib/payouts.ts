@@ -11,6 +11,7 @@ import {
   sqliteBarrier,
   typed,
 } from '../../../../src/client/index.ts';
+import { ANY_2XX } from '../../../support/outcomes.ts';
 
 export const CALL_TIMEOUT_MS = 1_000;
 export const PAYOUT_TIMEOUT_MS = 4_000;
@@ -28,7 +29,7 @@ export function payoutWorkflows(origin: string) {
     const [url, payload] = [`${origin}/bank/${gid}`, { customer: gid }];
     const pivot = { pivot: true, idempotency: 'key', timeout: CALL_TIMEOUT_MS } as const;
     if (kind !== 'code') {
-      await flow.call('pay', { ...pivot, url, payload, refusedBy: [402] });
+      await flow.call('pay', { ...pivot, url, payload, refusedBy: [402], outcome: ANY_2XX });
       return;
     }
     await flow.step(

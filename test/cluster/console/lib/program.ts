@@ -10,6 +10,7 @@ import {
   createWorkflow,
   FailureError,
 } from '../../../../src/client/index.ts';
+import { ANY_2XX } from '../../../support/outcomes.ts';
 import type { Stage } from './stage.ts';
 
 export async function startProgram(stage: Stage, name = 'order', idempotency?: 'key') {
@@ -36,8 +37,8 @@ export async function startProgram(stage: Stage, name = 'order', idempotency?: '
       if (!approval?.approved) throw new FailureError('not approved');
       await flow.call('charge', {
         url: `${payments.url}/charge`,
-        ...(idempotency && { idempotency }),
-        compensate: { url: `${payments.url}/refund` },
+        ...(idempotency && { idempotency, outcome: ANY_2XX }),
+        compensate: { url: `${payments.url}/refund`, ...(idempotency && { outcome: ANY_2XX }) },
         retry: { initialInterval: '30m', maxInterval: '30m' },
       });
       await flow.sleep('cool-off', '2h');

@@ -20,6 +20,7 @@ import {
 import { assent } from '../../../support/command.ts';
 import { listen } from '../../../support/frameworks.ts';
 import { LocalCluster } from '../../../support/local-cluster.ts';
+import { ANY_2XX, WITH_KEY } from '../../../support/outcomes.ts';
 import { folderWith, service } from '../../../unit/server/participants/credentials/fixture.ts';
 
 const LONG_WAIT = { timeout: 30_000 };
@@ -104,11 +105,16 @@ async function startShop() {
       await flow.call('wallet', { url: `${url}/debit`, payload: { cents }, compensate: refund });
       await flow.call('card', {
         url: `${provider.url}/v1/charges`,
-        idempotency: 'key',
+        ...WITH_KEY,
         encoding: 'form',
         payload: { amount: cents },
         result: typed<{ id: string }>(),
-        compensate: { url: `${provider.url}/v1/refunds`, payload: {}, inputs: { charge: '/id' } },
+        compensate: {
+          url: `${provider.url}/v1/refunds`,
+          payload: {},
+          inputs: { charge: '/id' },
+          outcome: ANY_2XX,
+        },
       });
       if (!(await flow.waitFor('shipped'))) throw new FailureError('lost in the post');
     },

@@ -17,6 +17,7 @@ import {
 } from '../../../../src/client/index.ts';
 import { assent } from '../../../support/command.ts';
 import { until } from '../../../support/local-cluster.ts';
+import { ANY_2XX } from '../../../support/outcomes.ts';
 import { threeNodes } from '../lib/fixture.ts';
 
 const on = threeNodes();
@@ -255,7 +256,8 @@ it('gives an operator the URL and the key of a call with an unknown outcome, and
   const url = `${origin}/gateway`;
   const pay = createWorkflow({
     name: 'pay',
-    run: (flow) => flow.call('charge', { url, idempotency: { lifetime: '3s' }, pivot: true }),
+    run: (flow) =>
+      flow.call('charge', { url, idempotency: { lifetime: '3s' }, outcome: ANY_2XX, pivot: true }),
   });
   serving = deploy().client.worker({ callback: `${origin}/assent`, workflows: [pay] });
   const handle = await serving.start(pay, undefined);

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { createClient, createWorkflow } from '../../../../src/client/index.ts';
 import { assent } from '../../../support/command.ts';
+import { WITH_KEY } from '../../../support/outcomes.ts';
 import { type RealCluster, type RealNode, startCluster } from '../../../unit/server/real-nodes.ts';
 import { saga } from '../lib/client.ts';
 import { ONGOING, Participant } from '../lib/participant.ts';
@@ -91,7 +92,7 @@ it('an abort at once after a pivot is reported until an operator acknowledges it
   const payout = createWorkflow({
     name: 'payout',
     async run(flow) {
-      await flow.call('pay', { url: service.on('pay', {}), idempotency: 'key', pivot: true });
+      await flow.call('pay', { url: service.on('pay', {}), ...WITH_KEY, pivot: true });
       await flow.sleep('settlement', '1d');
     },
   });

@@ -237,7 +237,7 @@ it.each(versionsFrom('0.17.0'))(
   async (version) => {
     const { node } = await openRecorded(version);
     const callback = 'http://127.0.0.1:9/';
-    const workflow = committedWorkflow('http://127.0.0.1:9');
+    const workflow = committedWorkflow('http://127.0.0.1:9', false);
     const client = createClient({ endpoints: [node.node(1).url] });
     const worker = client.worker({ callback, workflows: [workflow], verifyCallback: false });
     const handle = worker.handle(workflow, 'committed');

@@ -3,6 +3,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createRouter, createWorkflow, FailureError, typed } from '../../../../src/client/index.ts';
 import { startCluster } from '../../../../src/testing/index.ts';
+import { ANY_2XX, WITH_KEY } from '../../../support/outcomes.ts';
 import { folderWith } from '../../server/participants/credentials/fixture.ts';
 
 const ACCOUNT = 'shop-eu-prod';
@@ -33,9 +34,9 @@ async function pay(
       use(
         await flow.call('charge', {
           url: 'http://pay/charges',
-          idempotency: 'key',
+          ...WITH_KEY,
           result: typed<Charge>(),
-          compensate: { url: 'http://pay/refunds', inputs: { charge: '/id' } },
+          compensate: { url: 'http://pay/refunds', inputs: { charge: '/id' }, outcome: ANY_2XX },
         }),
       ),
   });
@@ -94,7 +95,8 @@ it("a saga's refund is not sent with one", async () => {
       action: 'http://pay/charges',
       compensate: 'http://pay/refunds',
       payload: {},
-      idempotency: 'key',
+      ...WITH_KEY,
+      compensateOutcome: ANY_2XX,
       compensateInputs: { charge: { path: '/id' } },
     })
     .add({ action: 'http://pay/ship', compensate: '' });

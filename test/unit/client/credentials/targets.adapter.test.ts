@@ -23,6 +23,7 @@ import { startCluster } from '../../../../src/testing/index.ts';
 import { listen } from '../../../support/frameworks.ts';
 import { answerOk, answerStatus, startGrpcService } from '../../../support/grpc-service.ts';
 import { pemOf, served } from '../../../support/guarded-callers.ts';
+import { ANY_2XX } from '../../../support/outcomes.ts';
 import { IDENTITY } from '../../../support/secure-callers.ts';
 import { folderWith } from '../../server/participants/credentials/fixture.ts';
 
@@ -261,7 +262,8 @@ it('a rollback neither repeats nor compensates a keyed call that never had a tok
       flow.call('charge', {
         url: 'http://pay/charges',
         idempotency: { lifetime: '1m' },
-        compensate,
+        outcome: ANY_2XX,
+        compensate: compensate && { ...compensate, outcome: ANY_2XX },
       }),
   });
   const clientSecret = { file: keyFile().file };

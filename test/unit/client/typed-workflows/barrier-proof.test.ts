@@ -2,6 +2,7 @@
 // could take effect after the rollback.
 
 import { describe, expect, it } from 'vitest';
+import { WITH_KEY } from '../../../support/outcomes.ts';
 import { bank, named, withdraw } from './payouts.ts';
 import { S, undoable } from './world.ts';
 
@@ -80,7 +81,7 @@ it('BF2: a retry releases no compensation that the next run has inherited', asyn
   });
   await at.start(plan);
   // A cluster that has seen an idempotency key knows a reused gid beyond its 90 days.
-  const keyed = { action: `${S}/other`, compensate: '', idempotency: 'key' } as const;
+  const keyed = { action: `${S}/other`, compensate: '', ...WITH_KEY } as const;
   await at.cluster.run(at.cluster.client.saga({ gidRetention: '2d' }).add(keyed).submit());
   await at.cluster.skip('92d');
   at.respond(504, '/credit');

@@ -3,6 +3,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createWorkflow, type StrictFlow, typed } from '../../../../src/client/index.ts';
 import { WorkflowWire } from '../../../../src/client/typed-workflows/wire.ts';
+import { ANY_2XX } from '../../../support/outcomes.ts';
 import { bank, named, PAYOUT, PIVOT } from './payouts.ts';
 import { S, undoable } from './world.ts';
 
@@ -17,7 +18,7 @@ const step =
   (flow, options, code) =>
     flow.step('payout', code, { ...kind, ...options });
 
-const KEYED_CALL = { ...PAYOUT, compensate: { url: `${S}/refund` } };
+const KEYED_CALL = { ...PAYOUT, compensate: { url: `${S}/refund`, outcome: ANY_2XX } };
 const STEPS: Record<string, Pay> = {
   'a pivot with a key': call(PIVOT),
   'a pivot without a key': call({ url: `${S}/payout`, pivot: true, refusedBy: [402] }),

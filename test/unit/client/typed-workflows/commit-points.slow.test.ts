@@ -2,7 +2,16 @@
 
 import { describe, expect, it } from 'vitest';
 import { FailureError, type StrictFlow } from '../../../../src/client/index.ts';
-import { begun, S, status, undoable, type World, workflowOf, world } from './world.ts';
+import {
+  begun,
+  keyedUndoable,
+  S,
+  status,
+  undoable,
+  type World,
+  workflowOf,
+  world,
+} from './world.ts';
 
 const undone = (at: World) => at.calls().filter((call) => !call.startsWith('action'));
 
@@ -59,9 +68,9 @@ describe('a rollback after a commit', () => {
   it('refunds no committed step with an idempotency key', async () => {
     const at = await world();
     const handle = await begun(at, async (flow) => {
-      await flow.call('first', { ...undoable('first'), idempotency: 'key' });
+      await flow.call('first', keyedUndoable('first'));
       await flow.commit();
-      await flow.call('second', { ...undoable('second'), idempotency: 'key' });
+      await flow.call('second', keyedUndoable('second'));
       throw new FailureError('no');
     });
     await at.failure(handle);

@@ -1,6 +1,6 @@
 // What `createWorkflow` demands of its steps, and steps in flight that change their kind.
 
-import { describe, expect, expectTypeOf, it } from 'vitest';
+import { describe, expect, expectTypeOf, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
 import {
   AlreadyEndedError,
@@ -12,9 +12,11 @@ import {
   typed,
   UnavailableError,
 } from '../../../../src/client/index.ts';
-import { stepKeyOf } from '../../../../src/client/typed-workflows/worker/attempt.ts';
+import * as fingerprints from '../../../../src/client/typed-workflows/steps/fingerprint.ts';
+import { stepKeyOf } from '../../../../src/client/typed-workflows/worker/step-key.ts';
+import { WITH_KEY } from '../../../support/outcomes.ts';
 import { operatorOf } from './operator.ts';
-import { S, undoable, type World, world } from './world.ts';
+import { keyedUndoable, S, undoable, type World, world } from './world.ts';
 
 const signals = { go: typed<unknown>() };
 const safe = <Result>(run: (flow: StrictFlow) => Promise<Result>) =>
@@ -100,8 +102,11 @@ describe('the idempotency key of code', () => {
           (_, { idempotencyKey }) => {
             if (keys.push(idempotencyKey) === 1) throw new Error('the response is lost');
           },
-          { compensate: (_, __, { idempotencyKey }) => keys.push(idempotencyKey) },
+          { compensate: false },
         );
+        await flow.step('hold', () => undefined, {
+          compensate: (_, __, { idempotencyKey }) => keys.push(idempotencyKey),
+        });
         if (round === 1) return flow.continueAsNew(2);
         throw new FailureError('no');
       },
@@ -114,6 +119,49 @@ describe('the idempotency key of code', () => {
     expect([keys.length, first]).toEqual([4, repeat]);
     expect(new Set([first, nextRun, undo]).size).toBe(3);
     expect(first).toMatch(/^[0-9a-f]{32}$/);
+    expect(undo).toBe(stepKeyOf('w', 'g', 'hold~2', 'rollback'));
+  });
+
+  describe('with a compensation in code, and without a provider,', () => {
+    const paying = (keys: unknown[]) =>
+      safe(async (flow) => {
+        await flow.step(
+          'charge',
+          (_, { idempotencyKey }) => {
+            if (keys.push(idempotencyKey) === 1) throw new Error('the response is lost');
+          },
+          {
+            compensate: (_, __, { idempotencyKey }) => keys.push(idempotencyKey),
+            retry: { initialInterval: '1m' },
+          },
+        );
+        throw new FailureError('no');
+      });
+
+    it('is withheld', async () => {
+      const at = await world();
+      const keys: unknown[] = [];
+      const handle = await start(at, paying(keys));
+      await at.cluster.skip('5m');
+      expect(keys).toEqual([]);
+      expect(JSON.stringify(await at.cluster.run(handle.status()))).toContain(
+        'the step reads its idempotencyKey',
+      );
+    });
+
+    it('stays with a step that an earlier release has recorded', async () => {
+      const at = await world();
+      const keys: unknown[] = [];
+      const earlier = vi.spyOn(fingerprints, 'withKeyWithheld').mockImplementation((same) => same);
+      onTestFinished(() => earlier.mockRestore());
+      const handle = await start(at, paying(keys));
+      await at.cluster.skip('1s');
+      earlier.mockRestore();
+      at.deploy(paying(keys));
+      expect(await at.failure(handle)).toMatchObject({ kind: 'failed' });
+      const ops = ['action', 'action', 'rollback'];
+      expect(keys).toEqual(ops.map((op) => stepKeyOf('w', 'g', 'charge', op)));
+    });
   });
 
   it.each([
@@ -194,7 +242,7 @@ describe('a workflow in flight', () => {
 });
 
 describe('a finished gid', () => {
-  const charge = { ...undoable('charge'), idempotency: 'key' } as const;
+  const charge = keyedUndoable('charge');
 
   it('is remembered for 90 days, and then still keeps a key from running by half', async () => {
     const at = await world();
@@ -207,7 +255,7 @@ describe('a finished gid', () => {
     await at.cluster.run(
       at.cluster.client
         .saga({ gidRetention: '2d' })
-        .add({ action: `${S}/other`, compensate: '', idempotency: 'key' })
+        .add({ action: `${S}/other`, compensate: '', ...WITH_KEY })
         .submit(),
     );
     await at.cluster.skip('89d');
@@ -224,7 +272,7 @@ describe('a finished gid', () => {
     const at = await world();
     const payout = createWorkflow({
       name: 'payout',
-      run: (flow) => flow.call('pay', { url: `${S}/pay`, pivot: true, idempotency: 'key' }),
+      run: (flow) => flow.call('pay', { url: `${S}/pay`, pivot: true, ...WITH_KEY }),
     });
     const parent = safe((flow) => flow.executeChild('c', payout, undefined, { gid: 'payout-7' }));
     const worker = at.deploy(parent, payout);

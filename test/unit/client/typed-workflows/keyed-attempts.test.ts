@@ -9,6 +9,7 @@ import { SYSTEM_CLOCK } from '../../../../src/client/core/clock.ts';
 import { createWorkflow } from '../../../../src/client/index.ts';
 import { callStep } from '../../../../src/client/typed-workflows/steps/steps.ts';
 import { attempt } from '../../../../src/client/typed-workflows/worker/attempt.ts';
+import { WITH_KEY } from '../../../support/outcomes.ts';
 
 const CHARGES = 'http://pay/charges';
 const EXPIRES_MS = 1_000_000;
@@ -20,7 +21,7 @@ function charge(send: Transport, { waitedMs = 0, headers = {} } = {}) {
   const workflow = createWorkflow({ name: 'order', run: async () => undefined });
   const work = callStep(workflow, 'a', {
     url: CHARGES,
-    idempotency: 'key',
+    ...WITH_KEY,
     headers,
     compensate: false,
   }).work!;

@@ -6,9 +6,10 @@ import * as steps from '../../../../src/client/typed-workflows/steps/steps.ts';
 import { startMemoryCluster } from '../../../../src/testing/cluster.ts';
 import { startCluster } from '../../../../src/testing/index.ts';
 import { VirtualProcess } from '../../../../src/testing/virtual-process.ts';
+import { ANY_2XX, WITH_KEY } from '../../../support/outcomes.ts';
 import { S, workflowOf } from './world.ts';
 
-const CHARGE = { url: 'http://pay/charges', idempotency: 'key' } as const;
+const CHARGE = { url: 'http://pay/charges', ...WITH_KEY } as const;
 
 async function served(run: (flow: StrictFlow) => Promise<unknown>, changedSteps: string[] = []) {
   const cluster = await startCluster();
@@ -28,7 +29,12 @@ async function served(run: (flow: StrictFlow) => Promise<unknown>, changedSteps:
 
 it('IK5: a workflow that is stored in parts repeats the recorded request, and takes inputs', async () => {
   const payload = { note: 'x'.repeat(100_000) };
-  const compensate = { url: 'http://pay/{id}/refund', payload: {}, inputs: { id: '/id' } } as const;
+  const compensate = {
+    url: 'http://pay/{id}/refund',
+    payload: {},
+    inputs: { id: '/id' },
+    outcome: ANY_2XX,
+  } as const;
   const { cluster, start } = await served(async (flow) => {
     await flow.call('charge', { ...CHARGE, payload, compensate });
     await flow.sleep('nap', '1d');
@@ -50,6 +56,17 @@ it('IK5: a workflow that is stored in parts repeats the recorded request, and ta
     ...Array.from({ length: 3 }, () => `${CHARGE.url} 100011`),
     'http://pay/c1/refund 2',
   ]);
+});
+
+it("a client's timeout can be longer than the cluster's longest", async () => {
+  const cluster = await startCluster({ services: { 'http://pay': () => Response.json({}) } });
+  onTestFinished(() => cluster.close());
+  const workflow = workflowOf((flow) => flow.call('charge', { ...CHARGE, compensate: false }));
+  const worker = cluster
+    .newClient({ branchTimeoutMs: 2 ** 31 - 1 })
+    .worker({ callback: 'http://program/', workflows: [workflow], verifyCallback: false });
+  await cluster.run(worker.start(workflow, undefined, { gid: 'g' }));
+  expect(await cluster.ended('g')).toMatchObject({ status: 'succeed' });
 });
 
 it('a rollback lets code with a key finish, and compensates its result', async () => {
@@ -154,7 +171,7 @@ it.each([
       offsetMs = sleptMs;
     });
   const workflow = workflowOf((flow) =>
-    flow.call('charge', { url: `${S}/charge`, idempotency: 'key', compensate: false }),
+    flow.call('charge', { url: `${S}/charge`, ...WITH_KEY, compensate: false }),
   );
   const worker = cluster
     .newClient({}, Object.assign(Object.create(ports) as VirtualProcess, { clock, transport }))

@@ -7,6 +7,7 @@ import {
   StepRefusedError,
   type StrictFlow,
 } from '../../../../src/client/index.ts';
+import { ANY_2XX, WITH_KEY } from '../../../support/outcomes.ts';
 import { begun, S, status, undoable, workflowOf, world } from './world.ts';
 
 const OPTIONAL = { optional: true, retry: { maxAttempts: 2 } };
@@ -94,8 +95,8 @@ describe('an optional step', () => {
   const paying = (url: string) => async (flow: StrictFlow) => {
     const card = {
       url,
-      idempotency: 'key',
-      compensate: { url: `${S}/refund` },
+      ...WITH_KEY,
+      compensate: { url: `${S}/refund`, outcome: ANY_2XX },
       ...OPTIONAL,
     } as const;
     await flow.call('card', card).catch(() => flow.call('wallet', undoable('wallet')));

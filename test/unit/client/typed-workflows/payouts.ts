@@ -1,10 +1,11 @@
 // A world with a wallet, and a bank whose payouts cannot be undone.
 
 import { createWorkflow, type StrictFlow, typed } from '../../../../src/client/index.ts';
+import { WITH_KEY } from '../../../support/outcomes.ts';
 import { operatorOf } from './operator.ts';
 import { S, undoable, world } from './world.ts';
 
-export const PAYOUT = { url: `${S}/payout`, idempotency: 'key', refusedBy: [402] } as const;
+export const PAYOUT = { url: `${S}/payout`, ...WITH_KEY, refusedBy: [402] } as const;
 export const PIVOT = { ...PAYOUT, pivot: true } as const;
 
 export async function withdraw(

@@ -7,6 +7,7 @@ import {
   type StrictFlow,
   typed,
 } from '../../../../src/client/index.ts';
+import { WITH_KEY } from '../../../support/outcomes.ts';
 import { operatorOf } from './operator.ts';
 import { begun, S, status, undoable, type World, workflowOf, world } from './world.ts';
 
@@ -72,7 +73,7 @@ describe('of a suspended workflow', () => {
     const at = await world();
     const { pause, resolve } = operatorOf(at);
     await pause();
-    const keyed = { url: `${S}/charge`, idempotency: 'key', result: typed<string>() } as const;
+    const keyed = { url: `${S}/charge`, ...WITH_KEY, result: typed<string>() } as const;
     const handle = await begun(at, (flow) => flow.call('charge', { ...keyed, compensate: false }));
     await at.cluster.skip('1s');
     await resolve('charge', { response: '"ch_1"' });

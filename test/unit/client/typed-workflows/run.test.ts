@@ -26,7 +26,10 @@ it.each([
     return { status: 'failed' };
   };
   const run = new Run({
-    context: { clock: { ...SYSTEM_CLOCK, nowMs: () => nowMs } } as never,
+    context: {
+      clock: { ...SYSTEM_CLOCK, nowMs: () => nowMs },
+      caller: { timeoutMs: 10_000 },
+    } as never,
     wire: { checkpoint } as never,
     workflow: createWorkflow({
       name: 'w',

@@ -1,10 +1,11 @@
 // The pivot of a saga.
 
 import { describe, expect, it } from 'vitest';
+import { WITH_KEY } from '../../../support/outcomes.ts';
 import { bank } from './payouts.ts';
 import { S } from './world.ts';
 
-const KEYED = { idempotency: 'key', refusedBy: [402] } as const;
+const KEYED = { ...WITH_KEY, refusedBy: [402] } as const;
 const step = (path: string) => ({ action: `${S}/${path}`, compensate: `${S}/undo-${path}` });
 const PIVOT = { action: `${S}/payout`, compensate: '', pivot: true };
 

@@ -14,6 +14,7 @@ import {
   startCluster,
 } from '../../../../src/testing/index.ts';
 import { checkRecord } from '../../../simulation/record-invariants.ts';
+import { ANY_2XX, WITH_KEY } from '../../../support/outcomes.ts';
 
 export const S = 'http://service';
 
@@ -107,6 +108,12 @@ export const undoable = (path: string, payload: unknown = {}) => ({
   url: `${S}/${path}`,
   payload,
   compensate: { url: `${S}/undo-${path}` },
+});
+
+export const keyedUndoable = (path: string) => ({
+  ...undoable(path),
+  ...WITH_KEY,
+  compensate: { url: `${S}/undo-${path}`, outcome: ANY_2XX },
 });
 
 export const status =

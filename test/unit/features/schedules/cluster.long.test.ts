@@ -10,6 +10,7 @@ import {
   type Workflow,
 } from '../../../../src/client/index.ts';
 import { startCluster, type TestCluster } from '../../../../src/testing/index.ts';
+import { WITH_KEY } from '../../../support/outcomes.ts';
 
 const HOUR_MS = 3_600_000;
 /** A multiple of 500. CI has no time for 10,000. */
@@ -81,7 +82,7 @@ it('a nightly payout runs once a day for a year, through daylight saving and an 
       await flow.call('pay', {
         url: 'http://pay/payouts',
         payload,
-        idempotency: 'key',
+        ...WITH_KEY,
         pivot: true,
       });
     },

@@ -7,6 +7,7 @@ import { createWorkflow, typed } from '../../../../src/client/index.ts';
 import { parseCommandLine } from '../../../../src/server/node/command-line.ts';
 import { runDataCommand } from '../../../../src/server/node/data/index.ts';
 import { assent } from '../../../support/command.ts';
+import { WITH_KEY } from '../../../support/outcomes.ts';
 import { configWith } from '../fakes.ts';
 import { folderWith } from '../participants/credentials/fixture.ts';
 import { nodeWith, serve, startDevNode, startWorker } from './dev-node.ts';
@@ -141,7 +142,7 @@ describe('a skip', () => {
     const retry = { initialInterval: '9h', backoffCoefficient: 1 } as const;
     const pay = createWorkflow({
       name: 'pay',
-      run: (flow) => flow.call('charge', { url, idempotency: 'key', retry, compensate: false }),
+      run: (flow) => flow.call('charge', { url, ...WITH_KEY, retry, compensate: false }),
     });
     const handle = await (await startWorker(client, [pay])).start(pay, undefined);
     await skip(3 * DAY_MS);

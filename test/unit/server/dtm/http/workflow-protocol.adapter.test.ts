@@ -16,8 +16,9 @@ import { Journal } from '../../../../../src/client/typed-workflows/replay/journa
 import { ReplayClock } from '../../../../../src/client/typed-workflows/replay/replay-clock.ts';
 import { callStep } from '../../../../../src/client/typed-workflows/steps/steps.ts';
 import { canonical } from '../../../../../src/client/typed-workflows/wire.ts';
-import { stepKeyOf } from '../../../../../src/client/typed-workflows/worker/attempt.ts';
+import { stepKeyOf } from '../../../../../src/client/typed-workflows/worker/step-key.ts';
 import { WORKFLOW_ROUTES, WORKFLOW_VIEW } from '../../../../../src/contract/index.ts';
+import { ANY_2XX } from '../../../../support/outcomes.ts';
 import { serve, startDevNode, startWorker } from '../../node/dev-node.ts';
 
 const PAGE = readFileSync(
@@ -186,7 +187,12 @@ it('the schemas cover the exchanges of a worker that sends every event', async (
         encoding: 'form',
         refusedBy: [402, { status: 400, path: '/code', values: ['declined'] }],
         outcome: { field: { path: '/state', success: ['paid'] } },
-        compensate: { url: `${service}/{id}`, inputs: { id: '/id' }, method: 'DELETE' },
+        compensate: {
+          url: `${service}/{id}`,
+          inputs: { id: '/id' },
+          method: 'DELETE',
+          outcome: ANY_2XX,
+        },
       });
       const optional = { optional: true, retry: { maxAttempts: 2 }, compensate: false } as const;
       await flow.step('mail', fail, optional).catch(() => undefined);
