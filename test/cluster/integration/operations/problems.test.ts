@@ -107,7 +107,7 @@ it('an abort at once after a pivot is reported until an operator acknowledges it
   expect(await run(`${abort} --gid-prefix payout- --all-or-nothing`)).toMatch(/too late/);
   expect(await listed()).toEqual([]);
   expect(await run(`${abort} payout-1`)).toMatch(/^0 .*pending.*--now/s);
-  expect((await handle.status()).state).toBe('running');
+  expect((await handle.status()).status).toBe('running');
   expect(await run(`${abort} payout-1 --now`)).toMatch(/^0 Done/);
   await expect.poll(listed, LONG_WAIT).toEqual(['workflow_interrupted payout-1']);
   expect(await run('check')).toMatch(/^5 .*problem workflows .*An abort ended .* payout-1/);
