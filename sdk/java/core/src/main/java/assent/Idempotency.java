@@ -7,8 +7,8 @@ import java.time.Duration;
 import java.util.Arrays;
 
 /**
- * The options of a step at a provider that has idempotency keys. The cluster makes the keys. Any
- * 2xx is a success, and only what {@link #refusedBy} lists is a refusal
+ * The options of a step at a provider that has idempotency keys. The cluster makes the keys. The
+ * step's outcome says what a success is, and only the errors in {@link #refusedBy} are refusals
  * (docs/reference/payments.md).
  */
 public final class Idempotency {

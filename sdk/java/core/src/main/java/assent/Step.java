@@ -2,6 +2,7 @@ package assent;
 
 import assent.internal.Checks;
 import assent.internal.Json;
+import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.util.ArrayList;
 import java.util.List;
@@ -109,7 +110,10 @@ public final class Step {
     return this;
   }
 
-  /** Says that the service is a provider with idempotency keys, and without a barrier. */
+  /**
+   * Says that the service is a provider with idempotency keys, and without a barrier. The step then
+   * needs an {@link #outcome}, and with a compensation a {@link #compensateOutcome}.
+   */
   public Step idempotency(Idempotency value) {
     idempotency = value;
     return this;
@@ -133,9 +137,28 @@ public final class Step {
     ObjectNode step = fields.deepCopy();
     if (idempotency != null) {
       idempotency.addTo(step, codec);
+      requireProof(step, "outcome", "outcome");
+      if (!step.path("compensate").asText().isEmpty()) {
+        requireProof(step, "compensate_outcome", "compensateOutcome");
+      }
     }
     transaction.withArrayProperty("steps").add(step);
     transaction.withArrayProperty("payloads").add(text);
     return step;
+  }
+
+  /** The cluster takes any 2xx of a provider for a success, and no rule that lists statuses. */
+  private static void requireProof(ObjectNode step, String field, String method) {
+    JsonNode rule = step.path(field);
+    Checks.require(
+        rule.has("field") || rule.has("success"),
+        "a call with an idempotency key must say what its success looks like, because a gateway"
+            + " can send an error with the status 200. Add "
+            + method
+            + "(OutcomeRule.create().field(…)), or successOnAny2xx() if the response has no such"
+            + " field");
+    if (rule.equals(OutcomeRule.create().successOnAny2xx().json())) {
+      step.remove(field);
+    }
   }
 }

@@ -30,7 +30,7 @@ public record WorkflowStatus(
   /**
    * One thing that a workflow waits for. A text that does not apply is empty.
    *
-   * @param kind a word such as {@code step}, {@code signal} or {@code sleep}
+   * @param kind a word such as {@code step}, {@code signal}, {@code sleep} or {@code provider}
    * @param gid that of a child or a parent
    */
   public record Pending(

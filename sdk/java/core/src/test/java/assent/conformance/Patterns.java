@@ -111,6 +111,15 @@ final class Patterns {
           Idempotency key = Idempotency.key().refusedBy(statuses(given.get("refusedBy")));
           ifPresent(options, "header", header -> key.header(header.asText()));
           step.idempotency(key);
+          if (!given.has("unproven")) {
+            OutcomeRule any2xx = OutcomeRule.create().successOnAny2xx();
+            if (!given.has("outcome")) {
+              step.outcome(any2xx);
+            }
+            if (!undo.isEmpty()) {
+              step.compensateOutcome(any2xx);
+            }
+          }
         });
     return step;
   }
