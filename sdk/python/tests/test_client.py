@@ -103,6 +103,8 @@ def test_every_option_of_a_step_is_accepted(client, service, gid):
             Money(amount=Decimal("0.10")),
             compensate=f"{service.url}/refund",
             idempotency=key,
+            outcome=rule,
+            compensate_outcome=OutcomeRule(success=["2xx"]),
         ),
         Step(f"{service.url}/refuse", {}, pivot=True, uses_barrier=True, name="ship"),
     ]

@@ -13,6 +13,7 @@ from ._errors import (
     RefusalError,
     RejectedError,
     RolledBackError,
+    SignatureError,
     TccRolledBackError,
     UsageError,
 )
@@ -23,7 +24,7 @@ from ._prune import PruneResult
 from ._records import Effect, Failure, State, Transaction
 from ._saga import AsyncSagaHandle, SagaHandle
 from ._signatures import UNVERIFIED, Verifier
-from ._steps import NO_COMPENSATION, Idempotency, Match, OutcomeRule, Step
+from ._steps import NO_COMPENSATION, Fallback, Follow, Idempotency, Match, OutcomeRule, Step
 from ._table import barrier_schema
 from ._tcc import AsyncTcc, Tcc
 from ._workflows import Cancellation, Pending, Signal, UntakenSignal, Workflow, WorkflowStatus
@@ -45,6 +46,8 @@ __all__ = [
     "Effect",
     "EffectsRemainError",
     "Failure",
+    "Fallback",
+    "Follow",
     "GidTakenError",
     "Idempotency",
     "Keys",
@@ -60,6 +63,7 @@ __all__ = [
     "RolledBackError",
     "SagaHandle",
     "Signal",
+    "SignatureError",
     "State",
     "Step",
     "Tcc",

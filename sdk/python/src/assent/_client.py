@@ -34,6 +34,7 @@ from ._schedules import Overlap, ScheduleOptions
 from ._signatures import Signer
 from ._steps import Step
 from ._tcc import AsyncTcc, Participants, Tcc
+from ._webhooks import Forwarder, Headers, Provider
 from ._workflows import Data, Input, Progress, Result, Signal, Workflow
 
 S = TypeVar("S")
@@ -85,6 +86,7 @@ class _BaseClient:
         keys = options.get("signing_keys")
         timeout = _checks.seconds(options.get("try_timeout", 10), "try_timeout")
         self._participants = Participants(io, Signer(keys) if keys else None, timeout)
+        self._webhooks = Forwarder(self._cluster, io)
 
     async def _query(self, gid: str) -> Transaction | None:
         with public_errors():
@@ -259,6 +261,31 @@ class Client(_BaseClient, OnCommit):
         """Return the record of a gid, unless that was never used, or its retention is over."""
         return run_sync(self._query(gid))
 
+    def forward_webhook(
+        self,
+        provider: Provider,
+        headers: Headers,
+        body: bytes | str,
+        *,
+        secret: str | Sequence[str],
+        url: str | None = None,
+    ) -> None:
+        """Verify a provider's webhook, and pass it on to the steps whose payments it is about.
+
+        Respond with 200 once this has returned. After any other error than a `SignatureError`, the
+        provider must retry.
+
+        Args:
+            provider: A preset such as `Stripe()`, or your own rules for another provider.
+            body: It is exactly as it has arrived.
+            secret: The signing secret, or several during a rotation. For PayPal, the webhook's id.
+            url: The URL that you have registered with the provider. Square signs it.
+
+        Raises:
+            SignatureError: It is not the provider's. Respond with 401.
+        """
+        run_sync(self._webhooks.forward(provider, headers, body, secret, url))
+
     def prune_barrier(
         self, barrier: SyncBaseBarrier[S], **options: Unpack[PruneOptions]
     ) -> PruneResult:
@@ -381,6 +408,18 @@ class AsyncClient(_BaseClient, AsyncOnCommit):
     async def query(self, gid: str) -> Transaction | None:
         """See `Client.query`."""
         return await self._query(gid)
+
+    async def forward_webhook(
+        self,
+        provider: Provider,
+        headers: Headers,
+        body: bytes | str,
+        *,
+        secret: str | Sequence[str],
+        url: str | None = None,
+    ) -> None:
+        """See `Client.forward_webhook`."""
+        await self._webhooks.forward(provider, headers, body, secret, url)
 
     async def prune_barrier(
         self, barrier: AsyncBaseBarrier[S], **options: Unpack[PruneOptions]

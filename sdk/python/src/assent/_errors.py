@@ -35,6 +35,10 @@ class BarrierError(AssentError):
     """The barrier cannot tell or record whether a call takes effect."""
 
 
+class SignatureError(AssentError):
+    """A webhook is not the provider's, or was changed on its way. Respond with 401."""
+
+
 class DuplicateTccError(AssentError):
     """An earlier TCC with this gid was submitted, so its branches are confirmed."""
 

@@ -21,6 +21,8 @@ from ._attempt import warn_once
 
 Object = dict[str, Any]
 
+ABSENT = object()
+
 _NO_INDEX = 0xFFFF_FFFF
 _INDEX = re.compile(r"0|[1-9][0-9]{0,9}")
 _SURROGATE = re.compile("[\ud800-\udfff]")
@@ -33,6 +35,23 @@ def object_in(text: str | bytes) -> Object:
     except (ValueError, RecursionError):
         return {}
     return value if isinstance(value, dict) else {}
+
+
+def values_at(value: object, pointer: str) -> list[object]:
+    """Follow a JSON Pointer, whose token `*` stands for each item of an array. A gap is ABSENT."""
+    found = [value]
+    for token in pointer.split("/")[1:]:
+        name = token.replace("~1", "/").replace("~0", "~")
+        found = [child for one in found for child in _children(one, name)]
+    return found
+
+
+def _children(value: object, name: str) -> list[object]:
+    if isinstance(value, list):
+        if name == "*":
+            return value
+        value = {str(index): member for index, member in enumerate(value)}
+    return [value.get(name, ABSENT) if isinstance(value, dict) else ABSENT]
 
 
 def encode(value: object, *, only_doubles: bool = False) -> str:

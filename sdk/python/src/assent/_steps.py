@@ -18,8 +18,15 @@ from ._json import Object
 
 KEY_PLACEHOLDER = "{idempotency_key}"
 
+_NEEDS_OUTCOME = (
+    "a call with an idempotency key must say what its success looks like, because a gateway can"
+    ' send an error with the status 200. Give the call {0}=OutcomeRule(path="/status",'
+    ' success_values=[…]), or OutcomeRule(success=["2xx"]) if the response has no such field'
+)
+
 Method = Literal["POST", "PUT", "PATCH", "DELETE"]
 Statuses = Sequence[int | Literal["2xx", "4xx"]]
+Implied = Mapping[str, Mapping[str, object]]
 
 
 class NoCompensation(Enum):
@@ -52,6 +59,42 @@ class OutcomeRule:
     """A JSON Pointer. Where the status says success, the value there decides."""
     success_values: Sequence[object] = ()
     refusal_values: Sequence[object] = ()
+    ongoing_values: Sequence[object] = ()
+
+
+@dataclass(frozen=True, kw_only=True)
+class Follow:
+    """Follows a payment that its provider decides later.
+
+    A response with one of the outcome's `ongoing_values` makes the call pending at the provider. It
+    is then not sent again, and gets its result from `url` or from a webhook.
+    """
+
+    id: str
+    """The JSON Pointer at which the response has the provider's id of the payment."""
+    url: str = ""
+    """A GET whose response is read by the call's outcome. `{payment}` stands for the id."""
+    cancel_url: str = ""
+    """A POST by which a rollback tries to cancel the pending payment. Not for a compensation."""
+    webhooks: str = ""
+    """The `name` in the rules with which you forward the provider's webhooks."""
+    overdue_after: Duration | None = None
+    """A payment that is pending for longer is on the list of problems. Default: 7 days."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Fallback:
+    """The request that replaces a compensation, such as a refund for a cancellation too late."""
+
+    when: Sequence[Match]
+    """The compensation's responses that call for this request."""
+    url: str
+    outcome: OutcomeRule
+    inputs: Mapping[str, str] = field(default_factory=dict)
+    """The fields of its payload, by JSON Pointers into the action's response."""
+    already_undone: Sequence[Match] = ()
+    follow: Follow | None = None
+    implied: Implied = field(default_factory=dict)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -59,7 +102,8 @@ class Idempotency:
     """The options of a step at a provider that has idempotency keys (docs/payments.md).
 
     The cluster makes the key, and sends it in a header and for each `{idempotency_key}` in a
-    payload. Any 2xx is a success, and only what `refused_by` lists is a refusal.
+    payload. The step needs an `outcome`, and its compensation a `compensate_outcome`. The only
+    errors that refuse it are those in `refused_by`.
     """
 
     refused_by: Sequence[int | Match] = ()
@@ -78,6 +122,12 @@ class Idempotency:
     """A rollback asks it by GET, instead of repeating an action whose outcome is unknown."""
     lookup_result: str = ""
     """If the lookup is a search: the JSON Pointer of its match, such as `/data/0`."""
+    follow: Follow | None = None
+    compensate_follow: Follow | None = None
+    """Follows a refund that the provider decides later. The rollback waits for its result."""
+    compensate_implied: Implied = field(default_factory=dict)
+    """Fields of the compensation, by the JSON Pointer of the action's value that calls for them."""
+    compensate_fallback: Fallback | None = None
 
 
 @dataclass(frozen=True)
@@ -152,16 +202,24 @@ def _wire_step(step: Step, payload: str) -> Object:
         headers=dict(step.headers),
         inputs=dict(step.inputs),
         compensate_inputs=dict(step.compensate_inputs),
-        outcome=step.outcome and _wire_rule(step.outcome),
-        compensate_outcome=step.compensate_outcome and _wire_rule(step.compensate_outcome),
     )
     if step.compensate not in (None, NO_COMPENSATION):
         fields["compensate"] = _checks.text(step.compensate, "a step's compensate")
     if step.require_receipt is not None:
         fields["require_receipt"] = bool(step.require_receipt)
-    if step.idempotency is not None:
-        fields |= _wire_idempotency(step.idempotency)
-    return fields
+    if step.idempotency is None:
+        return fields | given(
+            outcome=step.outcome and _wire_rule(step.outcome),
+            compensate_outcome=step.compensate_outcome and _wire_rule(step.compensate_outcome),
+        )
+    fields |= _wire_idempotency(step.idempotency)
+    return fields | given(
+        outcome=wire_proof(step.outcome, "outcome", step.idempotency.follow),
+        compensate_outcome=("compensate" in fields or step.compensate_outcome)
+        and wire_proof(
+            step.compensate_outcome, "compensate_outcome", step.idempotency.compensate_follow
+        ),
+    )
 
 
 def _wire_rule(rule: OutcomeRule) -> Object:
@@ -170,8 +228,65 @@ def _wire_rule(rule: OutcomeRule) -> Object:
         failure=rule.refusal,
         ongoing=rule.ongoing,
         ignore_words=rule.ignore_words,
-        field=given(path=rule.path, success=rule.success_values, failure=rule.refusal_values),
+        field=_wire_field(rule),
     )
+
+
+def _wire_field(rule: OutcomeRule) -> Object:
+    return given(
+        path=rule.path,
+        success=to_jsonable_python(list(rule.success_values)),
+        failure=to_jsonable_python(list(rule.refusal_values)),
+        ongoing=to_jsonable_python(list(rule.ongoing_values)),
+    )
+
+
+def wire_proof(rule: OutcomeRule | None, option: str, follow: Follow | None) -> Object:
+    """The outcome of a call with a key. Without one, the cluster takes any 2xx for a success."""
+    if rule is not None and tuple(rule.success) == ("2xx",) and not _wire_field(rule):
+        require(not rule.refusal and not rule.ongoing, "list refusals in Idempotency.refused_by")
+        return {}
+    # Some providers report a success only by a webhook.
+    if rule is None or not rule.path or not (rule.success_values or (follow and follow.webhooks)):
+        raise ValueError(_NEEDS_OUTCOME.format(option))
+    require(
+        not (rule.refusal or rule.ongoing or set(rule.success) - {"2xx"}),
+        "with idempotency, an outcome lists values. List statuses in Idempotency.refused_by",
+    )
+    return {"field": _wire_field(rule)}
+
+
+def wire_follow(follow: Follow | None) -> Object:
+    if follow is None:
+        return {}
+    overdue = follow.overdue_after
+    return {"id": follow.id} | given(
+        url=follow.url,
+        cancel_url=follow.cancel_url,
+        webhooks=follow.webhooks,
+        overdue_ms=overdue is not None and _checks.milliseconds(overdue, "overdue_after"),
+    )
+
+
+def wire_undo_rules(options: Idempotency) -> Object:
+    """The members of `idempotency` that are for the compensation."""
+    fallback = options.compensate_fallback
+    rules = given(
+        follow=wire_follow(options.compensate_follow),
+        implied=dict(options.compensate_implied),
+        fallback=fallback
+        and given(
+            when=list(fallback.when),
+            url=fallback.url,
+            inputs=dict(fallback.inputs),
+            outcome=wire_proof(fallback.outcome, "outcome", fallback.follow),
+            already_undone=list(fallback.already_undone),
+            follow=wire_follow(fallback.follow),
+            implied=dict(fallback.implied),
+        ),
+    )
+    fields = given(already_undone=list(options.already_undone), compensation=rules)
+    return dict(to_jsonable_python(fields))
 
 
 def _wire_idempotency(options: Idempotency) -> Object:
@@ -180,10 +295,10 @@ def _wire_idempotency(options: Idempotency) -> Object:
         header=options.header,
         lifetime_ms=options.lifetime is not None
         and _checks.milliseconds(options.lifetime, "lifetime"),
-        already_undone=options.already_undone,
         lookup=given(url=options.lookup_url, result=options.lookup_result),
+        follow=wire_follow(options.follow),
     )
-    return {"idempotency": key} | given(
+    return {"idempotency": key | wire_undo_rules(options)} | given(
         refused_by=options.refused_by,
         method=options.method,
         compensate_method=options.compensate_method,

@@ -7,14 +7,13 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Any
 
-from ._json import Object
+from ._json import ABSENT, Object, values_at
 
 FIRST_ATTEMPT_ONLY = frozenset({400, 403, 404, 405, 410, 412, 421, 422})
 """A provider may also answer the repeat of a success with these."""
 
 _SEARCHED_MAX = 4_096
 _UNLISTED_STATUSES = (400, 402, 403, 404, 422)
-_ABSENT = object()
 
 _STATED = re.compile(r'\{.*?"dtm_result"\s*:\s*"(SUCCESS|FAILURE|ONGOING)"', re.S)
 _STATED_ESCAPED = r'"dtm_result\\?"\s*:\s*\\?"{}\\?"'
@@ -119,12 +118,7 @@ class Rule:
             return Verdict.REFUSAL
         if not response.is_ok or response.is_unreadable or _is_page(body):
             return Verdict.UNKNOWN
-        if self.field is None:
-            return Verdict.SUCCESS
-        value = _value_at(body, self.field["path"])
-        lists = {"success": Verdict.SUCCESS, "failure": Verdict.REFUSAL, "ongoing": Verdict.ONGOING}
-        found = (one for name, one in lists.items() if _is_among(value, self.field.get(name, ())))
-        return next(found, Verdict.UNKNOWN)
+        return Verdict.SUCCESS if self.field is None else _by_field(self.field, body)
 
     def _refuses(self, status: int, body: str) -> bool:
         """An unlisted code ranks below a refusal that names it, and above a bare status."""
@@ -134,7 +128,7 @@ class Rule:
             # Stripe's error for a key that was used before has a type, and no code.
             kind = _value_at(body, f"{path.rpartition('/')[0]}/type")
             code = kind if _is_excepted(kind, excepted) else _value_at(body, path)
-            code = None if code is _ABSENT else code
+            code = None if code is ABSENT else code
             if code is not None and not _is_excepted(code, excepted):
                 return True
         rules = ({"status": one} if isinstance(one, int) else one for one in self.refused_by)
@@ -145,11 +139,25 @@ class Rule:
         )
 
 
+def _by_field(field: Object, body: str) -> Verdict:
+    """The values that a `*` finds must agree, unless one is ongoing."""
+    lists = {"success": Verdict.SUCCESS, "failure": Verdict.REFUSAL, "ongoing": Verdict.ONGOING}
+
+    def verdict_of(value: object) -> Verdict:
+        found = (one for name, one in lists.items() if _is_among(value, field.get(name, ())))
+        return next(found, Verdict.UNKNOWN)
+
+    verdicts = set(map(verdict_of, values_at(_parsed(body), field["path"])))
+    if Verdict.ONGOING in verdicts:
+        return Verdict.ONGOING
+    return verdicts.pop() if len(verdicts) == 1 else Verdict.UNKNOWN
+
+
 def _matches(rule: Object, body: str) -> bool:
     value = _value_at(body, rule["path"])
     if "except" not in rule:
         return _is_among(value, rule.get("values", ()))
-    return value not in (None, _ABSENT) and not _is_excepted(value, rule["except"])
+    return value not in (None, ABSENT) and not _is_excepted(value, rule["except"])
 
 
 def _is_among(value: object, values: Sequence[object]) -> bool:
@@ -159,7 +167,7 @@ def _is_among(value: object, values: Sequence[object]) -> bool:
 
 def _is_excepted(value: object, excepted: Sequence[object]) -> bool:
     """Some providers write a code as a number, and elsewhere as a string."""
-    return value is not _ABSENT and _as_text(value) in map(_as_text, excepted)
+    return value is not ABSENT and _as_text(value) in map(_as_text, excepted)
 
 
 def _as_text(value: object) -> str:
@@ -170,19 +178,13 @@ def _parsed(body: str) -> Any:
     try:
         return json.loads(body)
     except (ValueError, RecursionError):
-        return _ABSENT
+        return ABSENT
 
 
 def _value_at(body: str, pointer: str) -> object:
     """Return the scalar or null at a JSON Pointer."""
-    value = _parsed(body)
-    for token in pointer.split("/")[1:]:
-        if isinstance(value, list):
-            value = {str(index): member for index, member in enumerate(value)}
-        if not isinstance(value, dict):
-            return _ABSENT
-        value = value.get(token.replace("~1", "/").replace("~0", "~"), _ABSENT)
-    return _ABSENT if isinstance(value, dict | list) else value
+    values = values_at(_parsed(body), pointer)
+    return values[0] if len(values) == 1 and not isinstance(values[0], dict | list) else ABSENT
 
 
 def _word(found: re.Match[str] | None) -> str:
@@ -193,7 +195,7 @@ def _stated_in(body: str) -> str:
     """A word in the data of a success means nothing. It counts in the forms that state a result."""
     if "FAILURE" not in body and "ONGOING" not in body:
         return ""
-    if body[0] in "{[" and _parsed(body) is not _ABSENT:
+    if body[0] in "{[" and _parsed(body) is not ABSENT:
         stated = _value_at(body, "/dtm_result")
         if stated in ("SUCCESS", "FAILURE", "ONGOING"):
             return "" if stated == "SUCCESS" else str(stated)

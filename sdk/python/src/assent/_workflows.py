@@ -87,7 +87,7 @@ class Cancellation(Enum):
 
 @dataclass(frozen=True, kw_only=True)
 class Pending:
-    """One thing that a workflow waits for, such as a `step`, a `signal` or a `sleep`."""
+    """One thing that a workflow waits for, such as a `step`, `signal`, `sleep` or `provider`."""
 
     kind: str
     name: str

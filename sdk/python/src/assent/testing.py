@@ -1,15 +1,17 @@
-"""The test kit: checks of handlers, testers of workflows, and a node as `assent_node`."""
+"""The test kit: checks of handlers, testers of workflows, webhooks, and a node as `assent_node`."""
 
 from collections.abc import Iterator
 from importlib.util import find_spec
 
 from ._handler_check import check_async_handler, check_handler
 from ._node import Node
+from ._webhook_signer import WebhookSigner
 from .workflows._tester import AsyncWorkflowTester, WorkflowTester
 
 __all__ = [
     "AsyncWorkflowTester",
     "Node",
+    "WebhookSigner",
     "WorkflowTester",
     "assent_node",
     "check_async_handler",

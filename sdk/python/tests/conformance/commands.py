@@ -7,7 +7,7 @@ from functools import partial
 from typing import Any
 
 from fastapi.concurrency import run_in_threadpool
-from interpreter import signal_of, workflow_of
+from interpreter import ANY_2XX, PRESETS, signal_of, workflow_of
 
 import assent
 from assent import Step
@@ -37,6 +37,8 @@ def options_of(given):
 def step_of(given):
     undo = given.get("compensate")
     rule, key = given.get("outcome"), given.get("idempotency")
+    outcome = rule and assent.OutcomeRule(success=rule["success"], refusal=rule["failure"])
+    proof = None if key is None or given.get("unproven") else ANY_2XX
     return Step(
         given["action"],
         given["payload"],
@@ -46,7 +48,8 @@ def step_of(given):
         after=given.get("after", ()),
         inputs={field: one["step"] + one["path"] for field, one in given.get("inputs", {}).items()},
         compensate_inputs=given.get("compensateInputs", {}),
-        outcome=rule and assent.OutcomeRule(success=rule["success"], refusal=rule["failure"]),
+        outcome=outcome or proof,
+        compensate_outcome=proof if undo else None,
         idempotency=None
         if key is None
         else assent.Idempotency(refused_by=given.get("refusedBy", ()), **key),
@@ -167,10 +170,19 @@ class Commands:
         if command in ("sendOnCommit", "sagaOnCommit", "workflowOnCommit", "prune"):
             client = self.client_for(is_async=isinstance(self.barrier, AsyncBarrier))
             return await self.with_barrier(client, command, given)
+        if command == "forwardWebhook":
+            return await self.forward_webhook(given)
         client = self.client_for(is_async=not zlib.crc32(given["gid"].encode()) % 2)
         if command in ("saga", "tcc", "message"):
             return await getattr(self, command)(client, given["gid"], given)
         return await self.workflow(client, command, given)
+
+    async def forward_webhook(self, given):
+        client = self.client_for(is_async=not zlib.crc32(given["body"].encode()) % 2)
+        webhook = PRESETS[given["provider"]](given["url"]), given["headers"], given["body"]
+        await call(
+            client.forward_webhook, *webhook, secret=given["secret"], url=given.get("webhookUrl")
+        )
 
     async def saga(self, client, gid, given):
         steps = [step_of(step) for step in given["steps"]]

@@ -3,7 +3,7 @@
 from datetime import datetime, timedelta, timezone
 from typing import Annotated, Any
 
-from pydantic import FutureDatetime, PlainSerializer, ValidationError, WrapValidator
+from pydantic import BaseModel, FutureDatetime, PlainSerializer, ValidationError, WrapValidator
 from pydantic_core import PydanticCustomError
 from wire import ASYNC_HTTP, dumps, obey, problem_of
 
@@ -11,12 +11,14 @@ from assent import (
     NO_COMPENSATION,
     ActionResult,
     Call,
+    Follow,
     Idempotency,
     Match,
     OutcomeRule,
     RefusalError,
     Signal,
 )
+from assent.providers import Adyen, PayPal, Square, Stripe
 from assent.workflows import (
     Flow,
     IdempotencyKey,
@@ -30,6 +32,8 @@ from assent.workflows import (
 EPOCH = datetime.fromtimestamp(0, timezone.utc)
 MILLISECOND = timedelta(milliseconds=1)
 ANY_2XX = OutcomeRule(success=["2xx"])
+PRESETS = {"stripe": Stripe, "adyen": Adyen, "paypal": PayPal, "square": Square}
+METHODS = {"paymentIntent": "payment_intent", "captureOrder": "capture_order"}
 
 
 def _expiry(value, validate):
@@ -72,6 +76,26 @@ async def run_code(url, call, argument, key=None):
 
 def matches_of(listed):
     return [one if isinstance(one, int) else Match(**one) for one in listed]
+
+
+def rule_of(field):
+    if field is None:
+        return ANY_2XX
+    return OutcomeRule(
+        path=field["path"],
+        success_values=field["success"],
+        refusal_values=field["failure"],
+        ongoing_values=field.get("ongoing", ()),
+    )
+
+
+def follow_of(given):
+    return given and Follow(
+        id=given["id"],
+        url=given.get("url", ""),
+        cancel_url=given.get("cancelUrl", ""),
+        webhooks=given.get("webhooks", ""),
+    )
 
 
 def attempt_options_of(given):
@@ -125,7 +149,7 @@ class Interpreter:
                 await self.settle(
                     given, self.flow.close(signal_of(self.definition, given["signal"]))
                 )
-            case "call" | "code" | "sleep" | "wait":
+            case "call" | "preset" | "code" | "sleep" | "wait":
                 self.futures[given["name"]] = future = getattr(self, given["do"])(given)
                 if not given.get("async"):
                     await self.settle(given, future)
@@ -161,7 +185,11 @@ class Interpreter:
 
     async def settle(self, given, awaitable):
         try:
-            self.variables[given["name"]] = await awaitable
+            value = await awaitable
+            is_preset = isinstance(value, BaseModel)
+            self.variables[given["name"]] = (
+                getattr(value, "status", None) or None if is_preset else value
+            )
         except SignalTimeoutError:
             if given.get("failsOnTimeout"):
                 raise
@@ -200,7 +228,7 @@ class Interpreter:
         )
 
     def provider_options_of(self, given, undo):
-        key, field = given["idempotency"], given.get("field")
+        key = given["idempotency"]
         idempotency = Idempotency(
             header=key.get("header", ""),
             lifetime=key.get("lifetimeMs", 0) / 1000 or None,
@@ -209,16 +237,22 @@ class Interpreter:
             form_encoded=given.get("encoding") == "form",
             refused_by=matches_of(given.get("refusedBy", ())),
             already_undone=matches_of(undo.get("alreadyUndone", ())),
+            follow=follow_of(given.get("follow")),
+            compensate_follow=follow_of(undo.get("follow")),
         )
-        rule = field and OutcomeRule(
-            path=field["path"], success_values=field["success"], refusal_values=field["failure"]
+        options = {"idempotency": idempotency, "compensate_inputs": undo.get("inputs", {})}
+        if not given.get("unproven"):
+            options["outcome"] = rule_of(given.get("field"))
+            options["compensate_outcome"] = rule_of(undo.get("field"))
+        return options
+
+    def preset(self, given):
+        preset, operation = PRESETS[given["provider"]](given["url"]), given["operation"]
+        resource = [self.value(given["id"])] if "id" in given else []
+        call = getattr(preset, METHODS.get(operation, operation))(
+            *resource, self.value(given["payload"]), accept_pending="acceptPending" in given
         )
-        return {
-            "idempotency": idempotency,
-            "outcome": rule or ANY_2XX,
-            "compensate_outcome": ANY_2XX,
-            "compensate_inputs": undo.get("inputs", {}),
-        }
+        return self.flow.call(given["name"], call)
 
     def code(self, given):
         argument, undo = self.value(given.get("argument")), given.get("compensate", {})

@@ -50,7 +50,7 @@ class PayPalPurchaseUnit(_Response):
 
 
 class PayPalOrder(_Response):
-    """Its first purchase unit has the capture, whose id a refund needs."""
+    """Each purchase unit has its capture, whose id a refund needs."""
 
     id: str = ""
     status: str = ""
@@ -76,7 +76,7 @@ class Stripe(Preset):
     def authorize(
         self, payload: object, **options: Unpack[PresetOptions]
     ) -> ProviderCall[Resource]:
-        """Create and confirm a PaymentIntent with manual capture. A rollback cancels it."""
+        """Confirm a new PaymentIntent with manual capture. A rollback cancels or refunds it."""
         return self._call("authorize", None, payload, Resource, options)
 
     def capture(
@@ -124,7 +124,7 @@ class PayPal(Preset):
     def capture_order(
         self, order_id: str, payload: object = None, **options: Unpack[PresetOptions]
     ) -> ProviderCall[PayPalOrder]:
-        """Capture an approved order that has one purchase unit. A rollback refunds it."""
+        """Capture an approved order. A rollback refunds each of its purchase units."""
         return self._call("captureOrder", order_id, payload, PayPalOrder, options)
 
     def refund(

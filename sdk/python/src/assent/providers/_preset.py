@@ -46,6 +46,8 @@ class Preset:
         self._rules: Object = _PRESETS[self._NAME]
         self.url: str = (self._rules["url"] if url is None else url).removesuffix("/")
         """The base URL, which is also the prefix for the worker's `credentials`."""
+        self.webhooks: Mapping[str, Any] = self._rules["webhooks"]
+        """The rules by which `forward_webhook` verifies and reads the provider's webhooks."""
         require(_BASE_URL.fullmatch(self.url), "a base URL is like https://host, without a query")
 
     def _call(
@@ -100,11 +102,12 @@ class Preset:
         }
         if "compensation" in rules and not options.get("pivot"):
             undo = self._compensation(rules["compensation"], sent, options)
-            undone = given(already_undone=rules["compensation"].get("alreadyUndone"))
-            key = {"idempotency": event["idempotency"] | undone}
+            key = {"idempotency": event["idempotency"] | self._undo_rules(rules["compensation"])}
             event |= {"type": "keyed_step", "compensation": common | undo | key}
         else:
             require("compensate_payload" not in options, "a pivot takes no compensate_payload")
+        follow = given(follow=self._follow(rules, resource))
+        event["idempotency"] = event["idempotency"] | follow
         former = rules.get("fingerprinted")
         return event, former["defaults"] | own | former["fixed"] if former else sent
 
@@ -118,21 +121,44 @@ class Preset:
 
     def _compensation(self, rules: Object, action: Object, options: PresetOptions) -> Object:
         derived = {field: action[field] for field in rules.get("copied", ()) if field in action}
-        for cause, implied in rules.get("implied", {}).items():
-            derived |= implied if action.get(cause) else {}
         own = _fields_of(options.get("compensate_payload"))
         payload = _merged("the compensate_payload", derived, own, rules.get("fixed", {}))
         for field in rules["inputs"]:
             require(field not in payload, f"the preset sets {field} in the compensate_payload")
-        undo = {
-            "url": self.url + rules["path"],
-            "payload": _json.encode(payload),
-            "inputs": rules["inputs"],
-            "outcome": _outcome_of(rules["outcome"], accepts_pending=False),
-        }
+        undo = self._undo_request(rules) | {"payload": _json.encode(payload)}
         if (lookup := rules.get("undoneIf")) and options.get("accept_pending"):
             undo["undone_if"] = lookup | {"url": self.url + lookup["url"]}
         return undo
+
+    def _undo_request(self, rules: Object) -> Object:
+        return {
+            "url": self.url + rules["path"],
+            "inputs": rules["inputs"],
+            "outcome": _outcome_of(rules["outcome"], accepts_pending=False),
+        }
+
+    def _undo_rules(self, rules: Object) -> Object:
+        """Return the further members of the compensation's `idempotency`."""
+        more = given(follow=self._follow(rules), implied=rules.get("implied"))
+        if fallback := rules.get("fallback"):
+            more["fallback"] = self._undo_request(fallback) | given(
+                when=fallback["when"],
+                already_undone=fallback.get("alreadyUndone"),
+                follow=self._follow(fallback),
+                implied=fallback.get("implied"),
+            )
+        return given(already_undone=rules.get("alreadyUndone"), compensation=more)
+
+    def _follow(self, rules: Object, resource: str | None = None) -> Object:
+        if not (follow := rules.get("follow")):
+            return {}
+        return given(
+            id=follow["id"],
+            url="url" in follow and self._url_of(follow["url"], resource),
+            cancel_url="cancelUrl" in follow and self._url_of(follow["cancelUrl"], resource),
+            webhooks=self.webhooks["name"],
+            overdue_ms=follow["overdueMs"],
+        )
 
 
 def _fields_of(payload: object) -> Object:

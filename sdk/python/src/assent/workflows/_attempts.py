@@ -32,6 +32,8 @@ from ._tasks import Task, Work
 _log = logging.getLogger("assent")
 
 _RECEIPT = re.compile(r"none|\d\d(\.\d\d){0,15}")
+_FOLLOWED_CHARS_MAX = 64 << 10
+"""The cluster reads no longer response."""
 _FIXED_HEADERS = ("content-type", "stripe-version", "square-version")
 """They decide how a provider reads a request, so a repeat has the recorded ones."""
 _KEY_EXPIRED = "was not sent, because its idempotency key has expired by this worker's clock"
@@ -99,6 +101,11 @@ class StepAttempt:
     @property
     def is_repeatable(self) -> bool:
         return not self.task.is_pivot or self.is_keyed or bool(self.task.event.get("barrier"))
+
+    @property
+    def _is_followed(self) -> bool:
+        """The cluster then needs the response, which names the payment."""
+        return bool(self.open.get("idempotency", {}).get("follows"))
 
     @property
     def _op(self) -> str:
@@ -212,7 +219,9 @@ class StepAttempt:
         verdict, kind, doubt = rule.judge(response), "bad_answer", ""
         is_success = verdict is Verdict.SUCCESS
         if verdict is Verdict.ONGOING:
-            return self._ongoing(response.body, receipt, reply.retry_after_ms)
+            event = self._ongoing(response.body, receipt, reply.retry_after_ms)
+            is_readable = self._is_followed and len(response.body) <= _FOLLOWED_CHARS_MAX
+            return event | ({"response": response.body} if is_readable else {})
         if verdict is Verdict.UNKNOWN:
             kind = kind if response.status == 200 else f"http_{response.status}"
             is_first_only = rule.is_provider and response.status in FIRST_ATTEMPT_ONLY
@@ -227,7 +236,8 @@ class StepAttempt:
         elif request.requires_receipt and _denies_success(reply):
             doubt = _DENIED
         else:
-            data = _results.record_of_body(response.text) if self.work.keeps_body else ""
+            keeps_body = self.work.keeps_body or self._is_followed
+            data = _results.record_of_body(response.text) if keeps_body else ""
             # Any other call is parked, because the type may be what is wrong.
             is_repeatable = rule.is_provider or self.task.event.get("read_only")
             is_proven = rule.field is not None or (receipt and not is_repeatable)

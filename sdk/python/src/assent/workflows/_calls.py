@@ -21,21 +21,18 @@ from .._steps import (
     NoCompensation,
     OutcomeRule,
     given,
+    wire_follow,
+    wire_proof,
+    wire_undo_rules,
 )
 from ._names import Fingerprint, checked_name, content_of
 from ._services import Request
-from ._tasks import Retry, Task, Work, checked_timeout
+from ._tasks import CALL_TIMEOUT, Retry, Task, Work, checked_timeout
 
 T_co = TypeVar("T_co", covariant=True)
 
-_TIMEOUT = 10
 _PLACEHOLDER_AS_KEY = re.compile(
     r'(?:key|id|token|nonce|ref|reference|number|no)":"[^"]*\{idempotency_key}', re.I
-)
-_NEEDS_OUTCOME = (
-    "a provider sends no receipt, so its gateway's 200 could count as a payment. Give the call"
-    ' {0}=OutcomeRule(path="/status", success_values=[…]), or OutcomeRule(success=["2xx"]) if the'
-    " response has no such field"
 )
 
 
@@ -60,7 +57,7 @@ class CallOptions(TypedDict, total=False):
     headers: Mapping[str, str]
     """The cluster may store them, so give secrets to the worker as its `credentials`."""
     timeout: Duration
-    """Bounds one attempt. Default: 10 s."""
+    """Bounds one attempt, also of the compensation. Default: 10 s."""
     retry: Retry
 
 
@@ -149,10 +146,15 @@ def _task(name: str, event: Object, payload: object, returns: Any, options: Obje
         # The cluster repeats only a pivot and a call with a key, so it stores no other request.
         sent_only = ("payload", "method", "headers", "refused_by")
         event = {name: value for name, value in event.items() if name not in sent_only}
+    timeout = checked_timeout(options.get("timeout", CALL_TIMEOUT))
+    undo = event.get("compensation", {})
+    if undo or event["type"] != "step":
+        event["timeout_ms"] = _checks.milliseconds(timeout, "timeout")
+    is_input = "inputs" in undo or "compensation" in undo.get("idempotency", {})
     work = Work(
         request=request,
-        keeps_body=returns is not None or "inputs" in event.get("compensation", {}),
-        timeout=checked_timeout(options.get("timeout", _TIMEOUT)),
+        keeps_body=returns is not None or is_input,
+        timeout=timeout,
         retry=options.get("retry", Retry()),
     )
     return Task(name, "action", event, returns, work)
@@ -190,36 +192,24 @@ def _add_key(event: Object, options: Object) -> None:
     )
     encoding = key.form_encoded and "form"
     lookup = given(url=key.lookup_url, result=key.lookup_result)
-    event |= {"type": "keyed_step", "idempotency": common | given(lookup=lookup)}
-    event |= given(method=key.method, encoding=encoding, outcome=_rule_of(options, "outcome"))
+    own = given(lookup=lookup, follow=wire_follow(key.follow))
+    event |= {"type": "keyed_step", "idempotency": common | own}
+    outcome = wire_proof(options.get("outcome"), "outcome", key.follow)
+    event |= given(method=key.method, encoding=encoding, outcome=outcome)
     event |= refusal_fields(to_jsonable_python(list(key.refused_by)))
     if undo := event.get("compensation"):
         if key.compensate_payload is not None:
             undo["payload"] = _json.encode(key.compensate_payload)
-        undone = to_jsonable_python(list(key.already_undone))
-        undo["idempotency"] = common | given(already_undone=undone)
+        undo["idempotency"] = common | wire_undo_rules(key)
         undo |= given(
             method=key.compensate_method,
             encoding=encoding,
             headers=event.get("headers"),
             inputs=dict(options.get("compensate_inputs", {})),
-            outcome=_rule_of(options, "compensate_outcome"),
+            outcome=wire_proof(
+                options.get("compensate_outcome"), "compensate_outcome", key.compensate_follow
+            ),
         )
-
-
-def _rule_of(options: Object, name: str) -> Object:
-    rule: OutcomeRule | None = options.get(name)
-    if rule is not None and tuple(rule.success) == ("2xx",) and not rule.path:
-        require(not rule.refusal and not rule.ongoing, "list refusals in Idempotency.refused_by")
-        return {}
-    if rule is None or not rule.path or not rule.success_values:
-        raise ValueError(_NEEDS_OUTCOME.format(name))
-    require(
-        not (rule.refusal or rule.ongoing or set(rule.success) - {"2xx"}),
-        "with idempotency, an outcome lists values. List statuses in Idempotency.refused_by",
-    )
-    values = given(success=list(rule.success_values), failure=list(rule.refusal_values))
-    return {"field": {"path": rule.path, **to_jsonable_python(values)}}
 
 
 def refusal_fields(refusals: list[Any]) -> Object:

@@ -68,7 +68,7 @@ class Changes:
                 self._unrecordable = error
             raise
         if is_added:
-            kept = task.event.keys() & {"name", "compensation", "require_receipt"}
+            kept = task.event.keys() & {"name", "compensation", "require_receipt", "timeout_ms"}
             self.additions.append({"type": "compensation"} | {k: task.event[k] for k in kept})
 
     def _check_change(self, task: Task, recorded: Row, *, is_added: bool) -> None:

@@ -39,7 +39,7 @@ from .._table import Rows
 from . import _results
 from ._function import raise_misuse
 from ._names import Fingerprint, checked_name, content_of, step_name
-from ._tasks import Retry, Task, Work, checked_timeout
+from ._tasks import CALL_TIMEOUT, Retry, Task, Work, checked_timeout
 
 Input = TypeVar("Input")
 Input_contra = TypeVar("Input_contra", contravariant=True)
@@ -235,6 +235,9 @@ class CodeStep(Generic[Input_contra, Result_co]):
         self._compensation: Code | None = None
         self._compensation_url = ""
         self._add_compensation(options.get("compensate", NO_COMPENSATION))
+        if self._compensation_url:
+            timeout = options.get("timeout", CALL_TIMEOUT)
+            self._event["timeout_ms"] = _checks.milliseconds(timeout, "timeout")
 
     def _add_compensation(self, compensate: Any) -> None:
         if isinstance(compensate, str):

@@ -292,6 +292,9 @@ class Run:
     def _note_failure(self, end: Object) -> None:
         entry = self._open.setdefault(end["name"], {})
         entry |= {"attempts": entry.get("attempts", 0) + 1, "retry_in_ms": end["retry_in_ms"]}
+        if "response" in end:
+            # The cluster follows the payment, which uses up no attempts.
+            entry["exhausted"] = True
         if task := self._execution.tasks.get(end["name"]):
             self._fail_if_exhausted(task, end["detail"])
 

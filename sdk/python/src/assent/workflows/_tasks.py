@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 BACKOFF_MS_MAX = 3_650 * 86_400_000
 """The longest that the protocol allows."""
 _JITTER = 0.1
+CALL_TIMEOUT = 10
 _TIMEOUT_MAX = 7 * 86_400
 
 
