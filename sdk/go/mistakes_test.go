@@ -38,10 +38,8 @@ func TestADurationWithoutAUnit(t *testing.T) {
 		{Steps: steps, Options: assent.TxOptions{CallTimeout: 30}},
 		{Steps: steps, Options: assent.TxOptions{RetryInterval: 30}},
 		{Steps: steps, Options: assent.TxOptions{StepTimeouts: map[string]time.Duration{"01": 30}}},
-		{Steps: []assent.MsgStep{{Action: "http://a", Outcome: &assent.Outcome{SuccessAny2xx: true}, Idempotency: &assent.Idempotency{Lifetime: 86400}}}},
-		{Steps: []assent.MsgStep{{Action: "http://a", Outcome: &assent.Outcome{SuccessAny2xx: true}, Idempotency: &assent.Idempotency{LookupSettleTime: 300}}}},
-		{Steps: []assent.MsgStep{{Action: "http://a", Idempotency: &assent.Idempotency{}}}},
-		{Steps: []assent.MsgStep{{Action: "http://a", Outcome: &assent.Outcome{IgnoreWords: true}, Idempotency: &assent.Idempotency{}}}},
+		{Steps: []assent.MsgStep{{Action: "http://a", Idempotency: &assent.Idempotency{Lifetime: 86400}}}},
+		{Steps: []assent.MsgStep{{Action: "http://a", Idempotency: &assent.Idempotency{LookupSettleTime: 300}}}},
 	} {
 		err := client.SubmitMsg(t.Context(), "g", msg)
 		is(t, err, assent.ErrUsage)
@@ -49,4 +47,14 @@ func TestADurationWithoutAUnit(t *testing.T) {
 	}
 	_, err := durable.NewClient(assent.Options{Endpoints: []string{"http://a"}, TotalTimeout: 30})
 	says(t, err, "TotalTimeout")
+}
+
+func TestAMessageWithAKeyNeedsAnOutcome(t *testing.T) {
+	client := newClient(t, assent.Options{TotalTimeout: time.Millisecond})
+	for _, outcome := range []*assent.Outcome{nil, {IgnoreWords: true}} {
+		step := assent.MsgStep{Action: "http://a", Outcome: outcome, Idempotency: &assent.Idempotency{}}
+		err := client.SubmitMsg(t.Context(), "g", assent.Msg{Steps: []assent.MsgStep{step}})
+		is(t, err, assent.ErrUsage)
+		says(t, err, "Outcome is missing")
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"assent.example/assent/durable"
+	"assent.example/assent/internal/core"
 )
 
 func TestAKeyWithoutAProvider(t *testing.T) {
@@ -51,6 +52,17 @@ func TestAKeyWithoutAProvider(t *testing.T) {
 		if state := must(h.Status(t.Context())).State; state != durable.RollingBack {
 			t.Fatalf("it is %s", state)
 		}
+	})
+
+	scene("keeps it open although the compensation has made a barrier call", func(t *testing.T, p *program) {
+		h := p.start(func(f flow) error {
+			return f.Step("pay", func(ctx context.Context) error { return errors.New("lost " + durable.IdempotencyKey(ctx)) },
+				durable.CompensateVoid(func(ctx context.Context) error {
+					must(core.ScopeFrom(ctx).StartBarrier(1))(true)
+					return nil
+				}), durable.UsesKey(), durable.Retry{MaxAttempts: 1})
+		})
+		p.await(h, "assent txn resolve")
 	})
 
 	scene("keeps the rollback of a result that was not recorded open", func(t *testing.T, p *program) {

@@ -25,7 +25,7 @@ JSON would empty, steps that use the flow or assign
 to the function's variables, and compensations that use a named result or what a
 deferred call has closed. In any code, it reports a barrier whose error is dropped
 or compared with ==, or whose function uses a database handle from outside, and a step or a handler
-that cannot reach the key or the barrier that it needs, and a random
+that cannot reach the key or the barrier that it needs, a keyed call without an outcome, and a random
 gid in code that is repeated. The comment
 ` + ignoreComment + ` silences its own line and the next.`,
 	Run: run,
@@ -88,6 +88,7 @@ func run(pass *analysis.Pass) (any, error) {
 			c.checkBarrierErrors(node)
 			c.checkComparisons(node)
 			c.checkRepeats(node)
+			c.checkOutcomes(node)
 			c.checkGIDs(node)
 			c.checkStepCode(node)
 			c.checkValues(node)
