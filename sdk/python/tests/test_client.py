@@ -15,11 +15,12 @@ from bank import Entry, amounts
 from pydantic import BaseModel
 from sqlalchemy import create_engine, event
 from sqlalchemy.orm import Session
-from stage import until
+from stage import until, worker_of
 
 import assent
 from assent import AsyncClient, Client, Idempotency, Match, OutcomeRule, State, Step, UsageError
 from assent.sqlalchemy import Barrier
+from assent.workflows import Flow, workflow
 
 
 class Service(ThreadingHTTPServer):
@@ -266,13 +267,19 @@ def test_a_workflow_is_due_in_its_queue(client, assent_node, gid):
     client.workflow(ORDER, gid).cancel()
 
 
-def test_skipped_time_ends_a_workflow(client, service, assent_node, gid):
-    handle = client.start_workflow(ORDER, gid, Hold(7), callback=service.url, timeout=3_600)
-    with pytest.raises(assent.OutcomeUnknownError, match="has not ended"):
-        handle.result(wait=0.05)
-    assent_node.skip_time(3_601)
-    with pytest.raises(assent.RolledBackError) as caught:
-        list(handle.watch_progress())
+def test_skipped_time_ends_a_workflow(client, assent_node, gid):
+    @workflow("waits")
+    async def waits(flow: Flow, _: None) -> None:
+        await flow.wait_for(assent.Signal("never"))
+
+    # The rollback of a workflow that has not begun waits for a worker.
+    with worker_of(waits, url=assent_node.url) as worker:
+        handle = client.start_workflow(waits, gid, None, queue=worker.queue, timeout=3_600)
+        with pytest.raises(assent.OutcomeUnknownError, match="has not ended"):
+            handle.result(wait=0.05)
+        assent_node.skip_time(3_601)
+        with pytest.raises(assent.RolledBackError) as caught:
+            list(handle.watch_progress())
     assert caught.value.failure.kind == "timeout"
 
 
