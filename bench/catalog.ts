@@ -55,6 +55,11 @@ export const BENCHMARKS: readonly Benchmark[] = [
     args: ['--systems', 'assent,dtm-redis', '--clients', '64', '--kinds', PATTERN_KINDS],
   },
   inFolder('payout', PROGRAMS, 'A payout to 100,000 sellers while leaders and workers are killed'),
+  benchmark(
+    'pending-payments',
+    PROGRAMS,
+    'What payments that are pending at their provider cost the leader',
+  ),
   inFolder('production', PROGRAMS, 'Slow services, TLS, distant nodes, slow disks, a full store'),
   benchmark('python-sleepers', PROGRAMS, 'What sleeping workflows hold in a Python worker'),
   benchmark('queues', PROGRAMS, 'What idle workers and a backlog without a worker cost the leader'),

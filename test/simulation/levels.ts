@@ -14,6 +14,7 @@ import {
   drawReplicaOptions,
   drawTargetOptions,
 } from './options.ts';
+import { LatePaymentStory } from './payments/late-story.ts';
 import { drawPaymentOptions } from './payments/scenario.ts';
 import type { Level } from './run-result.ts';
 import { drawCopiesOptions } from './scenarios/copies.ts';
@@ -77,6 +78,13 @@ const DEFINITIONS: readonly LevelDefinition[] = [
       'whole nodes with sagas, messages and workflows whose provider has idempotency keys and no barrier',
     ciSeeds: 6,
     drawOptions: drawPaymentOptions,
+  },
+  {
+    name: 'late-payments',
+    summary:
+      'presets whose provider decides late and sends webhooks, through failovers and a restore',
+    ciSeeds: 50,
+    story: (world, clusterOf) => new LatePaymentStory(world, clusterOf).run(),
   },
   {
     name: 'copies',

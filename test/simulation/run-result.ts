@@ -10,6 +10,7 @@ export type Level =
   | 'starts'
   | 'queues'
   | 'payments'
+  | 'late-payments'
   | 'integrity'
   | 'targets'
   | 'history'

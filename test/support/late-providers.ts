@@ -9,6 +9,13 @@ import type { TestCluster } from '../../src/testing/index.ts';
 
 const SECRET = 'ab'.repeat(32);
 
+interface StripeObject {
+  readonly id: string;
+  readonly amount: number;
+  readonly payment_intent?: string;
+  status: string;
+}
+
 function stripeError(code: string | undefined, more = {}) {
   return Response.json(
     { error: { type: 'invalid_request_error', code, ...more } },
@@ -18,11 +25,11 @@ function stripeError(code: string | undefined, more = {}) {
 
 export function lateStripe(cluster: TestCluster) {
   const preset = stripe.at('http://stripe');
-  const objects = new Map<string, Record<string, any>>();
+  const objects = new Map<string, StripeObject>();
   const behaviour = { refundStatus: 'succeeded', cancelsDebits: false };
   const add = (prefix: string, fields: object) => {
     const id = `${prefix}_${objects.size + 1}`;
-    objects.set(id, { id, ...fields });
+    objects.set(id, { id, ...fields } as StripeObject);
     return objects.get(id);
   };
   const refunds = () => [...objects.values()].filter(({ id }) => id.startsWith('re_'));

@@ -190,7 +190,7 @@ export interface IdempotencyKey {
    */
   readonly checkedForMs?: number | undefined;
   readonly payment?: Payment | undefined;
-  /** Counts the earlier requests of a compensation that takes several (patterns/compensation-parts.ts). */
+  /** Counts the earlier requests of a compensation that takes several (patterns/provider-inputs.ts). */
   readonly part?: number | undefined;
   /** The payments of those requests. */
   readonly earlierIds?: readonly string[] | undefined;

@@ -5,7 +5,8 @@ import { UsageError } from '../../../src/client/index.ts';
 import type { Prng } from '../prng.ts';
 import { TRY_CANCEL_REASON } from './observations.ts';
 import type { Plan } from './plans.ts';
-import { CALLBACK_URL, Program } from './program.ts';
+import { CALLBACK_URL } from './process.ts';
+import { Program } from './program.ts';
 import { submitSaga, type WorkflowDeps } from './workflows.ts';
 import type { World } from './world.ts';
 

@@ -18,7 +18,7 @@ import { PAYOUTS_URL, Payouts } from './payouts.ts';
 import { PAYROLL_URL, Payroll } from './payroll.ts';
 import { describePlan, Plans, rootOf } from './plans.ts';
 import { checkInterruptionsListed, repairListed } from './problems.ts';
-import { CALLBACK_URL, PROGRAM_URL } from './program.ts';
+import { CALLBACK_URL, PROGRAM_URL } from './process.ts';
 import { DELIVERY_MS_MAX, Services } from './services.ts';
 import { SETTLEMENTS_URL, Settlements } from './settlements.ts';
 import type { Story } from './story.ts';

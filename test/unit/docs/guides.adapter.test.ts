@@ -5,12 +5,21 @@ import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { z } from 'zod';
 import * as assent from '../../../src/client/index.ts';
 import { startCluster, type TestCluster } from '../../../src/testing/index.ts';
+import { lateAdyen, lateStripe } from '../../support/late-providers.ts';
 import { manualBlocks } from '../../support/manual.ts';
 import { MemoryMongo } from '../client/lib/memory-mongo.ts';
 
 const BLOCKS = manualBlocks().filter(({ comment }) => comment.startsWith('runs: '));
 const AsyncFunction = (async () => {}).constructor as FunctionConstructor;
 const SHOP = 'http://shop/internal';
+
+type Guide = Readonly<Record<'order' | 'refund', assent.Workflow>> & {
+  readonly onWebhook: (
+    client: assent.AssentClient,
+    request: Request,
+    secret: string,
+  ) => Promise<Response>;
+};
 
 let cluster: TestCluster;
 beforeEach(async () => {
@@ -22,7 +31,7 @@ beforeEach(async () => {
 function run<Result>(name: string, given: object, result: string): Promise<Result> {
   const { text } = BLOCKS.find(({ comment }) => comment === `runs: ${name}`)!;
   const scope = { ...assent, z, client: cluster.client, ...given };
-  const { code } = transformSync(text.replace(/^export /gm, ''), { loader: 'ts' });
+  const { code } = transformSync(text.replace(/^export |^import .*/gm, ''), { loader: 'ts' });
   const block = new AsyncFunction(...Object.keys(scope), `${code}; return ${result};`);
   return cluster.run(Reflect.apply(block, undefined, Object.values(scope)) as Promise<Result>);
 }
@@ -182,7 +191,61 @@ const CASES: Readonly<Record<string, () => Promise<void>>> = {
     await cluster.skip('1s');
     expect(calls.map((call) => (call as string[])[0])).toEqual([urls.cancel, urls.confirm]);
   },
+
+  async debit() {
+    const { preset, decide, provider } = lateStripe(cluster);
+    const { order, onWebhook } = await run<Guide>(
+      'debit',
+      { stripe: preset },
+      '{ order, onWebhook }',
+    );
+    const calls = serve({ 'http://stock/ship': {} });
+    const worker = cluster.client.worker({ queue: 'shop', workflows: [order] });
+    await cluster.run(
+      worker.start(order, { cents: 900, customer: 'cus_1', account: 'pm_debit' }, { gid: 'g' }),
+    );
+    await cluster.skip('3d');
+    expect(calls).toEqual([]);
+    const event = {
+      type: 'payment_intent.succeeded',
+      data: { object: decide('pi_1', 'succeeded') },
+    };
+    await cluster.run(
+      onWebhook(cluster.client, provider.webhook(preset, event, { secret: 's' }), 's'),
+    );
+    await cluster.skip('1s');
+    expect(calls).toHaveLength(1);
+  },
+
+  async adyen() {
+    const { preset, provider } = lateAdyen(cluster);
+    const { refund, onWebhook } = await run<Guide>(
+      'adyen',
+      { adyen: preset },
+      '{ refund, onWebhook }',
+    );
+    const calls = serve({ 'http://wallet/debit': {}, 'http://wallet/credit': {} });
+    const worker = cluster.client.worker({ queue: 'shop', workflows: [refund] });
+    await cluster.run(
+      worker.start(refund, { pspReference: 'P', seller: 's', cents: 900 }, { gid: 'g' }),
+    );
+    await cluster.skip('1m');
+    const item = { eventCode: 'REFUND', pspReference: 'MOD1', success: 'false' };
+    const webhook = provider.webhook(
+      preset,
+      { notificationItems: [{ NotificationRequestItem: item }] },
+      { secret: 'ab' },
+    );
+    await cluster.run(onWebhook(cluster.client, webhook, 'ab'));
+    expect(await cluster.ended('g')).toMatchObject({ status: 'failed' });
+    expect(calls).toHaveLength(2);
+  },
 };
+
+it.each(['debit', 'adyen'])('the example %s has at most 25 lines', (name) => {
+  const { text } = BLOCKS.find(({ comment }) => comment === `runs: ${name}`)!;
+  expect(text.trim().split('\n').length).toBeLessThanOrEqual(25);
+});
 
 it.each(BLOCKS)('$page $comment', ({ comment }) => CASES[comment.slice('runs: '.length)]!());
 

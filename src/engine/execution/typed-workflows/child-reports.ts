@@ -21,6 +21,7 @@ import { isStoppedHalfway } from '../concurrency-keys.ts';
 import { familyFlagsOf } from '../gid-reuse.ts';
 import { checkedForParentMs } from '../restored-progress.ts';
 import { WorkflowDraft } from './draft.ts';
+import { mayLeaveLostSteps } from './restore-doubt.ts';
 import { newStragglersOf, noteStall } from './stalled-slices.ts';
 
 /**
@@ -138,8 +139,8 @@ function recordEffects(draft: WorkflowDraft, join: number, child: Transaction): 
  * failure. A step with neither a key nor a compensation does not count: it is usually a read.
  */
 function leavesEffects(child: Transaction): boolean {
-  const { forced, lineage, rollbackReason } = child.state;
-  if (lineage?.mayLackSteps === true && !/^(failed|refused): /.test(rollbackReason)) return true;
+  const { forced, lineage } = child.state;
+  if (mayLeaveLostSteps(child)) return true;
   if (notUndone(child, 'keyed').length > 0) return true;
   return (
     forced !== undefined || lineage?.generation !== undefined || committedSteps(child).length > 0

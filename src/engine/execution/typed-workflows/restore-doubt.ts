@@ -39,3 +39,8 @@ function mayHaveGoneFurther(stored: ReadableState, failed: Transaction): boolean
   if (type === 'saga' && status === 'aborting') return false;
   return isFromOldCluster(stored, failed);
 }
+
+/** A function that has failed by itself has repeated the old cluster's steps on its way there. */
+export function mayLeaveLostSteps({ state }: Transaction): boolean {
+  return state.lineage?.mayLackSteps === true && !/^(failed|refused): /.test(state.rollbackReason);
+}

@@ -4,7 +4,8 @@
 //   PV9. A workflow that fails after a pivot is listed and stored until an operator acknowledges it.
 //        The exceptions are its program's cancellation, and its function's failure or a force stop
 //        after a stopping point. A workflow that a pivot keeps running after its timeout, its last
-//        attempt, an abort or its parent's rollback is listed while it runs.
+//        attempt, an abort or its parent's rollback is listed while it runs. A restored workflow
+//        that is ended before it has caught up with the old cluster is listed like a failure.
 
 import {
   awaitsCommit,
@@ -23,6 +24,7 @@ import {
 import { type Transaction, withDetails } from '../../transaction/index.ts';
 import { ancestorsOf } from './ancestors.ts';
 import { type EndingContext, isRetryingPastMaxAttempts } from './endings.ts';
+import { mayLeaveLostSteps } from './restore-doubt.ts';
 import { isSlice } from './stalled-slices.ts';
 
 type Cause = WorkflowProblem['cause'] | undefined;
@@ -30,7 +32,11 @@ type Cause = WorkflowProblem['cause'] | undefined;
 function causeOf(workflow: Transaction | undefined): Cause {
   if (workflow === undefined) return undefined;
   if (isRunning(workflow.state)) return delayOf(workflow);
-  return workflow.state.status === 'failed' ? interruptionOf(workflow) : undefined;
+  return workflow.state.status === 'failed' ? failureOf(workflow) : undefined;
+}
+
+function failureOf(workflow: Transaction): Cause {
+  return interruptionOf(workflow) ?? (mayLeaveLostSteps(workflow) ? 'restore' : undefined);
 }
 
 function delayOf(workflow: Transaction): Cause {
@@ -67,7 +73,7 @@ export function withRetentionOfProblem(
   after: Transaction,
 ): Transaction {
   if (after.state.status !== 'failed') return after;
-  const isListed = interruptionOf(after) !== undefined;
+  const isListed = failureOf(after) !== undefined;
   if (before?.state.status !== 'failed')
     return isListed ? withDetails(after, { awaitsAcknowledgement: true }) : after;
   return isListed ? after : asAcknowledged(after);

@@ -12,14 +12,15 @@ export interface WorkflowProblem {
   /**
    * What has ended the workflow after a pivot. Or it runs on: after its timeout (`overdue`), after
    * the last attempt of a step (`retrying`), after an abort (`aborted`), or while an ancestor's
-   * ending waits (`awaited`).
+   * ending waits (`awaited`). `restore`: its rollback may have missed steps that a restore has lost.
    */
   readonly cause:
     | Exclude<EndingCause, 'cancel' | 'parentCancel'>
     | 'overdue'
     | 'retrying'
     | 'aborted'
-    | 'awaited';
+    | 'awaited'
+    | 'restore';
   /** That ancestor. */
   readonly waitingGid?: string | undefined;
   readonly sinceMs: number;

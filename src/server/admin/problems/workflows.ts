@@ -28,7 +28,10 @@ const CHILD_WAIT_MS = 5 * 60_000;
 const CHILDREN_LISTED_MAX = 4;
 
 const ENDING_TEXTS: Readonly<
-  Record<Exclude<Entry['cause'], 'overdue' | 'retrying' | 'aborted' | 'awaited'>, string>
+  Record<
+    Exclude<Entry['cause'], 'overdue' | 'retrying' | 'aborted' | 'awaited' | 'restore'>,
+    string
+  >
 > = {
   failure: 'A failure of its function or of a child',
   abort: 'An abort',
@@ -55,7 +58,11 @@ function problemOf({ gid, cause, sinceMs }: Entry, nowMs: number): Problem {
     const message = `The workflow ${gid} ${what} ${ago}, and runs on because a pivot has succeeded or may have.`;
     return { kind: 'workflow_overdue', severity: 'warning', message, ...about };
   }
-  const message = `${ENDING_TEXTS[cause]} ended the workflow ${gid} after a pivot ${ago}. Check whether it or its children have skipped a step that belongs to that pivot, such as a booking. Do any such step by hand, and then run "assent txn acknowledge".`;
+  const what =
+    cause === 'restore'
+      ? `The restored workflow ${gid} ended ${ago}, and its rollback could not know of the steps after the backup. Check whether any of those still stand, such as a charge, and undo them by hand`
+      : `${ENDING_TEXTS[cause]} ended the workflow ${gid} after a pivot ${ago}. Check whether it or its children have skipped a step that belongs to that pivot, such as a booking. Do any such step by hand`;
+  const message = `${what}, and then run "assent txn acknowledge".`;
   return { kind: 'workflow_interrupted', severity: 'problem', message, ...about };
 }
 

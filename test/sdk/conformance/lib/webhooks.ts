@@ -3,44 +3,24 @@
 import { execFileSync } from 'node:child_process';
 import { createHmac, sign } from 'node:crypto';
 import { crc32 } from 'node:zlib';
+import { SECRET, signedByAdyen, signedByStripe } from '../../../support/late-payments/webhooks.ts';
 import type { Commands } from '../language.ts';
 import type { Participants } from './participants.ts';
 
 export type Webhook = Commands['forwardWebhook'];
 
-const SECRET = '4f'.repeat(32);
-
 export function stripeWebhook(
   { origin: url }: Participants,
-  type: string,
-  object: object,
+  ...event: Parameters<typeof signedByStripe>
 ): Webhook {
-  const body = JSON.stringify({ type, data: { object } }, null, 2);
-  const signature = createHmac('sha256', SECRET).update(`1700000000.${body}`).digest('hex');
-  const headers = { 'stripe-signature': `t=1700000000,v1=${'0'.repeat(64)},v1=${signature}` };
-  return { provider: 'stripe', url, headers, body, secret: SECRET };
+  return { ...signedByStripe(...event), url, secret: SECRET };
 }
 
 export function adyenWebhook(
   { origin: url }: Participants,
-  eventCode: string,
-  pspReference: string,
-  success = true,
+  ...event: Parameters<typeof signedByAdyen>
 ): Webhook {
-  const hmacSignature = createHmac('sha256', Buffer.from(SECRET, 'hex'))
-    .update(`${pspReference}::Shop:Bestellung №1:900:EUR:${eventCode}:${success}`)
-    .digest('base64');
-  const item = {
-    additionalData: { hmacSignature },
-    amount: { value: 900, currency: 'EUR' },
-    eventCode,
-    merchantAccountCode: 'Shop',
-    merchantReference: 'Bestellung №1',
-    pspReference,
-    success: String(success),
-  };
-  const body = JSON.stringify({ notificationItems: [{ NotificationRequestItem: item }] });
-  return { provider: 'adyen', url, headers: {}, body, secret: SECRET };
+  return { ...signedByAdyen(...event), url, secret: SECRET };
 }
 
 export function squareWebhook(

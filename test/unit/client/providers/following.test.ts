@@ -241,7 +241,7 @@ describe('a reversal after a success', () => {
     const parent = createWorkflow({
       name: 'parent',
       async run(flow) {
-        await flow.child('child', child, undefined);
+        await flow.executeChild('child', child, undefined);
         throw new FailureError('sold out');
       },
     });
