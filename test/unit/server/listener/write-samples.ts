@@ -134,6 +134,9 @@ export const OTHER_WRITES: readonly Scene[] = [
   (sample) => [post('prepareWorkflow', workflow(sample))],
   (sample) => [started(sample)],
   (sample) => [post('signalWithStartWorkflow', { ...workflow(sample), signal: approval })],
+  ({ id }) => [
+    post('reportPayments', { provider: 'bank', events: [{ id, result: 'success', type: 'paid' }] }),
+  ],
   ofSaga('POST /api/dtmsvr/forceStop'),
   ofSaga('POST /api/dtmsvr/resetNextCronTime'),
   (sample) => [
