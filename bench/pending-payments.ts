@@ -47,6 +47,16 @@ function mainThreadMs(pid: number | undefined): number {
   return (Number(fields?.[11]) + Number(fields?.[12])) * TICK_MS;
 }
 
+async function limit(path?: string): Promise<void> {
+  const { url } = await cluster.leader();
+  const body = JSON.stringify({ callsPerSecond: RATE, path, reason: 'benchmark', force: true });
+  const response = await fetch(`${url}/v1/targets/${encodeURIComponent(origin)}/limits`, {
+    method: 'POST',
+    body,
+  });
+  if (!response.ok) throw new Error(await response.text());
+}
+
 async function untilCreated(count: number): Promise<void> {
   await until('the payments are made', 3_600_000, () =>
     Promise.resolve(createdCount >= count || undefined),
@@ -56,19 +66,16 @@ async function untilCreated(count: number): Promise<void> {
 try {
   console.log(conditionsLine(conditions()));
   await cluster.startAll();
+  // At first only the lookups are limited, or it would take too long to make the payments.
+  await limit('/v1/payment_intents/*');
   let submitted = 0;
   const submit = async (): Promise<void> => {
     while (submitted++ < COUNT) await pay();
   };
   await Promise.all(Array.from({ length: 64 }, submit));
   await untilCreated(COUNT);
-  const { url, child } = await cluster.leader();
-  const body = JSON.stringify({ callsPerSecond: RATE, reason: 'benchmark', force: true });
-  const limit = await fetch(`${url}/v1/targets/${encodeURIComponent(origin)}/limits`, {
-    method: 'POST',
-    body,
-  });
-  if (!limit.ok) throw new Error(await limit.text());
+  await limit();
+  const { child } = await cluster.leader();
   await pause(SETTLE_MS);
 
   const before = { cpuMs: mainThreadMs(child?.pid), lookupCount, atMs: performance.now() };

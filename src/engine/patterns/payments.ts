@@ -26,6 +26,7 @@ const DAY_MS = 86_400_000;
 const OVERDUE_MS = 7 * DAY_MS;
 const LOOKUP_MS_MIN = 5_000;
 const LOOKUP_MS_MAX = 3_600_000;
+const LOOKUP_DELAY_PER_AGE = 3;
 const JITTER = 0.2;
 const IDS_MAX = 16;
 
@@ -67,8 +68,8 @@ export function overdueMsOf(follow: Follow | undefined, { sinceMs }: Payment): n
 }
 
 /**
- * When the cluster next attends to the payment. The delay of a lookup is the payment's age, so it
- * doubles each time. The jitter keeps payments that began together from staying together.
+ * When the cluster next attends to the payment. The delay of a lookup grows with the payment's age,
+ * so that its first hour has about six. The jitter keeps payments that began together from staying together.
  */
 export function nextFollowUpMs(
   follow: Follow | undefined,
@@ -78,7 +79,8 @@ export function nextFollowUpMs(
   const overdueMs = overdueMsOf(follow, payment);
   if (follow?.url === undefined && payment.rejection === undefined)
     return nowMs < overdueMs ? overdueMs : nowMs + DAY_MS;
-  const delayMs = Math.min(Math.max(nowMs - payment.sinceMs, LOOKUP_MS_MIN), LOOKUP_MS_MAX);
+  const growingMs = LOOKUP_DELAY_PER_AGE * (nowMs - payment.sinceMs);
+  const delayMs = Math.min(Math.max(growingMs, LOOKUP_MS_MIN), LOOKUP_MS_MAX);
   return nowMs + Math.round(delayMs * (1 - JITTER * fractionOf(`${nowMs}${payment.ids[0]}`)));
 }
 

@@ -69,6 +69,8 @@ export function isLookup(transaction: Transaction, row: number): boolean {
 /** The request that follows a named payment (payments.ts PF1). */
 interface FollowUp {
   readonly url: string;
+  /** The URL without its ids. */
+  readonly template?: string;
   readonly isCancellation?: true;
   /** Replaces the call's rule. */
   readonly field?: OutcomeRule['field'];
@@ -92,7 +94,7 @@ export function followUpOf(transaction: Transaction, row: number): FollowUp | un
   );
   return filled === undefined
     ? undefined
-    : { url: filled, ...(cancels && { isCancellation: true }) };
+    : { url: filled, template, ...(cancels && { isCancellation: true }) };
 }
 
 /** Undefined: an operator has moved the row's call, or has supplied an input that is not recorded. */

@@ -8,7 +8,12 @@
 // (src/engine/DESIGN.md §Transactions, "What may have run").
 
 import type { Command } from '../commands/index.ts';
-import { isSuperseded, type NextActions, type UncommittedProgress } from '../patterns/index.ts';
+import {
+  followUpOf,
+  isSuperseded,
+  type NextActions,
+  type UncommittedProgress,
+} from '../patterns/index.ts';
 import type { Route } from '../targets/index.ts';
 import {
   type Attempt,
@@ -124,7 +129,8 @@ export class Run implements UncommittedProgress {
 
   destinationOf(row: number): Destination {
     const { protocol, branches } = this.transaction.definition;
-    const url = branches[row]?.url ?? '';
+    // Lookups have a route of their own, so that a new payment does not queue behind them.
+    const url = followUpOf(this.transaction, row)?.template ?? branches[row]?.url ?? '';
     const known = this.#destinations?.get(url);
     if (known !== undefined) return known;
     const found = { target: calledTargetOf(protocol, url), path: calledPathOf(protocol, url) };

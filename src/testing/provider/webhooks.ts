@@ -39,7 +39,8 @@ export class WebhookSigner {
     for (const [, name = ''] of signed.matchAll(/\{header:([^{}]+)\}/g))
       headers.set(name, randomUUID());
     const time = signed.includes('{t}') ? `t=${Math.floor(nowMs / 1_000)},` : '';
-    const copy = structuredClone(content);
+    // Each event gets a signature of its own, so the events must share no objects.
+    const copy = JSON.parse(JSON.stringify(content)) as object;
     const signatureOf = (event: unknown): string => {
       const delivery = {
         headers,

@@ -6,6 +6,8 @@ export type Response = readonly [status: number, body: object];
 export interface ErrorCases {
   readonly options: object;
   readonly success: object;
+  /** That response only accepts the request, and Adyen's webhook reports the success. */
+  readonly isPending?: true;
   /** Nothing was paid, also if an earlier response was lost. */
   readonly declines: readonly Response[];
   /** Nothing was paid by a first attempt, but the repeat of a success may get these too. */
@@ -68,7 +70,8 @@ const ADYEN_FIELDS = { amount: { value: 900, currency: 'EUR' }, merchantAccount:
 const ADYEN_MODIFICATION: ErrorCases = {
   ...ADYEN,
   options: { id: 'PSP1', payload: ADYEN_FIELDS },
-  success: { status: 'received' },
+  success: { status: 'received', pspReference: 'MOD1' },
+  isPending: true,
 };
 const resultCodes = (...codes: string[]): Response[] =>
   codes.map((resultCode) => [200, { resultCode }]);

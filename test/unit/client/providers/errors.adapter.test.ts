@@ -7,6 +7,7 @@ import * as sdk from '../../../../src/client/index.ts';
 import { PROVIDERS, type ProviderName } from '../../../../src/client/providers/data.ts';
 import { stepOptionsOnWire } from '../../../../src/client/transactions/step-options.ts';
 import { startCluster } from '../../../../src/testing/index.ts';
+import { lateAdyen } from '../../../support/late-providers.ts';
 import { ERROR_CASES, type ErrorCases, type Response } from './error-cases.ts';
 
 type Operations<Step> = Readonly<Record<string, (options: object) => Step>>;
@@ -72,6 +73,10 @@ it.each(OPERATIONS)('%s.%s', async (provider, operation) => {
     );
   }
   await cluster.skip('10m');
+  if (cases.isPending) {
+    await lateAdyen(cluster).forward(operation.toUpperCase(), 'MOD1');
+    await cluster.skip('1m');
+  }
   const wrong: string[] = [];
   for (const { gid, responses, end } of scenes) {
     const status = (await cluster.run(cluster.client.query(gid)))?.status;

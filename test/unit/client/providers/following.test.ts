@@ -3,6 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { createWorkflow, FailureError } from '../../../../src/client/index.ts';
 import { lateAdyen, lateStripe } from '../../../support/late-providers.ts';
+import { operatorOf } from '../typed-workflows/operator.ts';
 import { ADYEN, ADYEN_PAYMENT, CARD, DEBIT, SHIP, SOLD_OUT, shop } from './late-payments.ts';
 
 const sent = (calls: readonly { method: string; url: string }[], method: string) =>
@@ -300,4 +301,21 @@ it('follows the payout of a provider without a preset, beside a step that the wo
   const webhook = bank.webhook({ webhooks }, { event: 'payout.paid', ref: 7 }, { secret: 's' });
   await at.cluster.run(at.cluster.client.forwardWebhook({ webhooks }, webhook, { secret: 's' }));
   expect(await at.cluster.run(handle.result())).toBe('payout');
+});
+
+it('lookups keep to the rate limit, and a new payment does not queue behind them', async () => {
+  const { cluster } = await shop();
+  const { preset, objects } = lateStripe(cluster);
+  const debit = preset.saga.paymentIntent({ payload: DEBIT });
+  const pay = (gid: string) => cluster.run(cluster.client.saga({ gid }).add(debit).submit());
+  for (let at = 0; at < 60; at++) await pay(`old-${at}`);
+  await cluster.skip('1s');
+  await operatorOf({ cluster }, preset.url).limit({ callsPerSecond: 1 });
+  await cluster.skip('10s');
+  await pay('new');
+  for (let second = 0; second < 20; second++) await cluster.skip('1s');
+  expect(objects.size).toBe(61);
+  const lookups = cluster.calls.filter(({ method }) => method === 'GET');
+  expect(lookups.length).toBeGreaterThan(10);
+  expect(lookups.length).toBeLessThan(30);
 });
