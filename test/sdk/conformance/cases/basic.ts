@@ -38,7 +38,11 @@ const BEYOND_BASIC: Readonly<Record<string, readonly string[]>> = {
     'values: a handler rejects an expired payload',
   ],
   // Code that takes a key always gets the cluster's, with the rules for payments.
-  'derived keys': ['function: code has one key in all attempts', 'function: code has no key', 'function: code that was refused under'],
+  'derived keys': [
+    'function: code has one key in all attempts',
+    'function: code has no key',
+    'function: code that was refused under',
+  ],
   // Only a start chooses how a workflow ends.
   "a definition's onTimeout": ['endings: the next generation '],
   trustAnyPage: ['responses: a call that gets 200 with an HTML page, under trustAnyPage'],
