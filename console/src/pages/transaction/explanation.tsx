@@ -34,6 +34,7 @@ const CAUSES: Readonly<Record<Detail['explanation']['cause'], string>> = {
   paused: '因目标服务被暂停而等待，恢复该目标后即可继续。',
   circuit_open: '因目标服务熔断而等待，服务恢复应答后即可继续。',
   quarantine: '因集群处于隔离状态而等待，解除隔离后即可继续。',
+  provider: '正在等待支付服务商的最终结果，无需处理。',
 };
 
 /** The nodes explain only in English, so this is made of the same fields. */
