@@ -52,8 +52,8 @@ type WebhookEvent struct {
 	When map[string][]string
 	// ID is where the event has the id that [Follow.ID] finds. A URL stands for its last segment.
 	ID string
-	// Result is "success", "failure", or "reversal" for a dispute or the like, which decides no step, and is listed
-	// after a success.
+	// Result is "success", "failure", "reversal" for a dispute or the like, or "refund_failure" for the failure of a
+	// refund of the payment. The last two decide no step, and are listed if they contradict its result.
 	Result string
 }
 

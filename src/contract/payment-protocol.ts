@@ -13,7 +13,7 @@ export const PAYMENT_ROUTES = {
         .array(
           z.object({
             id: name.describe("The provider's id of the payment."),
-            result: z.enum(['success', 'failure', 'reversal']),
+            result: z.enum(['success', 'failure', 'reversal', 'refund_failure']),
             type: name.describe("The provider's name of the event, for operators."),
           }),
         )

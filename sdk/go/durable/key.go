@@ -17,7 +17,7 @@ const (
 // IdempotencyKey returns the key that the code of a step, a compensation or a cleanup passes to a provider. It is the
 // same in every attempt, and the compensation has another. It panics with any other context.
 //
-// A step that is compensated in code needs [Idempotency] or [UsesKey] for it. Otherwise the calling goroutine ends
+// A step that has a compensation needs [Idempotency] or [UsesKey] for it. Otherwise the calling goroutine ends
 // without the key, and the attempt is retried with an error that says so.
 func IdempotencyKey(ctx context.Context) string {
 	a, ok := ctx.Value(attemptKey{}).(*attempt)
@@ -27,7 +27,7 @@ func IdempotencyKey(ctx context.Context) string {
 	if a.key != nil {
 		return a.key.Key
 	}
-	if a.op == opAction && a.mayMissCharge() && !a.step.work.usesKey {
+	if a.op == opAction && (a.mayMissCharge() || a.step.work.isUndoneByCall) && !a.step.work.usesKey {
 		// A panic in a goroutine of the step would end the process.
 		a.strays.note(usagef("step %s %s", a.step.name, undeclaredKey))
 		runtime.Goexit()

@@ -69,6 +69,8 @@ type work struct {
 	compensate *codeCompensation
 	// usesKey says that the code has declared that it takes its idempotency key.
 	usesKey bool
+	// isUndoneByCall says that the cluster compensates this code, without asking whether it has taken effect.
+	isUndoneByCall bool
 	// source is the user's function, which errors are attributed to.
 	source any
 	retry  Retry
@@ -131,7 +133,7 @@ func codeStep[T any](e *execution, name string, code func(context.Context) (T, e
 	return &step{
 		op: opAction, begin: begin, decode: decoderOf[T](), isOptional: s.isOptional,
 		values: []any{s.compensation.payload()}, hasOwnResult: true,
-		work: &work{code: run, source: source, compensate: s.compensate, usesKey: s.usesKey || s.idempotency != nil, retry: s.retry, timeout: cmp.Or(s.timeout, codeTimeout)},
+		work: &work{code: run, source: source, compensate: s.compensate, usesKey: s.usesKey || s.idempotency != nil, isUndoneByCall: s.compensation != nil, retry: s.retry, timeout: cmp.Or(s.timeout, codeTimeout)},
 	}, s.markEffect(begin, "")
 }
 

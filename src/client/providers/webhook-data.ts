@@ -16,8 +16,11 @@ export const STRIPE_WEBHOOKS: WebhookRules = {
   type: '/type',
   events: [
     { types: ['payment_intent.succeeded'], id: STRIPE_ID, result: 'success' },
+    { types: ['payment_intent.canceled'], id: STRIPE_ID, result: 'failure' },
+    // It is about one attempt. Before a capture, that may be a declined card that another has replaced.
     {
-      types: ['payment_intent.payment_failed', 'payment_intent.canceled'],
+      types: ['payment_intent.payment_failed'],
+      when: { '/data/object/capture_method': ['automatic', 'automatic_async'] },
       id: STRIPE_ID,
       result: 'failure',
     },
@@ -32,6 +35,12 @@ export const STRIPE_WEBHOOKS: WebhookRules = {
       when: { '/data/object/status': ['failed', 'canceled'] },
       id: STRIPE_ID,
       result: 'failure',
+    },
+    {
+      types: STRIPE_REFUND_EVENTS,
+      when: { '/data/object/status': ['failed', 'canceled'] },
+      id: '/data/object/payment_intent',
+      result: 'refund_failure',
     },
     // A debit that bounces after its success is a dispute too.
     {
@@ -73,12 +82,25 @@ export const ADYEN_WEBHOOKS: WebhookRules = {
     },
     // An automatic capture has no step of its own.
     {
-      types: ['CHARGEBACK', 'CAPTURE_FAILED', 'EXPIRE'],
+      types: [
+        'CHARGEBACK',
+        'SECOND_CHARGEBACK',
+        'CAPTURE_FAILED',
+        'EXPIRE',
+        'CANCELLATION',
+        'TECHNICAL_CANCEL',
+        'MANUAL_REVIEW_REJECT',
+      ],
       when: ADYEN_TRUE,
       id: '/originalReference',
       result: 'reversal',
     },
-    { types: ['EXPIRE'], when: ADYEN_TRUE, id: '/pspReference', result: 'reversal' },
+    {
+      types: ['EXPIRE', 'SECOND_CHARGEBACK'],
+      when: ADYEN_TRUE,
+      id: '/pspReference',
+      result: 'reversal',
+    },
   ],
 };
 
@@ -113,6 +135,7 @@ export const PAYPAL_WEBHOOKS: WebhookRules = {
       id: '/resource/id',
       result: 'failure',
     },
+    { types: ['PAYMENT.REFUND.FAILED'], id: '/resource/links/*/href', result: 'refund_failure' },
     // Its resource is a refund that PayPal has made, and only a link names the capture.
     { types: ['PAYMENT.CAPTURE.REVERSED'], id: '/resource/links/*/href', result: 'reversal' },
   ],

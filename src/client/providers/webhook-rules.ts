@@ -45,6 +45,9 @@ export interface EventRule {
   readonly when?: Readonly<Record<string, readonly string[]>>;
   /** Where the event has the id that `follow.id` finds. A URL stands for its last segment. */
   readonly id: JsonPointer;
-  /** `reversal` is a dispute or the like. It decides no step, and is listed after a success. */
-  readonly result: 'success' | 'failure' | 'reversal';
+  /**
+   * `reversal` is a dispute or the like, which is listed after a success. `refund_failure` says that a
+   * refund of the payment has failed, which is listed if a rollback has relied on a manual refund.
+   */
+  readonly result: 'success' | 'failure' | 'reversal' | 'refund_failure';
 }

@@ -90,13 +90,14 @@ export class WebhookForwarder {
       signal,
       rawBytesMax: CERTIFICATE_BYTES_MAX,
     });
-    if (status !== 200)
+    const pem = Buffer.from(bytes).toString();
+    // A gateway's page must not stay in the cache.
+    if (status !== 200 || !pem.includes('-----END '))
       throw new UnavailableError(
-        `the provider's certificate cannot be fetched: status ${status}`,
+        `the provider's certificate cannot be fetched: the response with status ${status} has none`,
         'none',
       );
     if (this.#certificates.size >= CERTIFICATES_MAX) this.#certificates.clear();
-    const pem = Buffer.from(bytes).toString();
     this.#certificates.set(url, pem);
     return pem;
   }

@@ -4,6 +4,7 @@
 // (parking.ts PK1), this loses no call's result, so a rollback need not compensate more.
 
 import { blocksTransaction } from '../descriptions/index.ts';
+import { isFollowed } from '../patterns/index.ts';
 import {
   awaitsOperator,
   type BranchResult,
@@ -26,7 +27,9 @@ export function withRetryLimit(
   if (limit === undefined || isFinal(state.status)) return after;
   const failedCalls = (row: number): number => {
     const progress = state.branches[row];
+    // Lookups are no attempts (patterns/payments.ts PF3).
     return progress !== undefined &&
+      !isFollowed(progress) &&
       blocksTransaction(state.status, definition.branches[row], progress)
       ? progress.attemptCount
       : 0;

@@ -8,7 +8,8 @@
 //   PF2. A pending payment is in doubt, so a rollback waits for its result (keyed-steps.ts IK2).
 //   PF3. A pending payment is no error, and uses up no attempts, until it is overdue.
 //   PF4. A compensation that its provider has rejected stays open, and is not sent under a new key
-//        unless an operator asks for that. The provider may still retry it by itself.
+//        unless an operator asks for that. The provider may still retry it by itself. The same holds
+//        for a saga's action after its pivot.
 
 import {
   type BranchProgress,
@@ -19,7 +20,6 @@ import {
   lastAttempt,
   type Payment,
   parseKeepingDigits,
-  type Transaction,
 } from '../transaction/index.ts';
 
 const DAY_MS = 86_400_000;
@@ -45,15 +45,6 @@ export function isPendingAtProvider(progress: BranchProgress | undefined): boole
 export function isFollowedQuietly(progress: BranchProgress): boolean {
   if (!isFollowed(progress) || progress.key?.payment?.rejection !== undefined) return false;
   return progress.details?.resolution !== undefined || lastAttempt(progress)?.outcome !== 'unknown';
-}
-
-/** The pending steps of a running workflow. The cluster follows them beside the worker's steps. */
-export function followedSteps({ definition, state }: Transaction): readonly number[] {
-  const rows: number[] = [];
-  if (state.status !== 'prepared') return rows;
-  for (const [row, progress] of state.branches.entries())
-    if (isPendingAtProvider(progress) && definition.branches[row]?.op === 'action') rows.push(row);
-  return rows;
 }
 
 /** Undefined: the response does not name its payment. */

@@ -86,8 +86,12 @@ export function withRefusalsRetried(transaction: Transaction, timeMs: number): T
   const branches = state.branches.map((progress): BranchProgress => {
     if (!isRefused(progress)) return progress;
     const intervalMs = Math.min(2 * progress.intervalMs, capMs);
+    const { key } = progress;
+    // The provider's decision is final, so an operator takes over (payments.ts PF4).
+    const rejection = "after the saga's pivot";
     return {
       ...progress,
+      ...(key?.payment && { key: { ...key, payment: { ...key.payment, rejection } } }),
       status: 'prepared',
       finishTimeMs: undefined,
       intervalMs,

@@ -63,6 +63,7 @@ export function retriesOf(view: SagaView): {
   for (const { row, outcome, provider } of view.uncommittedResults) {
     // Only its command shows whether a payment is pending, which does not count (payments.ts PF3).
     const isOngoing = outcome === 'ongoing' && provider === undefined;
+    if (isFollowed(state.branches[row])) continue;
     if (isActionRow(row) && (isOngoing || outcome === 'unknown')) count += 1;
   }
   const limit = definition.options.retryLimit;

@@ -77,7 +77,7 @@ const ERRORS: Readonly<Record<string, readonly [string, string]>> = {
   ],
   refund_rejected: [
     'was rejected by the provider',
-    'an operator removes the cause and records the outcome as not-done, or refunds by hand and records it as succeeded ("assent txn resolve")',
+    'an operator removes the cause and records the outcome as not-done, or moves the money by hand and records it as succeeded ("assent txn resolve")',
   ],
   nondeterminism: [
     'found that the code does not match the recorded steps',

@@ -55,7 +55,7 @@ export function withProviderResult(
   const short = { ...result, detail: truncateText(result.detail, DETAIL_BYTES_MAX), provider };
   if (outcome === 'unknown') {
     // A provider rejects the cancellation of a payment that has gone too far. The lookup decides.
-    const isTooLate = provider.isCancellation === true && result.error?.kind.startsWith('http_4');
+    const isTooLate = provider.isCancellation && /^http_4(?!29)/.test(result.error?.kind ?? '');
     return isTooLate || progress.key?.payment?.rejection ? stillPending(transaction, short) : short;
   }
   if (outcome === 'ongoing' && isFollowed(progress)) return stillPending(transaction, short);

@@ -33,7 +33,7 @@
 //   0x16 kind [due] id                    schedules (schedule-keys.ts)
 //   0x17 gid                              the marker of an erased transaction (erasures.ts)
 //   0x18 gid                              a workflow on the list of problems (workflow-problems.ts)
-//   0x19 provider 00 id, and 0x1a gid     a provider's payment, and a gid's problems with such (payments.ts)
+//   0x19 hash, and 0x1a gid               a provider's payment, and a gid's problems with such (payments.ts)
 //
 // When a transaction ends, it moves from these keys to the history (docs/reference/glossary.md), unless it
 // changes afterwards.

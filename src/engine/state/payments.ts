@@ -1,9 +1,10 @@
 // What the cluster remembers of providers' payments beside their transactions, so that a webhook
 // finds its step, even before the response and after the transaction's retention.
 //
-//   0x19 provider 00 id    the steps that have named a payment, and what webhooks have said of it
+//   0x19 hash              the steps that have named a payment, and what webhooks have said of it
 //   0x1a gid               the transaction's entries on the list of problems
 
+import { hash } from 'node:crypto';
 import type { BranchOp, PaymentEvent } from '../transaction/index.ts';
 import {
   Catalog,
@@ -17,10 +18,14 @@ import type { Key, MutableState } from './types.ts';
 
 export interface PaymentStep {
   readonly gid: string;
+  readonly parentGid?: string | undefined;
   readonly branchId: string;
   readonly op: BranchOp;
-  /** `abandoned`: its transaction has ended without the result. */
-  readonly state: 'pending' | 'success' | 'failure' | 'abandoned';
+  /**
+   * `abandoned`: its transaction has ended without the result. `undone`: this compensation has found
+   * its action's payment refunded by somebody else.
+   */
+  readonly state: 'pending' | 'success' | 'failure' | 'abandoned' | 'undone';
 }
 
 export interface PaymentReport extends Omit<PaymentEvent, 'id'> {
@@ -48,8 +53,10 @@ export interface PaymentProblem extends Pick<PaymentStep, 'branchId' | 'op'> {
 /** A provider that has no lookup, or whose webhooks have been forwarded. */
 interface WebhookUse {
   readonly provider: string;
-  /** The first step that has waited for a webhook. Absent once one has come. */
-  readonly awaited?: { readonly gid: string; readonly sinceMs: number } | undefined;
+  /** The steps that wait for a webhook, and the first of them. Absent once a webhook has come. */
+  readonly awaited?:
+    | { readonly gid: string; readonly sinceMs: number; readonly count: number }
+    | undefined;
 }
 
 export const PAYMENT_RECORDS: KeyRange = { gte: '\x19', lt: '\x1a' };
@@ -74,12 +81,15 @@ const UNNAMED: ExpiryQueue = {
   retentionMs: 14 * DAY_MS,
 };
 const EXPIRIES_PER_RECORD = 2;
-const PROBLEMS_PER_GID_MAX = 16;
+const KEY_CHARS = 24;
+export const PAYMENT_PROBLEMS_PER_GID_MAX = 1_000;
 const NO_RECORD: PaymentRecord = { steps: [], reports: [] };
 
-/** Both parts are ASCII. */
+/** An id can identify a person, and the key outlasts an erasure in its expiry queue. */
 function recordKey(provider: string, id: string): Key {
-  return `${PAYMENT_RECORDS.gte}${provider}\x00${id}`;
+  return (
+    PAYMENT_RECORDS.gte + hash('sha256', `${provider}\x00${id}`, 'base64url').slice(0, KEY_CHARS)
+  );
 }
 
 function recordAt(state: ReadableState, key: Key): PaymentRecord {
@@ -142,7 +152,7 @@ export function writePaymentProblems(
   problems: readonly PaymentProblem[],
 ): void {
   if (problems.length === 0) state.delete(problemsKey(gid));
-  else writeDocument(state, problemsKey(gid), problems.slice(-PROBLEMS_PER_GID_MAX));
+  else writeDocument(state, problemsKey(gid), problems.slice(0, PAYMENT_PROBLEMS_PER_GID_MAX));
 }
 
 /** Decodes an entry of `PAYMENT_PROBLEMS`. */

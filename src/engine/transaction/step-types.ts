@@ -101,14 +101,17 @@ export interface Payment {
     | undefined;
   readonly isCancelSent?: true | undefined;
   readonly isOverdue?: true | undefined;
-  /** What has said that this compensation has failed. */
+  /** What has said that this compensation, or this action after a pivot, has failed. */
   readonly rejection?: string | undefined;
 }
 
-/** What a webhook says of a payment. `reversal` is a dispute or the like, which decides no step. */
+/**
+ * What a webhook says of a payment. `reversal` is a dispute or the like, and `refund_failure` is the
+ * failure of any refund of the payment. Those two decide no step.
+ */
 export interface PaymentEvent {
   readonly id: string;
-  readonly result: 'success' | 'failure' | 'reversal';
+  readonly result: 'success' | 'failure' | 'reversal' | 'refund_failure';
   /** The provider's name of the event, such as REFUND_FAILED. */
   readonly type: string;
 }

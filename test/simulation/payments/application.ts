@@ -105,13 +105,19 @@ export function paymentApplication(
 async function pay(flow: StrictFlow, order: Order, at: number, send: Send): Promise<void> {
   const { kind, out, into, lifetimeMs: lifetime } = order;
   const lookup = { url: LOOKUP.url, settleTime: LOOKUP.settleMs };
+  const outcome = { success: ['2xx'] } as const;
   const call = (name: string, payload: Payment, maxAttempts = Number.POSITIVE_INFINITY) =>
     flow.call(`${name}-${at}`, {
       url: CHARGES,
       payload,
       idempotency: { lifetime, ...(order.hasLookup && { lookup }) },
       refusedBy: [402],
-      compensate: { url: REFUNDS, ...(order.namesCharge && { inputs: { charge: '/id' } }) },
+      outcome,
+      compensate: {
+        url: REFUNDS,
+        outcome,
+        ...(order.namesCharge && { inputs: { charge: '/id' } }),
+      },
       retry: { ...RETRY, maxAttempts },
       timeout: TIMEOUT_MS,
     });

@@ -132,6 +132,7 @@ export class LateProvider {
       this.#send(
         signedByStripe(`payment_intent.${isPaid ? 'succeeded' : 'payment_failed'}`, {
           id: intent.id,
+          capture_method: 'automatic',
         }),
       );
     });

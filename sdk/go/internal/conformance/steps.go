@@ -82,7 +82,6 @@ func (in *interpreter) code(s statement) future {
 		s.retry(),
 		when(s.Optional, durable.Optional()),
 		when(s.TimeoutMs > 0, durable.Timeout(s.TimeoutMs.duration())),
-		when(s.UsesKey, durable.UsesKey()),
 	}
 	if key := s.Idempotency; key != nil {
 		options = append(options, durable.Idempotency{Lifetime: key.LifetimeMs.duration()})

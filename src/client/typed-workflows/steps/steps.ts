@@ -321,7 +321,7 @@ export function codeStep(
     throw invalidOption('compensate', 'code, in a step with idempotency', compensate);
   const kind = keyed ? `code${IDEMPOTENCY_KEY_SUFFIX}` : 'code';
   const plain = fingerprintOf(workflow, name, kind, String(execute));
-  const fingerprint = isCode && !keyed ? withKeyWithheld(plain) : plain;
+  const fingerprint = (isCode || call) && !keyed ? withKeyWithheld(plain) : plain;
   const compensation = isCode ? { url: '', ...keyed } : call;
   const service = checkService(options.service);
   return {

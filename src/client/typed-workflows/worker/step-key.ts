@@ -22,7 +22,7 @@ export interface KeyedTask {
 }
 
 const UNDECLARED =
-  'the step reads its idempotencyKey, so its compensation could miss a charge whose response is lost. Give it the option provider, with which a rollback first learns the outcome';
+  'the step reads its idempotencyKey, so its compensation could miss a charge whose response is lost. Give it a compensation in code and the option provider, with which a rollback first learns the outcome';
 const IN_DOUBT =
   'the step began without its option provider and has no result, so it may have taken effect under its idempotency key. Check that at the provider, and use "assent txn resolve"';
 

@@ -4,22 +4,35 @@
 import { type AdminOutcome, refuse } from '../../commands/index.ts';
 import { type AdminContext, asAcknowledged } from '../../execution/index.ts';
 import {
+  type PaymentProblem,
   paymentProblemsOf,
   workflowProblemOf,
   writePaymentProblems,
   writeWorkflowProblem,
 } from '../../state/index.ts';
+import { isFinal } from '../../transaction/index.ts';
 import { adminCommand } from '../command.ts';
 
+/** An overdue or rejected payment stays listed until it is resolved (records.ts PF6). */
+function isOpen({ table }: AdminContext, gid: string, { kind }: PaymentProblem): boolean {
+  if (kind !== 'overdue' && kind !== 'rejected') return false;
+  const stored = table.loadIfIntact(gid);
+  return stored !== undefined && !isFinal(stored.state.status);
+}
+
 /** For the audit log, which has no ids of payments. Undefined: the transaction is not listed. */
-function problemOf({ state }: AdminContext, gid: string): object | undefined {
-  const payments = paymentProblemsOf(state, gid).map(({ kind }) => kind);
+function problemOf(context: AdminContext, gid: string): object | undefined {
+  const { state } = context;
+  const closed = paymentProblemsOf(state, gid).filter((one) => !isOpen(context, gid, one));
+  const payments = [...new Set(closed.map(({ kind }) => kind))];
   const problem = workflowProblemOf(state, gid);
   return payments.length === 0 ? problem : { ...problem, payments };
 }
 
-function acknowledge({ state, table }: AdminContext, gid: string): void {
-  writePaymentProblems(state, gid, []);
+function acknowledge(context: AdminContext, gid: string): void {
+  const { state, table } = context;
+  const open = paymentProblemsOf(state, gid).filter((one) => isOpen(context, gid, one));
+  writePaymentProblems(state, gid, open);
   writeWorkflowProblem(state, gid, undefined);
   const stored = table.loadIfIntact(gid);
   const after = stored && asAcknowledged(stored);

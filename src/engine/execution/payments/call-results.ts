@@ -10,6 +10,7 @@ import {
   type Transaction,
 } from '../../transaction/index.ts';
 import { type LogTime, WorkflowDraft } from '../typed-workflows/draft.ts';
+import { familyOf } from './records.ts';
 import {
   beginNextPart,
   changePayment,
@@ -53,7 +54,7 @@ function apply(
 ): void {
   if (!isPartDone && (outcome === 'ongoing' || outcome === 'unknown')) {
     keepFollowing(draft, row, response);
-    if (!isCancellation || error?.kind.startsWith('connect') === true) return;
+    if (!isCancellation || /^(connect|http_429)/.test(error?.kind ?? '')) return;
     changePayment(draft, row, { isCancelSent: true });
     draft.change(row, { retryAtMs: draft.at.timeMs });
     return;
@@ -76,17 +77,19 @@ function fallBack({ state }: Context, draft: WorkflowDraft, row: number, fallbac
   const { url, inputs = {}, field, follow, implied, alreadyUndone } = fallback;
   const shared = { header, lifetimeMs, method, encoding, headers, urlInputs: [] };
   const call = { ...shared, inputs, field, follow, implied, alreadyUndone };
-  const isNamed = [...valuesOf(draft.transaction, row, call).values()].some((value = 'null') => {
+  const takers = [...valuesOf(draft.transaction, row, call).values()].flatMap((value = 'null') => {
     const id = parseKeepingDigits(value);
-    const { webhooks } = follow ?? {};
-    return (
-      webhooks !== undefined &&
-      typeof id === 'string' &&
-      paymentRecordOf(state, webhooks, id).steps.length > 0
-    );
+    if (follow?.webhooks === undefined || typeof id !== 'string') return [];
+    const { steps } = paymentRecordOf(state, follow.webhooks, id);
+    return steps.filter((step) => step.op === 'action' && step.state !== 'failure');
   });
-  if (isNamed) {
+  if (takers.length > 0) {
     draft.conclude(row, 'succeed', 'another step has taken the payment over');
+    const { gid, parentGid } = familyOf(draft.transaction);
+    const family = [gid, parentGid ?? gid];
+    // This rollback does not undo the step of another transaction, so the payer may stay charged.
+    if (!takers.some((one) => family.includes(one.gid) || family.includes(one.parentGid ?? '')))
+      draft.markPaymentDifference();
     return;
   }
   draft.redefine(row, { op: 'compensate', url }, '{}');

@@ -21,6 +21,7 @@ import {
   writePaymentRecord,
 } from '../../state/index.ts';
 import {
+  actionRowOf,
   type BranchOp,
   type BranchProgress,
   type Follow,
@@ -48,8 +49,8 @@ interface Tracked {
   readonly problem: 'overdue' | 'rejected' | undefined;
 }
 
-/** One id names several steps only if a provider replays an earlier payment. */
-const STEPS_MAX = 4;
+/** Besides a step and its compensation, others name an id only if a provider replays a payment. */
+const STEPS_MAX = 8;
 
 export function appliesTo({ gidPrefix = '' }: PaymentReport, gid: string): boolean {
   return gid.startsWith(gidPrefix);
@@ -63,10 +64,7 @@ export function reportsOf(
   return paymentRecordOf(state, provider, id).reports.filter((report) => appliesTo(report, gid));
 }
 
-export function stateOfRow(
-  { state }: Transaction,
-  { status, key }: BranchProgress,
-): PaymentStep['state'] {
+function stateOfRow({ state }: Transaction, { status, key }: BranchProgress): PaymentStep['state'] {
   // A rejected compensation that has ended was done in another way.
   if (status === 'failed' || key?.payment?.rejection !== undefined) return 'failure';
   if (status === 'succeed') return 'success';
@@ -77,6 +75,8 @@ const CONTRADICTIONS = [
   ['success', 'failure', 'failed_later'],
   ['success', 'reversal', 'reversed'],
   ['failure', 'success', 'succeeded_later'],
+  ['abandoned', 'success', 'succeeded_later'],
+  ['undone', 'refund_failure', 'failed_later'],
 ] as const;
 
 export function differenceOf(
@@ -84,7 +84,7 @@ export function differenceOf(
   reports: readonly PaymentReport[],
 ): Difference | undefined {
   for (const [recorded, reported, kind] of CONTRADICTIONS) {
-    const report = reports.find(({ result }) => state === recorded && result === reported);
+    const report = reports.findLast(({ result }) => state === recorded && result === reported);
     if (report !== undefined) return { kind, type: report.type };
   }
   return undefined;
@@ -104,9 +104,9 @@ export function changeProblem(
   id: string,
   [before, after]: readonly [Difference | undefined, Difference | undefined],
 ): void {
-  if (before?.kind === after?.kind) return;
+  if (before?.kind === after?.kind && before?.type === after?.type) return;
   const others = paymentProblemsOf(state, gid).filter(
-    (one) => one.id !== id || one.kind !== before?.kind,
+    (one) => one.id !== id || one.op !== op || one.kind !== before?.kind,
   );
   const added = after === undefined ? [] : [{ ...after, id, branchId, op, sinceMs: timeMs }];
   writePaymentProblems(state, gid, [...others, ...added]);
@@ -120,11 +120,7 @@ function trackedOf(transaction: Transaction | undefined): ReadonlyMap<string, Tr
     const { call, payment, earlierIds = [] } = progress.key ?? {};
     const branch = definition.branches[row];
     if (call === undefined || branch === undefined) continue;
-    const place = {
-      gid: state.lineage?.runOf ?? state.gid,
-      branchId: branch.branchId,
-      op: branch.op,
-    };
+    const place = { ...familyOf(transaction), branchId: branch.branchId, op: branch.op };
     const add = (id: string, result: PaymentStep['state'], problem?: Tracked['problem']): void => {
       all.set(`${row} ${id}`, {
         id,
@@ -136,8 +132,40 @@ function trackedOf(transaction: Transaction | undefined): ReadonlyMap<string, Tr
     for (const id of earlierIds) add(id, 'success');
     for (const id of payment?.ids ?? [])
       add(id, stateOfRow(transaction, progress), openProblemOf(progress));
+    for (const id of idsUndoneByOthers(transaction, row)) add(id, 'undone');
   }
   return all;
+}
+
+export function familyOf({ state }: Transaction): Pick<PaymentStep, 'gid' | 'parentGid'> {
+  const { runOf, parent } = state.lineage ?? {};
+  return { gid: runOf ?? state.gid, ...(parent && { parentGid: parent.gid }) };
+}
+
+/** The payments of a compensation's action, if that compensation has succeeded without a refund. */
+function idsUndoneByOthers(transaction: Transaction, row: number): readonly string[] {
+  const { definition, state } = transaction;
+  const { status, key } = state.branches[row] ?? {};
+  if (definition.branches[row]?.op === 'action' || status !== 'succeed') return [];
+  if (key?.payment !== undefined) return [];
+  const action = state.branches[actionRowOf(transaction, row)];
+  return (action?.status === 'succeed' ? action.key?.payment?.ids : undefined) ?? [];
+}
+
+/** Whether a call has just ended against what a webhook has said, so that money may remain. */
+export function hasNewDifference(
+  state: ReadableState,
+  before: Transaction | undefined,
+  after: Transaction,
+): boolean {
+  const earlier = trackedOf(before);
+  return [...trackedOf(after)].some(([name, { id, follow, step, problem }]) => {
+    if (follow?.webhooks === undefined || problem !== undefined) return false;
+    const was = earlier.get(name);
+    if (was?.step.state === step.state && was.problem === undefined) return false;
+    const reports = reportsOf(state, { provider: follow.webhooks, id }, step.gid);
+    return leavesMoney(step.op, differenceOf(step.state, reports)?.kind);
+  });
 }
 
 function openProblemOf({ status, key }: BranchProgress): Tracked['problem'] {
@@ -146,7 +174,7 @@ function openProblemOf({ status, key }: BranchProgress): Tracked['problem'] {
   return key?.payment?.isOverdue ? 'overdue' : undefined;
 }
 
-function hasPayments(transaction: Transaction | undefined): boolean {
+export function hasPayments(transaction: Transaction | undefined): boolean {
   return transaction?.state.branches.some(({ key }) => key?.payment ?? key?.earlierIds) === true;
 }
 
@@ -181,19 +209,33 @@ function update(
   const known = steps.find(
     ({ gid, branchId, op }) => gid === step.gid && branchId === step.branchId && op === step.op,
   );
-  const all = [...steps.filter((one) => one !== known), step].slice(-STEPS_MAX);
+  // The first steps stay, so that nobody can push out the one that has made the payment.
+  const all = known
+    ? steps.map((one) => (one === known ? step : one))
+    : [...steps.slice(0, STEPS_MAX - 1), step];
   writePaymentRecord(state, { provider, id, timeMs }, { steps: all, reports });
   const own = reports.filter((report) => appliesTo(report, step.gid));
   changeProblem(context, step, id, [
     differenceOf(known?.state, own),
     differenceOf(step.state, own),
   ]);
-  if (
-    step.state === 'pending' &&
-    follow?.url === undefined &&
-    WEBHOOK_USES.get(state, provider) === undefined
-  )
-    WEBHOOK_USES.put(state, provider, { provider, awaited: { gid: step.gid, sinceMs: timeMs } });
+  const change = Number(step.state === 'pending') - Number(known?.state === 'pending');
+  if (follow?.url === undefined && change !== 0) countAwaiting(context, provider, step, change);
+}
+
+/** Counts the steps that wait for a provider's first webhook. */
+function countAwaiting(
+  { state, timeMs }: Context,
+  provider: string,
+  { gid }: PaymentStep,
+  change: number,
+): void {
+  const use = WEBHOOK_USES.get(state, provider);
+  if (use !== undefined && use.awaited === undefined) return;
+  const count = (use?.awaited?.count ?? 0) + change;
+  const awaited = { gid, sinceMs: timeMs, ...use?.awaited, count };
+  if (count > 0) WEBHOOK_USES.put(state, provider, { provider, awaited });
+  else WEBHOOK_USES.delete(state, provider);
 }
 
 /** A provider's id can identify a person, so an erasure takes it too. */

@@ -49,7 +49,8 @@ export function keepFollowing(
   row: number,
   response: string | undefined,
 ): void {
-  if (response !== undefined && !isFollowed(draft.progressOf(row))) {
+  const wasFollowed = isFollowed(draft.progressOf(row));
+  if (response !== undefined && !wasFollowed) {
     namePayment(draft, row, response);
     // A step's result must not depend on whether a lookup or a webhook came first.
     const { path = '', success: [value] = [] } = outcomeFieldOf(draft.transaction, row) ?? {};
@@ -68,8 +69,11 @@ export function keepFollowing(
   const retryAtMs = Math.max(earliestMs, nextFollowUpMs(call?.follow, payment, timeMs));
   // Lookups are no attempts that a retry limit counts (PF3).
   const ongoingCount = progress.ongoingCount - (last?.outcome === 'ongoing' ? 1 : 0);
-  draft.change(row, { retryAtMs, ongoingCount });
-  if (timeMs >= overdueMsOf(call?.follow, payment)) changePayment(draft, row, { isOverdue: true });
+  const isOverdue = timeMs >= overdueMsOf(call?.follow, payment);
+  const isFailedLookup = wasFollowed && !isOverdue && last?.outcome === 'unknown';
+  const unknownCount = progress.unknownCount - (isFailedLookup ? 1 : 0);
+  draft.change(row, { retryAtMs, ongoingCount, unknownCount });
+  if (isOverdue) changePayment(draft, row, { isOverdue: true });
 }
 
 /** What the row records if this is its final response. Undefined: that lacks a needed value. */

@@ -8,11 +8,17 @@ import {
   leaseHolder,
 } from '../../patterns/index.ts';
 import type { PaymentReport, ReadableState } from '../../state/index.ts';
-import { type BranchProgress, type Transaction, withDetails } from '../../transaction/index.ts';
+import {
+  actionRowOf,
+  type BranchProgress,
+  isFinal,
+  type Transaction,
+  withDetails,
+} from '../../transaction/index.ts';
 import { WorkflowDraft } from '../typed-workflows/draft.ts';
 import { applyResolutions } from '../typed-workflows/resolutions.ts';
 import { isHeld } from '../uncertain.ts';
-import { differenceOf, leavesMoney, reportsOf, stateOfRow } from './records.ts';
+import { hasNewDifference, hasPayments, reportsOf } from './records.ts';
 import { decidePayment } from './rows.ts';
 
 interface Context {
@@ -25,11 +31,14 @@ export function withPaymentsSettled(
   after: Transaction,
   before: Transaction | undefined,
 ): Transaction {
-  if (!after.state.branches.some(({ key }) => key?.payment !== undefined)) return after;
+  if (!hasPayments(after)) return after;
   const settled = isHeld(after)
     ? after
-    : withResultsDelivered(context, withReportsApplied(context, after));
-  return hasNewDifference(context, settled, before)
+    : withResultsDelivered(
+        context,
+        withFailuresUndone(context, withReportsApplied(context, after)),
+      );
+  return hasNewDifference(context.state, before, settled)
     ? withDetails(settled, { hasPaymentDifference: true })
     : settled;
 }
@@ -60,7 +69,9 @@ function withReportsApplied(context: Context, transaction: Transaction): Transac
     const [first, ...others] = reportsOfRow(context, transaction, progress).map(decisiveOf);
     const success = progress.key?.payment?.success;
     if (first === undefined || others.some((one) => one?.result !== first.result)) continue;
-    if (first.result === 'success' && success === undefined) continue;
+    // The success of an abandoned payment is listed instead (records.ts).
+    const canSucceed = success !== undefined && !isFinal(transaction.state.status);
+    if (first.result === 'success' && !canSucceed) continue;
     draft ??= new WorkflowDraft(transaction, { timeMs: context.timeMs, term: 0 });
     const status = first.result === 'success' ? 'succeed' : 'failed';
     decidePayment(draft, row, {
@@ -68,6 +79,24 @@ function withReportsApplied(context: Context, transaction: Transaction): Transac
       detail: `the webhook ${first.type} has reported a ${first.result}`,
       success,
     });
+  }
+  return draft?.transaction ?? transaction;
+}
+
+/** Ends each rejected compensation of an accepted payment that has failed, and so needs none. */
+function withFailuresUndone(context: Context, transaction: Transaction): Transaction {
+  const { definition, state } = transaction;
+  let draft: WorkflowDraft | undefined;
+  for (const [row, progress] of state.branches.entries()) {
+    if (!isFollowed(progress) || progress.key?.payment?.rejection === undefined) continue;
+    if (definition.branches[row]?.op === 'action' || isFinal(state.status)) continue;
+    const action = state.branches[actionRowOf(transaction, row)];
+    const reports = action === undefined ? [] : reportsOfRow(context, transaction, action);
+    const hasOnlyFailed = (own: readonly PaymentReport[]): boolean =>
+      own.length > 0 && own.every(({ result }) => result === 'failure');
+    if (reports.length === 0 || !reports.every(hasOnlyFailed)) continue;
+    draft ??= new WorkflowDraft(transaction, { timeMs: context.timeMs, term: 0 });
+    draft.conclude(row, 'succeed', 'the payment has failed, so nothing is left to undo');
   }
   return draft?.transaction ?? transaction;
 }
@@ -82,22 +111,4 @@ function withResultsDelivered({ timeMs }: Context, workflow: Transaction): Trans
   applyResolutions(draft, undefined, isFollowed);
   if (status === 'prepared' && !isWorkerFailing(workflow)) draft.planCallback(timeMs);
   return draft.transaction;
-}
-
-/** Whether a row has just ended against what a webhook has said, so that money may remain. */
-function hasNewDifference(
-  context: Context,
-  after: Transaction,
-  before: Transaction | undefined,
-): boolean {
-  return after.state.branches.some((progress, row) => {
-    const op = after.definition.branches[row]?.op;
-    if (progress.key?.payment === undefined || op === undefined) return false;
-    if (progress.status === 'prepared' || progress.status === before?.state.branches[row]?.status)
-      return false;
-    const state = stateOfRow(after, progress);
-    return reportsOfRow(context, after, progress).some((reports) =>
-      leavesMoney(op, differenceOf(state, reports)?.kind),
-    );
-  });
 }

@@ -5,7 +5,6 @@ import type { RequestOf } from '../../commands/index.ts';
 import {
   encodeTombstone,
   type PaymentReport,
-  type PaymentStep,
   paymentRecordOf,
   rememberedIn,
   tombstoneIn,
@@ -26,6 +25,7 @@ import {
 
 /** Senders with a gid prefix have this many for each payment, so that they cannot crowd others out. */
 const PREFIXED_REPORTS_MAX = 12;
+const TYPED_REPORTS_MAX = 16;
 
 export function reportPayments(
   context: OperationContext,
@@ -44,12 +44,13 @@ export function reportPayments(
 function addReport(context: OperationContext, name: PaymentName, report: PaymentReport): void {
   const { state, table, timeMs } = context;
   const { steps, reports } = paymentRecordOf(state, name.provider, name.id);
-  if (
-    reports.some(
-      ({ result, gidPrefix }) => result === report.result && gidPrefix === report.gidPrefix,
-    )
-  )
-    return;
+  // A dispute has several stages, and each moves money.
+  const isByType = report.result === 'reversal' && reports.length < TYPED_REPORTS_MAX;
+  const isRepeat = ({ result, gidPrefix, type }: PaymentReport): boolean =>
+    result === report.result &&
+    gidPrefix === report.gidPrefix &&
+    (!isByType || type === report.type);
+  if (reports.some(isRepeat)) return;
   const affected = steps.filter(({ gid }) => appliesTo(report, gid));
   if (
     report.gidPrefix !== undefined &&
@@ -62,17 +63,17 @@ function addReport(context: OperationContext, name: PaymentName, report: Payment
     const earlier = reports.filter((one) => appliesTo(one, step.gid));
     const difference = differenceOf(step.state, [...earlier, report]);
     changeProblem(context, step, name.id, [differenceOf(step.state, earlier), difference]);
-    if (leavesMoney(step.op, difference?.kind)) markDifference(context, step);
-    const stored = ['pending', 'abandoned'].includes(step.state)
-      ? table.loadIfIntact(step.gid)
-      : undefined;
+    if (leavesMoney(step.op, difference?.kind))
+      for (const gid of [step.gid, step.parentGid ?? step.gid]) markDifference(context, gid);
+    const mayDecide = ['pending', 'abandoned'].includes(step.state) || report.result === 'failure';
+    const stored = mayDecide ? table.loadIfIntact(step.gid) : undefined;
     // The save applies the report (settlement.ts).
     if (stored !== undefined) table.save(stored, stored);
   }
 }
 
 /** So the outcome of the step's transaction, and of its ancestors, is no longer `none`. */
-function markDifference({ state, table }: OperationContext, { gid }: PaymentStep): void {
+function markDifference({ state, table }: OperationContext, gid: string): void {
   const stored = table.loadIfIntact(gid);
   const remembered = stored === undefined ? rememberedIn(tombstoneIn(state, gid)) : undefined;
   if (remembered?.ending === 'rolled-back') {

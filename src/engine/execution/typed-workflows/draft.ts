@@ -279,6 +279,11 @@ export class WorkflowDraft {
     this.#progress[row] = recordResult(progress, result, how) ?? progress;
   }
 
+  /** The outcome of a rollback is then not `none` (patterns/effects.ts). */
+  markPaymentDifference(): void {
+    this.state.lineage = { ...this.state.lineage, hasPaymentDifference: true };
+  }
+
   /** Ends the row by an attempt that no call has made, such as an operator's statement. */
   conclude(row: number, status: 'succeed' | 'failed', detail: string, values?: StepValues): void {
     const progress = this.#progress[row];

@@ -42,7 +42,7 @@ import { CALLBACK_ROW, earliest, recordedResults, uncommittedResultsOf } from '.
 import { withActionsResolvedFirst } from '../keyed-steps.ts';
 import { freshProgress } from '../new-transaction.ts';
 import { newWorkflow } from '../new-workflow.ts';
-import { followedSteps } from '../payments.ts';
+import { isPendingAtProvider } from '../payments.ts';
 import { awaitedPivotRow, isRollbackPending, isUndoable } from '../pivots.ts';
 import { isPivot } from '../step-state.ts';
 import type { CallOverrides, NextActions, Pattern, UncommittedProgress } from '../types.ts';
@@ -113,7 +113,9 @@ function next(transaction: Transaction, nowMs: number, pending: UncommittedProgr
   const actions = nextSequentialActions(transaction, nowMs, pending);
   const standalone = standaloneCalls(transaction);
   if (standalone.length === 0 || actions.record !== undefined) return actions;
-  const idle = standalone.filter((row) => !pending.inflight.has(row));
+  const idle = standalone.filter(
+    (row) => !pending.inflight.has(row) && !actions.call.includes(row),
+  );
   const atMs = (row: number): number => transaction.state.branches[row]?.retryAtMs ?? 0;
   const later = idle.map(atMs).filter((timeMs) => timeMs > nowMs);
   return {
@@ -126,6 +128,19 @@ function next(transaction: Transaction, nowMs: number, pending: UncommittedProgr
 /** The rows that the cluster calls while the workflow goes on (DW7). */
 function standaloneCalls(transaction: Transaction): readonly number[] {
   return standaloneCompensations(transaction, 'compensate').concat(followedSteps(transaction));
+}
+
+/** A rollback follows all that it undoes at once, because each can be cancelled only for a while. */
+function followedSteps({ definition, state }: Transaction): readonly number[] {
+  const { status, branches } = state;
+  if (!branches.some(isPendingAtProvider)) return [];
+  const isPending = (row: number): boolean =>
+    isPendingAtProvider(branches[row]) && definition.branches[row]?.op === 'action';
+  if (status === 'prepared') return [...branches.keys()].filter(isPending);
+  if (status !== 'aborting' || isRollbackPending(state)) return [];
+  return compensatedRows(definition).flatMap(([undo, step]) =>
+    branches[undo]?.isUndoRequired === true && isPending(step) ? [step] : [],
+  );
 }
 
 function nextSequentialActions(

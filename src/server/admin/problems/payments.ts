@@ -3,6 +3,7 @@
 import { spanText } from '../../../engine/queries/index.ts';
 import {
   PAYMENT_PROBLEMS,
+  PAYMENT_PROBLEMS_PER_GID_MAX,
   paymentProblemsIn,
   type ReadableState,
   restorePointOf,
@@ -44,13 +45,19 @@ const TEXTS: Readonly<
   ],
   succeeded_later: [
     'payment_unexpected',
-    'counts as a failure, but the provider has reported its success',
+    'does not count as a success, but the provider has reported its success',
     RECONCILE,
   ],
 };
 
+const AFTER_PIVOT = [
+  'payment_rejected',
+  "has failed at the provider after the saga's pivot",
+  'Make it by hand, or remove the cause, and run "assent txn resolve"',
+] as const;
+
 function problemOf({ gid, branchId, op, id, kind, type, sinceMs }: Entry, nowMs: number): Problem {
-  const [name, what, remedy] = TEXTS[kind];
+  const [name, what, remedy] = kind === 'rejected' && op === 'action' ? AFTER_PIVOT : TEXTS[kind];
   const call = op === 'action' ? 'The step' : 'The compensation of the step';
   const when = `${type === undefined ? '' : `${type}, `}${spanText(Math.max(0, nowMs - sinceMs))} ago`;
   const message = `${call} ${branchId} of ${gid}, with the provider's id ${id}, ${what} (${when}). ${remedy}.`;
@@ -83,18 +90,19 @@ export const PAYMENT_PROBLEM_SOURCE: ProblemSource = {
   async check({ store, raft, admin }) {
     const pairs = await store.reader.range({ ...PAYMENT_PROBLEMS, limit: ENTRIES_MAX });
     const nowMs = raft.logTimeNowMs();
-    const entries = pairs
-      .flatMap(paymentProblemsIn)
-      .sort((one, other) => one.sinceMs - other.sinceMs);
+    const ofGids = pairs.map(paymentProblemsIn);
+    const entries = ofGids.flat().sort((one, other) => one.sinceMs - other.sinceMs);
     const problems = [
       ...webhookProblems(admin.state, nowMs),
       ...entries.map((one) => problemOf(one, nowMs)),
     ];
-    if (pairs.length === ENTRIES_MAX)
+    const isAnyFull = ofGids.some(({ length }) => length === PAYMENT_PROBLEMS_PER_GID_MAX);
+    if (pairs.length === ENTRIES_MAX || isAnyFull)
       problems.push({
         kind: 'incomplete',
         severity: 'warning',
-        message: 'There are too many such payments to scan completely.',
+        message:
+          'There are too many such payments to list them all. Compare your books with the provider.',
       });
     return problems.length === 0 ? undefined : reportOf(problems, '');
   },

@@ -20,7 +20,7 @@ export function paymentRoute(options: RequestsOptions, limits: InputLimits): Rou
     const provider = nameIn(body, 'provider');
     const events = body.list('events', EVENTS_MAX).map((raw, at): PaymentEvent => {
       const event = new JsonFields(raw, `events[${at}]`);
-      const result = event.oneOf('result', 'success', 'failure', 'reversal');
+      const result = event.oneOf('result', 'success', 'failure', 'reversal', 'refund_failure');
       return { id: nameIn(event, 'id'), result, type: nameIn(event, 'type') };
     });
     const request = { kind: 'reportPayments', provider, events } as const;

@@ -23,10 +23,8 @@ function keyOf(gid: string, step: string, op: string): string {
 }
 
 function keyedCode(s: Stage): Statement {
-  return s.code('charge', {
-    usesKey: true,
-    compensate: { url: s.services.url('refund'), payload: {} },
-  });
+  const { compensate: _, ...withoutCompensation } = s.code('charge', { usesKey: true });
+  return withoutCompensation;
 }
 
 export const FUNCTION: Cases = {
@@ -211,7 +209,14 @@ export const FUNCTION: Cases = {
 
   async 'code has no key for a charge that its compensation could miss'(s) {
     const run = await s.run([s.code('charge', { usesKey: true })]);
-    await run.stuck(/provider/i);
+    await run.stuck(/provider|Idempotency/);
+    expect(s.services.trace).toEqual([]);
+  },
+
+  async 'code has no key either if its compensation is a call'(s) {
+    const compensate = { url: s.services.url('refund'), payload: {} };
+    const run = await s.run([s.code('charge', { usesKey: true, compensate })]);
+    await run.stuck(/provider|Idempotency/);
     expect(s.services.trace).toEqual([]);
   },
 

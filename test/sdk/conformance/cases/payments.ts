@@ -89,7 +89,13 @@ export const PAYMENTS: Cases = {
     const { id, step } = debit(s, ['requires_payment_method']);
     const run = await s.run([s.call('reserve'), step]);
     await pending(run);
-    await forward(run, stripeWebhook(s.services, 'payment_intent.payment_failed', { id }));
+    await forward(
+      run,
+      stripeWebhook(s.services, 'payment_intent.payment_failed', {
+        id,
+        capture_method: 'automatic',
+      }),
+    );
     expect(await run.failure()).toMatchObject({
       cause: 'refused',
       step: 'pay',

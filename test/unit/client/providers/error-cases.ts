@@ -70,7 +70,7 @@ const ADYEN_FIELDS = { amount: { value: 900, currency: 'EUR' }, merchantAccount:
 const ADYEN_MODIFICATION: ErrorCases = {
   ...ADYEN,
   options: { id: 'PSP1', payload: ADYEN_FIELDS },
-  success: { status: 'received', pspReference: 'MOD1' },
+  success: { status: 'received' },
   isPending: true,
 };
 const resultCodes = (...codes: string[]): Response[] =>

@@ -62,7 +62,10 @@ it.each(OPERATIONS)('%s.%s', async (provider, operation) => {
   for (const { gid, responses } of scenes) {
     const due = [...responses];
     cluster.serve(`http://${gid}.pay`, () => {
-      const [status, body] = due.shift() ?? [200, cases.success];
+      const [status, body] = due.shift() ?? [
+        200,
+        { ...cases.success, ...(cases.isPending && { pspReference: gid }) },
+      ];
       return Response.json(body, { status });
     });
     const step = (presetOf(gid).saga as unknown as Operations<never>)[operation]!(cases.options);
@@ -74,7 +77,8 @@ it.each(OPERATIONS)('%s.%s', async (provider, operation) => {
   }
   await cluster.skip('10m');
   if (cases.isPending) {
-    await lateAdyen(cluster).forward(operation.toUpperCase(), 'MOD1');
+    const { forward } = lateAdyen(cluster);
+    for (const { gid } of scenes) await forward(operation.toUpperCase(), gid);
     await cluster.skip('1m');
   }
   const wrong: string[] = [];

@@ -257,7 +257,7 @@ describe('a reversal after a success', () => {
   });
 
   it.each([
-    ['payment_intent.payment_failed', { id: 'pi_1' }],
+    ['payment_intent.payment_failed', { id: 'pi_1', capture_method: 'automatic' }],
     ['charge.dispute.created', { id: 'du_1', payment_intent: 'pi_1' }],
   ])('of an accepted debit is listed at %s', async (type, object) => {
     const at = await shop();
