@@ -436,7 +436,8 @@ export class AssentClient {
    *
    * @example
    * ```ts
-   * await client.forwardWebhook(stripe, request, { secret: process.env.STRIPE_WEBHOOK_SECRET! });
+   * const secret = process.env.STRIPE_WEBHOOK_SECRET!;
+   * const onWebhook = (request: Request) => client.forwardWebhook(stripe, request, { secret });
    * ```
    */
   forwardWebhook(

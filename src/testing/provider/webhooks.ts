@@ -1,6 +1,6 @@
 // Signs webhooks as a provider does, by the same rules with which the client verifies them.
 
-import { generateKeyPairSync, type KeyPairKeyObjectResult, randomUUID, sign } from 'node:crypto';
+import { generateKeyPairSync, type KeyObject, randomUUID, sign } from 'node:crypto';
 import type { SignatureRules, WebhookRules } from '../../client/providers/webhook-rules.ts';
 import { hmacOf, signedBytes } from '../../client/providers/webhook-signature.ts';
 
@@ -15,7 +15,7 @@ const CERTIFICATE_NAME = 'test-kit';
 export class WebhookSigner {
   readonly #baseUrl: string;
   readonly #certificateUrls = new Set<string>();
-  #keys: KeyPairKeyObjectResult | undefined;
+  #keys: { publicKey: KeyObject; privateKey: KeyObject } | undefined;
 
   constructor(baseUrl: string) {
     this.#baseUrl = baseUrl;
