@@ -104,9 +104,9 @@ export class WebhookForwarder {
 }
 
 function rulesOf(source: WebhookSource): WebhookRules {
-  const { webhooks } = Object(source) as Partial<WebhookSource>;
+  const { webhooks } = Object(source) as { readonly webhooks?: Partial<WebhookRules> };
   if (Array.isArray(webhooks?.events) && typeof webhooks.signature?.signed === 'string')
-    return webhooks;
+    return source.webhooks;
   throw invalidOption(
     'the provider',
     'a preset such as stripe, or { webhooks } with its rules',

@@ -41,9 +41,10 @@ export class Audit {
 
   /** Undefined until the provider is idle, and each order has ended or is listed. */
   async settled(): Promise<readonly Order[] | undefined> {
-    const wasIdle = this.#provider.isIdle;
+    const isIdle = () => this.#provider.isIdle;
+    const wasIdle = isIdle();
     const orders = await this.#orders();
-    return wasIdle && this.#provider.isIdle && orders.every(isSettled) ? orders : undefined;
+    return wasIdle && isIdle() && orders.every(isSettled) ? orders : undefined;
   }
 
   /** For the message of a failure. */

@@ -255,7 +255,6 @@ it('a rollback neither repeats nor compensates a keyed call that never had a tok
   cluster.serve('http://id', () => new Response('', { status: 503 }));
   const provider = vi.fn(() => Response.json({}));
   cluster.serve('http://pay', provider);
-  const compensate = { url: 'http://pay/refunds' };
   const pay = createWorkflow({
     name: 'pay',
     run: (flow) =>
@@ -263,7 +262,7 @@ it('a rollback neither repeats nor compensates a keyed call that never had a tok
         url: 'http://pay/charges',
         idempotency: { lifetime: '1m' },
         outcome: ANY_2XX,
-        compensate: compensate && { ...compensate, outcome: ANY_2XX },
+        compensate: { url: 'http://pay/refunds', outcome: ANY_2XX },
       }),
   });
   const clientSecret = { file: keyFile().file };

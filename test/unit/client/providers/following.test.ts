@@ -262,13 +262,9 @@ describe('a reversal after a success', () => {
   ])('of an accepted debit is listed at %s', async (type, object) => {
     const at = await shop();
     const { preset, forward } = lateStripe(at.cluster);
-    await at.workflow(
-      async (flow) =>
-        void (await flow.call(
-          'charge',
-          preset.paymentIntent({ payload: DEBIT, acceptPending: true }),
-        )),
-    );
+    await at.workflow(async (flow) => {
+      await flow.call('charge', preset.paymentIntent({ payload: DEBIT, acceptPending: true }));
+    });
     expect(await at.record()).toMatchObject({ status: 'succeed' });
     await forward(type, object);
     expect(await at.listed()).toEqual(['payment_reversed']);

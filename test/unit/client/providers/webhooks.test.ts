@@ -51,7 +51,7 @@ async function forwarded(
   ...given: Parameters<Awaited<ReturnType<typeof shop>>['cluster']['client']['forwardWebhook']>
 ) {
   const { cluster } = await shop();
-  return await cluster.run(cluster.client.forwardWebhook(...given));
+  await cluster.run(cluster.client.forwardWebhook(...given));
 }
 
 describe('forwardWebhook', () => {

@@ -312,6 +312,7 @@ function reasonOf(request: OperationRequest): string | undefined {
     case 'changeWorkflow':
     case 'registerBranch':
     case 'releaseQuarantine':
+    case 'reportPayments':
     case 'directive':
     case 'resetNextCronTime':
     case 'subscribe':
