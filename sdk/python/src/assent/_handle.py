@@ -12,12 +12,12 @@ from . import _checks, _json, _start
 from ._attempt import is_repeatable, note_sent
 from ._checks import Duration
 from ._cluster import Cluster, ClusterError, public_errors
-from ._errors import AssentError, OutcomeUnknownError, Reason, UsageError, error_of
+from ._errors import AssentError, OutcomeUnknownError, Reason, UsageError
 from ._io import Deadline, SyncContext, pause, run_sync
 from ._json import Object
 from ._on_commit import LocalWork, checked_id
 from ._options import WorkflowOptions, body_of
-from ._records import Failure, State, effects_in, state_in
+from ._records import State, error_in, state_in
 from ._start import Start
 from ._workflows import (
     Cancellation,
@@ -140,7 +140,7 @@ def _head_of(
     return body | {"query_prepared": workers}
 
 
-def _input_of(workflow: Workflow[Any, Any, Any], value: object) -> Object:
+def input_text(workflow: Workflow[Any, Any, Any], value: object) -> str:
     value = _json.conformed(value, workflow.input)
     text = "" if workflow.input is NoneType else _json.encode(value)
     if workflow._is_defined_here:
@@ -148,7 +148,11 @@ def _input_of(workflow: Workflow[Any, Any, Any], value: object) -> Object:
             _json.check_stable(text or "null", workflow.input)
         except ValueError as error:
             raise ValueError(f"the input of {workflow.name} is invalid: {error}") from None
-    data = base64.b64encode(text.encode()).decode()
+    return text
+
+
+def _input_of(workflow: Workflow[Any, Any, Any], value: object) -> Object:
+    data = base64.b64encode(input_text(workflow, value).encode()).decode()
     return {"custom_data": _json.encode({"data": data, "name": workflow.name})}
 
 
@@ -245,7 +249,8 @@ class AsyncWorkflowHandle(Generic[Result, Progress]):
     async def try_cancel(self, reason: str = "") -> Cancellation:
         """Cancel all or nothing: the workflow rolls back, or it runs on after a pivot.
 
-        While a pivot is in doubt, the cluster keeps the request, and that outcome decides.
+        While a pivot is in doubt, the cluster keeps the request, and that outcome decides. A
+        workflow that has succeeded gives `TOO_LATE`.
         """
         return await self._cancel("tryCancelWorkflow", reason)
 
@@ -327,18 +332,8 @@ class AsyncWorkflowHandle(Generic[Result, Progress]):
         return error.with_unknown(not is_absent and error.code != "ALREADY_ROLLED_BACK").public()
 
     def _raise_failure(self, view: Object) -> None:
-        if state_in(view) is not State.FAILED:
-            return
-        why = view.get("failure", {})
-        failure = Failure(
-            gid=self.gid,
-            kind=why.get("kind", ""),
-            step=why.get("step", ""),
-            reason=why.get("reason", ""),
-            committed=tuple(view.get("committed", ())),
-            effects=effects_in(why),
-        )
-        raise error_of(failure, is_undone=why.get("outcome") == "none")
+        if state_in(view) is State.FAILED:
+            raise error_in(self.gid, view)
 
     def _progress_in(self, view: Object) -> Progress:
         text = view["progress"].get("data") or "null"

@@ -8,6 +8,7 @@ from enum import Enum
 from . import _json
 from ._branch import ORIGINS
 from ._cluster import ClusterError
+from ._errors import AssentError, error_of
 from ._json import Object
 
 
@@ -75,6 +76,20 @@ class Failure:
         """The text of the handler's `RefusalError`, or else `reason`."""
         text = _json.object_in(self.response_body).get("message")
         return text if isinstance(text, str) else self.reason
+
+
+def error_in(gid: str, view: Object) -> AssentError:
+    """Return the error of a workflow that has failed."""
+    why = view.get("failure", {})
+    failure = Failure(
+        gid=gid,
+        kind=why.get("kind", ""),
+        step=why.get("step", ""),
+        reason=why.get("reason", ""),
+        committed=tuple(view.get("committed", ())),
+        effects=effects_in(why),
+    )
+    return error_of(failure, is_undone=why.get("outcome") == "none")
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -65,7 +65,7 @@ class Signal(Generic[Data]):
 
 
 def encoded_key(key: str) -> str:
-    """Fit any key, such as an e-mail address, into a name, as the workers' `stepName` does."""
+    """Fit any key, such as an e-mail address, into a name, as every SDK does."""
     units = key.encode("utf-16-le")
     start = "".join(
         chr(low | high << 8) for low, high in zip(units[:50:2], units[1:50:2], strict=True)
@@ -82,7 +82,7 @@ class Cancellation(Enum):
     PENDING = "pending"
     """It waits for a pivot's outcome, or after `cancel` for a stopping point."""
     TOO_LATE = "too_late"
-    """A pivot has succeeded, so it and the steps before it stay."""
+    """A pivot has succeeded, so it and the steps before it stay. Or the workflow has succeeded."""
 
 
 @dataclass(frozen=True, kw_only=True)

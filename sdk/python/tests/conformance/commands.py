@@ -112,7 +112,9 @@ class Commands:
         self.blocking_business = blocking_business
 
     def workflows_of(self, definitions):
-        return {one["name"]: workflow_of(one) for one in definitions}
+        known = {}
+        known |= {one["name"]: (one, workflow_of(one, known)) for one in definitions}
+        return {name: workflow for name, (_, workflow) in known.items()}
 
     def worker_of(self, workflows, barriers=()):
         return Worker(
@@ -275,7 +277,9 @@ class Commands:
                 return status_of(await call(handle.status))
             case "progress" if "equals" in given:
                 changes = self.blocking.workflow(workflow, gid).watch_progress(wait=WAIT)
-                return await call(next, (one for one in changes if one == given["equals"]), None)
+                if await call(any, (one == given["equals"] for one in changes)):
+                    return given["equals"]
+                raise assent.RejectedError("it has ended without it", assent.Reason.WRONG_STATE)
             case "progress":
                 return await call(handle.progress)
             case "result":

@@ -11,12 +11,15 @@ from assent import (
     NO_COMPENSATION,
     ActionResult,
     Call,
+    EffectsRemainError,
     Follow,
     Idempotency,
     Match,
     OutcomeRule,
     RefusalError,
+    RolledBackError,
     Signal,
+    Workflow,
 )
 from assent.providers import Adyen, PayPal, Square, Stripe
 from assent.workflows import (
@@ -32,6 +35,7 @@ from assent.workflows import (
 EPOCH = datetime.fromtimestamp(0, timezone.utc)
 MILLISECOND = timedelta(milliseconds=1)
 ANY_2XX = OutcomeRule(success=["2xx"])
+CHILD_FAILURES = (RolledBackError, EffectsRemainError)
 PRESETS = {"stripe": Stripe, "adyen": Adyen, "paypal": PayPal, "square": Square}
 METHODS = {"paymentIntent": "payment_intent", "captureOrder": "capture_order"}
 
@@ -48,10 +52,14 @@ def _expiry(value, validate):
 Checked = Annotated[FutureDatetime, WrapValidator(_expiry), PlainSerializer(lambda value: value)]
 
 
-def workflow_of(definition):
-    @workflow(definition["name"], changed_steps=definition.get("changedSteps", ()))
+def workflow_of(definition, known):
+    """`known` has the definition and the workflow for each name of the app."""
+
+    @workflow(
+        definition["name"], progress=Checked, changed_steps=definition.get("changedSteps", ())
+    )
     async def function(flow: Flow, value: Checked) -> Any:
-        returned = await Interpreter(flow, definition, value).block(definition["body"])
+        returned = await Interpreter(flow, definition, known, value).block(definition["body"])
         return returned and returned[0]
 
     return function
@@ -114,8 +122,8 @@ def attempt_options_of(given):
 
 
 class Interpreter:
-    def __init__(self, flow, definition, value):
-        self.flow, self.definition = flow, definition
+    def __init__(self, flow, definition, known, value):
+        self.flow, self.definition, self.known = flow, definition, known
         self.variables, self.futures = {"input": value}, {}
 
     async def block(self, statements):
@@ -145,11 +153,16 @@ class Interpreter:
                 await self.settle(given, self.futures[given["name"]])
             case "all":
                 await self.settle(given, self.all([self.futures[name] for name in given["of"]]))
+            case "select":
+                racers = {self.futures[name]: name for name in given["of"]}
+                self.variables[given["name"]] = racers[await self.flow.race(*racers)]
+            case "fanOut":
+                await self.settle(given, self.fan_out(given))
             case "closeSignal":
                 await self.settle(
                     given, self.flow.close(signal_of(self.definition, given["signal"]))
                 )
-            case "call" | "preset" | "code" | "sleep" | "wait":
+            case "call" | "preset" | "code" | "child" | "sleep" | "wait":
                 self.futures[given["name"]] = future = getattr(self, given["do"])(given)
                 if not given.get("async"):
                     await self.settle(given, future)
@@ -161,7 +174,10 @@ class Interpreter:
         flow = self.flow
         match given["do"]:
             case "continueAsNew":
-                flow.continue_as_new(self.value(given["value"]))
+                on_timeout = self.definition.get("onTimeout", "try_cancel")
+                flow.continue_as_new(self.value(given["value"]), on_timeout=on_timeout)
+            case "progress":
+                flow.set_progress(self.value(given["value"]))
             case "fail" if given.get("joined"):
                 raise ExceptionGroup("both", [RefusalError(given["message"]), RefusalError("too")])  # noqa: F821
             case "fail":
@@ -194,10 +210,38 @@ class Interpreter:
             if given.get("failsOnTimeout"):
                 raise
             self.variables[given["name"]] = "timed out"
-        except (RefusalError, StepExhaustedError) as error:
+        except (RefusalError, StepExhaustedError, *CHILD_FAILURES) as error:
             if not given.get("catch"):
                 raise
             self.variables[given["name"]] = problem_of(error)
+
+    def child_named(self, name):
+        """Return the workflow, and the options that other SDKs take from its definition."""
+        definition, child = self.known.get(name, ({}, Workflow(name)))
+        names = {"headers": "headers", "onTimeout": "on_timeout"}
+        options = {own: definition[field] for field, own in names.items() if field in definition}
+        for field, own in (("timeoutMs", "timeout"), ("retryIntervalMs", "retry_interval")):
+            options |= {own: definition[field] / 1000} if field in definition else {}
+        return child, options
+
+    def child(self, given):
+        child, options = self.child_named(given["workflow"])
+        own = given.keys() & {"gid", "queue", "callback", "optional"}
+        options |= {name: given[name] for name in own}
+        return self.flow.child(given["name"], child, self.value(given.get("input")), **options)
+
+    async def fan_out(self, given):
+        child, options = self.child_named(given["workflow"])
+        options |= {"concurrency": given["concurrency"], "independent": "independent" in given}
+        if label := given.get("label"):
+            options["labels"] = lambda item: {label: item[label]}
+        results = await self.flow.fan_out(given["name"], child, given["items"], **options)
+        if "independent" not in given:
+            return results
+        return [
+            {"problem": problem_of(one)} if isinstance(one, CHILD_FAILURES) else {"value": one}
+            for one in results
+        ]
 
     def sleep(self, given):
         if "after" not in given:

@@ -7,26 +7,6 @@ import { THIN_CASES } from './thin.ts';
 
 /** The beginnings of titles, by what they need. An unlisted case that needs more fails, and says so. */
 const BEYOND_BASIC: Readonly<Record<string, readonly string[]>> = {
-  children: [
-    'children: ',
-    'deploys: another input of a child',
-    "endings: so is a booking after a commit that follows a child's pivot",
-    "function: the start's trace reaches",
-    'queues: a child runs',
-  ],
-  'fan-outs': ['fan-outs: ', "endings: a sibling's "],
-  races: [
-    'function: a signal whose wait has lost a race',
-    'function: a wait that has lost a race',
-    'replay: a race that',
-    'replay: a timer that beats',
-    'replay: a workflow succeeds only when the loser',
-    'signals: a second wait stops the workflow',
-    'signals: a signal that came before the end of a timer',
-    'signals: a timer that ended before a signal',
-    'signals: two signals that came while',
-  ],
-  progress: ['progress: '],
   callbacks: [
     'queues: a worker with both',
     "signatures: a worker serves the node's callbacks",
@@ -43,8 +23,6 @@ const BEYOND_BASIC: Readonly<Record<string, readonly string[]>> = {
     'function: code has no key',
     'function: code that was refused under',
   ],
-  // Only a start chooses how a workflow ends.
-  "a definition's onTimeout": ['endings: the next generation '],
   trustAnyPage: ['responses: a call that gets 200 with an HTML page, under trustAnyPage'],
 };
 

@@ -5,7 +5,7 @@ import { expect } from 'vitest';
 import type { CommandResponse, Commands, Definition, Deployment, Problem } from '../language.ts';
 import { exchange, type Listener, listen, post } from './http.ts';
 import type { Service } from './service.ts';
-import { BeyondTierError, checkBasic } from './tiers.ts';
+import { BeyondTierError } from './tiers.ts';
 import type { Sdk } from './world.ts';
 
 export type Route =
@@ -80,7 +80,6 @@ export class App {
   /** A new worker, which knows nothing of the runs of the last. Default: with the same workflows. */
   async deploy(workflows = this.#workflows): Promise<void> {
     this.#workflows = workflows;
-    if (this.#operator) checkBasic(workflows);
     const given = { ...(this.#operator && workflows.length > 0 && this.address), ...this.settings };
     const { keepsCallback = !this.#operator && given.queue === undefined, ...settings } = given;
     const callback = keepsCallback ? { callback: this.url('callback') } : {};

@@ -70,7 +70,7 @@ const BUGS: readonly Bug[] = [
   },
   {
     what: 'a workflow whose steps stand counts as rolled back',
-    file: `${SOURCE}/assent/_handle.py`,
+    file: `${SOURCE}/assent/_records.py`,
     from: 'why.get("outcome") == "none"',
     to: 'True',
     caughtBy: 'function: a handler refuses with a failed workflow only if nothing of it stands',

@@ -26,6 +26,7 @@ _REMEDY_OF_COMPENSATION = (
     "Its new compensation could undo something other than what was done, so changed_steps does not"
     " cover it. Deploy the step as it was with the compensation, or the changed step without it"
 )
+_CONTENTS = {"code": "input", "child": "workflow or input"}
 _LIKELY_CAUSES = "Look for a time, a random value or a read from outside a step"
 
 
@@ -41,7 +42,7 @@ class Changes:
         """Why an added compensation cannot be recorded."""
         self._changed_inputs: set[str] = set()
 
-    def _error(self, difference: str) -> NondeterminismError:
+    def error(self, difference: str) -> NondeterminismError:
         return NondeterminismError(
             f"nondeterminism in workflow {self._execution.gid}: {difference}"
         )
@@ -59,7 +60,7 @@ class Changes:
         try:
             self._check_change(task, recorded, is_added=is_added)
             if is_added and self.skipped_count:
-                raise self._error(
+                raise self.error(
                     f"step {task.name} has a new compensation, but comes after a new step that"
                     " never ran. Deploy the earlier code"
                 )
@@ -75,15 +76,15 @@ class Changes:
         name, is_rolling_back = task.name, self._execution.journal.is_rolling_back
         if recorded.op != task.op:
             was, now = (op.replace("action", "step") for op in (recorded.op, task.op))
-            raise self._error(
+            raise self.error(
                 f"{name} is on record as a {was}, but is now a {now}. Give it another name"
             )
         before, after = Fingerprint.parse(recorded.data), task.fingerprint
-        if task.op != "action" or before == after:
+        if not task.has_effect or before == after:
             return
         is_to_run = recorded.status == "prepared" and not is_rolling_back
         if (is_to_run or is_added) and before.is_keyed != after.is_keyed:
-            raise self._error(
+            raise self.error(
                 f"step {name} has gained or lost its idempotency key since it began, so a retry"
                 " could do its work twice. Deploy the earlier code until the step has ended"
             )
@@ -94,12 +95,12 @@ class Changes:
             return
         remedy = _REMEDY_OF_COMPENSATION if is_added else _REMEDY
         if before.kind != after.kind:
-            raise self._error(
+            raise self.error(
                 f"step {name} is on record as {before.kind}, but is now {after.kind}. {remedy}"
             )
         if before.digest != after.digest:
-            what = "input" if after.kind == "code" else "method, path, payload or result option"
-            raise self._error(
+            what = _CONTENTS.get(after.kind, "method, path, payload or result option")
+            raise self.error(
                 f"step {name} is on record with another {what}. {_LIKELY_CAUSES}. {remedy}"
             )
 
@@ -118,11 +119,11 @@ class Changes:
 
     def _missed(self, row: Row) -> NondeterminismError:
         if row.is_marker:
-            return self._error(
+            return self.error(
                 f"{row.name} is on record, but the function does not reach its flow.patched."
                 f" Deploy the code with that patch, or list {row.name} in changed_steps"
             )
-        return self._error(f"step {row.name} is on record, but the function skips it. {_REMEDY}")
+        return self.error(f"step {row.name} is on record, but the function skips it. {_REMEDY}")
 
     def check_end(self) -> None:
         if unreached := self.unreached():
@@ -137,7 +138,7 @@ class Changes:
         digests = {Fingerprint.parse(row.data).digest: row.name for row in unreached}
         for task in self._execution.unbegun:
             if (digest := task.fingerprint.digest) and digest in digests:
-                raise self._error(
+                raise self.error(
                     f"the new step {task.name} does the same as the recorded {digests[digest]},"
                     " and would repeat it. Keep the name, or list both names in changed_steps"
                 )
@@ -145,12 +146,12 @@ class Changes:
                 continue
             if first.is_marker:
                 raise self._missed(first)
-            raise self._error(
+            raise self.error(
                 f"the new step {task.name} comes before the recorded step {first.name}. Put it"
                 f" behind flow.patched, or deploy the code that recorded {first.name}"
             )
         if not self.would_reach(first.name):
-            raise self._error(
+            raise self.error(
                 f"step {first.name} is on record, but the function skips it if the new steps"
                 f" return None, so they may repeat its work. Use flow.patched. {_REMEDY}"
             )
@@ -174,7 +175,7 @@ class Changes:
             blocking = (
                 task
                 for task in execution.tasks.values()
-                if not task.is_delivered and task.promise in execution.blocked_on
+                if not task.is_delivered and (task.whole or task.promise) in execution.blocked_on
             )
             task = next(filter(may_skip, blocking), None)
             if task is None:
@@ -219,7 +220,7 @@ class Changes:
                 # A cleanup has no row that would place it before or after a patch.
                 self._check_patches(None)
             return
-        raise execution.error or self._error(
+        raise execution.error or self.error(
             f"{problem}. Deploy the earlier code, or do it by hand and mark it as done"
         )
 
@@ -246,7 +247,7 @@ class Changes:
             raise problem
         for name in self._unreached_without_compensation():
             if name not in self._listed:
-                raise self._error(
+                raise self.error(
                     f"step {name} has no compensation on record, and the function does not get"
                     f" there to show whether it has one now{f' ({error})' if error else ''}."
                     f" {_REMEDY}"

@@ -21,6 +21,7 @@ from ._executor import Threads
 from ._host import Host
 from ._poller import Poller
 from ._run import Run
+from ._slices import with_slices
 
 _log = logging.getLogger("assent")
 
@@ -41,7 +42,10 @@ class Consumer:
         concurrency: int,
     ) -> None:
         self._host, self._queue, self._concurrency = host, queue, concurrency
-        self._workflows, self._addresses = workflows, Addresses(host.executor, barriers)
+        self._workflows, self._addresses = (
+            with_slices(workflows),
+            Addresses(host.executor, barriers),
+        )
         self._threads = Threads("assent-workflow")
         self._changed = threading.Condition()
         self._runs: set[Run] = set()
@@ -49,13 +53,13 @@ class Consumer:
         self._is_closed = False
         self.pollers: list[Poller] = []
         if workflows:
-            subscription = {"queue": queue, "workflows": sorted(workflows)}
+            subscription = {"queue": queue, "workflows": sorted(self._workflows)}
             self.pollers.append(Poller(host.cluster, subscription, self._room, self._resume))
         if barriers:
             room, read = self._room_for_check_backs, self._addresses.read
             poller = Poller(host.cluster, {"queue": queue}, room, self._check_back, barriers=read)
             self.pollers.append(poller)
-        host.on_room = self._note_room
+        host.on_room, host.has_room = self._note_room, lambda: self._room() > 0
 
     def start(self) -> None:
         for poller in self.pollers:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import inspect
 from collections.abc import Awaitable, Callable, Collection
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, ClassVar, TypeVar, get_type_hints
+from typing import TYPE_CHECKING, Any, ClassVar, TypeVar, cast, get_type_hints
 
 from .. import _checks, _json
-from .._workflows import Workflow
+from .._workflows import Progress, Workflow
 from ._names import checked_name
 
 if TYPE_CHECKING:
@@ -19,18 +19,19 @@ Result = TypeVar("Result")
 
 
 @dataclass(frozen=True, kw_only=True)
-class Definition(Workflow[Input, Result, Any]):
+class Definition(Workflow[Input, Result, Progress]):
     """A workflow with its function. Clients start it, and workers run it."""
 
     function: Callable[[Flow, Input], Awaitable[Result]] = field(repr=False)
     changed_steps: frozenset[str] = frozenset()
+    has_progress: bool = False
 
     _is_defined_here: ClassVar[bool] = True
 
 
 def workflow(
-    name: str, *, changed_steps: Collection[str] = ()
-) -> Callable[[Callable[[Flow, Input], Awaitable[Result]]], Definition[Input, Result]]:
+    name: str, *, progress: type[Progress] | None = None, changed_steps: Collection[str] = ()
+) -> Callable[[Callable[[Flow, Input], Awaitable[Result]]], Definition[Input, Result, Progress]]:
     """Define a workflow: an `async def` that takes a `Flow` and an input.
 
     The function runs again from the top after every wait and crash, so it must do all I/O in steps.
@@ -38,14 +39,19 @@ def workflow(
 
     Args:
         name: What the cluster stores. It must not change while such workflows are running.
+        progress: The type of the value that `flow.set_progress` publishes.
         changed_steps: The steps that a deploy has inserted, removed or changed on purpose.
     """
     if not isinstance(name, str):
         raise TypeError('a workflow needs a name, as in @workflow("checkout")')
     checked_name(name)
     _checks.require(not isinstance(changed_steps, str), "changed_steps is a list of names")
+    published = cast(Any, Any if progress is None else progress)
+    _json.adapter(published)
 
-    def define(function: Callable[[Flow, Input], Awaitable[Result]]) -> Definition[Input, Result]:
+    def define(
+        function: Callable[[Flow, Input], Awaitable[Result]],
+    ) -> Definition[Input, Result, Progress]:
         parameters = list(inspect.signature(function).parameters)
         if not inspect.iscoroutinefunction(function) or len(parameters) != 2:
             raise TypeError(
@@ -64,6 +70,8 @@ def workflow(
             name,
             input=given,
             result=result,
+            progress=published,
+            has_progress=progress is not None,
             function=function,
             changed_steps=frozenset(changed_steps),
         )

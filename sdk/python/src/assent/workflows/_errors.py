@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from .. import _json
-from .._errors import AssentError, RefusalError, UsageError
+from .._errors import AssentError, EffectsRemainError, RefusalError, RolledBackError, UsageError
 from .._json import Object
 
 DETAIL_BYTES_MAX = 1_024
@@ -76,7 +76,10 @@ def is_failure(error: BaseException) -> bool:
     members = getattr(error, "exceptions", None)
     if isinstance(members, tuple) and members:
         return all(map(is_failure, members))
-    return isinstance(error, RefusalError | StepExhaustedError)
+    # The last two are the failures of children.
+    return isinstance(
+        error, RefusalError | StepExhaustedError | RolledBackError | EffectsRemainError
+    )
 
 
 def rollback_reason(error: BaseException) -> str:

@@ -14,7 +14,6 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass
 from typing import Any
 
 from .._errors import UsageError
@@ -25,35 +24,18 @@ from ._batch import Batch
 from ._changes import Changes
 from ._clock import Clock
 from ._definition import Definition
-from ._errors import (
-    DETAIL_BYTES_MAX,
-    SignalTimeoutError,
-    is_failure,
-    rollback_reason,
-    truncated,
-)
+from ._ending import Ending
+from ._errors import DETAIL_BYTES_MAX, truncated
+from ._fan_out import FanOut
 from ._flow import Flow
 from ._function import Blocked, Function, Unwinding, explained
 from ._journal import Journal, Row
+from ._progress import ProgressOutbox
+from ._settlement import settlement_of
 from ._tasks import Promise, Task
 
-
-@dataclass(frozen=True)
-class Ending:
-    """It has one of its first three fields."""
-
-    last: Object | None = None
-    """The `complete` or `continue` of a function that has returned."""
-    reason: str = ""
-    """It starts a rollback."""
-    error: BaseException | None = None
-    """It stops the workflow until the program is fixed."""
-    is_early: bool = False
-    """The function has not ended, so it need not have reached all recorded steps."""
-
-    @classmethod
-    def by(cls, error: BaseException) -> Ending:
-        return cls(reason=rollback_reason(error)) if is_failure(error) else cls(error=error)
+_EXITS_MAX = 1_000
+"""A function may swallow GeneratorExit in a loop."""
 
 
 class Execution:
@@ -62,6 +44,8 @@ class Execution:
         self.journal = Journal()
         self.changes = Changes(self)
         self.clock = Clock(self)
+        self.progress = ProgressOutbox(self)
+        self.fan_outs: list[FanOut] = []
         self.ending: Ending | None = None
         self.tasks: dict[str, Task] = {}
         self.unbegun: deque[Task] = deque()
@@ -82,6 +66,7 @@ class Execution:
         self._uncommitted: list[str] = []
         """The steps before that point, while they are in no checkpoint."""
         self._settled_count = 0
+        self._exits_left = 0
 
     @property
     def is_started(self) -> bool:
@@ -119,6 +104,7 @@ class Execution:
     def close(self) -> list[Object]:
         """Abandon the function, and return the results that it has not got."""
         self.is_parked = self.is_replaying = True
+        self._exits_left = _EXITS_MAX
         if self._function:
             self._function.close()
         fresh, self.fresh = list(self.fresh), deque()
@@ -188,10 +174,12 @@ class Execution:
         task.is_begun = True
         self._open[task.name] = task
 
-    def continue_with(self, text: str) -> None:
+    def continue_with(self, text: str, *, is_all_or_nothing: bool | None) -> None:
         if not self.is_parked:
-            # Only a start has `on_timeout`. Without this field, the cluster keeps that choice.
-            ending = {} if self.journal.is_marked else {"all_or_nothing": True}
+            if is_all_or_nothing is None and not self.journal.is_marked:
+                is_all_or_nothing = True
+            # Without this field, the cluster keeps the choice of the start.
+            ending = {} if is_all_or_nothing is None else {"all_or_nothing": is_all_or_nothing}
             self.end(Ending(last={"type": "continue", "input": text, **ending}))
 
     def next_wait(self, signal: str, event: Object, annotation: Any, promise: Promise) -> Task:
@@ -202,7 +190,7 @@ class Execution:
         self.last_waits[signal] = wait
         return wait
 
-    async def first_of(self, promises: Collection[Promise]) -> Promise:
+    async def first_of(self, promises: Collection[Promise], *, reads: bool = True) -> Promise:
         """Wait until one is settled, and return the earliest."""
         for promise in promises:
             promise.is_awaited = True
@@ -210,14 +198,20 @@ class Execution:
             settled = [promise for promise in promises if promise.order]
             if settled and not self.is_parked:
                 first = min(settled, key=lambda promise: promise.order)
-                first.is_seen = True
+                first.is_seen |= reads
                 return first
+            if self._exits_left:
+                # A helper that waited in its `finally` would outlive the close, half unwound.
+                self._exits_left -= 1
+                raise GeneratorExit
             self.blocked_on = promises
             await Blocked()
 
     def settle(self, promise: Promise, value: object, error: Exception | None) -> None:
         self._settled_count += 1
         promise.order, promise.value, promise.error = self._settled_count, value, error
+        if promise.on_settled:
+            promise.on_settled()
         if promise in self.blocked_on and self._function and not self.is_parked:
             self.blocked_on = ()
             self._function.resume()
@@ -265,46 +259,15 @@ class Execution:
         self.is_replaying = result.is_passed or self.journal.is_rolling_back
         is_success = result.status == "succeed"
         is_undoable = recorded is not None and (not recorded.committed or recorded.awaits_commit)
-        if is_success and task.op == "action" and is_undoable:
+        if is_success and task.has_effect and is_undoable:
             self._succeeded.append(task.name)
-        signal = task.name.partition("#")[0]
-        if is_success:
-            self._deliver_value(task, result)
-        elif task.op != "wait":
-            self.settle(task.promise, None, _results.failure_of(task.name, result.data))
-        elif result.data == _results.REJECTED:
+        if task.op == "wait" and result.data == _results.REJECTED:
+            signal = task.name.partition("#")[0]
             self.take(self.next_wait(signal, task.event, task.result_type, task.promise))
+        elif isinstance(settlement := settlement_of(self, task, result), Ending):
+            self.end(settlement)
         else:
-            timeout = SignalTimeoutError(f"the wait for the signal {signal} has timed out")
-            self.settle(task.promise, None, timeout)
-
-    def _deliver_value(self, task: Task, result: Row) -> None:
-        is_listed = task.name in self.definition.changed_steps
-        summary = f"step {task.name} has succeeded and is not repeated, but its result"
-        value = None
-        if result.data.startswith(_results.UNRECORDED):
-            if not is_listed:
-                why = result.data.removeprefix(_results.UNRECORDED)
-                remedy = "List the step in changed_steps to go on with None, or cancel the workflow"
-                self.end(Ending(error=UsageError(f"{summary} was not recorded: {why}. {remedy}")))
-                return
-        elif task.result_type is not None:
-            is_call = task.work is not None and task.work.request is not None
-            source = self.journal.signals.get(task.name, result) if task.op == "wait" else result
-            try:
-                value = _results.read(
-                    source.data,
-                    task.result_type,
-                    at_ms=source.accepted_ms or source.now_ms,
-                    # Code has written its own result, and a wait has one only for a valid signal.
-                    was_accepted=not is_call or self.is_replaying,
-                    is_body=is_call,
-                )
-            except Exception as error:
-                remedy = "Fix the type, or cancel the workflow"
-                self.end(Ending(error=UsageError(f"{summary} does not fit: {error}. {remedy}")))
-                return
-        self.settle(task.promise, value, None)
+            self.settle(task.promise, settlement.value, settlement.error)
 
     def _begin_new_tasks(self, batch: Batch) -> bool:
         """Return False if no task may begin any more."""
@@ -314,10 +277,15 @@ class Execution:
             batch.add({"type": "commit", "steps": self._uncommitted})
             self._uncommitted = []
         if self.error is None:
+            if not is_rolling_back:
+                self.progress.add_to(batch)
             batch.take_from(self.changes.additions)
             # A workflow that ends before its first step still gets the cleanups before that step.
             if not (is_rolling_back and self.journal.steps):
                 batch.take_from(self._cleanups)
+        # A slice that has stalled makes room without any result.
+        for fan_out in self.fan_outs:
+            fan_out.fill()
         if is_rolling_back or self.has_stopped:
             return False
         if self.unbegun:
@@ -339,7 +307,7 @@ class Execution:
         if pivot is None:
             return
         for task in self.tasks.values():
-            matters = task.is_pivot or task.has_compensation
+            matters = task.is_pivot or task.has_compensation or task.op == "child"
             if task is not pivot and matters and not task.promise.is_seen:
                 raise UsageError(
                     f"the pivot {pivot.name} would run beside step {task.name}, and its success"
@@ -379,7 +347,7 @@ class Execution:
             if self.ending is not None:
                 self.is_parked = True
             for task in self.tasks.values():
-                if task.op == "action" and not task.promise.is_seen:
+                if task.has_effect and not task.promise.is_seen:
                     self.stop(UsageError(f"flow.commit comes before step {task.name} was awaited"))
             if self.is_parked:
                 return
@@ -409,8 +377,9 @@ class Execution:
 
     def _raise_unhandled(self) -> None:
         for task in self.tasks.values():
-            if task.op == "action" and task.promise.error and not task.promise.is_seen:
-                raise task.promise.error
+            promise = task.promise
+            if task.has_effect and promise.error and not (promise.is_seen or promise.is_handled):
+                raise promise.error
 
     def conclusion(self) -> Ending:
         """Return the ending, once no step is running."""

@@ -2,26 +2,29 @@
 
 from __future__ import annotations
 
-import inspect
 import json
 import logging
 import re
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Mapping, MutableMapping, Sequence
+from dataclasses import replace
 from datetime import datetime, timedelta, timezone
-from typing import TYPE_CHECKING, Any, Generic, NoReturn, TypeVar, cast, overload
+from typing import TYPE_CHECKING, Any, Literal, NoReturn, TypeVar, overload
 
 from typing_extensions import Unpack
 
 from .. import _checks, _json
 from .._checks import Duration
-from .._errors import UsageError
+from .._errors import EffectsRemainError, RolledBackError, UsageError
 from .._json import Object
-from .._workflows import Signal
-from . import _calls, _code, _results
+from .._workflows import Signal, Workflow
+from . import _calls, _children, _code, _future, _results
 from ._calls import CallOptions, ProviderCall
+from ._children import ChildOptions, StartOptions
 from ._code import CodeStep
 from ._errors import SignalTimeoutError
+from ._fan_out import FanOut, Plan
 from ._function import Unwinding
+from ._future import Future
 from ._names import PATCH_FINGERPRINT, PATCH_PREFIX, step_name
 from ._tasks import Promise, Retry, Task, Work
 
@@ -29,7 +32,6 @@ if TYPE_CHECKING:
     from ._execution import Execution
 
 T = TypeVar("T")
-T_co = TypeVar("T_co", covariant=True)
 A = TypeVar("A")
 B = TypeVar("B")
 C = TypeVar("C")
@@ -41,28 +43,14 @@ _EPOCH = datetime.fromtimestamp(0, timezone.utc)
 _PATCH_ID = re.compile(r"[\w.:-]{1,94}", re.ASCII)
 
 
-class Future(Generic[T_co]):
-    """A step, a sleep or a wait that has begun. Await it for its result, now or later."""
-
-    def __init__(self, flow: Flow, promise: Promise) -> None:
-        self._flow = flow
-        self._promise = promise
-
-    def __await__(self) -> Generator[Any, None, T_co]:
-        yield from self._flow._own().first_of([self._promise]).__await__()
-        if self._promise.error:
-            raise self._promise.error
-        return cast(T_co, self._promise.value)
-
-    def __bool__(self) -> NoReturn:
-        self._flow._abandon(UsageError("a condition has a step or a wait without its await"))
-
-
 class _ReplayAwareLogger(logging.LoggerAdapter):  # type: ignore[type-arg]
     def __init__(self, execution: Execution) -> None:
         fields = {"gid": execution.gid, "workflow": execution.definition.name}
         super().__init__(logging.getLogger("assent.workflows"), fields)
         self._execution = execution
+
+    def process(self, msg: Any, kwargs: MutableMapping[str, Any]) -> tuple[Any, Any]:
+        return msg, {**kwargs, "extra": {**(self.extra or {}), **(kwargs.get("extra") or {})}}
 
     def isEnabledFor(self, level: int) -> bool:  # noqa: N802
         return not self._execution.is_replaying and super().isEnabledFor(level)
@@ -71,8 +59,8 @@ class _ReplayAwareLogger(logging.LoggerAdapter):  # type: ignore[type-arg]
 class Flow:
     """Takes the steps of one workflow. Only the workflow's function may use it, and no step.
 
-    Each step, call and sleep needs a name that is unique in the workflow. In a loop, `item` tells
-    those of one name apart.
+    Each step, call, child and sleep needs a name that is unique in the workflow. In a loop, `item`
+    tells those of one name apart.
     """
 
     def __init__(self, execution: Execution) -> None:
@@ -162,6 +150,88 @@ class Flow:
 
         return self._take(name, build)
 
+    def child(
+        self,
+        name: str,
+        workflow: Workflow[Input, T, Any],
+        value: Input,
+        /,
+        *,
+        item: Item = None,
+        **options: Unpack[ChildOptions],
+    ) -> Future[T]:
+        """Run another workflow once. A rollback undoes the child too, even after it has returned.
+
+        If a fallback could repeat what stands of a failed child, this workflow is rolled back
+        without an exception, unless the child is `optional`.
+
+        Raises:
+            RolledBackError: The child has failed, and is undone.
+            EffectsRemainError: The child has failed, and steps of it stand.
+        """
+
+        def build() -> Task:
+            execution, own = self._execution, step_name(name, item)
+            recorded = execution.journal.steps.get(own)
+            return _children.task_of(own, workflow, value, options, execution.receipts, recorded)
+
+        return self._take(name, build)
+
+    @overload
+    def fan_out(
+        self,
+        name: str,
+        workflow: Workflow[Input, T, Any],
+        items: Sequence[Input],
+        /,
+        *,
+        concurrency: int = ...,
+        independent: Literal[False] = ...,
+        labels: Callable[[Input], Mapping[str, str]] | None = ...,
+        **options: Unpack[StartOptions],
+    ) -> Future[list[T]]: ...
+    @overload
+    def fan_out(
+        self,
+        name: str,
+        workflow: Workflow[Input, T, Any],
+        items: Sequence[Input],
+        /,
+        *,
+        concurrency: int = ...,
+        independent: bool,
+        labels: Callable[[Input], Mapping[str, str]] | None = ...,
+        **options: Unpack[StartOptions],
+    ) -> Future[list[T | RolledBackError | EffectsRemainError]]: ...
+    def fan_out(
+        self,
+        name: str,
+        workflow: Workflow[Any, Any, Any],
+        items: Sequence[Any],
+        /,
+        *,
+        concurrency: int = 10,
+        independent: bool = False,
+        labels: Callable[[Any], Mapping[str, str]] | None = None,
+        **options: Unpack[StartOptions],
+    ) -> Future[list[Any]]:
+        """Run a child for each item, and return their results in the order of the items.
+
+        The failure of one item rolls this workflow back, and cannot be caught. An `independent`
+        item fails alone, and its error takes the place of its result. `concurrency` is at most
+        200. `labels` and the other options apply to each item's child.
+        """
+        plan = Plan(
+            name=name,
+            workflow=workflow,
+            items=items,
+            concurrency=concurrency,
+            is_independent=independent,
+            labels=labels,
+            options=options,
+        )
+        return self._take(name, lambda: FanOut(self._execution, plan))
+
     def sleep(self, name: str, duration: Duration, /, *, item: Item = None) -> Future[None]:
         """Wait in the cluster, for up to ten years. The worker keeps nothing meanwhile."""
 
@@ -234,33 +304,33 @@ class Flow:
     async def gather(self, *futures: Future[Any]) -> tuple[Any, ...]:
         """Return the results of steps that run in parallel, or raise the first failure.
 
-        Before that it waits for the other steps, but not for sleeps and waits. Their failures cause
-        no rollback by themselves.
+        Before that it waits for the other steps, but not for children, sleeps and waits. Their
+        failures cause no rollback by themselves.
+        """
+        return await _future.gather(self, futures)
+
+    @overload
+    async def race(self, a: Future[A], b: Future[B], /) -> Future[A] | Future[B]: ...
+    @overload
+    async def race(self, *futures: Future[T]) -> Future[T]: ...
+    async def race(self, *futures: Future[Any]) -> Future[Any]:
+        """Return the future that ends first, and the same in a replay. Await it for its result.
+
+        The others stay open, and can be awaited or raced again. The failure of a step that the
+        function never awaits rolls the workflow back when the function returns.
+        """
+        return await _future.race(self, futures)
+
+    def set_progress(self, value: object, /) -> None:
+        """Publish a value of the workflow's `progress` type, with at most 16 KiB of JSON.
+
+        It is no step, so loops and deploys may add calls freely.
         """
         execution = self._own()
-        if not all(isinstance(one, Future) and one._flow is self for one in futures):
-            for one in filter(inspect.iscoroutine, cast(tuple[object, ...], futures)):
-                one.close()
-            self._abandon(
-                UsageError(
-                    "flow.gather takes what flow.run, call, sleep and wait_for return, and no list"
-                    " or coroutine. For several steps of each item, gather each stage in turn"
-                )
-            )
-        pending = {future._promise for future in futures}
-        failure: Exception | None = None
-        while pending:
-            first = await execution.first_of(pending)
-            pending.remove(first)
-            if first.error and not failure:
-                # No fallback, commit or pivot then comes beside a step that is still running.
-                failure = first.error
-                pending &= {
-                    task.promise for task in execution.tasks.values() if task.op == "action"
-                }
-        if failure:
-            raise failure
-        return tuple(future._promise.value for future in futures)
+        try:
+            execution.progress.set(value)
+        except UsageError as error:
+            self._abandon(error)
 
     def now(self) -> datetime:
         """Return the time of the last result, or of the start, in UTC. A replay gets the same."""
@@ -299,23 +369,38 @@ class Flow:
         return self._patches[patch_id]
 
     @overload
-    def on_rollback(self, step: CodeStep[Input, object], value: Input, /) -> None: ...
+    def on_rollback(
+        self, step: CodeStep[Input, object], value: Input, /, *, item: Item = None
+    ) -> None: ...
     @overload
-    def on_rollback(self, name: str, url: str, payload: object, /) -> None: ...
-    def on_rollback(self, step: Any, value: Any, payload: object = None, /) -> None:
+    def on_rollback(
+        self, name: str, url: str, payload: object, /, *, item: Item = None
+    ) -> None: ...
+    def on_rollback(
+        self, step: Any, value: Any, payload: object = None, /, *, item: Item = None
+    ) -> None:
         """Register a step or a call for the end of any rollback, also past commits and pivots."""
-        if isinstance(step, str):
-            receipts = self._execution.receipts
-            self._take(step, lambda: _calls.cleanup_of(step, value, payload, receipts))
-        else:
-            self._take(step, lambda: _code.cleanup_of(step, value))
 
-    def continue_as_new(self, value: object, /) -> NoReturn:
+        def build() -> Task:
+            if isinstance(step, str):
+                task = _calls.cleanup_of(step, value, payload, self._execution.receipts)
+            else:
+                task = _code.cleanup_of(step, value)
+            return replace(task, name=step_name(task.name, item))
+
+        self._take(step, build)
+
+    def continue_as_new(
+        self, value: object, /, *, on_timeout: Literal["try_cancel", "cancel"] | None = None
+    ) -> NoReturn:
         """Commit all steps, and start the function again with this input and an empty record.
 
-        The gid stays, and so do the signals that no wait has taken.
+        The gid stays, and so do the signals that no wait has taken. So does the start's
+        `on_timeout`, unless this call has one.
         """
         execution = self._own()
+        if on_timeout not in (None, "try_cancel", "cancel"):
+            self._abandon(UsageError("on_timeout is 'try_cancel' or 'cancel'"))
         annotation = execution.definition.input
         try:
             text = _results.write(value, annotation)
@@ -323,7 +408,8 @@ class Flow:
         except Exception as error:
             self._abandon(UsageError(f"the input of continue_as_new is invalid: {error}"))
         self._is_continuing = True
-        execution.continue_with(text)
+        is_all_or_nothing = None if on_timeout is None else on_timeout == "try_cancel"
+        execution.continue_with(text, is_all_or_nothing=is_all_or_nothing)
         raise Unwinding
 
     def _own(self) -> Execution:
@@ -337,21 +423,26 @@ class Flow:
         self._own().stop(error)
         raise Unwinding
 
-    def _take(self, subject: object, build: Callable[[], Task]) -> Future[Any]:
+    def _take(self, subject: object, build: Callable[[], Task | FanOut]) -> Future[Any]:
         """After a mistake, the future never settles, so no `except` can take another path."""
         execution = self._own()
         if not execution.is_parked:
             try:
                 _checks.require(not self._is_continuing, "it comes after continue_as_new")
-                task = build()
-                json.dumps(task.event)
+                built = build()
+                if isinstance(built, Task):
+                    json.dumps(built.event)
             except Exception as error:
                 name = getattr(subject, "name", None) or getattr(subject, "__name__", subject)
                 problem = UsageError(f"step {name!s:.100}: {error}")
                 execution.stop(problem.with_traceback(error.__traceback__))
             else:
-                execution.take(task)
-                return Future(self, task.promise)
+                if isinstance(built, Task):
+                    execution.take(built)
+                else:
+                    execution.fan_outs.append(built)
+                    built.fill()
+                return Future(self, built.promise)
         return Future(self, Promise())
 
 

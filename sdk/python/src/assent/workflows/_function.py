@@ -25,8 +25,8 @@ _IN_A_STEP = "Put I/O into a step, and use flow.run"
 _REPLACEMENTS = {
     "sleep": "Use flow.sleep",
     "gather": "Use flow.gather",
-    "wait": "Use flow.gather, or the timeout of flow.wait_for",
-    "as_completed": "Use flow.gather",
+    "wait": "Use flow.gather or flow.race",
+    "as_completed": "Use flow.race",
     "create_task": "A step starts at flow.run, so await its result later, or use flow.gather",
     "ensure_future": "A step starts at flow.run, so await its result later, or use flow.gather",
     "wait_for": "Use the timeout of the step or of flow.wait_for",

@@ -47,6 +47,7 @@ class Host:
     abandoned: set[StepAttempt] = field(default_factory=set)
     """The attempts that still execute, although their runs have lost their leases."""
     on_room: Callable[[], None] = lambda: None
+    has_room: Callable[[], bool] = lambda: True
 
 
 class Running:

@@ -40,7 +40,7 @@ _FIELDS = frozenset(field.name for field in fields(Row))
 class Journal:
     def __init__(self) -> None:
         self.steps: dict[str, Row] = {}
-        """The steps, timers and waits, in the order of their rows."""
+        """The steps, children, timers and waits, in the order of their rows."""
         self.markers: list[Row] = []
         """The steps that record patches."""
         self.results: dict[str, Row] = {}
@@ -50,6 +50,8 @@ class Journal:
         self.pending_signals: dict[str, Row] = {}
         """Those without a result, in the order of their arrival."""
         self.late_signals: list[str] = []
+        self.stalled: dict[str, int] = {}
+        """How many items each slice that has stalled still runs."""
         self.cleanups: set[str] = set()
         self.input = ""
         self.is_marked = False
@@ -70,6 +72,7 @@ class Journal:
         self.scheduled_ms = self.scheduled_ms or run.get("scheduled_ms", 0)
         self.latest_ms = max(self.latest_ms, run.get("now_ms", 0))
         self.late_signals = run.get("late_signals", [])
+        self.stalled = {one["name"]: one["running"] for one in run.get("stalled", ())}
         self.cleanups.update(run.get("cleanups", ()))
         for wire in run.get("journal", ()):
             self._add(Row.of(wire))

@@ -34,9 +34,11 @@ from .._steps import given
 from . import _results
 from ._attempts import StepAttempt, Stopwatch
 from ._batch import EVENTS_MAX, Batch, is_result
+from ._children import ChildPoll
 from ._definition import Definition
+from ._ending import Ending
 from ._errors import StepExhaustedError, described, rollback_reason, truncated
-from ._execution import Ending, Execution
+from ._execution import Execution
 from ._host import Host, Running
 from ._tasks import BACKOFF_MS_MAX, Task
 
@@ -73,7 +75,7 @@ class Run:
         self._must_replay = self._must_checkpoint = False
         self._is_closing = self._is_halted = False
         self._event_limit = EVENTS_MAX
-        self._seq = -1
+        self._seq, self._child_poll = -1, ChildPoll()
         self._asked, self._answered_at = Stopwatch(), 0.0
 
     def close(self) -> None:
@@ -144,7 +146,8 @@ class Run:
         if self._ended:
             return
         entries = (*self._open.values(), run.get("compensation", {}))
-        due_ms = filter(None, (timer_ms, *(entry.get("retry_in_ms") for entry in entries)))
+        retries_ms = (entry.get("retry_in_ms") for entry in entries)
+        due_ms = filter(None, (timer_ms, self._child_poll.interval_ms(run["rows"]), *retries_ms))
         due_at = self._answered_at + min(
             (lease / _HEARTBEATS_PER_LEASE, *(ms / 1000 for ms in due_ms))
         )
@@ -279,12 +282,13 @@ class Run:
             if end["type"] == "attempt" and end["op"] == "action":
                 self._note_failure(end)
         execution.advance(batch)
+        self._child_poll.note(batch.events)
         self._give_up_optional_steps(batch)
         events, undo = batch.events, run.get("compensation")
         holds_timers = batch.is_full or execution.error is not None
         if not self._running and not batch.is_full:
             if self._is_prepared:
-                events += self._last_events_of_steps(undo)
+                events += self._last_events_of_steps(undo, run["rows"])
             else:
                 events += self._last_events_of_rollback(undo, has_news=has_news or bool(events))
         return events, holds_timers and bool(execution.journal.pending_signals)
@@ -320,7 +324,7 @@ class Run:
                 data = _results.record_of_exhaustion(self._open[task.name]["attempts"], detail)
                 batch.add({"type": "exhausted", "name": task.name, "data": data})
 
-    def _last_events_of_steps(self, undo: Object | None) -> list[Object]:
+    def _last_events_of_steps(self, undo: Object | None, rows: int) -> list[Object]:
         """End the run, if nothing is left to start."""
         execution = self._execution
         steps = [task for task in execution.open_tasks() if task.work]
@@ -331,13 +335,16 @@ class Run:
         entries = [{"name": task.name} | self._open.get(task.name, {}) for task in steps]
         if self._due_pivots():
             return []
+        has_child = any(task.op == "child" for task in execution.open_tasks())
         if not self._is_closing:
-            if any(map(_is_imminent, entries)):
+            # In a full worker, a run that polls would take the place of its own children.
+            polls = has_child and self._child_poll.interval_ms(rows) and self._host.has_room()
+            if polls or any(map(_is_imminent, entries)):
                 return []
             if undo and _is_imminent(undo):
                 return self._stop_by(self._problem_of_compensation(undo))
         # The next generation does not have the code of a compensation.
-        if execution.ending and not undo and not steps:
+        if execution.ending and not (undo or steps or has_child):
             return self._events_of(execution.conclusion())
         entries.sort(key=lambda entry: entry.get("retry_in_ms", 0))
         retries = [entry["name"] for entry in entries[:_RETRIES_NAMED_MAX]]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -85,14 +86,21 @@ class Promise:
     is_awaited: bool = False
     is_seen: bool = False
     """The function has got the value or the error."""
+    is_handled: bool = False
+    """The function has got another failure of the same `gather`, which stands for this one."""
+    on_settled: Callable[[], None] | None = None
+
+
+class Verbatim:
+    """As the type of a result, it asks for the recorded text."""
 
 
 @dataclass(eq=False, slots=True)
 class Task:
-    """A step, a timer, a wait or a cleanup."""
+    """A step, a child, a timer, a wait or a cleanup."""
 
     name: str
-    op: Literal["action", "sleep", "wait", "cleanup"]
+    op: Literal["action", "child", "sleep", "wait", "cleanup"]
     event: Object
     """What records its beginning."""
     result_type: Any = None
@@ -101,11 +109,22 @@ class Task:
     slot: int = 0
     """It counts the waits for a repeatable signal from 1."""
     promise: Promise = field(default_factory=Promise)
+    whole: Promise | None = None
+    """Of a slice: the promise of its fan-out, which is what the function awaits."""
+    may_fail_alone: bool = False
+    """Of a child: the function also gets a failure after which steps stand."""
+    is_foreign: bool = False
+    """Of a child: another program writes its result."""
     is_begun: bool = False
     is_delivered: bool = False
 
     def __post_init__(self) -> None:
         self.event = {**self.event, "name": self.name}
+
+    @property
+    def has_effect(self) -> bool:
+        """A commit point and the workflow's end need its result."""
+        return self.op in ("action", "child")
 
     @property
     def is_pivot(self) -> bool:

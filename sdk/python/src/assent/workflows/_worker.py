@@ -30,7 +30,7 @@ from ._services import Credentials, Services, checked_credentials
 if TYPE_CHECKING:
     from .._client import AsyncClient, Client
 
-_WORKFLOWS_MAX, _BARRIERS_MAX, _CONCURRENCY_MAX = 1_000, 100, 1_000
+_WORKFLOWS_MAX, _BARRIERS_MAX, _CONCURRENCY_MAX = 998, 100, 1_000
 _SHUTDOWN_SECONDS = 25
 """Kubernetes and gunicorn kill a process 30 s after their SIGTERM."""
 
