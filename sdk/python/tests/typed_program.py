@@ -2,9 +2,9 @@
 
 from typing_extensions import assert_type
 
-from assent import NO_COMPENSATION, Client, Signal
+from assent import NO_COMPENSATION, Client, EffectsRemainError, RolledBackError, Signal
 from assent.providers import Resource, Stripe
-from assent.workflows import Flow, IdempotencyKey, step, workflow
+from assent.workflows import Flow, Future, IdempotencyKey, step, workflow
 
 APPROVAL = Signal("approval", bool)
 
@@ -36,8 +36,20 @@ async def order(flow: Flow, sku: str) -> int:
     return 1
 
 
+@workflow("orders", progress=int)
+async def orders(flow: Flow, skus: list[str]) -> None:
+    assert_type(await flow.child("first", order, skus[0], timeout=60), int)
+    assert_type(await flow.fan_out("all", order, skus, labels=lambda sku: {"sku": sku}), list[int])
+    outcomes = await flow.fan_out("each", order, skus, independent=True)
+    assert_type(outcomes, list[int | RolledBackError | EffectsRemainError])
+    first = await flow.race(flow.wait_for(APPROVAL), flow.sleep("reminder", 60))
+    assert_type(first, Future[bool] | Future[None])
+    await flow.child("other", order, 1)  # type: ignore[misc]
+
+
 def start(client: Client) -> None:
     handle = client.start_workflow(order, "order-1", "lamp", queue="shop")
     assert_type(handle.result(), int)
     client.start_workflow(order, "order-1", 1, queue="shop")  # type: ignore[misc]
+    assert_type(client.workflow(orders, "orders-1").progress(), int | None)
     handle.signal(APPROVAL, "yes")  # type: ignore[misc]

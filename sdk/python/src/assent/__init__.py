@@ -20,6 +20,7 @@ from ._errors import (
 from ._handle import AsyncWorkflowHandle, WorkflowHandle
 from ._handler import ActionResult, Call
 from ._keys import Keys
+from ._listing import WorkflowSummary
 from ._prune import PruneResult
 from ._records import Effect, Failure, State, Transaction
 from ._saga import AsyncSagaHandle, SagaHandle
@@ -75,5 +76,6 @@ __all__ = [
     "Workflow",
     "WorkflowHandle",
     "WorkflowStatus",
+    "WorkflowSummary",
     "barrier_schema",
 ]

@@ -1,16 +1,16 @@
 """The blocking and the asyncio client."""
 
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, contextmanager
 from os import PathLike
 from pathlib import Path
-from typing import TypedDict, TypeVar
+from typing import Any, TypedDict, TypeVar
 
 import httpx
 from typing_extensions import Self, Unpack
 
-from . import _checks, _coordinator, _handle, _message, _saga, _schedules, _tcc
+from . import _checks, _coordinator, _handle, _listing, _message, _saga, _schedules, _tcc
 from ._barrier import AsyncBaseBarrier, SyncBaseBarrier
 from ._checks import Duration
 from ._client_on_commit import AsyncOnCommit, OnCommit
@@ -18,6 +18,7 @@ from ._cluster import API, Cluster, public_errors
 from ._handle import AsyncWorkflowHandle, WorkflowHandle
 from ._io import AsyncIo, BlockingIo, Io, SyncContext, run_sync
 from ._keys import Keys, Reloading
+from ._listing import WorkflowSummary
 from ._options import (
     Defaults,
     MessageOptions,
@@ -29,7 +30,7 @@ from ._options import (
 from ._pools import new_async_client, new_client
 from ._prune import PruneOptions, PruneResult, prune
 from ._receipts import ReceiptRule
-from ._records import Transaction
+from ._records import State, Transaction
 from ._schedules import Overlap, ScheduleOptions
 from ._signatures import Signer
 from ._steps import Step
@@ -257,6 +258,20 @@ class Client(_BaseClient, OnCommit):
         """Return the handle of a workflow that exists. It sends no request."""
         return WorkflowHandle(AsyncWorkflowHandle(self._cluster, workflow, gid))
 
+    def list_workflows(
+        self,
+        workflow: Workflow[Any, Any, Any] | None = None,
+        *,
+        labels: Mapping[str, str] | None = None,
+        states: Collection[State] | None = None,
+    ) -> Iterator[WorkflowSummary]:
+        """Yield the workflows with that name and all those labels, the newest first.
+
+        It reads a page at a time, and needs a token that may list transactions.
+        """
+        query = _listing.query_of(workflow, labels, states)
+        return _listing.blocking(_listing.summaries(self._cluster, query))
+
     def query(self, gid: str) -> Transaction | None:
         """Return the record of a gid, unless that was never used, or its retention is over."""
         return run_sync(self._query(gid))
@@ -404,6 +419,16 @@ class AsyncClient(_BaseClient, AsyncOnCommit):
     ) -> AsyncWorkflowHandle[Result, Progress]:
         """See `Client.workflow`."""
         return AsyncWorkflowHandle(self._cluster, workflow, gid)
+
+    def list_workflows(
+        self,
+        workflow: Workflow[Any, Any, Any] | None = None,
+        *,
+        labels: Mapping[str, str] | None = None,
+        states: Collection[State] | None = None,
+    ) -> AsyncIterator[WorkflowSummary]:
+        """See `Client.list_workflows`. Use it with `async for`."""
+        return _listing.summaries(self._cluster, _listing.query_of(workflow, labels, states))
 
     async def query(self, gid: str) -> Transaction | None:
         """See `Client.query`."""

@@ -338,7 +338,7 @@ export class WorkflowDraft {
     const added = this.rows.slice(this.#definition.branches.length);
     if (!this.#hasReplacedCall && added.every((row) => this.#isShortResult(row))) return undefined;
     if (this.rows.length > rowsMax) {
-      return `a workflow has at most ${rowsMax} rows (transactions.rowsMax): two or three for each step, and one for each signal. Use continueAsNew in a long loop`;
+      return `a workflow has at most ${rowsMax} rows (transactions.rowsMax): two or three for each step, and one for each signal. Continue as new in a long loop, and use a fan-out for many items`;
     }
     const { bytes } = this;
     return bytes > REGISTERED_BYTES_MAX
