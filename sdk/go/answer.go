@@ -47,7 +47,7 @@ func errorOf(status int, code string, body []byte) *Error {
 		e.kind = ErrUnavailable
 	case http.StatusRequestTimeout, http.StatusServiceUnavailable:
 		e.kind, e.unknown = ErrUnavailable, !slices.Contains(notDoneCodes, e.Code)
-	case http.StatusBadGateway, http.StatusGatewayTimeout:
+	case http.StatusBadGateway, http.StatusGatewayTimeout, 520, 521, 522, 523, 524: // The last five are Cloudflare's.
 		e.kind, e.unknown = ErrUnavailable, true
 	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusRequestHeaderFieldsTooLarge:
 		e.kind = ErrInvalidRequest

@@ -154,15 +154,21 @@ func (c *Client) attempt(ctx context.Context, timeout time.Duration, method, add
 	header := http.Header{}
 	maps.Copy(header, c.options.Header)
 	conn{c}.Trace(ctx).AddTo(header)
+	gid := askedGID(u, body)
+	nameGID(header, gid)
 	if c.token != nil {
 		header.Set("Authorization", "Bearer "+c.token.Get())
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	response, lost := exchange.Do(ctx, c.cluster, exchange.Request{Method: method, URL: u, Header: header, Body: body, BytesMax: clusterResponseBytesMax})
-	switch {
-	case lost != nil:
+	if lost != nil {
 		return &Error{Message: lost.Reason, kind: ErrUnavailable, unknown: !lost.NotSent}
+	}
+	if err := checkEchoedGID(gid, response.Header); err != nil {
+		return err
+	}
+	switch {
 	case response.Unreadable:
 		return &Error{Message: "the response is too large or cannot be decompressed", kind: ErrUnavailable, unknown: true}
 	case response.Status != http.StatusOK:
@@ -170,6 +176,11 @@ func (c *Client) attempt(ctx context.Context, timeout time.Duration, method, add
 		err.unknown = err.unknown || response.Repeated
 		err.retryAfter = verdict.RetryAfter(response.Header.Get("Retry-After"), time.Now())
 		return err
+	}
+	if strings.HasSuffix(u.Path, apiPrefix+"/query") {
+		if err := checkRecordGID(gid, response.Body); err != nil {
+			return err
+		}
 	}
 	if ack, ok := reply.(*acknowledgement); ok {
 		ack.outcome = response.Header.Get("Assent-Outcome")

@@ -17,6 +17,7 @@ import {
 } from '../core/errors.ts';
 import { POSITIONAL_GID_EXISTS, PositionalGidError } from '../core/positional-gids.ts';
 import type { BranchRegistration, TransactionRequest } from '../transactions/transaction.ts';
+import { checkNamedGid } from './asked-gid.ts';
 import {
   type AttemptOptions,
   type CallOptions,
@@ -34,6 +35,7 @@ import {
 import type { GrpcChannels, GrpcResponse } from './grpc-channels.ts';
 import {
   parseGid,
+  parseWorkflowGid,
   parseWorkflowReply,
   registrationMessage,
   topicMessage,
@@ -161,6 +163,7 @@ export class GrpcCoordinator extends Coordinator {
   ): Promise<WorkflowRecord> {
     const message = transactionMessage(request);
     const reply = await this.#call('PrepareWorkflow', message, options);
+    checkNamedGid(request.gid, parseWorkflowGid(reply.message));
     return { ...parseWorkflowReply(reply.message), outcome: statedRemains(reply) };
   }
 

@@ -77,6 +77,10 @@ function parseProgress(message: Uint8Array): WorkflowProgress {
   };
 }
 
+export function parseWorkflowGid(reply: Uint8Array): string {
+  return textField(bytesField(reply, 1), 1);
+}
+
 export function parseWorkflowReply(reply: Uint8Array): WorkflowRecord {
   const transaction = bytesField(reply, 1);
   const durationMs = Number(textField(transaction, 103));

@@ -19,6 +19,7 @@ import {
   parseTransactionRecord,
   type TransactionRecord,
 } from '../transactions/transaction-record.ts';
+import { askedGid, checkEchoedGid, checkRecordGid, GID_HEADER, gidHeaderOf } from './asked-gid.ts';
 import {
   type AttemptOptions,
   type CallOptions,
@@ -186,6 +187,7 @@ export class HttpCoordinator extends Coordinator {
         },
         this.#transport,
       );
+      checkEchoedGid('', response.gid);
       try {
         if (response.status !== 200) successText(response, `POST ${url}`, 'none');
       } catch (error) {
@@ -271,14 +273,19 @@ export class HttpCoordinator extends Coordinator {
   async #json(call: RouteCall): Promise<JsonObject> {
     const text = await this.#text(call);
     const value = jsonOf(text);
-    if (value !== undefined) return value;
-    throw malformed(`no JSON object in the response to ${call.route}: ${text.slice(0, 200)}`);
+    if (value === undefined)
+      throw malformed(`no JSON object in the response to ${call.route}: ${text.slice(0, 200)}`);
+    checkRecordGid(askedGid(call.route, call.body), value);
+    return value;
   }
 
   #text(call: RouteCall): Promise<string> {
     const { method, body, hasStoredData = false } = call;
     let { route } = call;
-    const headers = withToken(this.#headers, this.#token);
+    const gid = askedGid(route, body);
+    const gidHeader = gidHeaderOf(gid);
+    const given = withToken(this.#headers, this.#token);
+    const headers = gidHeader === '' ? given : { [GID_HEADER]: gidHeader, ...given };
     return this.failover.run(
       async ({ endpoint, signal, earlierOutcome }) => {
         const url = route.startsWith('/')
@@ -297,6 +304,7 @@ export class HttpCoordinator extends Coordinator {
           },
           this.#transport,
         );
+        checkEchoedGid(gid, response.gid);
         call.onResponse?.(response);
         if (hasStoredData && response.status === 200) return response.text;
         return successText(response, `${method} ${url}`, earlierOutcome);

@@ -23,6 +23,8 @@ export interface HttpResponse {
   readonly assentCode: string | undefined;
   /** The header assent-outcome. */
   readonly outcome?: string | undefined;
+  /** The header Assent-Gid. */
+  readonly gid?: string | undefined;
   /** A service's header Assent-Barrier. */
   readonly receipt?: string | undefined;
   /** The header Retry-After. Absent with fetch. */
@@ -81,6 +83,9 @@ const ENDINGS: ReadonlyMap<unknown, AlreadyEndedError['ending']> = new Map([
   ['ALREADY_ROLLED_BACK', 'rolled-back'],
   ['ALREADY_FAILED', 'failed'],
 ]);
+
+/** A proxy has got no response from a node. Cloudflare says so with 520 to 524. */
+const GATEWAY_STATUSES: ReadonlySet<number> = new Set([502, 504, 520, 521, 522, 523, 524]);
 
 /** The request is invalid or too large. */
 const INVALID_STATUSES: ReadonlySet<number> = new Set([400, 413, 431]);
@@ -141,11 +146,8 @@ function retryableOutcome(status: number, code: unknown): Outcome | undefined {
     case 408:
     case 503:
       return NO_EFFECT_CODES.has(code) ? 'none' : 'unknown';
-    case 502:
-    case 504:
-      return 'unknown';
     default:
-      return undefined;
+      return GATEWAY_STATUSES.has(status) ? 'unknown' : undefined;
   }
 }
 

@@ -79,6 +79,8 @@ const BROWSER_HEADERS = new Map([
   ['cache-control', 'no-store'],
   ['content-security-policy', "default-src 'none'; frame-ancestors 'none'"],
 ]);
+/** A gid of 128 characters, percent-encoded, fits. */
+const ECHOED_GID = /^[!-~]{1,2048}$/;
 /** The limit for a path parameter. Fastify's default of 100 is too short for a topic's name. */
 const SEGMENT_LENGTH_MAX = 1_024;
 
@@ -475,6 +477,9 @@ export class ApiServer {
     // Only this header distinguishes an invalid request from a failed call: both are dtm's 500.
     if (apiResponse.code !== undefined) headers['assent-code'] = apiResponse.code;
     if (apiResponse.headers !== undefined) Object.assign(headers, apiResponse.headers);
+    // Most bodies name no gid, so only this tells a client that it has read another's response.
+    const gid = exchange.request.headers['assent-gid'];
+    if (typeof gid === 'string' && ECHOED_GID.test(gid)) headers['assent-gid'] = gid;
     // A Basic challenge would make a browser prompt, and then send the token with every request.
     if (apiResponse.status === 401) headers['www-authenticate'] = 'Bearer';
     if (apiResponse.retryAfterMs !== undefined) {

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 from urllib.parse import quote
 
 from . import _json
+from ._asked_gid import AskedGid
 from ._errors import AssentError, GidTakenError, OutcomeUnknownError, Reason, RejectedError
 from ._io import Deadline, Exchange, Io, LostError, Reply, pause
 from ._json import Object
@@ -121,7 +122,8 @@ def public_errors() -> Iterator[None]:
 
 
 def _reason_of(status: int, code: str, header_code: str) -> Reason:
-    if status in (408, 429, 502, 503, 504):
+    # 520 to 524 are Cloudflare's.
+    if status in (408, 429, 502, 503, 504, 520, 521, 522, 523, 524):
         return Reason.UNAVAILABLE
     if status == 409:
         return Reason.WRONG_STATE
@@ -132,6 +134,10 @@ def _reason_of(status: int, code: str, header_code: str) -> Reason:
     if status == 500 and code == "NOT_FOUND" and header_code:
         return Reason.NOT_FOUND
     return Reason.INVALID_REQUEST
+
+
+def _compact(body: Object) -> str:
+    return json.dumps(body, separators=(",", ":"))
 
 
 class _RetryBudget:
@@ -193,15 +199,17 @@ class Cluster:
         return other
 
     async def checkpoint(self, body: Object, node_timeout: float | None) -> Object:
-        route, text = "checkpointWorkflow", json.dumps(body, separators=(",", ":")).encode()
-        return await self._send(route, route, text, self._total_timeout, node_timeout or math.inf)
+        route, seconds = "checkpointWorkflow", node_timeout or math.inf
+        return await self._send(route, route, body, self._total_timeout, seconds, encode=_compact)
 
     async def once(self, route: str, body: Object, seconds: float) -> Object:
         """Make one attempt. After a failure, the next request goes to another node."""
         at = self._current
         try:
             url, text = self._url_of(at, route), json.dumps(body).encode()
-            return await self._attempt(url, text, seconds, may_be_empty=True)
+            return await self._attempt(
+                url, AskedGid.of(route, body), text, seconds, may_be_empty=True
+            )
         except ClusterError:
             if self._current == at:
                 self._current = (at + 1) % len(self._endpoints)
@@ -214,7 +222,7 @@ class Cluster:
 
     async def post(self, route: str, body: Object) -> Object:
         try:
-            return await self._send(route, route, _json.encode(body).encode(), self._total_timeout)
+            return await self._send(route, route, body, self._total_timeout)
         except ClusterError as error:
             # A retry of the handler may get through, so this attempt must not pay in another way.
             is_transient = error.reason is Reason.UNAVAILABLE or error.status in (401, 403)
@@ -231,8 +239,7 @@ class Cluster:
 
     async def briefly(self, route: str, body: Object | None, seconds: float) -> Object:
         """Give each node half of the time, so that one hung node cannot use it up."""
-        text = None if body is None else _json.encode(body).encode()
-        return await self._send(route, route, text, min(self._total_timeout, seconds), seconds / 2)
+        return await self._send(route, route, body, min(self._total_timeout, seconds), seconds / 2)
 
     async def poll(self, route: str, retry_route: str, deadline: Deadline) -> Object:
         """A retry takes `retry_route`, which does not wait: a node could hold it for too long."""
@@ -242,10 +249,13 @@ class Cluster:
         self,
         route: str,
         retry_route: str,
-        body: bytes | None,
+        body: Object | None,
         timeout: float,
         node_timeout: float = math.inf,
+        *,
+        encode: Callable[[Object], str] = _json.encode,
     ) -> Object:
+        gid, text = AskedGid.of(route, body), None if body is None else encode(body).encode()
         deadline = Deadline(timeout)
         misses: dict[str, str] = {}
         response_times = [0.0] * len(self._endpoints)
@@ -257,7 +267,7 @@ class Cluster:
             tried += 1
             try:
                 seconds = min(self._attempt_timeout, node_timeout, deadline.left)
-                response = await self._attempt(url, body, seconds)
+                response = await self._attempt(url, gid, text, seconds)
             except ClusterError as caught:
                 error = caught
             else:
@@ -290,9 +300,17 @@ class Cluster:
         return await pause(self.io, random.uniform(full / 2, full), within=latest.left)
 
     async def _attempt(
-        self, url: str, body: bytes | None, seconds: float, *, may_be_empty: bool = False
+        self,
+        url: str,
+        gid: AskedGid,
+        body: bytes | None,
+        seconds: float,
+        *,
+        may_be_empty: bool = False,
     ) -> Object:
-        headers = {"Authorization": f"Bearer {self._token()}"} if self._token else {}
+        headers = gid.headers
+        if self._token:
+            headers["Authorization"] = f"Bearer {self._token()}"
         timeout = max(0.001, seconds)
         try:
             reply = await self.io.send(
@@ -300,9 +318,12 @@ class Cluster:
             )
         except LostError as lost:
             raise ClusterError(str(lost), Reason.UNAVAILABLE, lost.may_have_arrived) from None
+        response = _json.object_in(reply.text)
+        if mismatch := gid.mismatch(reply.headers, response):
+            raise ClusterError(mismatch, Reason.INVALID_REQUEST, True, 200)
         if reply.status != 200:
             raise ClusterError.of(reply)
-        if not (response := _json.object_in(reply.text)) and not may_be_empty:
+        if not response and not may_be_empty:
             raise ClusterError.malformed(reply.text)
         if outcome := reply.headers.get("Assent-Outcome"):
             response["outcome"] = outcome

@@ -2,9 +2,9 @@
 
 import { expect } from 'vitest';
 import { LocalCluster } from '../../../support/local-cluster.ts';
-import type { Statement } from '../language.ts';
+import type { Problem, Statement } from '../language.ts';
 import type { App } from '../lib/app.ts';
-import { RESET, refusingAddress } from '../lib/http.ts';
+import { exchange, RESET, type Response, refusingAddress } from '../lib/http.ts';
 import { gate } from '../lib/participants.ts';
 import {
   type Case,
@@ -110,6 +110,29 @@ function submit(s: Stage, app: App) {
   return app.problem('saga', { gid: s.gid, steps: [s.sagaStep('out')] });
 }
 
+/** Forwards requests until `freeze`, and then repeats the last response of each route, as a cache would. */
+async function cachingProxy(s: Stage) {
+  const responses = new Map<string, Response>();
+  let isFrozen = false;
+  const origin = await s.proxy(async ({ target }, forward) => {
+    const [route = ''] = target.split('?');
+    const response = (isFrozen ? responses.get(route) : undefined) ?? (await forward());
+    responses.set(route, response);
+    return response;
+  });
+  const freeze = (): void => {
+    isFrozen = true;
+  };
+  return { origin, freeze };
+}
+
+function expectOtherGid(problem: Problem, named: string, asked: string): void {
+  expect(problem.isOutcomeUnknown, problem.message).toBe(true);
+  expect(problem.message).toContain(
+    `the response is for the gid ${named}, but the request was for the gid ${asked}`,
+  );
+}
+
 export const FAILOVER: Cases = {
   async 'all patterns end after a kill of the leader of three nodes'(s) {
     const cluster = await LocalCluster.create({ nodes: 3 });
@@ -201,6 +224,76 @@ export const FAILOVER: Cases = {
     });
     expect(problem).toMatchObject({ kind: 'invalidRequest', isOutcomeUnknown: false });
     expect(requests).toBe(1);
+  },
+
+  async "Cloudflare's 520 to 524 are retried, and leave the outcome unknown"(s) {
+    const edges = await Promise.all(
+      [520, 521, 522, 523, 524].map((status) => s.proxy(async () => ({ status }))),
+    );
+    const app = await s.app([], { endpoints: [...edges, s.node.origin] });
+    await app.do('saga', { gid: s.gid, waitResult: true, steps: [s.sagaStep('out')] });
+    expect(s.services.trace).toEqual(['out']);
+    const cutOff = await s.app([], { endpoints: edges, totalTimeoutMs: 3_000 });
+    expect(await submit(s, cutOff)).toMatchObject({ kind: 'unavailable', isOutcomeUnknown: true });
+  },
+
+  async 'the success or the refusal of another saga is an error'(s) {
+    s.services.on('refuses', { status: 409 });
+    for (const step of ['pays', 'refuses']) {
+      const { origin, freeze } = await cachingProxy(s);
+      const app = await s.app([], { endpoints: [origin] });
+      const saga = (gid: string) => ({ gid, waitResult: true, steps: [s.sagaStep(step)] });
+      const [other, own] = [`${s.gid}-${step}-other`, `${s.gid}-${step}-own`];
+      await app.try('saga', saga(other));
+      freeze();
+      expectOtherGid(await app.problem('saga', saga(own)), other, own);
+    }
+  },
+
+  async 'a response for another workflow is an error'(s) {
+    const { origin, freeze } = await cachingProxy(s);
+    const app = await s.app([workflow([GO, returns('input')])], { endpoints: [origin] });
+    const other = await s.start(app, 'for another');
+    await other.signal();
+    expect(await other.result()).toBe('for another');
+    freeze();
+    const own = { ...other.address, gid: `${s.gid}-own` };
+    for (const problem of [
+      await app.problem('start', { ...own, input: 1 }),
+      await app.problem('signal', { ...own, signal: 'go', data: 1 }),
+      await app.problem('status', own),
+      await app.problem('result', own),
+    ])
+      expectOtherGid(problem, s.gid, own.gid);
+  },
+
+  async "another gid's record is not believed, also without the header that dtm lacks"(s) {
+    const other = `${s.gid}-other`;
+    const steps = [s.sagaStep('out')];
+    await (await s.app()).do('saga', { gid: other, waitResult: true, steps });
+    const mixing = await s.proxy(async ({ target }, forward) => {
+      const isQuery = target.includes('/query?');
+      const query = { method: 'GET', target: `/api/dtmsvr/query?gid=${other}` };
+      const { status, body } = await (isQuery ? exchange(s.node.origin, query) : forward());
+      return { status, body };
+    });
+    const app = await s.app([], { endpoints: [mixing] });
+    s.services.on('refuses', { status: 409 });
+    const own = { gid: s.gid, run: true, steps: [s.sagaStep('refuses')] };
+    const { value, problem } = await app.try('saga', own);
+    // After any failed query, an SDK may report that it has not seen the saga's end.
+    if (problem === undefined) expect(value).toEqual({ status: 'running' });
+    else expectOtherGid(problem, other, s.gid);
+  },
+
+  async 'a gid with spaces, signs and other scripts is its own'(s) {
+    const app = await s.app([workflow([GO, returns('input')])]);
+    const gid = `${s.gid} a+b%20&gid=?é😀`;
+    const saga = { gid: `${gid}-saga`, run: true, steps: [s.sagaStep('out')] };
+    expect(await app.do('saga', saga)).toMatchObject({ status: 'succeeded' });
+    const run = await s.start(app, 7, gid);
+    await run.signal();
+    expect(await run.result()).toBe(7);
   },
 
   async 'a 200 from something that is no node is no success'(s) {

@@ -95,7 +95,7 @@ final class Cluster {
 
   JsonNode post(String route, JsonNode body) throws ClusterError {
     try {
-      return send(route, route, body.toString(), totalTimeout);
+      return send(route, route, body, totalTimeout);
     } catch (ClusterError e) {
       // A retry of the handler may get through, so this attempt must not pay in another way.
       boolean isTransient = e.reason == Reason.UNAVAILABLE || e.status == 401 || e.status == 403;
@@ -113,8 +113,10 @@ final class Cluster {
   }
 
   /** Once an attempt may have taken effect, no later one can prove that the request has not. */
-  private JsonNode send(String route, String retryRoute, String body, Duration timeout)
+  private JsonNode send(String route, String retryRoute, JsonNode body, Duration timeout)
       throws ClusterError {
+    AskedGid gid = AskedGid.of(route, body);
+    String text = body == null ? null : body.toString();
     Deadline deadline = Deadline.after(timeout);
     Map<String, String> misses = new TreeMap<>();
     long[] responseNanos = new long[endpoints.size()];
@@ -125,7 +127,8 @@ final class Cluster {
       long asked = System.nanoTime();
       try {
         JsonNode response =
-            attempt(endpoints.get(at) + "/" + (tried == 1 ? route : retryRoute), body, deadline);
+            attempt(
+                endpoints.get(at) + "/" + (tried == 1 ? route : retryRoute), gid, text, deadline);
         budget.succeeded(wasShed);
         return response;
       } catch (ClusterError e) {
@@ -169,10 +172,12 @@ final class Cluster {
     return false;
   }
 
-  private JsonNode attempt(String url, String body, Deadline deadline) throws ClusterError {
+  private JsonNode attempt(String url, AskedGid gid, String body, Deadline deadline)
+      throws ClusterError {
     URI target = URI.create(url).normalize();
     HttpRequest.Builder request =
         HttpRequest.newBuilder(target).header("Accept", "application/json");
+    gid.addTo(request);
     if (body != null) {
       request
           .header("Content-Type", "application/json")
@@ -192,6 +197,7 @@ final class Cluster {
     } catch (Http.Lost e) {
       throw new ClusterError(0, "", Reason.UNAVAILABLE, e.mayHaveArrived(), e.getMessage());
     }
+    gid.checkEcho(response.headers());
     if (response.statusCode() != 200) {
       throw ClusterError.of(
           response.statusCode(),
@@ -202,6 +208,7 @@ final class Cluster {
     if (!json.isObject()) {
       throw ClusterError.malformed(response.body());
     }
+    gid.checkRecord(json);
     response
         .headers()
         .firstValue("Assent-Outcome")

@@ -87,7 +87,8 @@ final class ClusterError extends Exception {
 
   private static Reason reasonOf(int status, String code, String headerCode) {
     return switch (status) {
-      case 408, 429, 502, 503, 504 -> Reason.UNAVAILABLE;
+      // 520 to 524 are Cloudflare's.
+      case 408, 429, 502, 503, 504, 520, 521, 522, 523, 524 -> Reason.UNAVAILABLE;
       case 409 ->
           code.equals("GID_TAKEN") || code.equals("OTHER_WORKFLOW")
               ? Reason.GID_TAKEN
