@@ -64,6 +64,16 @@ describe.each(PROXIES)('%s', (name) => {
     expect(await proxy.submitByGrpc(grpcSaga(refuses))).toMatch(/ABORTED.*FAILURE/);
   });
 
+  it("passes a node's 500 on, and responds with 503 when no node is live", async () => {
+    expect(await submit(proxies[name], {})).toMatch(/^500 .*"message"/);
+    const last = await startCluster([1]);
+    const ports = last.nodes[0]!.config.listen;
+    const proxy = await startProxy(name, [ports, ports, ports]).finally(() => last.close());
+    onTestFinished(() => proxy.stop());
+    await expect.poll(() => submit(proxy, saga(freshGid(), [NO_CALLS]))).toMatch(/^503 /);
+    expect(await proxy.submitByGrpc(grpcSaga(''))).toMatch(/^14 UNAVAILABLE/);
+  });
+
   it('takes a transaction of more than a megabyte', async () => {
     const payload = 'x'.repeat(1_100_000);
     const body = saga(freshGid(), [NO_CALLS], { payloads: [payload] });
