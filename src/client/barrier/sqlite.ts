@@ -72,6 +72,12 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
   };
 
   constructor(database: Database, table: string, name?: string) {
+    // Without it, a handler's error would leave its transaction open.
+    if (typeof database.inTransaction !== 'boolean') {
+      throw new UsageError(
+        'sqliteBarrier needs a database of better-sqlite3 or libsql. This one has no inTransaction, like those of node:sqlite',
+      );
+    }
     this.name = checkBarrierName(name);
     this.#database = database;
     this.#table = table;

@@ -43,6 +43,16 @@ const add = (amount: number) => (connection: Connection) => {
 const balance = () =>
   (database.prepare('SELECT balance FROM account').get() as { balance: number }).balance;
 
+it("rejects a database with node:sqlite's interface, whose transactions it could not roll back", () => {
+  const foreign = {
+    isTransaction: false,
+    exec: (sql: string) => database.exec(sql),
+    prepare: (sql: string) => database.prepare(sql),
+  };
+  // @ts-expect-error -- JavaScript has no such check.
+  expect(() => sqliteBarrier(foreign)).toThrow(/better-sqlite3 or libsql.*node:sqlite/);
+});
+
 it('runs an action once, and compensates it once', () => {
   expect(barrier.call(branch('try'), add(-30)).kind).toBe('done');
   expect(barrier.call(branch('try'), add(-30))).toEqual({ kind: 'skipped', why: 'repeated' });
