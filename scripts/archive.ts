@@ -18,7 +18,13 @@ import {
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { DRIVERS, ROOT } from './bundle.ts';
-import { bundledLicensesText, licenseSection, licensesText, packagesListedIn } from './licenses.ts';
+import {
+  bundledLicensesText,
+  licenseSection,
+  licensesText,
+  packagesListedIn,
+  titlesIn,
+} from './licenses.ts';
 import { type Component, npmComponent, SBOM, sbomText } from './sbom.ts';
 
 const PLATFORM = `linux-${process.arch}`;
@@ -151,7 +157,7 @@ export function makeArchive(tarballs: Tarballs, to: string): string {
     const components = packagesListedIn(ofPackages).map(npmComponent);
     writeFileSync(join(folder, SBOM), sbomText([...components, ...NATIVE_COMPONENTS]));
     const licenses = ofNode + ofPackages;
-    const list = [...new Set(licenses.match(/(?<=^## )(?:\S+ - \d\S*|\w+) \(.*\)$/gm))].join('\n');
+    const list = titlesIn(licenses).join('\n');
     const head = `# Software of others in this archive\n\n${list}\n\n`;
     writeFileSync(join(folder, 'THIRD-PARTY-LICENSES.txt'), head + licenses);
     addCommands(folder);

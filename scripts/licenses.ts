@@ -56,3 +56,18 @@ export function packagesListedIn(text: string): readonly NpmPackage[] {
     license: license === NO_IDENTIFIER ? undefined : license,
   }));
 }
+
+/** The titles of the sections in a text of licences, also of software that is no npm package. */
+export function titlesIn(text: string): readonly string[] {
+  return [...new Set(text.match(/(?<=^## )(?:\S+ - \d\S*|\w+) \(.*\)$/gm))];
+}
+
+/** The SPDX expression of a distribution with its `own` licence, and the software in a text of licences. */
+export function licenseExpression(own: string, text: string): string {
+  const others = titlesIn(text).map((title) => {
+    const license = title.slice(title.indexOf('(') + 1, -1);
+    if (license === NO_IDENTIFIER) return 'LicenseRef-Third-Party';
+    return /^[^(].* /.test(license) ? `(${license})` : license;
+  });
+  return [...new Set([own, ...others.toSorted()])].join(' AND ');
+}

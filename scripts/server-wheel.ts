@@ -5,11 +5,13 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ROOT } from './bundle.ts';
+import { licenseExpression } from './licenses.ts';
 import { manylinuxTag, symbolVersionsOf } from './manylinux.ts';
 import { filesIn, writeWheel } from './wheel.ts';
 
 const PACKAGE = 'assent_server';
-const LICENSES = ['LICENSE', 'THIRD-PARTY-LICENSES.txt'];
+const THIRD_PARTY_LICENSES = 'THIRD-PARTY-LICENSES.txt';
+const LICENSES = ['LICENSE', THIRD_PARTY_LICENSES];
 /** What the programs never read. Binaries for musl would also contradict the platform tag. */
 const UNUSED = /^(?:bin|docs|examples|sdk)\/|^(?!package\.json$)[^/]+$|\.musl\.node$/;
 const DESCRIPTION = `Assent is a Raft-replicated distributed transaction manager.
@@ -31,9 +33,11 @@ export function makeServerWheel(archive: string, to: string): string {
   const folder = mkdtempSync(join(tmpdir(), 'assent-wheel-'));
   try {
     execFileSync('tar', ['-xzf', archive, '-C', folder, '--strip-components=1']);
-    const { version } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as {
+    const { version, license } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as {
       readonly version: string;
+      readonly license: string;
     };
+    const ofOthers = readFileSync(join(folder, THIRD_PARTY_LICENSES), 'utf8');
     const files = filesIn(folder, PACKAGE, UNUSED);
     const symbolVersions = files
       .filter(({ content }) => content.toString('latin1', 0, 4) === '\x7fELF')
@@ -49,6 +53,7 @@ export function makeServerWheel(archive: string, to: string): string {
         entryPoints: {
           console_scripts: { assent: `${PACKAGE}:exec_cli`, 'assent-node': `${PACKAGE}:exec_node` },
         },
+        licenseExpression: licenseExpression(license, ofOthers),
         licenses: LICENSES.map((name) => join(folder, name)),
         files: [{ path: `${PACKAGE}/__init__.py`, content: launcher }, ...files],
       },

@@ -29,6 +29,8 @@ export interface Wheel {
   readonly description: string;
   /** By group, and then by name. */
   readonly entryPoints: Readonly<Record<string, Readonly<Record<string, string>>>>;
+  /** In SPDX's syntax, for everything in the wheel. */
+  readonly licenseExpression: string;
   /** Paths on this machine. */
   readonly licenses: readonly string[];
   readonly files: readonly WheelFile[];
@@ -61,6 +63,7 @@ function distInfoFiles(wheel: Wheel, folder: string, tag: string): readonly Whee
       `Name: ${wheel.name}`,
       `Version: ${wheel.version}`,
       ...wheel.metadata,
+      `License-Expression: ${wheel.licenseExpression}`,
       ...wheel.licenses.map((path) => `License-File: ${basename(path)}`),
       'Description-Content-Type: text/markdown',
       '',

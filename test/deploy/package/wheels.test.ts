@@ -128,6 +128,18 @@ it('the server has the licences of Assent, Node and the dependencies', () => {
     expect(licenses).toContain(`\n## ${name} `);
 });
 
+it('both wheels state their licences in valid SPDX', async () => {
+  const program = `import sys
+from importlib.metadata import metadata
+from packaging.licenses import canonicalize_license_expression
+print(canonicalize_license_expression(metadata(sys.argv[1])["License-Expression"]), end="")`;
+  const stated = (name: string) => run(join(bin, 'python'), ['-c', program, name], directory);
+  expect(await stated('assent-client')).toBe('Apache-2.0');
+  expect((await stated('assent-server')).split(' AND ')).toEqual(
+    expect.arrayContaining(['Apache-2.0', 'BSD-3-Clause', 'MIT']),
+  );
+});
+
 it("the client's wheel equals that of the SDK's build backend", async () => {
   const folder = emptyFolder();
   await run(join(bin, 'pip'), ['wheel', '--no-deps', '--no-build-isolation', PYTHON_SDK], folder);
