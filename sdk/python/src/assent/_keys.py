@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import codecs
 import hmac
 import logging
 import math
@@ -94,6 +95,16 @@ class Key:
         return replace(self, id=f"{self.id[:100]}.{suffix[:8]}", audience=origin, material=secret)
 
 
+def _text_in(path: Path) -> str:
+    """Windows' editors write a byte order mark, and PowerShell's `>` writes UTF-16."""
+    content = path.read_bytes()
+    is_utf16 = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+    try:
+        return content.decode("utf-16" if is_utf16 else "utf-8-sig")
+    except UnicodeDecodeError:
+        raise ValueError("the file must be in UTF-8 or UTF-16") from None
+
+
 def _parse_set(text: str) -> list[Key]:
     """No error quotes the text, which may be secret."""
     jwks = _json.object_in(text).get("keys")
@@ -136,7 +147,7 @@ class Keys:
     @classmethod
     def from_file(cls, path: str | PathLike[str]) -> Keys:
         """Take the output of `assent signing-key`."""
-        return cls(f"the keys in {path}", lambda: _parse_set(Path(path).read_text("utf-8")))
+        return cls(f"the keys in {path}", lambda: _parse_set(_text_in(Path(path))))
 
     @classmethod
     def from_json(cls, jwks: str) -> Keys:

@@ -314,4 +314,6 @@ def code_of(error: Exception) -> object:
     cause = getattr(error, "orig", None) or error.__cause__ or error
     if cause.args and isinstance(cause.args[0], int):
         return cause.args[0]
+    if cause.args and isinstance(cause.args[0], dict):
+        return cause.args[0].get("C")  # pg8000 passes on the fields of the server's message.
     return getattr(cause, "sqlstate", None) or getattr(cause, "pgcode", None)
