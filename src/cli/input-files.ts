@@ -44,19 +44,24 @@ export function readPayloadFile(path: string): Buffer {
 
 export function readJsonObject(path: string): Record<string, unknown> {
   const text = readTextFile(path);
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch {
-    const lines = text.slice(0, validLengthOf(text)).split('\n');
-    const place = `line ${lines.length}, column ${(lines.at(-1)?.length ?? 0) + 1}`;
-    throw usageFailure(
-      `${path} is not valid JSON at ${place}. JSON needs straight double quotes, and allows no comments or trailing commas`,
-    );
-  }
+  const problem = jsonProblemOf(text);
+  if (problem !== undefined) throw usageFailure(`${path} is ${problem}`);
+  const value: unknown = JSON.parse(text);
   if (typeof value !== 'object' || value === null || Array.isArray(value))
     throw usageFailure(`${path} must contain a JSON object`);
   return value as Record<string, unknown>;
+}
+
+/** Undefined for valid JSON. */
+export function jsonProblemOf(text: string): string | undefined {
+  try {
+    JSON.parse(text);
+    return undefined;
+  } catch {
+    const lines = text.slice(0, validLengthOf(text)).split('\n');
+    const place = `line ${lines.length}, column ${(lines.at(-1)?.length ?? 0) + 1}`;
+    return `not valid JSON at ${place}. JSON needs straight double quotes, and allows no comments or trailing commas`;
+  }
 }
 
 /** Searches for the longest prefix that only lacks its end, because not all of V8's errors have a position. */

@@ -37,21 +37,19 @@ export const ERASE_COMMAND = command({
   },
   prints: [ENDPOINT],
   async run({ gidsFile, label, force, reason, dryRun, yes, ...input }, session) {
-    const listed =
-      gidsFile === undefined
-        ? []
-        : gidsIn([readTextFile(gidsFile)]).filter((gid) => gid.trim() !== '');
+    const listed = gidsFile === undefined ? [] : gidsInFile(gidsFile);
     if (gidsFile !== undefined && listed.length === 0) throw usageFailure(`${gidsFile} has no gid`);
     const gids = gidsIn([...input.gids, ...listed]);
     if ((gids.length === 0) === (label === undefined))
       throw usageFailure('give either gids or --label');
-    const selection = label === undefined ? { gids } : { label: label.join() };
     const options = { force, reason };
-    const preview = await session.cluster.call(ENDPOINT, {
-      ...selection,
-      ...options,
-      dryRun: true,
-    });
+    const previewOf = (selection: { gids: string[] } | { label: string }) =>
+      session.cluster.call(ENDPOINT, { ...selection, ...options, dryRun: true });
+    const exact = await previewOf(label === undefined ? { gids } : { label: label.join() });
+    // A gid can begin or end with a blank, so a line is trimmed only if it matches nothing.
+    const padded = exact.notFound.filter((gid) => gid !== gid.trim() && listed.includes(gid));
+    const trimmed = gidsIn(gids.map((gid) => (padded.includes(gid) ? gid.trim() : gid)));
+    const preview = padded.length === 0 ? exact : await previewOf({ gids: trimmed });
     if (dryRun || preview.count === 0) return preview;
     if (!yes) await session.confirm(preview, show);
     return erasePreviewed(preview, options, session);
@@ -78,6 +76,13 @@ function gidsIn(texts: readonly string[]): string[] {
   if (gids.size > GIDS_MAX)
     throw usageFailure(`give at most ${GIDS_MAX} gids at a time, got ${gids.size}`);
   return [...gids];
+}
+
+/** No gid has a tab, so the blanks around such a line are padding. */
+function gidsInFile(path: string): string[] {
+  return gidsIn([readTextFile(path)])
+    .filter((line) => line.trim() !== '')
+    .map((line) => (line.includes('\t') ? line.trim() : line));
 }
 
 function notFoundText(gid: string): string {

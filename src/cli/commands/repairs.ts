@@ -4,7 +4,7 @@ import type { InputOf, ResponseOf } from '../../contract/index.ts';
 import { PARKED_CALL_WARNING } from '../../shared/responses/receipts.ts';
 import { command } from '../definition.ts';
 import { type Exit, Failure, usageFailure } from '../failure.ts';
-import { readPayloadFile, readTextFile } from '../input-files.ts';
+import { readTextFile } from '../input-files.ts';
 import {
   CHANGE_OPTIONS,
   choice,
@@ -23,6 +23,7 @@ import { numberText, operand, timeText } from '../text.ts';
 import type { Lines, View } from '../view.ts';
 import { FILTER_OPTIONS, filterOf, GID, hasFilter } from './filter.ts';
 import { exitOfJob, showOutcome, watch } from './jobs.ts';
+import { checkReplacement, PAYLOAD_OPTIONS, payloadOf } from './payloads.ts';
 
 type Action = 'retry' | 'abort' | 'force-stop';
 type RepairResponse = ResponseOf<'POST /v1/transactions/{gid}/retry'>;
@@ -264,20 +265,6 @@ const STEP = {
   op: text('op', 'Operation, such as action, compensate, confirm or cancel.'),
 };
 
-const PAYLOAD_OPTIONS = {
-  payload: optional(text('text', 'New payload. It is visible to other users in the process list.')),
-  payloadFile: optional(text('file', 'Read the new payload from this file.')),
-};
-
-/** Returns the payload in base64. */
-function payloadOf({ payload, payloadFile }: Values<typeof PAYLOAD_OPTIONS>): string | undefined {
-  if (payload !== undefined && payloadFile !== undefined)
-    throw usageFailure('give --payload or --payload-file, but not both');
-  return payloadFile === undefined
-    ? payload && Buffer.from(payload).toString('base64')
-    : readPayloadFile(payloadFile).toString('base64');
-}
-
 const edit = command({
   name: 'txn edit',
   summary: 'Change the URL or payload of a pending step.',
@@ -292,11 +279,17 @@ const edit = command({
     reason: REASON,
   },
   prints: ['POST /v1/transactions/{gid}/edit-branch'],
-  run(input, session) {
-    const { gid, branch: branchId, op, url, reason } = input;
+  async run(input, session) {
+    const { gid, branch: branchId, op, url, payloadFile: path, reason } = input;
     const payloadBase64 = payloadOf(input);
     if ((url ?? payloadBase64) === undefined)
       throw usageFailure('give --url, --payload or --payload-file');
+    if (path !== undefined && payloadBase64 !== undefined)
+      await checkReplacement(
+        { path, base64: payloadBase64 },
+        { gid, branchId, op, reason },
+        session,
+      );
     const edited = {
       gid,
       branchId,
@@ -306,7 +299,7 @@ const edit = command({
       reason,
       force: input.force,
     };
-    return withConfirmation(session, input, (binding) =>
+    return await withConfirmation(session, input, (binding) =>
       session.cluster.call('POST /v1/transactions/{gid}/edit-branch', { ...edited, ...binding }),
     );
   },

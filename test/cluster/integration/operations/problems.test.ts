@@ -156,3 +156,36 @@ it('erasure finds what a list finds, whatever ends the lines', async () => {
   writeFileSync(`${folder}/gids`, '\ufefforder-4\r\n\r\n  \r\norder-5\r\n', 'utf16le');
   expect(await erase(`--gids-file ${folder}/gids`)).toMatch(/^0 .*Erased 2 transactions/);
 });
+
+function fileWith(text: string): string {
+  const folder = mkdtempSync(`${tmpdir()}/assent-input-`);
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  writeFileSync(`${folder}/input`, text);
+  return `${folder}/input`;
+}
+
+it('erasure ignores the blanks around a line, unless they are part of a gid', async () => {
+  for (const gid of ['padded', 'tabbed', 'twin', 'twin '])
+    await submit(gid, service.on('order', {}), { wait_result: true });
+  const erase = (lines: string) =>
+    run(`txn erase --gids-file ${fileWith(lines)} --reason asked --yes`);
+  expect(await erase(' padded \ntabbed \t\ntwin \n')).toMatch(/^0 .*Erased 3 transactions/);
+  expect(await erase('twin\n')).toMatch(/^0 .*Erased 1 transaction/);
+});
+
+it('a payload file must not be empty, nor replace JSON with anything else', async () => {
+  await submit('json', service.on('slow', ONGOING), { payloads: ['{"cents":1}'] });
+  await submit('form', service.on('slow', ONGOING), { payloads: ['cents=1'] });
+  const edit = (gid: string, text: string) =>
+    run(`txn edit ${gid} 01 action --payload-file ${fileWith(text)} --force --reason typo --yes`);
+  const payloadOf = async (gid: string) => {
+    const { rows } = await node.v1('GET /v1/transactions/{gid}', { gid, payloads: true });
+    return rows.find(({ op }) => op === 'action')?.payload?.data;
+  };
+  expect(await edit('json', '')).toMatch(/^2 .*input is empty/);
+  expect(await edit('json', '{"cents":2,}')).toMatch(/^2 .*not valid JSON at line 1, column 12/);
+  expect(await payloadOf('json')).toBe('{"cents":1}');
+  expect(await edit('json', '{"cents":2}')).toMatch(/^0 /);
+  expect(await edit('form', 'cents=2')).toMatch(/^0 /);
+  expect([await payloadOf('json'), await payloadOf('form')]).toEqual(['{"cents":2}', 'cents=2']);
+});
