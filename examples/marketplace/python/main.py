@@ -19,12 +19,12 @@ from assent.workflows import Definition, Worker
 from fastapi import Depends, FastAPI, Path, Request
 from fastapi.responses import JSONResponse
 
-from model import Amount, Batch, Order
+from model import Amount, Batch, Order, PayRun
 from wallet import barrier, engine
-from workflows import batch, checkout, payout, stripe
+from workflows import batch, checkout, pay_run, payout, stripe
 
 QUEUE = "shop"
-WORKFLOWS: list[Definition[Any, Any]] = [checkout, payout, batch]
+WORKFLOWS: list[Definition[Any, Any]] = [pay_run, checkout, payout, batch]
 
 client = AsyncClient(
     os.environ.get("ASSENT_URLS", "http://127.0.0.1:36789"),
@@ -80,8 +80,21 @@ async def start_batch(key: Key, amounts: Batch) -> dict[str, str]:
     return {"gid": gid}
 
 
+@app.put("/pay-run/{key}", status_code=202)
+async def start_pay_run(key: Key) -> dict[str, str]:
+    gid = f"pay-run-{key}"
+    await client.start_workflow(pay_run, gid, PayRun(), queue=QUEUE, concurrency_key="pay-run")
+    return {"gid": gid}
+
+
+@app.delete("/pay-run/{key}")
+async def stop_pay_run(key: Key) -> dict[str, str]:
+    # try_cancel would change nothing after the first payout.
+    return {"state": (await client.workflow(pay_run, f"pay-run-{key}").cancel()).value}
+
+
 async def find(
-    name: Literal["checkout", "payout", "batch"], key: Key
+    name: Literal["checkout", "payout", "batch", "pay-run"], key: Key
 ) -> AsyncWorkflowHandle[Any, Any]:
     definition = next(one for one in WORKFLOWS if one.name == name)
     return client.workflow(definition, f"{name}-{key}")
@@ -93,14 +106,15 @@ Handle = Annotated[AsyncWorkflowHandle[Any, Any], Depends(find)]
 @app.get("/{name}/{key}")
 async def show(handle: Handle) -> dict[str, object]:
     state = (await handle.status()).state
+    shown = {"status": state.value, "progress": await handle.progress()}
     if not state.is_final:
-        return {"status": state.value}
+        return shown
     try:
-        return {"status": state.value, "result": await handle.result()}
+        return shown | {"result": await handle.result()}
     except RolledBackError:
-        return {"status": state.value}
+        return shown
     except EffectsRemainError as error:
-        return {"status": state.value, "effects": error.failure.effects}
+        return shown | {"effects": error.failure.effects}
 
 
 @app.delete("/{name}/{key}")

@@ -1,23 +1,17 @@
 import os
-from typing import Literal
 
-from assent.providers import Resource, Stripe
-from assent.workflows import Flow, ProviderCall, StepRefusedError, workflow
+from assent import RolledBackError
+from assent.providers import Stripe
+from assent.workflows import Flow, workflow
 
-from model import Amount, Batch, Order
-from wallet import credit, debit
-
-Outcome = Literal["paid", "none"]
+from model import Amount, Batch, Order, Outcome, PayRun
+from wallet import credit, debit, next_page
 
 stripe = Stripe(os.environ.get("STRIPE_URL"))
 
 
 def euros(amount: Amount, gid: str) -> dict[str, object]:
     return {"amount": amount.cents, "currency": "eur", "metadata": {"gid": gid}}
-
-
-def transfer(amount: Amount, gid: str) -> ProviderCall[Resource]:
-    return stripe.transfer(euros(amount, gid) | {"destination": amount.seller}, pivot=True)
 
 
 @workflow("checkout")
@@ -31,24 +25,44 @@ async def checkout(flow: Flow, order: Order) -> str:
 @workflow("payout")
 async def payout(flow: Flow, amount: Amount) -> str:
     await flow.run(debit, amount)
-    return (await flow.call("transfer", transfer(amount, flow.gid))).id
+    payload = euros(amount, flow.gid) | {"destination": amount.seller}
+    return (await flow.call("transfer", stripe.transfer(payload, pivot=True))).id
 
 
 @workflow("batch")
 async def batch(flow: Flow, amounts: Batch) -> list[Outcome]:
-    return [await pay(flow, amount, item) for item, amount in enumerate(amounts)]
+    return await pay_each(flow, amounts)
 
 
-async def pay(flow: Flow, amount: Amount, item: int) -> Outcome:
-    """Pay one item of a batch. Its refusal does not stop the other items."""
-    try:
-        await flow.run(debit, amount, item=item)
-    except StepRefusedError:
-        return "none"
-    try:
-        await flow.call("transfer", transfer(amount, f"{flow.gid}/{item}"), item=item)
-    except StepRefusedError:
-        # A caught refusal causes no rollback, so the debit's compensation does not run.
-        await flow.run(credit, amount, item=item)
-        return "none"
-    return "paid"
+@workflow("pay-run", progress=PayRun)
+async def pay_run(flow: Flow, run: PayRun) -> PayRun:
+    """Pay out every wallet. It holds one page at a time, however many sellers there are."""
+    amounts = await flow.run(next_page, run.last_seller)
+    for amount, outcome in zip(amounts, await pay_each(flow, amounts), strict=True):
+        run.last_seller = amount.seller
+        run.counts[outcome] = run.counts.get(outcome, 0) + 1
+        run.paid_cents += amount.cents if outcome == "paid" else 0
+    flow.set_progress(run)
+    if amounts:
+        flow.continue_as_new(run)
+    return run
+
+
+async def pay_each(flow: Flow, amounts: list[Amount]) -> list[Outcome]:
+    """A payout that is refused or cancelled is rolled back alone."""
+    results = await flow.fan_out(
+        "pay",
+        payout,
+        amounts,
+        independent=True,
+        labels=lambda amount: {"seller": amount.seller},
+        retry_interval=2,
+    )
+    return [
+        "paid"
+        if isinstance(one, str)
+        else "none"
+        if isinstance(one, RolledBackError)
+        else "unknown"
+        for one in results
+    ]

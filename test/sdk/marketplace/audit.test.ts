@@ -22,7 +22,7 @@ async function open(project: string, language: Language) {
   const random = new Prng(`marketplace in ${language}`);
   const stripe = new MockStripe(random.split('stripe'));
   const deployment = await deploy(project, language, await stripe.listen());
-  const traffic = new Traffic(deployment.url, stripe, random, language);
+  const traffic = new Traffic(deployment.url, stripe, random);
   onTestFinished(() => traffic.stop());
   return { ...deployment, stripe, traffic };
 }

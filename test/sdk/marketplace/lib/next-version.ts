@@ -38,7 +38,7 @@ async def statement(flow: Flow, _: None) -> str:
 const PYTHON_EDITS = [
   ['python/main.py', 'payout, stripe\n', 'payout, statement, stripe\n'],
   ['python/main.py', 'payout, batch]', 'payout, batch, statement]'],
-  ['python/workflows.py', 'StepRefusedError, workflow', 'StepRefusedError, step, workflow'],
+  ['python/workflows.py', 'Flow, workflow', 'Flow, step, workflow'],
   ['python/workflows.py', '@workflow("checkout")', `${PYTHON_ADDITIONS}@workflow("checkout")`],
   [
     'python/workflows.py',

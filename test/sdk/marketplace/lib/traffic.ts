@@ -3,7 +3,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Prng } from '../../../simulation/prng.ts';
 import { until } from '../../../support/local-cluster.ts';
-import type { Language } from './deployment.ts';
 import type { MockStripe } from './stripe.ts';
 
 export const SELLERS = Array.from({ length: 8 }, (_, at) => `acct_${at}`);
@@ -50,15 +49,13 @@ export class Traffic {
   readonly #url: string;
   readonly #stripe: MockStripe;
   readonly #random: Prng;
-  readonly #language: Language;
   #begun = 0;
   #isStopped = false;
 
-  constructor(url: string, stripe: MockStripe, random: Prng, language: Language) {
+  constructor(url: string, stripe: MockStripe, random: Prng) {
     this.#url = url;
     this.#stripe = stripe;
     this.#random = random;
-    this.#language = language;
   }
 
   /** Resolves when all workflows have ended, after `stop` or at `countMax`. */
@@ -90,7 +87,8 @@ export class Traffic {
       payout: amounts[0],
       batch: amounts,
     }[kind];
-    const gidsAtStripe = kind === 'batch' ? amounts.map((_, at) => this.#itemOf(gid, at)) : [gid];
+    const gidsAtStripe =
+      kind === 'batch' ? amounts.map((_, at) => `${gid}~pay:0~item-${at}`) : [gid];
     let cancelling: Promise<string> | undefined;
     const cancel = () =>
       (cancelling ??= this.#request<{ state?: string }>('DELETE', path).then(
@@ -107,11 +105,6 @@ export class Traffic {
     });
     const cancellation = await cancelling;
     return { kind, gid, amounts, gidsAtStripe, cancellation, ...status };
-  }
-
-  /** An item of a batch is a child workflow, except in Python. */
-  #itemOf(gid: string, at: number): string {
-    return this.#language === 'Python' ? `${gid}/${at}` : `${gid}~pay:0~item-${at}`;
   }
 
   #request<Body extends object>(method: string, path: string, body?: object): Promise<Body> {
