@@ -104,8 +104,8 @@ class Commands:
         self.client = assent.AsyncClient(given["endpoints"], http=async_http, **options)
         self.definitions = {one["name"]: one for one in given["workflows"]}
         self.deployment, self.queue = given, given.get("queue")
-        is_basic = "callback" not in given
-        self.workflows = self.workflows_of(given["workflows"] if is_basic else ())
+        has_worker = "callback" not in given
+        self.workflows = self.workflows_of(given["workflows"] if has_worker else ())
         self.running = AsyncExitStack()
         self.barrier = barrier
         self.business = business

@@ -35,7 +35,7 @@ export class App {
   readonly #id = randomUUID();
   /** For a thin SDK: the service that runs the workflows. */
   readonly #worker: Service | undefined;
-  /** For a basic SDK: the service that operates its schedules. */
+  /** For a queue-only SDK: the service that operates its schedules. */
   readonly #operator: Service | undefined;
   #workflows: readonly Definition[] = [];
   #gateway!: Listener;
@@ -44,7 +44,7 @@ export class App {
     this.service = service;
     this.settings = settings;
     this.#worker = tier === 'thin' ? worker : undefined;
-    this.#operator = tier === 'basic' ? worker : undefined;
+    this.#operator = tier === 'queue-only' ? worker : undefined;
   }
 
   static async create(service: Service, settings: Settings, sdk: Partial<Sdk> = {}): Promise<App> {

@@ -1,8 +1,8 @@
 // The SDKs of this repository, by their names in CONFORMANCE_SDK.
 
 import { BUGS } from '../bugs.ts';
-import { BASIC_CASES } from '../cases/basic.ts';
 import { CASES } from '../cases/index.ts';
+import { QUEUE_ONLY_CASES } from '../cases/queue-only.ts';
 import { THIN_CASES } from '../cases/thin.ts';
 import { buildGo, buildTypeScript } from '../lib/sdks.ts';
 import type { Case } from '../lib/stage.ts';
@@ -22,7 +22,7 @@ export const SDKS: Readonly<Record<string, SdkEntry>> = {
 
 function tierOfEnvironment(): Tier {
   if (process.env['CONFORMANCE_THIN'] === '1') return 'thin';
-  return process.env['CONFORMANCE_BASIC'] === '1' ? 'basic' : 'full';
+  return process.env['CONFORMANCE_QUEUE_ONLY'] === '1' ? 'queue-only' : 'full';
 }
 
 /** Any other name is the shell command of a test service. */
@@ -38,5 +38,5 @@ export function sdkNamed(name: string): SdkEntry {
 }
 
 export function casesOf({ tier }: SdkEntry): ReadonlyMap<string, Case> {
-  return { full: CASES, basic: BASIC_CASES, thin: THIN_CASES }[tier];
+  return { full: CASES, 'queue-only': QUEUE_ONLY_CASES, thin: THIN_CASES }[tier];
 }

@@ -127,4 +127,4 @@ const BUGS: readonly Bug[] = [
   },
 ];
 
-export const PYTHON_ENTRY: SdkEntry = { tier: 'basic', build, bugs: BUGS };
+export const PYTHON_ENTRY: SdkEntry = { tier: 'queue-only', build, bugs: BUGS };

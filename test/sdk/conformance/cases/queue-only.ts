@@ -1,4 +1,4 @@
-// The cases for an SDK whose workflows are basic (README.md, "Tiers").
+// The cases for an SDK whose workers only poll queues (README.md, "Tiers").
 
 import type { Case } from '../lib/stage.ts';
 import { BeyondTierError } from '../lib/tiers.ts';
@@ -6,7 +6,7 @@ import { CASES } from './index.ts';
 import { THIN_CASES } from './thin.ts';
 
 /** The beginnings of titles, by what they need. An unlisted case that needs more fails, and says so. */
-const BEYOND_BASIC: Readonly<Record<string, readonly string[]>> = {
+const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
   callbacks: [
     'queues: a worker with both',
     "signatures: a worker serves the node's callbacks",
@@ -27,9 +27,7 @@ const BEYOND_BASIC: Readonly<Record<string, readonly string[]>> = {
 };
 
 function isBeyond(title: string): boolean {
-  return Object.values(BEYOND_BASIC).some((starts) =>
-    starts.some((start) => title.startsWith(start)),
-  );
+  return Object.values(LEFT_OUT).some((starts) => starts.some((start) => title.startsWith(start)));
 }
 
 /** A thin case that needs more still tests the SDK's handle, beside a TypeScript worker. */
@@ -44,7 +42,7 @@ function orThin(run: Case): Case {
   };
 }
 
-export const BASIC_CASES: ReadonlyMap<string, Case> = new Map([
+export const QUEUE_ONLY_CASES: ReadonlyMap<string, Case> = new Map([
   ...[...CASES].filter(([title]) => !isBeyond(title)),
   ...[...THIN_CASES].map(([title, run]) => [title, orThin(run)] as const),
 ]);
