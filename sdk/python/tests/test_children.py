@@ -19,7 +19,7 @@ from assent import (
     Signal,
     UsageError,
 )
-from assent.workflows import Flow, IdempotencyKey, _fan_out, _raw, step, workflow
+from assent.workflows import Flow, IdempotencyKey, _fan_out, _raw, _slices, step, workflow
 
 GO = Signal("go", bool)
 trace = []
@@ -228,6 +228,22 @@ def test_changed_steps_lets_no_item_move_to_a_slice_that_has_not_begun(module_no
         with pytest.raises(UsageError, match="pay:1 could repeat or miss"):
             tester.skip_time()
     assert trace == [("debit", 1)]
+
+
+def test_items_whose_results_were_too_large_are_never_reported_as_unpaid(module_node, monkeypatch):
+    monkeypatch.setattr(_slices, "_RESULTS_BYTES_MAX", 8)
+
+    def run_of(*changed_steps):
+        @workflow("run", changed_steps=changed_steps)
+        async def run(flow: Flow, _: None) -> list[str]:
+            outcomes = await flow.fan_out("pay", payout, [1, 2], independent=True)
+            return [type(one).__name__ for one in outcomes]
+
+        return run
+
+    with pytest.raises(UsageError, match="pay:0 has succeeded and is not repeated"):
+        result_of(module_node, run_of())
+    assert result_of(module_node, run_of("pay:0")) == ["EffectsRemainError"] * 2
 
 
 def test_a_worker_with_one_slot_runs_a_long_fan_out(module_node, gid):

@@ -125,6 +125,22 @@ const BUGS: readonly Bug[] = [
     caughtBy: 'pivots: a word in the data of a 2xx response leaves it in doubt',
     symptom: /the problem of result: .*workflowFailed/,
   },
+  {
+    what: 'a fallback follows a child whose steps stand',
+    file: `${SOURCE}/assent/workflows/_settlement.py`,
+    from: 'or task.may_fail_alone:',
+    to: 'or True:',
+    caughtBy: 'children: a failure after which steps of the child stand cannot be caught',
+    symptom: /the response to result/,
+  },
+  {
+    what: 'a replay moves the progress back',
+    file: `${SOURCE}/assent/workflows/_progress.py`,
+    from: ' or self._is_behind():',
+    to: ':',
+    caughtBy: 'progress: a deploy that removes a call does not move it back',
+    symptom: /the progress after the replay/,
+  },
 ];
 
 export const PYTHON_ENTRY: SdkEntry = { tier: 'queue-only', build, bugs: BUGS };
