@@ -65,7 +65,7 @@ const ERRORS: Readonly<Record<string, readonly [string, string]>> = {
   ],
   no_receipt: [
     'reported a success without a receipt',
-    'its gateway forwards the header Assent-Barrier, and an operator retries it. If the service has no SDK of Assent, an operator records the success ("assent txn resolve"), and the program lists the service in withoutReceipts',
+    'its gateway forwards the header Assent-Barrier, and an operator retries it. If the service has no SDK of Assent, an operator records the success ("assent txn resolve"), and the program lists the service in its client as one without receipts',
   ],
   outcome_unknown: [
     'has an unknown outcome, and cannot be repeated safely',

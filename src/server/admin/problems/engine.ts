@@ -52,7 +52,7 @@ function isOfRefusedStarts({ target, errorKind }: Count['groups'][number]): bool
 }
 
 const NO_RECEIPT_ADVICE =
-  ' If the service uses an SDK of Assent, let its gateway forward the header Assent-Barrier, and run "assent txn retry". Otherwise list the service in the client\'s withoutReceipts, and run "assent txn resolve", which sends nothing. The same error parks a body that does not fit the result of its step.';
+  ' If the service uses an SDK of Assent, let its gateway forward the header Assent-Barrier, and run "assent txn retry". Otherwise list the service in the client as one without receipts, and run "assent txn resolve", which sends nothing. The same error parks a body that does not fit the result of its step.';
 
 function descriptionOf(group: Count['groups'][number]): Omit<Problem, 'kind' | 'severity'> {
   const { target, route, errorKind, count, samples } = group;
