@@ -258,7 +258,7 @@ def test_the_tester_finds_a_result_that_json_changes(module_node, value):
     async def reads(flow: Flow, _: None) -> None:
         await flow.run(read, None)
 
-    with pytest.raises(AssertionError, match="but JSON gives the function"):
+    with pytest.raises(AssertionError, match=r"amount would come back|is a secret"):
         run(module_node, reads)
 
 
@@ -267,7 +267,7 @@ def test_the_tester_finds_an_input_that_json_changes(module_node, value):
     @workflow("takes")
     async def takes(flow: Flow, _: type(value)) -> None: ...
 
-    with pytest.raises(AssertionError, match="but JSON gives the function"):
+    with pytest.raises(ValueError, match=r"amount would come back|is a secret"):
         run(module_node, takes, value)
 
 
@@ -477,9 +477,9 @@ def test_an_input_that_would_be_converted_again_is_rejected(module_node):
         flow.continue_as_new(Cents(amount=1))
 
     with running(module_node, grows) as tester:
-        with pytest.raises(ValueError, match="changes whenever it is read"):
+        with pytest.raises(ValueError, match="amount would come back with another value"):
             tester.client.start_workflow(grows, "grows", Cents(amount=1), queue="q")
-        with pytest.raises(UsageError, match="changes whenever it is read"):
+        with pytest.raises(UsageError, match="amount would come back with another value"):
             tester.start(grows, Cents(amount=0))
 
 

@@ -39,6 +39,8 @@ class Attempt:
     has_committed: bool = False
     """Its function has committed with the barrier, or has succeeded without one."""
     on_commit: list[Callable[[], object]] = field(default_factory=list)
+    endpoint: str = ""
+    """The test kit's node, which replaces the endpoints of each client that a step uses."""
 
     def before_commit(self) -> None:
         """The test kit overrides it, to fail a call."""
@@ -52,8 +54,8 @@ class Attempt:
     def on_result(self, result: object) -> None:
         """The test kit overrides it, for the same comparison."""
 
-    def on_step_result(self, name: str, result: object, annotation: object) -> None:
-        """The test kit overrides it, to check that JSON keeps the result of a workflow's step."""
+    def on_step_result(self, name: str, change: Exception | None, annotation: object) -> None:
+        """The test kit overrides it, to fail if JSON may change the result of a workflow's step."""
 
     def on_send(self, idempotency_key: str) -> None:
         """The test kit overrides it, to compare the gids of two attempts."""

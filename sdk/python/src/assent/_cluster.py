@@ -25,7 +25,7 @@ from ._receipts import ReceiptRule
 
 if TYPE_CHECKING:
     from ._records import State
-from ._attempt import is_repeatable
+from ._attempt import current_attempt, is_repeatable
 
 API = "/api/dtmsvr"
 
@@ -190,7 +190,11 @@ class Cluster:
 
     @property
     def endpoint(self) -> str:
-        return self._endpoints[self._current]
+        return self._endpoint_at(self._current)
+
+    def _endpoint_at(self, at: int) -> str:
+        attempt = current_attempt.get()
+        return (attempt and attempt.endpoint) or self._endpoints[at]
 
     def through(self, io: Io) -> Cluster:
         """Return the same cluster, reached with other connections."""
@@ -217,7 +221,7 @@ class Cluster:
 
     def _url_of(self, at: int, route: str) -> str:
         """A route that begins with a slash is outside dtm's API."""
-        endpoint = self._endpoints[at]
+        endpoint = self._endpoint_at(at)
         return endpoint.removesuffix(API) + route if route[0] == "/" else f"{endpoint}/{route}"
 
     async def post(self, route: str, body: Object) -> Object:

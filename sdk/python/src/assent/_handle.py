@@ -8,7 +8,7 @@ from types import NoneType
 from typing import Any, Generic, TypeVar, cast
 from urllib.parse import quote
 
-from . import _checks, _json, _start
+from . import _checks, _json, _start, _values
 from ._attempt import is_repeatable, note_sent
 from ._checks import Duration
 from ._cluster import Cluster, ClusterError, public_errors
@@ -77,7 +77,9 @@ async def signal_with_start(
 
 def signal_fields(signal: Signal[Data], data: Data, signal_id: str | None) -> Object:
     # The cluster rewrites a signal's numbers as doubles.
-    text = _json.encode(_json.conformed(data, signal.data), only_doubles=True)
+    value = _json.conformed(data, signal.data)
+    text = _json.encode(value, only_doubles=True)
+    _values.check(value, text, signal.data, f"the signal {signal.name}", _values.Reader.FUNCTION)
     if not signal.repeatable:
         _checks.require(signal_id is None, "only a repeatable signal has an id")
         return {"name": signal.name, "data": text}
@@ -143,11 +145,11 @@ def _head_of(
 def input_text(workflow: Workflow[Any, Any, Any], value: object) -> str:
     value = _json.conformed(value, workflow.input)
     text = "" if workflow.input is NoneType else _json.encode(value)
-    if workflow._is_defined_here:
-        try:
-            _json.check_stable(text or "null", workflow.input)
-        except ValueError as error:
-            raise ValueError(f"the input of {workflow.name} is invalid: {error}") from None
+    reader = _values.Reader.FUNCTION if workflow._is_defined_here else _values.Reader.SERVICE
+    try:
+        _values.check(value, text or "null", workflow.input, "input", reader)
+    except ValueError as error:
+        raise ValueError(f"the input of {workflow.name} is invalid: {error}") from None
     return text
 
 

@@ -11,7 +11,7 @@ from typing import Annotated, Any, TypeVar, cast, get_args, get_origin, get_type
 
 import httpx
 
-from . import _checks, _json
+from . import _checks, _json, _values
 from ._attempt import Attempt
 from ._barrier import (
     AsyncBaseBarrier,
@@ -300,7 +300,11 @@ class Handler:
             return None
         result = _json.conformed(result, self._returns)
         attempt.on_result(result)
-        return _json.encode(result)
+        text = _json.encode(result, keeps_order=True)
+        if self._barrier:
+            # The barrier stores it for an ActionResult, and an error still undoes the work.
+            _values.check_response(result, text, self._returns, f"{name}()")
+        return text
 
 
 def without_alias(annotation: Any) -> Any:

@@ -54,8 +54,11 @@ def _children(value: object, name: str) -> list[object]:
     return [value.get(name, ABSENT) if isinstance(value, dict) else ABSENT]
 
 
-def encode(value: object, *, only_doubles: bool = False) -> str:
-    """Write canonical JSON (docs/workflow-protocol.md §4). A `Decimal` becomes a string."""
+def encode(value: object, *, only_doubles: bool = False, keeps_order: bool = False) -> str:
+    """Write canonical JSON (docs/workflow-protocol.md §4). A `Decimal` becomes a string.
+
+    A result `keeps_order` of its keys, because nothing compares its text.
+    """
 
     def write(one: object) -> str:
         if one is None or isinstance(one, bool):
@@ -71,11 +74,16 @@ def encode(value: object, *, only_doubles: bool = False) -> str:
         if type(one) is list:
             return f"[{','.join(map(write, one))}]"
         if type(one) is dict and all(type(key) is str for key in one):
-            members = (f"{_quoted(key)}:{write(one[key])}" for key in sorted(one, key=_order))
+            keys = one if keeps_order else sorted_keys(one)
+            members = (f"{_quoted(key)}:{write(one[key])}" for key in keys)
             return f"{{{','.join(members)}}}"
         return write(to_jsonable_python(one, by_alias=True))
 
     return write(value)
+
+
+def sorted_keys(keys: Iterable[str]) -> list[str]:
+    return sorted(keys, key=_order)
 
 
 def decode(

@@ -15,15 +15,16 @@ S = TypeVar("S")
 
 
 def body(cluster: Cluster, gid: str, steps: Sequence[Step], options: MessageOptions) -> Object:
-    return body_of("msg", gid, options, MessageOptions, cluster.receipts) | _wire(list(steps))
+    return body_of("msg", gid, options, MessageOptions, cluster.receipts) | _wire(cluster, steps)
 
 
-def _wire(steps: list[Step]) -> Object:
+def _wire(cluster: Cluster, steps: Sequence[Step]) -> Object:
+    steps = list(steps)
     _checks.require(
         all(step.compensate is None and not step.after for step in steps),
         "a message's step takes neither compensate nor after",
     )
-    return wire_steps(steps)
+    return wire_steps(steps, cluster.receipts)
 
 
 async def send(cluster: Cluster, message: Object) -> None:
@@ -42,7 +43,11 @@ async def on_commit(
     head = body_of("msg", key, options, MessageOptions, cluster.receipts)
     head["query_prepared"] = _checks.text(check_back, "check_back")
     sending = Sending(
-        cluster, Identity.MESSAGE, key, local, lambda steps: head | _wire(returned_steps(steps))
+        cluster,
+        Identity.MESSAGE,
+        key,
+        local,
+        lambda steps: head | _wire(cluster, returned_steps(steps)),
     )
     await sending.run()
     return not sending.is_repeat

@@ -11,7 +11,7 @@ from pydantic_core import SchemaValidator, core_schema
 
 Node = dict[str, Any]
 
-_CHILDREN = (
+CHILDREN = (
     *("schema", "items_schema", "keys_schema", "values_schema", "extras_schema", "fields"),
     *("lax_schema", "strict_schema", "json_schema", "python_schema", "arguments_schema"),
     *("choices", "steps", "definitions"),
@@ -38,7 +38,7 @@ def validator(schema: Any, *, is_result: bool, checks: bool) -> SchemaValidator 
             return node
         if not isinstance(node.get("type"), str):
             return {name: copy(child) for name, child in node.items()}
-        node = {key: copy(value) if key in _CHILDREN else value for key, value in node.items()}
+        node = {key: copy(value) if key in CHILDREN else value for key, value in node.items()}
         has_renamed |= _read_written_names(node)
         if not checks:
             _drop_constraints(node)

@@ -124,7 +124,8 @@ async def _await_end(cluster: Cluster, gid: str, deadline: Deadline) -> Record:
 
 
 def _body(cluster: Cluster, gid: str, steps: list[Step], options: SagaOptions) -> Object:
-    body = body_of("saga", gid, options, SagaOptions, cluster.receipts) | wire_steps(steps)
+    body = body_of("saga", gid, options, SagaOptions, cluster.receipts)
+    body |= wire_steps(steps, cluster.receipts)
     orders = {}
     for at, step in enumerate(steps):
         require(

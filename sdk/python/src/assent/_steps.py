@@ -11,10 +11,11 @@ from typing import Final, Literal
 from pydantic import BaseModel
 from pydantic_core import to_jsonable_python
 
-from . import _checks, _json
+from . import _checks, _json, _values
 from ._checks import Duration, require
 from ._errors import UsageError
 from ._json import Object
+from ._receipts import ReceiptRule
 
 KEY_PLACEHOLDER = "{idempotency_key}"
 
@@ -167,9 +168,12 @@ def returned_steps(steps: Sequence[Step]) -> list[Step]:
     return list(steps)
 
 
-def wire_steps(steps: Sequence[Step]) -> Object:
+def wire_steps(steps: Sequence[Step], receipts: ReceiptRule) -> Object:
     require(steps, "a transaction needs a step")
     payloads = [_json.encode(_payload_of(step)) for step in steps]
+    for step in steps:
+        is_ours = step.idempotency is None and not receipts.is_listed(str(step.action))
+        _values.check_payload(step.payload, is_ours=is_ours)
     return {"steps": list(map(_wire_step, steps, payloads)), "payloads": payloads}
 
 

@@ -12,7 +12,7 @@ from urllib.parse import quote, urlencode
 import httpx
 from typing_extensions import TypeVar
 
-from . import _checks, _coordinator, _json
+from . import _checks, _coordinator, _json, _values
 from ._cluster import Cluster, ClusterError, public_errors
 from ._errors import DuplicateTccError, OutcomeUnknownError, Reason, RefusalError, UsageError
 from ._io import Deadline, Exchange, Io, LostError, Reply, pause, run_sync
@@ -182,6 +182,7 @@ class AsyncTcc:
         }
         target, receipts = _checks.url(url, "the try's URL"), self._cluster.receipts
         needs_receipt = self._participants.requires_receipt and not receipts.is_listed(str(url))
+        _values.check_payload(payload, is_ours=needs_receipt)
         participants = replace(self._participants, requires_receipt=needs_receipt)
         return self._try(participants, target, ids, branch, returns, uses_barrier)
 

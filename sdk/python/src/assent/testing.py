@@ -5,12 +5,14 @@ from importlib.util import find_spec
 
 from ._handler_check import check_async_handler, check_handler
 from ._node import Node
+from ._values import ValueWarning
 from ._webhook_signer import WebhookSigner
 from .workflows._tester import AsyncWorkflowTester, WorkflowTester
 
 __all__ = [
     "AsyncWorkflowTester",
     "Node",
+    "ValueWarning",
     "WebhookSigner",
     "WorkflowTester",
     "assent_node",

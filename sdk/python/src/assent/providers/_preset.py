@@ -19,6 +19,7 @@ from .._checks import require
 from .._json import Object
 from .._steps import Match, given
 from ..workflows._calls import ProviderCall, refusal_fields
+from ..workflows._fingerprints import Omit
 
 T = TypeVar("T")
 
@@ -61,14 +62,18 @@ class Preset:
         # The function may change a payload before it passes this call on.
         payload, options = deepcopy((payload, options))
         # A mistake is raised by flow.call, where the function cannot take it for a decline.
-        return ProviderCall(lambda: self._event(name, resource, payload, options), returns)
+        return ProviderCall(
+            lambda omit: self._event(name, resource, _fields_of(payload, omit), options),
+            returns,
+            payload,
+        )
 
     def _event(
-        self, name: str, resource: str | None, payload: object, options: PresetOptions
+        self, name: str, resource: str | None, own: Object, options: PresetOptions
     ) -> tuple[Object, object]:
         if unknown := options.keys() - PresetOptions.__annotations__.keys():
             raise TypeError(f"a preset has no option {min(unknown)!r}")
-        provider, own = self._rules, _fields_of(payload)
+        provider = self._rules
         rules = provider["operations"][name]
         variants = rules.get("variants", ())
         fitting = (one for one in variants if all(own.get(key, "") != "" for key in one["when"]))
@@ -161,12 +166,20 @@ class Preset:
         )
 
 
-def _fields_of(payload: object) -> Object:
-    """A field that is None counts as absent."""
-    fields: Any = {} if payload is None else to_jsonable_python(payload, by_alias=True)
+def _fields_of(payload: object, omit: Omit = None) -> Object:
+    fields: Any = (
+        {} if payload is None else to_jsonable_python(payload, by_alias=True, exclude=omit)
+    )
     if not isinstance(fields, dict):
         raise TypeError("a payload is a mapping or a model")
-    return {name: value for name, value in fields.items() if value is not None}
+    return dict(_without_none(fields))
+
+
+def _without_none(value: Any) -> Any:
+    """A field that is None counts as absent, at any depth. Stripe declines an empty parameter."""
+    if isinstance(value, dict):
+        return {name: _without_none(one) for name, one in value.items() if one is not None}
+    return list(map(_without_none, value)) if isinstance(value, list) else value
 
 
 def _merged(what: str, defaults: Object, own: Object, fixed: Object) -> Object:

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Generic, TypedDict, TypeVar
 
 from pydantic_core import to_jsonable_python
 
-from .. import _checks, _json
+from .. import _checks, _json, _values
 from .._checks import Duration, require
 from .._json import Object
 from .._receipts import ReceiptRule
@@ -25,7 +25,8 @@ from .._steps import (
     wire_proof,
     wire_undo_rules,
 )
-from ._names import Fingerprint, checked_name, content_of
+from ._fingerprints import Omit, content_of, fingerprint_of
+from ._names import checked_name
 from ._services import Request
 from ._tasks import CALL_TIMEOUT, Retry, Task, Work, checked_timeout
 
@@ -65,9 +66,22 @@ class CallOptions(TypedDict, total=False):
 class ProviderCall(Generic[T_co]):
     """An operation of a preset in `assent.providers`. Pass it to `flow.call`."""
 
-    _build: Callable[[], tuple[Object, object]] = field(repr=False)
+    _build: Callable[[Omit], tuple[Object, object]] = field(repr=False)
     """Returns the event, and the payload for its fingerprint."""
     _returns: type[T_co]
+    _payload: object = field(repr=False)
+
+
+@dataclass(eq=False, slots=True)
+class SendingTask(Task):
+    payloads: Sequence[tuple[object, bool]] = ()
+    """Each with whether its reader sends receipts."""
+
+
+def check_payloads(task: Task) -> None:
+    """Check a task that is not on record yet. A replay must go on, as it may be a rollback's."""
+    for payload, is_ours in task.payloads if isinstance(task, SendingTask) else ():
+        _values.check_payload(payload, f"the payload of {task.name}", is_ours=is_ours)
 
 
 def task_of(name: str, url: str, payload: object, options: Object, receipts: ReceiptRule) -> Task:
@@ -94,12 +108,29 @@ def task_of(name: str, url: str, payload: object, options: Object, receipts: Rec
     if options.get("read_only") and "idempotency" not in options:
         needs_proof = options.get("require_receipt", not receipts.is_listed(url))
         options = {**options, "needs_proof": needs_proof}
-    return _task(name, event, payload, options.get("returns"), options)
+    is_ours = bool(event.get("require_receipt"))
+    task = _task(
+        name,
+        event,
+        payload,
+        lambda omit: content_of(payload, omit),
+        options.get("returns"),
+        options,
+    )
+    task.payloads = [(payload, is_ours), (options.get("compensate_payload"), is_ours)]
+    return task
 
 
 def task_of_preset(name: str, call: ProviderCall[Any], options: Object) -> Task:
     _check_options(options, {"timeout", "retry"})
-    return _task(name, *call._build(), call._returns, options)
+    event, sent = call._build(None)
+
+    def content(omit: Omit) -> str:
+        return content_of(sent if omit is None else call._build(omit)[1])
+
+    task = _task(name, event, call._payload, content, call._returns, options)
+    task.payloads = [(call._payload, False)]
+    return task
 
 
 def cleanup_of(name: str, url: str, payload: object, receipts: ReceiptRule) -> Task:
@@ -109,7 +140,8 @@ def cleanup_of(name: str, url: str, payload: object, receipts: ReceiptRule) -> T
         "compensation": {"url": url, "payload": _json.encode({} if payload is None else payload)},
         "require_receipt": not receipts.is_listed(url),
     }
-    return Task(checked_name(name), "cleanup", event)
+    sent = [(payload, not receipts.is_listed(url))]
+    return SendingTask(checked_name(name), "cleanup", event, payloads=sent)
 
 
 def _check_options(options: Object, known: set[str]) -> None:
@@ -120,13 +152,20 @@ def _check_options(options: Object, known: set[str]) -> None:
         require(value is not None, f"{name} must not be None")
 
 
-def _task(name: str, event: Object, payload: object, returns: Any, options: Object) -> Task:
+def _task(
+    name: str,
+    event: Object,
+    payload: object,
+    content: Callable[[Omit], str],
+    returns: Any,
+    options: Object,
+) -> SendingTask:
     url, method = _checks.url(event["url"], "its URL"), event.get("method", "POST")
     if returns is not None:
         _json.adapter(returns)
     # Without host and query, which differ between environments.
     path = url.raw_path.partition(b"?")[0].decode()
-    content = f"{method} {path} {_json.encode(returns is not None)} {content_of(payload)}"
+    head = f"{method} {path} {_json.encode(returns is not None)}"
     is_keyed = "idempotency" in event
     require(
         all(type(one) is str for entry in event.get("headers", {}).items() for one in entry),
@@ -141,7 +180,10 @@ def _task(name: str, event: Object, payload: object, returns: Any, options: Obje
         requires_receipt=event.get("require_receipt", False),
         needs_proof=bool(options.get("needs_proof")),
     )
-    event = event | {"fingerprint": str(Fingerprint.of("call", content, is_keyed=is_keyed))}
+    fingerprint = fingerprint_of(
+        "call", payload, lambda omit: f"{head} {content(omit)}", is_keyed=is_keyed
+    )
+    event = event | {"fingerprint": fingerprint}
     if event["type"] == "step":
         # The cluster repeats only a pivot and a call with a key, so it stores no other request.
         sent_only = ("payload", "method", "headers", "refused_by")
@@ -157,7 +199,7 @@ def _task(name: str, event: Object, payload: object, returns: Any, options: Obje
         timeout=timeout,
         retry=options.get("retry", Retry()),
     )
-    return Task(name, "action", event, returns, work)
+    return SendingTask(name, "action", event, returns, work)
 
 
 def _add_receipts(event: Object, options: Object, receipts: ReceiptRule) -> None:

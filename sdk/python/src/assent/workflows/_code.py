@@ -22,6 +22,7 @@ from typing import (
     get_type_hints,
     overload,
 )
+from uuid import UUID
 
 from typing_extensions import Concatenate, ParamSpec, Unpack  # noqa: UP035
 
@@ -37,8 +38,10 @@ from .._receipts import ReceiptRule
 from .._steps import NO_COMPENSATION, NoCompensation
 from .._table import Rows
 from . import _results
+from ._calls import SendingTask
+from ._fingerprints import content_of, fingerprint_of
 from ._function import raise_misuse
-from ._names import Fingerprint, checked_name, content_of, step_name
+from ._names import checked_name, step_name
 from ._tasks import CALL_TIMEOUT, Retry, Task, Work, checked_timeout
 
 Input = TypeVar("Input")
@@ -126,7 +129,10 @@ class Code:
             result = await self._call(given, local.session, stored)
             # An ORM's object may get its id only now.
             await local.flush()
-            return self._encode(result, given) or None
+            record, change = self._record_of(result, given)
+            if change:
+                raise change
+            return record or None
 
         if self.barrier:
             results = Results.NEVER if self.returns is NoneType else Results.MAYBE
@@ -136,7 +142,9 @@ class Code:
             result = await self._call(given, None, given.recorded_result)
             attempt.has_committed = True
             try:
-                record = self._encode(result, given)
+                record, change = self._record_of(result, given)
+                if change and self.is_read_only:
+                    raise change
             except Exception as error:
                 if self.is_read_only:
                     raise
@@ -168,7 +176,7 @@ class Code:
         if "action result" in self.roles:
             try:
                 annotation = self.roles["action result"][1]
-                values["action result"] = _results.read(stored or "", annotation, was_accepted=True)
+                values["action result"] = _results.read_for_compensation(stored or "", annotation)
             except ValueError as error:
                 why = f"does not fit: {error}" if stored else "is not on record"
                 raise UsageError(f"the result that {self.name} needs {why}") from None
@@ -180,11 +188,12 @@ class Code:
             raise UsageError(f"{self.name} has returned an awaitable without awaiting it")
         return result
 
-    def _encode(self, result: object, given: Invocation) -> str:
+    def _record_of(self, result: object, given: Invocation) -> tuple[str, ValueError | None]:
         if given.branch.undoes:
-            return ""
-        given.attempt.on_step_result(self.name, result, self.returns)
-        return _results.write(result, self.returns)
+            return "", None
+        record, change = _results.record_of_result(self.name, result, self.returns)
+        given.attempt.on_step_result(self.name, change, self.returns)
+        return record, change
 
 
 class StepOptions(TypedDict, total=False):
@@ -307,14 +316,16 @@ def step(*positional: object, **options: Any) -> Any:
     return lambda function: CodeStep(function, options)
 
 
-def task_of(step: object, value: object, item: str | int | None, receipts: ReceiptRule) -> Task:
+def task_of(
+    step: object, value: object, item: str | int | UUID | None, receipts: ReceiptRule
+) -> Task:
     if not isinstance(step, CodeStep):
         raise TypeError("flow.run takes a function with @step(…), and then its input")
     name = step_name(step.name, item)
-    content = f"{name} {content_of(value)}"
-    event = step._event | {
-        "fingerprint": str(Fingerprint.of("code", content, is_keyed=step._is_keyed))
-    }
+    fingerprint = fingerprint_of(
+        "code", value, lambda omit: f"{name} {content_of(value, omit)}", is_keyed=step._is_keyed
+    )
+    event = step._event | {"fingerprint": fingerprint}
     if url := step._compensation_url:
         event["compensation"] = {"url": url, "payload": _json.encode(value)}
         event["require_receipt"] = not receipts.is_listed(url)
@@ -326,8 +337,9 @@ def task_of(step: object, value: object, item: str | int | None, receipts: Recei
         timeout=step._timeout,
         retry=step._retry,
     )
-    returns = step._code.returns
-    return Task(name, "action", event, None if returns is NoneType else returns, work)
+    returns = None if step._code.returns is NoneType else step._code.returns
+    sent = [(value, bool(event["require_receipt"]))] if url else []
+    return SendingTask(name, "action", event, returns, work, payloads=sent)
 
 
 def cleanup_of(step: object, value: object) -> Task:

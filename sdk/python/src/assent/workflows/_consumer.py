@@ -88,6 +88,13 @@ class Consumer:
                     run.halt()
             self._threads.close()
 
+    def halt(self, gid: str) -> None:
+        """Drop a workflow as a crash would. The test kit calls it."""
+        with self._changed:
+            for run in self._runs:
+                if run._gid == gid:
+                    run.halt()
+
     def _note_room(self) -> None:
         for poller in self.pollers:
             poller.note_room()

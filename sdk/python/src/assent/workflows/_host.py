@@ -30,6 +30,10 @@ class Observer:
     def on_step_error(self, gid: str, error: BaseException) -> None:
         """The step is retried."""
 
+    def on_attempt_end(self, attempt: StepAttempt, event: Object) -> Object:
+        """Return what the run learns of the attempt."""
+        return event
+
     def on_stuck(self, gid: str, error: BaseException) -> None:
         """The workflow waits for other code."""
 
@@ -97,4 +101,4 @@ class Running:
         host.slots.give_back(code.barrier if code else None)
         if was_abandoned:
             host.on_room()
-        self._on_end(self, event)
+        self._on_end(self, host.observer.on_attempt_end(self.attempt, event))

@@ -4,26 +4,31 @@ from __future__ import annotations
 
 import asyncio
 import uuid
+import warnings
+from collections.abc import Callable
 from contextlib import ExitStack
 from copy import copy
-from functools import partial
 from typing import Any, TypeVar
 
 import httpx
 from typing_extensions import Self, Unpack
 
-from .. import _checks, _json
+from .. import _checks, _values
 from .._attempt import Attempt
 from .._checks import Duration
 from .._client import AsyncClient, Client
+from .._declared import declared
 from .._errors import UsageError
 from .._handle import AsyncWorkflowHandle, WorkflowHandle
+from .._json import Object
 from .._node import Node
 from .._options import WorkflowOptions
 from .._receipts import NO_RECEIPT_FIXES
 from .._workflows import Workflow, WorkflowStatus
-from . import _results
+from ._attempts import StepAttempt
+from ._code import CodeStep
 from ._execution import Execution
+from ._faults import Faults
 from ._host import Observer
 from ._worker import Worker
 
@@ -44,6 +49,27 @@ class _Checks(Observer):
     def __init__(self) -> None:
         self.problems: list[BaseException] = []
         self.step_errors: dict[str, BaseException] = {}
+        self.notes: dict[str, bool] = {}
+        """The warnings about values, and whether the test has got each."""
+        self.faults = Faults()
+        self.endpoint = ""
+        self.crash: Callable[[str], None] = lambda _: None
+
+    def note(self, message: str) -> None:
+        self.notes.setdefault(message, False)
+
+    def check_type(self, what: str, annotation: Any) -> None:
+        if pair := declared(annotation).ambiguity():
+            advice = "Give each class a field with its own Literal, or declare only one of them"
+            self.problems.append(AssertionError(f"in {what}, JSON cannot tell {pair}. {advice}"))
+
+    def on_attempt_end(self, attempt: StepAttempt, event: Object) -> Object:
+        fault = None if event["type"] == "attempt" else self.faults.take(attempt)
+        if fault == "crash":
+            self.crash(attempt.gid)
+        if fault:
+            return attempt.unknown("got no answer: the test has lost it", "connection_lost", "sent")
+        return event
 
     def new_context(self, headers: dict[str, str]) -> Attempt:
         return _CheckedAttempt(self, headers)
@@ -59,38 +85,24 @@ class _Checks(Observer):
     def on_return(self, execution: Execution) -> None:
         for task in execution.tasks.values():
             promise = task.promise
+            if task.op == "wait" and task.result_type is not None:
+                self.check_type(f"the type of {task.name}", task.result_type)
             if task.op != "cleanup" and not (promise.is_awaited or promise.is_seen):
                 self.problems.append(AssertionError(f"the function never awaits {task.name}"))
 
 
 class _CheckedAttempt(Attempt):
     def __init__(self, checks: _Checks, headers: dict[str, str]) -> None:
-        super().__init__(headers)
+        super().__init__(headers, endpoint=checks.endpoint)
         self._checks = checks
 
     def on_swallowed_refusal(self, message: str) -> None:
         self._checks.problems.append(AssertionError(message))
 
-    def on_step_result(self, name: str, result: object, annotation: object) -> None:
-        if change := _change_of(result, annotation):
-            self._checks.problems.append(AssertionError(f"step {name} has returned {change}"))
-
-
-def _change_of(value: object, annotation: Any) -> str:
-    """Say how the value differs after it was written and read."""
-    value = _json.conformed(value, annotation)
-    read = _results.read(_results.write(value, annotation), annotation, was_accepted=True)
-    if annotation is Any or read == value:
-        return ""
-    dump = partial(_json.adapter(annotation).dump_python, warnings=False)
-    is_same = _with_lists(dump(read)) == _with_lists(dump(value))
-    return "" if is_same else f"{value!r}, but JSON gives the function {read!r}"
-
-
-def _with_lists(value: object) -> object:
-    if isinstance(value, dict):
-        return {key: _with_lists(member) for key, member in value.items()}
-    return list(map(_with_lists, value)) if isinstance(value, list | tuple) else value
+    def on_step_result(self, name: str, change: Exception | None, annotation: object) -> None:
+        if change:
+            self._checks.problems.append(AssertionError(str(change)))
+        self._checks.check_type(f"the result of {name}", annotation)
 
 
 class _BaseTester:
@@ -100,7 +112,12 @@ class _BaseTester:
         self._stack = ExitStack()
 
     def _open(self, loop: asyncio.AbstractEventLoop | None) -> None:
+        for name, definition in self._original._workflows.items():
+            self._checks.check_type(f"the input of {name}", definition.input)
+            self._checks.check_type(f"the result of {name}", definition.result)
+        self._raise_problem()
         with ExitStack() as stack:
+            stack.enter_context(_values.watching(self._checks.note))
             self.node = self._given_node or stack.enter_context(Node(_RETENTION))
             client = self._original._client
             http = client._given_http[0]
@@ -113,6 +130,7 @@ class _BaseTester:
                 )
             )
             self._blocking._participants = client._participants
+            self._checks.endpoint = self._blocking._cluster.endpoint
             worker = copy(self._original)
             worker._client, worker._observer, worker._started = self._blocking, self._checks, None
             # A test must not charge a real card, whatever its environment has.
@@ -120,7 +138,9 @@ class _BaseTester:
                 prefix: one for prefix, one in worker._credentials.items() if prefix[:5] == "http:"
             }
             stack.callback(worker._stop)
-            for poller in worker._start(loop).pollers:
+            consumer = worker._start(loop)
+            self._checks.crash = consumer.halt
+            for poller in consumer.pollers:
                 if not poller.is_connected.wait(_TIMEOUT):
                     raise AssertionError(f"the worker cannot reach the node:\n{self.node.log}")
             self._stack = stack.pop_all()
@@ -129,8 +149,35 @@ class _BaseTester:
         self._stack.__exit__(type(error) if error else None, error, traceback)
         if error_type is None:
             self._raise_problem()
+            self._checks.faults.check_used()
+
+    def lose_response(
+        self, step: CodeStep[Any, Any] | str, *, times: int = 1, compensation: bool = False
+    ) -> None:
+        """Let the step or call run, and drop its outcome, so that the workflow must retry it.
+
+        Args:
+            step: A step, or the name of a step or call. `name:item` selects one item.
+            compensation: It strikes the step's compensation in code instead, or a cleanup.
+        """
+        self._checks.faults.add("lost response", step, times, compensation)
+
+    def crash_after(
+        self, step: CodeStep[Any, Any] | str, *, times: int = 1, compensation: bool = False
+    ) -> None:
+        """Let the step or call run, and drop the workflow before anything more is recorded.
+
+        The workflow is replayed when its lease has ended, which takes up to 15 s of real time.
+        The arguments are as in `lose_response`.
+        """
+        self._checks.faults.add("crash", step, times, compensation)
 
     def _raise_problem(self) -> None:
+        # Only the test's own thread shows a warning, or fails by it.
+        for message, is_given in self._checks.notes.copy().items():
+            if not is_given:
+                self._checks.notes[message] = True
+                warnings.warn(message, _values.ValueWarning, stacklevel=4)
         problems, self._checks.problems = self._checks.problems, []
         if problems:
             raise problems[0]
@@ -148,8 +195,6 @@ class _BaseTester:
         gid: str | None,
         options: WorkflowOptions,
     ) -> str:
-        if change := _change_of(value, workflow.input):
-            raise AssertionError(f"the input is {change}")
         gid = f"test-{uuid.uuid4()}" if gid is None else gid
         self._blocking.start_workflow(workflow, gid, value, queue=self._original.queue, **options)
         self._skip(0)
@@ -186,8 +231,9 @@ class WorkflowTester(_BaseTester):
     """Runs a copy of a worker against a node of its own, whose time it skips.
 
     The function begins again after every step, so nondeterminism raises in the test, as does any
-    error that would leave a workflow stuck. Steps and calls are real. The copy has no credentials
-    for `https:` URLs, so point each provider at a mock.
+    error that would leave a workflow stuck. Steps and calls are real, but each client that a step
+    uses reaches the tester's node. The copy has no credentials for `https:` URLs, so point each
+    provider at a mock.
 
     Args:
         node: A node that is already running, as for an application whose routes start workflows.
