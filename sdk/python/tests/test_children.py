@@ -187,6 +187,7 @@ def test_a_new_field_of_a_childs_input_blocks_no_running_parent(module_node):
 
     class New(Old):
         note: str | None = None
+        currency: str = "EUR"
 
     def programs(model):
         @workflow("item")
@@ -244,6 +245,39 @@ def test_items_whose_results_were_too_large_are_never_reported_as_unpaid(module_
     with pytest.raises(UsageError, match="pay:0 has succeeded and is not repeated"):
         result_of(module_node, run_of())
     assert result_of(module_node, run_of("pay:0")) == ["EffectsRemainError"] * 2
+
+
+def test_the_results_of_children_and_items_keep_their_order(module_node):
+    @workflow("claims")
+    async def claims(flow: Flow, _: None) -> dict[str, int]:
+        return {"tax": 700, "bank": 400}
+
+    @workflow("run")
+    async def run(flow: Flow, _: None) -> list[list[str]]:
+        results = await flow.fan_out("all", claims, [None], independent=True)
+        return [list(one) for one in (await flow.child("one", claims, None), *results)]
+
+    assert result_of(module_node, run, claims) == [["tax", "bank"]] * 2
+
+
+def test_an_item_that_would_lose_its_class_starts_no_child(module_node):
+    class Earning(BaseModel):
+        cents: int
+
+    class Deduction(Earning):
+        pass
+
+    @workflow("book")
+    async def book(flow: Flow, entry: Earning) -> None:
+        await flow.run(debit, entry.cents)
+
+    @workflow("run")
+    async def run(flow: Flow, _: None) -> None:
+        await flow.fan_out("all", book, [Earning(cents=1), Deduction(cents=2)])
+
+    with pytest.raises(UsageError, match=r"item 1.*Deduction"):
+        result_of(module_node, run, book)
+    assert trace == []
 
 
 def test_a_worker_with_one_slot_runs_a_long_fan_out(module_node, gid):

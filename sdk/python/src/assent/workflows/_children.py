@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import json
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from types import NoneType
 from typing import Any, Literal, TypedDict
@@ -16,8 +16,9 @@ from .._json import Object
 from .._options import body_of
 from .._receipts import ReceiptRule
 from .._workflows import Workflow
+from . import _fingerprints
+from ._fingerprints import Fingerprint, Omit, content_of
 from ._journal import Row
-from ._names import Fingerprint, content_of
 from ._tasks import Task
 
 _OPTIONS_HEADER = "Assent-Options"
@@ -80,11 +81,16 @@ def input_of(workflow: Workflow[Any, Any, Any], value: object, *, has_begun: boo
     return "" if workflow.input is NoneType else _json.encode(value)
 
 
-def fingerprint_of(content: str, exact: str, recorded: Row | None) -> str:
-    """`content` outlasts a new field, as a step's does. Other SDKs record the `exact` input."""
+def fingerprint_of(
+    value: object, content: Callable[[Omit], str], exact: str, recorded: Row | None
+) -> str:
+    """It outlasts a new field, as a step's does. Other SDKs hash the `exact` input."""
+    own = Fingerprint.parse(_fingerprints.fingerprint_of("child", value, content, is_keyed=False))
     other = Fingerprint.of("child", exact, is_keyed=False)
-    is_other = recorded is not None and Fingerprint.parse(recorded.data) == other
-    return str(other if is_other else Fingerprint.of("child", content, is_keyed=False))
+    # The function may change the value later, so the comparison is made now.
+    return (
+        recorded.data if recorded and Fingerprint.parse(recorded.data) in (own, other) else str(own)
+    )
 
 
 def task_of(
@@ -101,7 +107,10 @@ def task_of(
         raise ValueError("a workflow in Python needs a queue")
     text = input_of(workflow, value, has_begun=recorded is not None)
     fingerprint = fingerprint_of(
-        f"{workflow.name} {content_of(value)}", f"{workflow.name} {text}", recorded
+        value,
+        lambda omit: f"{workflow.name} {content_of(value, omit)}",
+        f"{workflow.name} {text}",
+        recorded,
     )
     return Task(
         name,

@@ -124,7 +124,7 @@ class Execution:
                 raise UsageError(f"the input does not fit its type: {error}") from None
             result = await definition.function(Flow(self), value)
             if not self.is_parked:
-                text = _results.write(result, definition.result)
+                text = _results.write_result(result, definition.result)
                 self.end(Ending(last={"type": "complete", "result": text}))
         except Unwinding:
             pass

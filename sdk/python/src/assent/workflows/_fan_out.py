@@ -28,7 +28,8 @@ from . import _children, _raw, _results
 from ._children import StartOptions
 from ._ending import Ending
 from ._errors import rollback_reason
-from ._names import Fingerprint, checked_name, content_of
+from ._fingerprints import Fingerprint, Omit, content_of
+from ._names import checked_name
 from ._tasks import Promise, Task, Verbatim
 
 if TYPE_CHECKING:
@@ -185,14 +186,11 @@ def _slices_of(plan: Plan, execution: Execution) -> Iterator[_Slice]:
             texts.append(_children.input_of(workflow, item, has_begun=has_begun) or "null")
         except Exception as error:
             raise ValueError(f"item {at}: {error}") from None
-    suffix = " independent" if plan.is_independent else ""
     for number, span in enumerate(_cuts(texts)):
         name, items = f"{plan.name}:{number}", ",".join(texts[at] for at in span)
-        contents = ",".join(content_of(plan.items[at]) for at in span)
+        values = [plan.items[at] for at in span]
         fingerprint = _children.fingerprint_of(
-            f"{workflow.name} [{contents}]{suffix}",
-            f"{workflow.name} [{items}]{suffix}",
-            steps.get(name),
+            values, partial(_content_of, plan, values), _described(plan, items), steps.get(name)
         )
         fields = ""
         if name not in steps:
@@ -201,6 +199,17 @@ def _slices_of(plan: Plan, execution: Execution) -> Iterator[_Slice]:
                 fields = f',"labels":{_json.encode(labels)}'
             fields += f',"items":[{items}]'
         yield _Slice(checked_name(name), span.start, len(span), fingerprint, fields)
+
+
+def _described(plan: Plan, items: str) -> str:
+    """A fingerprint leaves out the concurrency and the options, which a deploy may change."""
+    return f"{plan.workflow.name} [{items}]{' independent' if plan.is_independent else ''}"
+
+
+def _content_of(plan: Plan, values: Sequence[object], omit: Omit) -> str:
+    """Each item is written alone, so that a set in one leaves the order of the items."""
+    contents = (content_of(one, (omit or {}).get(at)) for at, one in enumerate(values))
+    return _described(plan, ",".join(contents))
 
 
 def _cuts(texts: Sequence[str]) -> Iterator[range]:

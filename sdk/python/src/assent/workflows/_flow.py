@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping, MutableMapping, Sequence
 from dataclasses import replace
 from datetime import datetime, timedelta, timezone
 from typing import TYPE_CHECKING, Any, Literal, NoReturn, TypeVar, overload
+from uuid import UUID
 
 from typing_extensions import Unpack
 
@@ -37,7 +38,7 @@ B = TypeVar("B")
 C = TypeVar("C")
 Input = TypeVar("Input")
 
-Item = str | int | None
+Item = str | int | UUID | None
 
 _EPOCH = datetime.fromtimestamp(0, timezone.utc)
 _PATCH_ID = re.compile(r"[\w.:-]{1,94}", re.ASCII)
@@ -404,7 +405,6 @@ class Flow:
         annotation = execution.definition.input
         try:
             text = _results.write(value, annotation)
-            _json.check_stable(text or "null", annotation)
         except Exception as error:
             self._abandon(UsageError(f"the input of continue_as_new is invalid: {error}"))
         self._is_continuing = True
@@ -432,6 +432,8 @@ class Flow:
                 built = build()
                 if isinstance(built, Task):
                     json.dumps(built.event)
+                    if execution.journal.is_new(built.name):
+                        _calls.check_payloads(built)
             except Exception as error:
                 name = getattr(subject, "name", None) or getattr(subject, "__name__", subject)
                 problem = UsageError(f"step {name!s:.100}: {error}")

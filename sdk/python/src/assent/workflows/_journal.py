@@ -99,6 +99,10 @@ class Journal:
                     self._unpassed.pop().is_passed = True
             self.steps[row.name] = row
 
+    def is_new(self, name: str) -> bool:
+        """Whether a step or a cleanup of this name would begin now."""
+        return not (self.is_rolling_back or name in self.steps or name in self.cleanups)
+
     def add_result(self, row: Row) -> None:
         self.results[row.name] = row
         self._unpassed.append(row)

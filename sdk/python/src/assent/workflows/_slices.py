@@ -16,8 +16,8 @@ from . import _children, _raw, _results
 from ._definition import Definition
 from ._ending import Ending
 from ._fan_out import CONCURRENCY_MAX, FAN_OUT, FAN_OUT_INDEPENDENT
+from ._fingerprints import Fingerprint
 from ._flow import Flow
-from ._names import Fingerprint
 from ._tasks import Promise, Task, Verbatim
 
 _RESULTS_BYTES_MAX = (4 << 20) - (64 << 10)
