@@ -5,9 +5,9 @@ from decimal import Decimal
 
 import httpx
 from fastapi import FastAPI
-from sqlalchemy import Numeric, String, create_engine, select
+from sqlalchemy import JSON, Numeric, String, create_engine, select
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
-from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
+from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, relationship
 
 from assent import UNVERIFIED
 from assent.fastapi import BranchRouter
@@ -23,6 +23,16 @@ class Entry(Base):
     id: Mapped[int] = mapped_column(primary_key=True)
     gid: Mapped[str] = mapped_column(String(100))
     amount: Mapped[Decimal] = mapped_column(Numeric(50, 24))
+
+
+class Note(Base):
+    __tablename__ = "note"
+    id: Mapped[int] = mapped_column(primary_key=True)
+    entry_id: Mapped[int]
+    entry: Mapped[Entry] = relationship(primaryjoin="foreign(Note.entry_id) == Entry.id")
+    tags = mapped_column(JSON)
+    marks = mapped_column(JSON)
+    counts = mapped_column(JSON)
 
 
 def amounts(engine, gid):

@@ -1,5 +1,6 @@
 """Handlers and messages in Django's atomic block."""
 
+import asyncio
 import os
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -22,9 +23,11 @@ from django.test import TestCase, modify_settings, override_settings
 from django.urls import clear_url_caches, path
 from django.views.decorators.csrf import csrf_exempt
 from sqlalchemy import make_url
+from stage import until, worker_of
 
 from assent import (
     UNVERIFIED,
+    AlreadyCommittedError,
     Call,
     Client,
     RefusalError,
@@ -35,6 +38,7 @@ from assent import (
 )
 from assent.django import Barrier, Handlers
 from assent.testing import check_handler
+from assent.workflows import Flow, step, workflow
 
 
 def settings_of(name, engine):
@@ -314,10 +318,18 @@ def test_a_message_follows_the_outermost_transaction(site, origin, assent_node):
         def place():
             client.send_on_commit(site.gid, save, barrier=site.barrier, check_back=origin)
 
-        with transaction.atomic(site.alias), pytest.raises(UsageError, match="one is active"):
+        with suppress(RuntimeError), transaction.atomic(site.alias):
             place()
-        place()
-        assent_node.skip_time(1)
+            raise RuntimeError("over the limit")
+        with transaction.atomic(site.alias), transaction.atomic(site.alias):
+            place()
+            assert site.amounts() == []
+        # A repeat commits nothing around the call, even if the block goes on.
+        with transaction.atomic(site.alias):
+            site.book(7)
+            with pytest.raises(AlreadyCommittedError):
+                place()
+        until(lambda: len(site.amounts()) == 2)
     assert site.amounts() == [1, 2]
     assert site.send(site.handlers.check_back(), "msg").status_code == 409
 
@@ -333,12 +345,61 @@ def test_a_message_on_commit_can_be_retried(site, assent_node):
 
     options = {"barrier": site.barrier, "check_back": "http://127.0.0.1:1"}
     with Client(assent_node.url) as client:
-        with transaction.atomic(site.alias), pytest.raises(UsageError, match="one is active"):
-            client.send_on_commit(site.gid, save, **options)
+        with transaction.atomic(site.alias), pytest.raises(RuntimeError):
+            client.send_on_commit(site.gid, crash, **options)
         with pytest.raises(RuntimeError):
             client.send_on_commit(site.gid, crash, **options)
         sent = [client.send_on_commit(site.gid, work, **options) for work in (save, crash)]
     assert (sent, site.amounts()) == ([True, False], [1])
+
+
+@pytest.mark.parametrize("commits", [True, False])
+def test_a_start_in_an_atomic_block_has_a_handle_after_it(site, origin, assent_node, commits):
+    route(deliver=site.handlers.handler(site.book))
+    steps = [Step(f"{origin}/deliver", 2, compensate=f"{origin}/deliver")]
+    options = {"barrier": site.barrier, "check_back": origin}
+    with Client(assent_node.url) as client:
+        with transaction.atomic(site.alias):
+            saga = client.start_saga_on_commit(site.gid, lambda _: steps, **options)
+            with pytest.raises(UsageError, match="cannot wait"):
+                saga.result()
+            transaction.set_rollback(not commits, site.alias)
+        if commits:
+            saga.result()
+        else:
+            with pytest.raises(RejectedError, match="was not started"):
+                saga.result()
+    assert site.amounts() == [2] * commits
+
+
+def test_async_steps_share_no_connection(site, assent_node):
+    has_begun, may_end = threading.Event(), threading.Event()
+
+    @step(read_only=True)
+    async def read(waits: bool) -> int:
+        count = 0
+        async for _ in Entry.objects.using(site.alias).filter(gid=site.gid).aiterator(1):
+            count += 1
+            if waits:
+                has_begun.set()
+                await asyncio.to_thread(may_end.wait, 60)
+        return count
+
+    @workflow("reads")
+    async def reads(flow: Flow, waits: bool) -> int:
+        return await flow.run(read, waits)
+
+    for _ in range(3):
+        site.book()
+    errors = []
+    worker = worker_of(reads, url=assent_node.url, queue=site.gid)
+    worker._observer.on_step_error = lambda _, error: errors.append(error)
+    with worker, Client(assent_node.url) as client:
+        slow = client.start_workflow(reads, site.gid, True, queue=site.gid)
+        assert has_begun.wait(60)
+        assert client.start_workflow(reads, f"{site.gid}-b", False, queue=site.gid).result() == 3
+        may_end.set()
+        assert (slow.result(), errors) == (3, [])
 
 
 def test_a_start_follows_its_handler_and_its_savepoint(site, origin, assent_node):

@@ -176,6 +176,7 @@ async def test_a_hidden_commit_is_never_done_and_its_repair_frees_the_id(shop):
 
 
 async def test_an_unknown_commit_is_left_to_the_check_back(shop, monkeypatch):
+    await call(shop.bank.barrier.create_table)
     dialect = shop.bank.engine.dialect
     commit = dialect.do_commit
     with monkeypatch.context() as patch:
@@ -215,8 +216,62 @@ async def test_a_repeat_drops_a_sessions_writes_and_keeps_its_objects(shop, begi
             await shop.run(session, lambda own: shop.bank.book(own, 7))
             entry.amount += 1
             assert await shop.send(session=session) is is_first
-            assert (vars(entry)["amount"], session.in_transaction()) == (2, False)
+            assert (vars(entry)["amount"], session.in_transaction()) == (2, begins and is_first)
     assert shop.bank.amounts() == [2, 7, 1]
+
+
+async def test_in_the_callers_block_it_follows_that_block(shop):
+    with pytest.raises(RuntimeError):  # noqa: PT012
+        async with shop.session(begins=True) as session:
+            assert await shop.send(session=session)
+            fail()
+    assert (shop.bank.amounts(), shop.routes()) == ([], ["prepare", "abort"])
+
+    shop.requests.clear()
+    async with shop.session(begins=True) as session:
+        assert await shop.send(session=session)
+        assert await shop.send(key=f"{shop.bank.gid}-second", session=session)
+        await shop.run(session, lambda own: shop.bank.book(own, 7))
+        assert (shop.bank.amounts(), shop.routes()) == ([], ["prepare"] * 2)
+    assert (shop.bank.amounts(), shop.routes()[2:]) == ([1, 1, 7], ["submit"] * 2)
+
+    async with shop.session(begins=True) as session:
+        assert await shop.send(session=session) is False
+        with pytest.raises(UsageError, match="Leave the block"):
+            await shop.send(key=f"{shop.bank.gid}-second", session=session)
+
+
+async def test_a_block_that_catches_a_failure_commits_nothing(shop):
+    shop.broken = {"prepare"}
+    async with shop.session(begins=True) as session:
+        await shop.run(session, lambda own: shop.bank.book(own, 7))
+        with pytest.raises(RejectedError):
+            await shop.send(session=session)
+    assert shop.bank.amounts() == []
+
+
+@pytest.mark.parametrize("end", ["release", "rollback", "failure", "repeat"])
+async def test_in_a_savepoint_it_waits_for_the_outermost_commit(shop, end):
+    if end == "repeat":
+        assert await shop.send(lambda _: [Step(CLOSED, 0)])
+        shop.requests.clear()
+    async with shop.session() as session:
+        await shop.run(session, lambda own: shop.bank.book(own, 7))
+        savepoint = await shop.run(session, lambda own: own.begin_nested())
+        with suppress(RuntimeError):
+            await shop.send(fail if end == "failure" else None, session=session)
+        if end in ("release", "rollback"):
+            await shop.run(
+                session, lambda _: savepoint.commit() if end == "release" else savepoint.rollback()
+            )
+            assert shop.routes() == ["prepare"]
+        await shop.run(session, lambda own: own.commit())
+    assert (shop.bank.amounts(), shop.routes()) == {
+        "release": ([7, 1], ["prepare", "submit"]),
+        "rollback": ([7], ["prepare", "abort"]),
+        "failure": ([7], []),
+        "repeat": ([], []),
+    }[end]
 
 
 async def test_in_a_handler_it_follows_the_handlers_commit(shop):

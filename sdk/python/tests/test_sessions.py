@@ -7,12 +7,12 @@ from typing import Annotated
 from unittest.mock import Mock
 
 import pytest
-from bank import Entry
+from bank import Entry, Note, amounts
 from fastapi import BackgroundTasks, Depends
-from sqlalchemy import event, select, text, update
+from sqlalchemy import event, insert, select, text, update
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.ext.asyncio import AsyncSession
-from sqlalchemy.orm import Session
+from sqlalchemy.orm import Session, joinedload
 from sqlalchemy.util import greenlet_spawn
 
 from assent import UNVERIFIED, Call, RefusalError
@@ -215,6 +215,77 @@ async def test_a_locking_read_refreshes_what_a_dependency_has_loaded(bank):
     await bank.run(bank.book)
     await run(bank, work, "compensate", lambda session: loaded.append(session.scalar(query)))
     assert bank.amounts() == [12]
+
+
+@pytest.mark.parametrize("autoflush", [True, False])
+@pytest.mark.parametrize("read", ["select", "get", "other rows"])
+async def test_any_query_refreshes_what_a_dependency_has_loaded(bank, read, autoflush):
+    loaded, query = [], select(Entry).filter_by(gid=bank.gid)
+
+    def prepare(session):
+        loaded.append(session.scalar(query))
+        with bank.observer.begin() as other:
+            other.execute(update(Entry).filter_by(id=loaded[0].id).values(amount=10))
+
+    def work(session):
+        session.autoflush = autoflush
+        # A change that is not flushed survives, and keeps no other column stale.
+        loaded[0].gid = f"{bank.gid}-moved"
+        if read == "other rows":
+            assert session.scalar(select(Entry).filter_by(id=-1)) is None
+            assert vars(loaded[0])["amount"] == 1
+        key = {"id": loaded[0].id}
+        entry = (
+            session.get(Entry, key)
+            if read == "get"
+            else session.scalar(select(Entry).filter_by(**key))
+        )
+        entry.amount += 1
+
+    await bank.run(bank.book)
+    assert (await run(bank, work, "compensate", prepare)).status_code == 200
+    assert amounts(bank.observer, f"{bank.gid}-moved") == [11]
+
+
+async def test_a_locking_read_refreshes_its_joined_rows(bank):
+    loaded = []
+
+    def prepare(session):
+        loaded.append(session.scalar(select(Entry).filter_by(gid=bank.gid)))
+        with bank.observer.begin() as other:
+            other.execute(insert(Note).values(entry_id=loaded[0].id))
+            other.execute(update(Entry).filter_by(id=loaded[0].id).values(amount=10))
+
+    def work(session):
+        query = select(Note).filter_by(entry_id=loaded[0].id).with_for_update()
+        session.scalar(query.options(joinedload(Note.entry, innerjoin=True))).entry.amount += 1
+
+    await bank.run(bank.book)
+    assert (await run(bank, work, "compensate", prepare)).status_code == 200
+    assert bank.amounts() == [11]
+
+
+async def test_a_refresh_keeps_the_changes_within_a_json_value(bank):
+    loaded = []
+
+    def prepare(session):
+        entry = session.scalar(select(Entry).filter_by(gid=bank.gid))
+        session.add(Note(entry_id=entry.id, tags=[], marks=[], counts=[0]))
+        session.commit()
+        loaded.append(session.scalar(select(Note).filter_by(entry_id=entry.id)))
+        with bank.observer.begin() as other:
+            other.execute(update(Note).filter_by(id=loaded[0].id).values(counts=[5]))
+
+    def work(session):
+        note = loaded[0]
+        note.tags.append("changed in place")
+        marks = note.marks
+        session.scalar(select(Note).filter_by(id=note.id))
+        assert (note.tags, note.counts) == (["changed in place"], [5])
+        assert note.marks is marks
+
+    await bank.run(bank.book)
+    assert (await run(bank, work, "compensate", prepare)).status_code == 200
 
 
 async def test_a_dependency_keeps_its_locks(bank):

@@ -158,6 +158,89 @@ def test_a_thread_that_times_out_is_reported_and_nothing_overtakes_it(node, gid)
     assert trace == ["hold", "release 7"]
 
 
+@pytest.mark.parametrize("timeout", [0.2, 60])
+def test_no_compensation_overtakes_an_async_step(node, gid, timeout):
+    has_begun, is_released, trace = threading.Event(), threading.Event(), []
+
+    def place_hold():
+        has_begun.set()
+        is_released.wait(60)
+        trace.append("hold")
+
+    def release(_: None) -> None:
+        trace.append("release")
+
+    @step(compensate=release, idempotent=True, timeout=timeout)
+    async def hold(_: None) -> None:
+        await asyncio.to_thread(place_hold)
+
+    @step(read_only=True)
+    async def witness(_: None) -> None:
+        """Its cancellation shows that the worker knows of the rollback."""
+        try:
+            await asyncio.Event().wait()
+        finally:
+            threading.Timer(0.5, is_released.set).start()
+
+    @workflow("holds")
+    async def holds(flow: Flow, _: None) -> None:
+        await flow.gather(flow.run(hold, None), flow.run(witness, None))
+
+    with worker_of(holds, url=node.url, queue=gid), Client(node.url) as client:
+        handle = client.start_workflow(holds, gid, None, queue=gid)
+        assert has_begun.wait(60)
+        handle.cancel()
+        with pytest.raises(RolledBackError):
+            handle.result(wait=60)
+    assert trace == ["hold", "release"]
+
+
+def test_steps_that_wait_for_workflows_leave_them_room(node, gid):
+    client = Client(node.url)
+
+    @step(read_only=True)
+    def quote(payee: int) -> int:
+        return payee
+
+    @workflow("payout")
+    async def payout(flow: Flow, payee: int) -> int:
+        return await flow.run(quote, payee)
+
+    @step(read_only=True)
+    def await_payout(payee: int) -> int:
+        return client.start_workflow(payout, f"{gid}-{payee}", payee, queue=gid).result(wait=60)
+
+    @workflow("pay-run")
+    async def pay_run(flow: Flow, count: int) -> int:
+        return sum(await flow.gather(*(flow.run(await_payout, n, item=n) for n in range(count))))
+
+    with client, worker_of(payout, pay_run, url=node.url, queue=gid, concurrency=1):
+        assert client.start_workflow(pay_run, gid, 4, queue=gid).result(wait=60) == 6
+
+
+def test_a_shutdown_ends_at_its_deadline(node, gid, caplog):
+    has_begun, is_released = threading.Event(), threading.Event()
+
+    @step(read_only=True)
+    def hang(_: None) -> None:
+        has_begun.set()
+        # Shorter than the default deadline.
+        is_released.wait(20)
+
+    @workflow("hangs")
+    async def hangs(flow: Flow, _: None) -> None:
+        await flow.run(hang, None)
+
+    with (
+        worker_of(hangs, url=node.url, queue=gid, shutdown_timeout=0.1),
+        Client(node.url) as client,
+    ):
+        client.start_workflow(hangs, gid, None, queue=gid)
+        assert has_begun.wait(60)
+    is_released.set()
+    assert "1 workflows go to other workers" in caplog.text
+
+
 def test_a_pivot_neither_waits_for_a_slot_nor_loses_its_late_result(node, gid):
     is_paying, is_released, held = threading.Event(), threading.Event(), []
 

@@ -2,6 +2,7 @@
 
 from ._client import AsyncClient, Client
 from ._errors import (
+    AlreadyCommittedError,
     AssentError,
     BarrierError,
     DuplicateTccError,
@@ -34,6 +35,7 @@ __all__ = [
     "NO_COMPENSATION",
     "UNVERIFIED",
     "ActionResult",
+    "AlreadyCommittedError",
     "AssentError",
     "AsyncClient",
     "AsyncSagaHandle",

@@ -41,6 +41,8 @@ class Attempt:
     on_commit: list[Callable[[], object]] = field(default_factory=list)
     endpoint: str = ""
     """The test kit's node, which replaces the endpoints of each client that a step uses."""
+    on_wait: Callable[[], None] = lambda: None
+    """Its code waits for a workflow, which may need the room that this code takes."""
 
     def before_commit(self) -> None:
         """The test kit overrides it, to fail a call."""

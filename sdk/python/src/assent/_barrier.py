@@ -21,7 +21,7 @@ from ._attempt import Attempt, Purpose, setting
 from ._branch import MESSAGE, ORIGINS, Branch
 from ._errors import BarrierError, RefusalError, UsageError
 from ._io import run_sync
-from ._scope import Scope, current_scope
+from ._scope import Block, Scope, current_scope
 from ._table import INCOMPLETE, DeadlockError, Rows, Sql, check_name, qualified, schema
 from ._watch import Watch
 
@@ -64,6 +64,9 @@ class Database(Protocol[S_co]):
 
     def is_in_transaction(self) -> bool: ...
 
+    def in_block(self) -> "tuple[Database[S_co], Block] | None":
+        """If the application has begun a transaction, return a database that never commits it."""
+
     def connections_max(self) -> float:
         """How many connections its pool gives out at once. Infinity if that has no known limit."""
 
@@ -101,11 +104,21 @@ class Core(Generic[S]):
         self.table = self._given_table = table
         self._is_in_session = is_in_session
         self.has_database_id = False
+        self.block: Block | None = None
 
     def in_session(self, session: object, purpose: Purpose) -> "Core[S]":
         if session is None:
             return self
         return Core(self.database.in_session(session, purpose), self.table, is_in_session=True)
+
+    def in_open_block(self) -> "Core[S]":
+        """Join the transaction that the application has begun, if there is one."""
+        if Watch.is_nested() or (found := self.database.in_block()) is None:
+            self.check_outside_transaction()
+            return self
+        joined = Core(found[0], self.table, is_in_session=True)
+        joined.block = found[1]
+        return joined
 
     async def create_table(self) -> None:
         async with self.database.begin() as local:
@@ -214,7 +227,7 @@ class Core(Generic[S]):
                 # The rollback has undone what the application had set up in its session.
                 if tries == _DEADLOCK_TRIES_MAX or self._is_in_session:
                     raise
-        scope = Scope(local, self._given_table, self.table)
+        scope = Scope(local, self._given_table, self.table, self.block)
         try:
             async with transaction:
                 with setting(current_scope, cast(Scope[object], scope)):
@@ -226,7 +239,10 @@ class Core(Generic[S]):
                 await member.after_end(error)
             raise
         for member in scope.members:
-            await member.after_end(None)
+            if self.block:
+                self.block.on_end(member.after_block)
+            else:
+                await member.after_end(None)
 
 
 class BaseBarrier(Generic[S]):

@@ -16,6 +16,7 @@ from ._checks import Duration
 from ._client_on_commit import AsyncOnCommit, OnCommit
 from ._cluster import API, Cluster, public_errors
 from ._handle import AsyncWorkflowHandle, WorkflowHandle
+from ._http_clients import AsyncHttpClients, HttpClients
 from ._io import AsyncIo, BlockingIo, Io, SyncContext, run_sync
 from ._keys import Keys, Reloading
 from ._listing import WorkflowSummary
@@ -27,7 +28,6 @@ from ._options import (
     WorkflowOptions,
     check_defaults,
 )
-from ._pools import new_async_client, new_client
 from ._prune import PruneOptions, PruneResult, prune
 from ._receipts import ReceiptRule
 from ._records import State, Transaction
@@ -118,14 +118,15 @@ def _token_of(options: ClientOptions) -> Callable[[], str] | None:
 
 
 class Client(_BaseClient, OnCommit):
-    """Reaches a cluster, and fails over between its nodes. It is thread-safe: share one.
+    """Reaches a cluster, and fails over between its nodes. Threads and forks can share one.
 
     The gid of a transaction is its idempotency key. Derive it from your own data, such as the id
     of an order, so that a retry after a crash has the same.
 
     Args:
         endpoints: The URLs of the nodes, ideally of all, as a list or separated by commas.
-        http: Replaces the HTTP client, as for a proxy or a CA. It is yours to close.
+        http: Replaces the HTTP client, as for a proxy. It is yours to close, and to create
+            anew for each process and event loop.
         cluster_http: Replaces it only for the nodes, so that no service sees its certificate.
     """
 
@@ -137,10 +138,11 @@ class Client(_BaseClient, OnCommit):
         cluster_http: httpx.Client | None = None,
         **options: Unpack[ClientOptions],
     ) -> None:
-        self._owns_http, self._given_http = http is None, (http, cluster_http)
-        self._io = BlockingIo(http or new_client())
-        cluster_io = BlockingIo(cluster_http) if cluster_http else self._io
-        super().__init__(endpoints, self._io, cluster_io, options)
+        self._given_http = http, cluster_http
+        self._pools = services, nodes = HttpClients(http), HttpClients(cluster_http or http)
+        super().__init__(
+            endpoints, BlockingIo(services), BlockingIo(nodes, is_to_nodes=True), options
+        )
 
     def run_saga(
         self,
@@ -308,12 +310,11 @@ class Client(_BaseClient, OnCommit):
         return run_sync(prune(self._cluster, barrier._core, options))
 
     def close(self) -> None:
-        if self._owns_http:
-            self._io.http.close()
+        """Close its connections. A later call opens new ones."""
+        for pool in self._pools:
+            pool.close()
 
     def __enter__(self) -> Self:
-        if self._owns_http and self._io.http.is_closed:
-            self._io.http = new_client()
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -321,7 +322,7 @@ class Client(_BaseClient, OnCommit):
 
 
 class AsyncClient(_BaseClient, AsyncOnCommit):
-    """Is `Client` for one asyncio event loop. A cancelled call has an unknown outcome."""
+    """Is `Client` for asyncio, in any number of loops. A cancelled call has an unknown outcome."""
 
     def __init__(
         self,
@@ -331,10 +332,12 @@ class AsyncClient(_BaseClient, AsyncOnCommit):
         cluster_http: httpx.AsyncClient | None = None,
         **options: Unpack[ClientOptions],
     ) -> None:
-        self._owns_http, self._given_http = http is None, (http, cluster_http)
-        self._io = AsyncIo(http or new_async_client())
-        cluster_io = AsyncIo(cluster_http) if cluster_http else self._io
-        super().__init__(endpoints, self._io, cluster_io, options)
+        self._given_http = http, cluster_http
+        self._pools = services, nodes = (
+            AsyncHttpClients(http),
+            AsyncHttpClients(cluster_http or http),
+        )
+        super().__init__(endpoints, AsyncIo(services), AsyncIo(nodes, is_to_nodes=True), options)
 
     async def run_saga(
         self,
@@ -453,13 +456,11 @@ class AsyncClient(_BaseClient, AsyncOnCommit):
         return await prune(self._cluster, barrier._core, options)
 
     async def aclose(self) -> None:
-        if self._owns_http:
-            await self._io.http.aclose()
+        """Close its connections in this event loop. A later call opens new ones."""
+        for pool in self._pools:
+            await pool.aclose()
 
     async def __aenter__(self) -> Self:
-        # An application's lifespan runs once for each test.
-        if self._owns_http and self._io.http.is_closed:
-            self._io.http = new_async_client()
         return self
 
     async def __aexit__(self, *_: object) -> None:

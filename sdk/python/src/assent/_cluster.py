@@ -25,7 +25,7 @@ from ._receipts import ReceiptRule
 
 if TYPE_CHECKING:
     from ._records import State
-from ._attempt import current_attempt, is_repeatable
+from ._attempt import current_attempt, is_repeatable, open_attempt
 
 API = "/api/dtmsvr"
 
@@ -247,6 +247,8 @@ class Cluster:
 
     async def poll(self, route: str, retry_route: str, deadline: Deadline) -> Object:
         """A retry takes `retry_route`, which does not wait: a node could hold it for too long."""
+        if attempt := open_attempt():
+            attempt.on_wait()
         return await self._send(route, retry_route, None, min(self._total_timeout, deadline.left))
 
     async def _send(

@@ -39,6 +39,13 @@ class SignatureError(AssentError):
     """A webhook is not the provider's, or was changed on its way. Respond with 401."""
 
 
+class AlreadyCommittedError(AssentError):
+    """An earlier transaction has committed with the id, so Django's open one can only roll back.
+
+    Catch it, and report the work as done.
+    """
+
+
 class DuplicateTccError(AssentError):
     """An earlier TCC with this gid was submitted, so its branches are confirmed."""
 

@@ -13,6 +13,7 @@ from typing import Any, Generic, Protocol, TypeVar, cast
 
 import httpx
 
+from ._http_clients import AsyncHttpClients, HttpClients
 from ._trace import outgoing_headers
 
 T = TypeVar("T")
@@ -107,9 +108,14 @@ class Exchange:
         self._bytes_max = bytes_max
         self._body = bytearray()
 
-    @property
-    def seconds_left(self) -> float:
-        return self._deadline.left
+    def request_for(
+        self, http: httpx.Client | httpx.AsyncClient, *, is_node: bool
+    ) -> httpx.Request:
+        """The client's other headers may be credentials, so only the nodes get those."""
+        for name, value in http.headers.items():
+            if is_node or name == "user-agent":
+                self.request.headers.setdefault(name, value)
+        return self.request
 
     def receive(self, chunk: bytes) -> None:
         self._body += chunk
@@ -142,11 +148,14 @@ class Io(Protocol):
 
 @dataclass
 class BlockingIo:
-    http: httpx.Client
+    clients: HttpClients
+    is_to_nodes: bool = False
 
     async def send(self, exchange: Exchange) -> Reply:
+        http = self.clients.current()
+        request = exchange.request_for(http, is_node=self.is_to_nodes)
         with _as_lost():
-            response = self.http.send(exchange.request, stream=True, follow_redirects=False)
+            response = http.send(request, stream=True, follow_redirects=False)
             with closing(response):
                 for chunk in response.iter_bytes():
                     exchange.receive(chunk)
@@ -162,11 +171,14 @@ class BlockingIo:
 
 @dataclass
 class AsyncIo:
-    http: httpx.AsyncClient
+    clients: AsyncHttpClients
+    is_to_nodes: bool = False
 
     async def send(self, exchange: Exchange) -> Reply:
+        http = await self.clients.current()
+        request = exchange.request_for(http, is_node=self.is_to_nodes)
         with _as_lost():
-            response = await self.http.send(exchange.request, stream=True, follow_redirects=False)
+            response = await http.send(request, stream=True, follow_redirects=False)
             async with aclosing(response):
                 async for chunk in response.aiter_bytes():
                     exchange.receive(chunk)

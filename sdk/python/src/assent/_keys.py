@@ -21,6 +21,7 @@ import jwt
 
 from . import _checks, _json
 from ._checks import require
+from ._http_clients import HttpClients, settings
 from ._io import BlockingIo, Exchange, LostError, run_sync
 
 T = TypeVar("T")
@@ -163,7 +164,7 @@ class Keys:
         def load() -> list[Key]:
             if http is not None:
                 return _fetch(checked, http)
-            with httpx.Client() as own:
+            with httpx.Client(**settings()) as own:
                 return _fetch(checked, own)
 
         return cls("the cluster's public keys", load, True)
@@ -192,7 +193,7 @@ def _fetch(urls: list[httpx.URL], http: httpx.Client) -> list[Key]:
     for url in urls:
         try:
             exchange = Exchange(url, {}, None, timeout=_FETCH_TIMEOUT, bytes_max=1 << 20)
-            reply = run_sync(BlockingIo(http).send(exchange))
+            reply = run_sync(BlockingIo(HttpClients(http)).send(exchange))
             require(reply.status == 200, f"responded with {reply.status}")
             keys = _parse_set(reply.text)
             require(not any(key.is_secret for key in keys), "publishes a secret")

@@ -17,6 +17,7 @@ from ._barrier import Core
 from ._branch import MESSAGE, Branch
 from ._cluster import Cluster, ClusterError
 from ._errors import (
+    AlreadyCommittedError,
     AssentError,
     GidTakenError,
     OutcomeUnknownError,
@@ -27,7 +28,7 @@ from ._errors import (
 from ._json import Object
 from ._outbox import Claim, Identity, IdTakenError
 from ._records import State
-from ._scope import Scope, current_scope
+from ._scope import Block, Scope, current_scope
 from ._table import Rows
 from ._watch import Watch
 
@@ -94,29 +95,39 @@ class Sending(Generic[S, T]):
         self.attempt_gid = self._claim.gid
         """After a repeat, that of the attempt that has committed."""
         self.is_repeat = False
-        self.is_open = True
-        """Its transaction has not ended."""
+        self._block: Block | None = None
+        self._has_ended = False
         self.has_committed: bool | None = None
         """None while that is unknown."""
+
+    @property
+    def is_open(self) -> bool:
+        """Its transaction has not ended."""
+        return not self._has_ended and (self._block is None or self._block.is_open)
 
     async def run(self) -> None:
         if (scope := self._scope_to_join()) is not None:
             await self._join(scope)
             return
-        core = self._local.core.in_session(self._local.session, Purpose.MESSAGE)
-        core.check_outside_transaction()
+        core = self._local.core.in_session(self._local.session, Purpose.MESSAGE).in_open_block()
         reload = core.database.note_loaded()
         await self._await_cluster()
         # An id that an attempt creates is lost with its rollback.
-        if self._local.session is None and not core.has_database_id:
+        if self._local.session is None and not core.block and not core.has_database_id:
             await core.database_id()
         try:
             await self._transact(core)
         except IdTakenError as taken:
-            self.is_repeat, self.is_open, self.has_committed = True, False, True
+            self.is_repeat, self._has_ended, self.has_committed = True, True, True
             await reload()
             self.attempt_gid = taken.attempt_gid
             await _resubmit(self._cluster, self._claim.key, taken)
+            if core.block and not core.block.can_skip_repeat:
+                # The code around this call must not commit a second time.
+                raise AlreadyCommittedError(
+                    f"an earlier transaction has committed with the id {self._claim.key}, so this"
+                    " one rolls back. Report the work as done"
+                ) from None
         except Exception as error:
             key = self._claim.key
             if self._prepared is None or self.has_committed is False:
@@ -168,7 +179,7 @@ class Sending(Generic[S, T]):
         branch = Branch.of_message(self._claim.gid)
         async with core.begin(branch, self._claim.insert) as (scope, rows, _):
             self._check_barrier(scope)
-            scope.members.append(self)
+            self._enlist(scope)
             # The id is claimed first, so a repeat needs no cluster.
             self._check_cluster()
             with scope.local.watch.running():
@@ -181,7 +192,7 @@ class Sending(Generic[S, T]):
         self._check_barrier(scope)
         await scope.local.open_savepoints()
         self._rows = rows = scope.rows(Branch.of_message(self._claim.gid))
-        scope.members.append(self)
+        self._enlist(scope)
         try:
             await self._claim.insert(rows)
         except IdTakenError:
@@ -194,6 +205,10 @@ class Sending(Generic[S, T]):
         if self._cluster.prepares.are_retrying:
             raise self._not_prepared(_DOWN)
         await self._finish(rows, self._request_of(await self._local.work(scope.local.session)))
+
+    def _enlist(self, scope: Scope[S]) -> None:
+        scope.members.append(self)
+        self._block = scope.block
 
     async def _finish(self, rows: Rows, request: Object) -> None:
         await self._claim.complete(rows)
@@ -242,18 +257,27 @@ class Sending(Generic[S, T]):
             self._stands = await self._claim.stands(self._rows, is_prepared=is_prepared)
 
     async def after_end(self, error: Exception | None) -> None:
-        self.is_open, gid = False, self._claim.gid
+        # An exception does not settle it: a commit may have lost its response.
+        why = repr(error) if error else "a savepoint was rolled back"
+        await self._settle(why, is_certain=error is None)
+
+    async def after_block(self) -> None:
+        # A savepoint may have undone the call, and PostgreSQL's COMMIT can roll back in silence.
+        if not self._has_ended:
+            await self._settle("the caller's transaction was rolled back", is_certain=False)
+
+    async def _settle(self, why: str, *, is_certain: bool) -> None:
+        self._has_ended, gid = True, self._claim.gid
         if self._prepared is None:
             self.has_committed = False
             return
         try:
-            # An exception does not settle it: a commit may have lost its response.
-            self.has_committed = await self._local.core.check_back(gid) if error else self._stands
+            core = self._local.core
+            self.has_committed = self._stands if is_certain else await core.check_back(gid)
         except Exception as unsettled:
             _log.warning("the cluster will check back whether %s has committed: %r", gid, unsettled)
             return
         if not self.has_committed:
-            why = repr(error) if error else "a savepoint was rolled back"
             route, request = "abort", bare_message(gid) | {"rollback_reason": why[:_REASON_MAX]}
         else:
             route, request = "submit", bare_message(gid) if self._is_start else self._prepared

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Coroutine
 from contextvars import ContextVar
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Generic, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar
 
 from ._branch import Branch
 from ._table import Rows
@@ -24,6 +25,23 @@ class Member(Protocol):
     async def after_end(self, error: Exception | None) -> None:
         """Follow the commit, or an error, which may have come after the commit."""
 
+    async def after_block(self) -> None:
+        """Follow the end of the application's block, which may or may not have committed."""
+
+
+class Block(Protocol):
+    """A transaction that the application has begun, and that it ends."""
+
+    @property
+    def is_open(self) -> bool: ...
+
+    @property
+    def can_skip_repeat(self) -> bool:
+        """Whether a repeat rolls all of it back without an exception."""
+
+    def on_end(self, callback: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        """After a rollback, the callback may not run."""
+
 
 @dataclass
 class Scope(Generic[S]):
@@ -31,6 +49,7 @@ class Scope(Generic[S]):
     table: str
     """The name that the barrier was given."""
     qualified_table: str
+    block: Block | None
     members: list[Member] = field(default_factory=list)
 
     def rows(self, branch: Branch) -> Rows:

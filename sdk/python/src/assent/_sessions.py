@@ -1,20 +1,19 @@
 """The barrier's transaction in SQLAlchemy, which its session can neither commit nor leave."""
 
 import logging
-import re
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import ExitStack
+from functools import partial
 from typing import Any, Generic, TypeVar, cast
-from weakref import WeakSet
 
-from sqlalchemy import Connection, Engine, Result, event, inspect, text
-from sqlalchemy.exc import InvalidRequestError
-from sqlalchemy.orm import ORMExecuteState, Session, SessionTransaction, object_mapper
+from sqlalchemy import Connection, Engine, event, text
+from sqlalchemy.orm import Session, SessionTransaction
 from typing_extensions import Self
 
 from ._attempt import warn_once
 from ._errors import BarrierError
+from ._session_reads import FreshReads, has_locks
 from ._table import DIALECTS
 from ._watch import Watch
 
@@ -28,20 +27,6 @@ _INNER_COMMIT = (
     "commit() under a barrier only flushes, so a job that is enqueued next may not see the rows."
     " Enqueue it with call.on_commit()"
 )
-
-_is_locking = re.compile(r"\b(FOR\s+(UPDATE|SHARE|NO KEY|KEY)|LOCK IN SHARE MODE)\b", re.I).search
-_locking_transactions: WeakSet[object] = WeakSet()
-
-
-def track_locking_reads() -> None:
-    """MySQL tells only privileged users about locks. A tenant may have an engine of its own."""
-    if not event.contains(Engine, "before_cursor_execute", _note_lock):
-        event.listen(Engine, "before_cursor_execute", _note_lock)
-
-
-def _note_lock(connection: Connection, _cursor: object, statement: str, *_: object) -> None:
-    if _is_locking(statement) and (transaction := connection.get_transaction()):
-        _locking_transactions.add(transaction)
 
 
 class Transaction(ABC, Generic[S]):
@@ -72,6 +57,10 @@ class Transaction(ABC, Generic[S]):
         self._listen(self._sync_session, "after_begin", self._after_begin)
         # It would drop the changes that are not flushed yet, and keep the others.
         self._override("close", lambda: None)
+        reads = FreshReads(self._sync_session, self._connection)
+        self._listen(self._sync_session, "do_orm_execute", reads.execute)
+        if reads.has_earlier_objects:
+            self._override("get", partial(reads.get, self._sync_session.get))
 
     def commit(self) -> None:
         self._check_open()
@@ -218,42 +207,13 @@ class HostTransaction(Transaction[S]):
         begin = session.begin
         self._override("commit", inner.commit)
         self._override("begin", lambda nested=False: begin(nested=True) if nested else inner)
-        self._loaded = {object_mapper(one).base_mapper for one in session}
-        if self._loaded:
-            self._listen(session, "do_orm_execute", self._refresh_locked)
 
     def _renew_snapshot(self) -> None:
         # Its pending changes are flushed with the handler's, so that a repeat drops them.
-        has_locks = self._connection.get_transaction() in _locking_transactions
-        if self.is_mysql and not has_locks and not self._connection.in_nested_transaction():
+        is_free = not has_locks(self._connection) and not self._connection.in_nested_transaction()
+        if self.is_mysql and is_free:
             # Its snapshot may precede the commit of a call that this one is about to wait for.
             self._connection.exec_driver_sql("COMMIT")
-
-    def _refresh_locked(self, query: ORMExecuteState) -> Result[Any] | None:
-        """SQLAlchemy would lock the row, but keep the values that a dependency has read."""
-        if (
-            not query.is_select
-            or query.is_column_load
-            or self._loaded.isdisjoint(one.base_mapper for one in query.all_mappers)
-            or not _is_locking(str(cast(Any, query.statement).compile(self._connection)))
-        ):
-            return None
-        try:
-            if query.session.dirty:
-                query.session.flush()
-        except InvalidRequestError:
-            # A listener of a flush is reading, and a refresh would drop that flush's changes.
-            if not query.session.is_active:
-                raise
-            return None
-        loaded = [(one, dict(inspect(one).dict)) for one in query.session.identity_map.values()]
-        options = {"populate_existing": True, "prebuffer_rows": True}
-        result = query.invoke_statement(execution_options=options)
-        # That has unloaded relationships and deferred columns, which async code cannot load lazily.
-        for one, before in loaded:
-            if unloaded := inspect(one).unloaded & before.keys():
-                query.session.refresh(one, unloaded)
-        return result
 
     def _commit(self) -> None:
         self._hooks.close()
@@ -290,6 +250,29 @@ class MessageTransaction(HostTransaction[S]):
 
     def _renew_snapshot(self) -> None:
         pass
+
+
+class JoinedTransaction(MessageTransaction[S]):
+    """Is a part of a transaction that the application has begun, and commits."""
+
+    _has_succeeded = False
+
+    def begin(self) -> None:
+        self._savepoint = self._sync_session.get_nested_transaction()
+        super().begin()
+
+    def _commit(self) -> None:
+        self._has_succeeded = self._has_work
+
+    def _release(self) -> None:
+        self._hooks.close()
+        if self._has_succeeded:
+            return
+        # After a repeat, nothing around the call may commit a second time.
+        if self._savepoint and self.watch.has_run and self._savepoint.is_active:
+            self._savepoint.rollback()
+        else:
+            self._sync_session.rollback()
 
 
 class FixtureTransaction(HostTransaction[S]):

@@ -40,6 +40,8 @@ class Start:
     async def wait(self, deadline: Deadline) -> None:
         if self._sending.is_open:
             raise UsageError(f"{self.gid} starts after this transaction, which cannot wait for it")
+        # Django tells nobody of a rollback.
+        await self._sending.after_block()
         if self._sending.has_committed is False:
             why = f"{self.gid} was not started, because its local transaction has not committed"
             raise RejectedError(why, Reason.NOT_FOUND)

@@ -49,7 +49,7 @@ class Watch:
     """Guards one transaction while the application's code runs in it."""
 
     def __init__(self, *, is_mysql: bool) -> None:
-        self.is_active = False
+        self.is_active = self.has_run = False
         self.misuse: UsageError | None = None
         self._ends = _ENDS_MYSQL if is_mysql else _ENDS_POSTGRESQL
         self._attempt: Attempt | None = None
@@ -64,7 +64,7 @@ class Watch:
     @contextmanager
     def running(self, attempt: Attempt | None = None) -> Iterator[None]:
         self._attempt = attempt
-        self.is_active = True
+        self.is_active = self.has_run = True
         try:
             with setting(_current, self), reporting_swallowed_refusals():
                 yield

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 from typing import Any
@@ -16,6 +16,7 @@ from django.http import HttpRequest, HttpResponse, RawPostDataException
 from ._attempt import Purpose
 from ._barrier import SyncBaseBarrier
 from ._errors import BarrierError, UsageError
+from ._io import run_sync
 from ._table import DEFAULT_NAME
 from ._views import Serve, Views, target_of
 from ._watch import Watch
@@ -67,8 +68,14 @@ def _read(request: HttpRequest, bytes_max: int) -> bytes:
 
 
 class _Database:
-    def __init__(self, alias: str) -> None:
+    def __init__(self, alias: str, *, is_joined: bool = False) -> None:
         self._alias = alias
+        self._is_joined = is_joined
+
+    def in_block(self) -> tuple[_Database, _Block] | None:
+        if not self.is_in_transaction():
+            return None
+        return _Database(self._alias, is_joined=True), _Block(connections[self._alias])
 
     def is_session(self, annotation: object) -> bool:
         return False
@@ -109,12 +116,32 @@ class _Database:
     async def begin(self) -> AsyncIterator[_Local]:
         own = connections[self._alias]
         local = _Local(own)
-        with transaction.atomic(self._alias), own.execute_wrapper(local.guard):
+        # Without a savepoint, the caller's block can only roll back after an exception.
+        block = transaction.atomic(self._alias, savepoint=not self._is_joined)
+        with block, own.execute_wrapper(local.guard):
             # Before the handler's own hooks, which no retry runs again.
             transaction.on_commit(local.watch.committed, self._alias)
             yield local
             local.watch.check()
         local.watch.committed()
+
+
+class _Block:
+    can_skip_repeat = False
+
+    def __init__(self, connection: Any) -> None:
+        self._connection = connection
+        self._callback: Callable[[], None] | None = None
+
+    @property
+    def is_open(self) -> bool:
+        # Django forgets a callback at the commit, and at the rollback of any block around it.
+        due = self._connection.run_on_commit
+        return self._callback is None or any(self._callback in entry for entry in due)
+
+    def on_end(self, callback: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        self._callback = lambda: run_sync(callback())
+        self._connection.on_commit(self._callback)
 
 
 class _Local:

@@ -24,13 +24,15 @@ from ._barrier import AsyncBaseBarrier, SyncBaseBarrier
 from ._errors import UsageError
 from ._io import despite_cancellation
 from ._loaded import Loaded
+from ._session_block import SessionBlock
+from ._session_reads import track_locking_reads
 from ._sessions import (
     FixtureTransaction,
     HostTransaction,
+    JoinedTransaction,
     MessageTransaction,
     OwnTransaction,
     Transaction,
-    track_locking_reads,
 )
 from ._table import DEFAULT_NAME
 
@@ -155,6 +157,13 @@ class _Source:
             database._kind = MessageTransaction
         return database
 
+    def in_block(self) -> tuple[Self, SessionBlock] | None:
+        if self._session is None or (block := SessionBlock.of(self._session)) is None:
+            return None
+        database = copy(self)
+        database._kind = JoinedTransaction
+        return database, block
+
     def _join(self, session: Session) -> Connection | None:
         """Return None if a refusal's rollback has ended a `with begin()` around the call."""
         if self._purpose is Purpose.CHECK and isinstance(session.bind, Connection):
@@ -167,6 +176,11 @@ class _Source:
                 session.begin()
             connection = session.connection(self._bind_of(session))
         except InvalidRequestError:
+            if self._purpose is Purpose.MESSAGE and not session.in_transaction():
+                raise UsageError(
+                    "the session's block was rolled back, as by a repeat of an earlier call in it."
+                    " Leave the block when a call returns False or a handle with is_repeat"
+                ) from None
             if self._session_engine is None:
                 raise
             return None

@@ -83,6 +83,7 @@ class StepAttempt:
     new_context: Callable[..., Attempt]
     on_error: Callable[[BaseException], None]
     is_cancelled: bool = False
+    on_wait: Callable[[], None] = lambda: None
     started_at: float = field(default_factory=time.monotonic)
 
     @property
@@ -97,6 +98,15 @@ class StepAttempt:
     def ends_at_rollback(self) -> bool:
         """A rollback needs the result of a pivot, and of a step with a key."""
         return not (self.is_compensation or self.is_keyed or self.task.is_pivot)
+
+    @property
+    def must_finish(self) -> bool:
+        """Cancelled code may have a request on its way, which its compensation would overtake.
+
+        A barrier or an idempotency key puts the two in order.
+        """
+        is_ordered = self.is_keyed or bool(self.code and self.code.barrier)
+        return self.task.has_compensation and not (self.is_compensation or is_ordered)
 
     @property
     def is_repeatable(self) -> bool:
@@ -132,7 +142,7 @@ class StepAttempt:
             why = "was cancelled before it began" if self.is_cancelled else _KEY_EXPIRED
             return self.unknown(why, "other", delivery="unsent")
         branch, context = self._branch(), self.new_context(self.trace)
-        context.barrier = code.barrier
+        context.barrier, context.on_wait = code.barrier, self.on_wait
         context.gid_prefixes.add(f"{branch.gid}-{branch.branch_id}-")
         key = self.open.get("idempotency", {}).get("key")
         invocation = Invocation(

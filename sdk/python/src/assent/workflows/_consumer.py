@@ -101,7 +101,11 @@ class Consumer:
 
     def _room(self) -> int:
         # A thread that hangs cannot be ended, so a worker with many of them leaves work to others.
-        return max(0, self._concurrency - len(self._runs) - len(self._host.abandoned))
+        return max(0, self._runs_max() - len(self._runs) - len(self._host.abandoned))
+
+    def _runs_max(self) -> int:
+        """A workflow whose step waits for another workflow leaves its room to that one."""
+        return self._concurrency + len({attempt.gid for attempt in self._host.waiting.copy()})
 
     def _room_for_check_backs(self) -> int:
         slow_count = sum(not deadline.left for deadline in self._check_backs.copy())
@@ -111,7 +115,7 @@ class Consumer:
     def _resume(self, poller: Poller, item: Object) -> None:
         run = Run(self._host, self._workflows[item["workflow"]], item["gid"])
         with self._changed:
-            is_admitted = not self._is_closed and len(self._runs) < self._concurrency
+            is_admitted = not self._is_closed and len(self._runs) < self._runs_max()
             if is_admitted:
                 self._runs.add(run)
         if not is_admitted:

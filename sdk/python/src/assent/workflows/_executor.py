@@ -5,11 +5,12 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import logging
+import math
 import sys
 import threading
 from collections import Counter
-from collections.abc import Callable, Coroutine
-from contextlib import suppress
+from collections.abc import AsyncIterator, Callable, Coroutine
+from contextlib import asynccontextmanager, suppress
 from typing import Any, TypeVar
 
 from .._barrier import BaseBarrier
@@ -101,10 +102,19 @@ def _close_connections() -> None:
         database.connections.close_all()
 
 
-async def _in_thread_of_django(function: Callable[[], None]) -> None:
-    """Django's async queries share one thread, which has connections too."""
-    if _django():
-        await sys.modules["asgiref.sync"].sync_to_async(function)()
+@asynccontextmanager
+async def _own_connections() -> AsyncIterator[None]:
+    """Django's async queries share one thread and its connections, except in such a context."""
+    if not _django():
+        yield
+        return
+    asgiref = sys.modules["asgiref.sync"]
+    async with asgiref.ThreadSensitiveContext():
+        try:
+            yield
+        finally:
+            # It also waits for a query that a cancellation has left running in that thread.
+            await asgiref.sync_to_async(_close_connections)()
 
 
 class Executor:
@@ -144,14 +154,15 @@ class Executor:
         working: list[asyncio.Task[Any] | None] = []
 
         async def run() -> None:
-            await _in_thread_of_django(_close_stale_connections)
-            working.append(asyncio.current_task())
-            end = await work()
-            working.clear()
+            ends: list[T] = []
             try:
-                await _in_thread_of_django(_close_stale_connections)
+                async with _own_connections():
+                    working.append(asyncio.current_task())
+                    ends.append(await work())
+                    working.clear()
             finally:
-                on_end(end)
+                for end in ends:
+                    on_end(end)
 
         def begin() -> None:
             task = loop.create_task(run())
@@ -175,7 +186,6 @@ class Executor:
                     self._own_loop = asyncio.get_running_loop(), asyncio.Event()
                     is_ready.set()
                     await self._own_loop[1].wait()
-                    await _in_thread_of_django(_close_connections)
 
                 self._loop_thread = threading.Thread(
                     target=asyncio.run, args=[serve()], name="assent-loop", daemon=True
@@ -210,19 +220,20 @@ class Slots:
     def take(self, barrier: BaseBarrier[Any] | None, wake: Callable[[], None] | None) -> bool:
         """After False, `wake` is called when a slot is free. Without it, there is no limit."""
         # The application's other work keeps a connection.
-        limit = max(1, barrier._core.database.connections_max() - 1) if barrier else self._size
+        limit = max(1, barrier._core.database.connections_max() - 1) if barrier else math.inf
         with self._lock:
             if wake and (self._total >= self._size or self._of_barriers[barrier] >= limit):
                 self._waiting[wake] = None
                 return False
             self._total += 1
-            self._of_barriers[barrier] += 1
+            self._of_barriers[barrier] += bool(barrier)
             return True
 
-    def give_back(self, barrier: BaseBarrier[Any] | None) -> None:
+    def give_back(self, barrier: BaseBarrier[Any] | None = None, *, has_slot: bool = True) -> None:
+        """An attempt can give back its slot before the connection of its barrier."""
         with self._lock:
-            self._total -= 1
-            self._of_barriers[barrier] -= 1
+            self._total -= has_slot
+            self._of_barriers[barrier] -= bool(barrier)
             waiting, self._waiting = self._waiting, {}
         for wake in waiting:
             wake()

@@ -18,6 +18,10 @@ if TYPE_CHECKING:
     from ._execution import Execution
 
 
+_WAITING_MAX = 1_000
+"""Each attempt that waits keeps a thread or a task, and a connection to a node."""
+
+
 class Observer:
     """The test kit overrides it."""
 
@@ -50,6 +54,8 @@ class Host:
     observer: Observer
     abandoned: set[StepAttempt] = field(default_factory=set)
     """The attempts that still execute, although their runs have lost their leases."""
+    waiting: set[StepAttempt] = field(default_factory=set)
+    """The attempts that have given their slots back, because they wait for other workflows."""
     on_room: Callable[[], None] = lambda: None
     has_room: Callable[[], bool] = lambda: True
 
@@ -70,6 +76,7 @@ class Running:
 
     def start(self) -> None:
         host, attempt = self._host, self.attempt
+        attempt.on_wait = self._make_room
         try:
             if code := attempt.code:
                 self._cancel = host.executor.start(
@@ -82,15 +89,32 @@ class Running:
             self._end(attempt.unknown(f"could not begin: {error}", "other", delivery="unsent"))
 
     def cancel(self) -> None:
+        if not self.attempt.must_finish:
+            self._interrupt()
+
+    def _interrupt(self) -> None:
         """A thread cannot be cancelled, so `def` code and calls go on."""
         if not self.attempt.is_cancelled and (code := self.attempt.code) and code.is_async:
             self.attempt.is_cancelled = True
             self._cancel()
 
     def abandon(self) -> None:
+        # Another worker may compensate now, so the sooner this attempt stops, the better.
+        if self.attempt.is_repeatable:
+            self._interrupt()
         with self._lock:
             if not self._has_ended:
                 self._host.abandoned.add(self.attempt)
+
+    def _make_room(self) -> None:
+        """The attempt never takes its slot again, because that wait could be a deadlock too."""
+        host = self._host
+        with self._lock:
+            if self._has_ended or self.attempt in host.waiting or len(host.waiting) >= _WAITING_MAX:
+                return
+            host.waiting.add(self.attempt)
+        host.slots.give_back()
+        host.on_room()
 
     def _end(self, event: Object) -> None:
         host, code = self._host, self.attempt.code
@@ -98,7 +122,9 @@ class Running:
             self._has_ended = True
             was_abandoned = self.attempt in host.abandoned
             host.abandoned.discard(self.attempt)
-        host.slots.give_back(code.barrier if code else None)
+            has_slot = self.attempt not in host.waiting
+            host.waiting.discard(self.attempt)
+        host.slots.give_back(code.barrier if code else None, has_slot=has_slot)
         if was_abandoned:
             host.on_room()
         self._on_end(self, host.observer.on_attempt_end(self.attempt, event))

@@ -15,6 +15,7 @@ import httpx
 
 from .. import _checks
 from .._branch import Branch
+from .._http_clients import USER_AGENT
 from .._io import NEVER_SENT, Deadline
 from .._receipts import covers
 from .._signatures import HEADER, IDS, Signer
@@ -154,6 +155,8 @@ class Services:
         secrets = credential if isinstance(credential, Mapping) else {}
         body, left = request.body.encode(), max(0.001, deadline.left)
         headers = httpx.Headers({"Content-Type": "application/json", "Accept": "application/json"})
+        # The client's other headers may be credentials, which must not reach every service.
+        headers["User-Agent"] = self._http.headers.get("User-Agent", USER_AGENT)
         for more in (request.headers, secrets, {"Accept-Encoding": "identity"}):
             headers.update(more)
         if self._signer and signed:

@@ -8,19 +8,19 @@ import signal
 import threading
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 import httpx
 from typing_extensions import Self
 
 from .. import _checks
 from .._barrier import BaseBarrier
+from .._checks import Duration
 from .._cluster import Cluster, public_errors
 from .._errors import UsageError
+from .._http_clients import HttpClients
 from .._io import BlockingIo
-from .._pools import has_proxy, new_client
 from . import _replay
-from ._connections import NodeConnections
 from ._consumer import Consumer
 from ._definition import Definition
 from ._executor import Executor, Slots
@@ -31,8 +31,6 @@ if TYPE_CHECKING:
     from .._client import AsyncClient, Client
 
 _WORKFLOWS_MAX, _BARRIERS_MAX, _CONCURRENCY_MAX = 998, 100, 1_000
-_SHUTDOWN_SECONDS = 25
-"""Kubernetes and gunicorn kill a process 30 s after their SIGTERM."""
 
 
 class Worker:
@@ -40,8 +38,8 @@ class Worker:
 
     Run it with `async with` in a lifespan, with `with`, or with `run()` as a program of its own.
     `def` steps run in threads. `async def` steps run on the loop of the `async with`, or else on a
-    loop of the worker's own. At the end of the block, the worker lets running steps finish for up
-    to 25 s, and hands its workflows to other workers.
+    loop of the worker's own. At the end of the block, the worker lets running steps finish, and
+    hands its workflows to other workers.
 
     Args:
         client: Gives the worker its endpoints, token and `without_receipts`.
@@ -50,6 +48,8 @@ class Worker:
         credentials: For each URL prefix, the headers or the `httpx.Auth` of the worker's calls.
             They are never stored, so the cluster needs its own for compensations.
         concurrency: How many workflows, and how many steps, run at once. Waiting ones do not count.
+        shutdown_timeout: How long running steps get to finish. Kubernetes and gunicorn by default
+            kill a process 30 s after their SIGTERM.
     """
 
     def __init__(
@@ -61,6 +61,7 @@ class Worker:
         barriers: Sequence[BaseBarrier[Any]] = (),
         credentials: Credentials | None = None,
         concurrency: int = 32,
+        shutdown_timeout: Duration = 25,
     ) -> None:
         if any(isinstance(one, httpx.AsyncClient) for one in client._given_http):
             raise UsageError(
@@ -76,6 +77,7 @@ class Worker:
         self._barriers = tuple(barriers)
         self._credentials = checked_credentials(credentials or {})
         self._concurrency = concurrency
+        self._shutdown_seconds = _checks.seconds(shutdown_timeout, "shutdown_timeout")
         self._observer = Observer()
         self._started: tuple[int, ExitStack] | None = None
         _checks.require(len(self._workflows) == len(workflows), "two workflows have one name")
@@ -136,16 +138,14 @@ class Worker:
 
     @contextmanager
     def _connected(self) -> Iterator[tuple[Cluster, httpx.Client]]:
-        """The worker has connections of its own, so it shares none with the parent of a fork."""
-        http, cluster_http = self._client._given_http
-        with ExitStack() as stack:
-            is_direct = not (http or cluster_http or has_proxy())
-            if not isinstance(http, httpx.Client):
-                http = stack.enter_context(new_client())
-            io = BlockingIo(cluster_http if isinstance(cluster_http, httpx.Client) else http)
-            if is_direct:
-                io = stack.enter_context(closing(NodeConnections()))
-            yield self._client._cluster.through(io), http
+        """The worker has pools of its own, because its client may be async, or get closed."""
+        http, cluster_http = cast("tuple[httpx.Client | None, ...]", self._client._given_http)
+        with (
+            closing(HttpClients(http)) as services,
+            closing(HttpClients(cluster_http or http)) as nodes,
+        ):
+            io = BlockingIo(nodes, is_to_nodes=True)
+            yield self._client._cluster.through(io), services.current()
 
     def _start(self, loop: asyncio.AbstractEventLoop | None) -> Consumer:
         # A fork's child has none of its parent's threads, and may start its own.
@@ -164,7 +164,7 @@ class Worker:
             consumer = Consumer(
                 host, self.queue, self._workflows, self._barriers, self._concurrency
             )
-            stack.callback(consumer.stop, _SHUTDOWN_SECONDS)
+            stack.callback(consumer.stop, self._shutdown_seconds)
             consumer.start()
             self._started = os.getpid(), stack.pop_all()
         return consumer

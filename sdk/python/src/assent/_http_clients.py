@@ -1,0 +1,94 @@
+"""The httpx clients of the SDK: the application's, or our own for each process and event loop."""
+
+import asyncio
+import os
+import ssl
+from collections.abc import AsyncGenerator
+from functools import lru_cache
+from typing import Any
+
+import certifi
+import httpx
+
+USER_AGENT = "assent-python"
+
+# Many servers close a connection that has been idle for 5 s.
+_LIMITS = httpx.Limits(max_connections=1_000, max_keepalive_connections=100, keepalive_expiry=4)
+
+
+@lru_cache(maxsize=1)
+def _ssl_context(private_file: str | None, private_folder: str | None) -> ssl.SSLContext:
+    """httpx would replace the public roots with the private CA. A node trusts both."""
+    context = ssl.create_default_context(cafile=certifi.where())
+    # An intermediate CA may stand without its root.
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    if private_file or private_folder:
+        try:
+            context.load_verify_locations(private_file, private_folder)
+        except OSError as error:
+            raise ValueError(f"SSL_CERT_FILE ({private_file}) cannot be read: {error}") from None
+    return context
+
+
+def settings() -> dict[str, Any]:
+    """Return the arguments of our own httpx clients."""
+    private = (os.environ.get(name) or None for name in ("SSL_CERT_FILE", "SSL_CERT_DIR"))
+    headers = {"User-Agent": USER_AGENT}
+    return {"verify": _ssl_context(*private), "limits": _LIMITS, "headers": headers}
+
+
+class HttpClients:
+    """A fork's child gets a new client, or it would read the responses to other processes."""
+
+    def __init__(self, given: httpx.Client | None = None) -> None:
+        self._given = given
+        self._own: dict[int, httpx.Client] = {}
+
+    def current(self) -> httpx.Client:
+        if self._given is not None:
+            return self._given
+        # Without a lock, which a fork could copy while another thread holds it.
+        pid = os.getpid()
+        return self._own.get(pid) or self._own.setdefault(pid, httpx.Client(**settings()))
+
+    def close(self) -> None:
+        if own := self._own.pop(os.getpid(), None):
+            own.close()
+
+
+_Lifetime = AsyncGenerator[None, None]
+
+
+class AsyncHttpClients:
+    """A connection works only in the event loop that has opened it."""
+
+    def __init__(self, given: httpx.AsyncClient | None = None) -> None:
+        self._given = given
+        self._own: dict[
+            tuple[int, asyncio.AbstractEventLoop], tuple[httpx.AsyncClient, _Lifetime]
+        ] = {}
+
+    async def current(self) -> httpx.AsyncClient:
+        if self._given is not None:
+            return self._given
+        key = os.getpid(), asyncio.get_running_loop()
+        if key not in self._own:
+            for other in self._own.copy():
+                if other[1].is_closed():
+                    self._own.pop(other, None)
+            client = httpx.AsyncClient(**settings())
+            self._own[key] = client, _lifetime_of(client)
+            await anext(self._own[key][1])
+        return self._own[key][0]
+
+    async def aclose(self) -> None:
+        if own := self._own.pop((os.getpid(), asyncio.get_running_loop()), None):
+            await own[1].aclose()
+
+
+async def _lifetime_of(client: httpx.AsyncClient) -> _Lifetime:
+    """A loop closes its async generators at its end, and has no other hook for that."""
+    try:
+        yield
+    finally:
+        await client.aclose()
