@@ -32,7 +32,8 @@ POOL = """
 import json, multiprocessing, sys, orders
 with multiprocessing.get_context("fork").Pool(4) as pool:
     gids = sys.argv[1:]
-    print(json.dumps(pool.map(orders.order, gids, 1) + pool.map(orders.order_in_a_new_loop, gids, 1)))
+    results = pool.map(orders.order, gids, 1) + pool.map(orders.order_in_a_new_loop, gids, 1)
+    print(json.dumps(results))
 """
 
 

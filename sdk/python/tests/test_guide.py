@@ -1,4 +1,4 @@
-"""Runs the programs of docs/workflows.md as they stand. test/deploy/package runs its first one."""
+"""Runs the programs of docs/workflows.md as they stand."""
 
 import json
 import os

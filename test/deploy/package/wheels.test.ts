@@ -96,11 +96,11 @@ it('a node that is killed by its id restarts with its data', { tags: 'smoke' }, 
   expect(await second.stop('SIGTERM')).toBe(0);
 });
 
-it("the guide's first workflow survives a kill", { tags: 'smoke' }, async () => {
-  const guide = readFileSync(join(PYTHON_SDK, 'docs/workflows.md'), 'utf8');
+it("the README's first workflow survives a kill", { tags: 'smoke' }, async () => {
+  const readme = readFileSync(join(PYTHON_SDK, 'README.md'), 'utf8');
   const { flags, url } = await freePortFlags();
   const options = { cwd: emptyFolder(), env: { ...WITHOUT_NODE, ASSENT_URL: url } };
-  writeFileSync(join(options.cwd, 'hello.py'), /^# hello\.py$.*?(?=^```)/ms.exec(guide)![0]);
+  writeFileSync(join(options.cwd, 'hello.py'), /^# hello\.py$.*?(?=^```)/ms.exec(readme)![0]);
   const node = start([join(bin, 'assent-node'), '--dev', ...flags], options);
   await node.says('Ctrl+C');
   const first = start([join(bin, 'python'), 'hello.py'], options);

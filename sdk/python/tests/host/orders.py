@@ -1,4 +1,4 @@
-"""Routes that start a workflow through clients which the module has already used, before any fork."""
+"""Routes that start a workflow through clients which the module has used before any fork."""
 
 import asyncio
 import os
