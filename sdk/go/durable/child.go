@@ -29,7 +29,7 @@ func (e *execution) childInput(name string, child *definition, input any) (strin
 		return encodeCanonical(input)
 	}
 	e.watcher.See("the input of workflow", child.name, input)
-	return child.encodeInput(input)
+	return child.encodeNewInput(input)
 }
 
 // recordedStep is for the function's goroutine, outside the SDK's lock.

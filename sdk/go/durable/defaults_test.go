@@ -116,7 +116,7 @@ func TestEndingsAndInputs(t *testing.T) {
 		})
 		worker := p.deploy(converted, normalized)
 		must(must(normalized.Start(t.Context(), worker, p.gid+"-normalized", 20)).Result(t.Context()))
-		h := must(converted.Start(t.Context(), worker, p.gid, 9))
+		h := must(durable.Declare[int, void]("converted").Start(t.Context(), durable.Remote(p.client), p.gid, 9, durable.Callback(p.url+"/callback")))
 		p.await(h, "changes whenever it is read")
 		p.expectLedger("900")
 		check(h.Cancel(t.Context(), ""))

@@ -24,7 +24,8 @@ type Definition interface {
 type definition struct {
 	name string
 	// run is nil for a workflow that another program implements.
-	run func(flow *Flow, input string) *ending
+	run         func(flow *Flow, input string) *ending
+	checkStable func(text string) error
 	// encodeInput also validates.
 	encodeInput func(input any) (string, error)
 	// reread decodes an input, and encodes it again.
@@ -75,6 +76,9 @@ func Define[In, Out any](name string, run func(*Flow, In) (Out, error), options 
 		if err = cmp.Or(err, core.CheckContent(result)); err != nil {
 			return &ending{err: usagef("the result of workflow %s is not JSON: %v", name, err)}
 		}
+		if err := checkStable[Out](text); err != nil {
+			return &ending{err: usagef("the result of workflow %s: %v", name, err)}
+		}
 		return &ending{last: &event{Type: "complete", Result: text}}
 	}
 	return w
@@ -101,13 +105,7 @@ func Declare[In, Out any](name string, options ...DefineOption) *Workflow[In, Ou
 	def := &definition{name: name, defineSettings: s.defineSettings, err: cmp.Or(checkName(name, "the name of a workflow"), err)}
 	def.removed = removedPatchesIn(s.changedSteps)
 	def.encodeInput = func(input any) (string, error) { return encodeInput[In](def, input) }
-	def.reread = func(text string) (string, error) {
-		input, err := decode[In](text)
-		if err != nil && !errors.As(err, new(*invalidValue)) {
-			return "", err
-		}
-		return encodeCanonical(input)
-	}
+	def.reread, def.checkStable = reread[In], checkStable[In]
 	return &Workflow[In, Out]{def}
 }
 
@@ -172,7 +170,7 @@ func (w *Workflow[In, Out]) start(ctx context.Context, host Host, gid string, in
 		return nil, err
 	}
 	h := w.Handle(host, gid)
-	text, err := w.def.encodeInput(input)
+	text, err := w.def.encodeNewInput(input)
 	if errors.Is(err, assent.ErrInvalidInput) {
 		err = h.startedWith(ctx, input, s, err)
 		if err == nil || errors.Is(err, assent.ErrOutcomeUnknown) && !errors.Is(err, assent.ErrAlreadyEnded) {

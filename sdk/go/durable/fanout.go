@@ -76,7 +76,7 @@ func sliceNameOf(fanOut string, at int) string { return fmt.Sprintf("%s:%d", fan
 // planSlices checks all items before the first one is paid. An independent item is checked when its slice begins.
 func planSlices[In any](e *execution, name string, child *definition, items []In, concurrency int, labels func(In) map[string]string, isIndependent bool) []*slice {
 	hasBegun := e.recordedStep(sliceNameOf(name, 0)) != nil
-	encodeItem := child.encodeInput
+	encodeItem := child.encodeNewInput
 	if hasBegun || isIndependent {
 		encodeItem = encodeCanonical
 	}
@@ -97,7 +97,7 @@ func planSlices[In any](e *execution, name string, child *definition, items []In
 	}
 	validate := func(item int) error {
 		e.co.noteProgress()
-		_, err := child.encodeInput(items[item])
+		_, err := child.encodeNewInput(items[item])
 		return err
 	}
 	parts := slicesOf(slice{Workflow: child.name, Concurrency: concurrency, isIndependent: isIndependent, inFieldOrder: inFieldOrder, validate: validate}, texts)

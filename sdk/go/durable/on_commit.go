@@ -40,7 +40,7 @@ func StartOnCommit[Tx, In, Out any](ctx context.Context, outbox *barrier.Outbox[
 			return core.Start{}, err
 		}
 		worker.valueWatcher().See("the input of workflow", w.def.name, input)
-		text, err := w.def.encodeInput(input)
+		text, err := w.def.encodeNewInput(input)
 		if err != nil {
 			return core.Start{}, err
 		}

@@ -107,7 +107,7 @@ func (e *execution) valueOf(s *step, result *row) (value any, end *ending, failu
 	if problem = excuse(asOf(problem, acceptedMs), s.op == opWait || (result.isPassed && !isWaived), e.journal.isRollingBack); problem != nil {
 		return nil, &ending{err: usagef(succeeded+"does not fit its type: %v. Fix the type or its Validate, or cancel the workflow", s.name, problem)}, nil
 	}
-	if err := e.checkResultFields(s, data, value); err != nil {
+	if err := cmp.Or(s.checkResultStable(result), e.checkResultFields(s, data, value)); err != nil {
 		return nil, &ending{err: err}, nil
 	}
 	return value, nil, nil

@@ -3,6 +3,7 @@ package durable
 // What a rollback needs of a replay: the compensations in code, and those that a deploy has added.
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -45,7 +46,7 @@ func (e *execution) checkCompensable(due *openStep) error {
 	default:
 		if data := e.resultData(s.name); data != nil {
 			value, _ := s.decode(*data) // The compensation reports that error.
-			return e.checkResultFields(s, *data, value)
+			return cmp.Or(s.checkResultStable(e.journal.results[s.name]), e.checkResultFields(s, *data, value))
 		}
 		return nil
 	}

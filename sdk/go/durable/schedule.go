@@ -17,7 +17,7 @@ func (w *Workflow[In, Out]) Schedule(ctx context.Context, host Host, schedule as
 	if err != nil {
 		return usagef("%v", err)
 	}
-	text, err := w.def.encodeInput(input)
+	text, err := w.def.encodeNewInput(input)
 	if err = cmp.Or(w.def.err, err); err != nil {
 		return err
 	}

@@ -268,7 +268,7 @@ func (s Signal[T]) fields(data T, options []SendOption) (*signalFields, error) {
 	text, problem := encodeCanonical(data)
 	if text = cmp.Or(text, "null"); problem == nil {
 		_, problem = decode[T](text)
-		problem = cmp.Or(problem, checkDoubles(text))
+		problem = cmp.Or(problem, checkDoubles(text), checkStable[T](text))
 	}
 	if given.signalID != "" && !s.isRepeatable {
 		err = errors.New("it arrives only once, so it takes no SignalID")

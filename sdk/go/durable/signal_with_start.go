@@ -28,7 +28,7 @@ func (w *Workflow[In, Out]) SignalWithStart(ctx context.Context, host Host, gid 
 		return nil, usagef("%v", err)
 	}
 	h := w.Handle(host, gid)
-	text, err := w.def.encodeInput(input)
+	text, err := w.def.encodeNewInput(input)
 	fields, problem := signal.fields()
 	if err = cmp.Or(w.def.err, checkGID(gid), err, problem); err != nil {
 		return nil, err

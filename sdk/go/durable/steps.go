@@ -49,6 +49,8 @@ type step struct {
 	values []any
 	// hasOwnResult says that this program writes the result, from the type that it is read into.
 	hasOwnResult bool
+	// checkStable is set for code.
+	checkStable func(text string) error
 	// These say why the call, or its compensation, must not be recorded. One that is on record goes on.
 	unproven, unprovenCompensation error
 
@@ -132,7 +134,7 @@ func codeStep[T any](e *execution, name string, code func(context.Context) (T, e
 	}
 	return &step{
 		op: opAction, begin: begin, decode: decoderOf[T](), isOptional: s.isOptional,
-		values: []any{s.compensation.payload()}, hasOwnResult: true,
+		values: []any{s.compensation.payload()}, hasOwnResult: true, checkStable: checkStable[T],
 		work: &work{code: run, source: source, compensate: s.compensate, usesKey: s.usesKey || s.idempotency != nil, isUndoneByCall: s.compensation != nil, retry: s.retry, timeout: cmp.Or(s.timeout, codeTimeout)},
 	}, s.markEffect(begin, "")
 }
