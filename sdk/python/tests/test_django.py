@@ -28,6 +28,7 @@ from stage import until, worker_of
 from assent import (
     UNVERIFIED,
     AlreadyCommittedError,
+    AssentError,
     Call,
     Client,
     RefusalError,
@@ -351,6 +352,23 @@ def test_a_message_on_commit_can_be_retried(site, assent_node):
             client.send_on_commit(site.gid, crash, **options)
         sent = [client.send_on_commit(site.gid, work, **options) for work in (save, crash)]
     assert (sent, site.amounts()) == ([True, False], [1])
+
+
+def test_an_id_that_a_block_uses_twice_sends_nothing(site, origin, assent_node):
+    route(deliver=site.handlers.handler(site.book))
+
+    def save(_):
+        site.book()
+        return [Step(f"{origin}/deliver", 2)]
+
+    routes, options = [], {"barrier": site.barrier, "check_back": origin}
+    hooks = {"request": [lambda request: routes.append(request.url.path.rpartition("/")[2])]}
+    with httpx.Client(event_hooks=hooks) as http, Client(assent_node.url, http=http) as client:
+        with transaction.atomic(site.alias):
+            assert client.send_on_commit(site.gid, save, **options)
+            with pytest.raises(AssentError) as caught:
+                client.send_on_commit(site.gid, save, **options)
+        assert (routes, caught.type, site.amounts()) == (["prepare"], UsageError, [])
 
 
 @pytest.mark.parametrize("commits", [True, False])

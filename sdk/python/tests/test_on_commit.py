@@ -19,12 +19,14 @@ from assent import (
     Client,
     EffectsRemainError,
     OutcomeUnknownError,
+    Reason,
     RefusalError,
     RejectedError,
     State,
     Step,
     UsageError,
 )
+from assent._on_commit import Sending
 from assent.sqlalchemy import Barrier
 from assent.testing import check_async_handler
 
@@ -239,6 +241,60 @@ async def test_in_the_callers_block_it_follows_that_block(shop):
         assert await shop.send(session=session) is False
         with pytest.raises(UsageError, match="Leave the block"):
             await shop.send(key=f"{shop.bank.gid}-second", session=session)
+
+
+@pytest.mark.parametrize("taken", ["by an earlier transaction", "in this block"])
+async def test_a_repeat_never_drops_the_new_calls_of_its_block_in_silence(shop, taken):
+    is_earlier = taken == "by an earlier transaction"
+    if is_earlier:
+        assert await shop.send()
+    shop.requests.clear()
+    # A lost abort leaves the first call's message prepared.
+    shop.broken = {"abort"}
+    with pytest.raises(UsageError, match="nothing in this block commits"):  # noqa: PT012
+        async with shop.session(begins=True) as session:
+            assert await shop.send(key=shop.bank.gid + "-new" * is_earlier, session=session)
+            await shop.send(session=session)
+    assert (shop.bank.amounts(), shop.routes()) == ([1] * is_earlier, ["prepare"])
+
+
+async def test_a_call_that_a_savepoint_has_undone_prevents_no_repeat(shop):
+    for is_first in (True, False):
+        async with shop.session(begins=True) as session:
+            savepoint = await shop.run(session, lambda own: own.begin_nested())
+            assert await shop.send(key=f"{shop.bank.gid}-undone", session=session)
+            await shop.run(session, lambda _, savepoint=savepoint: savepoint.rollback())
+            assert await shop.send(session=session) is is_first
+    assert shop.bank.amounts() == [1]
+
+
+async def test_an_outage_undoes_only_the_savepoint_of_a_call(shop, monkeypatch):
+    def find_outage(_):
+        raise RejectedError("the cluster is down", Reason.UNAVAILABLE)
+
+    monkeypatch.setattr(Sending, "_check_cluster", find_outage)
+    async with shop.session(begins=True) as session:
+        await shop.run(session, lambda own: shop.bank.book(own, 7))
+        await shop.run(session, lambda own: own.begin_nested())
+        with pytest.raises(RejectedError):
+            await shop.send(session=session)
+    assert shop.bank.amounts() == [7]
+
+
+async def test_a_tenants_block_is_settled_by_the_tenants_table(shop):
+    if shop.bank.name != "POSTGRESQL":
+        pytest.skip("it has no search path")
+    tenant = f"tenant_{shop.bank.gid[-12:]}"
+    with shop.bank.observer.begin() as connection:
+        connection.execute(text(f"CREATE SCHEMA {tenant}"))
+    Barrier(shop.bank.observer, table=f"{tenant}.barrier").create_table()
+    barrier = type(shop.bank.barrier)(shop.bank.engine, table="barrier")
+    await call(barrier.create_table)
+    async with shop.session(begins=True) as session:
+        choose = text(f"SET LOCAL search_path = {tenant}, public")
+        await shop.run(session, lambda own: own.execute(choose))
+        assert await shop.send(session=session, barrier=barrier)
+    assert (shop.bank.amounts(), shop.routes()) == ([1], ["prepare", "submit"])
 
 
 async def test_a_block_that_catches_a_failure_commits_nothing(shop):

@@ -96,6 +96,8 @@ class Sending(Generic[S, T]):
         """After a repeat, that of the attempt that has committed."""
         self.is_repeat = False
         self._block: Block | None = None
+        self._table = local.core.table
+        """The table of its rows. A tenant's session may have another than the barrier's engine."""
         self._has_ended = False
         self.has_committed: bool | None = None
         """None while that is unknown."""
@@ -110,6 +112,7 @@ class Sending(Generic[S, T]):
             await self._join(scope)
             return
         core = self._local.core.in_session(self._local.session, Purpose.MESSAGE).in_open_block()
+        follows_new_call = core.block is not None and core.block.has_calls
         reload = core.database.note_loaded()
         await self._await_cluster()
         # An id that an attempt creates is lost with its rollback.
@@ -118,6 +121,13 @@ class Sending(Generic[S, T]):
         try:
             await self._transact(core)
         except IdTakenError as taken:
+            if follows_new_call:
+                # That call may itself have taken the id, so its attempt must not be submitted.
+                raise UsageError(
+                    f"the id {self._claim.key} is taken, but an earlier call in this transaction"
+                    " was new, so nothing in this block commits. Use each id once, and give calls"
+                    " that are not always repeated together their own transactions"
+                ) from None
             self.is_repeat, self._has_ended, self.has_committed = True, True, True
             await reload()
             self.attempt_gid = taken.attempt_gid
@@ -180,9 +190,9 @@ class Sending(Generic[S, T]):
         async with core.begin(branch, self._claim.insert) as (scope, rows, _):
             self._check_barrier(scope)
             self._enlist(scope)
-            # The id is claimed first, so a repeat needs no cluster.
-            self._check_cluster()
             with scope.local.watch.running():
+                # The id is claimed first, so a repeat needs no cluster.
+                self._check_cluster()
                 content = await self._local.work(scope.local.session)
                 await scope.local.flush()
                 request = self._request_of(content)
@@ -208,7 +218,7 @@ class Sending(Generic[S, T]):
 
     def _enlist(self, scope: Scope[S]) -> None:
         scope.members.append(self)
-        self._block = scope.block
+        self._block, self._table = scope.block, scope.qualified_table
 
     async def _finish(self, rows: Rows, request: Object) -> None:
         await self._claim.complete(rows)
@@ -272,7 +282,7 @@ class Sending(Generic[S, T]):
             self.has_committed = False
             return
         try:
-            core = self._local.core
+            core = Core(self._local.core.database, self._table)
             self.has_committed = self._stands if is_certain else await core.check_back(gid)
         except Exception as unsettled:
             _log.warning("the cluster will check back whether %s has committed: %r", gid, unsettled)

@@ -39,6 +39,10 @@ class Block(Protocol):
     def can_skip_repeat(self) -> bool:
         """Whether a repeat rolls all of it back without an exception."""
 
+    @property
+    def has_calls(self) -> bool:
+        """Whether a message or a start waits for its commit."""
+
     def on_end(self, callback: Callable[[], Coroutine[Any, Any, None]]) -> None:
         """After a rollback, the callback may not run."""
 

@@ -13,6 +13,8 @@ from sqlalchemy.util import await_only
 from ._io import run_sync
 
 _CALLBACKS = "assent.on_end"
+_CALLS = "assent.calls"
+"""For each call that stands, the savepoints around it."""
 
 
 class SessionBlock:
@@ -41,15 +43,31 @@ class SessionBlock:
     def is_open(self) -> bool:
         return self._session.get_transaction() is self._outermost
 
+    @property
+    def has_calls(self) -> bool:
+        return bool(self._session.info.get(_CALLS))
+
     def on_end(self, callback: Callable[[], Coroutine[Any, Any, None]]) -> None:
         # The listener stays, because SQLAlchemy cannot remove one while it runs.
         if not event.contains(self._session, "after_transaction_end", _after_end):
             event.listen(self._session, "after_transaction_end", _after_end)
+            event.listen(self._session, "after_soft_rollback", _after_rollback)
+        around, inner = [], self._session.get_nested_transaction()
+        while inner is not None:
+            around.append(inner)
+            inner = inner.parent
+        self._session.info.setdefault(_CALLS, []).append(around)
         self._session.info.setdefault(_CALLBACKS, []).append(lambda: self._run(callback()))
+
+
+def _after_rollback(session: Session, undone: SessionTransaction) -> None:
+    if calls := session.info.get(_CALLS):
+        calls[:] = [around for around in calls if undone not in around]
 
 
 def _after_end(session: Session, ended: SessionTransaction) -> None:
     """The session has given its connection back, so a callback can take one from the pool."""
     if ended.parent is None:
+        session.info.pop(_CALLS, None)
         for callback in session.info.pop(_CALLBACKS, ()):
             callback()

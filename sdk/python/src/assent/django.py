@@ -139,9 +139,25 @@ class _Block:
         due = self._connection.run_on_commit
         return self._callback is None or any(self._callback in entry for entry in due)
 
+    @property
+    def has_calls(self) -> bool:
+        due = (one for entry in self._connection.run_on_commit for one in entry)
+        return any(isinstance(one, _AfterCommit) and not one.has_run for one in due)
+
     def on_end(self, callback: Callable[[], Coroutine[Any, Any, None]]) -> None:
-        self._callback = lambda: run_sync(callback())
+        self._callback = _AfterCommit(callback)
         self._connection.on_commit(self._callback)
+
+
+class _AfterCommit:
+    def __init__(self, callback: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        self._callback = callback
+        self.has_run = False
+        """A TestCase can run a callback, and keep it."""
+
+    def __call__(self) -> None:
+        self.has_run = True
+        run_sync(self._callback())
 
 
 class _Local:
