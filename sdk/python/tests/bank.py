@@ -35,6 +35,14 @@ class Note(Base):
     counts = mapped_column(JSON)
 
 
+class Versioned(Base):
+    __tablename__ = "versioned"
+    gid: Mapped[str] = mapped_column(String(100), primary_key=True)
+    cents: Mapped[int]
+    version: Mapped[int] = mapped_column()
+    __mapper_args__ = {"version_id_col": version}  # noqa: RUF012
+
+
 def amounts(engine, gid):
     with engine.connect() as connection:
         query = select(Entry.amount).where(Entry.gid == gid).order_by(Entry.id)

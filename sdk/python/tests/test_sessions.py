@@ -7,12 +7,13 @@ from typing import Annotated
 from unittest.mock import Mock
 
 import pytest
-from bank import Entry, Note, amounts
+from bank import Entry, Note, Versioned, amounts
 from fastapi import BackgroundTasks, Depends
 from sqlalchemy import event, insert, select, text, update
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, joinedload
+from sqlalchemy.orm.attributes import flag_modified
 from sqlalchemy.util import greenlet_spawn
 
 from assent import UNVERIFIED, Call, RefusalError
@@ -286,6 +287,47 @@ async def test_a_refresh_keeps_the_changes_within_a_json_value(bank):
 
     await bank.run(bank.book)
     assert (await run(bank, work, "compensate", prepare)).status_code == 200
+
+
+async def test_a_refresh_keeps_the_version_that_a_change_is_based_on(bank):
+    loaded, query = [], select(Versioned).filter_by(gid=bank.gid)
+    with Session(bank.observer) as other, other.begin():
+        other.add(Versioned(gid=bank.gid, cents=100))
+
+    def prepare(session):
+        session.autoflush = False
+        loaded.append(session.scalar(query))
+        with Session(bank.observer) as other, other.begin():
+            other.scalar(query).cents -= 60
+
+    def work(session):
+        loaded[0].cents -= 30
+        session.scalar(query)
+
+    response = await run(bank, work, prepare=prepare)
+    with Session(bank.observer) as other:
+        assert (response.status_code, other.scalar(query).cents) == (500, 40)
+
+
+async def test_a_refresh_keeps_the_changes_within_a_value_that_had_expired(bank):
+    loaded = []
+    with Session(bank.observer) as other, other.begin():
+        other.add(note := Note(entry_id=0, tags=[]))
+        other.flush()
+        query = select(Note).filter_by(id=note.id)
+
+    def prepare(session):
+        loaded.append(session.scalar(query))
+        session.commit()
+
+    def work(session):
+        loaded[0].tags.append("refunded")
+        session.scalar(query)
+        flag_modified(loaded[0], "tags")
+
+    assert (await run(bank, work, prepare=prepare)).status_code == 200
+    with Session(bank.observer) as other:
+        assert other.scalar(query).tags == ["refunded"]
 
 
 async def test_a_dependency_keeps_its_locks(bank):

@@ -19,6 +19,7 @@ from sqlalchemy.orm.attributes import set_committed_value
 _is_locking = re.compile(r"\b(FOR\s+(UPDATE|SHARE|NO KEY|KEY)|LOCK IN SHARE MODE)\b", re.I).search
 _locking_transactions: WeakSet[object] = WeakSet()
 _BUFFERED = {"prebuffer_rows": True}
+_CONTAINERS = (dict, list, set)
 
 
 def track_locking_reads() -> None:
@@ -118,7 +119,7 @@ class FreshReads:
                         name in self._earlier[state] and state.dict[name] == value
                     ):
                         set_committed_value(one, name, value)
-                    elif name in self._earlier[state]:
+                    elif isinstance(state.dict[name], _CONTAINERS):
                         self._earlier[state][name] = deepcopy(state.dict[name])
 
 
@@ -130,15 +131,20 @@ def _columns_of(state: InstanceState[Any]) -> dict[str, object]:
 def _containers_of(state: InstanceState[Any]) -> dict[str, object]:
     """Copy the values that code can change in place, unnoticed by SQLAlchemy."""
     values = _columns_of(state).items()
-    return {name: deepcopy(one) for name, one in values if isinstance(one, dict | list | set)}
+    return {name: deepcopy(one) for name, one in values if isinstance(one, _CONTAINERS)}
 
 
 def _unchanged_columns_of(
     state: InstanceState[Any], containers: dict[str, object]
 ) -> dict[str, object]:
-    unchanged = state.unmodified
-    return {
+    """A container without a copy was loaded under the barrier, and may have been changed since."""
+    unmodified, columns = state.unmodified, _columns_of(state)
+    unchanged = {
         name: value
-        for name, value in _columns_of(state).items()
-        if name in unchanged and (name not in containers or containers[name] == value)
+        for name, value in columns.items()
+        if name in unmodified
+        and (not isinstance(value, _CONTAINERS) or containers.get(name) == value)
     }
+    # With a newer version, a change that is based on the old row would pass the flush's check.
+    is_versioned = state.mapper.version_id_col is not None
+    return {} if is_versioned and len(unchanged) < len(columns) else unchanged
