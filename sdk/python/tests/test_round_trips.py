@@ -165,7 +165,13 @@ def with_cache():
     return value
 
 
+class LaxDefaults(BaseModel):
+    tags: set[str] = []
+    fee: Decimal = "0.00"
+
+
 KEPT = [
+    (LaxDefaults, LaxDefaults()),
     (Any, {"when": date(2020, 1, 2), "lines": (1, 2)}),
     (dict[str, Any], {"b": (1, 2.0), "a": None, "status": Status.PAID}),
     (float, 3),
@@ -217,6 +223,7 @@ CHANGED = [
     (dict[str, Any], {"a": {1: 2}}, r"\.keys\(\) would come back as str instead of int"),
     (list[Any], [{1, 2}], "as list instead of set"),
     (str | date, date(2020, 1, 2), "as str instead of date"),
+    (UUID | str, str(UUID(int=7)), "as UUID instead of str"),
     (str | Status, Status.PAID, "as str instead of Status"),
     (ById, with_fee(), r"\.fee "),
 ]
@@ -378,8 +385,32 @@ def test_a_payload_may_have_the_form_that_its_reader_wants():
         _values.check_payload({"to": Account(id="a", iban="DE89")}, is_ours=False)
 
 
+def test_a_payload_may_refer_back_to_its_owner():
+    class Line(BaseModel):
+        order: Annotated[Any, PlainSerializer(lambda _: "o1")]
+
+    order = Page[Line](items=[])
+    order.items.append(Line(order=order))
+    _values.check_payload(order, is_ours=True)
+    _values.check_payload(order, is_ours=False)
+
+
+def test_a_signal_for_another_program_may_have_the_form_that_it_wants(module_node, gid):
+    declaration, paid = Workflow("pays", input=int), Signal("paid", dict[str, Any])
+
+    @workflow("pays")
+    async def pays(flow: Flow, _: int) -> None: ...
+
+    with Client(module_node.url) as client:
+        handle = client.start_workflow(declaration, gid, 1, queue=gid)
+        with pytest.raises(ValueError, match="as str instead of Decimal"):
+            client.workflow(pays, gid).signal(paid, {"amount": Decimal(5)})
+        handle.signal(paid, {"amount": Decimal(5)})
+
+
 def test_a_handler_s_result_keeps_a_subclass_but_no_ambiguous_class():
     _values.check_response(Refunded(id="p"), '{"id":"p","cents":0}', Payment, "pay()")
+    _values.check_response([Refunded(id="p")], '[{"id":"p","cents":0}]', list[Payment], "pay()")
     with pytest.raises(ValueError, match="instead of Declined"):
         _values.check_response(Declined("d"), '{"id":"d"}', Approved | Declined, "pay()")
 

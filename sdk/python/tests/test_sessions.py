@@ -3,6 +3,7 @@
 import asyncio
 import sys
 from contextlib import asynccontextmanager, contextmanager, suppress
+from decimal import Decimal
 from typing import Annotated
 from unittest.mock import Mock
 
@@ -328,6 +329,15 @@ async def test_a_refresh_keeps_the_changes_within_a_value_that_had_expired(bank)
     assert (await run(bank, work, prepare=prepare)).status_code == 200
     with Session(bank.observer) as other:
         assert other.scalar(query).tags == ["refunded"]
+
+
+async def test_only_a_result_that_may_be_read_is_checked(async_bank):
+    async def handler(session: AsyncSession) -> str | Decimal:
+        return Decimal(1)
+
+    assert (await async_bank.call(handler)).status_code == 500
+    assert (await async_bank.run(async_bank.book)).status_code == 200
+    assert (await async_bank.call(handler, "compensate")).json() == "1"
 
 
 async def test_a_dependency_keeps_its_locks(bank):

@@ -228,7 +228,7 @@ class Client(_BaseClient, OnCommit):
         """
         workers, fields = (
             _checks.workers(queue, None),
-            _handle.signal_fields(signal, data, signal_id),
+            _handle.signal_fields(workflow, signal, data, signal_id),
         )
         run_sync(
             _handle.signal_with_start(self._cluster, workflow, gid, value, workers, options, fields)
@@ -395,7 +395,7 @@ class AsyncClient(_BaseClient, AsyncOnCommit):
         """See `Client.signal_with_start`."""
         workers, fields = (
             _checks.workers(queue, None),
-            _handle.signal_fields(signal, data, signal_id),
+            _handle.signal_fields(workflow, signal, data, signal_id),
         )
         await _handle.signal_with_start(
             self._cluster, workflow, gid, value, workers, options, fields

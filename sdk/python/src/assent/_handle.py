@@ -75,11 +75,13 @@ async def signal_with_start(
         state_in(await cluster.post("signalWithStartWorkflow", body | {"signal": signal}))
 
 
-def signal_fields(signal: Signal[Data], data: Data, signal_id: str | None) -> Object:
+def signal_fields(
+    workflow: Workflow[Any, Any, Any], signal: Signal[Data], data: Data, signal_id: str | None
+) -> Object:
     # The cluster rewrites a signal's numbers as doubles.
     value = _json.conformed(data, signal.data)
     text = _json.encode(value, only_doubles=True)
-    _values.check(value, text, signal.data, f"the signal {signal.name}", _values.Reader.FUNCTION)
+    _values.check(value, text, signal.data, f"the signal {signal.name}", _reader_of(workflow))
     if not signal.repeatable:
         _checks.require(signal_id is None, "only a repeatable signal has an id")
         return {"name": signal.name, "data": text}
@@ -142,12 +144,15 @@ def _head_of(
     return body | {"query_prepared": workers}
 
 
+def _reader_of(workflow: Workflow[Any, Any, Any]) -> _values.Reader:
+    return _values.Reader.FUNCTION if workflow._is_defined_here else _values.Reader.SERVICE
+
+
 def input_text(workflow: Workflow[Any, Any, Any], value: object) -> str:
     value = _json.conformed(value, workflow.input)
     text = "" if workflow.input is NoneType else _json.encode(value)
-    reader = _values.Reader.FUNCTION if workflow._is_defined_here else _values.Reader.SERVICE
     try:
-        _values.check(value, text or "null", workflow.input, "input", reader)
+        _values.check(value, text or "null", workflow.input, "input", _reader_of(workflow))
     except ValueError as error:
         raise ValueError(f"the input of {workflow.name} is invalid: {error}") from None
     return text
@@ -236,7 +241,7 @@ class AsyncWorkflowHandle(Generic[Result, Progress]):
         one anew, unless it has the `signal_id` of an earlier call.
         """
         body = {"gid": self.gid, "workflow": self._workflow.name, "knows_generations": True}
-        body |= signal_fields(signal, data, signal_id)
+        body |= signal_fields(self._workflow, signal, data, signal_id)
         await self._await_start(Deadline(_START_WAIT))
         with public_errors():
             state_in(await self._cluster.post("signalWorkflow", body))

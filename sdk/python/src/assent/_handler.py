@@ -228,7 +228,7 @@ class Handler:
             # An ORM's object may get its id only now.
             await local.flush()
             await attempt.delay_commit(is_async=self.is_async)
-            return self._encode(result, attempt)
+            return self._encode(result, attempt, is_read=_has_reader(branch))
 
         if branch.op == MESSAGE:
             raise UsageError("this URL serves no check-backs")
@@ -279,7 +279,7 @@ class Handler:
         result: Any = self._function(**{**injected, **own})
         return await result if self.is_async else result
 
-    def _encode(self, result: object, attempt: Attempt) -> str | None:
+    def _encode(self, result: object, attempt: Attempt, *, is_read: bool = False) -> str | None:
         name = self._function.__name__
         if inspect.isawaitable(result):
             raise UsageError(f"{name} has returned an awaitable without awaiting it")
@@ -301,10 +301,15 @@ class Handler:
         result = _json.conformed(result, self._returns)
         attempt.on_result(result)
         text = _json.encode(result, keeps_order=True)
-        if self._barrier:
+        if is_read:
             # The barrier stores it for an ActionResult, and an error still undoes the work.
             _values.check_response(result, text, self._returns, f"{name}()")
         return text
+
+
+def _has_reader(branch: Branch) -> bool:
+    """Nothing reads the result of a call that must succeed, so no check may hold that call up."""
+    return branch.op in ("action", "try") and branch.trans_type != MESSAGE
 
 
 def without_alias(annotation: Any) -> Any:

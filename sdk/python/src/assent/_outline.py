@@ -201,6 +201,8 @@ def differences(
         yield from differences(before["of"], after, is_free, path)
     elif kinds[0] in ("scalar", "list") and kinds[1] in ("enum", "tuple"):
         yield from differences(before, after["of"], is_free, path)
+    elif _is_spelling_of(before, after) and is_free(class_of(before), ""):
+        return
     elif (number := _number_in(before)) is not None:
         if number != _number_in(after):
             yield Difference(path, before, after)
@@ -209,6 +211,13 @@ def differences(
     else:
         for own, first, second in pairs:
             yield from differences(first, second, is_free, own)
+
+
+def _is_spelling_of(before: Outline, after: Outline) -> bool:
+    """Nothing converts a default or a dataclass's field, as in `tags: set[str] = []`."""
+    if isinstance(before, list) and kind_of(after) == "set":
+        return bool(sorted(before, key=token) == after["of"])
+    return isinstance(before, str) and kind_of(after) == "text" and before == after["of"]
 
 
 def _pairs(

@@ -13,7 +13,7 @@ from typing import Any
 from pydantic import BaseModel
 
 from . import _json
-from ._declared import Declared, declared, fields_of
+from ._declared import Declared, declared, fields_of, name_of
 from ._outline import (
     LOST,
     Difference,
@@ -99,6 +99,12 @@ def check_payload(
     Args:
         is_ours: The reader sends receipts. Any other has nothing to do with these classes.
     """
+    # A serializer may write a reference back to the owner as an id.
+    with suppress(RecursionError):
+        _check_payload(payload, what, is_ours=is_ours, is_result=is_result)
+
+
+def _check_payload(payload: object, what: str, *, is_ours: bool, is_result: bool) -> None:
     is_checked = False
     for path, record in _records_in(payload, what) if is_ours else ():
         cls: Any = type(record)
@@ -117,7 +123,11 @@ def check_payload(
 def check_response(result: object, text: str, annotation: Any, what: str) -> None:
     """A handler's result keeps the fields of a subclass, and its reader may declare that class."""
     types = declared(annotation)
-    if annotation is Any or (isinstance(result, types.classes) and not types.choices):
+    plain = tuple(cls for cls in types.classes if name_of(cls) not in types.choices)
+    chosen = tuple(cls for cls in types.classes if cls not in plain)
+    records = [record for _, record in _records_in(result, what)]
+    are_plain = all(isinstance(one, plain) and not isinstance(one, chosen) for one in records)
+    if annotation is Any or (records and are_plain):
         check_payload(result, what, is_ours=True, is_result=True)
     else:
         check(result, text, annotation, what, Reader.SERVICE, is_result=True)
