@@ -92,6 +92,19 @@ def test_no_handler_of_refusals_pays_again_for_a_child_whose_payout_stands(modul
     assert trace == [("debit", 14), ("pay", 14)]
 
 
+def test_a_child_whose_payout_stands_gets_no_fallback(module_node):
+    @workflow("run")
+    async def run(flow: Flow, _: None) -> None:
+        try:
+            await flow.child("pay", payout, 14)
+        except EffectsRemainError:
+            await flow.child("again", payout, 1)
+
+    with pytest.raises(EffectsRemainError, match="cannot be booked"):
+        result_of(module_node, run)
+    assert trace == [("debit", 14), ("pay", 14)]
+
+
 def test_a_cancelled_run_starts_no_further_payout(module_node, gid):
     has_cancelled, paid = threading.Event(), []
 

@@ -165,6 +165,10 @@ def with_cache():
     return value
 
 
+class WithFee(BaseModel):
+    lines: Annotated[list[int], AfterValidator(lambda lines: [*lines, 30])]
+
+
 class LaxDefaults(BaseModel):
     tags: set[str] = []
     fee: Decimal = "0.00"
@@ -223,6 +227,7 @@ CHANGED = [
     (dict[str, Any], {"a": {1: 2}}, r"\.keys\(\) would come back as str instead of int"),
     (list[Any], [{1, 2}], "as list instead of set"),
     (str | date, date(2020, 1, 2), "as str instead of date"),
+    (WithFee, WithFee(lines=[100]), r"\.lines would come back with another value"),
     (UUID | str, str(UUID(int=7)), "as UUID instead of str"),
     (str | Status, Status.PAID, "as str instead of Status"),
     (ById, with_fee(), r"\.fee "),

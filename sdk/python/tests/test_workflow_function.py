@@ -35,10 +35,9 @@ from assent import (
     UsageError,
     Workflow,
 )
-from assent._json import check_stable, encode
 from assent.workflows import Flow, Retry, StepExhaustedError, StepRefusedError, step, workflow
 from assent.workflows._names import content_of
-from assent.workflows._results import read
+from assent.workflows._results import read, write
 
 GO = Signal("go", bool)
 trace = []
@@ -501,9 +500,9 @@ def test_an_input_with_a_set_is_accepted_in_any_order(module_node):
 def test_a_set_does_not_hide_a_conversion():
     for size in range(30):
         members = set(random.Random(size).sample(range(1000), size))
-        check_stable(encode((members, 1)), tuple[set[int], int])
-        with pytest.raises(ValueError, match="changes whenever it is read"):
-            check_stable(encode((members, {"amount": 1})), tuple[set[int], Cents])
+        write((members, 1), tuple[set[int], int])
+        with pytest.raises(ValueError, match="amount would come back with another value"):
+            write((members, {"amount": 1}), tuple[set[int], Cents])
 
 
 def test_a_step_in_a_finally_after_continue_as_new_is_not_dropped_in_silence(module_node):

@@ -145,20 +145,6 @@ def _was_future(problem: ErrorDetails, as_of: datetime) -> bool:
     return False
 
 
-def check_stable(text: str, annotation: Any) -> None:
-    """Reject a value that a validator converts whenever it is read, as from euros to cents."""
-    value = decode(text, annotation, is_result=True)
-    once = encode(value)
-    if once == text:
-        return
-    # A value that changes only once is being normalized.
-    twice = encode(decode(once, annotation, is_result=True))
-    if twice != once and not (has_set(value) and _unordered(twice) == _unordered(once)):
-        raise ValueError(
-            "it changes whenever it is read. Give its type a serializer that undoes its validator"
-        )
-
-
 def has_set(value: object) -> bool:
     """Whether the value's JSON has a list whose order means nothing, and may differ each time."""
     members: Iterable[object]
@@ -179,15 +165,6 @@ def _computed(value: object) -> list[object]:
     """The values of the computed fields of a Pydantic model or dataclass."""
     decorators = getattr(value, "__pydantic_decorators__", None)
     return [getattr(value, name) for name in decorators.computed_fields] if decorators else []
-
-
-def _unordered(text: str) -> object:
-    def sort_lists(one: object) -> object:
-        if isinstance(one, dict):
-            return {key: sort_lists(member) for key, member in one.items()}
-        return sorted(map(sort_lists, one), key=encode) if isinstance(one, list) else one
-
-    return sort_lists(decode(text, Any))
 
 
 def is_never(annotation: Any) -> bool:
