@@ -185,7 +185,8 @@ export class HttpCaller implements ParticipantCaller {
       return;
     }
     const url = this.#urls.get(call.url);
-    const refused = typeof url === 'string' ? url : this.#egress.refusal(url.url);
+    const refused =
+      typeof url === 'string' ? url : this.#egress.refusal(url.url, '', call.isRemote);
     if (typeof url === 'string' || refused !== undefined) {
       this.#refuse(done, refused ?? '');
       return;
@@ -223,7 +224,8 @@ export class HttpCaller implements ParticipantCaller {
       return;
     }
     const url = redirectUrl(location, call.url);
-    const refused = typeof url === 'string' ? url : this.#egress.refusal(url);
+    const refused =
+      typeof url === 'string' ? url : this.#egress.refusal(url, '', call.call.isRemote);
     if (typeof url === 'string' || refused !== undefined) {
       const kind = typeof url === 'string' ? `http_${status}` : 'egress_denied';
       call.settle(call.unknown({ kind, text: notFollowed(status) }, refused));
