@@ -62,6 +62,24 @@ it('a listed client cannot name a loopback service', async () => {
   expect(connections).toEqual([]);
 });
 
+it("a listed client's start on commit is checked again when it calls", async () => {
+  let calls = 0;
+  const service = createServer((_call, reply) => reply.end(String(++calls)));
+  const { url, port } = await served(service);
+  const allow = (value: string | null) =>
+    cluster.nodes[0]!.v1('POST /v1/settings', { values: { 'egress.allow': value } });
+  await allow(`127.0.0.1:${port}`);
+  const start = { route: 'submit', body: { ...saga('started', url), wait_result: undefined } };
+  const prepared = await send(LISTED, 'prepareStart', { gid: 'start', query_prepared: url, start });
+  await allow(null);
+  expect(prepared.status).toBe(200);
+  await send(LISTED, 'submit', { gid: 'start', trans_type: 'msg', wait_result: true });
+  await expect
+    .poll(async () => (await send(undefined, 'query?gid=started')).text)
+    .toContain('refused by the egress policy');
+  expect(calls).toBe(0);
+});
+
 it("a local client's saga calls loopback, unless a listed client adds the call", async () => {
   const { url, connections } = await served(createServer((_call, response) => response.end()));
   expect((await send(undefined, 'submit', saga('local', url))).status).toBe(200);

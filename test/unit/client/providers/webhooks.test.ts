@@ -96,6 +96,7 @@ describe('forwardWebhook', () => {
       stripeWebhook(`t=17,${v1('s').replace('v1', 'v0')}`),
       { secret: 's' },
     ],
+    ['a short signature', stripe, stripeWebhook('t=17,v1=00'), { secret: 's' }],
     ['no header', stripe, { headers: {}, body: PAID }, { secret: 's' }],
     ['no JSON', stripe, stripeWebhook(`t=17,${v1('s', '<')}`, '<'), { secret: 's' }],
     [

@@ -1,7 +1,7 @@
 // Check-backs through a queue: which barrier a message names, and which barrier answers.
 
 import Database from 'libsql';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import {
   type Branch,
   barrierSchema,
@@ -219,4 +219,27 @@ it('a barrier of any kind has its name', () => {
     ormBarrier({ dialect: 'postgres' } as never, named),
   ];
   expect(barriers.map(({ name }) => name)).toEqual(barriers.map(() => 'db'));
+});
+
+it.each([
+  ['lies in a gap', "datetime('now', '-90 minutes')", true],
+  ['is older than every gap', "datetime('now', '-3 hours')", false],
+  ['has no known age', 'NULL', true],
+])('OM4: the repeat of a commit that %s, after a restore', async (_, time, isLost) => {
+  const cluster = acceptingCluster();
+  const database = new Database(':memory:');
+  database.exec(barrierSchema('sqlite').join(';'));
+  const options = { id: 'm', barrier: sqliteBarrier(database), queue: 'shop' };
+  const local = vi.fn<() => void>();
+  const send = () => cluster.client.msg().add(MAIL).sendOnCommit(options, local);
+  await send();
+  database.exec(`UPDATE barrier SET create_time = ${time}`);
+  const restored = { transaction: null, restore_gaps: [{ min_age: 3_600, max_age: 7_200 }] };
+  cluster.onRequest = (sent) => sent.respond(sent.route === 'query' ? restored : SUCCESS);
+  const error = await send().then(
+    () => '',
+    (thrown: unknown) => String(thrown),
+  );
+  expect(error).toMatch(isLost ? /restored from a backup/ : /^$/);
+  expect(local).toHaveBeenCalledOnce();
 });

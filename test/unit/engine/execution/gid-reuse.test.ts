@@ -92,6 +92,21 @@ it.each([
   expect(replica.state.keys(TOMBSTONES)).toHaveLength(count);
 });
 
+const ATTEMPT = `m.${'a'.repeat(22)}`;
+
+it.each([
+  ['whose sender has chosen its gid is remembered', 'm', { defaults: '1.0' }, 1],
+  ['of a dtm client is remembered, whatever its gid', ATTEMPT, {}, 1],
+  ['that is the attempt of a commit costs no disk', ATTEMPT, { defaults: '1.0' }, 0],
+] as const)('GR1: a failed message %s', (_, gid, extensions, count) => {
+  const replica = new WithHistory().expire(0);
+  const message = { type: 'msg', queryPrepared: 'http://app/', options: { extensions } } as const;
+  replica.prepare(sagaInput(gid, 1, message));
+  replica.operate({ kind: 'forceStop', gid, by: 'operator', reason: 'test' });
+  expect(replica.get(gid).state.status).toBe('failed');
+  expect(replica.state.keys(TOMBSTONES)).toHaveLength(count);
+});
+
 it('GR2: the gid of a workflow with barriers is free for a plain saga, and not for keys', () => {
   const replica = succeeded();
   expect([replica.submit(MIXED).kind, replica.submit(sagaInput('g', 1)).kind]).toEqual([

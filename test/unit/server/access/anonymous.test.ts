@@ -60,6 +60,17 @@ it('AN2: an unknown host name is served only to the programs of a listed network
   expect(await ask(query, { host }, '10.8.1.1')).toBe('anonymous');
 });
 
+it.each([
+  ['Assent.example:36789', 'anonymous'],
+  ['not-assent.example', 'WRONG_HOST'],
+  ['sub.assent.example', 'WRONG_HOST'],
+  ['assent.example.rebound.example', 'WRONG_HOST'],
+  ['localhost.rebound.example', 'WRONG_HOST'],
+])('AN2: only a whole host name is known, so %s gets %s', async (host, expected) => {
+  const node = authorizerWith({ 'security.allowedHosts': 'assent.example' });
+  expect(await node.ask(SUBMIT, { host }, '127.0.0.1')).toBe(expected);
+});
+
 describe('an upgraded node', () => {
   const problemOf = (flags: Texts, origin = {}) =>
     formerlyOpenProblem(configWith({ 'listen.host': '0.0.0.0', ...flags }), {
@@ -70,6 +81,11 @@ describe('an upgraded node', () => {
   it('that was open prints the line which serves the same clients', () => {
     expect(problemOf({})).toContain('security.trustedNetworks: "0.0.0.0/0,::/0"');
     expect(problemOf({ 'security.allowedAddresses': '10.0.0.0/8' })).toContain(': "10.0.0.0/8"');
+  });
+
+  it('that listens on loopback was open through its proxy', () => {
+    const flags = { 'listen.host': '127.0.0.1', 'security.trustedProxies': '127.0.0.1' };
+    expect(problemOf(flags)).toContain('security.trustedNetworks');
   });
 
   it.each<[Texts, object]>([
