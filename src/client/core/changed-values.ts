@@ -21,21 +21,66 @@ export function isObject(value: unknown): value is Readonly<Record<string, unkno
  * on unchanged counts, because the function may have converted it back.
  */
 export function transformedTwice({ schema, current, json }: ContinuedValue): string | undefined {
-  const read = (): unknown => (json === '' ? undefined : JSON.parse(json));
-  const validated = schema['~standard'].validate(read());
-  if (isPromise(validated)) {
-    validated.catch(() => undefined);
-    return undefined;
-  }
-  const next = validated.issues === undefined ? jsonOf(validated.value) : undefined;
+  const passed: unknown = json === '' ? undefined : JSON.parse(json);
   const shown = jsonOf(current);
-  const path = changedPath(read(), next, (keys, before, after) => {
-    const passed = keys.reduce((at, key) => (isObject(at) ? at[key] : undefined), shown);
-    return after !== undefined && passed === before;
-  });
+  const path = changedPath(
+    passed,
+    outputOf(schema, passed),
+    (keys, before, after) => after !== undefined && partAt(shown, keys) === before,
+  );
   return path === undefined
     ? undefined
     : `the input schema changes its own output (input${path}), so each run would transform that value again. Convert the value back, or move the transform out of the schema`;
+}
+
+/** What a schema has made a part of its output from. */
+export interface Origin {
+  readonly raw: unknown;
+}
+
+/** For a schema's output, and for each object in it, the value at the same place of its input. */
+export function originsOf(output: unknown, raw: unknown): ReadonlyMap<unknown, Origin> {
+  const origins = new Map<unknown, Origin>([[output, { raw }]]);
+  for (const [part, origin] of origins) {
+    if (!isObject(part) || !isObject(origin.raw)) continue;
+    for (const [key, { value }] of Object.entries(Object.getOwnPropertyDescriptors(part)))
+      if (isObject(value)) origins.set(value, { raw: origin.raw[key] });
+  }
+  return origins;
+}
+
+/**
+ * The path at which `schema` would repeat a transform: it changes `passed` there, although that is
+ * already what it makes of the origin. `passed` is plain JSON.
+ */
+export function transformedAgain(
+  schema: Schema,
+  { raw }: Origin,
+  passed: unknown,
+): string | undefined {
+  if (isDeepStrictEqual(raw, passed)) return undefined;
+  const [once, twice] = [outputOf(schema, raw), outputOf(schema, passed)];
+  return changedPath(
+    passed,
+    twice,
+    (keys, before, after) => after !== undefined && partAt(once, keys) === before,
+  );
+}
+
+/** As plain JSON. Undefined if the schema rejects the value, or is asynchronous. */
+function outputOf(schema: Schema, value: unknown): unknown {
+  try {
+    const validated = schema['~standard'].validate(structuredClone(value));
+    if (!isPromise(validated)) return validated.issues ? undefined : jsonOf(validated.value);
+    validated.catch(() => undefined);
+  } catch {
+    // The value was meant for another schema.
+  }
+  return undefined;
+}
+
+function partAt(value: unknown, keys: readonly string[]): unknown {
+  return keys.reduce((at, key) => (isObject(at) ? at[key] : undefined), value);
 }
 
 /** Undefined for a value that JSON cannot hold. */

@@ -5,6 +5,7 @@
 // Undefined fields are dropped, because optional fields are ordinary TypeScript.
 
 import { messageOf, UsageError } from './errors.ts';
+import { checkUnmasked } from './masked-secrets.ts';
 import { isUint8Array, type JsonObject } from './realms.ts';
 import { announceValue } from './value-channel.ts';
 
@@ -129,6 +130,12 @@ export function jsonText(
  */
 export function payloadBytes(original: { readonly payload?: Payload }): Uint8Array {
   const payload = 'payload' in original ? original.payload : null;
+  if (isUint8Array(payload)) return payload;
+  return new TextEncoder().encode(checkUnmasked(payload, jsonText(payload), 'the payload'));
+}
+
+/** As `payloadBytes`, for a step that may be on record with a masked secret, and must go on. */
+export function replayedPayloadBytes(payload: Payload): Uint8Array {
   return isUint8Array(payload) ? payload : new TextEncoder().encode(jsonText(payload));
 }
 

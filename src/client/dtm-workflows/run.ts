@@ -24,7 +24,7 @@ import {
   UsageError,
 } from '../core/errors.ts';
 import { BranchIds } from '../core/gid.ts';
-import { type Payload, payloadBytes } from '../core/payload.ts';
+import { type Payload, replayedPayloadBytes } from '../core/payload.ts';
 import { unscoped } from '../core/promise-scope.ts';
 import type { XaResource } from '../xa/resource.ts';
 import type { Lease } from './lease.ts';
@@ -311,7 +311,7 @@ type StepRequest = Pick<BranchCall, 'url' | 'method' | 'payload' | 'headers'>;
  */
 function requestOf(call: WorkflowCall): StepRequest {
   const { url, method, headers } = call;
-  const payload = 'payload' in call ? payloadBytes(call) : undefined;
+  const payload = 'payload' in call ? replayedPayloadBytes(call.payload) : undefined;
   return { url, method, payload, headers: headers && { ...headers } };
 }
 

@@ -15,7 +15,7 @@ import {
   START_OPTIONS,
   type WorkflowStartOptions,
 } from './start-request.ts';
-import { canonical, toJson } from './wire.ts';
+import { sentJson } from './wire.ts';
 import { isServerless } from './worker/serverless.ts';
 
 export interface WorkflowScheduleOptions
@@ -36,7 +36,7 @@ export async function scheduleWorkflow(
   checkFields(options, 'the options of a schedule', OPTIONS);
   checkWorkflow(workflow);
   checkDestination(options);
-  const json = canonical(toJson(input));
+  const json = sentJson(input, 'the input');
   await checkInput(workflow, json);
   const serverless = isServerless(options.serverless);
   const request = rootStartRequest(workflow, json, {

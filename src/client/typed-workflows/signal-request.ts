@@ -6,7 +6,7 @@ import { UsageError } from '../core/errors.ts';
 import { requestId } from '../core/request-id.ts';
 import { type SignalOptions, signalOf, type Workflow } from './definition.ts';
 import { validateTwice } from './validation.ts';
-import { canonical, fromJson, toJson } from './wire.ts';
+import { fromJson, sentJson } from './wire.ts';
 import type { SignalOnWire } from './wire-types.ts';
 
 interface Signal {
@@ -26,7 +26,7 @@ export async function sendSignal(
   if (id !== undefined) checkString(id, 'id');
   if (id !== undefined && !isRepeatable)
     throw new UsageError(`the signal ${name} arrives only once, so it takes no id`);
-  const json = canonical(toJson(data ?? null));
+  const json = sentJson(data ?? null, `the signal ${name}`);
   const checkAndSend = async (named: Omit<SignalOnWire, 'data'>): Promise<void> => {
     const checked = await validateTwice(schema, () => fromJson(json));
     if ('problem' in checked)

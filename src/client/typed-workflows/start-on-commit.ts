@@ -22,7 +22,7 @@ import {
   START_OPTIONS,
   type WorkflowStartOptions,
 } from './start-request.ts';
-import { canonical, toJson, WorkflowWire } from './wire.ts';
+import { sentJson, WorkflowWire } from './wire.ts';
 import { isServerless } from './worker/serverless.ts';
 
 export interface StartOnCommitOptions<Connection, Input = unknown>
@@ -75,7 +75,7 @@ export async function startWorkflowOnCommit<Connection, Result, Declared extends
     id: options.gid,
     run: save,
     async content(ended = { value: options.input }) {
-      const json = canonical(toJson(ended.value));
+      const json = sentJson(ended.value, 'the input');
       await checkInput(workflow, json);
       return rootStartRequest(workflow, json, remote);
     },

@@ -19,7 +19,7 @@ import {
   type WorkflowStartOptions,
 } from './start-request.ts';
 import { validateTwice } from './validation.ts';
-import { canonical, fromJson, toJson, WorkflowWire } from './wire.ts';
+import { fromJson, sentJson, WorkflowWire } from './wire.ts';
 import { isServerless } from './worker/serverless.ts';
 
 const REMOTE_OPTIONS: FieldsOf<WorkflowStartOptions & Destination> = {
@@ -46,7 +46,7 @@ export async function startRemotely<Result, Declared extends Signals, Progress>(
   const id = gidOf(options.gid);
   const serverless = isServerless(options.serverless);
   const wire = new WorkflowWire(coordinator);
-  const json = canonical(toJson(input));
+  const json = sentJson(input, 'the input');
   const gid = id.value;
   await id.send((attempt) => {
     const positionalGid = attempt?.positionalGids.guardFor(gid);
@@ -67,7 +67,7 @@ export async function signalWithStart(
   checkWorkflow(workflow);
   checkDestination(options);
   const gid = checkGid(options.gid);
-  const json = canonical(toJson(input));
+  const json = sentJson(input, 'the input');
   const serverless = isServerless(options.serverless);
   const positionalGid = positionalGidFor(gid);
   const request = rootStartRequest(workflow, json, { ...options, gid, positionalGid, serverless });

@@ -5,6 +5,7 @@ import { redactionProblem } from '../../shared/responses/redaction-mark.ts';
 import { UsageError } from '../core/errors.ts';
 import { parseExactJson } from '../core/exact-json.ts';
 import { guardRedacted, redactionProblemOf } from '../core/guarded-values.ts';
+import { guardSecrets } from '../core/masked-secrets.ts';
 import type { Workflow } from './definition.ts';
 
 /** @throws SyntaxError, or UsageError if the whole text is a number that must not be rounded. */
@@ -15,8 +16,9 @@ export function readValue(workflow: Workflow, what: string, json = ''): unknown 
 /** As `readValue`. A service may have sent plain text, or a byte order mark. */
 export function readResult(workflow: Workflow, step: string, data = ''): unknown {
   const text = data.replace(/^\uFEFF/, '');
+  const what = `the result of step ${step}`;
   try {
-    return readValue(workflow, `the result of step ${step}`, text);
+    return guardSecrets(readValue(workflow, what, text), text, what);
   } catch (error) {
     if (error instanceof UsageError) throw error;
     return text;

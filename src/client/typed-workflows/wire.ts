@@ -14,7 +14,8 @@ import {
   rethrowCancelError,
   UsageError,
 } from '../core/errors.ts';
-import { payloadBytes, payloadText } from '../core/payload.ts';
+import { checkUnmasked } from '../core/masked-secrets.ts';
+import { payloadText, replayedPayloadBytes } from '../core/payload.ts';
 import { isUint8Array } from '../core/realms.ts';
 import { DEFAULTS_MARK } from '../rules.ts';
 import type { TransactionRequest } from '../transactions/transaction.ts';
@@ -56,7 +57,12 @@ interface Checkpoint {
  */
 export function toJson(value: unknown): string {
   if (isUint8Array(value)) throw new UsageError('the values of a workflow are JSON, not bytes');
-  return value === undefined ? '' : payloadText(payloadBytes({ payload: value }), 'a value');
+  return value === undefined ? '' : payloadText(replayedPayloadBytes(value), 'a value');
+}
+
+/** The canonical JSON of an input or a signal that is about to be sent. @throws UsageError */
+export function sentJson(value: unknown, what: string): string {
+  return canonical(checkUnmasked(value, toJson(value), what));
 }
 
 export function fromJson(text = ''): unknown {

@@ -11,9 +11,9 @@ import { checkName, type FanOutOptions, type Workflow } from '../definition.ts';
 import { reasonOf } from '../errors.ts';
 import { itemsOf, resultsOfSlice, type Slice, sliceStep, slicesOf } from '../steps/slices.ts';
 import type { Step } from '../steps/steps.ts';
-import { checkInputSync } from '../validation.ts';
 import { canonical } from '../wire.ts';
 import { changedFanOutMessage, hasOtherContent } from './changes.ts';
+import { childInputCheck } from './child-inputs.ts';
 import type { FlowHost } from './host.ts';
 
 export function fanOut(
@@ -27,9 +27,11 @@ export function fanOut(
     const slices = host.guarded(name, (): readonly Slice[] => {
       checkName(name, 'its name');
       const items = itemsOf(child, rawItems);
+      const checkItem = childInputCheck(host);
       // Validate all items before the first child starts.
       if (host.recorded(`${name}:0`) === undefined)
-        for (const [at, item] of items.entries()) checkInputSync(child, item, `item ${at}`);
+        for (const [at, item] of items.entries())
+          checkItem(child, rawItems[at], item, `item ${at}`);
       return slicesOf(child, items, rawItems, options);
     });
     new SliceWindow(host, name, slices, resolve).fill();

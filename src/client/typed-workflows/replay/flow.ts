@@ -3,6 +3,7 @@
 
 import { UsageError } from '../../core/errors.ts';
 import { scheduledTimeOf } from '../../core/gid.ts';
+import { checkUnmasked } from '../../core/masked-secrets.ts';
 import {
   type FanOutOptions,
   type Flow,
@@ -23,12 +24,14 @@ import {
 } from '../steps/steps.ts';
 import { checkInputSync, checkNextInput } from '../validation.ts';
 import { canonical, toJson } from '../wire.ts';
+import { childInputCheck } from './child-inputs.ts';
 import { allBranchesOf } from './commit-points.ts';
 import { fanOut } from './fan-out.ts';
 import type { FlowHost } from './host.ts';
 import { REJECTED } from './settlement.ts';
 
 export function flowOf(host: FlowHost): Flow {
+  const checkChildInput = childInputCheck(host);
   const { workflow, gid, clock } = host;
   const requestStep = (name: string, make: () => Step): Promise<never> =>
     host.requestStep(name, make) as Promise<never>;
@@ -61,7 +64,7 @@ export function flowOf(host: FlowHost): Flow {
       requestStep(name, () => {
         const json = canonical(toJson(input));
         const step = childStep(host, name, child, json, options);
-        if (host.recorded(name) === undefined) checkInputSync(child, json);
+        if (host.recorded(name) === undefined) checkChildInput(child, input, json);
         return step;
       }),
     fanOut: (
@@ -74,7 +77,8 @@ export function flowOf(host: FlowHost): Flow {
       const next = host.guarded('continueAsNew', () => {
         const nextInput = canonical(toJson(input));
         checkInputSync(workflow, nextInput);
-        if (host.isLive()) checkNextInput(workflow, host.input, nextInput);
+        if (host.isLive())
+          checkNextInput(workflow, host.input, checkUnmasked(input, nextInput, 'the input'));
         return { nextInput, allBranches: allBranchesOf(options, 'its options') };
       });
       const error = next.allBranches ? undefined : host.abandonedBranch();

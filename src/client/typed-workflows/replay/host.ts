@@ -14,6 +14,8 @@ export interface FlowHost extends Parent {
   readonly scheduledMs: number | undefined;
   /** What the function got as its input. */
   readonly input: unknown;
+  /** That input before its schema. */
+  readonly inputJson: string;
   /** False in a replay that only looks for steps. */
   isLive(): boolean;
   isReplaying(): boolean;

@@ -15,6 +15,7 @@
 import { invalidOption } from '../../core/arguments.ts';
 import { Attempt, currentAttempt } from '../../core/attempt.ts';
 import { NondeterminismError, UsageError } from '../../core/errors.ts';
+import { checkUnmasked } from '../../core/masked-secrets.ts';
 import { drainMicrotasks, PromiseScope } from '../../core/promise-scope.ts';
 import { isPromise } from '../../core/realms.ts';
 import { type CommitOptions, checkName, type Flow, type Workflow } from '../definition.ts';
@@ -103,8 +104,11 @@ export class Replayer {
       schema === undefined ? { value: read() } : await validateTwice(schema, read, validAtMs);
     if ('problem' in input)
       throw new UsageError(`the input of workflow ${name} is invalid: ${input.problem}`);
-    const execute = async (): Promise<string> =>
-      resultJson(await run(this.#flow(input.value) as never, input.value as never));
+    const execute = async (): Promise<string> => {
+      const result: unknown = await run(this.#flow(input.value) as never, input.value as never);
+      const json = resultJson(result);
+      return this.#isLive ? checkUnmasked(result, json, 'the result') : json;
+    };
     // The flag stays set until the first `advance` is over.
     this.isAdvancing = true;
     this.#attempt = new Attempt(
@@ -186,6 +190,7 @@ export class Replayer {
       clock: this.clock,
       scheduledMs: this.journal.scheduledMs,
       input,
+      inputJson: this.inputJson,
       isLive: () => this.#isLive,
       isReplaying: () => this.#isReplaying,
       requestStep: (name, make, isContinuation) => this.#requestStep(name, make, isContinuation),

@@ -7,6 +7,7 @@
 import { redactionProblem } from '../../../shared/responses/redaction-mark.ts';
 import { markOutcomeUnknown, messageOf, UsageError } from '../../core/errors.ts';
 import { redactionProblemOf } from '../../core/guarded-values.ts';
+import { withSecretsMarked } from '../../core/masked-secrets.ts';
 import { jsonText } from '../../core/payload.ts';
 import { isUint8Array } from '../../core/realms.ts';
 import { fromJson, toJson } from '../wire.ts';
@@ -41,7 +42,7 @@ export function resultJson(value: unknown): string {
 
 export function recordOfValue(value: unknown): string {
   try {
-    return bounded(resultJson(value));
+    return bounded(withSecretsMarked(value, resultJson(value)));
   } catch (error) {
     return unrecorded(messageOf(error));
   }

@@ -4,6 +4,7 @@ import type { Branch } from '../../branches/branch.ts';
 import { checkFields, checkStringMap, type FieldsOf, invalidOption } from '../../core/arguments.ts';
 import { type Duration, durationMs } from '../../core/duration.ts';
 import { UsageError } from '../../core/errors.ts';
+import { maskProblem } from '../../core/masked-secrets.ts';
 import { fingerprintedPayload } from '../../core/payload.ts';
 import { isDate } from '../../core/realms.ts';
 import type { Schema } from '../../core/schema.ts';
@@ -191,7 +192,7 @@ export function callStep(
       ...(timeoutMs !== undefined && { timeout_ms: timeoutMs }),
     },
     schema: result,
-    ...(keyed && { unproven: unprovenOf(options) }),
+    unproven: objectionsTo(options, body, compensation),
     work: {
       action: {
         url,
@@ -210,6 +211,26 @@ export function callStep(
       timeoutMs,
     },
   };
+}
+
+function objectionsTo(
+  options: CallStep,
+  body: string,
+  compensation: Compensation | undefined,
+): NonNullable<Step['unproven']> {
+  const unproven = options.idempotency === undefined ? undefined : unprovenOf(options);
+  return {
+    action: unproven?.action ?? maskProblem(options.payload, body, 'its payload'),
+    compensation: unproven?.compensation ?? maskProblemOf(options.compensate, compensation),
+  };
+}
+
+function maskProblemOf(
+  given: object | undefined,
+  written: Compensation | undefined,
+): string | undefined {
+  if (given === undefined || !('payload' in given)) return undefined;
+  return maskProblem(given.payload, written?.payload ?? '', 'the payload of its compensation');
 }
 
 function unprovenOf({ outcome, compensate }: CallStep): NonNullable<Step['unproven']> {
@@ -337,6 +358,7 @@ export function codeStep(
       ...(keyed && { keyed }),
       ...(call && options.timeout !== undefined && { timeout_ms: timeoutMsOf(timeout) }),
     },
+    unproven: { action: undefined, compensation: maskProblemOf(compensate, call) },
     work: {
       action: execute,
       compensate: isCode ? compensate : undefined,

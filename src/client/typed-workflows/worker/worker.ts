@@ -36,7 +36,7 @@ import {
   type WorkflowStartOptions,
 } from '../start-request.ts';
 import { sliceWorkflows } from '../steps/slices.ts';
-import { canonical, toJson, WorkflowWire } from '../wire.ts';
+import { sentJson, WorkflowWire } from '../wire.ts';
 import type { WorkflowView } from '../wire-types.ts';
 import { Polling, type PollingOptions } from './polling.ts';
 import { Run } from './run.ts';
@@ -162,7 +162,7 @@ export class Worker {
     checkFields(options, 'the options of start', START_OPTIONS);
     this.#checkRegistered(workflow);
     const id = gidOf(options.gid);
-    const json = canonical(toJson(input));
+    const json = sentJson(input, 'the input');
     return await id.send(async (attempt) => {
       const gid = id.value;
       const positionalGid = attempt?.positionalGids.guardFor(gid);
