@@ -2,6 +2,7 @@ package assent;
 
 import assent.internal.Checks;
 import assent.internal.Json;
+import assent.internal.Values;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.time.Duration;
 import java.util.Arrays;
@@ -109,7 +110,7 @@ public final class Idempotency {
     step.setAll(ofStep.deepCopy());
     step.putObject("idempotency").setAll(ofKey.deepCopy());
     if (compensatePayload != null) {
-      step.put("compensate_payload", codec.encode(compensatePayload));
+      step.put("compensate_payload", Values.encode(codec, compensatePayload, "compensatePayload"));
     }
   }
 }

@@ -29,7 +29,7 @@ public final class Message extends TransactionBuilder<Message> {
     Checks.require(
         !step.has("compensate") && step.after.isEmpty(),
         "a message's step takes neither compensate nor after");
-    step.addTo(fields, client.codec);
+    step.addTo(fields, client.codec, isHandler(step.action()));
     return this;
   }
 

@@ -43,7 +43,7 @@ public final class Saga extends TransactionBuilder<Saga> {
           !name.isEmpty() && names.contains(name) && names.indexOf(name) == names.lastIndexOf(name),
           "after(" + name + ") must name exactly one earlier step");
     }
-    ObjectNode added = step.addTo(fields, client.codec);
+    ObjectNode added = step.addTo(fields, client.codec, isHandler(step.action()));
     added.put("compensate", added.path("compensate").asText());
     step.after.forEach(
         name -> orders.withArrayProperty(String.valueOf(names.size())).add(names.indexOf(name)));

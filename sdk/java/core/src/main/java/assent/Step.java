@@ -2,6 +2,7 @@ package assent;
 
 import assent.internal.Checks;
 import assent.internal.Json;
+import assent.internal.Values;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.util.ArrayList;
@@ -127,13 +128,17 @@ public final class Step {
     return this;
   }
 
+  String action() {
+    return fields.path("action").asText();
+  }
+
   boolean has(String field) {
     return fields.has(field);
   }
 
   /** Its options are objects and booleans, which dtm rejects instead of ignoring them. */
-  ObjectNode addTo(ObjectNode transaction, JsonCodec codec) {
-    String text = codec.encode(payload);
+  ObjectNode addTo(ObjectNode transaction, JsonCodec codec, boolean isForHandler) {
+    String text = Values.encodePayload(codec, payload, isForHandler && idempotency == null);
     ObjectNode step = fields.deepCopy();
     if (idempotency != null) {
       idempotency.addTo(step, codec);

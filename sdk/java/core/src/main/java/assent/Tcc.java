@@ -5,6 +5,7 @@ import assent.internal.Deadline;
 import assent.internal.Http;
 import assent.internal.Json;
 import assent.internal.Receipts;
+import assent.internal.Values;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.net.URI;
 import java.time.Duration;
@@ -149,7 +150,8 @@ public final class Tcc extends TransactionBuilder<Tcc> {
     private <T> T call(Branch branch, Class<T> responseType, boolean usesBarrier) {
       String id = String.format(Locale.ROOT, "%02d", start());
       URI url = Http.url(branch.tryUrl(), "tryUrl");
-      String payload = client.codec.encode(branch.payload());
+      String payload =
+          Values.encodePayload(client.codec, branch.payload(), isHandler(branch.tryUrl()));
       try {
         client.coordinator.send(
             "registerBranch",

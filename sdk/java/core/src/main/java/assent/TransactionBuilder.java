@@ -3,6 +3,7 @@ package assent;
 import assent.internal.Attempt;
 import assent.internal.Checks;
 import assent.internal.Json;
+import assent.internal.Receipts;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.time.Duration;
 import java.util.Map;
@@ -196,5 +197,10 @@ public abstract sealed class TransactionBuilder<B extends TransactionBuilder<B>>
   @SuppressWarnings("unchecked")
   private B self() {
     return (B) this;
+  }
+
+  /** Returns whether the service may have this SDK, and so the classes of its payloads. */
+  boolean isHandler(String url) {
+    return !Receipts.isListed(client.withoutReceipts, url);
   }
 }

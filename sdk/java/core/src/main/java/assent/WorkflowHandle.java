@@ -5,6 +5,7 @@ import assent.internal.Checks;
 import assent.internal.Deadline;
 import assent.internal.Http;
 import assent.internal.Json;
+import assent.internal.Values;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.time.Duration;
@@ -197,7 +198,7 @@ public final class WorkflowHandle<R> {
     awaitStart();
     ObjectNode body =
         signal
-            .toJson(client.codec.encode(data), id)
+            .toJson(Values.encode(client.codec, data, "signal"), id)
             .put("gid", gid)
             .put("workflow", workflow.name())
             .put("knows_generations", true);

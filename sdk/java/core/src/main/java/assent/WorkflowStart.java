@@ -5,6 +5,7 @@ import assent.handler.Barrier;
 import assent.internal.CanonicalJson;
 import assent.internal.Checks;
 import assent.internal.Json;
+import assent.internal.Values;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
@@ -116,7 +117,7 @@ public final class WorkflowStart<I, R> extends TransactionBuilder<WorkflowStart<
 
   private <T> WorkflowHandle<R> sendWithSignal(I input, Signal<T> signal, T data, String id) {
     ObjectNode body = bodyWith(input);
-    body.set("signal", signal.toJson(client.codec.encode(data), id));
+    body.set("signal", signal.toJson(Values.encode(client.codec, data, "signal"), id));
     try {
       return send("signalWithStartWorkflow", body);
     } catch (ClusterError e) {
@@ -147,7 +148,9 @@ public final class WorkflowStart<I, R> extends TransactionBuilder<WorkflowStart<
         !fields.has("name") && !fields.has("wait_result") && !options.has(RECEIPT),
         "a workflow takes no name, waitForBranches or requireReceipt");
     String text =
-        workflow.inputType() == Void.class ? "" : CanonicalJson.ofInput(client.codec.encode(input));
+        workflow.inputType() == Void.class
+            ? ""
+            : CanonicalJson.ofInput(Values.encode(client.codec, input, "input"));
     ObjectNode data =
         Json.object()
             .put("data", Base64.getEncoder().encodeToString(text.getBytes(StandardCharsets.UTF_8)))

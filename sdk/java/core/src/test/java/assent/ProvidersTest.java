@@ -26,14 +26,15 @@ class ProvidersTest {
   }
 
   private static ObjectNode wire(Step step) {
-    return step.addTo(Json.object(), JsonCodec.jackson());
+    return step.addTo(Json.object(), JsonCodec.jackson(), true);
   }
 
   private static void assertNeeds(String method, Step step) {
     ObjectNode transaction = Json.object();
     String message =
         assertThrows(
-                IllegalArgumentException.class, () -> step.addTo(transaction, JsonCodec.jackson()))
+                IllegalArgumentException.class,
+                () -> step.addTo(transaction, JsonCodec.jackson(), true))
             .getMessage();
     assertTrue(message.contains("Add " + method + "("), message);
     assertTrue(transaction.isEmpty());

@@ -4,6 +4,7 @@ import assent.JsonCodec;
 import assent.internal.Attempt;
 import assent.internal.Checks;
 import assent.internal.Names;
+import assent.internal.Values;
 import java.lang.reflect.Type;
 import java.nio.ByteBuffer;
 import java.nio.charset.CharacterCodingException;
@@ -155,7 +156,9 @@ public final class Call {
   /** Is {@link #actionResult(Class)} for a generic type. */
   public Object actionResult(Type type) {
     checkBarrier();
-    Object result = codec.decode(actionResult.get(), type);
+    String json = actionResult.get();
+    Object result = codec.decode(json, type);
+    Values.checkStored(codec, json, type);
     if (attempt.probe != null) {
       attempt.probe.actionResult = result;
     }

@@ -1,12 +1,15 @@
 package assent.handler;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import assent.internal.Attempt;
 import assent.internal.Json;
 import java.io.IOException;
 import java.io.InputStream;
+import java.lang.reflect.Proxy;
+import java.sql.Connection;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -64,6 +67,30 @@ class HandlersTest {
                 CompletableFuture.supplyAsync(
                         Attempt::isInCall, call.executor(task -> new Thread(task).start()))
                     .join()));
+  }
+
+  record Price(long cents) {
+    Price {
+      cents *= 100;
+    }
+  }
+
+  @Test
+  void aCompensationGetsNoResultThatIsConvertedAgain() throws IOException {
+    Class<?>[] types = {Connection.class};
+    Object connection =
+        Proxy.newProxyInstance(
+            getClass().getClassLoader(), types, (proxy, method, arguments) -> null);
+    String message =
+        resultOf(
+            "g",
+            call -> {
+              call.enter((Connection) connection, () -> "{\"cents\":1200}");
+              return assertThrows(
+                      IllegalArgumentException.class, () -> call.actionResult(Price.class))
+                  .getMessage();
+            });
+    assertTrue(message.startsWith("result.cents changes whenever it is read"), message);
   }
 
   private static String resultOf(String gid, Handlers.ResultHandler handler) throws IOException {
