@@ -327,12 +327,7 @@ export function codeStep(
   const options = withProviderApplied(withEffectChecked(given));
   const { compensate, retry, timeout = CODE_TIMEOUT_MS } = options;
   const isCode = typeof compensate === 'function';
-  const call =
-    isCode || compensate === undefined ? undefined : compensationOf(compensate, '{}', undefined);
-  if (call && !Object.hasOwn(compensate ?? {}, 'payload'))
-    throw new UsageError(
-      'compensate needs a payload, because a step in code has no payload to reuse',
-    );
+  const call = isCode ? undefined : callThatCompensatesCode(compensate);
   const { idempotency } = options;
   const keyed =
     idempotency === undefined ? undefined : { idempotency: idempotencyOnWire(idempotency, 'code') };
@@ -367,6 +362,17 @@ export function codeStep(
       timeoutMs: timeoutMsOf(timeout),
     },
   };
+}
+
+function callThatCompensatesCode(
+  compensate: CompensationOptions | undefined,
+): Compensation | undefined {
+  if (compensate === undefined) return undefined;
+  const call = compensationOf(compensate, '{}', undefined);
+  if (Object.hasOwn(compensate, 'payload')) return call;
+  throw new UsageError(
+    'compensate needs a payload, because a step in code has no payload to reuse',
+  );
 }
 
 export function sleepStep(name: string, duration: Duration): Step {
