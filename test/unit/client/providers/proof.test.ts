@@ -12,7 +12,7 @@ const PAID = {
 it("a saga's step whose refund has no outcome is rejected", async () => {
   const at = await shop();
   const step = { ...PAID, action: 'http://shop/charge', compensate: 'http://shop/refund' };
-  await expect(at.saga([step])).rejects.toThrow('or add compensateOutcome');
+  await expect(at.saga([step as never])).rejects.toThrow('or add compensateOutcome');
   expect(at.served).toEqual([]);
 });
 
