@@ -35,8 +35,10 @@ export function finding(
     : { name, state: 'ok', message: okMessage };
 }
 
-export function showFindings(findings: readonly Finding[], view: View): Lines {
-  const notOk = findings.filter(({ state }) => state !== 'ok');
+export function showFindings(findings: readonly Finding[], view: View, command = ''): Lines {
+  const notOk = findings.filter(
+    ({ name, state }) => state !== 'ok' && NEXT_COMMANDS[name] !== command,
+  );
   return [
     findings.map(({ name, state, message }) =>
       view.wrapped(

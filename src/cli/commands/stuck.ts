@@ -126,7 +126,7 @@ function showOthers(
       ({ area, subject }) => area !== 'targets' || !groups.some(({ target }) => target === subject),
     )
     .map(({ area, severity, message }) => ({ name: area, state: severity, message }));
-  return others.length > 0 && ['', showFindings(others, view)];
+  return others.length > 0 && ['', showFindings(others, view, 'stuck')];
 }
 
 export const STUCK_COMMAND = command({

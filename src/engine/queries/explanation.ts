@@ -85,6 +85,8 @@ export interface QueryContext {
   readonly lock?: KeyLock | undefined;
   /** During a quarantine, only this tells which transactions need a release of their own. */
   readonly restorePoint?: RestorePoint | undefined;
+  /** The steps whose payments are on the list of problems. */
+  readonly paymentProblemSteps?: readonly string[];
 }
 
 interface Explanation {
@@ -119,7 +121,7 @@ export function explain(transaction: Transaction, queryContext: QueryContext): E
   if (isFinal(status))
     return {
       cause: 'finished',
-      sentence: `${subject} ${endText(transaction, nowMs)}.${status === 'failed' ? effectsText(transaction.state.gid, effectsOf(transaction)) : ''}${keptKeyText(transaction, queryContext)}`,
+      sentence: `${subject} ${endText(transaction, nowMs)}.${status === 'failed' ? effectsText(transaction.state.gid, effectsOf(transaction)) : ''}${keptKeyText(transaction, queryContext)}${contradictionText(queryContext)}`,
     };
   const { event, ...wait } = waitOf(transaction, queryContext);
   const { waitsFor, untilMs, unblock } = wait;
@@ -129,6 +131,12 @@ export function explain(transaction: Transaction, queryContext: QueryContext): E
   }
   clauses.push(unblock === undefined ? 'nothing needs to be done' : `it continues when ${unblock}`);
   return { ...wait, sentence: `${clauses.join('; ')}.` };
+}
+
+function contradictionText({ paymentProblemSteps = [] }: QueryContext): string {
+  if (paymentProblemSteps.length === 0) return '';
+  const steps = [...new Set(paymentProblemSteps)].join(', ');
+  return ` But the provider has reported another result for ${steps}, which "assent stuck" shows.`;
 }
 
 function keptKeyText(transaction: Transaction, { lock }: QueryContext): string {

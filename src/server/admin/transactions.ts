@@ -7,7 +7,12 @@ import {
   type QueryContext,
   searchTransactions,
 } from '../../engine/queries/index.ts';
-import { lockOf, readRemembered, restorePointOf } from '../../engine/state/index.ts';
+import {
+  lockOf,
+  paymentProblemsOf,
+  readRemembered,
+  restorePointOf,
+} from '../../engine/state/index.ts';
 import { readTransaction } from '../../engine/store/index.ts';
 import {
   concurrencyKeyOf,
@@ -153,16 +158,17 @@ async function queryContextOf(transaction: Transaction, call: Call): Promise<Que
   const { monitor, targets, queues, admin } = call.replica;
   const key = concurrencyKeyOf(transaction);
   const lock = key === undefined ? undefined : lockOf(admin.state, key);
+  const { gid } = transaction.definition;
   const queryContext = {
     ...monitor.queryContext(),
     lock,
+    paymentProblemSteps: paymentProblemsOf(admin.state, gid).map(({ branchId }) => branchId),
     restorePoint: restorePointOf(admin.state),
   };
   const called = awaitedRows(transaction, queryContext.nowMs).map((row) =>
     targetOfRow(transaction, row),
   );
   if (called.length === 0) return queryContext;
-  const { gid } = transaction.definition;
   const isQueued = called.some((target) => queueAddressOf(target) !== undefined);
   const workerWait = isQueued ? await queues.waitOf(gid) : undefined;
   return { ...queryContext, waits: await targets.waitsOf(gid, called), workerWait };

@@ -143,6 +143,11 @@ it("keeps the books equal to a late provider's, or lists the difference", async 
     }).catch(async () => expect.fail(await audit.describeUnsettled()));
     expect(audit.wrongOf(orders)).toEqual([]);
     for (const kind of orders.flatMap(({ problems }) => problems)) listed.add(kind);
+    for (const { gid, status, problems } of orders) {
+      if (status !== 'succeed' || !problems.includes('payment_reversed')) continue;
+      const shown = await requestsTo(cluster)(`/v1/transactions/${gid}`);
+      expect(JSON.stringify(shown)).toContain('the provider has reported another result');
+    }
     isDone = await audit.repeatRefunds(orders);
   }
   expect(errors).toEqual([]);

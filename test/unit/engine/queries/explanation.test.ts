@@ -110,6 +110,15 @@ describe('an explanation', () => {
     expect(said(replica)).toBe(
       'The saga failed 5 min ago because a service refused it, and waits for nothing.',
     );
+    const context = { nowMs: replica.nowMs, isQuarantined: false, holdOf: () => undefined };
+    const contradicted = {
+      ...context,
+      isThrottled: () => false,
+      paymentProblemSteps: ['01', '01'],
+    };
+    expect(explain(replica.get('g'), contradicted).sentence).toContain(
+      'nothing. But the provider has reported another result for 01, which',
+    );
     expect(orders(replica)).toEqual(['2|1', '|', '|3', '1|']);
   });
 
