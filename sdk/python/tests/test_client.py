@@ -18,7 +18,18 @@ from sqlalchemy.orm import Session
 from stage import until, worker_of
 
 import assent
-from assent import AsyncClient, Client, Idempotency, Match, OutcomeRule, State, Step, UsageError
+from assent import (
+    AsyncClient,
+    Client,
+    Idempotency,
+    Match,
+    OutcomeRule,
+    RejectedError,
+    State,
+    Step,
+    UsageError,
+    Workflow,
+)
 from assent.sqlalchemy import Barrier
 from assent.workflows import Flow, workflow
 
@@ -392,3 +403,11 @@ def test_a_client_opens_again_for_each_lifespan(assent_node, gid):
     for _ in range(2):
         with blocking:
             assert (blocking.query(gid), asyncio.run(lifespan())) == (None, None)
+
+
+def test_an_unknown_gid_is_explained(module_node, gid):
+    with Client(module_node.url) as client:
+        handle = client.workflow(Workflow("absent"), gid)
+        for ask in (handle.status, handle.cancel, handle.result):
+            with pytest.raises(RejectedError, match=f"has no transaction with the gid {gid}"):
+                ask()

@@ -31,6 +31,7 @@ API = "/api/dtmsvr"
 
 _RESPONSE_BYTES_MAX = 256 << 20
 _SHOWN_MAX = 300
+_UNKNOWN_GID = re.compile(r"no TransGlobal with gid: (.*) found", re.DOTALL)
 _BACKOFF, _BACKOFF_MAX = 0.1, 2.0
 _LAST_ATTEMPT_MIN = 0.2
 """No attempt starts with less time left: being cut off would only make the outcome unknown."""
@@ -83,6 +84,11 @@ class ClusterError(Exception):
         message = str(fields.get("message", f"responded with {status}: {reply.text[:_SHOWN_MAX]}"))
         if status == 409:
             message = re.sub(r":?\s+FAILURE$", "", message)
+        if unknown := _UNKNOWN_GID.fullmatch(message):
+            message = (
+                f"the cluster has no transaction with the gid {unknown[1]}. It was never started,"
+                " or its retention is over"
+            )
         if fields.get("detail"):
             message += f" ({fields['detail']})"
         if status in (408, 503):
