@@ -327,3 +327,54 @@ def test_the_parts_of_json_keep_their_text():
     parts = ['{"b":1,"a":[1, 2]}', "1.10", '"],:"', "null", "[]"]
     assert _raw.parts(f" [ {' , '.join(parts)} ]") == parts
     assert (_raw.parts("[]"), _raw.fields('{"value": 1e400}')) == ([], {"value": "1e400"})
+
+
+@pytest.mark.parametrize("how", ["child", "fan-out", "other queue", "registered"])
+def test_a_worker_warns_of_a_child_that_it_lacks(module_node, gid, caplog, how):
+    @workflow(f"child-{gid}")
+    async def child(flow: Flow, _: int) -> None: ...
+
+    @workflow("parent")
+    async def parent(flow: Flow, _: None) -> None:
+        if how == "fan-out":
+            await flow.fan_out("all", child, [1, 2])
+        else:
+            await flow.child("one", child, 1, **({"queue": other} if other != gid else {}))
+
+    other, url = f"{gid}-2" if how == "other queue" else gid, module_node.url
+    own = [parent, child] if how == "registered" else [parent]
+    with (
+        Client(url) as client,
+        worker_of(*own, url=url, queue=gid),
+        worker_of(child, url=url, queue=other),
+    ):
+        client.start_workflow(parent, gid, None, queue=gid).result(wait=60)
+    count = caplog.text.count(f"the child {child.name} is not in this worker's workflows=")
+    assert count == (how in ("child", "fan-out"))
+
+
+@pytest.mark.parametrize("first", [1, 13])
+def test_a_stopped_run_is_closed_by_its_last_step_or_its_cleanup(module_node, first):
+    @step(compensate=NO_COMPENSATION, idempotent=True)
+    def close(cancelled: int | None) -> None:
+        trace.append(("close", cancelled))
+
+    @workflow("item")
+    async def item(flow: Flow, payee: int) -> None:
+        if payee == 2:
+            await flow.wait_for(GO)
+        await flow.run(pay, payee)
+
+    @workflow("run")
+    async def run(flow: Flow, _: None) -> None:
+        flow.on_rollback(close, None, item="stopped")
+        outcomes = await flow.fan_out("pay", item, [first, 2, 3], concurrency=1, independent=True)
+        errors = [one for one in outcomes if isinstance(one, RolledBackError)]
+        await flow.run(close, sum(one.failure.kind == "cancelled" for one in errors))
+
+    with running(module_node, run, item) as tester:
+        handle = tester.start(run, None)
+        handle.cancel()
+        until(lambda: tester.skip_time(1) or handle.status().state.is_final)
+        assert handle.status().is_cancelled == (first == 13)
+    assert trace == ([("close", None)] if first == 13 else [("pay", 1), ("close", 2)])

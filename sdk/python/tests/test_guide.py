@@ -1,5 +1,6 @@
 """Runs the programs of docs/workflows.md as they stand."""
 
+import ast
 import json
 import os
 import re
@@ -16,6 +17,7 @@ import pytest
 from sqlalchemy import create_engine, make_url, text
 from stage import service, until
 
+import assent
 from assent import Client, Workflow
 from assent.testing import Node
 
@@ -175,3 +177,16 @@ def test_mypy_and_pyright_check_workflows_strictly(project):
     project.env |= {"MYPYPATH": str(SDK / "src"), "PYRIGHT_PYTHON_IGNORE_WARNINGS": "1"}
     assert "Success" in project.run("mypy", "--strict", "--follow-imports=silent", *files)
     assert "0 errors" in project.run("pyright", f"--pythonpath={sys.executable}")
+
+
+def test_an_example_with_imports_has_all_of_the_sdk_s():
+    """The check of the manual's blocks gives each of them `from assent import *`."""
+    missing = []
+    for page in (SDK / "README.md", *SDK.glob("docs/*.md")):
+        for block in re.findall(r"^```python\n(.*?)^```", page.read_text(), re.M | re.S):
+            nodes = list(ast.walk(ast.parse(block)))
+            imported = {one.name for one in nodes if isinstance(one, ast.alias)}
+            used = {one.id for one in nodes if isinstance(one, ast.Name)}
+            if "from assent" in block:
+                missing += [(page.name, name) for name in (used & set(assent.__all__)) - imported]
+    assert missing == []

@@ -11,6 +11,7 @@ from types import NoneType
 from typing import Any, Literal, TypedDict
 
 from .. import _checks, _handle, _json
+from .._attempt import warn_once
 from .._checks import Duration
 from .._json import Object
 from .._options import body_of
@@ -70,6 +71,15 @@ def event_of(head: Object, workflow: str, text: str, fingerprint: str) -> Object
 def check_workflow(workflow: object) -> None:
     if not isinstance(workflow, Workflow):
         raise TypeError("a child is a function with @workflow(…), or a Workflow that declares one")
+
+
+def warn_if_missing(workflow: Workflow[Any, Any, Any], names: frozenset[str] | None) -> None:
+    """It is no error, because another worker of the queue may have the child."""
+    if names is not None and workflow._is_defined_here and workflow.name not in names:
+        warn_once(
+            f"the child {workflow.name} is not in this worker's workflows=. Add it there, or it"
+            " waits until another worker of the queue has it"
+        )
 
 
 def input_of(workflow: Workflow[Any, Any, Any], value: object, *, has_begun: bool) -> str:

@@ -41,6 +41,8 @@ _EXITS_MAX = 1_000
 class Execution:
     def __init__(self, definition: Definition[Any, Any], gid: str, receipts: ReceiptRule) -> None:
         self.definition, self.gid, self.receipts = definition, gid, receipts
+        self.workflow_names: frozenset[str] | None = None
+        """Those of the worker, unless this execution starts nothing."""
         self.journal = Journal()
         self.changes = Changes(self)
         self.clock = Clock(self)

@@ -71,6 +71,7 @@ class FanOut:
     def __init__(self, execution: Execution, plan: Plan) -> None:
         checked_name(f"{checked_name(plan.name)}:0")
         _children.check_workflow(plan.workflow)
+        _children.warn_if_missing(plan.workflow, execution.workflow_names)
         if not isinstance(plan.items, Sequence) or isinstance(plan.items, str | bytes):
             raise TypeError(f"its items are a list, not a {type(plan.items).__name__}")
         _checks.require(

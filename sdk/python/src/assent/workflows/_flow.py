@@ -174,7 +174,10 @@ class Flow:
         def build() -> Task:
             execution, own = self._execution, step_name(name, item)
             recorded = execution.journal.steps.get(own)
-            return _children.task_of(own, workflow, value, options, execution.receipts, recorded)
+            task = _children.task_of(own, workflow, value, options, execution.receipts, recorded)
+            if "queue" not in options:
+                _children.warn_if_missing(workflow, execution.workflow_names)
+            return task
 
         return self._take(name, build)
 

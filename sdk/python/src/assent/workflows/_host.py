@@ -52,6 +52,7 @@ class Host:
     executor: Executor
     slots: Slots
     observer: Observer
+    workflow_names: frozenset[str]
     abandoned: set[StepAttempt] = field(default_factory=set)
     """The attempts that still execute, although their runs have lost their leases."""
     waiting: set[StepAttempt] = field(default_factory=set)

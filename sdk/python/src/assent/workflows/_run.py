@@ -119,7 +119,9 @@ class Run:
             self._execution.close()
 
     def _new_execution(self) -> Execution:
-        return Execution(self._definition, self._gid, self._host.cluster.receipts)
+        execution = Execution(self._definition, self._gid, self._host.cluster.receipts)
+        execution.workflow_names = self._host.workflow_names
+        return execution
 
     @property
     def _is_prepared(self) -> bool:

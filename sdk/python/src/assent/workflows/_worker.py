@@ -159,6 +159,7 @@ class Worker:
                 executor=Executor(loop),
                 slots=Slots(self._concurrency),
                 observer=self._observer,
+                workflow_names=frozenset(self._workflows),
             )
             stack.callback(host.executor.close)
             consumer = Consumer(
