@@ -1,7 +1,7 @@
 """A value comes back as it was, or the SDK stops before anything acts on it (docs/values.md)."""
 
 import json
-from collections import OrderedDict, defaultdict, deque
+from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from datetime import date, datetime, time, timedelta, timezone
@@ -18,22 +18,25 @@ import pytest
 from pydantic import (
     AfterValidator,
     BaseModel,
+    BeforeValidator,
     Field,
     HttpUrl,
     PlainSerializer,
     PrivateAttr,
     RootModel,
     SecretStr,
+    SerializeAsAny,
     computed_field,
     field_serializer,
     model_validator,
 )
-from stage import until, worker_of
+from stage import run, until, worker_of
 from typing_extensions import TypedDict
 
 from assent import ActionResult, Client, Signal, State, Step, Workflow, _values
+from assent._declared import declared
 from assent.providers import Stripe
-from assent.workflows import Flow, IdempotencyKey, _results, step, workflow
+from assent.workflows import Flow, IdempotencyKey, _fingerprints, _results, step, workflow
 
 T = TypeVar("T")
 BERLIN = ZoneInfo("Europe/Berlin")
@@ -174,7 +177,22 @@ class LaxDefaults(BaseModel):
     fee: Decimal = "0.00"
 
 
+class ByPlan(BaseModel, strict=True):
+    day: date
+    default: Plan
+    fees: dict[Plan, Decimal]
+
+
+Seat = Annotated[
+    tuple[str, int], BeforeValidator(lambda key: key.split(",") if isinstance(key, str) else key)
+]
+
 KEPT = [
+    (dict[Plan, Decimal], {Plan.PRO: Decimal(5)}),
+    (Counter[Plan], Counter([Plan.PRO])),
+    (dict[Literal[1, 2], int], {2: 1}),
+    (ByPlan, ByPlan(day=date.min, default=Plan.PRO, fees={Plan.PRO: Decimal("1.10")})),
+    (dict[Seat, int], {("A", 1): 2}),
     (LaxDefaults, LaxDefaults()),
     (Any, {"when": date(2020, 1, 2), "lines": (1, 2)}),
     (dict[str, Any], {"b": (1, 2.0), "a": None, "status": Status.PAID}),
@@ -430,6 +448,10 @@ def test_a_handler_s_result_keeps_a_subclass_but_no_ambiguous_class():
         (datetime, datetime(2026, 1, 1, tzinfo=BERLIN), "with a fixed offset"),
         (datetime, datetime(2026, 1, 1, tzinfo=ZoneInfo("UTC")), ""),
         (Totals, {"net": 1, "gross": 2}, ""),
+        (dict[str, int], defaultdict(int), "value comes back as a plain dict"),
+        (list[dict[str, int]], [Counter("a")], "value[0] comes back as a plain dict"),
+        (Counter[str], Counter("a"), ""),
+        (dict[str, int], OrderedDict(a=1), ""),
         (Any, {"to": "ada", "cents": 5}, ""),
     ],
 )
@@ -449,3 +471,93 @@ def test_a_preset_leaves_out_none_at_any_depth():
         [{"n": 0}],
         False,
     )
+
+
+def paying(kind, value):
+    @step(pivot=True)
+    def pay(_: None, key: IdempotencyKey) -> kind:
+        return value
+
+    @workflow("pays")
+    async def pays(flow: Flow, _: None) -> bool:
+        return await flow.run(pay, None) == value
+
+    return pays
+
+
+def test_a_pivot_may_return_the_keys_of_a_numbered_enum(module_node):
+    assert run(module_node, paying(dict[Plan, Decimal], {Plan.PRO: Decimal(5)}))
+    assert _results.write({Plan.PRO: 5}, dict[Plan, int]) == '{"1":5}'
+
+
+def test_the_tester_warns_of_a_step_s_defaultdict(module_node):
+    with pytest.warns(_values.ValueWarning, match=r"pay\(\) .* instead of a defaultdict"):
+        assert run(module_node, paying(dict[str, int], defaultdict(int, a=1)))
+
+
+@pytest.mark.parametrize(
+    ("kind", "key"), [(tuple[str, int], ("A", 1)), (Status | None, None), (str | None, None)]
+)
+def test_a_key_that_cannot_come_back_has_a_remedy(module_node, kind, key):
+    record, change = _results.record_of_result("read", {key: 1}, dict[kind, int])
+    assert "list of dataclasses" in str(change)
+    with pytest.raises(ValueError, match="list of dataclasses"):
+        _results.read(record, dict[kind, int], was_accepted=True)
+    with pytest.raises(AssertionError, match=r"cannot come back as a key.*list of dataclasses"):
+        run(module_node, paying(list[dict[kind, int]], [{}]))
+
+
+def test_a_key_may_be_parsed_or_never_written():
+    class Hall(BaseModel):
+        cache: dict[tuple[str, int], int] = Field({}, exclude=True)
+        parsed: Annotated[dict[tuple[str, int], int], BeforeValidator(dict)]
+        seats: dict[Seat, int]
+        halls: list["Hall"]
+
+    assert not declared(Hall).unreadable_key()
+    record, _ = _results.record_of_result("read", {("A", 1): 2}, dict[tuple[str, int], int])
+    assert _results.read(record, dict[Seat, int]) == {("A", 1): 2}
+
+
+def test_an_input_names_the_computed_field_that_it_forbids():
+    class Closed(Derived, extra="forbid"):
+        pass
+
+    with pytest.raises(ValueError, match=r'computed_field euros .* extra="forbid"'):
+        _results.write(Closed(cents=1), Closed)
+
+
+@pytest.mark.parametrize(
+    ("kind", "value", "path"),
+    [
+        (bytes, b"%PDF\xff", "value"),
+        (Page[bytes], Page[bytes](items=[b"a", b"\xff"]), r"value\.items\[1\]"),
+        (dict[str, bytes], {"pdf": b"\xff"}, r"value\['pdf'\]"),
+    ],
+)
+def test_binary_bytes_are_named(kind, value, path):
+    with pytest.raises(ValueError, match=f"{path} has bytes that are not UTF-8.*base64"):
+        _results.write(value, kind)
+    with pytest.raises(ValueError, match=f"{path} has bytes"):
+        _fingerprints.content_of(value)
+
+
+def test_a_payload_may_hold_a_subclass_that_is_written_whole():
+    class Open(BaseModel):
+        payments: list[SerializeAsAny[Payment]]
+        invoice: SerializeAsAny[Invoice] | None = None
+
+    class Mixed(Open):
+        last: Payment
+
+    class Reminder(Invoice):
+        pass
+
+    refunded = Refunded(id="p", cents=5)
+    _values.check_payload(Open(payments=[refunded]), is_ours=True)
+    with pytest.raises(ValueError, match="instead of Refunded"):
+        _values.check_payload(Mixed(payments=[], last=refunded), is_ours=True)
+    with pytest.raises(ValueError, match=r"invoice\.cents"):
+        _values.check_payload(Open(payments=[], invoice=Reminder(cents=5)), is_ours=True)
+    with pytest.raises(ValueError, match="instead of Refunded"):
+        _results.write(Open(payments=[refunded]), Open)

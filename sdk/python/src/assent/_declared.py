@@ -1,6 +1,5 @@
 """What a type declares about the classes in it, read from Pydantic's core schema."""
 
-from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import lru_cache
 from itertools import combinations
@@ -9,7 +8,7 @@ from typing import Any
 from pydantic import TypeAdapter
 
 from . import _json
-from ._reading import CHILDREN, Node
+from ._reading import Node, children_of, nodes_in, unreadable_key
 
 _WRAPPERS = ("default", "nullable", "function-after", "function-before", "function-wrap")
 _WRITTEN_AS_TEXT = ("decimal", "uuid", "date", "datetime", "time", "timedelta", "bytes")
@@ -39,7 +38,7 @@ class Field:
 
 class Declared:
     def __init__(self, schema: Any) -> None:
-        nodes = list(_nodes_in(schema))
+        nodes = list(nodes_in(schema))
         self._references = {node["ref"]: node for node in nodes if "ref" in node}
         records = [node for node in nodes if node["type"] in ("model", "dataclass")]
         self.classes: tuple[type, ...] = tuple(node["cls"] for node in records)
@@ -49,6 +48,12 @@ class Declared:
         self.choices = {_choice_name(one) for union in self._unions for one in union}
         """The classes that a union must tell apart."""
         self.has_serializer = any(map(_has_own_serializer, nodes))
+        self.open_classes = self._open_classes_in(schema)
+        """Those that are `SerializeAsAny` in every field, so that a subclass is written whole."""
+        self._schema = schema
+
+    def unreadable_key(self) -> str:
+        return unreadable_key(self._schema)
 
     def ambiguity(self) -> str:
         """Name two members of a union that have the same JSON, if there are any."""
@@ -71,6 +76,26 @@ class Declared:
         return first.keys() == second.keys() and all(
             _overlap(field, second[key]) for key, field in first.items()
         )
+
+    def _open_classes_in(self, schema: Node) -> set[str]:
+        found: dict[bool | None, set[str]] = {True: set(), False: set(), None: set()}
+        seen = set()
+        # What is in no field is neither open nor closed.
+        left: list[tuple[Node, bool | None]] = [(schema, None)]
+        while left:
+            node, is_open = left.pop()
+            if (id(node), is_open) in seen:
+                continue
+            seen.add((id(node), is_open))
+            is_open = _is_written_as_any(node) or is_open
+            children = [node["schema"]] if node["type"] == "definitions" else children_of(node)
+            if node["type"] == "definition-ref":
+                children = [self._references[node["schema_ref"]]]
+            elif node["type"] in ("model", "dataclass"):
+                found[is_open].add(name_of(node["cls"]))
+                is_open = False
+            left += [(child, is_open) for child in children]
+        return found[True] - found[False]
 
     def _bare(self, node: Node) -> Node:
         while node["type"] in (*_WRAPPERS, "definition-ref"):
@@ -115,17 +140,6 @@ def fields_of(cls: Any) -> dict[str, Field] | None:
         return None
 
 
-def _nodes_in(schema: Any) -> Iterator[Node]:
-    children = schema if isinstance(schema, list | tuple) else ()
-    if isinstance(schema, dict) and isinstance(schema.get("type"), str):
-        yield schema
-        children = [schema[key] for key in CHILDREN if key in schema]
-    elif isinstance(schema, dict):
-        children = list(schema.values())
-    for child in children:
-        yield from _nodes_in(child)
-
-
 def _choice_name(node: Node) -> str:
     cls = node.get("cls", node.get("function"))
     return name_of(cls) if isinstance(cls, type) else str(node["type"])
@@ -135,6 +149,12 @@ def _has_own_serializer(node: Node) -> bool:
     function = node.get("serialization", {}).get("function")
     module = getattr(function, "__module__", None) or ""
     return function is not None and not module.startswith("pydantic.")
+
+
+def _is_written_as_any(node: Node) -> bool:
+    """Earlier versions of Pydantic wrap that serializer in a function."""
+    own = node.get("serialization", {})
+    return own.get("schema", own).get("type") == "any" and not _has_own_serializer(node)
 
 
 def _overlap(one: Field, other: Field) -> bool:

@@ -81,7 +81,9 @@ def signal_fields(
     # The cluster rewrites a signal's numbers as doubles.
     value = _json.conformed(data, signal.data)
     text = _json.encode(value, only_doubles=True)
-    _values.check(value, text, signal.data, f"the signal {signal.name}", _reader_of(workflow))
+    _values.check(
+        value, text, signal.data, f"the signal {signal.name}", _reader_of(workflow), given=data
+    )
     if not signal.repeatable:
         _checks.require(signal_id is None, "only a repeatable signal has an id")
         return {"name": signal.name, "data": text}
@@ -149,10 +151,12 @@ def _reader_of(workflow: Workflow[Any, Any, Any]) -> _values.Reader:
 
 
 def input_text(workflow: Workflow[Any, Any, Any], value: object) -> str:
-    value = _json.conformed(value, workflow.input)
+    given, value = value, _json.conformed(value, workflow.input)
     text = "" if workflow.input is NoneType else _json.encode(value)
     try:
-        _values.check(value, text or "null", workflow.input, "input", _reader_of(workflow))
+        _values.check(
+            value, text or "null", workflow.input, "input", _reader_of(workflow), given=given
+        )
     except ValueError as error:
         raise ValueError(f"the input of {workflow.name} is invalid: {error}") from None
     return text

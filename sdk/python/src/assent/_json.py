@@ -4,7 +4,7 @@ import json
 import math
 import re
 from collections import deque
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import fields, is_dataclass
 from datetime import date, datetime
@@ -13,7 +13,12 @@ from functools import lru_cache
 from typing import Any, NoReturn
 
 from pydantic import BaseModel, TypeAdapter, ValidationError
-from pydantic_core import ErrorDetails, SchemaValidator, to_jsonable_python
+from pydantic_core import (
+    ErrorDetails,
+    PydanticSerializationError,
+    SchemaValidator,
+    to_jsonable_python,
+)
 from typing_extensions import Never
 
 from . import _reading
@@ -79,7 +84,40 @@ def encode(value: object, *, only_doubles: bool = False, keeps_order: bool = Fal
             return f"{{{','.join(members)}}}"
         return write(to_jsonable_python(one, by_alias=True))
 
-    return write(value)
+    try:
+        return write(value)
+    except (UnicodeDecodeError, PydanticSerializationError) as error:
+        explain_binary(value, error)
+        raise
+
+
+def explain_binary(value: object, error: Exception) -> None:
+    """Raise `ValueError` with the field, if bytes are why the value could not be written."""
+    if "utf-8" in str(error) and (path := next(_binary_in(value, "value", set()), "")):
+        remedy = "Encode them into a str, as with base64, or pass an id"
+        raise ValueError(f"{path} has bytes that are not UTF-8. {remedy}") from None
+
+
+def _binary_in(value: object, path: str, seen: set[int]) -> Iterator[str]:
+    """Yield the paths of the bytes that JSON cannot hold."""
+    if id(value) in seen:
+        return
+    seen.add(id(value))
+    members: list[tuple[str, object]] = []
+    if isinstance(value, bytes | bytearray):
+        if value.decode(errors="ignore").encode() != value:
+            yield path
+    elif isinstance(value, BaseModel):
+        members = [(f".{name}", member) for name, member in value]
+    elif is_dataclass(value):
+        members = [(f".{one.name}", getattr(value, one.name, None)) for one in fields(value)]
+    elif isinstance(value, Mapping):
+        members = [(".keys()", key) for key in value]
+        members += [(f"[{key!r}]", member) for key, member in value.items()]
+    elif isinstance(value, list | tuple | deque | set | frozenset):
+        members = [(f"[{index}]", member) for index, member in enumerate(value)]
+    for own, member in members:
+        yield from _binary_in(member, path + own, seen)
 
 
 def sorted_keys(keys: Iterable[str]) -> list[str]:
@@ -133,7 +171,22 @@ def decode(
                 return unchecked
         # Without the values, which may be secret.
         problems = (f"{'.'.join(map(str, one['loc']))}: {one['msg']}" for one in error.errors())
-        raise ValueError("; ".join(problems)) from None
+        raise ValueError("; ".join(problems) + _advice(error, annotation)) from None
+
+
+def _advice(error: ValidationError, annotation: Any) -> str:
+    """Explain why a type does not read its own JSON."""
+    schema = adapter(annotation).core_schema
+    if any("[key]" in one["loc"] for one in error.errors()) and _reading.unreadable_key(schema):
+        return f". {_reading.KEY_REMEDY}"
+    extras = ("extra_forbidden", "unexpected_keyword_argument")
+    names = {str(one["loc"][-1]) for one in error.errors() if one["type"] in extras}
+    if computed := names & _reading.computed_names(schema):
+        return (
+            f'. The computed_field {min(computed)} is written, and extra="forbid" then rejects it.'
+            ' Make it a plain property, or use extra="ignore"'
+        )
+    return ""
 
 
 def _was_future(problem: ErrorDetails, as_of: datetime) -> bool:

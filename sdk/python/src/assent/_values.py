@@ -22,10 +22,12 @@ from ._outline import (
     differences,
     kind_of,
     label_of,
+    members_of,
     outline,
     parts_of,
     token,
 )
+from ._reading import KEY_REMEDY
 
 _MASK = "**********"
 _TAG = "Give each class of a union a field with its own Literal, and declare each subclass there"
@@ -62,9 +64,20 @@ def watching(report: Callable[[str], None]) -> Iterator[None]:
 
 
 def check(
-    value: object, text: str, annotation: Any, what: str, reader: Reader, *, is_result: bool = False
+    value: object,
+    text: str,
+    annotation: Any,
+    what: str,
+    reader: Reader,
+    *,
+    is_result: bool = False,
+    given: object = None,
 ) -> None:
-    """Raise `ChangedValueError` unless reading the text gives the value."""
+    """Raise `ChangedValueError` unless reading the text gives the value.
+
+    Args:
+        given: The value before it was converted to its declared type.
+    """
     # A handler's response may hide a secret on purpose.
     is_masked = _MASK in text and not (is_result and reader is Reader.SERVICE)
     if annotation is Any and not (is_masked or _watchers):
@@ -81,12 +94,14 @@ def check(
         problem = f"{what} cannot be read back from its JSON ({error})"
         raise ChangedValueError(f"{problem}. Let its type read what it writes") from None
     after, types = outline(read), declared(annotation)
-    for found in differences(before, after, _is_free_in(types)):
+    for found in differences(before, after, _is_free_in(types, reader)):
         if annotation is not Any and not _is_declared(found, types, reader):
             raise ChangedValueError(described(found, what))
         _report(described(found, what))
     if _watchers:
-        _report_losses(value, read, what, types)
+        _report_losses(value, read, what, _is_free_in(types, reader))
+        if reader is not Reader.SERVICE:
+            _report_plain_dicts(given, read, what)
         if not is_result:
             _report_order(before, after, what, is_typed=annotation is not Any)
 
@@ -141,9 +156,13 @@ def _records_in(value: object, path: str) -> Iterator[tuple[str, object]]:
             yield from _records_in(member, f"{path}[{key!r}]")
 
 
-def _is_free_in(types: Declared) -> Callable[[str, str], bool]:
-    """A `StrEnum` equals its string, unless a union offers both."""
-    return lambda written, read: not read and written not in types.choices
+def _is_free_in(types: Declared, reader: Reader) -> Callable[[str, str], bool]:
+    """A `StrEnum` equals its string, unless a union offers both.
+
+    A service may declare the subclass that `SerializeAsAny` has written.
+    """
+    bases = types.open_classes if reader is Reader.SERVICE else ()
+    return lambda written, read: (not read or read in bases) and written not in types.choices
 
 
 def _is_declared(found: Difference, types: Declared, reader: Reader) -> bool:
@@ -190,6 +209,8 @@ def described(found: Difference, what: str) -> str:
         )
     is_union = kind_of(before) == kind_of(after) == "record"
     remedy = _TAG if is_union else "Declare its own type there, without Any or an ambiguous union"
+    if found.path.endswith(".keys()") and (before is None or kind_of(before) == "list"):
+        remedy = KEY_REMEDY
     return f"{place} would come back as {label_of(after)} instead of {label_of(before)}. {remedy}"
 
 
@@ -198,8 +219,9 @@ def _report(message: str) -> None:
         watcher(message)
 
 
-def _report_losses(value: object, read: object, what: str, types: Declared) -> None:
-    is_free = _is_free_in(types)
+def _report_losses(
+    value: object, read: object, what: str, is_free: Callable[[str, str], bool]
+) -> None:
     # What is not written may refer back to its owner.
     with suppress(RecursionError):
         known = {one.path for one in differences(outline(value), outline(read), is_free)}
@@ -212,6 +234,25 @@ def _report_losses(value: object, read: object, what: str, types: Declared) -> N
             else:
                 loss = "is private or excluded, so it comes back with its default"
             _report(f"{what}{found.path} {loss}")
+
+
+def _report_plain_dicts(given: object, read: object, path: str) -> None:
+    """Report each dict that had a value for a missing key, and now raises."""
+    pairs: list[tuple[str, object, object]] = []
+    if isinstance(given, Mapping) and isinstance(read, Mapping):
+        if hasattr(given, "__missing__") and not hasattr(read, "__missing__"):
+            _report(
+                f"{path} comes back as a plain dict instead of a {type(given).__name__}, so a"
+                " missing key raises KeyError. Convert it with dict(), and read it with get()"
+            )
+        pairs = [(f"[{key!r}]", one, read[key]) for key, one in given.items() if key in read]
+    elif isinstance(given, list | tuple) and isinstance(read, list | tuple):
+        pairs = [(f"[{at}]", *both) for at, both in enumerate(zip(given, read, strict=False))]
+    elif type(given) is type(read) and (isinstance(read, BaseModel) or is_dataclass(type(read))):
+        held = members_of(given)
+        pairs = [(f".{name}", held.get(name), one) for name, one in members_of(read).items()]
+    for own, first, second in pairs:
+        _report_plain_dicts(first, second, path + own)
 
 
 def _report_order(before: Outline, after: Outline, what: str, *, is_typed: bool) -> None:

@@ -22,7 +22,7 @@ from typing import Any, NamedTuple
 
 from pydantic import BaseModel, RootModel
 from pydantic.fields import FieldInfo
-from pydantic_core import to_jsonable_python
+from pydantic_core import PydanticSerializationError, to_jsonable_python
 
 from .. import _json
 from .._outline import members_of
@@ -128,7 +128,11 @@ def content_of(value: object, omit: Omit = None) -> str:
             return sorted(members, key=_json.encode) if is_unordered else list(members)
         return one
 
-    return _json.encode(normalized(to_jsonable_python(value, by_alias=True, exclude=omit)))
+    try:
+        return _json.encode(normalized(to_jsonable_python(value, by_alias=True, exclude=omit)))
+    except (UnicodeDecodeError, PydanticSerializationError) as error:
+        _json.explain_binary(value, error)
+        raise
 
 
 def _is_empty(value: object) -> bool:

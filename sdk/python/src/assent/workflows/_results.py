@@ -97,9 +97,9 @@ def write(value: object, annotation: Any) -> str:
     """Write canonical JSON, as an input needs. Raise `ValueError` if it would come back changed."""
     if annotation is type(None) and value is None:
         return ""
-    value = _json.conformed(value, annotation)
+    given, value = value, _json.conformed(value, annotation)
     text = _json.encode(value)
-    _values.check(value, text, annotation, "value", Reader.FUNCTION)
+    _values.check(value, text, annotation, "value", Reader.FUNCTION, given=given)
     return text
 
 
@@ -107,9 +107,9 @@ def write_result(value: object, annotation: Any) -> str:
     """Is `write` for the result of a workflow, whose dicts keep their order."""
     if annotation is type(None) and value is None:
         return ""
-    value = _json.conformed(value, annotation)
+    given, value = value, _json.conformed(value, annotation)
     text = _json.encode(value, keeps_order=True)
-    _values.check(value, text, annotation, "result", Reader.CALLER, is_result=True)
+    _values.check(value, text, annotation, "result", Reader.CALLER, is_result=True, given=given)
     return text
 
 
@@ -125,7 +125,9 @@ def record_of_result(step: str, result: object, annotation: Any) -> tuple[str, V
         value = _json.conformed(result, annotation)
     text = _json.encode(value, keeps_order=True)
     try:
-        _values.check(value, text, annotation, f"{step}()", Reader.FUNCTION, is_result=True)
+        _values.check(
+            value, text, annotation, f"{step}()", Reader.FUNCTION, is_result=True, given=result
+        )
     except ChangedValueError as error:
         kinds = {kind_of(part) for _, part in parts_of(returned)}
         is_built = "record" in kinds and "unknown" not in kinds

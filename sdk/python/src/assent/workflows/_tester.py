@@ -23,6 +23,7 @@ from .._handle import AsyncWorkflowHandle, WorkflowHandle
 from .._json import Object
 from .._node import Node
 from .._options import WorkflowOptions
+from .._reading import KEY_REMEDY
 from .._receipts import NO_RECEIPT_FIXES
 from .._workflows import Workflow, WorkflowStatus
 from ._attempts import StepAttempt
@@ -62,6 +63,9 @@ class _Checks(Observer):
         if pair := declared(annotation).ambiguity():
             advice = "Give each class a field with its own Literal, or declare only one of them"
             self.problems.append(AssertionError(f"in {what}, JSON cannot tell {pair}. {advice}"))
+        if key := declared(annotation).unreadable_key():
+            problem = f"in {what}, {key} cannot come back as a key. {KEY_REMEDY}"
+            self.problems.append(AssertionError(problem))
 
     def on_attempt_end(self, attempt: StepAttempt, event: Object) -> Object:
         fault = None if event["type"] == "attempt" else self.faults.take(attempt)
