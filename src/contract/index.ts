@@ -31,7 +31,8 @@ export { DEV_ENDPOINTS } from './dev.ts';
 export type { Endpoint, Permission } from './endpoint.ts';
 export { PAYMENT_ROUTES } from './payment-protocol.ts';
 export { QUEUE_ROUTES } from './queue-protocol.ts';
-export { WORKFLOW_ROUTES, WORKFLOW_SCHEMAS, WORKFLOW_VIEW } from './workflows.ts';
+export { WORKFLOW_SCHEMAS } from './workflow-fields.ts';
+export { WORKFLOW_ROUTES, WORKFLOW_VIEW } from './workflows.ts';
 
 export const ENDPOINTS = {
   ...ACCESS_ENDPOINTS,

@@ -96,7 +96,7 @@ export function lateAdyen(cluster: TestCluster) {
   const preset = adyen.at('http://adyen');
   const behaviour = {
     resultCode: 'Authorised',
-    beforeResponse: async (_id: string): Promise<unknown> => undefined,
+    beforeResponse: (async () => undefined) as (id: string) => Promise<unknown>,
   };
   let count = 0;
   const received = async () => {

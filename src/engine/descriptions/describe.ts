@@ -136,8 +136,12 @@ export interface LastError {
  * The latest error among the rows that block the transaction, or else among all unfinished rows.
  * Undefined if nothing went wrong, or the rollback reason already explains it.
  */
-export function lastError({ definition, state }: Transaction): LastError | undefined {
-  if (state.status === 'succeed') return undefined;
+export function lastError(transaction: Transaction): LastError | undefined {
+  const row = transaction.state.status === 'succeed' ? undefined : rowOfLastError(transaction);
+  return row === undefined ? undefined : errorOfRow(transaction, row);
+}
+
+function rowOfLastError({ definition, state }: Transaction): number | undefined {
   let latest:
     | { readonly row: number; readonly atMs: number; readonly isBlocking: boolean }
     | undefined;
@@ -152,16 +156,19 @@ export function lastError({ definition, state }: Transaction): LastError | undef
       latest = { row, atMs: last.atMs, isBlocking };
     }
   }
-  if (latest === undefined) return undefined;
-  const branch = definition.branches[latest.row];
-  const progress = state.branches[latest.row];
+  return latest?.row;
+}
+
+function errorOfRow({ definition, state }: Transaction, row: number): LastError | undefined {
+  const branch = definition.branches[row];
+  const progress = state.branches[row];
   if (branch === undefined || progress === undefined) return undefined;
-  if (isStartRow(definition, latest.row))
+  if (isStartRow(definition, row))
     return {
       text: `the start: ${rowError(branch, progress) ?? ''}`,
       retryAtMs: plannedTime(progress.retryAtMs),
     };
-  const step = stepOptionsOf(definition, latest.row)?.name;
+  const step = stepOptionsOf(definition, row)?.name;
   const text = `${nameOf(branch)}${step === undefined ? '' : ` (${step})`}: ${rowError(branch, progress) ?? ''}`;
   if (!awaitsOperator(state)) return { text, retryAtMs: plannedTime(progress.retryAtMs) };
   return { text: `${text}; it is parked until an operator retries it`, retryAtMs: undefined };

@@ -82,7 +82,7 @@ export function planKeyedOutcome(
   resolution: Resolution,
   context: RepairContext,
 ): Plan {
-  const { outcome = 'succeeded', response } = resolution;
+  const { outcome = 'succeeded', response = '' } = resolution;
   const { timeMs } = context;
   const refused = outcomeRefusal(stored, { row, name }, resolution, context);
   if (refused !== undefined) return refused;
@@ -118,15 +118,15 @@ export function planKeyedOutcome(
     beginNextPart(draft, row);
     return planned(draft.transaction, 'counts as a success, and its next request is sent.');
   }
-  const values = valuesNeededOf(stored, row, response ?? '');
+  const values = valuesNeededOf(stored, row, response);
   const isStepResult = isAction && stored.definition.kind === 'typedWorkflow';
-  if ((isStepResult || typeof values === 'string') && !isReadableJson(response ?? ''))
+  if ((isStepResult || typeof values === 'string') && !isReadableJson(response))
     return impossible(`the ${name} needs the provider's response, as JSON in response`);
   if (typeof values === 'string')
     return impossible(`the ${name} needs another response: ${values}`);
   const result = {
     detail: attributionText('marked as done', context),
-    data: response ?? '',
+    data: response,
     values,
   };
   const plan = planned(

@@ -4,7 +4,8 @@
 //   0x19 hash              the steps that have named a payment, and what webhooks have said of it
 //   0x1a gid               the transaction's entries on the list of problems
 
-import { hash } from 'node:crypto';
+import { sha256 } from '@noble/hashes/sha2.js';
+import { bytesToHex, utf8ToBytes } from '@noble/hashes/utils.js';
 import type { BranchOp, PaymentEvent } from '../transaction/index.ts';
 import {
   Catalog,
@@ -81,15 +82,14 @@ const UNNAMED: ExpiryQueue = {
   retentionMs: 14 * DAY_MS,
 };
 const EXPIRIES_PER_RECORD = 2;
-const KEY_CHARS = 24;
+const KEY_BYTES = 16;
 export const PAYMENT_PROBLEMS_PER_GID_MAX = 1_000;
 const NO_RECORD: PaymentRecord = { steps: [], reports: [] };
 
 /** An id can identify a person, and the key outlasts an erasure in its expiry queue. */
 function recordKey(provider: string, id: string): Key {
-  return (
-    PAYMENT_RECORDS.gte + hash('sha256', `${provider}\x00${id}`, 'base64url').slice(0, KEY_CHARS)
-  );
+  const hash = sha256(utf8ToBytes(`${provider}\x00${id}`));
+  return PAYMENT_RECORDS.gte + bytesToHex(hash.subarray(0, KEY_BYTES));
 }
 
 function recordAt(state: ReadableState, key: Key): PaymentRecord {

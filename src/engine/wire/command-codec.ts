@@ -1,6 +1,6 @@
 // The wire format of commands that are forwarded to the leader.
 
-import type { Actor, Command, OperationRequest, Requester } from '../commands/index.ts';
+import type { Command, Requester } from '../commands/index.ts';
 import {
   codeOf,
   encodedRetryAtMs,
@@ -8,13 +8,9 @@ import {
   FormatError,
   hasResponseFields,
   nilToUndefined,
-  packDefaults,
   packEvidence,
-  packInput,
   packResponse,
   packVersioned,
-  unpackDefaults,
-  unpackInput,
   unpackVersioned,
   withPackedEvidence,
   withResponse,
@@ -22,21 +18,13 @@ import {
 import {
   type BranchResult,
   type Decision,
-  extensionsLength,
   OUTCOMES,
-  type PaymentEvent,
   type ProviderResult,
-  type Registration,
   TRANSACTION_STATUSES,
-  type TransactionInput,
   valuesLength,
 } from '../transaction/index.ts';
 import { packComparison, unpackComparison } from './comparison-codec.ts';
-import {
-  packTypedWorkflowRequest,
-  sizeOfTypedWorkflowRequest,
-  unpackTypedWorkflowRequest,
-} from './typed-workflows/request-codec.ts';
+import { packRequest, sizeOfRequest, unpackRequest } from './request-codec.ts';
 
 const COMMAND_VERSION = 1;
 
@@ -51,27 +39,6 @@ const COMMAND_KINDS = [
   'park',
   'postpone',
 ] as const satisfies readonly Command['kind'][];
-
-const REQUEST_KINDS = [
-  'prepare',
-  'submit',
-  'abort',
-  'forceStop',
-  'resetNextCronTime',
-  'registerBranch',
-  'prepareWorkflow',
-  'subscribe',
-  'unsubscribe',
-  'deleteTopic',
-  'releaseQuarantine',
-  'directive',
-  'startWorkflow',
-  'changeWorkflow',
-  'prepareStart',
-  'reportPayments',
-] as const satisfies readonly OperationRequest['kind'][];
-
-const REGISTRATIONS = ['tcc', 'xa', 'workflow'] as const satisfies readonly Registration['kind'][];
 
 const DECISIONS = [
   'aborting',
@@ -144,43 +111,6 @@ export function sizeOfCommand(command: Command): number {
 
 const COMMAND_BYTES = 100;
 const RESULT_BYTES = 40;
-
-function sizeOfRequest(request: OperationRequest): number {
-  switch (request.kind) {
-    case 'prepare':
-    case 'submit':
-    case 'prepareWorkflow':
-      return sizeOfInput(request.transaction);
-    case 'prepareStart':
-      return sizeOfInput(request.transaction) + sizeOfInput(request.start);
-    case 'startWorkflow':
-    case 'changeWorkflow':
-      return sizeOfTypedWorkflowRequest(request);
-    case 'registerBranch':
-      return request.payload.length + request.branchId.length;
-    case 'resetNextCronTime':
-      return request.gids.reduce((sum, gid) => sum + gid.length, 0);
-    case 'directive':
-      return request.input.length;
-    case 'reportPayments':
-      return request.events.reduce((sum, { id, type }) => sum + id.length + type.length, 0);
-    case 'abort':
-    case 'forceStop':
-    case 'subscribe':
-    case 'unsubscribe':
-    case 'deleteTopic':
-    case 'releaseQuarantine':
-      return 0;
-  }
-}
-
-function sizeOfInput(input: TransactionInput): number {
-  const { payloads = [], steps = [], customData = '' } = input;
-  let size = customData.length + extensionsLength(input.options);
-  for (const payload of payloads) size += payload.length;
-  for (const { action, compensate } of steps) size += action.length + compensate.length;
-  return size;
-}
 
 /** @throws {FormatError} The command is of another version of Assent, or damaged. */
 export function decodeCommand(bytes: Uint8Array): Command {
@@ -272,174 +202,6 @@ function readCommand(kind: Command['kind'], fields: readonly unknown[]): Command
       return { kind, gids: fields[1] as readonly string[] };
     case 'compare':
       return { kind, comparison: unpackComparison(fields.slice(1)) };
-  }
-}
-
-function packRequest(request: OperationRequest): readonly unknown[] {
-  const kind = codeOf(REQUEST_KINDS, request.kind);
-  switch (request.kind) {
-    case 'prepare':
-    case 'submit':
-    case 'prepareWorkflow': {
-      const { workflowRun, branchCount } = request.transaction;
-      const fields = [kind, packInput(request.transaction), packDefaults(request.defaults)];
-      // An older leader ignores the count, and the empty run of a TCC or XA transaction.
-      if (branchCount !== undefined) return [...fields, '', branchCount];
-      return workflowRun === undefined ? fields : [...fields, workflowRun];
-    }
-    case 'prepareStart': {
-      const { transaction, defaults, start } = request;
-      return [kind, packInput(transaction), packDefaults(defaults), packInput(start)];
-    }
-    case 'startWorkflow':
-    case 'changeWorkflow':
-      return [kind, ...packTypedWorkflowRequest(request)];
-    case 'abort': {
-      const fields = [kind, request.gid, request.type, request.rollbackReason, request.strict];
-      return request.isAllOrNothing ? [...fields, true] : fields;
-    }
-    case 'forceStop':
-      return [kind, request.gid, request.by, request.reason, request.strict];
-    case 'registerBranch': {
-      const { gid, branchId, registration, payload, rowsMax } = request;
-      const fields = [kind, gid, branchId, packRegistration(registration), payload];
-      return rowsMax === undefined ? fields : [...fields, rowsMax];
-    }
-    case 'subscribe':
-      return [kind, request.topic, request.url, request.remark];
-    case 'unsubscribe':
-      return [kind, request.topic, request.url];
-    case 'deleteTopic':
-      return [kind, request.topic];
-    case 'reportPayments':
-      return [kind, request.provider, JSON.stringify(request.events)];
-    case 'releaseQuarantine':
-      return [kind];
-    case 'directive':
-      return [kind, request.name, request.input, JSON.stringify(request.actor), request.reason];
-    case 'resetNextCronTime':
-      return [kind, request.gids, request.mustExist];
-  }
-}
-
-type InputFields = readonly [number, unknown[], unknown[], string?, number?];
-type RegisterFields = readonly [number, string, string, readonly unknown[], Uint8Array, number?];
-type TextFields = readonly [number, string, string, string, boolean | null];
-
-function unpackAbort(fields: readonly unknown[]): OperationRequest {
-  const [, gid, type, rollbackReason, strict] = fields as TextFields;
-  return {
-    kind: 'abort',
-    gid,
-    type,
-    rollbackReason,
-    ...(strict !== null && { strict }),
-    ...(fields[5] === true && { isAllOrNothing: true }),
-  };
-}
-
-function unpackPrepareStart(fields: readonly unknown[]): OperationRequest {
-  const [, message, defaults, start] = fields as readonly [number, unknown[], unknown[], unknown[]];
-  return {
-    kind: 'prepareStart',
-    transaction: unpackInput(message),
-    start: unpackInput(start),
-    defaults: unpackDefaults(defaults),
-  };
-}
-
-function unpackRequest(fields: readonly unknown[]): OperationRequest {
-  const kind = enumValueOf(REQUEST_KINDS, fields[0]);
-  switch (kind) {
-    case 'prepare':
-    case 'submit':
-    case 'prepareWorkflow': {
-      const [, input, defaults, workflowRun, branchCount] = fields as InputFields;
-      let transaction = unpackInput(input);
-      if (branchCount !== undefined) transaction = { branchCount, ...transaction };
-      else if (workflowRun !== undefined) transaction = { workflowRun, ...transaction };
-      return { kind, transaction, defaults: unpackDefaults(defaults) };
-    }
-    case 'prepareStart':
-      return unpackPrepareStart(fields);
-    case 'startWorkflow':
-    case 'changeWorkflow':
-      return unpackTypedWorkflowRequest(kind, fields.slice(1));
-    case 'abort':
-      return unpackAbort(fields);
-    case 'forceStop': {
-      const [, gid, by, reason, strict] = fields as TextFields;
-      return { kind, gid, by, reason, ...(strict === null ? {} : { strict }) };
-    }
-    case 'registerBranch': {
-      const [, gid, branchId, registration, payload, rowsMax] = fields as RegisterFields;
-      const bound = rowsMax === undefined ? {} : { rowsMax };
-      return {
-        kind,
-        gid,
-        branchId,
-        registration: unpackRegistration(registration),
-        payload,
-        ...bound,
-      };
-    }
-    case 'subscribe': {
-      const [, topic, url, remark] = fields as readonly [number, string, string, string];
-      return { kind, topic, url, remark };
-    }
-    case 'unsubscribe': {
-      const [, topic, url] = fields as readonly [number, string, string];
-      return { kind, topic, url };
-    }
-    case 'deleteTopic':
-      return { kind, topic: fields[1] as string };
-    case 'reportPayments': {
-      const [, provider, events] = fields as readonly [number, string, string];
-      return { kind, provider, events: JSON.parse(events) as PaymentEvent[] };
-    }
-    case 'releaseQuarantine':
-      return { kind };
-    case 'directive': {
-      const [, name, input, actor, reason] = fields as readonly [
-        number,
-        string,
-        string,
-        string,
-        string,
-      ];
-      return { kind, name, input, actor: JSON.parse(actor) as Actor, reason };
-    }
-    case 'resetNextCronTime': {
-      const [, gids, mustExist] = fields as readonly [number, readonly string[], boolean];
-      return { kind, gids, mustExist };
-    }
-  }
-}
-
-function packRegistration(registration: Registration): readonly unknown[] {
-  const kind = codeOf(REGISTRATIONS, registration.kind);
-  switch (registration.kind) {
-    case 'tcc':
-      return [kind, registration.confirm, registration.cancel];
-    case 'xa':
-      return [kind, registration.url];
-    case 'workflow': {
-      const { op, status, run } = registration;
-      return run === undefined ? [kind, op, status] : [kind, op, status, run];
-    }
-  }
-}
-
-function unpackRegistration(fields: readonly unknown[]): Registration {
-  const kind = enumValueOf(REGISTRATIONS, fields[0]);
-  const [, first, second, run] = fields as readonly [number, string, string, string?];
-  switch (kind) {
-    case 'tcc':
-      return { kind, confirm: first, cancel: second };
-    case 'xa':
-      return { kind, url: first };
-    case 'workflow':
-      return { kind, op: first, status: second, ...(run === undefined ? {} : { run }) };
   }
 }
 

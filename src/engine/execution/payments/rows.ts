@@ -50,15 +50,7 @@ export function keepFollowing(
   response: string | undefined,
 ): void {
   const wasFollowed = isFollowed(draft.progressOf(row));
-  if (response !== undefined && !wasFollowed) {
-    namePayment(draft, row, response);
-    // A step's result must not depend on whether a lookup or a webhook came first.
-    const { path = '', success: [value] = [] } = outcomeFieldOf(draft.transaction, row) ?? {};
-    const final =
-      value === undefined ? response : withJsonValueAt(response, path, JSON.stringify(value));
-    if (isFollowed(draft.progressOf(row)))
-      changePayment(draft, row, { success: successOf(draft, row, final) });
-  }
+  if (response !== undefined && !wasFollowed) beginFollowing(draft, row, response);
   const progress = draft.progressOf(row);
   const { call, payment } = progress?.key ?? {};
   if (progress === undefined || payment === undefined || progress.retryAtMs === NEVER_MS) return;
@@ -74,6 +66,16 @@ export function keepFollowing(
   const unknownCount = progress.unknownCount - (isFailedLookup ? 1 : 0);
   draft.change(row, { retryAtMs, ongoingCount, unknownCount });
   if (isOverdue) changePayment(draft, row, { isOverdue: true });
+}
+
+function beginFollowing(draft: WorkflowDraft, row: number, response: string): void {
+  namePayment(draft, row, response);
+  // A step's result must not depend on whether a lookup or a webhook came first.
+  const { path = '', success: [value] = [] } = outcomeFieldOf(draft.transaction, row) ?? {};
+  const final =
+    value === undefined ? response : withJsonValueAt(response, path, JSON.stringify(value));
+  if (isFollowed(draft.progressOf(row)))
+    changePayment(draft, row, { success: successOf(draft, row, final) });
 }
 
 /** What the row records if this is its final response. Undefined: that lacks a needed value. */

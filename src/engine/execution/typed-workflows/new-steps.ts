@@ -31,8 +31,11 @@ export function begin(draft: WorkflowDraft, event: Event<BeginEventType>): strin
     draft.add({ op: 'child', name, data, details: { child: start.gid } });
     return undefined;
   }
-  if (event.type !== 'step') return beginTimer(draft, event);
-  const { compensation, provider, fingerprint, body = '' } = event;
+  return event.type === 'step' ? beginStep(draft, event) : beginTimer(draft, event);
+}
+
+function beginStep(draft: WorkflowDraft, event: Event<'step'>): string | undefined {
+  const { name, compensation, provider, fingerprint, body = '' } = event;
   const problem = provider?.isPivot
     ? pivotProblem(draft, name)
     : compensation && keyMismatchOf(name, provider, compensation);

@@ -317,9 +317,7 @@ function reportEventOf(event: JsonFields, limits: InputLimits): WorkflowEvent {
         op: event.oneOf('op', 'action', 'rollback'),
         outcome: event.oneOf('outcome', 'unknown', 'ongoing'),
         detail: detail(),
-        ...(event.has('response') && {
-          response: event.text('response', limits.transactionBytesMax),
-        }),
+        ...(event.has('response') && { response: data('response') }),
         durationMs: event.count('duration_ms', DURATION_MS_MAX),
         retryInMs: event.count('retry_in_ms', DURATION_MS_MAX, 1),
         ...(event.isTrue('not_sent') ? { isUnsent: true } : {}),

@@ -23,8 +23,9 @@ function keyOf(gid: string, step: string, op: string): string {
 }
 
 function keyedCode(s: Stage): Statement {
-  const { compensate: _, ...withoutCompensation } = s.code('charge', { usesKey: true });
-  return withoutCompensation;
+  const code = { ...s.code('charge', { usesKey: true }) };
+  delete code.compensate;
+  return code;
 }
 
 export const FUNCTION: Cases = {

@@ -266,7 +266,7 @@ export function runView(
       ? undefined
       : Math.min(Math.max(0, atMs - state.updateTimeMs), PARKED_CALL_DELAY_MS);
   const openView = (row: number): View => {
-    const { attemptCount, retryAtMs, key, details } = state.branches[row] ?? {};
+    const { attemptCount, retryAtMs, key } = state.branches[row] ?? {};
     const { waitMs, queued } = startDelayView(state.branches[row], inMs(retryAtMs) ?? 0);
     const mayStart = waitMs === 0 && (state.status === 'prepared' || key?.call.isCode === true);
     const idempotency = key && mayStart ? idempotencyView(transaction, row) : undefined;
@@ -283,7 +283,7 @@ export function runView(
       barrier_hints: barrierHintsOf(transaction, row, state.updateTimeMs),
       pivot: key?.call.isPivot,
       queued,
-      exhausted: details?.isExhausted ?? details?.isPastMaxAttempts ?? (key?.payment && true),
+      exhausted: hasNoAttemptsLeft(transaction, row),
     };
   };
   const compensationView = (row: number): View => {
@@ -320,4 +320,10 @@ export function runView(
     compensation: compensationRow === undefined ? undefined : compensationView(compensationRow),
   };
   return view;
+}
+
+/** A worker also makes no attempt for a payment that the cluster follows. */
+function hasNoAttemptsLeft({ state }: Transaction, row: number): boolean | undefined {
+  const { key, details } = state.branches[row] ?? {};
+  return details?.isExhausted ?? details?.isPastMaxAttempts ?? (key?.payment && true);
 }
