@@ -28,7 +28,9 @@ const FAULTS: Readonly<Record<string, Endpoints>> = {
     const seen = new Set<string>();
     const lossy = (): Promise<string> =>
       s.proxy(async ({ target, text }, forward) => {
-        const isNew = seen.size < seen.add(target + text).size;
+        // A poll is never repeated, because each has the next number.
+        const request = target.endsWith('/pollQueue') ? target : target + text;
+        const isNew = seen.size < seen.add(request).size;
         const response = await forward();
         return isNew ? RESET : response;
       });

@@ -23,9 +23,7 @@ function keyOf(gid: string, step: string, op: string): string {
 }
 
 function keyedCode(s: Stage): Statement {
-  const code = { ...s.code('charge', { usesKey: true }) };
-  delete code.compensate;
-  return code;
+  return s.codeWithoutCompensation('charge', { usesKey: true });
 }
 
 export const FUNCTION: Cases = {

@@ -23,6 +23,8 @@ const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
     'function: code has no key',
     'function: code that was refused under',
   ],
+  // Python's code cannot choose when to stop, so it finishes before its compensation begins.
+  'code that a cancellation only asks to stop': ['rollbacks: a cancellation reaches running code'],
   trustAnyPage: ['responses: a call that gets 200 with an HTML page, under trustAnyPage'],
 };
 

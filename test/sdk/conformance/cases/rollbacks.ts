@@ -137,6 +137,16 @@ export const ROLLBACKS: Cases = {
     expect(s.services.reports('undo-pack')).toMatchObject([{ argument: null }]);
   },
 
+  async 'a cancellation ends running code that has no compensation'(s) {
+    s.services.on('mail', NEVER);
+    const run = await s.run([s.call('charge'), s.codeWithoutCompensation('mail'), s.call('ship')]);
+    const { dropped } = await s.services.called('mail');
+    await run.cancel();
+    await dropped;
+    await run.failure();
+    expect(s.services.trace).toEqual(['charge', 'mail', 'undo-charge']);
+  },
+
   async 'no step starts after a cancellation'(s) {
     const { held, open } = gate();
     s.services.on('charge', held);

@@ -135,7 +135,7 @@ export const WORKFLOWS: Cases = {
     const limit = { timeoutMs: 1_000, async: true };
     const run = await s.run([
       s.call('charge', limit),
-      s.code('ship', limit),
+      s.codeWithoutCompensation('ship', limit),
       { do: 'await', name: 'charge' },
       { do: 'await', name: 'ship' },
     ]);

@@ -117,7 +117,11 @@ export class Stage {
   /** Its compensation is the code `undo-NAME`. */
   code(name: string, more: Partial<CodeStatement> = {}): CodeStatement {
     const compensate = { url: this.services.url(`undo-${name}`), isCode: true };
-    return { do: 'code', name, url: this.services.url(name), compensate, ...ATTEMPTS, ...more };
+    return this.codeWithoutCompensation(name, { compensate, ...more });
+  }
+
+  codeWithoutCompensation(name: string, more: Partial<CodeStatement> = {}): CodeStatement {
+    return { do: 'code', name, url: this.services.url(name), ...ATTEMPTS, ...more };
   }
 
   sagaStep(name: string, more: Partial<SagaStep> = {}): SagaStep {
