@@ -22,9 +22,10 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from stage import service, worker_of
 from test_host import Program
+from test_transports import exchange, send_async, send_blocking
 
 from assent import NO_COMPENSATION, AsyncClient, Client
-from assent._http_clients import HttpClients
+from assent._io import LostError
 from assent.workflows import Flow, Worker, workflow
 
 HOSTS = Path(__file__).parent / "host"
@@ -132,6 +133,10 @@ def certificate(name, issuer=None, *, is_ca=True):
     return key, builder.sign(signer_key, hashes.SHA256())
 
 
+def send_to_service(exchanges):
+    return send_blocking(exchanges, is_to_nodes=False)
+
+
 @pytest.mark.parametrize("issuer", ["public", "private", "unknown"])
 def test_a_private_ca_is_trusted_beside_the_public_ones(tmp_path, monkeypatch, issuer):
     pem = serialization.Encoding.PEM
@@ -151,11 +156,11 @@ def test_a_private_ca_is_trusted_beside_the_public_ones(tmp_path, monkeypatch, i
         threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
         url = f"https://127.0.0.1:{server.server_port}"
         try:
-            with HttpClients().current() as http:
+            for send in (send_to_service, send_blocking, send_async):
                 if issuer == "unknown":
-                    with pytest.raises(httpx.ConnectError, match="CERTIFICATE_VERIFY_FAILED"):
-                        http.get(url)
+                    with pytest.raises(LostError, match="CERTIFICATE_VERIFY_FAILED"):
+                        send([exchange(url, None)])
                 else:
-                    assert http.get(url).status_code == 501
+                    assert send([exchange(url, None)])[0].status == 501
         finally:
             server.shutdown()

@@ -139,10 +139,11 @@ class Client(_BaseClient, OnCommit):
         **options: Unpack[ClientOptions],
     ) -> None:
         self._given_http = http, cluster_http
-        self._pools = services, nodes = HttpClients(http), HttpClients(cluster_http or http)
-        super().__init__(
-            endpoints, BlockingIo(services), BlockingIo(nodes, is_to_nodes=True), options
+        self._pools = services, nodes = (
+            HttpClients(http),
+            HttpClients(cluster_http or http, is_to_nodes=True),
         )
+        super().__init__(endpoints, BlockingIo(services), BlockingIo(nodes), options)
 
     def run_saga(
         self,
@@ -335,9 +336,9 @@ class AsyncClient(_BaseClient, AsyncOnCommit):
         self._given_http = http, cluster_http
         self._pools = services, nodes = (
             AsyncHttpClients(http),
-            AsyncHttpClients(cluster_http or http),
+            AsyncHttpClients(cluster_http or http, is_to_nodes=True),
         )
-        super().__init__(endpoints, AsyncIo(services), AsyncIo(nodes, is_to_nodes=True), options)
+        super().__init__(endpoints, AsyncIo(services), AsyncIo(nodes), options)
 
     async def run_saga(
         self,

@@ -3,12 +3,15 @@
 import asyncio
 import os
 import ssl
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Callable
 from functools import lru_cache
 from typing import Any
+from urllib.request import getproxies
 
 import certifi
 import httpx
+
+from ._transports import AiohttpTransport, Urllib3Transport
 
 USER_AGENT = "assent-python"
 
@@ -37,11 +40,18 @@ def settings() -> dict[str, Any]:
     return {"verify": _ssl_context(*private), "limits": _LIMITS, "headers": headers}
 
 
+def _settings_with(transport: Callable[[ssl.SSLContext, httpx.Limits], object]) -> dict[str, Any]:
+    """Only httpx's own transports use the proxies of the environment."""
+    given = settings()
+    has_proxy = not getproxies().keys().isdisjoint(("http", "https", "all"))
+    return given if has_proxy else given | {"transport": transport(given["verify"], _LIMITS)}
+
+
 class HttpClients:
     """A fork's child gets a new client, or it would read the responses to other processes."""
 
-    def __init__(self, given: httpx.Client | None = None) -> None:
-        self._given = given
+    def __init__(self, given: httpx.Client | None = None, *, is_to_nodes: bool = False) -> None:
+        self._given, self.is_to_nodes = given, is_to_nodes
         self._own: dict[int, httpx.Client] = {}
 
     def current(self) -> httpx.Client:
@@ -49,7 +59,10 @@ class HttpClients:
             return self._given
         # Without a lock, which a fork could copy while another thread holds it.
         pid = os.getpid()
-        return self._own.get(pid) or self._own.setdefault(pid, httpx.Client(**settings()))
+        return self._own.get(pid) or self._own.setdefault(pid, self._new())
+
+    def _new(self) -> httpx.Client:
+        return httpx.Client(**_settings_with(Urllib3Transport) if self.is_to_nodes else settings())
 
     def close(self) -> None:
         if own := self._own.pop(os.getpid(), None):
@@ -62,8 +75,10 @@ _Lifetime = AsyncGenerator[None, None]
 class AsyncHttpClients:
     """A connection works only in the event loop that has opened it."""
 
-    def __init__(self, given: httpx.AsyncClient | None = None) -> None:
-        self._given = given
+    def __init__(
+        self, given: httpx.AsyncClient | None = None, *, is_to_nodes: bool = False
+    ) -> None:
+        self._given, self.is_to_nodes = given, is_to_nodes
         self._own: dict[
             tuple[int, asyncio.AbstractEventLoop], tuple[httpx.AsyncClient, _Lifetime]
         ] = {}
@@ -76,7 +91,8 @@ class AsyncHttpClients:
             for other in self._own.copy():
                 if other[1].is_closed():
                     self._own.pop(other, None)
-            client = httpx.AsyncClient(**settings())
+            given = _settings_with(AiohttpTransport) if self.is_to_nodes else settings()
+            client = httpx.AsyncClient(**given)
             self._own[key] = client, _lifetime_of(client)
             await anext(self._own[key][1])
         return self._own[key][0]

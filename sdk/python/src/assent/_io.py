@@ -149,11 +149,10 @@ class Io(Protocol):
 @dataclass
 class BlockingIo:
     clients: HttpClients
-    is_to_nodes: bool = False
 
     async def send(self, exchange: Exchange) -> Reply:
         http = self.clients.current()
-        request = exchange.request_for(http, is_node=self.is_to_nodes)
+        request = exchange.request_for(http, is_node=self.clients.is_to_nodes)
         with _as_lost():
             response = http.send(request, stream=True, follow_redirects=False)
             with closing(response):
@@ -172,11 +171,10 @@ class BlockingIo:
 @dataclass
 class AsyncIo:
     clients: AsyncHttpClients
-    is_to_nodes: bool = False
 
     async def send(self, exchange: Exchange) -> Reply:
         http = await self.clients.current()
-        request = exchange.request_for(http, is_node=self.is_to_nodes)
+        request = exchange.request_for(http, is_node=self.clients.is_to_nodes)
         with _as_lost():
             response = await http.send(request, stream=True, follow_redirects=False)
             async with aclosing(response):

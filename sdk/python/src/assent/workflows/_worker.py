@@ -142,9 +142,9 @@ class Worker:
         http, cluster_http = cast("tuple[httpx.Client | None, ...]", self._client._given_http)
         with (
             closing(HttpClients(http)) as services,
-            closing(HttpClients(cluster_http or http)) as nodes,
+            closing(HttpClients(cluster_http or http, is_to_nodes=True)) as nodes,
         ):
-            io = BlockingIo(nodes, is_to_nodes=True)
+            io = BlockingIo(nodes)
             yield self._client._cluster.through(io), services.current()
 
     def _start(self, loop: asyncio.AbstractEventLoop | None) -> Consumer:
