@@ -24,6 +24,8 @@ const [COUNT, RATE] = [Number(values.payments), Number(values['per-second'])];
 /** Covers the compactions that follow the submits. */
 const SETTLE_MS = 45_000;
 const MEASURE_S = 60;
+/** What 100,000 payments need once they are an hour old. Younger ones are looked up more often. */
+const STEADY_RATE = 31;
 const TICK_MS = 10;
 
 let [createdCount, lookupCount] = [0, 0];
@@ -47,9 +49,9 @@ function mainThreadMs(pid: number | undefined): number {
   return (Number(fields?.[11]) + Number(fields?.[12])) * TICK_MS;
 }
 
-async function limit(path?: string): Promise<void> {
+async function limit(callsPerSecond: number, path?: string): Promise<void> {
   const { url } = await cluster.leader();
-  const body = JSON.stringify({ callsPerSecond: RATE, path, reason: 'benchmark', force: true });
+  const body = JSON.stringify({ callsPerSecond, path, reason: 'benchmark', force: true });
   const response = await fetch(`${url}/v1/targets/${encodeURIComponent(origin)}/limits`, {
     method: 'POST',
     body,
@@ -63,29 +65,34 @@ async function untilCreated(count: number): Promise<void> {
   );
 }
 
-try {
-  console.log(conditionsLine(conditions()));
-  await cluster.startAll();
-  // At first only the lookups are limited, or it would take too long to make the payments.
-  await limit('/v1/payment_intents/*');
-  let submitted = 0;
-  const submit = async (): Promise<void> => {
-    while (submitted++ < COUNT) await pay();
-  };
-  await Promise.all(Array.from({ length: 64 }, submit));
-  await untilCreated(COUNT);
-  await limit();
+async function measure(callsPerSecond: number): Promise<void> {
   const { child } = await cluster.leader();
-  await pause(SETTLE_MS);
-
   const before = { cpuMs: mainThreadMs(child?.pid), lookupCount, atMs: performance.now() };
   await pause(1_000 * MEASURE_S);
   const elapsedMs = performance.now() - before.atMs;
   const share = (100 * (mainThreadMs(child?.pid) - before.cpuMs)) / elapsedMs;
   const rate = (1_000 * (lookupCount - before.lookupCount)) / elapsedMs;
   console.log(
-    `${COUNT} pending: the leader's main thread is ${share.toFixed(1)} % busy, with ${rate.toFixed(1)} lookups a second under a limit of ${RATE}`,
+    `${COUNT} pending: the leader's main thread is ${share.toFixed(1)} % busy, with ${rate.toFixed(1)} lookups a second under a limit of ${callsPerSecond}`,
   );
+}
+
+try {
+  console.log(conditionsLine(conditions()));
+  await cluster.startAll();
+  // At first only the lookups are limited, or it would take too long to make the payments.
+  await limit(RATE, '/v1/payment_intents/*');
+  let submitted = 0;
+  const submit = async (): Promise<void> => {
+    while (submitted++ < COUNT) await pay();
+  };
+  await Promise.all(Array.from({ length: 64 }, submit));
+  await untilCreated(COUNT);
+  await limit(RATE);
+  await pause(SETTLE_MS);
+  await measure(RATE);
+  await limit(STEADY_RATE);
+  await measure(STEADY_RATE);
   const [startMs, earlierCount] = [performance.now(), createdCount];
   await pay();
   await untilCreated(earlierCount + 1);

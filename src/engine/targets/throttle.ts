@@ -31,6 +31,11 @@ const EVICTION_SCAN_MAX = 8;
 const ROUTE_NAMES = { min: 8, max: 128, shared: 8_192, recountMs: 100 };
 const TIMER_MS_MIN = 10;
 /**
+ * A long queue is woken in batches, whose results share a log entry. The interval is below `BURST_MS`,
+ * so the rate limit loses no token.
+ */
+const BATCHING = { waitingMin: 1_000, timerMsMin: 40 };
+/**
  * Timers are capped, because the rate at which held calls are released can change, and cluster time
  * can run faster than this node's clock.
  */
@@ -273,7 +278,8 @@ export class TargetThrottle {
     const { clock, nowMs, wake } = this.#deps;
     const wakeInMs = queue.nextWakeInMs(nowMs());
     if (wakeInMs === Number.POSITIVE_INFINITY) return;
-    const delayMs = wakeInMs === 0 ? 0 : Math.min(Math.max(wakeInMs, TIMER_MS_MIN), TIMER_MS_MAX);
+    const msMin = queue.waitingCount < BATCHING.waitingMin ? TIMER_MS_MIN : BATCHING.timerMsMin;
+    const delayMs = wakeInMs === 0 ? 0 : Math.min(Math.max(wakeInMs, msMin), TIMER_MS_MAX);
     const atMs = clock.monotonicMs() + delayMs;
     const armed = this.#timers.get(queue);
     if (armed !== undefined && armed.atMs <= atMs) return;
