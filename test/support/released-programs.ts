@@ -32,6 +32,11 @@ const UPGRADE_STEPS = [
     from: '!(error instanceof RefusedError)',
     to: "!(error instanceof RefusedError || (error as Error).name === 'OngoingError')",
   },
+  {
+    file: 'examples/README.md',
+    from: /wait result not return success .*/,
+    to: 'still in progress',
+  },
   // A call with an idempotency key, and its compensation, must have an outcome.
   {
     file: 'examples/subscription/workflow.ts',
@@ -76,7 +81,8 @@ export function programsIn(folder: string): string {
 /** The release's pages that match the regular expression, as one text. */
 export function pagesInRelease(release: string, pattern: string): string {
   const pages = git('grep', '-lE', pattern, commitOf(release), '--', '*.md');
-  return git('show', ...pages.trim().split('\n'));
+  const textOf = (page: string) => upgraded(page.slice(page.indexOf(':') + 1), git('show', page));
+  return pages.trim().split('\n').map(textOf).join('');
 }
 
 /** The blocks of the release's guides. CONTRIBUTING.md is about the source, which changes freely. */

@@ -270,7 +270,9 @@ function* abortKeepsToPreview(facts: Facts, repair: Timed<Repair>): Violations {
     branchIds.flatMap((branchId) => plans.stepAt(gid, branchId) ?? []);
   // A preview may make the rollback depend on a pivot, but must say so.
   const namesPivot = [preview.summary, ...preview.warnings].some((text) => text.includes('pivot'));
-  if (namesPivot && plans.stepsWithin(gid).some((step) => step.isPivot && ledger.stands(step)))
+  // An ancestor's pivot also makes an abort wait.
+  const scope = preview.summary.includes('abort is pending') ? rootOf(gid) : gid;
+  if (namesPivot && plans.stepsWithin(scope).some((step) => step.isPivot && ledger.stands(step)))
     return;
   count('checked.abort');
   if (status !== 'failed') yield 'it has succeeded';

@@ -8,6 +8,7 @@ import jakarta.persistence.EntityManagerFactory;
 import jakarta.persistence.GeneratedValue;
 import jakarta.persistence.GenerationType;
 import jakarta.persistence.Id;
+import jakarta.persistence.LockModeType;
 import jakarta.persistence.TableGenerator;
 import jakarta.persistence.Version;
 import java.util.Map;
@@ -19,6 +20,7 @@ import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Primary;
 import org.springframework.data.jpa.repository.JpaRepository;
+import org.springframework.data.jpa.repository.Lock;
 import org.springframework.data.jpa.repository.config.EnableJpaRepositories;
 import org.springframework.http.ResponseEntity;
 import org.springframework.jdbc.core.JdbcTemplate;
@@ -75,7 +77,10 @@ class Bank {
     Long id;
   }
 
-  interface Accounts extends JpaRepository<Account, String> {}
+  interface Accounts extends JpaRepository<Account, String> {
+    @Lock(LockModeType.PESSIMISTIC_WRITE)
+    Account findLockedById(String id);
+  }
 
   interface Receipts extends JpaRepository<Receipt, Long> {}
 

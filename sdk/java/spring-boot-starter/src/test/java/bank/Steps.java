@@ -78,7 +78,7 @@ class Steps {
   @BranchHandler("/charge")
   Charge charge(Move move) {
     long receipt = receipts.save(new Bank.Receipt()).id;
-    accounts.findById(move.account()).orElseThrow().cents -= move.cents();
+    accounts.findLockedById(move.account()).cents -= move.cents();
     return new Charge(receipt, move.cents());
   }
 

@@ -112,15 +112,7 @@ class WiringTest {
     return Stream.of("locked", "routed", "unannotated", "scoped", "templated")
         .flatMap(
             function ->
-                Stream.of(
-                        "book",
-                        "refuse",
-                        "fail",
-                        "retry",
-                        "translate",
-                        "veto",
-                        "cached",
-                        "discount")
+                Stream.of("book", "refuse", "fail", "retry", "translate", "veto", "discount")
                     .map(act -> Arguments.of(function, act)));
   }
 
@@ -235,6 +227,12 @@ class WiringTest {
   }
 
   @Test
+  void anAspectThatSkipsItsHandlerFailsTheCall() throws Exception {
+    Seen seen = call("locked", "action", new Stay("annex", "ann", "cached"));
+    assertEquals(new Seen(500, "", List.of("lock", "unlock"), List.of()), seen);
+  }
+
+  @Test
   void anEnvelopeIsNoSuccessUnlessItsStepSaysSo() throws Exception {
     Step envelope = Step.of(origin + "/envelope", booking());
     assent.message(gid).add(envelope).submit();
@@ -252,6 +250,7 @@ class WiringTest {
         Thread.sleep(20);
       }
     }
+    assertThrows(AssertionError.class, () -> NODE.afterEach(null));
   }
 
   @Test
