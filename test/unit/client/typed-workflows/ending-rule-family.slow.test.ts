@@ -98,6 +98,25 @@ it('PV5: a force stop ends the descendants for which a rollback below it waits',
   expect(['/payout', '/ship'].map(at.count)).toEqual([2, 0]);
 });
 
+it('a force stop undoes nothing in a child whose ending was pending', async () => {
+  const at = await bank();
+  at.respond(200);
+  const booking = safe('booking', async (flow) => {
+    await flow.call('book', undoable('book'));
+    await flow.sleep('settlement', '1h');
+  });
+  const root = safe('w', async (flow) => {
+    await flow.call('payout', PIVOT);
+    await flow.executeChild('c', booking, null);
+  });
+  await at.start(root, booking);
+  await at.operator.repair('g', 'abort');
+  await at.cluster.skip('1m');
+  await at.operator.repair('g', 'force-stop');
+  await at.cluster.skip('2h');
+  expect(['/payout', '/book', '/undo-book'].map(at.count)).toEqual([1, 1, 0]);
+});
+
 describe("exhausted attempts, while a child's pivot is in doubt,", () => {
   async function exhausted() {
     const at = await bank();
