@@ -34,8 +34,8 @@ const UPGRADE_STEPS = [
   },
   {
     file: 'examples/README.md',
-    from: /wait result not return success .*/,
-    to: 'still in progress',
+    from: /wait result not return success \((.*)\)/,
+    to: '$1',
   },
   // A call with an idempotency key, and its compensation, must have an outcome.
   {
