@@ -4,6 +4,22 @@ import { z } from 'zod';
 import { text } from './endpoint.ts';
 
 export const transactionStatus = z.enum(['prepared', 'submitted', 'aborting', 'succeed', 'failed']);
+export const shownStatus = z.enum([
+  ...transactionStatus.options,
+  'running',
+  'sleeping',
+  'waiting',
+  'cancelled',
+  'continued',
+]);
+export const failureKind = z.enum([
+  'failed',
+  'refused',
+  'exhausted',
+  'cancelled',
+  'timeout',
+  'stopped',
+]);
 export const transactionType = z.enum(['saga', 'tcc', 'xa', 'msg', 'workflow']);
 export const gid = text(1_024).min(1);
 
@@ -51,7 +67,12 @@ export const errorKind = z
 
 /** All given fields must match. */
 export const filterFields = {
-  statuses: z.array(transactionStatus).min(1).max(5).optional(),
+  statuses: z
+    .array(shownStatus)
+    .min(1)
+    .max(10)
+    .optional()
+    .describe('Its `status` or its `shownStatus` is one of these.'),
   type: transactionType.optional(),
   gidPrefix: gid.optional(),
   name: text(128).min(1).optional().describe("The transaction's name, or the workflow's."),
@@ -80,6 +101,11 @@ export const filterFields = {
     .enum(['none', 'unknown'])
     .optional()
     .describe('It has failed. With `unknown`, steps of it are done or in doubt, and not undone.'),
+  failureKind: failureKind.optional().describe('It is rolling back or has failed, for this cause.'),
+  failureText: text(256)
+    .min(1)
+    .optional()
+    .describe('The reason of its failure contains this text. Needs payload:read.'),
   attemptsMin: z.int().min(1).optional().describe('At least one row has this many attempts.'),
   createdFromMs: z.int().min(0).optional().describe('Created at this time or later.'),
   createdToMs: z.int().min(0).optional().describe('Created at this time or earlier.'),

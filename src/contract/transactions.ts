@@ -7,7 +7,14 @@
 import { z } from 'zod';
 import { effects, untakenSignals } from './effects.ts';
 import { cursor, type Endpoints, limit, nextCursor, reason } from './endpoint.ts';
-import { filterFields, gid, transactionStatus, transactionType } from './filter.ts';
+import {
+  failureKind,
+  filterFields,
+  gid,
+  shownStatus,
+  transactionStatus,
+  transactionType,
+} from './filter.ts';
 
 const time = z.number();
 const rowNumber = z.int().describe('The position of a row in its transaction, from 0.');
@@ -69,7 +76,22 @@ const summary = z.object({
   ...nameFields,
   type: transactionType,
   status: transactionStatus,
+  shownStatus: shownStatus.describe('For a typed workflow, this says more than `status`.'),
   ...activity,
+  outcome: z
+    .enum(['none', 'unknown'])
+    .optional()
+    .describe('If it has failed. `none`: nothing of it remains.'),
+  failure: z
+    .object({
+      kind: failureKind.describe(
+        '`failed`: by its program. `cancelled` includes an abort, and `stopped` is a force stop.',
+      ),
+      step: z.string().optional().describe('The step that was refused, or is exhausted.'),
+      reason: z.string().nullable().describe('Its first 256 bytes. Needs payload:read.'),
+    })
+    .optional()
+    .describe('Why it is rolling back or has failed.'),
   parentGid: z.string().optional().describe('The workflow that started this one as a child.'),
   run: z.int().optional().describe('Counts the runs of a workflow that has continued as new.'),
   runOf: z.string().optional().describe('This is an earlier run of the workflow with that gid.'),
@@ -233,10 +255,6 @@ export const TRANSACTION_ENDPOINTS = {
       retryLimit: z.int().nullable(),
       traceId: z.string().optional().describe('Trace id, if the transaction is sampled.'),
       rollbackReason: z.string().nullable(),
-      outcome: z
-        .enum(['none', 'unknown'])
-        .optional()
-        .describe('If it has failed. `none`: nothing of it remains.'),
       effects: effects.optional(),
       untakenSignals: untakenSignals.optional(),
       forced: z

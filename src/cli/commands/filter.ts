@@ -32,8 +32,8 @@ export const FILTER_OPTIONS = {
     list(
       choice(
         'status',
-        'Filter by status. A workflow that runs, sleeps or waits is prepared.',
-        STATUSES,
+        'Filter by status. A workflow that is running, sleeping or waiting is also prepared.',
+        [...STATUSES, 'running', 'sleeping', 'waiting', 'cancelled', 'continued'],
       ),
     ),
   ),
@@ -43,6 +43,17 @@ export const FILTER_OPTIONS = {
       'unknown',
     ]),
   ),
+  failure: optional(
+    choice('kind', 'Only transactions that are rolling back or have failed for this cause.', [
+      'failed',
+      'refused',
+      'exhausted',
+      'cancelled',
+      'timeout',
+      'stopped',
+    ]),
+  ),
+  failureText: optional(text('text', 'Only those whose reason of failure contains this text.')),
   type: optional(choice('type', 'Filter by pattern.', TYPES)),
   gidPrefix: optional(text('prefix', 'Filter by gid prefix.')),
   name: optional(text('name', 'Filter by the name of the transaction or workflow.')),
@@ -85,6 +96,8 @@ export async function filterOf(
   return {
     statuses: status ?? (options.outcome && ['failed']),
     outcome: options.outcome,
+    failureKind: options.failure,
+    failureText: options.failureText,
     type,
     gidPrefix,
     name: options.name,

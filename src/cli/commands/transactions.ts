@@ -44,7 +44,7 @@ function pairsText(
 
 function csvOf(transactions: readonly Summary[]): Lines {
   return [
-    'gid,type,status,created,finished,attempts,target,error,name,labels',
+    'gid,type,status,created,finished,attempts,target,error,name,labels,outcome,failure,reason',
     transactions.map(
       ({
         gid,
@@ -56,6 +56,8 @@ function csvOf(transactions: readonly Summary[]): Lines {
         obstacle: blocker,
         name,
         labels,
+        outcome,
+        failure,
       }) =>
         csvLine([
           gid,
@@ -68,9 +70,20 @@ function csvOf(transactions: readonly Summary[]): Lines {
           blocker?.errorKind,
           name,
           pairsText(labels, '=', ','),
+          outcome,
+          failure?.kind,
+          failure?.reason,
         ]),
     ),
   ];
+}
+
+function outcomeText({ outcome }: Summary, view: View): string | undefined {
+  return outcome && (outcome === 'none' ? 'undone' : view.colors.red('not undone'));
+}
+
+function failureText({ failure }: Summary): string | undefined {
+  return failure && [failure.kind, failure.reason || failure.step].filter(Boolean).join(': ');
 }
 
 const list = command({
@@ -128,6 +141,8 @@ const list = command({
           blocker &&
           [view.colors.red(blocker.errorKind), blocker.target].filter(Boolean).join(' at '),
         ...columnIfUsed(transactions, 'labels', ({ labels }) => pairsText(labels, '=', ', ')),
+        ...columnIfUsed(transactions, 'outcome', (summary) => outcomeText(summary, view)),
+        ...columnIfUsed(transactions, 'failure', failureText),
       }),
       next !== null && ['', nextPageHint(next)],
       view.next({ 'Show one': `txn show ${operand(sample.gid)}` }),

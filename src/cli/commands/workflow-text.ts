@@ -26,13 +26,11 @@ const OPEN_STATES: Readonly<Record<string, string>> = {
   wait: 'waiting',
 };
 
-/** What is shown as the status. A typed workflow's own says too little. */
+/** A node of the previous release sends no `shownStatus`. */
 export function shownStatus(
-  summary: Pick<Detail, 'status' | 'activity' | 'runOf' | 'cancelled'>,
+  summary: Pick<Detail, 'status'> & Partial<Pick<Detail, 'shownStatus'>>,
 ): string {
-  const { status, activity, runOf, cancelled } = summary;
-  if (runOf !== undefined) return 'continued';
-  return cancelled && status === 'failed' ? 'cancelled' : (activity ?? status);
+  return summary.shownStatus ?? summary.status;
 }
 
 export function waitingText({ waitingOn }: Detail): string | undefined {

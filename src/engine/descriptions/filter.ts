@@ -4,17 +4,22 @@ import { outcomeOf } from '../patterns/index.ts';
 import {
   hasPrefix,
   isFinal,
+  isRollback,
   labelsOf,
   nameOfTransaction,
+  TRANSACTION_STATUSES,
   type Transaction,
   type TransactionStatus,
   type TransactionType,
 } from '../transaction/index.ts';
 import { awaitedRows, blockersOf, type IsThrottled, pathOfRow, targetOfRow } from './blockers.ts';
+import { type FailureKind, failureOf } from './failure.ts';
+import { type ShownStatus, shownStatusOf, storedStatusesOf } from './shown-status.ts';
 
 /** All given conditions must hold. A filter can be written as JSON. */
 export interface TransactionFilter {
-  readonly statuses?: readonly TransactionStatus[] | undefined;
+  /** Its stored status, or the one that it is shown with, is among these. */
+  readonly statuses?: readonly ShownStatus[] | undefined;
   readonly type?: TransactionType | undefined;
   readonly gidPrefix?: string | undefined;
   readonly name?: string | undefined;
@@ -31,6 +36,10 @@ export interface TransactionFilter {
   readonly stuck?: boolean | undefined;
   /** The transaction has failed with this outcome. */
   readonly outcome?: 'none' | 'unknown' | undefined;
+  /** The transaction is rolling back or has failed, with this kind of failure. */
+  readonly failureKind?: FailureKind | undefined;
+  /** The reason of its failure contains this text. */
+  readonly failureText?: string | undefined;
   /** One of the transaction's branch rows (docs/reference/glossary.md) has at least this many attempts. */
   readonly attemptsMin?: number | undefined;
   /** Both bounds of the creation time are inclusive. */
@@ -45,7 +54,8 @@ export function matches(
   isThrottled?: IsThrottled,
 ): boolean {
   if (!matchesState(filter, transaction) || !matchesNames(filter, transaction)) return false;
-  if (!matchesOutcome(filter, transaction)) return false;
+  if (!matchesStatus(filter, transaction, nowMs)) return false;
+  if (!matchesFailure(filter, transaction) || !matchesOutcome(filter, transaction)) return false;
   const { target, path = '/', errorKind, stuck } = filter;
   if (stuck === false && blockersOf(transaction, nowMs, isThrottled).length > 0) return false;
   if (stuck === true || errorKind !== undefined) {
@@ -64,6 +74,31 @@ export function matches(
   return rows.some(
     (row) =>
       targetOfRow(transaction, row) === target && hasPrefix(pathOfRow(transaction, row), path),
+  );
+}
+
+function matchesStatus(
+  { statuses }: TransactionFilter,
+  transaction: Transaction,
+  nowMs: number,
+): boolean {
+  return (
+    statuses === undefined ||
+    statuses.includes(transaction.state.status) ||
+    statuses.includes(shownStatusOf(transaction, nowMs))
+  );
+}
+
+function matchesFailure(
+  { failureKind, failureText }: TransactionFilter,
+  transaction: Transaction,
+): boolean {
+  if (failureKind === undefined && failureText === undefined) return true;
+  const failure = failureOf(transaction);
+  return (
+    failure !== undefined &&
+    failure.kind === (failureKind ?? failure.kind) &&
+    transaction.state.rollbackReason.includes(failureText ?? '')
   );
 }
 
@@ -89,16 +124,28 @@ function matchesNames(
 }
 
 function matchesState(filter: TransactionFilter, { state }: Transaction): boolean {
-  const { statuses, type = state.type, gidPrefix = '', attemptsMin = 0 } = filter;
+  const { type = state.type, gidPrefix = '', attemptsMin = 0 } = filter;
   // Rounded down, to agree with the creation time index, which has whole milliseconds.
   const createdMs = Math.floor(state.createTimeMs);
   return (
-    statuses?.includes(state.status) !== false &&
     type === state.type &&
     state.gid.startsWith(gidPrefix) &&
     createdMs >= (filter.createdFromMs ?? createdMs) &&
     createdMs <= (filter.createdToMs ?? createdMs) &&
     (attemptsMin === 0 || state.branches.some(({ attemptCount }) => attemptCount >= attemptsMin))
+  );
+}
+
+/** The stored statuses that a match can have, so that a search reads no other index. */
+export function indexedStatusesOf(filter: TransactionFilter): readonly TransactionStatus[] {
+  const named = filter.statuses?.flatMap(storedStatusesOf);
+  const mustBeStuck = filter.stuck === true || filter.errorKind !== undefined;
+  const mustFail = (filter.failureKind ?? filter.failureText ?? filter.outcome) !== undefined;
+  return TRANSACTION_STATUSES.filter(
+    (status) =>
+      named?.includes(status) !== false &&
+      !(mustBeStuck && isFinal(status)) &&
+      !(mustFail && !isRollback(status)),
   );
 }
 
@@ -108,5 +155,5 @@ function matchesState(filter: TransactionFilter, { state }: Transaction): boolea
  */
 export function unfinishedOf(filter: TransactionFilter): TransactionFilter {
   const { statuses = ['prepared', 'submitted', 'aborting'] } = filter;
-  return { ...filter, statuses: statuses.filter((status) => !isFinal(status)) };
+  return { ...filter, statuses: statuses.filter((one) => !storedStatusesOf(one).some(isFinal)) };
 }

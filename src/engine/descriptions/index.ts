@@ -23,6 +23,8 @@ export {
   rowError,
 } from './describe.ts';
 export { errorKindOf, isConnectFailure } from './error-kind.ts';
-export { matches, type TransactionFilter, unfinishedOf } from './filter.ts';
+export { failureOf } from './failure.ts';
+export { indexedStatusesOf, matches, type TransactionFilter, unfinishedOf } from './filter.ts';
+export { isStoredStatus, shownStatusOf, storedStatusesOf } from './shown-status.ts';
 export { activityOf } from './typed-workflows/activity.ts';
 export { isCancelled, parseRollbackReason } from './typed-workflows/failure.ts';

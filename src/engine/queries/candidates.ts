@@ -3,7 +3,7 @@
 // are a superset of the matches, newest first or in gid order, so a cursor stays valid (search.ts
 // SE1).
 
-import type { TransactionFilter } from '../descriptions/index.ts';
+import { indexedStatusesOf, type TransactionFilter } from '../descriptions/index.ts';
 import {
   gidEntries,
   gidPrefixRanges,
@@ -19,7 +19,7 @@ import {
   termRanges,
   termsFor,
 } from '../state/index.ts';
-import { isFinal, TRANSACTION_STATUSES, type TransactionStatus } from '../transaction/index.ts';
+import { isFinal, type TransactionStatus } from '../transaction/index.ts';
 
 export interface CandidatePage {
   /** The list is empty only at the end of the search. */
@@ -45,10 +45,7 @@ export async function candidatesAfter(
   limit: number,
 ): Promise<CandidatePage | undefined> {
   const { type, gidPrefix = '', createdFromMs, createdToMs } = filter;
-  const mustBeStuck = filter.stuck === true || filter.errorKind !== undefined;
-  const statuses = TRANSACTION_STATUSES.filter(
-    (status) => filter.statuses?.includes(status) !== false && !(mustBeStuck && isFinal(status)),
-  );
+  const statuses = indexedStatusesOf(filter);
   const query = { statuses, type, createdFromMs, createdToMs, position, limit };
   const terms = termsFor(filter.name, filter.labels ?? []);
   const isByGid = gidPrefix !== '' && statuses.some(isFinal);

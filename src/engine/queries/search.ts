@@ -8,7 +8,13 @@
 //        more follow.
 
 import type { TimeSlice } from '../../base/time-slice.ts';
-import { type IsThrottled, matches, type TransactionFilter } from '../descriptions/index.ts';
+import {
+  type IsThrottled,
+  indexedStatusesOf,
+  isStoredStatus,
+  matches,
+  type TransactionFilter,
+} from '../descriptions/index.ts';
 import type { Key, ListEntry, StateReader } from '../state/index.ts';
 import { readListed } from '../store/index.ts';
 import { isFinal, type Transaction } from '../transaction/index.ts';
@@ -125,7 +131,8 @@ export async function countTransactions(
  * time index have status, type and time. Those of the gid index have only the gid.
  */
 function isDecidedByKeys(filter: TransactionFilter): boolean {
-  const isByGid = filter.gidPrefix !== undefined && (filter.statuses?.some(isFinal) ?? true);
+  const isByGid = filter.gidPrefix !== undefined && indexedStatusesOf(filter).some(isFinal);
+  if (filter.statuses?.every(isStoredStatus) === false) return false;
   const known = isByGid ? [] : ['statuses', 'type', 'createdFromMs', 'createdToMs'];
   return Object.entries(filter).every(
     ([field, value]) => value === undefined || field === 'gidPrefix' || known.includes(field),

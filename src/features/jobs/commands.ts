@@ -27,7 +27,12 @@ import {
   permissionDenial,
   refuse,
 } from '../../engine/commands/index.ts';
-import { matches, type TransactionFilter, unfinishedOf } from '../../engine/descriptions/index.ts';
+import {
+  isStoredStatus,
+  matches,
+  type TransactionFilter,
+  unfinishedOf,
+} from '../../engine/descriptions/index.ts';
 import { type AdminContext, load } from '../../engine/execution/index.ts';
 import {
   Catalog,
@@ -92,6 +97,8 @@ interface JobStep extends Pick<Job, 'id' | 'index'> {
   /** The next cursor, or null at the end. */
   readonly to: string | null;
 }
+
+const FAILURE_FILTER_VERSION = 20;
 
 export const RUNNING_JOBS = new Catalog<Job>('running-jobs', 4);
 export const ENDED_JOBS = new Catalog<Job>('ended-jobs', 100);
@@ -165,6 +172,14 @@ export const startJob = adminCommand({
     return { kind: 'done', result: job, auditEvent };
   },
 });
+
+/** A leader of the previous release would ignore a failure filter, and so change too much. */
+export function startCommandFor(filter: TransactionFilter): typeof startJob {
+  const isNew =
+    (filter.failureKind ?? filter.failureText) !== undefined ||
+    filter.statuses?.every(isStoredStatus) === false;
+  return isNew ? { ...startJob, since: FAILURE_FILTER_VERSION } : startJob;
+}
 
 export const stopJob = adminCommand({
   name: 'stopJob',

@@ -4,11 +4,13 @@
 
 import { randomBytes } from 'node:crypto';
 import type { CheckedInputOf, ResponseOf } from '../../contract/index.ts';
+import { storedStatusesOf } from '../../engine/descriptions/index.ts';
 import type { ReadableState, RestorePoint } from '../../engine/state/index.ts';
+import { isFinal } from '../../engine/transaction/index.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
+import { checkedFilter } from '../../server/admin/filters.ts';
 import { Previews, previewKey } from '../../server/admin/previews.ts';
 import { repairContextOf } from '../../server/admin/repairs.ts';
-import { withTargetName } from '../../server/admin/targets.ts';
 import { requestSlice } from '../../server/http/pacing.ts';
 import {
   ENDED_JOBS,
@@ -17,7 +19,7 @@ import {
   type JobSpec,
   jobOf,
   RUNNING_JOBS,
-  startJob,
+  startCommandFor,
   stopJob,
 } from './commands.ts';
 import { JOB_MEMBERS_MAX, type JobMembers } from './members.ts';
@@ -127,7 +129,7 @@ async function start(
   const members = isLimitedToPreview
     ? previewedMembers({ seen, preview, planHash, filter })
     : undefined;
-  const { result } = await call.propose(startJob, { ...spec, members }, reason);
+  const { result } = await call.propose(startCommandFor(filter), { ...spec, members }, reason);
   previews.delete(key);
   return { ...report, job: jobView(result), index: result.index };
 }
@@ -147,7 +149,7 @@ async function resolveFilter(
   rawFilter: JobSpec['filter'],
   call: Call,
 ): Promise<JobSpec['filter']> {
-  const filter = await withTargetName(rawFilter, call);
+  const filter = await checkedFilter(rawFilter, call);
   // Reject a target with a path. `target` matches a whole service, but the operator may expect
   // transactions on other paths to be spared, and these actions are irreversible.
   if (action !== 'retry' && /[^:/]\/.|[?#]/.test(rawFilter.target ?? '')) {
@@ -187,10 +189,11 @@ function previewedMembers({
       "other transactions match than in the dry run, or planHash is not from this job's dry run, so nothing was started; make a new dry run",
     );
   }
-  const { statuses, target, errorKind, stuck, attemptsMin } = filter;
+  const { statuses, target, errorKind, stuck, attemptsMin, failureKind, failureText } = filter;
   if (
     members === undefined &&
-    (statuses ?? target ?? errorKind ?? stuck ?? attemptsMin) !== undefined
+    (statuses ?? target ?? errorKind ?? stuck ?? attemptsMin ?? failureKind ?? failureText) !==
+      undefined
   ) {
     throw new ApiError(
       'NOT_POSSIBLE',
@@ -212,11 +215,11 @@ function checkFilter(filter: JobSpec['filter'], all: boolean): void {
       'BAD_REQUEST',
       'a job changes only unfinished transactions, which have no outcome',
     );
-  const final = filter.statuses?.find((status) => status === 'succeed' || status === 'failed');
+  const final = filter.statuses?.find((status) => storedStatusesOf(status).some(isFinal));
   if (final !== undefined) {
     throw new ApiError(
       'BAD_REQUEST',
-      `statuses of a job must be prepared, submitted or aborting, got ${final}`,
+      `statuses of a job must be unfinished ones, such as prepared, submitted or aborting, got ${final}`,
     );
   }
 }

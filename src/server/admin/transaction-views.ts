@@ -2,7 +2,8 @@
 //
 // Invariants
 //   TV1. What clients and participants wrote appears only in the detail view, as `Visibility`
-//       allows, and in a stuck group's example, with `showsTexts`. That is payloads, headers,
+//       allows, and with `showsTexts` in a failure's reason and a stuck group's example.
+//       That is payloads, headers,
 //       custom data, progress, responses, stack traces, reasons, and the query and the user of a URL.
 
 import { isUtf8 } from 'node:buffer';
@@ -14,10 +15,12 @@ import {
   blockersOf,
   describeTransaction,
   errorKindOf,
+  failureOf,
   isCancelled,
   isFailing,
   isRunByWorker,
   nextTryOf,
+  shownStatusOf,
   targetOfRow,
 } from '../../engine/descriptions/index.ts';
 import { isHeld as awaitsRelease } from '../../engine/execution/index.ts';
@@ -50,6 +53,7 @@ import {
   stepNameOf,
   stepOptionsOf,
   type Transaction,
+  truncateText,
 } from '../../engine/transaction/index.ts';
 import { earlierRunsView, lineageView, rowDetailsView } from './lineage-views.ts';
 
@@ -68,9 +72,14 @@ interface Visibility {
 
 /** A page of rows ends once its JSON reaches this length. */
 const ROWS_LENGTH_MAX = 1_024 * 1_024;
+const LISTED_REASON_BYTES_MAX = 256;
 const HIDDEN = '[redacted]';
 
-export function summaryView(transaction: Transaction, queryContext: QueryContext): Summary {
+export function summaryView(
+  transaction: Transaction,
+  queryContext: QueryContext,
+  showsTexts = false,
+): Summary {
   const { definition, state } = transaction;
   const { gid, type, status } = state;
   // For a typed workflow, only the rows that are steps are counted.
@@ -86,6 +95,9 @@ export function summaryView(transaction: Transaction, queryContext: QueryContext
     labels: labelsOf(definition),
     type,
     status,
+    shownStatus: shownStatusOf(transaction, queryContext.nowMs),
+    outcome: status === 'failed' ? outcomeOf(transaction) : undefined,
+    failure: failureView(transaction, showsTexts),
     protocol: definition.protocol,
     createdMs: state.createTimeMs,
     updatedMs: state.updateTimeMs,
@@ -99,6 +111,13 @@ export function summaryView(transaction: Transaction, queryContext: QueryContext
     concurrencyKey: concurrencyKeyOf(transaction),
     queued: isQueued(transaction) || undefined,
   };
+}
+
+function failureView(transaction: Transaction, showsTexts: boolean): Summary['failure'] {
+  const failure = failureOf(transaction);
+  if (failure === undefined) return undefined;
+  const { kind, step, reason } = failure;
+  return { kind, step, reason: showsTexts ? truncateText(reason, LISTED_REASON_BYTES_MAX) : null };
 }
 
 function isStep(transaction: Transaction, row: number): boolean {
@@ -198,7 +217,7 @@ export function detailView(
   const reasonOf = (text: string): string =>
     visibility.texts || text === '' ? text : (rollbackText(text) ?? HIDDEN);
   return {
-    ...summaryView(transaction, queryContext),
+    ...summaryView(transaction, queryContext, visibility.texts),
     explanation: explanationView(transaction, queryContext),
     concurrent: definition.concurrent,
     timeoutMs: definition.timeoutMs ?? null,
@@ -233,15 +252,10 @@ function publishedView(transaction: Transaction, { payloads }: Visibility): Deta
   return { version, updatedMs: atMs, data: payloads ? data : null };
 }
 
-function remainsView(
-  transaction: Transaction,
-): Pick<Detail, 'outcome' | 'effects' | 'untakenSignals'> {
+function remainsView(transaction: Transaction): Pick<Detail, 'effects' | 'untakenSignals'> {
   const untaken = untakenSignals(transaction);
   return {
-    ...(transaction.state.status === 'failed' && {
-      outcome: outcomeOf(transaction),
-      effects: effectsOf(transaction),
-    }),
+    ...(transaction.state.status === 'failed' && { effects: effectsOf(transaction) }),
     ...(untaken.length > 0 && { untakenSignals: untaken }),
   };
 }

@@ -25,8 +25,8 @@ import { ConcurrencyLimit, requestSlice } from '../http/pacing.ts';
 import { attemptsText } from './attempts.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 import { childViews } from './child-views.ts';
+import { checkedFilter } from './filters.ts';
 import { withLineage } from './lineage-views.ts';
-import { withTargetName } from './targets.ts';
 import {
   detailView,
   explanationView,
@@ -44,7 +44,7 @@ export function transactionHandlers() {
     call.read(() => queue.serve(call.request, work));
   return {
     'GET /v1/transactions': async ({ cursor, limit, ...rawFilter }, call) => {
-      const filter = await withTargetName(rawFilter, call);
+      const filter = await checkedFilter(rawFilter, call);
       return enqueue(lists, call, async () => {
         const { store, monitor } = call.replica;
         const index = store.appliedIndex;
@@ -68,14 +68,14 @@ export function transactionHandlers() {
         const transactions = [];
         for (const transaction of page.transactions) {
           await timeSlice.yieldIfOver();
-          transactions.push(summaryView(transaction, queryContext));
+          transactions.push(summaryView(transaction, queryContext, call.may('payload:read')));
         }
         return { transactions, next: page.cursor ?? null, scanned: page.scanned, nowMs, index };
       });
     },
 
     'GET /v1/count': async (rawFilter, call) => {
-      const filter = await withTargetName(rawFilter, call);
+      const filter = await checkedFilter(rawFilter, call);
       return enqueue(counts, call, async () => {
         const { store, monitor } = call.replica;
         const { nowMs, isThrottled } = monitor.queryContext();

@@ -8,7 +8,24 @@ import type { ResponseOf } from '../../../../src/contract/index.ts';
 export type Filter = ResponseOf<'GET /v1/jobs/{id}'>['filter'];
 
 export const UNFINISHED = ['prepared', 'submitted', 'aborting'] as const;
-export const STATUSES = [...UNFINISHED, 'succeed', 'failed'] as const;
+/** What a typed workflow is shown as while it is prepared. */
+const ACTIVITIES = ['running', 'sleeping', 'waiting'] as const;
+export const STATUSES = [
+  ...UNFINISHED,
+  ...ACTIVITIES,
+  'succeed',
+  'failed',
+  'cancelled',
+  'continued',
+] as const;
+export const FAILURE_KINDS = [
+  'failed',
+  'refused',
+  'exhausted',
+  'cancelled',
+  'timeout',
+  'stopped',
+] as const;
 export const TYPES = ['saga', 'tcc', 'xa', 'msg', 'workflow'] as const;
 
 const text = (word: string) => (word === '' ? undefined : word);
@@ -26,6 +43,8 @@ const READERS: { readonly [K in keyof Required<Filter>]: (word: string) => Filte
   type: (word) => TYPES.find((type) => type === word),
   stuck: (word) => [true, false].find((flag) => String(flag) === word),
   outcome: (word) => (['none', 'unknown'] as const).find((outcome) => outcome === word),
+  failureKind: (word) => FAILURE_KINDS.find((kind) => kind === word),
+  failureText: text,
   target: text,
   path: text,
   errorKind: text,
@@ -53,7 +72,7 @@ export function fieldsOf(filter: Filter): (keyof Filter)[] {
 }
 
 export function isUnfinished(status: string): boolean {
-  return UNFINISHED.some((one) => one === status);
+  return [...UNFINISHED, ...ACTIVITIES].some((one) => one === status);
 }
 
 /** A job takes only unfinished transactions. Returns undefined if the filter matches none. */
@@ -95,6 +114,8 @@ export function optionsOf(filter: Filter) {
     name: filter.name,
     label: filter.labels?.join(','),
     outcome: filter.outcome,
+    failure: filter.failureKind,
+    'failure-text': filter.failureText,
     attempts: filter.attemptsMin,
     'created-from': moment(filter.createdFromMs),
     'created-to': moment(filter.createdToMs),

@@ -2,17 +2,19 @@
 
 import type { Transaction } from '../../transaction/index.ts';
 
+type ExplicitKind = 'failed' | 'refused' | 'exhausted' | 'cancelled';
+
 const KIND_PREFIX = /^(failed|refused|exhausted|cancelled)(?:: |$)/;
 
 /** Splits off the reason's prefix. A cancellation by dtm's abort may have any reason. */
 export function parseRollbackReason(stored: string): {
-  readonly kind: string;
+  readonly kind: ExplicitKind | 'timeout';
   readonly reason: string;
 } {
   const [prefix = '', explicitKind] = KIND_PREFIX.exec(stored) ?? [];
   const reason = stored.slice(prefix.length);
   const defaultKind = reason.startsWith('Timeout after') ? 'timeout' : 'cancelled';
-  return { kind: explicitKind ?? defaultKind, reason };
+  return { kind: (explicitKind as ExplicitKind | undefined) ?? defaultKind, reason };
 }
 
 /** Whether a client, an operator or its parent has cancelled the workflow, and no force stop followed. */

@@ -1,0 +1,51 @@
+// Why a transaction is rolling back or has failed, derived from its stored rollback reason. Pure.
+
+import { isRollback, stepOptionsOf, type Transaction } from '../transaction/index.ts';
+import { parseRollbackReason } from './typed-workflows/failure.ts';
+
+/** The same kinds as in the failure that an SDK gets for a typed workflow. */
+export type FailureKind = 'failed' | 'refused' | 'exhausted' | 'cancelled' | 'timeout' | 'stopped';
+
+export interface Failure {
+  readonly kind: FailureKind;
+  /** The step that was refused, or has used up its attempts. */
+  readonly step: string | undefined;
+  /** It can quote a service's response. */
+  readonly reason: string;
+}
+
+/** These patterns match the reasons that transaction/texts.ts and the repairs make. */
+const KINDS: readonly (readonly [RegExp, FailureKind])[] = [
+  [/^url:|^fail message lost$/, 'refused'],
+  [/^Timeout after \d+ seconds$|^Not submitted within/, 'timeout'],
+  [/^RetryCount is greater/, 'exhausted'],
+  [/^aborted by |^cancelled/, 'cancelled'],
+];
+const WORKFLOW_STEP = /^step ([\w.:-]+) /;
+
+/** Undefined unless the status is `aborting` or `failed`. */
+export function failureOf(transaction: Transaction): Failure | undefined {
+  const { definition, state } = transaction;
+  if (!isRollback(state.status)) return undefined;
+  const failure =
+    definition.kind === 'typedWorkflow' ? workflowFailure(transaction) : plainFailure(transaction);
+  return state.forced === undefined ? failure : { ...failure, kind: 'stopped' };
+}
+
+function workflowFailure({ state }: Transaction): Failure {
+  const { kind, reason } = parseRollbackReason(state.rollbackReason);
+  const namesStep = kind === 'refused' || kind === 'exhausted';
+  return { kind, step: namesStep ? WORKFLOW_STEP.exec(reason)?.[1] : undefined, reason };
+}
+
+function plainFailure({ definition, state }: Transaction): Failure {
+  const reason = state.rollbackReason;
+  // A client gives any other reason. It can only cancel a saga, but it runs the steps of the others.
+  const byClient = state.type === 'saga' ? 'cancelled' : 'failed';
+  const kind = KINDS.find(([pattern]) => pattern.test(reason))?.[1] ?? byClient;
+  const isSagaStep = kind === 'refused' && state.type === 'saga';
+  const row = isSagaStep ? state.branches.findIndex(({ status }) => status === 'failed') : -1;
+  const branch = definition.branches[row];
+  const step = branch && (stepOptionsOf(definition, row)?.name ?? branch.branchId);
+  return { kind, step, reason };
+}
