@@ -11,6 +11,7 @@ const NEXT_COMMANDS: Readonly<Record<Finding['name'], string>> = {
   transactions: 'stuck',
   workflows: 'stuck',
   payments: 'stuck',
+  pauses: 'txn pauses',
   targets: 'target list',
   queues: 'queue list',
   keys: 'concurrency-key list',

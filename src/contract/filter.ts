@@ -25,6 +25,8 @@ export const gid = text(1_024).min(1);
 
 const LABEL = /^[A-Za-z0-9][\w./-]{0,62}(=[^,]{0,128})?$/;
 
+export const label = z.string().regex(LABEL, 'must be like key=value, or key for any value');
+
 const ATTEMPT_ERROR_KINDS = [
   'timeout',
   'connect_timeout',
@@ -77,7 +79,7 @@ export const filterFields = {
   gidPrefix: gid.optional(),
   name: text(128).min(1).optional().describe("The transaction's name, or the workflow's."),
   labels: z
-    .array(z.string().regex(LABEL, 'must be like key=value, or key for any value'))
+    .array(label)
     .min(1)
     .max(16)
     .optional()

@@ -15,6 +15,7 @@ import { JOB_ENDPOINTS } from './jobs.ts';
 import { MEMBERSHIP_ENDPOINTS } from './membership.ts';
 import { MIGRATION_ENDPOINTS } from './migration.ts';
 import { OVERVIEW_ENDPOINTS } from './overview.ts';
+import { PAUSE_ENDPOINTS } from './pauses.ts';
 import { PROBLEM_ENDPOINTS } from './problems.ts';
 import { QUEUE_ENDPOINTS } from './queues.ts';
 import { RECOVERY_ENDPOINTS } from './recovery.ts';
@@ -49,6 +50,7 @@ export const ENDPOINTS = {
   ...CERTIFICATES_ENDPOINTS,
   ...DEBUGGING_ENDPOINTS,
   ...JOB_ENDPOINTS,
+  ...PAUSE_ENDPOINTS,
   ...SCHEDULE_ENDPOINTS,
   ...MIGRATION_ENDPOINTS,
   ...REPAIR_ENDPOINTS,

@@ -8,6 +8,7 @@ export const problemArea = z.enum([
   'transactions',
   'workflows',
   'payments',
+  'pauses',
   'targets',
   'queues',
   'keys',

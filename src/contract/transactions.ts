@@ -62,7 +62,7 @@ const activity = {
     .optional()
     .describe('What a typed workflow is doing. Absent in a rollback, and after its end.'),
   waitingOn: z
-    .enum(['signal', 'child', 'parent', 'key', 'provider'])
+    .enum(['signal', 'child', 'parent', 'key', 'provider', 'pause'])
     .optional()
     .describe('Present while it is waiting. A child that has returned waits for its parent.'),
   cancelled: z

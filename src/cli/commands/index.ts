@@ -20,6 +20,7 @@ import { JOB_COMMANDS } from './jobs.ts';
 import { MEMBER_COMMANDS } from './members.ts';
 import { MEMBERSHIP_COMMANDS } from './membership.ts';
 import { MIGRATION_COMMANDS } from './migration.ts';
+import { PAUSE_COMMANDS } from './pauses.ts';
 import { QUEUE_COMMANDS } from './queues.ts';
 import { RAFT_COMMANDS } from './raft.ts';
 import { RECOVERY_COMMANDS } from './recovery.ts';
@@ -86,6 +87,7 @@ export const COMMANDS: readonly Definition[] = [
   ...TRANSACTION_COMMANDS,
   SIGNAL_COMMAND,
   ...REPAIR_COMMANDS,
+  ...PAUSE_COMMANDS,
   ACKNOWLEDGE_COMMAND,
   DISCARD_COMMAND,
   ERASE_COMMAND,

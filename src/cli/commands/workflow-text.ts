@@ -17,6 +17,7 @@ const AWAITED = {
   parent: 'its parent',
   key: 'its concurrency key',
   provider: 'its provider',
+  pause: 'the end of a pause',
 };
 /** The status to show for an unfinished row, by its op. */
 const OPEN_STATES: Readonly<Record<string, string>> = {

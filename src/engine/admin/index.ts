@@ -22,6 +22,14 @@ export {
   declareMembers,
   recordMemberStep,
 } from './membership.ts';
+export {
+  drainPausedQueue,
+  pauseTransactions,
+  refusalOfPause,
+  refusalOfResume,
+  resumeTransactions,
+  selectionText,
+} from './pause-rules.ts';
 export { endQuarantineAfterMove } from './quarantine.ts';
 export { alertsWithStaleExample, dropQuotes } from './quotes.ts';
 export {

@@ -179,6 +179,8 @@ export type Command =
       readonly gid: string;
       readonly expectStatus: TransactionStatus;
       readonly untilMs: number;
+      /** The cause is a pause rule, whose queue the transaction joins. Since cluster version 20. */
+      readonly isPaused?: true;
     }
   /** Deletes those of `gids` that have ended and whose retention is over. */
   | { readonly kind: 'purge'; readonly gids: readonly string[] }

@@ -1,7 +1,7 @@
 // Which calls a transaction waits for, and whether it is stuck. Derived from committed state alone,
 // so all nodes agree and commands can use it. Terms: docs/reference/glossary.md.
 
-import { needsWorker } from '../patterns/index.ts';
+import { isPausedStep, needsWorker } from '../patterns/index.ts';
 import {
   awaitsPermit,
   type BranchProgress,
@@ -46,7 +46,10 @@ export function awaitedRows(transaction: Transaction, nowMs: number): readonly n
   const failing = [...state.branches.keys()].filter((row) => isFailing(transaction, row));
   const due = plannedActions(transaction, nowMs)?.call ?? [];
   const rows = new Set([...failing, ...pausedSteps(transaction), ...due]);
-  return [...rows].filter((row) => definition.branches[row]?.url !== '');
+  // A step that a pause rule holds back is not stuck.
+  return [...rows].filter(
+    (row) => definition.branches[row]?.url !== '' && !isPausedStep(transaction, row),
+  );
 }
 
 /**

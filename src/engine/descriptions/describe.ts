@@ -75,6 +75,10 @@ function nextOf(
   nowMs: number,
 ): Pick<NextActions, 'waitingFor' | 'waitUntilMs'> | undefined {
   const { parked } = transaction.state;
+  if (parked === undefined && transaction.state.lineage?.pause !== undefined) {
+    const waitingFor = (): string => "the end of an operator's pause";
+    return { waitingFor, waitUntilMs: transaction.state.dueMs };
+  }
   if (parked === undefined) {
     const [next, row] = [plannedActions(transaction, nowMs), pendingPaymentRow(transaction)];
     const branch = transaction.definition.branches[row ?? -1];

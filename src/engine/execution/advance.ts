@@ -44,6 +44,7 @@ import { expiresMs } from './index-keys.ts';
 import { withKeysInDoubt, withSendIntents, withUnsent } from './keys.ts';
 import { withLateResults } from './late-results.ts';
 import { isParked, PatternFault, unparked, withParked } from './parking.ts';
+import { asPaused } from './pause-rules.ts';
 import { awaitsCheckpoint, withProviderResults } from './payments/call-results.ts';
 import { attemptStart } from './prepared-starts.ts';
 import { withReceiptRule } from './receipts.ts';
@@ -263,14 +264,16 @@ export function park(context: AdvanceContext, command: ParkCommand): void {
   if (after !== stored) table.save(stored, after);
 }
 
-/** Changes only the transaction's due time. */
-export function postpone({ table, timeMs }: AdvanceContext, command: PostponeCommand): void {
+/** Changes only the transaction's due time, and its mark if a rule pauses it. */
+export function postpone(context: AdvanceContext, command: PostponeCommand): void {
+  const { table, timeMs } = context;
   const stored = table.load(command.gid);
   const { expectStatus, untilMs } = command;
   if (stored?.state.status !== expectStatus || isFinal(expectStatus) || isParked(stored, timeMs)) {
     return;
   }
-  table.save(stored, stored, { dueMs: untilMs });
+  const after = command.isPaused === true ? asPaused(context, stored) : stored;
+  if (after !== undefined) table.save(stored, after, { dueMs: untilMs });
 }
 
 /** Deletes an expired transaction (A4). All chunks of a large one are deleted together. */

@@ -14,6 +14,7 @@ import {
 import { keepsKey, withKeptKey } from './concurrency-keys.ts';
 import { withKeysUpdated } from './keys.ts';
 import { unparkedOnStatusChange } from './parking.ts';
+import { withoutIdlePause } from './pause-rules.ts';
 import { withPaymentsSettled } from './payments/settlement.ts';
 import { withRecheckPlanned } from './typed-workflows/cancellation.ts';
 import { type EndingContext, withPendingEndingDecided } from './typed-workflows/endings.ts';
@@ -41,6 +42,7 @@ const STEPS: readonly Step[] = [
   unpark,
   updateKeysAndPivots,
   holdUnprovenCompensations,
+  endIdlePause,
   setWait,
   keepConcurrencyKey,
   retainIfListed,
@@ -94,6 +96,11 @@ function holdUnprovenCompensations({ timeMs }: SaveContext, after: Transaction):
   return withUnprovenCompensationsHeld(after, timeMs);
 }
 
+/** After every step that can end a row or begin a rollback. */
+function endIdlePause(_context: SaveContext, after: Transaction): Transaction {
+  return withoutIdlePause(after);
+}
+
 /** After every step that changes what is called next. */
 function setWait(context: SaveContext, after: Transaction, change: Change): Transaction {
   const dueMs = change.dueMs ?? dueMsOf(context, after);
@@ -141,5 +148,6 @@ function waitReasonOf(transaction: Transaction, dueMs: number): WaitReason | und
     if (parkedFor && blocksTransaction(status, transaction.definition.branches[row], progress))
       return parkedFor;
   }
+  if (transaction.state.lineage?.pause !== undefined) return 'pause';
   return dueMs === NEVER_MS ? 'event' : undefined;
 }

@@ -20,6 +20,7 @@ export { withKeysUpdated, withReleaseTime } from './keys.ts';
 export { withPayloadAt } from './late-results.ts';
 export { gidsOf, runOperation } from './operations.ts';
 export { guardPatterns, isParked, PatternFault, parkedUntilMs, unparked } from './parking.ts';
+export { asResumed, isGranted } from './pause-rules.ts';
 export { beginNextPart, namePayment } from './payments/rows.ts';
 export {
   decodeResult,

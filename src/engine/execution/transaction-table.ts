@@ -61,6 +61,7 @@ import { type SaveContext, withDerivedState } from './derived-state.ts';
 import { writeErasure } from './erasure.ts';
 import { writeTombstone } from './gid-reuse.ts';
 import { expiresMs, historyIndexesOf, indexesOf } from './index-keys.ts';
+import { withPauseQueued } from './pause-rules.ts';
 import { erasePaymentRecords, updatePaymentRecords } from './payments/records.ts';
 import { withoutEndedStart } from './start-payload.ts';
 import type { RecordKeys, Records, TransactionCache } from './transaction-cache.ts';
@@ -238,7 +239,8 @@ export class TransactionTable {
   }
 
   #save(before: Transaction | undefined, changed: Transaction, by: SaveOptions): Transaction {
-    const saved = withDerivedState(this.#context, changed, { before, dueMs: by.dueMs });
+    const derived = withDerivedState(this.#context, changed, { before, dueMs: by.dueMs });
+    const saved = withPauseQueued(this.#state, before, derived);
     if (before !== undefined) assertValidChange(before, saved);
     const { writtenBytes } = this.#deps.budget;
     const stored = this.#store(before, saved);

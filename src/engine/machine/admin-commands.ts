@@ -9,11 +9,13 @@ import {
   changeTargetPath,
   declareMembers,
   discardTransaction,
+  drainPausedQueue,
   dropQuotes,
   endQuarantineAfterMove,
   expireHistory,
   holdLeader,
   migrateHistory,
+  pauseTransactions,
   propagateForceStops,
   recordAlerts,
   recordLeaderMove,
@@ -23,6 +25,7 @@ import {
   releaseConcurrencyKey,
   repairTransaction,
   restartHistoryMigration,
+  resumeTransactions,
   signalWorkflow,
   suspendRestored,
   sweepTombstones,
@@ -60,6 +63,9 @@ const BUILT_IN_COMMANDS: readonly AdminCommand[] = [
   releaseConcurrencyKey,
   acknowledgeWorkflow,
   acknowledgeWorkflows,
+  pauseTransactions,
+  resumeTransactions,
+  drainPausedQueue,
 ];
 
 /** @throws if two commands have the same name. */

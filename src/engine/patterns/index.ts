@@ -167,6 +167,7 @@ export function createPatterns(): Patterns {
     typedWorkflow: withQueueing(createTypedWorkflowPattern()),
   };
 }
+export * from './paused-steps.ts';
 export * from './payments.ts';
 export { hasNextPart, valuesNeededOf, valuesOf } from './provider-inputs.ts';
 export {

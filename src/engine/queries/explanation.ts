@@ -7,6 +7,7 @@
 //       operator wrote that.)
 
 import { needsResolution } from '../../shared/responses/error-kinds.ts';
+import { selectionText } from '../admin/index.ts';
 import {
   awaitedRows,
   type Blocker,
@@ -200,6 +201,7 @@ function waitOf(transaction: Transaction, queryContext: QueryContext): Wait {
     return withAlternatives(transaction, keyWait(transaction, queryContext));
   if (blocker === undefined)
     return (
+      pauseWait(transaction) ??
       paymentWait(transaction) ??
       queuedWait(transaction, queryContext) ??
       ordinaryWait(transaction, queryContext)
@@ -236,6 +238,16 @@ function startWait(transaction: Transaction, blocker: Blocker | undefined): Wait
     event: 'the next attempt is due',
     unblock: 'fewer transactions wait for its targets and its concurrency key',
   };
+}
+
+function pauseWait(transaction: Transaction): Wait | undefined {
+  const selector = transaction.state.lineage?.pause?.selector;
+  if (selector === undefined) return undefined;
+  return withAlternatives(transaction, {
+    cause: 'paused',
+    waitsFor: `the end of the pause of ${selectionText(selector)}`,
+    unblock: 'an operator has run "assent txn resume" for that rule, and its turn comes',
+  });
 }
 
 function paymentWait(transaction: Transaction): Wait | undefined {

@@ -6,6 +6,7 @@ import type { Scheduler } from '../scheduler/index.ts';
 import { PermitTask, type Targets } from '../targets/index.ts';
 import type { LeaderTask } from './leader-tasks.ts';
 import { orphanTask } from './orphan-task.ts';
+import { resumeTask } from './resume-task.ts';
 
 interface EngineTasksDeps {
   readonly scheduler: Scheduler;
@@ -32,6 +33,7 @@ export function engineTasks({
     taskOf(targets),
     permits,
     orphanTask,
+    resumeTask,
     ...(alerts ? [taskOf(alerts)] : []),
   ];
 }

@@ -1,4 +1,5 @@
 export { applyEffects } from './effects.ts';
+export { grantedCallCount } from './granted-calls.ts';
 export { firstExpiredMs, historyHorizonMs } from './history-horizon.ts';
 export type { Leader, LeaderTask, RunningTask } from './leader-tasks.ts';
 export { changesOf } from './log-changes.ts';

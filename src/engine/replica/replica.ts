@@ -45,7 +45,7 @@ import {
   type TransactionObserver,
   type TransactionSource,
 } from '../scheduler/index.ts';
-import { definitionKey } from '../state/index.ts';
+import { definitionKey, ruleIndexOf } from '../state/index.ts';
 import {
   isHistoryDamaged,
   isStateDamaged,
@@ -60,6 +60,7 @@ import { manageDiskSpace } from './disk-space.ts';
 import { requireNotDiverged, stopAsDiverged } from './diverged.ts';
 import { engineTasks } from './engine-tasks.ts';
 import { expiryHorizonMs } from './expiry-horizon.ts';
+import { serveGrantedCalls } from './granted-calls.ts';
 import type { HistoryPeers } from './history-peers.ts';
 import { integrityChecks } from './integrity.ts';
 import { LeaderExecution } from './leader-execution.ts';
@@ -198,6 +199,7 @@ export class LocalReplica {
     this.targets = targetsOf(this, deps, () => this.#execution.state);
     this.alerts = alertManagerOf(this, deps, config, this.#loggerOf('alerts'));
     this.scheduler = this.#makeScheduler(source, forward);
+    serveGrantedCalls(this.rpc, this.scheduler);
     this.queues = queuesOf(this, deps);
     const released = (): void => this.tasks.startWaiting();
     const isPending = (): boolean => this.#copies.isPending;
@@ -488,6 +490,7 @@ export class LocalReplica {
             forwardLateResult(forward, leaderId, gid, result);
         },
         targets: this.targets,
+        pauseRules: () => ruleIndexOf(this.admin.state),
         alerts: this.alerts,
         incomplete: ({ gid, message }) =>
           logger.error({ gid, reason: message }, 'a transaction cannot go on'),

@@ -45,6 +45,7 @@ import {
   resultWithoutCall,
   withKeyChanges,
 } from './keyed-calls.ts';
+import { pauseCommandOf, withoutPausedCalls } from './paused-calls.ts';
 import type { ProposeOutcome, SchedulerDeps } from './ports.ts';
 import { type LeaderCommand, needsNoRecording, type PendingCommand, type Run } from './run.ts';
 import type { Capacity } from './target-slots.ts';
@@ -242,7 +243,8 @@ export class Driver {
         this.#recordUncommitted(run, nowMs),
       );
     }
-    const actions = this.#nextActions(run, pattern, nowMs);
+    const wanted = this.#nextActions(run, pattern, nowMs);
+    const actions = withoutPausedCalls(run.transaction, wanted, this.#deps.pauseRules?.());
     run.actions = actions;
     const gate = hasKeys(run.transaction)
       ? gateKeyedCalls(
@@ -260,7 +262,9 @@ export class Driver {
     const recordMs = record === undefined ? undefined : this.#record(run, record, nowMs, gate);
     if (run.isDeciding) return earliest(actions.waitUntilMs, recordMs);
     this.#calls.start(run, pattern, (gate ?? actions).call, nowMs);
-    return earliest(actions.waitUntilMs, recordMs, run.deferredUntilMs(actions.call, nowMs));
+    const pause = actions === wanted ? undefined : pauseCommandOf(run, actions, nowMs);
+    const proposeMs = recordMs ?? (pause && this.#propose(run, pause, nowMs));
+    return earliest(actions.waitUntilMs, proposeMs, run.deferredUntilMs(actions.call, nowMs));
   }
 
   #clockReadingsAt(nowMs: number): ClockReadings {

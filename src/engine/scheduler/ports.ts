@@ -6,7 +6,7 @@ import type { ClockSkew } from '../../raft/index.ts';
 import type { AlertManager } from '../alerts/index.ts';
 import type { Command } from '../commands/index.ts';
 import type { Patterns } from '../patterns/index.ts';
-import type { IncompleteTransactionError } from '../state/index.ts';
+import type { IncompleteTransactionError, RuleIndex } from '../state/index.ts';
 import type { ParticipantCaller, Targets } from '../targets/index.ts';
 import type { BranchResult, Transaction } from '../transaction/index.ts';
 import type { TransactionObserver } from './observer.ts';
@@ -72,6 +72,8 @@ export interface SchedulerDeps {
   /** Sends the new leader the result of a call that ended after this node stopped leading. */
   readonly forwardResult: (gid: string, result: BranchResult) => void;
   readonly targets: Targets;
+  /** The pause rules of the applied state. Undefined: there are none. */
+  readonly pauseRules?: () => RuleIndex | undefined;
   readonly alerts: AlertManager | undefined;
   /**
    * Processing a transaction threw an error, so it is parked (docs/reference/glossary.md). Must not throw.

@@ -304,6 +304,10 @@ export class Scheduler {
     return { kind: 'idle', wakeAtMs: this.#window.wakeAtMs(gid) };
   }
 
+  get runs(): Iterable<Run> {
+    return this.#runs.values();
+  }
+
   get commitDelayMs(): number {
     return this.#driver.commitDelayMs;
   }

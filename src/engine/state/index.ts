@@ -164,6 +164,7 @@ export {
   type RowsPart,
   variableBytesOf,
 } from './parts-codec.ts';
+export * from './pause-rules.ts';
 export * from './payments.ts';
 export {
   endedMs,

@@ -12,6 +12,9 @@ export const POSITIONAL_GID_VERSION = 20;
 /** The previous release would not follow a pending payment. */
 export const FOLLOWED_PAYMENTS_VERSION = 20;
 
+/** The previous release would make the calls of a paused transaction. */
+export const PAUSE_RULES_VERSION = 20;
+
 const FINALIZE = 'upgrade all nodes, and then run "assent upgrade finalize"';
 
 export function notFinalized(version: number): string {

@@ -104,6 +104,8 @@ export interface RowDetails {
   readonly exception?: (StackTrace & { readonly attempt: number }) | undefined;
   /** Set if the worker runs this row at a target service with a rate or concurrency limit. */
   readonly throttle?: Throttle | undefined;
+  /** A pause rule holds the step back. `beforeGrant`: no worker was ever allowed to start it. */
+  readonly paused?: 'beforeGrant' | 'beforeRetry' | undefined;
   /** The outcome that an operator or a provider has given a step. A checkpoint turns it into a result. */
   readonly resolution?: StepResolution | undefined;
   /** The timeout of its step, for the calls that the cluster makes. */

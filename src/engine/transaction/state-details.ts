@@ -14,6 +14,8 @@ export interface StateDetails
     ConcurrencyKeyDetails {
   /** A provider has contradicted a refusal or a compensation, also of a descendant. */
   readonly hasPaymentDifference?: true | undefined;
+  /** The pause rule that it waits for, and its position in that queue. Since cluster version 20. */
+  readonly pause?: { readonly selector: string; readonly seq?: number } | undefined;
 }
 
 /** What ends a typed workflow early (execution/typed-workflows/endings.ts). */

@@ -117,6 +117,8 @@ export interface Extensions {
   readonly isRemote?: true;
   /** Otherwise, the rows whose URL such a client has registered or subscribed. */
   readonly remoteRows?: readonly number[];
+  /** The first gid of a workflow that an operator has restarted. No request has it. */
+  readonly restartOf?: string;
   /** What this message starts (prepared-start.ts). No request has it. */
   readonly start?: { readonly gid: string; readonly type: TransactionType };
 }

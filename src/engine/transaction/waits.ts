@@ -22,9 +22,9 @@ export type ParkingCause =
 
 /**
  * `turn`: its concurrency key, or its turn in a schedule. `event`: a signal, a child or its parent.
- * Every other reason needs an operator.
+ * `pause`: the end of a pause rule. Every other reason needs an operator's repair.
  */
-export type WaitReason = 'event' | 'turn' | CallWait | Exclude<ParkingCause, 'fault'>;
+export type WaitReason = 'event' | 'turn' | 'pause' | CallWait | Exclude<ParkingCause, 'fault'>;
 
 /** The position in this list is stored, so append new reasons. */
 export const WAIT_REASONS = [
@@ -36,10 +36,11 @@ export const WAIT_REASONS = [
   'refusedStart',
   'restore',
   'uncommittedRestore',
+  'pause',
 ] as const satisfies readonly WaitReason[];
 
 export function needsOperator(reason: WaitReason | undefined): boolean {
-  return reason !== undefined && reason !== 'event' && reason !== 'turn';
+  return reason !== undefined && reason !== 'event' && reason !== 'turn' && reason !== 'pause';
 }
 
 /** Whether the whole transaction is parked until an operator acts. */

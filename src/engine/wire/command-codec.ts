@@ -76,7 +76,12 @@ function commandFields(command: Command): readonly unknown[] {
     case 'park':
       return [command.gid, command.reason, command.untilMs];
     case 'postpone':
-      return [command.gid, codeOf(TRANSACTION_STATUSES, command.expectStatus), command.untilMs];
+      return [
+        command.gid,
+        codeOf(TRANSACTION_STATUSES, command.expectStatus),
+        command.untilMs,
+        ...(command.isPaused ? [true] : []),
+      ];
     case 'purge':
       return [command.gids];
     case 'compare':
@@ -196,7 +201,8 @@ function readCommand(kind: Command['kind'], fields: readonly unknown[]): Command
     }
     case 'postpone': {
       const [, gid, status, untilMs] = fields as readonly [number, string, number, number];
-      return { kind, gid, expectStatus: enumValueOf(TRANSACTION_STATUSES, status), untilMs };
+      const expectStatus = enumValueOf(TRANSACTION_STATUSES, status);
+      return { kind, gid, expectStatus, untilMs, ...(fields[4] === true && { isPaused: true }) };
     }
     case 'purge':
       return { kind, gids: fields[1] as readonly string[] };

@@ -25,6 +25,7 @@ import { loginHandlers } from './logins.ts';
 import { membershipHandlers } from './membership.ts';
 import { openApiHandlers } from './openapi.ts';
 import { overviewHandlers } from './overview.ts';
+import { pauseHandlers } from './pauses.ts';
 import { queueHandlers } from './queues.ts';
 import { recoveryHandlers } from './recovery.ts';
 import { repairHandlers } from './repairs.ts';
@@ -73,6 +74,7 @@ export function v1Routes(
     targetHandlers,
     queueHandlers,
     concurrencyKeyHandlers,
+    pauseHandlers,
     ...featureHandlers,
   ];
   return (Object.keys(ENDPOINTS) as EndpointName[]).flatMap((name): Route | [] => {

@@ -116,6 +116,7 @@ export function extensionsOf(
     continuation: undefined,
     progress: undefined,
     start: undefined,
+    restartOf: undefined,
     hasStepRules: undefined,
     isRemote: undefined,
     remoteRows: undefined,

@@ -11,7 +11,7 @@ import { isQueued, type Transaction } from '../../transaction/index.ts';
 
 interface Activity {
   readonly activity?: 'running' | 'sleeping' | 'waiting';
-  readonly waitingOn?: 'signal' | 'child' | 'parent' | 'key' | 'provider';
+  readonly waitingOn?: 'signal' | 'child' | 'parent' | 'key' | 'provider' | 'pause';
 }
 
 const RUNNING: Activity = { activity: 'running' };
@@ -28,6 +28,7 @@ export function activityOf(transaction: Transaction, nowMs: number): Activity {
   if (isQueued(transaction)) return { activity: 'waiting', waitingOn: 'key' };
   if (lineage?.hasReturned) return { activity: 'waiting', waitingOn: 'parent' };
   if (nowMs < (lease?.untilMs ?? 0) || isWorkerFailing(transaction)) return RUNNING;
+  if (lineage?.pause !== undefined) return { activity: 'waiting', waitingOn: 'pause' };
   return suspendedActivity(transaction, nowMs);
 }
 

@@ -408,8 +408,10 @@ function retryTimeOf(draft: WorkflowDraft, retries: readonly string[]): number |
   const { timeMs } = draft.at;
   const { transaction } = draft;
   const steps = retries.map((name) => draft.find(name, 'action'));
-  // A payment's result wakes the workflow.
-  const rows = steps.filter((row) => !isFollowed(draft.progressOf(row)));
+  // A payment's result wakes the workflow, and so does the end of a pause.
+  const rows = steps.filter(
+    (row) => !isFollowed(draft.progressOf(row)) && !draft.progressOf(row)?.details?.paused,
+  );
   rows.push(...standaloneCompensations(transaction, 'rollback').slice(0, 1));
   if (rows.length === 0)
     return steps.length + openTimers(transaction).length > 0 ? undefined : timeMs;

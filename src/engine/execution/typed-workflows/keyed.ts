@@ -73,7 +73,8 @@ export function rowsOfWorker(transaction: Transaction): readonly number[] {
     const rows: number[] = [];
     state.branches.forEach((progress, row) => {
       const isOpen = progress.status === 'prepared' && !isFollowed(progress);
-      if (isOpen && definition.branches[row]?.op === 'action') rows.push(row);
+      const isPaused = progress.details?.paused !== undefined;
+      if (isOpen && !isPaused && definition.branches[row]?.op === 'action') rows.push(row);
     });
     const hasCompensation = state.branches.some(({ isUndoRequired }) => isUndoRequired);
     return hasCompensation

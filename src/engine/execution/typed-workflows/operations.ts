@@ -29,6 +29,7 @@ import {
 import { mustQueue } from '../concurrency-keys.ts';
 import { applyOutcome, buildTransaction, load, type OperationContext } from '../creation.ts';
 import { refusalIfRemembered, refusalIfReusedWithKey } from '../gid-reuse.ts';
+import { withStepsPaused } from '../pause-rules.ts';
 import { withAuthorRecorded } from '../principals.ts';
 import { differingWork, refusalIfOtherKey } from '../resubmit.ts';
 import { HELD_ERROR, isHeld } from '../uncertain.ts';
@@ -194,7 +195,7 @@ function applyWithChildrenAndContinuation(
   if ('kind' in children) return children;
   const refusal = refusalIfReusedWithKey(recorded.after, firstRow, children);
   if (refusal !== undefined) return refusal;
-  const outcome = withRunnableRows(context, recorded, sender);
+  const outcome = withRunnableRows(context, recorded, sender, firstRow);
   const { after = recorded.after } = outcome;
   const last = events.at(-1);
   // Continue-as-new waits for due compensations that are functions, because only this run's code
@@ -213,17 +214,19 @@ function applyWithChildrenAndContinuation(
 }
 
 /**
- * Decides which rows the lease holder may run now. That depends on paused services, rate and
- * concurrency limits, and idempotency keys.
+ * Decides which rows the lease holder may run now. That depends on pause rules, paused services,
+ * rate and concurrency limits, and idempotency keys. The rows from `firstRow` on are new.
  */
 function withRunnableRows(
   context: OperationContext,
   outcome: RequestOutcome,
   { run, isReplayOnly }: Sender,
+  firstRow: number,
 ): RequestOutcome {
   const { state, timeMs, term, behindMs = 0 } = context;
   if (outcome.after === undefined) return outcome;
-  const paused = withTargetRulesApplied(context, outcome.after, run);
+  const gated = withStepsPaused(context, outcome.after, firstRow);
+  const paused = withTargetRulesApplied(context, gated, run);
   // An issued key counts as sent, so only a request of a run that will send it may issue it.
   const mayIssue = run === leaseHolder(paused) && isReplayOnly !== true;
   const after = withKeysIssued(state, paused, { timeMs, term }, { behindMs, mayIssue });

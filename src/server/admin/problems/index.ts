@@ -6,6 +6,7 @@ import { systemClock } from '../../../base/system.ts';
 import type { LeaderTask } from '../../../engine/replica/index.ts';
 import { StaleWhileRevalidate } from '../../metrics/stale-while-revalidate.ts';
 import type { Feature, FeatureDeps } from '../feature.ts';
+import { PAUSE_PROBLEMS } from '../pauses.ts';
 import { problemAlertsTask } from './alerts.ts';
 import { ALERT_PROBLEMS } from './deliveries.ts';
 import { KEY_PROBLEMS } from './keys.ts';
@@ -19,6 +20,7 @@ function problemSourcesOf(features: readonly Feature[]): readonly ProblemSource[
   return [
     WORKFLOW_PROBLEMS,
     PAYMENT_PROBLEM_SOURCE,
+    PAUSE_PROBLEMS,
     QUEUE_PROBLEMS,
     KEY_PROBLEMS,
     ALERT_PROBLEMS,

@@ -41,6 +41,9 @@ export function operatorOf({ cluster }: { readonly cluster: TestCluster }, servi
       change({ kind: 'limits', limits }, path),
     pause: (path?: string) => change({ kind: 'pause', forMs: null }, path),
     resume: () => change({ kind: 'resume' }),
+    pauseRule: (selector: string) => command('pauseTransactions', { selector }),
+    resumeRule: (selector: string, ratePerSecond = 500) =>
+      command('resumeTransactions', { selector, ratePerSecond }),
     repair: (gid: string, action: string, more = {}) =>
       command('repairTransaction', { gid, action, ...more }),
     abortNow: (gid = 'g') => command('repairTransaction', { gid, action: 'abort', now: true }),

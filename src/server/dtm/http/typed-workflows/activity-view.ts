@@ -99,6 +99,8 @@ function rowView({ definition, state }: Transaction, row: number): Pending | und
   if (kind === 'child') return { kind, name, gid: progress.details?.child };
   if (isTimer(branch.op)) return { kind, name, until_ms: timerEndMs(progress) };
   if (isFollowedQuietly(progress)) return { kind: 'provider', name };
+  if (progress.details?.paused !== undefined)
+    return { kind, name, attempts: progress.attemptCount };
   // The callback's row also counts the runs that have succeeded.
   const isWorker = row === CALLBACK_ROW;
   return {

@@ -20,14 +20,15 @@ const RESOLVED_STEP_WAIT_MS = 1_000;
  * How long the worker must wait, and whether the step is queued for a permit. A step at a target
  * service with a rate or concurrency limit starts only with a permit (permits/admission.ts PA1). A
  * step whose outcome an operator has set starts no further attempt (typed-workflows/resolutions.ts
- * RS2), and neither does one whose payment the cluster follows.
+ * RS2), and neither does one that is paused, or whose payment the cluster follows.
  */
 export function startDelayView(
   progress: BranchProgress | undefined,
   retryInMs: number,
 ): { readonly waitMs: number; readonly queued?: true | undefined } {
   if (progress?.details?.resolution !== undefined) return { waitMs: RESOLVED_STEP_WAIT_MS };
-  if (isFollowed(progress)) return { waitMs: PARKED_CALL_DELAY_MS };
+  if (isFollowed(progress) || progress?.details?.paused !== undefined)
+    return { waitMs: PARKED_CALL_DELAY_MS };
   if (progress === undefined || !lacksPermit(progress)) return { waitMs: retryInMs };
   return { waitMs: Math.max(1, retryInMs), queued: awaitsPermit(progress) || undefined };
 }
