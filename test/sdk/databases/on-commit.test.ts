@@ -42,7 +42,7 @@ describe.each(SERVERS)('on %s', (database, start) => {
     const sendAfterPruning = async (): Promise<string> => {
       await ledger.query("UPDATE dtm_barrier.barrier SET create_time = '2020-01-01'");
       await fake.client.pruneBarrier(ledger.barrier, { clusterId: 'c' });
-      return (await cluster.run(message.sendOnCommit(options, async () => 0))).kind;
+      return (await cluster.run(() => message.sendOnCommit(options, async () => 0))).kind;
     };
     fake.query = (gid) => (gid.startsWith('kept.') ? { status: 'submitted' } : null);
     expect([await sendAfterPruning(), await sendAfterPruning()]).toEqual(['done', 'skipped']);

@@ -143,15 +143,17 @@ describe.each([
           await query(DEBIT);
           if (isRefused) throw new FailureError('no');
         });
-      const requests = Array.from({ length: 6 * CONNECTIONS }, (_, at) =>
+      const request = (at: number) =>
         pool.hold((held) =>
           send(held, at % 3 === 0).then(
             () => held.query('SELECT 1'),
             (error: unknown) => expect(error).toBeInstanceOf(FailureError),
           ),
-        ),
+        );
+      // As functions, so that time stands still during a commit, and no check-back comes due.
+      await Promise.all(
+        Array.from({ length: 6 * CONNECTIONS }, (_, at) => cluster.run(() => request(at))),
       );
-      await cluster.run(Promise.all(requests));
       await cluster.skip('1s');
       expect([await balance(), cluster.calls.length]).toEqual([92, 8]);
     },

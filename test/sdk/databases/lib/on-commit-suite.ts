@@ -48,14 +48,14 @@ export function testOnCommit<Connection>(accountOf: () => Account<Connection>): 
         if (attempt === 1) throw new Error('deadlock');
         return attempt;
       });
-    await expect(cluster.run(send(1))).rejects.toThrow('deadlock');
-    expect(await cluster.run(send(2))).toEqual({ kind: 'done', value: 2 });
-    expect(await cluster.run(send(3))).toEqual({ kind: 'skipped', why: 'repeated' });
+    await expect(cluster.run(() => send(1))).rejects.toThrow('deadlock');
+    expect(await cluster.run(() => send(2))).toEqual({ kind: 'done', value: 2 });
+    expect(await cluster.run(() => send(3))).toEqual({ kind: 'skipped', why: 'repeated' });
     await cluster.skip('1m');
     for (const attempt of [4, 5]) {
       const saga = cluster.client.saga({ gid: `${id}-saga` });
       saga.add({ action, compensate: '', payload: { attempt } });
-      const handle = await cluster.run(
+      const handle = await cluster.run(() =>
         saga.startOnCommit({ barrier, checkBack }, (connection) => account.debit(connection)),
       );
       expect(await cluster.run(handle.result())).toMatchObject({ status: 'succeeded' });
@@ -70,14 +70,15 @@ export function testOnCommit<Connection>(accountOf: () => Account<Connection>): 
     const query = { gid: id, trans_type: 'saga', branch_id: '01' };
     const kinds: string[] = [];
     const deliver = async (): Promise<number> => {
-      const served = serveBranch({ ...query, op: 'action' }, async (branch) => {
-        const { kind } = await cluster.client
-          .msg()
-          .add({ action, payload: 1 })
-          .sendOnCommit({ id, barrier, checkBack, branch }, (tx) => account.debit(tx));
-        kinds.push(kind);
-      });
-      return (await cluster.run(served)).status;
+      const serve = () =>
+        serveBranch({ ...query, op: 'action' }, async (branch) => {
+          const { kind } = await cluster.client
+            .msg()
+            .add({ action, payload: 1 })
+            .sendOnCommit({ id, barrier, checkBack, branch }, (tx) => account.debit(tx));
+          kinds.push(kind);
+        });
+      return (await cluster.run(serve)).status;
     };
     expect([await deliver(), await deliver()]).toEqual([200, 200]);
     await serveBranch({ ...query, op: 'compensate' }, (own) => barrier.call(own, async () => 0));
