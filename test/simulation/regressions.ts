@@ -161,4 +161,9 @@ export const REGRESSIONS: readonly Regression[] = [
     level: 'combined',
     found: "a child returned with its parent's abort pending, and both waited for each other",
   },
+  {
+    seed: 880_101_058,
+    level: 'combined',
+    found: "a force stop's preview stayed valid after a rollback had undone a child that it kept",
+  },
 ];

@@ -92,6 +92,7 @@ export {
 export { resolveStep } from './typed-workflows/resolutions.ts';
 export { recordSignal } from './typed-workflows/signal.ts';
 export { repeatableNameOf } from './typed-workflows/signal-slots.ts';
+export { hasIndependentItems } from './typed-workflows/stalled-slices.ts';
 export { asAcknowledged } from './typed-workflows/workflow-problems.ts';
 export {
   isFromClient,

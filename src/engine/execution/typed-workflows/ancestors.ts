@@ -53,6 +53,12 @@ export function runningAncestorsOf(table: Loader, child: Transaction): readonly 
   return ended < 0 ? ancestors : ancestors.slice(0, ended);
 }
 
+/** Whether an ancestor's force stop is on its way down. That stop has promised to undo nothing. */
+export function awaitsForceStop(table: Loader, workflow: Transaction): boolean {
+  const ended = ancestorsOf(table, workflow).find(({ state }) => !isRunning(state));
+  return ended?.state.forced !== undefined;
+}
+
 /** The workflow, and then each of these ancestors without the pivots of the one before. */
 export function familyOf(
   workflow: Transaction,

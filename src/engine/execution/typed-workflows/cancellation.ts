@@ -22,7 +22,13 @@ import {
   type TransactionState,
   withDetails,
 } from '../../transaction/index.ts';
-import { isIndependent, pivotsAbove, runningAncestorsOf, withinFamily } from './ancestors.ts';
+import {
+  awaitsForceStop,
+  isIndependent,
+  pivotsAbove,
+  runningAncestorsOf,
+  withinFamily,
+} from './ancestors.ts';
 import { type EndingContext, withEnding, withRollbackEscalated } from './endings.ts';
 import { mayLackPivot } from './restore-doubt.ts';
 
@@ -91,6 +97,7 @@ function isCancellationPending(state: TransactionState): boolean {
 }
 
 export function timedOut(context: EndingContext, stored: Transaction, reason: string): Transaction {
+  if (awaitsForceStop(context.table, stored)) return stored;
   const isRecheck = (deadlineOf(stored) ?? Number.POSITIVE_INFINITY) > context.timeMs;
   // The save decides the pending ending.
   if (isRecheck && stored.state.lineage?.recheckMs !== undefined)

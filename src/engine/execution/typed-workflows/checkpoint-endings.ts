@@ -13,7 +13,7 @@ import {
   pivotsOf,
 } from '../../patterns/index.ts';
 import { stepNameOf } from '../../transaction/index.ts';
-import { parentRollbackReason } from './ancestors.ts';
+import { awaitsForceStop, parentRollbackReason } from './ancestors.ts';
 import type { WorkflowDraft } from './draft.ts';
 import {
   type EndingContext,
@@ -35,6 +35,7 @@ export function recordFailure(
   draft: WorkflowDraft,
   { reason }: Event<'fail'>,
 ): string | undefined {
+  if (awaitsForceStop(context.table, draft.transaction)) return undefined;
   const row = exhaustedRowOf(draft, reason);
   const pending = lastingEndingOf(draft.transaction);
   // The function has only passed on what the pending ending did to its child.

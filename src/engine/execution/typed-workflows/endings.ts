@@ -37,6 +37,7 @@ import {
 } from '../../transaction/index.ts';
 import {
   ancestorsOf,
+  awaitsForceStop,
   familyOf,
   type Loader,
   parentRollbackReason,
@@ -211,9 +212,7 @@ export function withPendingEndingDecided(
   if (pending === undefined) return workflow;
   if (workflow.state.status !== 'prepared') return withoutPending(workflow);
   if (!isRunning(workflow.state)) return afterReturn(context, withoutPending(workflow));
-  // The force stop is on its way down, and has promised to undo nothing.
-  const ended = ancestorsOf(context.table, workflow).find(({ state }) => !isRunning(state));
-  if (ended?.state.forced !== undefined) return workflow;
+  if (awaitsForceStop(context.table, workflow)) return workflow;
   const isExhausted = pending.cause === 'exhausted';
   const verdict = decideEnding(
     pending,

@@ -11,7 +11,13 @@ import {
   type RepairContext,
   type RepairRequest,
 } from '../../commands/index.ts';
-import { affectedAncestors, loaderOf, withEnding, withKeysUpdated } from '../../execution/index.ts';
+import {
+  affectedAncestors,
+  hasIndependentItems,
+  loaderOf,
+  withEnding,
+  withKeysUpdated,
+} from '../../execution/index.ts';
 import { isRollbackPending, leavesSteps, pivotStateOf, stepsOf } from '../../patterns/index.ts';
 import type { Transaction } from '../../transaction/index.ts';
 
@@ -80,11 +86,15 @@ export function withPassedPivot(stored: Transaction, plan: PlannedRepair): Plann
 
 function withMembers(
   plan: PlannedRepair,
-  { members, isComplete }: Family,
+  { members, failedGids, isComplete }: Family,
   risk: string | undefined,
   partial: readonly string[],
 ): PlannedRepair {
-  if (members.length === 0) return plan;
+  // A rollback that has begun since the preview may have undone relatives which that showed as kept.
+  const hashed = failedGids.length > 0 && {
+    hashedFields: [...(plan.hashedFields ?? []), failedGids],
+  };
+  if (members.length === 0) return { ...plan, ...hashed };
   const counts = Object.entries(EFFECT_TEXTS).flatMap(([effect, text]) => {
     const { length } = members.filter((member) => member.effect === effect);
     return length === 0 ? [] : [`${length} ${length === 1 ? 'is' : 'are'} ${text}`];
@@ -100,6 +110,7 @@ function withMembers(
     );
   return {
     ...plan,
+    ...hashed,
     summary: `${plan.summary} Of its relatives, ${counts.join(', and ')}.${more}`,
     warnings,
     notUndone: [...new Set([...(plan.notUndone ?? []), ...partial])],
@@ -110,6 +121,8 @@ function withMembers(
 /** Collects the relatives, by applying the rules of rollbacks and force stops to copies of them. */
 class Family {
   readonly members: FamilyMember[] = [];
+  /** The descendants that a force stop finds rolling back or failed, except independent items. */
+  readonly failedGids: string[] = [];
   isComplete = true;
   readonly #context: RepairContext;
   readonly #seen: Set<string>;
@@ -172,14 +185,19 @@ class Family {
   }
 
   stopChildren(parent: Transaction): void {
+    const failed = parent.state.branches.flatMap(({ details }) =>
+      details?.report?.status === 'failed' ? (details.child ?? []) : [],
+    );
     for (const { gid, hasReturned } of this.#openChildren(parent)) {
       const child = this.#loadChild(gid);
+      if (child?.state.status === 'aborting') failed.push(gid);
       const ifPrepared = hasReturned ? 'succeeds' : 'stopped';
       const effect =
         child === undefined || child.state.status === 'prepared' ? ifPrepared : 'continues';
       this.members.push({ gid, relation: 'descendant', effect });
       if (child !== undefined && effect !== 'continues') this.stopChildren(child);
     }
+    if (!hasIndependentItems(parent)) this.failedGids.push(...failed.sort());
   }
 
   #loadChild(gid: string): Transaction | undefined {

@@ -5,6 +5,7 @@ import { decodeAdminResult, type TargetChange } from '../../../../src/engine/adm
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import { type Blocker, blockerOf } from '../../../../src/engine/descriptions/index.ts';
 import { type Coordinator, LocalCoordinator } from '../../../../src/engine/operations/index.ts';
+import { planRepair, repairReport } from '../../../../src/engine/repairs/index.ts';
 import type { Transaction } from '../../../../src/engine/transaction/index.ts';
 import { MemoryCluster } from '../../../../src/testing/cluster.ts';
 import type { TestCluster } from '../../../../src/testing/index.ts';
@@ -44,6 +45,15 @@ export function operatorOf({ cluster }: { readonly cluster: TestCluster }, servi
     pauseRule: (selector: string) => command('pauseTransactions', { selector }),
     resumeRule: (selector: string, ratePerSecond = 500) =>
       command('resumeTransactions', { selector, ratePerSecond }),
+    /** The hash that binds a force stop to its preview. */
+    forceStopHash: async (gid = 'g') => {
+      const [stored, request] = [await read(gid), { action: 'force-stop' } as const];
+      assert(node.replica !== undefined);
+      const context = { state: node.replica.admin.state, timeMs: 0, by: '', reason: '' };
+      const plan = planRepair(stored, request, context);
+      assert(plan.kind === 'planned');
+      return repairReport(stored, request, plan, context).planHash;
+    },
     repair: (gid: string, action: string, more = {}) =>
       command('repairTransaction', { gid, action, ...more }),
     abortNow: (gid = 'g') => command('repairTransaction', { gid, action: 'abort', now: true }),

@@ -194,3 +194,16 @@ it.each([
     expect(node.get('running').state).toMatchObject({ status, branches: { length: 1 } });
   },
 );
+
+it("a descendant's own failure begins no rollback while a force stop is on its way to it", () => {
+  const { node } = scene(gidsOf(1));
+  node.operate(STOP);
+  const events = [{ type: 'fail', reason: 'failed: no seats' }] as const;
+  const checkpoint = { run: 'r', seq: 2, known: 999, events };
+  node.operate({ kind: 'changeWorkflow', gid: 'slice', change: { checkpoint } });
+  for (const gid of ['slice', 'item-0']) node.advance(gid, 'prepared', []);
+  expect([node.get('slice').state.forced?.by, node.get('item-0').state.status]).toEqual([
+    'its parent root',
+    'succeed',
+  ]);
+});

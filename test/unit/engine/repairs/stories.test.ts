@@ -72,3 +72,30 @@ it.each(['nobody', 'g', 'g~payer'])(
     ]);
   },
 );
+
+const booking = named('booking', (flow) => flow.call('book', undoable('book')));
+const refused = named('refused', async (flow) => {
+  await flow.sleep('check', '1m');
+  throw new FailureError('no seats');
+});
+const trip = named('trip', async (flow) => {
+  await flow.executeChild('booking', booking, null);
+  await flow.executeChild('refused', refused, null);
+});
+const journey = named('w', (flow) => flow.executeChild('trip', trip, null));
+
+it("a force stop's preview is outdated by a rollback below it, and not by progress", async () => {
+  const at = await bank();
+  at.respond(503, '/book');
+  at.respond(503, '/undo-book');
+  await at.start(journey, trip, booking, refused);
+  const planHash = await at.operator.forceStopHash();
+  at.respond(200, '/book');
+  await at.operator.retry('g~trip~booking');
+  await at.cluster.skip('10s');
+  expect(await at.operator.forceStopHash()).toBe(planHash);
+  await at.cluster.skip('2m');
+  await expect(at.operator.repair('g', 'force-stop', { planHash })).rejects.toThrow(
+    'has changed since the dry run',
+  );
+});
