@@ -59,9 +59,14 @@ func checkUnconverted[T any](text string) error {
 	if err != nil || twice == once {
 		return nil
 	}
-	written, first, second := leavesOf(text), leavesOf(once), leavesOf(twice)
+	// What is encrypted with a nonce, or tells the time, also differs for the same text.
+	onceMore, err := reread[T](text)
+	if err != nil {
+		return nil
+	}
+	written, first, second, repeated := leavesOf(text), leavesOf(once), leavesOf(twice), leavesOf(onceMore)
 	for _, path := range slices.Sorted(maps.Keys(written)) {
-		if !slices.Equal(written[path], first[path]) && !slices.Equal(first[path], second[path]) {
+		if !slices.Equal(written[path], first[path]) && !slices.Equal(first[path], second[path]) && slices.Equal(first[path], repeated[path]) {
 			return fmt.Errorf("value%s changes whenever it is read. Move the conversion out of UnmarshalJSON, or add a MarshalJSON that undoes it", path)
 		}
 	}

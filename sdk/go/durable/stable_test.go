@@ -3,7 +3,9 @@ package durable_test
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -31,6 +33,27 @@ func (s *tagSet) UnmarshalJSON(data []byte) error {
 		(*s)[tag] = true
 	}
 	return err
+}
+
+// A sealed is written with a new nonce each time, as by authenticated encryption.
+type sealed string
+
+func (s sealed) MarshalText() ([]byte, error) {
+	return fmt.Appendf(nil, "%x:%s", rand.Uint64(), s), nil
+}
+
+func (s *sealed) UnmarshalText(text []byte) error {
+	_, plain, _ := strings.Cut(string(text), ":")
+	*s = sealed(plain)
+	return nil
+}
+
+// A currency is normalized when it is read.
+type currency string
+
+func (c *currency) UnmarshalText(text []byte) error {
+	*c = currency(strings.ToUpper(string(text)))
+	return nil
 }
 
 func billing[Cents ~int](p *program) func(flow) error {
@@ -82,6 +105,19 @@ func TestConvertedValues(t *testing.T) {
 		})
 		p.await(h, "value.IBAN is a secret")
 		p.expectLedger()
+	})
+
+	scene("an encrypted field and a normalized one pass", func(t *testing.T, p *program) {
+		type account struct {
+			IBAN     sealed
+			Currency currency
+		}
+		h := p.start(func(f flow) error {
+			found := must(durable.Step(f, "find", func(context.Context) (account, error) { return account{"DE02", "eur"}, nil }, durable.NoCompensation{}))
+			return f.Step("pay", p.does(fmt.Sprintf("%s %s", found.IBAN, found.Currency)), durable.NoCompensation{})
+		})
+		must(h.Result(t.Context()))
+		p.expectLedger("DE02 EUR")
 	})
 
 	scene("an input and a signal are rejected, and a set is not", func(t *testing.T, p *program) {
