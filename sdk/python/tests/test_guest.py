@@ -133,6 +133,12 @@ def certificate(name, issuer=None, *, is_ca=True):
     return key, builder.sign(signer_key, hashes.SHA256())
 
 
+class BreakingTls(BaseHTTPRequestHandler):
+    def do_POST(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        os.write(self.connection.fileno(), b"this is no TLS record")
+
+
 def send_to_service(exchanges):
     return send_blocking(exchanges, is_to_nodes=False)
 
@@ -151,16 +157,19 @@ def test_a_private_ca_is_trusted_beside_the_public_ones(tmp_path, monkeypatch, i
     (tmp_path / "service").write_bytes(secret + leaf.public_bytes(pem))
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(tmp_path / "service")
-    with ThreadingHTTPServer(("127.0.0.1", 0), BaseHTTPRequestHandler) as server:
+    with ThreadingHTTPServer(("127.0.0.1", 0), BreakingTls) as server:
         server.socket = context.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
         url = f"https://127.0.0.1:{server.server_port}"
         try:
             for send in (send_to_service, send_blocking, send_async):
                 if issuer == "unknown":
-                    with pytest.raises(LostError, match="CERTIFICATE_VERIFY_FAILED"):
+                    with pytest.raises(LostError, match="CERTIFICATE_VERIFY_FAILED") as lost:
                         send([exchange(url, None)])
                 else:
                     assert send([exchange(url, None)])[0].status == 501
+                    with pytest.raises(LostError) as lost:
+                        send([exchange(url)])
+                assert lost.value.may_have_arrived is (issuer != "unknown")
         finally:
             server.shutdown()

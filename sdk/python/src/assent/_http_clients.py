@@ -11,12 +11,13 @@ from urllib.request import getproxies
 import certifi
 import httpx
 
-from ._transports import AiohttpTransport, Urllib3Transport
+from ._transports import KEEPALIVE_SECONDS, AiohttpTransport, Urllib3Transport
 
 USER_AGENT = "assent-python"
 
-# Many servers close a connection that has been idle for 5 s.
-_LIMITS = httpx.Limits(max_connections=1_000, max_keepalive_connections=100, keepalive_expiry=4)
+_LIMITS = httpx.Limits(
+    max_connections=1_000, max_keepalive_connections=100, keepalive_expiry=KEEPALIVE_SECONDS
+)
 
 
 @lru_cache(maxsize=1)

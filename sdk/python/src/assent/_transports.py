@@ -6,15 +6,24 @@ them (docs/internals/benchmarks.md). Only a failed connect may count as a reques
 
 import asyncio
 import ssl
+import time
 from collections.abc import AsyncIterator, Iterator
+from http.client import HTTPException
+from io import BytesIO
+from typing import Any
 
 import aiohttp
 import httpx
 import urllib3
+from urllib3.connection import HTTPConnection, HTTPSConnection
 from urllib3.exceptions import ConnectTimeoutError, HTTPError, SSLError
 from yarl import URL
 
+KEEPALIVE_SECONDS = 4.0
+"""Many servers close a connection that has been idle for 5 s, and firewalls drop older ones."""
 _CHUNK_BYTES = 64 << 10
+_BYTES_AT_ONCE_MAX = 1 << 20
+"""aiohttp warns of a larger body, unless it is a stream."""
 
 
 def _seconds(request: httpx.Request, phase: str) -> float:
@@ -22,10 +31,41 @@ def _seconds(request: httpx.Request, phase: str) -> float:
     return max(0.001, float(request.extensions["timeout"][phase]))
 
 
+class _Connection(HTTPConnection):
+    """urllib3 would use a connection again however long it has been idle."""
+
+    _expires_at = 0.0
+
+    def getresponse(self) -> Any:
+        response = super().getresponse()
+        # Python takes an interim response for the final one, which the next request would get.
+        if response.status < 200:
+            raise HTTPException(f"an interim response with the status {response.status}")
+        self._expires_at = time.monotonic() + KEEPALIVE_SECONDS
+        return response
+
+    @property
+    def is_connected(self) -> bool:
+        return time.monotonic() < self._expires_at and super().is_connected
+
+
+class _TlsConnection(_Connection, HTTPSConnection):
+    pass
+
+
+class _Pool(urllib3.HTTPConnectionPool):
+    ConnectionCls = _Connection
+
+
+class _TlsPool(urllib3.HTTPSConnectionPool):
+    ConnectionCls = _TlsConnection
+
+
 class Urllib3Transport(httpx.BaseTransport):
     def __init__(self, context: ssl.SSLContext, limits: httpx.Limits) -> None:
         size = limits.max_connections
         self._pools = urllib3.PoolManager(maxsize=size, ssl_context=context, retries=False)
+        self._pools.pool_classes_by_scheme = {"http": _Pool, "https": _TlsPool}
 
     def handle_request(self, request: httpx.Request) -> httpx.Response:
         url, body = request.url, request.content
@@ -55,7 +95,10 @@ class Urllib3Transport(httpx.BaseTransport):
         return httpx.Response(response.status, headers=headers, stream=_Body(response))
 
     def close(self) -> None:
-        self._pools.clear()
+        # A cleared pool would stay open until the garbage collector has found its responses.
+        for key in self._pools.pools.keys():  # noqa: SIM118
+            if pool := self._pools.pools.pop(key, None):
+                pool.close()
 
 
 def _error_of(error: HTTPError) -> httpx.TransportError:
@@ -93,7 +136,7 @@ class AiohttpTransport(httpx.AsyncBaseTransport):
         connector = aiohttp.TCPConnector(
             ssl=context,
             limit=limits.max_connections or 0,
-            keepalive_timeout=limits.keepalive_expiry,
+            keepalive_timeout=KEEPALIVE_SECONDS,
         )
         self._session = aiohttp.ClientSession(
             connector=connector, cookie_jar=aiohttp.DummyCookieJar(), auto_decompress=False
@@ -101,12 +144,13 @@ class AiohttpTransport(httpx.AsyncBaseTransport):
 
     async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
         connect, total = _seconds(request, "connect"), _seconds(request, "read")
+        content = request.content
         try:
             response = await self._session.request(
                 request.method,
                 # httpx has turned a user and a password into a header.
                 URL(str(request.url), encoded=True).with_user(None),
-                data=request.content or None,
+                data=BytesIO(content) if len(content) > _BYTES_AT_ONCE_MAX else content or None,
                 headers=request.headers.multi_items(),
                 allow_redirects=False,
                 timeout=aiohttp.ClientTimeout(total=total, connect=connect),
