@@ -13,7 +13,7 @@ import { itemsOf, resultsOfSlice, type Slice, sliceStep, slicesOf } from '../ste
 import type { Step } from '../steps/steps.ts';
 import { canonical } from '../wire.ts';
 import { changedFanOutMessage, hasOtherContent } from './changes.ts';
-import { childInputCheck } from './child-inputs.ts';
+import { checkChildInput } from './child-inputs.ts';
 import type { FlowHost } from './host.ts';
 
 export function fanOut(
@@ -27,11 +27,10 @@ export function fanOut(
     const slices = host.guarded(name, (): readonly Slice[] => {
       checkName(name, 'its name');
       const items = itemsOf(child, rawItems);
-      const checkItem = childInputCheck(host);
       // Validate all items before the first child starts.
       if (host.recorded(`${name}:0`) === undefined)
         for (const [at, item] of items.entries())
-          checkItem(child, rawItems[at], item, `item ${at}`);
+          checkChildInput(host, child, { input: rawItems[at], json: item }, `item ${at}`);
       return slicesOf(child, items, rawItems, options);
     });
     new SliceWindow(host, name, slices, resolve).fill();

@@ -24,14 +24,13 @@ import {
 } from '../steps/steps.ts';
 import { checkInputSync, checkNextInput } from '../validation.ts';
 import { canonical, toJson } from '../wire.ts';
-import { childInputCheck } from './child-inputs.ts';
+import { checkChildInput } from './child-inputs.ts';
 import { allBranchesOf } from './commit-points.ts';
 import { fanOut } from './fan-out.ts';
 import type { FlowHost } from './host.ts';
 import { REJECTED } from './settlement.ts';
 
 export function flowOf(host: FlowHost): Flow {
-  const checkChildInput = childInputCheck(host);
   const { workflow, gid, clock } = host;
   const requestStep = (name: string, make: () => Step): Promise<never> =>
     host.requestStep(name, make) as Promise<never>;
@@ -64,7 +63,7 @@ export function flowOf(host: FlowHost): Flow {
       requestStep(name, () => {
         const json = canonical(toJson(input));
         const step = childStep(host, name, child, json, options);
-        if (host.recorded(name) === undefined) checkChildInput(child, input, json);
+        if (host.recorded(name) === undefined) checkChildInput(host, child, { input, json });
         return step;
       }),
     fanOut: (

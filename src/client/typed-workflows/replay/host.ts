@@ -1,6 +1,7 @@
 // What the layers of a replay need from each other: the `flow` object from its replayer, and that
 // from the run that drives it (run.ts), which does the I/O.
 
+import type { Origin } from '../../core/changed-values.ts';
 import type { CommitOptions } from '../definition.ts';
 import type { Parent } from '../steps/children.ts';
 import type { Step } from '../steps/steps.ts';
@@ -14,8 +15,8 @@ export interface FlowHost extends Parent {
   readonly scheduledMs: number | undefined;
   /** What the function got as its input. */
   readonly input: unknown;
-  /** That input before its schema. */
-  readonly inputJson: string;
+  /** What the schema has made that input and its objects from, before the function could move them. */
+  readonly origins: ReadonlyMap<unknown, Origin> | undefined;
   /** False in a replay that only looks for steps. */
   isLive(): boolean;
   isReplaying(): boolean;

@@ -14,6 +14,7 @@
 
 import { invalidOption } from '../../core/arguments.ts';
 import { Attempt, currentAttempt } from '../../core/attempt.ts';
+import { originsOf } from '../../core/changed-values.ts';
 import { NondeterminismError, UsageError } from '../../core/errors.ts';
 import { checkUnmasked } from '../../core/masked-secrets.ts';
 import { drainMicrotasks, PromiseScope } from '../../core/promise-scope.ts';
@@ -24,6 +25,7 @@ import { resultJson } from '../steps/results.ts';
 import { hasEffect, patchStep, type Step } from '../steps/steps.ts';
 import { validateTwice } from '../validation.ts';
 import { readValue } from '../values.ts';
+import { fromJson } from '../wire.ts';
 import type { JournalRow, ResultEvent, WorkflowEvent } from '../wire-types.ts';
 import { abandonedBranchError, addedCommitProblem, CommitPoints } from './commit-points.ts';
 import { type Ending, endingOfError, unhandledIn } from './ending.ts';
@@ -190,7 +192,7 @@ export class Replayer {
       clock: this.clock,
       scheduledMs: this.journal.scheduledMs,
       input,
-      inputJson: this.inputJson,
+      origins: this.workflow.input && originsOf(input, fromJson(this.inputJson)),
       isLive: () => this.#isLive,
       isReplaying: () => this.#isReplaying,
       requestStep: (name, make, isContinuation) => this.#requestStep(name, make, isContinuation),

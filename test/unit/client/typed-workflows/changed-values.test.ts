@@ -36,6 +36,7 @@ it.each<[string, (flow: StrictFlow) => Promise<unknown>]>([
   ],
   ['a child', (flow) => flow.executeChild('pay', anyInput, { iban: secret })],
   ['an item', (flow) => flow.fanOut('pay', anyInput, [{ iban: secret }])],
+  ['its next input', (flow) => flow.continueAsNew({ iban: secret })],
   ['its result', () => Promise.resolve({ iban: secret })],
   ['the whole result of a step', (flow) => flow.step('find', () => secret, READ)],
 ])('stops a workflow with a masked secret in %s', async (_, run) => {
@@ -92,6 +93,7 @@ function paid(
 it.each<[string, Parameters<typeof paid>[2]]>([
   ['a child', (flow, items) => flow.executeChild('pay', pay, items[0]!)],
   ['a fan-out', (flow, items) => flow.fanOut('pay', pay, items)],
+  ['the last item', (flow, items) => flow.executeChild('pay', pay, items.pop()!)],
 ])('stops %s that would convert a price again', async (_, run) => {
   const at = await world();
   await stuckWith(at, 'a second time (input.price)', paid(at, toCents, run));
@@ -107,6 +109,15 @@ it.each<[string, Parameters<typeof paid>[1], (item: Item) => Item]>([
     flow.fanOut('pay', pay, items.map(convert)),
   );
   expect(await at.cluster.run(handle.result())).toEqual([100, 10_000]);
+});
+
+it('accepts items that the function has reordered in place', async () => {
+  const at = await world();
+  const handle = await paid(at, inEuros, (flow, items) => {
+    items.sort((a, b) => b.price - a.price);
+    return flow.fanOut('pay', pay, items);
+  });
+  expect(await at.cluster.run(handle.result())).toEqual([10_000, 100]);
 });
 
 it('keeps the order of the properties of a result', async () => {
