@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import assent.internal.Values;
 import com.fasterxml.jackson.annotation.JsonCreator;
+import com.fasterxml.jackson.annotation.JsonIgnore;
 import com.fasterxml.jackson.annotation.JsonTypeInfo;
 import com.fasterxml.jackson.annotation.JsonValue;
 import java.math.BigDecimal;
@@ -16,6 +17,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 
@@ -35,6 +37,14 @@ class ChangedValuesTest {
   static class Deduction extends Line {}
 
   record Slip(List<Line> lines) {}
+
+  record Sheet(Line[] lines) {}
+
+  record Feed(@JsonIgnore Stream<String> source) {
+    public List<String> getItems() {
+      return source.toList();
+    }
+  }
 
   @JsonTypeInfo(use = JsonTypeInfo.Id.CLASS)
   static class Tagged {
@@ -97,6 +107,12 @@ class ChangedValuesTest {
         "result.cents changes", () -> Values.checkStored(CODEC, CODEC.encode(price), Price.class));
     assertDoesNotThrow(() -> Values.checkStored(CODEC, CODEC.encode(price), Line.class));
     assertDoesNotThrow(() -> add(FOREIGN, price));
+    Step keyed =
+        Step.of(HANDLER, price)
+            .withoutCompensation()
+            .idempotency(Idempotency.key())
+            .outcome(OutcomeRule.create().successOnAny2xx());
+    assertDoesNotThrow(() -> CLIENT.saga("g").add(keyed));
   }
 
   @Test
@@ -120,6 +136,18 @@ class ChangedValuesTest {
     assertDoesNotThrow(() -> add(HANDLER, value));
     assertDoesNotThrow(() -> add(HANDLER, new Slip(List.of(new Line() {}))));
     assertDoesNotThrow(() -> Values.checkStored(CODEC, CODEC.encode(value), Ordinary.class));
+  }
+
+  @Test
+  void aValueThatCanBeWrittenOnlyOncePasses() {
+    assertDoesNotThrow(() -> add(HANDLER, new Feed(Stream.of("a"))));
+  }
+
+  @Test
+  void aSubclassIsFoundInAnArrayToo() {
+    assertStops(
+        "payload.lines[] would come back as Line",
+        () -> add(HANDLER, new Sheet(new Line[] {new Deduction()})));
   }
 
   @Test

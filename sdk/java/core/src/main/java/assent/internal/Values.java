@@ -6,6 +6,7 @@ import java.lang.reflect.Field;
 import java.lang.reflect.Modifier;
 import java.lang.reflect.Type;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.IdentityHashMap;
@@ -63,7 +64,10 @@ public final class Values {
     } else if (value instanceof Collection<?> items) {
       items.forEach(item -> checkParts(item, path + "[]", sharesClasses));
     } else if (value != null && !isOfJdk(value.getClass())) {
-      String json = codec.encode(value);
+      String json = write(value);
+      if (json == null) {
+        return;
+      }
       checkUnmasked(json, value.getClass(), path);
       if (sharesClasses) {
         Object read = read(json, value.getClass());
@@ -119,7 +123,9 @@ public final class Values {
     if (written == null || read == null || !seen.add(read)) {
       return;
     }
-    if (written instanceof List<?> items && read instanceof List<?> readItems) {
+    if (written instanceof Object[] array && read instanceof Object[] readArray) {
+      checkClasses(Arrays.asList(array), Arrays.asList(readArray), path, seen);
+    } else if (written instanceof List<?> items && read instanceof List<?> readItems) {
       Iterator<?> others = readItems.iterator();
       items.forEach(
           item -> checkClasses(item, others.hasNext() ? others.next() : null, path + "[]", seen));
@@ -182,7 +188,11 @@ public final class Values {
 
   /** Returns what a reader would write again, or null if there is nothing. */
   private String reread(String json, Type type) {
-    Object value = read(json, type);
+    return write(read(json, type));
+  }
+
+  /** Returns null if that fails, as for a stream that the payload's own JSON has used up. */
+  private String write(Object value) {
     try {
       return value == null ? null : codec.encode(value);
     } catch (RuntimeException e) {
