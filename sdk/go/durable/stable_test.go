@@ -68,6 +68,14 @@ func billing[Cents ~int](p *program) func(flow) error {
 	}
 }
 
+func waitingBill[Cents ~int](p *program) func(flow) error {
+	return func(f flow) error {
+		check(billing[Cents](p)(f))
+		f.Sleep("later", time.Hour)
+		return nil
+	}
+}
+
 func TestConvertedValues(t *testing.T) {
 	scene := scenes(t)
 	const message = "value.Amount changes whenever it is read"
@@ -105,6 +113,25 @@ func TestConvertedValues(t *testing.T) {
 		})
 		p.await(h, "value.IBAN is a secret")
 		p.expectLedger()
+	})
+
+	scene("a result that the workflow has acted on stands", func(t *testing.T, p *program) {
+		h := p.start(waitingBill[int](p))
+		p.await(h, "the end of the sleep")
+		p.deploy(define(waitingBill[cents](p)))
+		p.node.Skip(2 * time.Hour)
+		must(h.Result(t.Context()))
+		p.expectLedger("bill", "pay 1250")
+	})
+
+	scene("a workflow does not end with such a result", func(t *testing.T, p *program) {
+		w := durable.Define("bill", func(f flow, _ void) (invoiceOf[cents], error) {
+			return invoiceOf[cents]{1250}, f.Step("bill", p.does("bill"), durable.NoCompensation{})
+		})
+		worker := p.deploy(w)
+		must(w.Start(t.Context(), worker, p.gid, void{}))
+		p.await(durable.Declare[void, void]("bill").Handle(worker, p.gid), message)
+		p.expectLedger("bill")
 	})
 
 	scene("an encrypted field and a normalized one pass", func(t *testing.T, p *program) {

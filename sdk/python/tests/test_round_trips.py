@@ -408,6 +408,16 @@ def test_a_payload_may_have_the_form_that_its_reader_wants():
         _values.check_payload({"to": Account(id="a", iban="DE89")}, is_ours=False)
 
 
+def test_a_list_passes_for_a_set_only_if_it_loses_no_item():
+    @dataclass
+    class Tagged:
+        tags: set[str]
+
+    _results.write(Tagged(["b", "a"]), Tagged)
+    with pytest.raises(ValueError, match="as set instead of list"):
+        _results.write(Tagged(["a", "a"]), Tagged)
+
+
 def test_a_payload_may_refer_back_to_its_owner():
     class Line(BaseModel):
         order: Annotated[Any, PlainSerializer(lambda _: "o1")]

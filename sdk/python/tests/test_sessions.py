@@ -8,7 +8,7 @@ from typing import Annotated
 from unittest.mock import Mock
 
 import pytest
-from bank import Entry, Note, Versioned, amounts
+from bank import Entry, Note, Versioned, amounts, ids
 from fastapi import BackgroundTasks, Depends
 from sqlalchemy import event, insert, select, text, update
 from sqlalchemy.exc import DBAPIError
@@ -338,6 +338,14 @@ async def test_only_a_result_that_may_be_read_is_checked(async_bank):
     assert (await async_bank.call(handler)).status_code == 500
     assert (await async_bank.run(async_bank.book)).status_code == 200
     assert (await async_bank.call(handler, "compensate")).json() == "1"
+
+
+async def test_the_result_of_a_message_is_not_checked(async_bank, monkeypatch):
+    async def handler(session: AsyncSession) -> str | Decimal:
+        return Decimal(1)
+
+    monkeypatch.setattr("bank.ids", lambda *given: ids(*given) | {"trans_type": "msg"})
+    assert (await async_bank.call(handler)).json() == "1"
 
 
 async def test_a_dependency_keeps_its_locks(bank):
