@@ -5,12 +5,12 @@
 import { z } from 'zod';
 import { dryRun, type Endpoints, limit, NO_INPUT, raftIndex, reason } from './endpoint.ts';
 import { filterFields, transactionStatus, transactionType } from './filter.ts';
-import { allOrNothing, now, rollBackParent } from './repairs.ts';
+import { allOrNothing, despiteCleanup, now, rollBackParent } from './repairs.ts';
 
 const id = z
   .string()
   .regex(/^\w[\w-]{0,63}$/, 'must be 1 to 64 letters, digits, _ or -, and not begin with -');
-const action = z.enum(['retry', 'abort', 'force-stop', 'release']);
+const action = z.enum(['retry', 'abort', 'force-stop', 'release', 'restart']);
 const releaseFields = {
   oldClusterStoppedMs: z
     .int()
@@ -50,10 +50,10 @@ const job = z.object({
 export const JOB_ENDPOINTS = {
   'POST /v1/jobs': {
     needs: 'txn:operate',
-    summary: 'Start a job for all matching unfinished transactions.',
+    summary: 'Start a job for all matching transactions.',
     input: z.strictObject({
       action: action.describe(
-        '`release` takes only restored workflows that were asleep, and needs `cluster:admin`.',
+        '`restart` takes failed workflows, and the others take unfinished transactions. `release` takes only restored workflows that were asleep, and needs `cluster:admin`.',
       ),
       ...filterFields,
       ...releaseFields,
@@ -72,6 +72,7 @@ export const JOB_ENDPOINTS = {
       rollBackParent,
       allOrNothing,
       now,
+      despiteCleanup,
       notUndoneMax: z
         .int()
         .min(0)

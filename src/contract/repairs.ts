@@ -20,6 +20,7 @@ const action = z.enum([
   'reverse',
   'release',
   'edit-headers',
+  'restart',
 ]);
 
 const planHash = text(64)
@@ -41,6 +42,11 @@ export const now = z
   .optional()
   .describe('Ends a typed workflow at once, even if that skips the steps after a pivot.');
 
+export const despiteCleanup = z
+  .boolean()
+  .optional()
+  .describe('Restarts a workflow although its cleanup has run, whose work is not done again.');
+
 const branch = {
   branchId: text(1_024).describe('Such as 01. The check-back of a message is 00.'),
   op: text(20).describe('Such as action, compensate, confirm or cancel.'),
@@ -57,6 +63,10 @@ const repairResult = z.object({
   changed: z.boolean().describe('False if the transaction was already in the requested state.'),
   statusBefore: transactionStatus,
   statusAfter: transactionStatus,
+  successor: z
+    .string()
+    .optional()
+    .describe('After a restart, the gid under which the workflow runs.'),
   summary: z.string().describe('A human-readable description of the effect.'),
   warnings: z.array(z.string()).describe('Warnings to show before confirmation.'),
   compensated: branches.describe('The branches that will be compensated.'),
@@ -133,6 +143,12 @@ export const REPAIR_ENDPOINTS = {
       planHash,
       dryRun,
     }),
+    response: repairResult,
+  },
+  'POST /v1/transactions/{gid}/restart': {
+    needs: 'txn:operate',
+    summary: 'Run a typed workflow that was rolled back again, under a new gid.',
+    input: z.strictObject({ gid, despiteCleanup, reason: requiredReason, planHash, dryRun }),
     response: repairResult,
   },
   'POST /v1/transactions/{gid}/acknowledge': {

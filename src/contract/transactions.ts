@@ -95,6 +95,11 @@ const summary = z.object({
   parentGid: z.string().optional().describe('The workflow that started this one as a child.'),
   run: z.int().optional().describe('Counts the runs of a workflow that has continued as new.'),
   runOf: z.string().optional().describe('This is an earlier run of the workflow with that gid.'),
+  restartOf: z
+    .string()
+    .optional()
+    .describe('The first gid of a workflow that was restarted as this.'),
+  restartedAs: z.string().optional().describe('The successor, if an operator has restarted it.'),
   concurrencyKey: z.string().optional(),
   queued: z
     .literal(true)

@@ -421,6 +421,9 @@ export const WORKFLOW_ROUTES = {
         events: events.optional(),
         generation: generation.optional(),
         unread,
+        restartable: flag.describe(
+          "With seq 0: the definition may run after an operator's restart.",
+        ),
         replay_only: flag.describe('The run starts no step, so it is issued no key and no pivot.'),
         knows_generations: flag,
         knows_defaults: knowsDefaults,

@@ -102,6 +102,13 @@ func GIDRetention(d time.Duration) DefineOption {
 	}}
 }
 
+// Restartable allows an operator's "assent txn restart", which runs a rolled-back workflow again under a new gid. The
+// application may have done the work in another way since, so the function must first check its own records. Without
+// this option, a restarted workflow waits for a deploy that adds it.
+func Restartable() DefineOption {
+	return plainOption(func(s *settings) { s.isRestartable = true })
+}
+
 // ChangedSteps lists the steps that a deploy has changed, removed or inserted on purpose, or from whose result it has
 // removed a field. They do not stop older workflows. Their results must still be valid.
 //

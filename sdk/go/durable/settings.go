@@ -20,6 +20,7 @@ type defineSettings struct {
 	header           map[string]string
 	changedSteps     []string
 	cancelsOnTimeout bool
+	isRestartable    bool
 }
 
 type settings struct {

@@ -325,6 +325,7 @@ type checkpointRequest struct {
 	Callbacks        []string  `json:"callbacks,omitempty"`
 	KnowsGenerations bool      `json:"knows_generations,omitempty"`
 	KnowsDefaults    string    `json:"knows_defaults,omitempty"`
+	Restartable      bool      `json:"restartable,omitempty"`
 }
 
 type signalFields struct {

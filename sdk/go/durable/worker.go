@@ -248,7 +248,9 @@ func (w *Worker) takeLease(admitted *run) error {
 		if r == nil {
 			return nil, errFull
 		}
-		return w.wire.checkpoint(r.ctx, checkpointRequest{GID: r.gid, Run: r.id, Workflow: r.def.name, Callbacks: w.callbacks}, 0)
+		return w.wire.checkpoint(r.ctx, checkpointRequest{
+			GID: r.gid, Run: r.id, Workflow: r.def.name, Callbacks: w.callbacks, Restartable: r.def.isRestartable,
+		}, 0)
 	})
 	if err == nil && r == nil && !v.isFinal() {
 		return &classified{assent.ErrOngoing, "another run is live"}

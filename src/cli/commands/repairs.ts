@@ -42,9 +42,8 @@ const ALL_OR_NOTHING = flag(
 
 const NOW = flag('End a typed workflow at once, even if that skips the steps after a pivot.');
 
-const OPTIONS = {
+const JOB_OPTIONS = {
   ...FILTER_OPTIONS,
-  all: flag('Select all unfinished transactions.'),
   rate: orElse('500', integer('Transactions per second.', 1, 10_000)),
   jobId: optional(
     text('id', 'Job id. It is an idempotency key: no second job starts with the same id.'),
@@ -52,10 +51,11 @@ const OPTIONS = {
   noWait: flag('Start the job without waiting for it to finish.'),
   ...CHANGE_OPTIONS,
 };
+const OPTIONS = { ...JOB_OPTIONS, all: flag('Select all unfinished transactions.') };
 
 /** The transaction may have changed since the preview, so the actual effect is printed again. */
 function showRepaired(
-  { gid, summary, warnings, index, changed, family }: RepairResponse,
+  { gid, summary, warnings, index, changed, family, successor = gid }: RepairResponse,
   view: View,
 ): Lines {
   return [
@@ -70,7 +70,7 @@ function showRepaired(
         }),
       ),
     warnings.map((warning) => view.wrapped(warning, view.colors.yellow('Warning: '))),
-    view.next({ 'Follow it': index !== null && `txn show ${operand(gid)}` }),
+    view.next({ 'Follow it': index !== null && `txn show ${operand(successor)}` }),
   ];
 }
 
@@ -150,7 +150,13 @@ async function requireUnusedJobId(id: string, { cluster }: Session): Promise<voi
 async function runBulkRepair(
   work: Pick<
     InputOf<'POST /v1/jobs'>,
-    'action' | 'oldClusterStoppedMs' | 'includeWaiting' | 'rollBackParent' | 'allOrNothing' | 'now'
+    | 'action'
+    | 'oldClusterStoppedMs'
+    | 'includeWaiting'
+    | 'rollBackParent'
+    | 'allOrNothing'
+    | 'now'
+    | 'despiteCleanup'
   >,
   input: Values<typeof OPTIONS>,
   session: Session,
@@ -258,6 +264,44 @@ function repairCommand(action: Action, summary: string, example: string) {
     exit: exitOfEither,
   });
 }
+
+const restart = command({
+  name: 'txn restart',
+  summary: 'Run a typed workflow that was rolled back again, under a new gid.',
+  details:
+    'With a filter instead of a gid, shows the matches, prompts, and starts a job. No step runs until the definition of the workflow is restartable.',
+  example: '--name booking --newer-than 6h --failure refused --reason "the fee is fixed"',
+  args: { gid: optional(GID) },
+  options: {
+    despiteCleanup: flag(
+      'Restart workflows whose cleanup has run, although its work is not redone.',
+    ),
+    ...JOB_OPTIONS,
+    reason: REASON,
+  },
+  prints: ['POST /v1/transactions/{gid}/restart', 'POST /v1/jobs'],
+  run(input, session) {
+    const { gid, reason } = input;
+    if ((gid !== undefined) === hasFilter(input))
+      throw usageFailure(
+        'give either a gid, or a filter such as --name',
+        'See "assent txn restart --help".',
+      );
+    const allowed = input.despiteCleanup && { despiteCleanup: true };
+    if (gid === undefined)
+      return runBulkRepair({ action: 'restart', ...allowed }, { ...input, all: false }, session);
+    return withConfirmation(session, input, (binding) =>
+      session.cluster.call('POST /v1/transactions/{gid}/restart', {
+        gid,
+        reason,
+        ...allowed,
+        ...binding,
+      }),
+    );
+  },
+  show: showEither,
+  exit: exitOfEither,
+});
 
 const STEP = {
   gid: GID,
@@ -487,6 +531,7 @@ export const REPAIR_COMMANDS = [
     'Mark a transaction as failed, without compensating anything.',
     'order-9 --reason "refunded by hand"',
   ),
+  restart,
   edit,
   editHeaders,
   resolve,

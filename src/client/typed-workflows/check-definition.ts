@@ -23,6 +23,7 @@ const FIELDS: FieldsOf<Omit<Workflow, 'types'>> = {
   inexactNumbers: true,
   headers: true,
   changedSteps: true,
+  restartable: true,
   run: true,
 };
 
@@ -49,6 +50,8 @@ export function checkedDefinition<Declared extends Signals>(
     throw invalidOption('onTimeout', "'cancel' or 'tryCancel'", onTimeout);
   if (!Array.isArray(changedSteps))
     throw invalidOption('changedSteps', 'a list of names', changedSteps);
+  if (typeof (definition.restartable ?? false) !== 'boolean')
+    throw invalidOption('restartable', 'true or false', definition.restartable);
   checkInexactNumbers(definition.inexactNumbers);
   checkStringMap(definition.headers, 'headers');
   return { ...definition };

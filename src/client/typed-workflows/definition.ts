@@ -257,6 +257,12 @@ export interface WorkflowSettings {
    * stuck at these steps. To remove a patch, list `patch:<id>`.
    */
   readonly changedSteps?: readonly string[];
+  /**
+   * Allows an operator's `assent txn restart`, which runs a rolled-back workflow again under a new
+   * gid. The application may have done the work in another way since, so the function must first
+   * check its own records. Default: false, and a restarted workflow waits for a deploy that sets this.
+   */
+  readonly restartable?: boolean;
 }
 
 export interface Workflow<

@@ -47,6 +47,7 @@ interface Checkpoint {
   readonly unread?: readonly string[] | undefined;
   /** The run starts no step, so the cluster issues no key to it. */
   readonly replay_only?: boolean | undefined;
+  readonly restartable?: boolean | undefined;
   readonly workflow?: string;
   readonly callbacks?: readonly string[];
 }

@@ -62,6 +62,7 @@ export const repairTransaction = adminCommand({
       behindMs,
       by: actor.name,
       reason,
+      isUnfinalized: context.isUnfinalized,
     };
     const plan = planRepair(stored, request, repairContext);
     if (plan.kind === 'refused') return plan;
@@ -71,7 +72,7 @@ export const repairTransaction = adminCommand({
     const mismatch = planMismatch(result, request.planHash);
     if (mismatch !== undefined) return mismatch;
     if (!result.changed) return { kind: 'done', result };
-    saveRepaired(context, stored, plan.after);
+    saveRepaired(context, stored, plan);
     const { compensated, notUndone } = result;
     const auditEvent = {
       action: `txn.${action}`,
@@ -80,6 +81,7 @@ export const repairTransaction = adminCommand({
       after: {
         ...auditedState(plan.after, plan.row),
         ...auditedRequest(request),
+        ...(plan.successor && { successor: plan.successor.state.gid }),
         ...(compensated.count + notUndone.count > 0 ? { compensated, notUndone } : {}),
       },
     };
@@ -144,16 +146,18 @@ export const suspendRestored = adminCommand({
 export function saveRepaired(
   { table, opId, timeMs }: AdminContext,
   stored: Transaction,
-  after: Transaction,
+  { after, successor }: Pick<PlannedRepair, 'after' | 'successor'>,
 ): void {
   table.save(
     plannerOf(stored) === undefined ? stored : undefined,
     withReplayPlanned(stored, after, { timeMs }),
     isFinal(after.state.status) || isHeld(after) ? { opId } : { opId, dueMs: timeMs },
   );
+  if (successor !== undefined) table.save(undefined, successor);
 }
 
 function auditedRequest(request: RepairRequest): object {
+  if (request.despiteCleanup === true) return { despiteCleanup: true };
   if (request.action === 'add-branch') return { branchId: request.branchId };
   if (request.action === 'resolve-branch')
     return request.outcome === undefined ? {} : { outcome: request.outcome };

@@ -3,7 +3,12 @@
 // diverge.
 
 import type { ReadableState } from '../state/index.ts';
-import { type Registration, type Transaction, truncateText } from '../transaction/index.ts';
+import {
+  type Registration,
+  restartedAs,
+  type Transaction,
+  truncateText,
+} from '../transaction/index.ts';
 import type { AdminRefusal } from './admin.ts';
 
 /** Identifies a branch row (docs/reference/glossary.md). */
@@ -55,7 +60,7 @@ export interface LostBranch {
 }
 
 /** The repairs that a bulk job can apply. `release` lets a restored transaction continue. */
-export type JobAction = 'retry' | 'abort' | 'force-stop' | 'release';
+export type JobAction = 'retry' | 'abort' | 'force-stop' | 'release' | 'restart';
 
 export type RepairRequest = RepairAction & {
   /** Allows a repair of a child workflow that can roll back its ancestors. */
@@ -64,6 +69,8 @@ export type RepairRequest = RepairAction & {
   readonly allOrNothing?: boolean | undefined;
   /** An abort ends a typed workflow and its descendants without waiting for a stopping point. */
   readonly now?: boolean | undefined;
+  /** A workflow is restarted although its cleanup has run. */
+  readonly despiteCleanup?: boolean | undefined;
   /** A retry leaves the calls parked whose success had no receipt. */
   readonly skipsParkedCalls?: boolean;
 };
@@ -85,12 +92,16 @@ export interface RepairContext {
   readonly aheadOfWallMs?: number | undefined;
   /** How far `timeMs` is behind wall-clock time. Only the leader knows. */
   readonly behindMs?: number | undefined;
+  /** A node of the previous release may still lead. */
+  readonly isUnfinalized?: boolean | undefined;
 }
 
 export interface PlannedRepair {
   readonly kind: 'planned';
   /** The transaction after the repair. It is the stored object itself if nothing changes. */
   readonly after: Transaction;
+  /** The workflow that a restart creates. */
+  readonly successor?: Transaction;
   readonly summary: string;
   readonly warnings?: readonly string[];
   /** The ids of the branches that are compensated. */
@@ -132,8 +143,13 @@ export function impossible(message: string): RefusedRepair {
   return { kind: 'refused', code: 'NOT_POSSIBLE', message };
 }
 
-export function refuseAsEnded({ state }: Transaction): RefusedRepair {
-  return impossible(`the transaction has ended with the status ${state.status}, which is final`);
+export function refuseAsEnded(stored: Transaction): RefusedRepair {
+  const successor = restartedAs(stored);
+  return impossible(
+    successor === undefined
+      ? `the transaction has ended with the status ${stored.state.status}, which is final`
+      : `the workflow has ended, and was restarted as ${successor}`,
+  );
 }
 
 export function unchanged(after: Transaction, because: string): PlannedRepair {

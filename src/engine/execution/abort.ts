@@ -20,6 +20,7 @@ import { forceStopped } from './force-stop.ts';
 import { refusalIfRemembered } from './gid-reuse.ts';
 import { affectedAncestors } from './typed-workflows/ancestors.ts';
 import { cancelAllOrNothing, cancelPlainly } from './typed-workflows/cancellation.ts';
+import { loadLatest, withCancellationNoted } from './typed-workflows/restarts.ts';
 import { HELD_ERROR, isHeld } from './uncertain.ts';
 
 /**
@@ -27,7 +28,7 @@ import { HELD_ERROR, isHeld } from './uncertain.ts';
  * saga, unless it is queued.
  */
 export function abort(context: OperationContext, request: RequestOf<'abort'>): OperationResult {
-  const stored = load(context, request.gid);
+  const stored = loadLatest(context, request.gid);
   if (stored === undefined) return cancelPlanned(context, request);
   if (isHeld(stored) && request.requester?.isRescue !== true) return HELD_ERROR;
   const { definition, state } = stored;
@@ -43,7 +44,9 @@ export function abort(context: OperationContext, request: RequestOf<'abort'>): O
     return cancelQueuedSaga(context, stored, request.rollbackReason || 'cancelled');
   const outcome = isOther ? undefined : abortOutcome(context, stored, request);
   if (outcome === undefined) return failure(FROZEN.cannotAbort(definition.type, state.status));
-  const after = withReplayPlanned(stored, outcome.after ?? stored, context);
+  const ended = withReplayPlanned(stored, outcome.after ?? stored, context);
+  const isOfProgram = request.requester?.isRescue !== true && outcome.result.kind === 'success';
+  const after = isOfProgram ? withCancellationNoted(ended) : ended;
   return applyOutcome(context, stored, { ...outcome, after });
 }
 

@@ -135,6 +135,7 @@ export function writeTombstone(state: MutableState, table: Table, ended: Transac
     endedMs: atMs,
     retentionMs,
     ...(retentionMs !== undefined && hasDefault && { laterEnding: byDefault }),
+    ...restartFlagOf(ended),
   });
   state.put(key, bytes, state.get(key) === undefined);
   const sweep = TOMBSTONE_SWEEP.get(state, 'sweep');
@@ -160,10 +161,15 @@ export function writeErasedTombstone(state: MutableState, erased: Transaction): 
   const retentionMs = options.extensions?.gidRetentionMs ?? options.extensions?.gidRetentionMsMin;
   const [key, atMs] = [tombstoneKey(gid), endedMs(erased.state)];
   const ending = endingOf(erased);
-  const bytes = encodeTombstone({ type, ending, endedMs: atMs, retentionMs, isErased: true });
+  const flags = { isErased: true, ...restartFlagOf(erased) } as const;
+  const bytes = encodeTombstone({ type, ending, endedMs: atMs, retentionMs, ...flags });
   state.put(key, bytes, state.get(key) === undefined);
   if (TOMBSTONE_SWEEP.get(state, 'sweep') === undefined)
     TOMBSTONE_SWEEP.put(state, 'sweep', { endedMs: atMs, hasSeenKeys: false });
+}
+
+function restartFlagOf({ state }: Transaction): Pick<RememberedGid, 'isRestarted'> | undefined {
+  return state.lineage?.isRestarted && { isRestarted: true };
 }
 
 function needsTombstone(ended: Transaction, hasUsedKeys: boolean): boolean {

@@ -71,7 +71,7 @@ export {
   cancelPlainly,
   endingDelayOf,
 } from './typed-workflows/cancellation.ts';
-export { WorkflowDraft } from './typed-workflows/draft.ts';
+export { awaitingCallback, WorkflowDraft } from './typed-workflows/draft.ts';
 export { type EndingContext, withEnding } from './typed-workflows/endings.ts';
 export { rowsOfWorker } from './typed-workflows/keyed.ts';
 export { NOT_TYPED_WORKFLOW, RUN_NOT_STARTED } from './typed-workflows/operations.ts';
@@ -90,6 +90,7 @@ export {
   stepUsageOf,
 } from './typed-workflows/permits/step-limiter.ts';
 export { resolveStep } from './typed-workflows/resolutions.ts';
+export { isCancelledByProgram, loadLatest } from './typed-workflows/restarts.ts';
 export { recordSignal } from './typed-workflows/signal.ts';
 export { repeatableNameOf } from './typed-workflows/signal-slots.ts';
 export { hasIndependentItems } from './typed-workflows/stalled-slices.ts';

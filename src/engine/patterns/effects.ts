@@ -64,8 +64,9 @@ function mayLackSteps({ definition, state }: Transaction): boolean {
   return isStoppedClient || lineage?.mayLackSteps === true;
 }
 
-/** A child reports what remains of it only at its end. */
+/** A child reports what remains of it only at its end, and a successor does the work again. */
 export function outcomeOf(transaction: Transaction): 'none' | 'unknown' {
+  if (transaction.state.lineage?.isRestarted === true) return 'unknown';
   return hasOpenJoins(transaction) || leavesSteps(transaction) ? 'unknown' : 'none';
 }
 

@@ -39,6 +39,7 @@ import {
   lastAttempt,
   NEVER_MS,
   type Repair,
+  restartedAs,
   type Transaction,
   truncateText,
 } from '../transaction/index.ts';
@@ -49,6 +50,7 @@ import { planBeforeStart } from './planned.ts';
 import { planAddBranch, planRelease, planReverse } from './restored.ts';
 import { editableRows, planEdit, planResolve, resolvableRows } from './rows.ts';
 import { withFamily, withPassedPivot } from './typed-workflows/family.ts';
+import { planRestart } from './typed-workflows/restart.ts';
 import { openStepRows } from './typed-workflows/steps.ts';
 
 /**
@@ -119,6 +121,8 @@ function planOfAction(stored: Transaction, request: RepairRequest, context: Repa
   switch (request.action) {
     case 'release':
       return planRelease(stored, context);
+    case 'restart':
+      return planRestart(stored, request, context);
     case 'reverse':
       return planReverse(stored, context);
     case 'add-branch':
@@ -282,6 +286,7 @@ export function repairReport(
     changed: plan.after !== stored,
     statusBefore: stored.state.status,
     statusAfter: status,
+    ...(request.action === 'restart' && { successor: restartedAs(plan.after) }),
     summary:
       plan.summary + (isHeld(plan.after) ? ' No service is called before it is released.' : hold),
     warnings: plan.warnings ?? [],
@@ -303,14 +308,15 @@ export function possibleRepairs(stored: Transaction, context: RepairContext) {
   const restoreActions = isUncertain(restorePointOf(context.state), stored)
     ? (['release', 'reverse'] as const)
     : [];
-  const transactionRepairs = (['retry', 'abort', 'force-stop', ...restoreActions] as const).map(
-    (action) => {
-      const plan = planOf(stored, { action }, context);
-      const possible = plan.kind === 'planned' && plan.after !== stored;
-      const text = plan.kind === 'refused' ? plan.message : plan.summary;
-      return { action, possible, whyNot: possible ? null : text, branches: [] };
-    },
-  );
+  const restart = stored.definition.kind === 'typedWorkflow' ? (['restart'] as const) : [];
+  const transactionRepairs = (
+    ['retry', 'abort', 'force-stop', ...restoreActions, ...restart] as const
+  ).map((action) => {
+    const plan = planOf(stored, { action, despiteCleanup: true }, context);
+    const possible = plan.kind === 'planned' && plan.after !== stored;
+    const text = plan.kind === 'refused' ? plan.message : plan.summary;
+    return { action, possible, whyNot: possible ? null : text, branches: [] };
+  });
   const rowRepairs = (action: Repair['action'], rows: readonly number[], whyNot: string) => ({
     action,
     possible: rows.length > 0,

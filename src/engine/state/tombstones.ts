@@ -3,7 +3,7 @@
 //
 //   0x14 gid    type · ending · end time in seconds · retention in seconds, or 0 for the default
 //               · optionally, the ending that it has after that retention
-//               · optionally, whether it was erased
+//               · optionally, whether it was erased · optionally, whether it was restarted
 //
 // They have no expiry index, which would double their size. A daily sweep finds the expired ones
 // (replica/tombstone-task.ts).
@@ -35,6 +35,8 @@ interface Tombstone {
   readonly laterEnding?: Tombstone['ending'];
   /** It stays for at least `retention.gidMs`. */
   readonly isErased?: true;
+  /** The workflow has a successor. Since cluster version 20. */
+  readonly isRestarted?: true;
 }
 
 /** A tombstone whose gid cannot be used again. */
@@ -69,21 +71,30 @@ export function isTombstoneKey(key: Key): boolean {
 }
 
 export function encodeTombstone(tombstone: Tombstone): Uint8Array {
-  const { type, ending, endedMs, retentionMs = 0, laterEnding, isErased } = tombstone;
-  const later = laterEnding === undefined ? [] : [codeOf(ENDINGS, laterEnding)];
+  const {
+    type,
+    ending,
+    endedMs,
+    retentionMs = 0,
+    laterEnding,
+    isErased = null,
+    isRestarted,
+  } = tombstone;
+  const later = laterEnding === undefined || isErased ? null : codeOf(ENDINGS, laterEnding);
+  const optional = [later, isErased, isRestarted ?? null];
   return packVersioned(VERSION, [
     codeOf(TRANSACTION_TYPES, type),
     codeOf(ENDINGS, ending),
     Math.floor(endedMs / 1_000),
     Math.ceil(retentionMs / 1_000),
-    ...(isErased ? [null, true] : later),
+    ...optional.slice(0, optional.findLastIndex((field) => field !== null) + 1),
   ]);
 }
 
 /** @throws {FormatError} */
 export function decodeTombstone(bytes: Uint8Array): Tombstone {
   const fields = unpackVersioned('tombstone', VERSION, bytes);
-  const [type, ending, endedS, retentionS, later = null, isErased] = fields;
+  const [type, ending, endedS, retentionS, later = null, isErased, isRestarted] = fields;
   return {
     type: enumValueOf(TRANSACTION_TYPES, type),
     ending: enumValueOf(ENDINGS, ending),
@@ -91,13 +102,14 @@ export function decodeTombstone(bytes: Uint8Array): Tombstone {
     retentionMs: retentionS === 0 ? undefined : Number(retentionS) * 1_000,
     ...(later !== null && { laterEnding: enumValueOf(ENDINGS, later) }),
     ...(isErased === true && { isErased }),
+    ...(isRestarted === true && { isRestarted }),
   };
 }
 
 /** What remains of an expired tombstone, if anything. */
 export function afterExpiry(bytes: Uint8Array): Uint8Array | undefined {
-  const { type, endedMs, laterEnding: ending } = decodeTombstone(bytes);
-  return ending && encodeTombstone({ type, ending, endedMs, retentionMs: undefined });
+  const { laterEnding: ending, ...rest } = decodeTombstone(bytes);
+  return ending && encodeTombstone({ ...rest, ending, retentionMs: undefined });
 }
 
 export function rememberedIn(bytes: Uint8Array | undefined): RememberedGid | undefined {

@@ -15,6 +15,9 @@ export const FOLLOWED_PAYMENTS_VERSION = 20;
 /** The previous release would make the calls of a paused transaction. */
 export const PAUSE_RULES_VERSION = 20;
 
+/** The previous release would report a restarted workflow as rolled back. */
+export const RESTART_VERSION = 20;
+
 const FINALIZE = 'upgrade all nodes, and then run "assent upgrade finalize"';
 
 export function notFinalized(version: number): string {

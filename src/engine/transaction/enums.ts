@@ -75,6 +75,7 @@ export const REPAIR_ACTIONS = [
   'reverse',
   'release',
   'edit-headers',
+  'restart',
 ] as const satisfies readonly Repair['action'][];
 
 export function isFinal(status: TransactionStatus): boolean {

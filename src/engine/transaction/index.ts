@@ -32,5 +32,6 @@ export * from './throttle.ts';
 export * from './typed-workflows/ending-cause.ts';
 export * from './typed-workflows/progress.ts';
 export * from './typed-workflows/requests.ts';
+export * from './typed-workflows/restart.ts';
 export type * from './types.ts';
 export * from './waits.ts';

@@ -42,6 +42,10 @@ interface EndingDetails {
   readonly isEndingImmediate?: true | undefined;
   /** It has failed and is listed, so it does not expire. Since cluster version 20. */
   readonly awaitsAcknowledgement?: true | undefined;
+  /** Its program has cancelled it, but something else may cause its rollback, or has. */
+  readonly hasIgnoredCancellation?: true | undefined;
+  /** An operator has restarted it (typed-workflows/restart.ts). Since cluster version 20. */
+  readonly isRestarted?: true | undefined;
 }
 
 /** See execution/gid-reuse.ts. */

@@ -404,6 +404,7 @@ export interface Repair {
     | 'edit-branch'
     | 'edit-headers'
     | 'resolve-branch'
+    | 'restart'
     /** These three are for use after a restore from a backup. */
     | 'add-branch'
     | 'reverse'

@@ -1,4 +1,4 @@
-// Jobs: one operator repair, such as a retry or an abort, applied to all unfinished transactions
+// Jobs: one operator repair, such as a retry or an abort, applied to all transactions
 // that match a filter. The leader finds them (jobs/runner.ts), and these admin commands change
 // them.
 //
@@ -31,7 +31,6 @@ import {
   isStoredStatus,
   matches,
   type TransactionFilter,
-  unfinishedOf,
 } from '../../engine/descriptions/index.ts';
 import { type AdminContext, load } from '../../engine/execution/index.ts';
 import {
@@ -43,7 +42,7 @@ import {
 } from '../../engine/state/index.ts';
 import type { Transaction } from '../../engine/transaction/index.ts';
 import { JOB_MEMBERS, type JobMembers, membershipOf } from './members.ts';
-import { type JobWork, planJob } from './plan.ts';
+import { filterFor, type JobWork, planJob } from './plan.ts';
 
 export interface JobSpec extends JobWork {
   readonly id: string;
@@ -109,9 +108,9 @@ export function jobOf(state: ReadableState, id: string): Job | undefined {
 }
 
 /** Returns the job's filter, narrowed to transactions that were created before the job (J3). */
-export function scopeOf({ filter, newestMs, startedMs }: Job): TransactionFilter {
+export function scopeOf({ action, filter, newestMs, startedMs }: Job): TransactionFilter {
   const createdToMs = Math.min(filter.createdToMs ?? newestMs, newestMs, Math.floor(startedMs) - 1);
-  return { ...unfinishedOf(filter), createdToMs };
+  return { ...filterFor(action, filter), createdToMs };
 }
 
 export const startJob = adminCommand({
@@ -173,9 +172,10 @@ export const startJob = adminCommand({
   },
 });
 
-/** A leader of the previous release would ignore a failure filter, and so change too much. */
-export function startCommandFor(filter: TransactionFilter): typeof startJob {
+/** A leader of the previous release knows no restart, and would ignore a failure filter. */
+export function startCommandFor({ action, filter }: JobSpec): typeof startJob {
   const isNew =
+    action === 'restart' ||
     (filter.failureKind ?? filter.failureText) !== undefined ||
     filter.statuses?.every(isStoredStatus) === false;
   return isNew ? { ...startJob, since: FAILURE_FILTER_VERSION } : startJob;
@@ -273,7 +273,7 @@ function repairOne(
   // A sleeping workflow that is released from quarantine keeps the due time of its timer, so that
   // the scheduler need not load it now.
   if (action === 'release') context.table.save(stored, plan.after, { opId: context.opId });
-  else saveRepaired(context, stored, plan.after);
+  else saveRepaired(context, stored, plan);
   return { ...job, done: job.done + 1, notUndone };
 }
 

@@ -2,6 +2,7 @@
 // execution share this, so they cannot diverge.
 
 import type { JobAction, RepairContext } from '../../engine/commands/index.ts';
+import { type TransactionFilter, unfinishedOf } from '../../engine/descriptions/index.ts';
 import { planBulkRelease, planRepair, type ReleaseOptions } from '../../engine/repairs/index.ts';
 import { NO_RECEIPT_KIND, type Transaction } from '../../engine/transaction/index.ts';
 
@@ -13,11 +14,18 @@ export interface JobWork {
   readonly rollBackParent?: boolean | undefined;
   readonly allOrNothing?: boolean | undefined;
   readonly now?: boolean | undefined;
+  readonly despiteCleanup?: boolean | undefined;
+}
+
+/** Narrows a filter to the statuses in which the action can change a transaction. */
+export function filterFor(action: JobAction, filter: TransactionFilter): TransactionFilter {
+  if (action !== 'restart') return unfinishedOf(filter);
+  return { type: 'workflow', statuses: ['failed'], ...filter };
 }
 
 export function planJob(
   stored: Transaction,
-  { action, filter, release = {}, rollBackParent, allOrNothing, now }: JobWork,
+  { action, filter, release = {}, rollBackParent, allOrNothing, now, despiteCleanup }: JobWork,
   repairContext: RepairContext,
 ): ReturnType<typeof planRepair> {
   // The retry after an outage must not repeat the calls that a service may have executed.
@@ -26,7 +34,7 @@ export function planJob(
     ? planBulkRelease(stored, release, repairContext)
     : planRepair(
         stored,
-        { action, rollBackParent, allOrNothing, now, skipsParkedCalls },
+        { action, rollBackParent, allOrNothing, now, despiteCleanup, skipsParkedCalls },
         repairContext,
       );
 }

@@ -3,13 +3,12 @@
 
 import type { TimeSlice } from '../../base/time-slice.ts';
 import type { RepairContext } from '../../engine/commands/index.ts';
-import { unfinishedOf } from '../../engine/descriptions/index.ts';
 import { searchTransactions } from '../../engine/queries/index.ts';
 import type { StateReader } from '../../engine/state/index.ts';
 import { hashPayload, type TransactionState } from '../../engine/transaction/index.ts';
 import type { JobSpec } from './commands.ts';
 import { JOB_MEMBERS_MAX, type JobMembers, memberEntryOf, membersOf } from './members.ts';
-import { planJob } from './plan.ts';
+import { filterFor, type JobWork, planJob } from './plan.ts';
 
 export interface JobPreview {
   count: number;
@@ -42,17 +41,11 @@ const encoder = new TextEncoder();
  */
 export async function previewJob(
   reader: () => StateReader,
-  {
-    action,
-    release,
-    rollBackParent,
-    allOrNothing,
-    now,
-    filter,
-  }: Pick<JobSpec, 'action' | 'release' | 'rollBackParent' | 'allOrNothing' | 'now' | 'filter'>,
+  work: JobWork & Pick<JobSpec, 'filter'>,
   repairContext: RepairContext,
   timeSlice: TimeSlice,
 ): Promise<JobPreview | undefined> {
+  const { action, release, filter } = work;
   const preview: JobPreview = {
     count: 0,
     newestMs: 0,
@@ -65,7 +58,7 @@ export async function previewJob(
     samples: [],
   };
   const search = {
-    filter: unfinishedOf(filter),
+    filter: filterFor(action, filter),
     limit: PAGE_LENGTH,
     nowMs: repairContext.timeMs,
     timeSlice,
@@ -78,11 +71,7 @@ export async function previewJob(
     for (const transaction of page.transactions) {
       await timeSlice.yieldIfOver();
       const { gid, type, status, createTimeMs } = transaction.state;
-      const plan = planJob(
-        transaction,
-        { action, filter, release, rollBackParent, allOrNothing, now },
-        repairContext,
-      );
+      const plan = planJob(transaction, work, repairContext);
       preview.count += 1;
       preview.newestMs = Math.max(preview.newestMs, Math.floor(createTimeMs));
       if (plan.kind === 'refused') addRefusal(preview, gid, plan.message);

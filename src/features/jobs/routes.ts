@@ -23,6 +23,7 @@ import {
   stopJob,
 } from './commands.ts';
 import { JOB_MEMBERS_MAX, type JobMembers } from './members.ts';
+import type { JobWork } from './plan.ts';
 import { type JobPreview, previewJob } from './preview.ts';
 import { checkRelease, limitToRestored, releaseWarning } from './release.ts';
 
@@ -31,6 +32,7 @@ const PAST_PARTICIPLES = {
   abort: 'rolled back',
   'force-stop': 'force-stopped',
   release: 'released',
+  restart: 'restarted',
 };
 
 /** Each preview may have a megabyte, and is cached under its hash and under its request. */
@@ -96,12 +98,23 @@ async function start(
     rollBackParent,
     allOrNothing,
     now,
+    despiteCleanup,
     ...rawFilter
   } = input;
-  checkFilter(rawFilter, all);
+  if (action === 'restart') checkRestartFilter(rawFilter);
+  else checkFilter(rawFilter, all);
+  if (despiteCleanup === true && action !== 'restart')
+    throw new ApiError('BAD_REQUEST', 'despiteCleanup is only for the action restart');
   checkAbortOptions(action, { allOrNothing, now });
   const restored = await checkRelease({ action, oldClusterStoppedMs, includeWaiting }, call);
-  const repair = { action, release: restored?.options, rollBackParent, allOrNothing, now };
+  const repair = {
+    action,
+    release: restored?.options,
+    rollBackParent,
+    allOrNothing,
+    now,
+    despiteCleanup,
+  };
   const filter = await resolveFilter(action, rawFilter, call);
   const scope = restored === undefined ? filter : limitToRestored(filter, restored.origin);
   const preview = await previewOf({ id, ...repair, filter: scope }, call);
@@ -129,7 +142,7 @@ async function start(
   const members = isLimitedToPreview
     ? previewedMembers({ seen, preview, planHash, filter })
     : undefined;
-  const { result } = await call.propose(startCommandFor(filter), { ...spec, members }, reason);
+  const { result } = await call.propose(startCommandFor(spec), { ...spec, members }, reason);
   previews.delete(key);
   return { ...report, job: jobView(result), index: result.index };
 }
@@ -203,6 +216,15 @@ function previewedMembers({
   return members;
 }
 
+/** Requires a filter, because old failures that the application has settled would run too. */
+function checkRestartFilter(filter: JobSpec['filter']): void {
+  if (Object.keys(filter).length === 0)
+    throw new ApiError('BAD_REQUEST', 'a restart needs a filter, such as a name and a time');
+  const other = filter.statuses?.find((status) => !storedStatusesOf(status).includes('failed'));
+  if (other !== undefined)
+    throw new ApiError('BAD_REQUEST', `only failed workflows can be restarted, got ${other}`);
+}
+
 function checkFilter(filter: JobSpec['filter'], all: boolean): void {
   if (!all && Object.keys(filter).length === 0) {
     throw new ApiError(
@@ -225,10 +247,7 @@ function checkFilter(filter: JobSpec['filter'], all: boolean): void {
 }
 
 async function previewOf(
-  spec: Pick<
-    JobSpec,
-    'id' | 'action' | 'release' | 'rollBackParent' | 'allOrNothing' | 'now' | 'filter'
-  >,
+  spec: JobWork & Pick<JobSpec, 'id' | 'filter'>,
   call: Call,
 ): Promise<JobPreview> {
   const timeSlice = requestSlice();
@@ -256,13 +275,18 @@ function summaryOf(
   { count, changedCount, refusedCount, notUndoneCount }: JobPreview,
   restorePoint: RestorePoint | undefined,
 ): string {
-  if (count === 0) return 'No unfinished transaction matches.';
+  if (count === 0)
+    return `No ${action === 'restart' ? 'failed workflow' : 'unfinished transaction'} matches.`;
   const matching =
     count === 1 ? '1 transaction matches' : `${formatCount(count)} transactions match`;
   const sentences = [
     `${matching}, and ${formatCount(changedCount)} will be ${PAST_PARTICIPLES[action]}, in about ${Math.ceil(count / ratePerSecond)} s.`,
   ];
   if (refusedCount > 0) sentences.push(`For ${formatCount(refusedCount)} that is not possible.`);
+  if (action === 'restart' && changedCount > 0)
+    sentences.push(
+      "No step runs until a worker's definition is restartable, which a later deploy can add.",
+    );
   if (notUndoneCount > 0)
     sentences.push(
       `In ${formatCount(notUndoneCount)}, something ran or may have run that will NOT be undone.`,

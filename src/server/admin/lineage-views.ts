@@ -3,22 +3,25 @@
 // record of an earlier run with its workflow's gid.
 
 import type { ResponseOf } from '../../contract/index.ts';
-import { gidOfRun, type Transaction } from '../../engine/transaction/index.ts';
+import { gidOfRun, restartedAs, type Transaction } from '../../engine/transaction/index.ts';
 
 type Detail = ResponseOf<'GET /v1/transactions/{gid}'>;
 type Row = Detail['rows'][number];
 
 const EARLIER_RUNS_MAX = 10;
 
-export function lineageView({
-  state: { lineage },
-}: Transaction): Pick<Detail, 'run' | 'runOf' | 'parentGid'> {
+export function lineageView(
+  transaction: Transaction,
+): Pick<Detail, 'run' | 'runOf' | 'parentGid' | 'restartOf' | 'restartedAs'> {
+  const { lineage } = transaction.state;
   if (lineage === undefined) return {};
   const { generation, runOf, parent } = lineage;
   return {
     run: generation ?? (runOf === undefined ? undefined : 1),
     runOf,
     parentGid: parent?.gid,
+    restartOf: transaction.definition.options.extensions?.restartOf,
+    restartedAs: restartedAs(transaction),
   };
 }
 
@@ -48,9 +51,15 @@ export function rowDetailsView({
  */
 export function withLineage(
   explanation: Detail['explanation'],
-  { state: { lineage } }: Transaction,
+  transaction: Transaction,
   children: Detail['awaitedChildren'],
 ): Detail['explanation'] {
+  const { lineage } = transaction.state;
+  const successor = restartedAs(transaction);
+  if (successor !== undefined) {
+    const sentence = `${explanation.sentence} An operator has restarted it as ${successor}.`;
+    return { ...explanation, sentence };
+  }
   if (lineage?.runOf !== undefined) {
     const sentence = `This is run ${lineage.generation ?? 1} of ${lineage.runOf}, which has continued as new.`;
     return { ...explanation, sentence };

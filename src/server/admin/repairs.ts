@@ -15,7 +15,12 @@ import type { RepairContext, RepairRequest } from '../../engine/commands/index.t
 import { findLeftoverKeys } from '../../engine/queries/index.ts';
 import { planRepair, possibleRepairs, repairReport } from '../../engine/repairs/index.ts';
 import { readTransaction } from '../../engine/store/index.ts';
-import { queueAddressOf, redactedUrl, type Transaction } from '../../engine/transaction/index.ts';
+import {
+  queueAddressOf,
+  RESTART_VERSION,
+  redactedUrl,
+  type Transaction,
+} from '../../engine/transaction/index.ts';
 import { checkCorrection, checkHeaderChanges, lostRegistration, shownValue } from '../dtm/index.ts';
 import { inputLimits } from '../dtm/input-defaults.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
@@ -56,6 +61,8 @@ export const repairHandlers = (repair = repairHandler(new Previews<string>(PREVI
         credentialsFile === '' && signingKeysFile === '' ? {} : { hasCallSecrets: true };
       return repair({ ...input, ...secrets, action: 'resolve-branch' }, call);
     },
+    'POST /v1/transactions/{gid}/restart': (input, call) =>
+      repair({ ...input, action: 'restart' }, call),
     'POST /v1/transactions/{gid}/release': (input, call) =>
       repair({ ...input, action: 'release' }, call),
     'POST /v1/transactions/{gid}/reverse': (input, call) =>
@@ -119,16 +126,21 @@ function repairHandler(previews: Previews<string>) {
     call: Call,
   ): Promise<ResponseOf<'POST /v1/transactions/{gid}/retry'>> => {
     const { gid, action } = request;
-    const key = previewKey(call.actor, { ...request, rollBackParent: true });
+    // The preview shows what the flags for a separate confirmation would allow.
+    const allowed = {
+      ...request,
+      rollBackParent: true,
+      ...(action === 'restart' && { despiteCleanup: true }),
+    };
+    const key = previewKey(call.actor, allowed);
     if (dryRun) {
-      // The preview shows what `rollBackParent` would allow.
-      const report = await reportOf({ ...request, rollBackParent: true }, call);
+      const report = await reportOf(allowed, call);
       if (action !== 'retry') previews.set(key, report.planHash);
       return { gid, action, ...report, index: null };
     }
     const planHash = requestedHash ?? previews.get(key);
     const { result, index } = await call.propose(
-      repairTransaction,
+      action === 'restart' ? { ...repairTransaction, since: RESTART_VERSION } : repairTransaction,
       { ...request, planHash },
       reason,
     );
@@ -178,6 +190,7 @@ export function repairContextOf({ replica, actor }: Call): RepairContext {
     behindMs: replica.raft.clockSkew()?.behindMs,
     by: actor.name,
     reason: '',
+    isUnfinalized: replica.admin.clusterVersion < RESTART_VERSION,
   };
 }
 

@@ -328,7 +328,8 @@ export class Worker {
     let view: WorkflowView | undefined;
     const resumed = await this.#resumeBy(gid, async (run) => {
       if (run === undefined) throw new OngoingError('this worker is full or is shutting down');
-      const request = { run, seq: 0, known: 0, events: [], workflow: name, callbacks };
+      const { restartable } = this.#workflows.get(name) ?? {};
+      const request = { run, seq: 0, known: 0, events: [], workflow: name, callbacks, restartable };
       view = await this.#wire.checkpoint(gid, request, {});
       return view;
     });

@@ -5,7 +5,7 @@ import {
   type AdminContext,
   applyOutcome,
   isUncertain,
-  load,
+  loadLatest,
   NOT_TYPED_WORKFLOW,
   recordSignal,
   repeatableNameOf,
@@ -30,7 +30,7 @@ export const signalWorkflow = adminCommand({
     context: AdminContext,
     { gid, name, data, rowsMax }: SignalInput,
   ): AdminOutcome<{ readonly changed: boolean; readonly awaited: boolean }> {
-    const stored = load(context, gid);
+    const stored = loadLatest(context, gid);
     if (stored === undefined)
       return refuse('NO_SUCH_THING', `there is no transaction ${JSON.stringify(gid)}`);
     if (stored.definition.kind !== 'typedWorkflow')

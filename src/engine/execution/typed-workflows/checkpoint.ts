@@ -47,6 +47,7 @@ import {
   error,
   isFinal,
   isPivotEvent,
+  isSuccessor,
   keyStateOf,
   nameOfTransaction,
   stepNameOf,
@@ -75,6 +76,9 @@ import { fireTimers } from './timers.ts';
 
 type CheckpointContext = EndingContext & { readonly state: MutableState };
 
+/** See repairs/typed-workflows/restart.ts RE3. */
+const NOT_RESTARTABLE =
+  "an operator has restarted this workflow, and the worker's definition is not restartable. Declare that once the function checks that the work was not done in another way, or abort the workflow";
 const ERROR_BACKOFF_MS_MAX = 5 * 60_000;
 
 /**
@@ -155,8 +159,10 @@ function isStale(stored: Transaction, { run, seq, generation }: Checkpoint): boo
  */
 export function whyTooOld(
   workflow: Transaction,
-  client: Pick<Checkpoint, 'knowsGenerations' | 'knowsDefaults'>,
+  client: Pick<Checkpoint, 'knowsGenerations' | 'knowsDefaults' | 'isRestartable'>,
 ): string | undefined {
+  const needsConsent = isSuccessor(workflow) && isRunning(workflow.state) && !hasBegun(workflow);
+  if (needsConsent && client.isRestartable !== true) return NOT_RESTARTABLE;
   if (workflow.state.lineage?.generation !== undefined && client.knowsGenerations !== true)
     return 'this workflow has continued as new, which needs a client of 0.18 or later';
   return defaultsOf(workflow) !== undefined && client.knowsDefaults !== true

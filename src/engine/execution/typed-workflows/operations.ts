@@ -38,6 +38,7 @@ import { newChildren } from './children.ts';
 import { continueAsNew } from './continuation.ts';
 import { awaitingCallback, type LogTime } from './draft.ts';
 import { withKeysIssued } from './keyed.ts';
+import { loadLatest } from './restarts.ts';
 import { recordSignal } from './signal.ts';
 import { signalWithStart } from './signal-with-start.ts';
 import { withTargetRulesApplied } from './target-rules.ts';
@@ -67,7 +68,7 @@ export function startTypedWorkflow(
 ): OperationResult {
   const { transaction: input, defaults, run, events, signal } = request;
   if (signal !== undefined) return signalWithStart(context, request, signal);
-  const stored = load(context, input.gid);
+  const stored = loadLatest(context, input.gid);
   if (stored !== undefined) {
     const { definition } = stored;
     const differsIn =
@@ -104,8 +105,13 @@ export function changeTypedWorkflow(
   request: ChangeWorkflow,
 ): OperationResult {
   const { gid, change, rowsMax = REGISTERED_ROWS_MAX } = request;
-  const stored = load(context, gid);
+  // A run is bound to its gid, so only a signal goes on to a successor, and takes no lease there.
+  const stored = 'checkpoint' in change ? load(context, gid) : loadLatest(context, gid);
   if (stored === undefined) return resultIfAbsent(context, request);
+  if ('signal' in change && stored.state.gid !== gid) {
+    const signal = { ...change.signal, run: undefined };
+    return changeTypedWorkflow(context, { ...request, gid: stored.state.gid, change: { signal } });
+  }
   if (stored.definition.kind !== 'typedWorkflow') return failure(NOT_TYPED_WORKFLOW);
   if (isHeld(stored)) return HELD_ERROR;
   const at = logTimeOf(context, rowsMax);

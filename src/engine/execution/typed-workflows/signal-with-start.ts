@@ -15,10 +15,11 @@ import {
   type Signal,
   workflowNameIn,
 } from '../../transaction/index.ts';
-import { applyOutcome, buildTransaction, load, type OperationContext } from '../creation.ts';
+import { applyOutcome, buildTransaction, type OperationContext } from '../creation.ts';
 import { refusalIfOtherKey } from '../resubmit.ts';
 import { HELD_ERROR, isHeld } from '../uncertain.ts';
 import { awaitingCallback } from './draft.ts';
+import { loadLatest } from './restarts.ts';
 import { recordSignal } from './signal.ts';
 
 export function signalWithStart(
@@ -31,7 +32,7 @@ export function signalWithStart(
   const at = { timeMs, term, aheadOfWallMs, rowsMax };
   const workflow = workflowNameIn(input.customData ?? '') ?? '';
   const signal = { name, data, id, workflow };
-  const stored = load(context, input.gid);
+  const stored = loadLatest(context, input.gid);
   if (stored === undefined) {
     const created = buildTransaction(context, 'typedWorkflow', input, defaults, false);
     if ('kind' in created) return created;

@@ -28,6 +28,7 @@ import {
   type Decision,
   draftOf,
   isFinal,
+  isSuccessor,
   NEVER_MS,
   payloadBytes,
   queueAddressOf,
@@ -392,6 +393,8 @@ export function withReplayPlanned(
   const isRollbackNew = before.state.status === 'prepared' && state.status === 'aborting';
   if (!isRollbackNew || definition.kind !== 'typedWorkflow' || callbackProgress === undefined)
     return after;
+  // The original has run the cleanups, and no worker has agreed to run the workflow again.
+  if (isSuccessor(after) && state.lease === undefined) return after;
   const compensated = new Set(compensatedRows(definition).map(([, step]) => step));
   const mayLackCompensation = definition.branches.some(
     ({ op }, row) => op === 'action' && !compensated.has(row) && isUndoable(state.branches[row]),

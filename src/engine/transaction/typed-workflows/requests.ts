@@ -163,6 +163,8 @@ export interface Checkpoint {
   readonly knowsGenerations?: true | undefined;
   /** The client applies the defaults with which a workflow began. Only such a client may run it. */
   readonly knowsDefaults?: true | undefined;
+  /** The worker's definition allows it to run after an operator's restart. */
+  readonly isRestartable?: true | undefined;
   /** The run starts no step, as in the replay before a cancellation. */
   readonly isReplayOnly?: true | undefined;
   /** The generation in the response that granted the lease. Undefined: the first. */

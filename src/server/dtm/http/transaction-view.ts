@@ -14,6 +14,7 @@ import {
   payloadBytes,
   plannedTime,
   preparedStartOf,
+  restartedAs,
   stepOptionsOf,
   type Transaction,
 } from '../../../engine/transaction/index.ts';
@@ -147,6 +148,7 @@ export function transactionView(transaction: Transaction, viewOptions: ViewOptio
 
 function putOutcome(view: View, transaction: Transaction): void {
   view['outcome'] = outcomeOf(transaction);
+  putOptional(view, 'restarted_as', restartedAs(transaction));
   if (view['outcome'] === 'unknown') view['effects'] = LongValue.list(effectsOf(transaction));
 }
 

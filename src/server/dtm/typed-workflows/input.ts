@@ -156,6 +156,7 @@ export function checkpointOf(body: JsonFields, reader: WorkflowReader, gid: stri
     callbacks: body.has('callbacks') ? callbacksOf(body.list('callbacks')) : undefined,
     knowsGenerations: body.isTrue('knows_generations') || undefined,
     knowsDefaults: knowsDefaults(body),
+    isRestartable: body.isTrue('restartable') || undefined,
     isReplayOnly: body.isTrue('replay_only') || undefined,
     generation,
     unread: body.has('unread') ? (unreadOf(body)?.unread ?? []) : undefined,

@@ -14,7 +14,9 @@ import {
   type Checkpoint,
   isFinal,
   publishedProgressOf,
+  restartedAs,
   type Signal,
+  successorGidOf,
   type Transaction,
   type TransactionDefaults,
   type TransactionInput,
@@ -164,7 +166,7 @@ export class WorkflowRequests {
     if ((publishedProgressOf(found.value)?.version ?? 0) > (progressAfter ?? Infinity))
       return found;
     reserveMemory(found.value);
-    const outcome = await coordinator.waitResult(gid, progressAfter);
+    const outcome = await coordinator.waitResult(found.value.state.gid, progressAfter);
     return outcome.kind === 'unknown' ? found : successReply(outcome.transaction);
   }
 
@@ -204,11 +206,23 @@ export class WorkflowRequests {
   }
 }
 
+type Read = Awaited<ReturnType<Coordinator['query']>>;
+
+/** Follows an operator's restarts to the newest successor that is still stored. */
+async function readLatest(gid: string, read: (gid: string) => Promise<Read>): Promise<Read> {
+  const found = await read(gid);
+  if (found.kind !== 'value') return found;
+  const isRestarted = found.value ? restartedAs(found.value) : found.remembered?.isRestarted;
+  if (isRestarted === undefined) return found;
+  const latest = await readLatest(successorGidOf(gid), read);
+  return latest.kind === 'value' && latest.value === undefined ? found : latest;
+}
+
 async function readTypedWorkflow(
   coordinator: Coordinator,
   gid: string,
 ): Promise<Reply<Transaction>> {
-  const outcome = await coordinator.query(gid);
+  const outcome = await readLatest(gid, (one) => coordinator.query(one));
   const found = readReply(outcome);
   if (found.kind !== 'success') return found;
   const { value } = found;
@@ -224,7 +238,12 @@ async function readTypedWorkflow(
 
 /** The workflow after an operation on it has succeeded. */
 export async function readBack(coordinator: Coordinator, gid: string): Promise<Reply<Transaction>> {
-  const found = readReply(await coordinator.readBack(gid));
+  const read = async (one: string): Promise<Read> => {
+    const local = await coordinator.readBack(one);
+    // Only a query reads the tombstone of a workflow that was restarted.
+    return local.kind === 'value' && local.value === undefined ? coordinator.query(one) : local;
+  };
+  const found = readReply(await readLatest(gid, read));
   // The operation is recorded by now, so a failed read must not say that nothing was done.
   if (found.kind !== 'success') return unknownReply(gid, found.message);
   // A finished workflow may have been deleted between the operation and this read.

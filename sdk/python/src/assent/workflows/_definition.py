@@ -25,12 +25,17 @@ class Definition(Workflow[Input, Result, Progress]):
     function: Callable[[Flow, Input], Awaitable[Result]] = field(repr=False)
     changed_steps: frozenset[str] = frozenset()
     has_progress: bool = False
+    is_restartable: bool = False
 
     _is_defined_here: ClassVar[bool] = True
 
 
 def workflow(
-    name: str, *, progress: type[Progress] | None = None, changed_steps: Collection[str] = ()
+    name: str,
+    *,
+    progress: type[Progress] | None = None,
+    changed_steps: Collection[str] = (),
+    restartable: bool = False,
 ) -> Callable[[Callable[[Flow, Input], Awaitable[Result]]], Definition[Input, Result, Progress]]:
     """Define a workflow: an `async def` that takes a `Flow` and an input.
 
@@ -41,11 +46,15 @@ def workflow(
         name: What the cluster stores. It must not change while such workflows are running.
         progress: The type of the value that `flow.set_progress` publishes.
         changed_steps: The steps that a deploy has inserted, removed or changed on purpose.
+        restartable: Allows an operator's `assent txn restart`, which runs a rolled-back workflow
+            again under a new gid. The application may have done the work in another way since, so
+            the function must first check its own records.
     """
     if not isinstance(name, str):
         raise TypeError('a workflow needs a name, as in @workflow("checkout")')
     checked_name(name)
     _checks.require(not isinstance(changed_steps, str), "changed_steps is a list of names")
+    _checks.require(isinstance(restartable, bool), "restartable is True or False")
     published = cast(Any, Any if progress is None else progress)
     _json.adapter(published)
 
@@ -74,6 +83,7 @@ def workflow(
             has_progress=progress is not None,
             function=function,
             changed_steps=frozenset(changed_steps),
+            is_restartable=restartable,
         )
 
     return define

@@ -93,7 +93,11 @@ class Run:
 
     def take_lease(self, address: str) -> bool:
         """Return False if another run has it."""
-        asked = {"workflow": self._definition.name, "callbacks": [address]}
+        asked = {
+            "workflow": self._definition.name,
+            "callbacks": [address],
+            "restartable": self._definition.is_restartable,
+        }
         self._send([], 0, asked | {"knows_generations": True, "knows_defaults": MARK})
         return self._run is not None or self._view["status"] in ("succeed", "failed")
 

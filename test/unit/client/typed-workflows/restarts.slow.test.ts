@@ -1,0 +1,226 @@
+// An operator's restart of a workflow that was rolled back.
+
+import { describe, expect, it } from 'vitest';
+import {
+  createWorkflow,
+  FailureError,
+  type StrictFlow,
+  typed,
+} from '../../../../src/client/index.ts';
+import { successorGidOf } from '../../../../src/engine/transaction/index.ts';
+import { bank, named, PIVOT } from './payouts.ts';
+import { keyedUndoable, S, undoable } from './world.ts';
+
+const NEXT = 'g~restart-1';
+type Run = (flow: StrictFlow, input: unknown) => Promise<unknown>;
+
+function booking(run: Run, restartable?: true) {
+  const signals = { approval: typed<string>() };
+  return createWorkflow({
+    name: 'booking',
+    input: typed<unknown>(),
+    signals,
+    run,
+    ...(restartable && { restartable }),
+  });
+}
+
+const buggy: Run = async (flow) => {
+  await flow.call('charge', keyedUndoable('charge'));
+  throw new FailureError('the fee is wrong');
+};
+const fixed: Run = async (flow, input) => {
+  await flow.call('charge', keyedUndoable('charge'));
+  return input;
+};
+const approved = booking(async (flow) => {
+  await flow.call('charge', keyedUndoable('charge'));
+  return await (flow as StrictFlow<{ approval: ReturnType<typeof typed<string>> }>).waitFor(
+    'approval',
+  );
+}, true);
+
+async function failed(run = buggy, options = {}) {
+  const at = await bank();
+  at.respond(200);
+  const workflow = booking(run);
+  const start = () =>
+    at.cluster.run(worker.start(workflow, { seats: 2 }, { gid: 'g', ...options }));
+  const worker = at.deploy(workflow);
+  await start();
+  await at.cluster.skip('1m');
+  return {
+    ...at,
+    handle: at.cluster.client.workflow(workflow, 'g'),
+    restart: (gid = 'g', more = {}) => at.operator.repair(gid, 'restart', more),
+    status: async (gid: string) => (await at.operator.read(gid)).state.status,
+  };
+}
+
+it('RE1: runs the stored input again as new work, once however often it is repeated', async () => {
+  const at = await failed(buggy, { labels: { seller: '42' }, concurrencyKey: 'trip' });
+  at.deploy(booking(fixed, true));
+  await at.restart();
+  await at.cluster.crashLeader();
+  expect(await at.restart()).toContain(`restarted already, as ${NEXT}`);
+  expect(await at.cluster.run(at.handle.result())).toEqual({ seats: 2 });
+  expect(await at.restart()).toContain('restarted already');
+  const charges = at.to('/charge');
+  expect(new Set(charges.map(({ headers }) => headers['idempotency-key'])).size).toBe(2);
+  expect([charges.length, at.count('/undo-charge')]).toEqual([2, 1]);
+  expect((await at.operator.read(NEXT)).definition.options.extensions).toMatchObject({
+    labels: { seller: '42' },
+    concurrencyKey: 'trip',
+  });
+});
+
+it('RE3: runs no step until a deploy declares the workflow restartable', async () => {
+  const at = await failed();
+  await at.restart();
+  at.deploy(booking(fixed));
+  await at.cluster.skip('10m');
+  expect([at.count('/charge'), (await at.operator.obstacle(NEXT))?.row]).toEqual([1, 0]);
+  expect((await at.cluster.run(at.handle.status())).error).toContain('not restartable');
+  at.deploy(booking(fixed, true));
+  expect(await at.cluster.run(at.handle.result())).toEqual({ seats: 2 });
+});
+
+describe.each([
+  ['while it is stored', '1s'],
+  ['after its retention', '3d'],
+])('RE2: the original gid, %s,', (_, age) => {
+  async function restarted() {
+    const at = await failed();
+    const worker = at.deploy(approved);
+    await at.restart();
+    await at.cluster.skip(age as '1s');
+    if (age === '3d') await expect(at.operator.read()).rejects.toThrow('no g');
+    return { ...at, worker };
+  }
+
+  it('passes a signal on, and gives the result of the successor', async () => {
+    const at = await restarted();
+    const handle = at.worker.handle(approved, 'g');
+    await at.cluster.run(handle.signal('approval', 'yes'));
+    expect(await at.cluster.run(handle.result())).toBe('yes');
+    expect(at.to('/charge').map(({ gid }) => gid)).toHaveLength(2);
+  });
+
+  it('passes a cancellation on', async () => {
+    const at = await restarted();
+    await at.cluster.run(at.worker.handle(approved, 'g').cancel());
+    await at.cluster.skip('1m');
+    expect([await at.status(NEXT), at.count('/undo-charge')]).toEqual(['failed', 2]);
+    await expect(at.restart(NEXT)).rejects.toThrow('has cancelled it');
+  });
+
+  it('tells a repeated start and a query that the work goes on', async () => {
+    const at = await restarted();
+    const again = await at.cluster.run(at.worker.start(approved, { seats: 2 }, { gid: 'g' }));
+    expect((await at.cluster.run(again.status())).status).toBe('running');
+    const query = at.cluster.client.query('g').catch((error: unknown) => error);
+    expect(await at.cluster.run(query)).toMatchObject({ outcome: 'unknown' });
+    expect(at.count('/charge')).toBe(2);
+  });
+});
+
+it('a successor that fails can be restarted in turn, and a rule for the first gid pauses it', async () => {
+  const at = await failed();
+  at.deploy(booking(buggy, true));
+  await at.restart();
+  await at.cluster.skip('1m');
+  at.deploy(booking(fixed, true));
+  await at.operator.pauseRule('gid:g');
+  await at.restart(NEXT);
+  await at.cluster.skip('1m');
+  expect(at.count('/charge')).toBe(2);
+  await at.operator.resumeRule('gid:g');
+  await at.cluster.skip('1m');
+  expect(await at.cluster.run(at.handle.result())).toEqual({ seats: 2 });
+  expect(await at.status('g~restart-2')).toBe('succeed');
+});
+
+it('copies no signal, because an old approval must not authorize a new attempt', async () => {
+  const at = await failed(async (flow) => {
+    await flow.sleep('review', '1h');
+    throw new FailureError('no');
+  });
+  await at.cluster.run(at.handle.signal('approval', 'old'));
+  await at.cluster.skip('2h');
+  at.deploy(approved);
+  await at.restart();
+  await at.cluster.skip('1h');
+  expect(await at.status(NEXT)).toBe('prepared');
+});
+
+describe('a cleanup that has run', () => {
+  const withCleanup: Run = async (flow, input) => {
+    flow.onRollback('seat', { url: `${S}/free-seat` });
+    return await buggy(flow, input);
+  };
+
+  it('needs its own confirmation, and does not run again for a successor that never began', async () => {
+    const at = await failed(withCleanup);
+    await expect(at.restart()).rejects.toThrow('--despite-cleanup');
+    await at.restart('g', { despiteCleanup: true });
+    await at.cluster.skip('1m');
+    await at.operator.repair(NEXT, 'abort');
+    await at.cluster.skip('1h');
+    expect([await at.status(NEXT), at.count('/free-seat')]).toEqual(['failed', 1]);
+  });
+});
+
+describe('a restart is rejected', () => {
+  it('if a step remains', async () => {
+    const at = await failed(async (flow) => {
+      await flow.call('payout', PIVOT);
+      throw new FailureError('no');
+    });
+    await expect(at.restart()).rejects.toThrow('would repeat them');
+  });
+
+  it.each(['cancel', 'tryCancel'] as const)(
+    'if its program has sent a %s after the rollback',
+    async (how) => {
+      const at = await failed();
+      await at.cluster.run<unknown>(at.handle[how]());
+      await expect(at.restart()).rejects.toThrow('has cancelled it');
+    },
+  );
+
+  it('while the rollback runs, and not after an abort by an operator', async () => {
+    const at = await failed(async (flow) => {
+      await flow.call('debit', undoable('debit'));
+      await flow.sleep('review', '1d');
+    });
+    at.respond(503, '/undo-debit');
+    await at.operator.repair('g', 'abort');
+    await expect(at.restart()).rejects.toThrow('its status is aborting');
+    at.respond(200, '/undo-debit');
+    await at.cluster.ended('g');
+    expect(await at.restart()).toContain(NEXT);
+  });
+
+  it('for a child, a saga, and a successor whose gid is taken', async () => {
+    const at = await failed();
+    const child = named('child', buggy);
+    const parent = named('parent', (flow) => flow.executeChild('c', child, null));
+    await at.cluster.run(at.deploy(parent, child).start(parent, null, { gid: 'p' }));
+    await at.cluster.run(
+      at.cluster.client
+        .saga({ gid: NEXT })
+        .add({ action: `${S}/a`, compensate: '' })
+        .submit(),
+    );
+    await at.cluster.skip('1m');
+    await expect(at.restart('p~c')).rejects.toThrow('it is a child');
+    await expect(at.restart(NEXT)).rejects.toThrow('only a typed workflow');
+    await expect(at.restart()).rejects.toThrow(`has used the gid ${NEXT}`);
+  });
+});
+
+it("the gids of successors fit a barrier's column, and differ for long gids with one prefix", () => {
+  const [one, other] = ['a', 'b'].map((end) => successorGidOf('x'.repeat(127) + end));
+  expect([one === other, one?.length, one?.startsWith('x'.repeat(99))]).toEqual([false, 127, true]);
+  expect(successorGidOf(one ?? '')).toBe(one?.replace(/1$/, '2'));
+});
