@@ -7,6 +7,7 @@ import { FEATURES } from './features.ts';
 import { healthStory } from './health/story.ts';
 import { drawHistoryOptions } from './history-options.ts';
 import { drawManagedOptions } from './managed-options.ts';
+import { OperatorStory } from './operators/story.ts';
 import {
   drawClusterOptions,
   drawIntegrityOptions,
@@ -127,6 +128,12 @@ const DEFINITIONS: readonly LevelDefinition[] = [
     summary: 'full disks, wrong clocks and slow or failing services, against the list of problems',
     ciSeeds: 40,
     story: healthStory,
+  },
+  {
+    name: 'operators',
+    summary: "pause rules and restarts, through failovers, judged by a bank's calls",
+    ciSeeds: 40,
+    story: (world, clusterOf) => new OperatorStory(world, clusterOf).run(),
   },
   {
     name: 'combined',

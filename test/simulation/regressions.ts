@@ -166,4 +166,9 @@ export const REGRESSIONS: readonly Regression[] = [
     level: 'combined',
     found: "a force stop's preview stayed valid after a rollback had undone a child that it kept",
   },
+  {
+    seed: 16,
+    level: 'operators',
+    found: 'a step that was paused during its attempt was not retried after an unknown outcome',
+  },
 ];

@@ -20,6 +20,7 @@ export type Level =
   | 'copies'
   | 'zones'
   | 'health'
+  | 'operators'
   | 'combined'
   | FeatureLevel;
 type FeatureLevel = 'archive' | 'schedule' | 'webhook';

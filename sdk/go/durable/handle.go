@@ -154,6 +154,10 @@ func (h *handle) waitForEnd(ctx context.Context) (v *view, err error) {
 		select {
 		case <-r.done:
 			v, p.wasFound = r.view, r.view != nil
+			// An operator may have restarted a failed workflow since its run here.
+			if v != nil && v.Status == statusFailed {
+				v = nil
+			}
 		case <-ctx.Done():
 			return nil, h.goesOn(context.Cause(ctx))
 		}

@@ -175,7 +175,9 @@ export class WorkflowHandle<
    * For long waits, use a webhook.
    */
   async result(options: CallOptions = {}): Promise<Result> {
-    let view = await unlessCancelled(this.#run, options.signal);
+    const local = await unlessCancelled(this.#run, options.signal);
+    // An operator may have restarted a failed workflow since its run here.
+    let view = local?.status === 'failed' ? undefined : local;
     const poll = this.#poller(options);
     while (view?.status !== 'succeed') {
       if (view?.status === 'failed') throw failureOf(this.gid, view);

@@ -10,6 +10,7 @@ import { LocalReplica, type ReplicaDeps } from '../../../src/engine/replica/inde
 import type { Handlers } from '../../../src/server/admin/call.ts';
 import { concurrencyKeyHandlers } from '../../../src/server/admin/concurrency-keys.ts';
 import { type V1Deps, v1Route } from '../../../src/server/admin/index.ts';
+import { pauseHandlers } from '../../../src/server/admin/pauses.ts';
 import { problemList } from '../../../src/server/admin/problems/index.ts';
 import { recoveryHandlers } from '../../../src/server/admin/recovery.ts';
 import { repairHandlers } from '../../../src/server/admin/repairs.ts';
@@ -83,6 +84,7 @@ export class Node {
     ...repairHandlers(),
     ...targetHandlers,
     ...concurrencyKeyHandlers,
+    ...pauseHandlers,
   };
   readonly #resets = new Set<(error: Error) => void>();
 

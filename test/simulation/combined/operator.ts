@@ -54,6 +54,8 @@ export class Operator {
   start(): void {
     const { world } = this.#deps;
     if (world.has('pauses')) world.spawn(() => this.#pause(world.random.split('pauses')));
+    if (world.has('pauseRules'))
+      world.repeatWhileFaulty('pause rules', 3_000, (random) => this.#pauseFamily(random));
     if (world.has('limits'))
       world.repeatWhileFaulty('limits', 10_000, (random) => {
         const limit = random.pick([{ concurrency: 1 }, { callsPerSecond: 0.3 }]);
@@ -72,6 +74,18 @@ export class Operator {
 
   async resumeAll(): Promise<void> {
     if (this.#deps.world.has('pauses')) for (const target of TARGETS) await this.#resume(target);
+    if (!this.#deps.world.has('pauseRules')) return;
+    // A restore can bring a rule back.
+    for (const { gid } of this.#deps.plans.roots)
+      await this.#deps.api.demand(this.#deps.world, '/v1/pauses/resume', { gid });
+  }
+
+  async #pauseFamily(random: Prng): Promise<void> {
+    const { world, plans, api } = this.#deps;
+    const { gid } = random.pick(plans.roots);
+    const action = random.pick(['', '', '/resume']);
+    const { body } = await api.request(`/v1/pauses${action}`, { gid });
+    if (body !== undefined) world.note(action === '' ? 'rule.pause' : 'rule.resume', gid);
   }
 
   async releaseKeptKey(): Promise<void> {

@@ -29,6 +29,7 @@ const OPTIONS = {
   signalWithStart: 0.4,
   // Operators
   pauses: 0.4,
+  pauseRules: 0.2,
   limits: 0.25,
   repairs: 0.7,
   repairsAtPivots: 0.5,

@@ -28,6 +28,7 @@ import {
   hasBegun,
   isFollowed,
   isHeldBack,
+  isPausedStep,
   isRunning,
   isStep,
   leasedUntilMs,
@@ -416,7 +417,7 @@ function retryTimeOf(draft: WorkflowDraft, retries: readonly string[]): number |
   const steps = retries.map((name) => draft.find(name, 'action'));
   // A payment's result wakes the workflow, and so does the end of a pause.
   const rows = steps.filter(
-    (row) => !isFollowed(draft.progressOf(row)) && !draft.progressOf(row)?.details?.paused,
+    (row) => !isFollowed(draft.progressOf(row)) && !isPausedStep(transaction, row),
   );
   rows.push(...standaloneCompensations(transaction, 'rollback').slice(0, 1));
   if (rows.length === 0)
