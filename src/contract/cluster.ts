@@ -148,6 +148,12 @@ export const CLUSTER_ENDPOINTS = {
             .literal(true)
             .optional()
             .describe('A write has been pending for an election timeout, so it counts as behind.'),
+          earlyExpiryMs: z
+            .number()
+            .optional()
+            .describe(
+              'It has no room for the finished transactions that expire up to this time, so their retention is not extended.',
+            ),
           damagedFileCount: z
             .int()
             .optional()

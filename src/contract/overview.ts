@@ -101,6 +101,16 @@ export const OVERVIEW_ENDPOINTS = {
           }),
         ),
       }),
+      retention: z.object({
+        oldestMs: z
+          .number()
+          .nullable()
+          .describe(
+            'When the oldest transaction of the history has ended. Null if the history is empty.',
+          ),
+        minMs: z.int().describe('How long a transaction that ends now is certainly kept.'),
+        maxMs: z.int().describe('How long it is kept while the nodes have room.'),
+      }),
       complete,
       unfinished: z.object({
         count: z.int(),

@@ -7,6 +7,7 @@ import {
   FailureError,
   type TransactionRecord,
 } from '../client/index.ts';
+import { transactionDefaults } from '../server/dtm/input-defaults.ts';
 import { MemoryApi } from './api.ts';
 import { memoryFeatures } from './features.ts';
 import { CLUSTER_URL, type ReceivedResponse } from './messages.ts';
@@ -86,7 +87,7 @@ export class MemoryCluster implements TestCluster, ProcessDeps {
     };
     this.client = this.newClient();
     const reader = this.newClient();
-    const retentionMs = settings.config.retention.finishedMs;
+    const { retentionMs } = transactionDefaults(settings.config);
     this.records = new Records({ time, retentionMs, query: (gid) => reader.query(gid) });
     this.node = new MemoryNode(time, this.network, settings, this.records, features);
     this.#stopWatchingValues = watchValues();

@@ -49,6 +49,12 @@ function rateSparklines({ history, perSecond }: Frame['overview'], { colors }: V
   });
 }
 
+function historyText({ oldestMs, minMs, maxMs }: Frame['overview']['retention']): string {
+  const reach = oldestMs === null ? 'empty' : `back to ${timeText(oldestMs)}`;
+  const extension = maxMs > minMs ? `, and up to ${durationText(maxMs)} while there is room` : '';
+  return `${reach}, kept for ${durationText(minMs)}${extension}`;
+}
+
 export const TOP_COMMAND = command({
   name: 'top',
   summary: 'Show a live view of the cluster until you press q or Ctrl-C.',
@@ -96,6 +102,7 @@ export const TOP_COMMAND = command({
             ? 0
             : `${bound}${numberText(count)} (${statuses}), the oldest ${durationText(oldestAgeMs)}`,
         stuck: `${bound}${numberText(stuck.count)}`,
+        history: historyText(overview.retention),
       }),
       '',
       rateSparklines(overview, view),

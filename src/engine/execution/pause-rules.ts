@@ -3,9 +3,9 @@
 // The leader gates its own calls (scheduler/driver.ts), and a checkpoint gates a worker's steps.
 //
 // Invariants
-//   PS2. No step is granted to a transaction that matches a rule, that has an ancestor which does, or
+//   PU2. No step is granted to a transaction that matches a rule, that has an ancestor which does, or
 //        that is in a rule's queue. So a queue drains at its resume's rate.
-//   PS3. A transaction has the mark `pause` exactly while a queue has its gid.
+//   PU3. A transaction has the mark `pause` exactly while a queue has its gid.
 
 import {
   isGoingForward,
@@ -68,7 +68,7 @@ export function isGranted(progress: BranchProgress): boolean {
 }
 
 /**
- * Holds back the steps of a workflow that a rule pauses (PS2). The request has recorded the rows from
+ * Holds back the steps of a workflow that a rule pauses (PU2). The request has recorded the rows from
  * `firstRow` on. Call this before permits and idempotency keys are issued.
  */
 export function withStepsPaused(
@@ -90,7 +90,7 @@ export function withStepsPaused(
   if (selector === undefined) return workflow;
   const draft = new WorkflowDraft(workflow, context);
   for (const [row, progress] of changed) {
-    // An attempt that was running has been reported since (PS1).
+    // An attempt that was running has been reported since (PU1).
     if (progress.details?.paused !== undefined) draft.addDetails(row, { paused: undefined });
     else draft.addDetails(row, { paused: row >= firstRow ? 'beforeGrant' : 'beforeRetry' });
     // It gives up its permit, or its place in the queue for one.
@@ -127,7 +127,7 @@ export function withoutIdlePause(transaction: Transaction): Transaction {
   return withDetails(transaction, { pause: undefined });
 }
 
-/** Moves the gid between the queues as its mark has changed (PS3). A new mark gets its position. */
+/** Moves the gid between the queues as its mark has changed (PU3). A new mark gets its position. */
 export function withPauseQueued(
   state: MutableState,
   before: Transaction | undefined,

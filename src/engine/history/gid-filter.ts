@@ -17,7 +17,7 @@ import { addToBloom, mayBeInBloom, newBloom } from './bloom.ts';
 import type { HistoryConfig } from './config.ts';
 import type { HistoryFile } from './history-file.ts';
 
-const BYTES_PER_GID = 2;
+export const BYTES_PER_GID = 2;
 /**
  * The most gids as a multiple of the capacity. Up to this load, false positives rise from 0.2 % to
  * 1.5 %. Each one probes every file.

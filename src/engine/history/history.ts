@@ -20,7 +20,7 @@ import { type DamagedFile, expiryRangeOf, mayOverlap, UNKNOWN_STATS } from './da
 import { HistoryDamage } from './errors.ts';
 import type { FileEntry, FileStats } from './file-index.ts';
 import type { HistoryFolder } from './folder.ts';
-import { GidFilter } from './gid-filter.ts';
+import { BYTES_PER_GID, GidFilter } from './gid-filter.ts';
 import { HistoryFile, historyPath } from './history-file.ts';
 import { Lookup } from './lookup.ts';
 import type { Pair } from './records.ts';
@@ -49,6 +49,13 @@ export interface HistoryMetrics {
   readonly transactionCount: number;
   readonly indexBytes: number;
   readonly damagedFileCount: number;
+}
+
+/** What a node gains when a file is deleted. */
+export interface HistoryFileSize {
+  readonly lastExpiryMs: number;
+  readonly diskBytes: number;
+  readonly memoryBytes: number;
 }
 
 /** A snapshot of the file list, which keeps the files open. Must be closed. */
@@ -167,6 +174,14 @@ export class History {
       indexBytes: sum(({ index }) => index.bytes) + this.#gids.bytes,
       damagedFileCount: this.#damaged.length,
     };
+  }
+
+  fileSizes(): readonly HistoryFileSize[] {
+    return this.#files.map(({ entry, index }) => ({
+      lastExpiryMs: index.lastExpiryMs,
+      diskBytes: entry.bytes,
+      memoryBytes: index.bytes + BYTES_PER_GID * index.transactionCount,
+    }));
   }
 
   // ------------------------------------------------------------------------------------- reading

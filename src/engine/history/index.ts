@@ -9,6 +9,7 @@ export { HistoryFolder } from './folder.ts';
 export {
   EMPTY_MANIFEST,
   History,
+  type HistoryFileSize,
   type HistoryMetrics,
   type HistoryView,
   type Manifest,

@@ -30,6 +30,7 @@ export class DiskQuorum {
   readonly #deps: DiskQuorumDeps;
   #isLacking = false;
   #hungIds: readonly NodeId[] = [];
+  #earlyExpiryMs = 0;
 
   constructor(deps: DiskQuorumDeps) {
     this.#deps = deps;
@@ -37,6 +38,11 @@ export class DiskQuorum {
 
   get isLacking(): boolean {
     return this.#isLacking;
+  }
+
+  /** A member has no room for the finished transactions that expire up to this time. */
+  get earlyExpiryMs(): number {
+    return this.#earlyExpiryMs;
   }
 
   isDiskHung(id: NodeId): boolean {
@@ -55,6 +61,7 @@ export class DiskQuorum {
       if (isStopped) return;
       this.#isLacking = lacksDiskQuorum(configuration(), members);
       this.#hungIds = members.filter(({ isDiskHung }) => isDiskHung).map(({ id }) => id);
+      this.#earlyExpiryMs = Math.max(0, ...members.map(({ earlyExpiryMs = 0 }) => earlyExpiryMs));
       cancel = clock.after(POLL_INTERVAL_MS, () => void poll());
     };
     void poll();
@@ -62,6 +69,7 @@ export class DiskQuorum {
       isStopped = true;
       this.#isLacking = false;
       this.#hungIds = [];
+      this.#earlyExpiryMs = 0;
       cancel?.();
     };
   }

@@ -220,6 +220,7 @@ export class Members {
         appliedIndex: report?.appliedIndex,
         version: report?.version,
         disk: report?.disk,
+        earlyExpiryMs: report?.earlyExpiryMs,
         damagedFileCount: report?.damagedFileCount,
         isDiskHung: report?.isDiskHung,
         zone: report?.zone,

@@ -79,6 +79,8 @@ interface DiskStats {
 export interface NodeDetails {
   readonly version?: string | undefined;
   readonly disk?: DiskStats | undefined;
+  /** It has no room for the finished transactions that expire up to this time. */
+  readonly earlyExpiryMs?: number | undefined;
   /** How many files of finished transactions await repair. */
   readonly damagedFileCount?: number | undefined;
   /** A write of its log has been pending for an election timeout. Not reported before 1.0.0-rc.5. */

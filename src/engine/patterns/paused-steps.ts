@@ -1,7 +1,7 @@
 // Which calls a pause rule holds back (docs/operations/pause.md).
 //
 // Invariant
-//   PS1. A pause holds back only forward steps that cannot have taken effect. A call that may have
+//   PU1. A pause holds back only forward steps that cannot have taken effect. A call that may have
 //        is retried to its outcome, before its idempotency key expires.
 
 import { type BranchProgress, isStartRow, type Transaction } from '../transaction/index.ts';
@@ -33,7 +33,7 @@ export function isOpenStep(transaction: Transaction, row: number): boolean {
   return state.branches[row]?.status === 'prepared' && isGoingForward(transaction);
 }
 
-/** Whether a pause may hold the row back (PS1). */
+/** Whether a pause may hold the row back (PU1). */
 export function isUnsentStep(transaction: Transaction, row: number): boolean {
   const progress = transaction.state.branches[row];
   return progress !== undefined && isOpenStep(transaction, row) && !mayBeSent(progress);

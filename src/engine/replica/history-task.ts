@@ -19,6 +19,7 @@ import { CLUSTER_ACTOR } from '../commands/index.ts';
 import { hasDeferredHistory } from '../execution/index.ts';
 import { expiryRange, gidOfExpiryKey, hasSearchIndex, watermarkOf } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
+import type { Extension } from './extended-retention.ts';
 import { firstExpiredMs, historyHorizonMs } from './history-horizon.ts';
 import type { Leader, LeaderTask, RunningTask } from './leader-tasks.ts';
 
@@ -26,6 +27,7 @@ export interface HistoryTaskDeps {
   readonly store: Store;
   /** How far cluster time is ahead of wall-clock time. */
   readonly aheadOfWallMs: () => number;
+  readonly extension: () => Extension;
   readonly config: { readonly purgeIntervalMs: number; readonly purgeBatchMax: number };
 }
 
@@ -151,14 +153,20 @@ class HistoryTask implements RunningTask {
     this.#migrateDeferred();
     if (hasArchive(store.apply)) return config.purgeIntervalMs;
     const nowMs = this.#leader.nowMs();
-    const firstMs = await firstExpiredMs(store, { timeMs: nowMs, aheadOfWallMs: aheadOfWallMs() });
+    const extension = this.#deps.extension();
+    const now = { timeMs: nowMs, aheadOfWallMs: aheadOfWallMs() };
+    const firstMs = await firstExpiredMs(store, now, extension);
     if (firstMs === null || this.#isStopped) return config.purgeIntervalMs;
     // In an idle cluster, the timestamp of the last applied entry lags behind. This command then
     // advances it, and the next one deletes the records.
     const wasIdle = store.apply.appliedTimeMs < firstMs;
-    const untilMs = await historyHorizonMs(store, aheadOfWallMs());
+    const untilMs = await historyHorizonMs(store, aheadOfWallMs(), extension);
+    const hasProgress = untilMs > (watermarkOf(store.apply) ?? 0);
     const isDone = await this.#expireUntil(untilMs);
-    const isBehind = untilMs >= firstMs && nowMs - untilMs > config.purgeIntervalMs;
+    const isBehind =
+      extension.keepMs > 0
+        ? hasProgress && nowMs - firstMs > 2 * config.purgeIntervalMs
+        : untilMs >= firstMs && nowMs - untilMs > config.purgeIntervalMs;
     return isDone && (wasIdle || isBehind) ? BUSY_INTERVAL_MS : config.purgeIntervalMs;
   }
 

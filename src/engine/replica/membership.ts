@@ -13,6 +13,7 @@ import {
 import type { Admin, LocalCoordinator, PeerRpc } from '../operations/index.ts';
 import type { Store } from '../store/index.ts';
 import { diskStats } from './disk-space.ts';
+import { ownEarlyExpiryMs } from './extended-retention.ts';
 import type { LeadershipTransfer } from './leadership-transfer.ts';
 import type { ReplicaConfig, ReplicaDeps } from './ports.ts';
 import type { StartCheck } from './start-check.ts';
@@ -55,6 +56,7 @@ export function membership(
     details: () => ({
       version: config.version,
       disk: diskStats(log),
+      earlyExpiryMs: ownEarlyExpiryMs(replica, config.extension),
       damagedFileCount: store.historyDamage().length,
       isDiskHung: raft.status().writePendingMs > electionTimeoutMs || undefined,
       zone: zones.zone || undefined,

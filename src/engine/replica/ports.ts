@@ -10,6 +10,7 @@ import type { PlanTiming, ProbeResult, Zones } from '../members/index.ts';
 import type { CoordinatorConfig, ForwardTransport } from '../operations/index.ts';
 import type { SchedulerConfig, TransactionObserver } from '../scheduler/index.ts';
 import type { ParticipantCaller } from '../targets/index.ts';
+import type { ExtensionConfig } from './extended-retention.ts';
 import type { LeaderTask, LoggingPart } from './leader-tasks.ts';
 import type { StorageConfig, StorageDeps } from './open-storage.ts';
 
@@ -63,6 +64,8 @@ export interface ReplicaConfig extends StorageConfig {
   readonly trailingEntries: number;
   /** Deleted data leaves the files within this time. Absent: it stays until they are compacted. */
   readonly vacuumMs?: number | undefined;
+  /** Absent: a finished transaction is deleted at its own expiry. */
+  readonly extension?: ExtensionConfig;
   readonly scheduler: SchedulerConfig;
   /** If absent, there are no alerts. */
   readonly alerts?: AlertsConfig;

@@ -60,6 +60,7 @@ import { manageDiskSpace } from './disk-space.ts';
 import { requireNotDiverged, stopAsDiverged } from './diverged.ts';
 import { engineTasks } from './engine-tasks.ts';
 import { expiryHorizonMs } from './expiry-horizon.ts';
+import { type Extension, extensionOf } from './extended-retention.ts';
 import { serveGrantedCalls } from './granted-calls.ts';
 import type { HistoryPeers } from './history-peers.ts';
 import { integrityChecks } from './integrity.ts';
@@ -263,7 +264,11 @@ export class LocalReplica {
   /** Finished transactions whose retention ends no later than this time may be deleted. */
   expiryHorizonMs(): Promise<number> {
     const now = { timeMs: this.raft.logTimeNowMs(), aheadOfWallMs: this.raft.aheadOfWallMs() };
-    return expiryHorizonMs(this.store, now);
+    return expiryHorizonMs(this.store, now, this.extension());
+  }
+
+  extension(): Extension {
+    return extensionOf(this, this.#config.extension);
   }
 
   /** Deletes old log entries that the state on disk contains (RA2), many at a time. */
@@ -413,7 +418,8 @@ export class LocalReplica {
     };
     const { scheduler, targets, alerts, management, admin, store } = this;
     const aheadOfWallMs = (): number => this.raft.aheadOfWallMs();
-    const retention = retentionTasks({ ...deps, store, admin, aheadOfWallMs }, this.#config);
+    const more = { store, admin, aheadOfWallMs, extension: () => this.extension() };
+    const retention = retentionTasks({ ...deps, ...more }, this.#config);
     return new LeaderTasks(
       [
         ...engineTasks({ scheduler, retention, targets, alerts }),

@@ -3,6 +3,7 @@
 import type { Admin } from '../operations/index.ts';
 import { Retention, type RetentionDeps } from '../scheduler/index.ts';
 import type { Store } from '../store/index.ts';
+import type { Extension } from './extended-retention.ts';
 import { historyTask } from './history-task.ts';
 import type { LeaderTask } from './leader-tasks.ts';
 import type { ReplicaConfig } from './ports.ts';
@@ -13,6 +14,7 @@ interface Deps extends RetentionDeps {
   readonly store: Store;
   readonly admin: Admin;
   readonly aheadOfWallMs: () => number;
+  readonly extension: () => Extension;
 }
 
 const QUOTES_INTERVAL_MS_MAX = 600_000;

@@ -10,6 +10,7 @@ import {
   type DamagedFile,
   EMPTY_MANIFEST,
   type History,
+  type HistoryFileSize,
   type HistoryMetrics,
   HistoryScrub,
   type Merger,
@@ -248,6 +249,10 @@ export class Generation {
 
   get flushedIndex(): number {
     return this.#flusher.flushed.index;
+  }
+
+  get historyFileSizes(): readonly HistoryFileSize[] {
+    return this.#history.fileSizes();
   }
 
   get historyPaths(): readonly string[] {

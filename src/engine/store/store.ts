@@ -15,7 +15,7 @@ import { asError } from '../../base/errors.ts';
 import type { Clock, Fatal, Logger } from '../../base/ports.ts';
 import type { NodeId } from '../../raft/index.ts';
 import { assertThat, type Configuration, type SnapshotMeta } from '../../raft/index.ts';
-import type { Merger } from '../history/index.ts';
+import type { HistoryFileSize, Merger } from '../history/index.ts';
 import {
   EMPTY_MANIFEST,
   History,
@@ -174,6 +174,10 @@ export class Store {
   /** The history files that are in use. */
   historyPaths(): readonly string[] {
     return this.#current.historyPaths;
+  }
+
+  historyFileSizes(): readonly HistoryFileSize[] {
+    return this.#current.historyFileSizes;
   }
 
   /** One sentence for each history file that waits for its repair. */

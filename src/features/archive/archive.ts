@@ -103,7 +103,7 @@ type Source = AsyncGenerator<Omit<ExpiredTransaction, 'stateHash'>>;
 
 async function* fromHistory({ deps }: ExportContext, progress: FileProgress): Source {
   const { store, raft } = deps.replica;
-  const untilMs = await historyHorizonMs(store, raft.aheadOfWallMs());
+  const untilMs = await historyHorizonMs(store, raft.aheadOfWallMs(), deps.replica.extension());
   for await (const expired of readExpiredHistory(store.reader, untilMs)) {
     // Go on past a full file while the expiry is the same: the history is deleted up to a point in
     // time, so all records with one expiry must go into one file.

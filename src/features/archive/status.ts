@@ -32,7 +32,7 @@ export async function archiveDueMs(
   const { store, raft } = replica;
   const liveExpiryMs = await firstExpiryMs(store.reader, await replica.expiryHorizonMs());
   const now = { timeMs: raft.logTimeNowMs(), aheadOfWallMs: raft.aheadOfWallMs() };
-  const historyExpiryMs = await firstExpiredMs(store, now);
+  const historyExpiryMs = await firstExpiredMs(store, now, replica.extension());
   if (historyExpiryMs !== null)
     return Math.min(historyExpiryMs, liveExpiryMs ?? historyExpiryMs) + archive.intervalMs;
   if (liveExpiryMs === null) return null;

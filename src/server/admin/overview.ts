@@ -3,10 +3,12 @@
 import type { ResponseOf } from '../../contract/index.ts';
 import { differencesOf } from '../../engine/members/index.ts';
 import type { Count, QueryContext } from '../../engine/queries/index.ts';
-import type { LocalReplica } from '../../engine/replica/index.ts';
+import { type LocalReplica, oldestRecordMs } from '../../engine/replica/index.ts';
 import { readListed } from '../../engine/store/index.ts';
 import { NOT_FINALIZED } from '../../engine/transaction/index.ts';
 import { CLUSTER_VERSION_MIN } from '../../raft/index.ts';
+import type { Config } from '../config/index.ts';
+import { transactionDefaults } from '../dtm/input-defaults.ts';
 import { requestSlice } from '../http/pacing.ts';
 import { ApiError, type Handlers } from './call.ts';
 import { blockedKeys } from './concurrency-keys.ts';
@@ -53,7 +55,7 @@ export function overviewHandlers() {
     },
 
     'GET /v1/overview': (_input, { replica, deps }) => {
-      pending ??= overview(replica, deps.settings.current.raft.electionTimeoutMs).finally(() => {
+      pending ??= overview(replica, deps.settings.current).finally(() => {
         pending = undefined;
       });
       return pending;
@@ -61,9 +63,12 @@ export function overviewHandlers() {
   } satisfies Partial<Handlers>;
 }
 
-async function overview(replica: LocalReplica, timeoutMs: number): Promise<Overview> {
+async function overview(replica: LocalReplica, config: Config): Promise<Overview> {
   const { monitor, coordinator, store } = replica;
-  const { cluster, stale } = await clusterHealth(replica, timeoutMs);
+  const { cluster, stale } = await clusterHealth(replica, config.raft.electionTimeoutMs);
+  const minMs = transactionDefaults(config).retentionMs;
+  const maxMs = Math.max(minMs, replica.extension().keepMs);
+  const retention = { oldestMs: await oldestRecordMs(store), minMs, maxMs };
   const read = await coordinator.readLocal(() => monitor.count());
   if (read.kind === 'refused') throw new ApiError(read.code, read.message);
   const count = read.value;
@@ -80,6 +85,7 @@ async function overview(replica: LocalReplica, timeoutMs: number): Promise<Overv
     index: store.appliedIndex,
     stale,
     cluster,
+    retention,
     complete: count.isComplete,
     unfinished: {
       count: prepared + submitted + aborting,

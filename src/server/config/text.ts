@@ -33,7 +33,7 @@ export function printConfig(loaded: LoadedConfig): string {
 function allowedText(setting: Setting): string {
   switch (setting.kind) {
     case 'integer':
-      return `${setting.min} … ${setting.max}`;
+      return `${setting.default < setting.min ? `${setting.default}, ` : ''}${setting.min} … ${setting.max}`;
     case 'fraction':
       return '0.0 … 1.0';
     case 'boolean':

@@ -173,7 +173,9 @@ function toNumber(value: unknown, unit: IntegerSetting['unit']): number {
 function parseInteger(value: unknown, setting: IntegerSetting): Parsed<number> {
   const number = toNumber(value, setting.unit);
   const { min, max, unit } = setting;
-  if (Number.isInteger(number) && number >= min && number <= max) return ok(number);
+  const isInRange = Number.isInteger(number) && number >= min && number <= max;
+  // A default outside the range stands for "not set".
+  if (isInRange || number === setting.default) return ok(number);
   const units = [...UNITS[unit].keys()].join(', ');
   const withUnit =
     units === '' ? '' : ` ${unit === 'ms' ? 'milliseconds' : unit} (or with ${units})`;

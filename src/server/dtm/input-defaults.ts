@@ -6,13 +6,16 @@ import type { TransactionDefaults } from '../../engine/transaction/index.ts';
 import type { Config } from '../config/index.ts';
 import type { InputLimits, RequestsOptions } from './index.ts';
 
+/** A new cluster extends it (engine/replica/extended-retention.ts). */
+const UNSET_RETENTION_MS = 86_400_000;
+
 export function transactionDefaults(config: Config): TransactionDefaults {
   const { transactions, retention, compat } = config;
   return {
     timeoutToFailMs: transactions.timeoutToFailMs,
     retryIntervalMs: transactions.retryIntervalMs,
     requestTimeoutMs: transactions.requestTimeoutMs,
-    retentionMs: retention.finishedMs,
+    retentionMs: retention.finishedMs || UNSET_RETENTION_MS,
     preparedExpiryMs: retention.preparedExpiryMs,
     strictResubmit: compat.strictResubmit,
     rowsMax: transactions.rowsMax,

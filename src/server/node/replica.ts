@@ -3,6 +3,7 @@
 // Owns: which implementation each of the engine's interfaces gets, and the status that health,
 // metrics and operators read.
 
+import { totalmem } from 'node:os';
 import { addressText } from '../../base/addresses.ts';
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { systemClock, systemRandom } from '../../base/system.ts';
@@ -138,7 +139,13 @@ class ProcessReplica implements Replica {
     // With time skipping (tests only), a new leader gets no grace period: it would delay the
     // timeouts that the first skip waits for.
     const fixed = { callsMax, ...(skipper && { dueHorizonMs: SKIPPED_MS_MAX, timeoutGraceMs: 0 }) };
-    const settings = { ...liveReplicaConfig(this.#deps.settings, fixed), addresses, version };
+    const memoryBytes = Math.min(process.constrainedMemory() || totalmem(), totalmem());
+    const extension = this.#deps.settings.track(({ retention }) => ({
+      finishedMs: retention.finishedMs || undefined,
+      memoryBytes,
+    }));
+    const live = liveReplicaConfig(this.#deps.settings, fixed);
+    const settings = { ...live, addresses, version, extension };
     if (this.#joining !== undefined) await this.#join(this.#joining);
     await deleteBootstrapFile(config, logger);
     this.status.phase('auditingLog');

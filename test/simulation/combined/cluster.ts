@@ -11,6 +11,7 @@ import {
 } from '../../../src/engine/backup/index.ts';
 import { formatDirectory } from '../../../src/engine/log/index.ts';
 import { COPY_MARKER, setMarker } from '../../../src/engine/replica/markers.ts';
+import { transactionDefaults } from '../../../src/server/dtm/input-defaults.ts';
 import { singleNodeIdentity } from '../../../src/server/node/in-memory/single-node.ts';
 import type { ReceivedResponse, SentRequest } from '../../../src/testing/messages.ts';
 import { SEGMENT_BYTES, type Settings, settingsOf } from '../../../src/testing/settings.ts';
@@ -94,7 +95,8 @@ export class Cluster {
   /** Lets what has ended expire. The nodes are frozen meanwhile, so that the day costs nothing. */
   async outlastRetention(): Promise<void> {
     const { world, settings } = this.#deps;
-    const { finishedMs, purgeIntervalMs } = settings.config.retention;
+    const { purgeIntervalMs } = settings.config.retention;
+    const finishedMs = transactionDefaults(settings.config).retentionMs;
     world.note('cluster.day');
     world.deadlineMs += finishedMs;
     for (const { process } of this.#nodes.values()) process.pause();

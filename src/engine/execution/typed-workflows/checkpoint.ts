@@ -77,7 +77,7 @@ import { fireTimers } from './timers.ts';
 
 type CheckpointContext = EndingContext & { readonly state: MutableState };
 
-/** See repairs/typed-workflows/restart.ts RE3. */
+/** See repairs/typed-workflows/restart.ts RN3. */
 const NOT_RESTARTABLE =
   "an operator has restarted this workflow, and the worker's definition is not restartable. Declare that once the function checks that the work was not done in another way, or abort the workflow";
 const ERROR_BACKOFF_MS_MAX = 5 * 60_000;

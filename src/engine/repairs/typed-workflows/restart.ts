@@ -2,10 +2,10 @@
 // the stored input, under a new gid. So barriers and providers see new work.
 //
 // Invariants
-//   RE1. A workflow has at most one successor, and one command creates that and marks the workflow.
-//   RE2. From then on the workflow's outcome is not `none`, and requests for its gid go to the
+//   RN1. A workflow has at most one successor, and one command creates that and marks the workflow.
+//   RN2. From then on the workflow's outcome is not `none`, and requests for its gid go to the
 //        successor (execution/typed-workflows/restarts.ts).
-//   RE3. Only a worker whose definition is `restartable` runs a successor, because `none` has allowed
+//   RN3. Only a worker whose definition is `restartable` runs a successor, because `none` has allowed
 //        the application to do the work in another way.
 
 import {

@@ -127,10 +127,10 @@ export const SERVING_SECTIONS = {
   retention: {
     finishedMs: live(
       ms(
-        DAY_MS,
+        0,
         DAY_MS,
         10 * YEAR_MS,
-        'How long a finished transaction can still be queried. After that it is deleted.',
+        'How long a finished transaction can still be queried. After that it is deleted. With 0, it is kept for a day, and for up to 30 days while the nodes have room, unless the cluster was created before 1.0.0-rc.6.',
       ),
     ),
     gidMs: live(

@@ -137,7 +137,7 @@ describe('a cluster', () => {
       `const { now } = Date; Date.now = () => now() - ${TWO_DAYS_MS}; await import(${JSON.stringify(main)});`,
     );
     for (const node of cluster.nodes) {
-      Object.assign(node.settings, store.settings, { 'retention.purgeIntervalMs': '100' });
+      Object.assign(node.settings, store.settings, { 'retention.purgeIntervalMs': '100', 'retention.finishedMs': '1d' });
       node.main = past;
     }
     await cluster.startAll();

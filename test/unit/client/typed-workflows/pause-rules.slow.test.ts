@@ -69,7 +69,7 @@ async function scene(...workflows: ReturnType<typeof named>[]) {
   };
 }
 
-describe.each([SELLER, 'label:seller', 'gid:g', 'name:payout'])('PS2: the rule %s', (selector) => {
+describe.each([SELLER, 'label:seller', 'gid:g', 'name:payout'])('PU2: the rule %s', (selector) => {
   it.each(['workflow', 'saga', 'message'])('keeps a later %s from its first step', async (kind) => {
     const at = await scene();
     await at.operator.pauseRule(selector);
@@ -125,7 +125,7 @@ it('asks the sender of a prepared message, and holds only its delivery', async (
   ]);
 });
 
-it('PS1: follows a payout in doubt to its outcome, and holds its booking', async () => {
+it('PU1: follows a payout in doubt to its outcome, and holds its booking', async () => {
   const at = await scene();
   at.respond(504);
   await at.begin('g');
@@ -144,7 +144,7 @@ it('PS1: follows a payout in doubt to its outcome, and holds its booking', async
 it.each([
   ['with a key', { ...WITH_KEY, pivot: true }],
   ['without a key', { readOnly: true }],
-])('PS1: holds the retries of a call %s that has had no effect', async (_, more) => {
+])('PU1: holds the retries of a call %s that has had no effect', async (_, more) => {
   const url = 'http://down/payout';
   const late = named('late', (flow) => flow.call('payout', { url, ...more }));
   const at = await scene(late);
@@ -274,7 +274,7 @@ it('a step that was never granted leaves no doubt after a force stop', async () 
   expect([effectsOf(await at.operator.read()), at.waiting()]).toEqual([[], 0]);
 });
 
-it('PS3: a resume drains in order at its rate, past gaps and a failover, until a new pause', async () => {
+it('PU3: a resume drains in order at its rate, past gaps and a failover, until a new pause', async () => {
   const at = await scene();
   await at.operator.pauseRule(SELLER);
   const gids = Array.from({ length: 12 }, (_, at) => `g${at}`);

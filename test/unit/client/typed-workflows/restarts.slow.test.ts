@@ -57,7 +57,7 @@ async function failed(run = buggy, options = {}) {
   };
 }
 
-it('RE1: runs the stored input again as new work, once however often it is repeated', async () => {
+it('RN1: runs the stored input again as new work, once however often it is repeated', async () => {
   const at = await failed(buggy, { labels: { seller: '42' }, concurrencyKey: 'trip' });
   at.deploy(booking(fixed, true));
   await at.restart();
@@ -74,7 +74,7 @@ it('RE1: runs the stored input again as new work, once however often it is repea
   });
 });
 
-it('RE3: runs no step until a deploy declares the workflow restartable', async () => {
+it('RN3: runs no step until a deploy declares the workflow restartable', async () => {
   const at = await failed();
   await at.restart();
   at.deploy(booking(fixed));
@@ -88,7 +88,7 @@ it('RE3: runs no step until a deploy declares the workflow restartable', async (
 describe.each([
   ['while it is stored', '1s'],
   ['after its retention', '3d'],
-])('RE2: the original gid, %s,', (_, age) => {
+])('RN2: the original gid, %s,', (_, age) => {
   async function restarted() {
     const at = await failed();
     const worker = at.deploy(approved);

@@ -71,6 +71,7 @@ class Archiving extends Replica {
       },
       raft: { logTimeNowMs: () => this.nowMs, aheadOfWallMs: () => 0 },
       expiryHorizonMs: async () => this.nowMs,
+      extension: () => undefined,
     };
     const context = {
       deps: {

@@ -55,7 +55,10 @@ export async function twoDaysAfter(
   const real = { ...systemClock };
   Object.assign(systemClock, { wallMs: () => Date.now() - TWO_DAYS_MS });
   onTestFinished(() => void Object.assign(systemClock, real));
-  const cluster = await startCluster([1], { 'retention.purgeIntervalMs': '100' });
+  const cluster = await startCluster([1], {
+    'retention.purgeIntervalMs': '100',
+    'retention.finishedMs': '1d',
+  });
   onTestFinished(cluster.close);
   const former = await cluster.leader();
   await before(former);
