@@ -3,13 +3,14 @@
 // them, and a barrier's function that reads through the pool, as a cache does, would wait for ever.
 
 import { currentAttempt } from '../core/attempt.ts';
+import { Semaphore } from '../core/semaphore.ts';
 import { member } from './orm/hooks.ts';
 
 /** A smaller pool has no connection to spare. */
 const POOL_SIZE_MIN = 4;
 
 /** The barriers on one pool share it, as when each tenant or each request has its own barrier. */
-const shares = new WeakMap<object, PoolShare>();
+const shares = new WeakMap<object, Semaphore>();
 
 /** Runs `transaction` when it may take a connection of the pool, which is one of pg or mysql2. */
 export function withinShareOf<T>(pool: unknown, transaction: () => Promise<T>): Promise<T> {
@@ -17,7 +18,7 @@ export function withinShareOf<T>(pool: unknown, transaction: () => Promise<T>): 
   const outer = currentAttempt();
   // A nested call must not wait for the call around it.
   if (size < POOL_SIZE_MIN || (outer?.kind === 'barrier' && !outer.isOver)) return transaction();
-  const share = shares.get(pool as object) ?? new PoolShare(size - 1);
+  const share = shares.get(pool as object) ?? new Semaphore(size - 1);
   shares.set(pool as object, share);
   return share.run(transaction);
 }
@@ -31,29 +32,4 @@ function sizeOf(pool: unknown): number {
     member(mysql, 'waitForConnections') === false;
   const size = member(options, 'max') ?? member(mysql, 'connectionLimit');
   return typeof size === 'number' && !isLimited ? size : 0;
-}
-
-/** A semaphore that serves in order. */
-class PoolShare {
-  readonly #waiting = new Set<() => void>();
-  #freeCount: number;
-
-  constructor(count: number) {
-    this.#freeCount = count;
-  }
-
-  async run<T>(transaction: () => Promise<T>): Promise<T> {
-    if (this.#freeCount > 0) this.#freeCount -= 1;
-    else await new Promise<void>((resolve) => this.#waiting.add(resolve));
-    try {
-      return await transaction();
-    } finally {
-      const [next] = this.#waiting;
-      if (next === undefined) this.#freeCount += 1;
-      else {
-        this.#waiting.delete(next);
-        next();
-      }
-    }
-  }
 }

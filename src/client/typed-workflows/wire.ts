@@ -17,6 +17,7 @@ import {
 import { checkUnmasked } from '../core/masked-secrets.ts';
 import { payloadText, replayedPayloadBytes } from '../core/payload.ts';
 import { isUint8Array } from '../core/realms.ts';
+import { Semaphore } from '../core/semaphore.ts';
 import { DEFAULTS_MARK } from '../rules.ts';
 import type { TransactionRequest } from '../transactions/transaction.ts';
 import { WorkflowNotFoundError } from './errors.ts';
@@ -28,6 +29,12 @@ const OTHER_TRANSACTION = /^current status '\w+', cannot prepare/;
 /** The cluster grants no lease on a workflow that needs more. */
 const KNOWN_FEATURES = { knows_generations: true, knows_defaults: DEFAULTS_MARK };
 export type KnownFeatures = typeof KNOWN_FEATURES;
+
+/**
+ * Each request in flight takes a connection. Requests for a lease have their own bound, because they
+ * wait longer for a node that hangs, and must not keep a live run from renewing its lease.
+ */
+const REQUESTS_MAX = { leases: 32, checkpoints: 96 };
 
 interface Page {
   readonly transactions?: readonly { readonly gid: string }[] | null;
@@ -97,6 +104,8 @@ function eventOnWire(event: WorkflowEvent): object {
 /** The client of the cluster's HTTP routes for typed workflows. */
 export class WorkflowWire {
   readonly #coordinator: HttpCoordinator;
+  readonly #leases = new Semaphore(REQUESTS_MAX.leases);
+  readonly #checkpoints = new Semaphore(REQUESTS_MAX.checkpoints);
 
   constructor(coordinator: Coordinator) {
     if (!(coordinator instanceof HttpCoordinator))
@@ -140,9 +149,11 @@ export class WorkflowWire {
     const { events } = checkpoint;
     const knows = checkpoint.seq === 0 ? KNOWN_FEATURES : undefined;
     const body = { gid, ...checkpoint, ...knows, events: events.map(eventOnWire) };
-    return this.#send('checkpointWorkflow', body, options).catch((error: unknown) => {
-      throw toStepError(error, events);
-    });
+    return (checkpoint.seq === 0 ? this.#leases : this.#checkpoints)
+      .run(() => this.#send('checkpointWorkflow', body, options))
+      .catch((error: unknown) => {
+        throw toStepError(error, events);
+      });
   }
 
   signal(
