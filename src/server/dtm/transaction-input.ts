@@ -2,6 +2,7 @@
 // the engine's types. The engine's patterns (saga, TCC and so on) do not repeat these checks of
 // types, ranges, sizes, URLs and headers.
 
+import { workflowDataOf } from '../../engine/patterns/index.ts';
 import {
   extensionsLength,
   isOnlyHttp,
@@ -208,8 +209,20 @@ export class TransactionInputs {
     for (const { action, compensate } of input.steps ?? []) {
       bytes += Buffer.byteLength(action) + Buffer.byteLength(compensate);
     }
+    if (input.type === 'workflow' && bytes > transactionBytesMax)
+      checkWorkflowInput(customData, bytes - transactionBytesMax);
     checkBytes('all payloads and texts together', bytes, transactionBytesMax);
   }
+}
+
+/** States the excess in the bytes that the user has passed, if the input alone can account for it. */
+function checkWorkflowInput(customData: string, excessBytes: number): void {
+  const bytes = workflowDataOf(customData)?.length ?? 0;
+  const bytesMax = 3 * (Math.ceil(bytes / 3) - Math.ceil(excessBytes / 4));
+  if (bytesMax > 0)
+    throw new InvalidRequestError(
+      `the input of this workflow must be at most ${bytesMax} bytes, got ${bytes}. It is stored in base64, so it can have about three quarters of api.transactionBytesMax`,
+    );
 }
 
 /** Whether a URL will be called by gRPC, unless the protocol is `http`. */

@@ -168,7 +168,7 @@ const BODIES: readonly [string, string, number, string, (size: number) => object
     'prepareWorkflow',
     'custom_data',
     4 * MIB,
-    'all payloads and texts',
+    'the input of this workflow must be at most 3145716 bytes',
     (n) => ({
       ...workflow,
       custom_data: `{"data":"${'A'.repeat(4 * Math.floor((n - 11) / 4))}"}${' '.repeat((n - 11) % 4)}`,
