@@ -48,6 +48,7 @@ const ATTEMPT_ERROR_KINDS = [
 export const ATTEMPT_ERROR_KIND = new RegExp(`^(http_\\d{3}|${ATTEMPT_ERROR_KINDS.join('|')})$`);
 const PLAIN_ERROR_KINDS = [
   ...ATTEMPT_ERROR_KINDS,
+  'crashes_worker',
   'outcome_unknown',
   'payment_overdue',
   'refund_rejected',

@@ -163,6 +163,11 @@ const events = z
           fingerprint,
           start: object(creation).partial({ gid: true, query_prepared: true }),
           concurrency: z.int().min(1).max(200).optional(),
+          slices: z
+            .int()
+            .min(1)
+            .optional()
+            .describe('In the first slice of a fan-out: how many it has.'),
           knows_effects: flag.describe("The SDK reads `catchable` in the child's failure."),
         }),
         event('sleep', 'Starts a timer.', { name, duration_ms: durationMs.min(1) }),
@@ -256,6 +261,9 @@ const openStep = named(
     pivot: trueOrAbsent.describe('The step has begun as a pivot, whatever its code says now.'),
     barrier_hints: stringMap.optional().describe('For the query of its call, or its branch.'),
     attempts: count,
+    excused: count
+      .optional()
+      .describe('Those that were lost with a worker, by no fault of the step.'),
     retry_in_ms: count.describe('It may run only if this is 0.'),
     // The step is delayed by a limit of its target service.
     queued: trueOrAbsent,

@@ -61,7 +61,8 @@ function load(overrides: NonNullable<ClusterOptions['settings']>): Settings {
     // Nothing is on disk.
     vacuumMs: undefined,
     // The scheduler loads every due time into memory, so simulated time can skip to the next one.
-    scheduler: { ...usual.scheduler, dueHorizonMs: 100 * YEAR_MS },
+    // A worker's intake would grow with time, which stands still while steps run.
+    scheduler: { ...usual.scheduler, dueHorizonMs: 100 * YEAR_MS, adaptiveIntake: false },
   };
   const egress = new Egress({
     settings: new LiveSettings(config),

@@ -66,7 +66,14 @@ func (r *run) noteFailure(end *event) {
 
 func (r *run) isExhausted(s *step) bool {
 	open := r.open[s.name]
-	return s.work != nil && s.work.retry.MaxAttempts > 0 && open.Attempts >= s.work.retry.MaxAttempts && !open.Exhausted
+	if s.work == nil || s.work.retry.MaxAttempts == 0 || open.Exhausted {
+		return false
+	}
+	// A single attempt says that the step must never be repeated.
+	if s.work.retry.MaxAttempts == 1 {
+		return open.Attempts >= 1
+	}
+	return open.Attempts-open.Excused >= s.work.retry.MaxAttempts
 }
 
 // failIfExhausted does not tell the function: the step may have taken effect, which only a rollback undoes.

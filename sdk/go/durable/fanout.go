@@ -141,6 +141,9 @@ func runSlices[T any](flow *Flow, name string, parts []*slice, take func(name st
 				break
 			}
 			s := e.sliceStep(*part, max(1, free), recorded, decoderOf[[]T]())
+			if next == 0 {
+				s.begin.Slices = len(parts)
+			}
 			if recorded == nil && changed != "" {
 				e.stopWith(&ending{err: e.nondeterminism("step %s is on record with other items, so %s could repeat or miss some. ChangedSteps does not cover a fan-out until all its slices have started. Deploy the earlier code", changed, sliceName)})
 			} else if recorded != nil && !strings.HasPrefix(recorded.Data, s.begin.Fingerprint) {

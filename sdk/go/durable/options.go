@@ -135,7 +135,8 @@ func Header(name, value string) interface {
 
 // Retry is the exponential backoff for attempts without a result. A refusal is never retried.
 type Retry struct {
-	// MaxAttempts rolls the workflow back when it is reached, unless the step is [Optional]. Default: unlimited.
+	// MaxAttempts rolls the workflow back when it is reached, unless the step is [Optional]. A crash uses up an
+	// attempt only if the workflow keeps causing it, but with 1 the step is never repeated. Default: unlimited.
 	MaxAttempts int
 	// InitialInterval defaults to 1 second.
 	InitialInterval time.Duration

@@ -60,7 +60,7 @@ func Replay(ctx context.Context, client *assent.Client, options ReplayOptions) (
 	if err != nil {
 		return report, err
 	}
-	w := wire{core.Of(client)}
+	w := wire{Conn: core.Of(client)}
 	check := func(gid string) error {
 		v, err := w.query(ctx, gid, "history")
 		// The list also has dtm's kind of workflow, and what has been deleted since.

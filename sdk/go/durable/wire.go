@@ -56,6 +56,8 @@ type event struct {
 	// TimeoutMs is for the cluster's own calls for the step.
 	TimeoutMs    int64 `json:"timeout_ms,omitempty"`
 	KnowsEffects bool  `json:"knows_effects,omitempty"`
+	// Slices is set in the first slice of a fan-out, so that the cluster rejects one that its journal cannot hold.
+	Slices int `json:"slices,omitempty"`
 	// RequireReceipt is for the cluster's own calls of a compensation or a pivot.
 	RequireReceipt bool `json:"require_receipt,omitempty"`
 
@@ -148,8 +150,10 @@ func (r *row) lacksCompensation() bool { return r.HasCompensation != nil && !*r.
 type openStep struct {
 	Name string `json:"name"`
 	// BranchID is empty if it is the name.
-	BranchID  string     `json:"branch_id"`
-	Attempts  int        `json:"attempts"`
+	BranchID string `json:"branch_id"`
+	Attempts int    `json:"attempts"`
+	// Excused counts the attempts that were lost with a worker, by no fault of the step.
+	Excused   int        `json:"excused"`
 	RetryInMs int64      `json:"retry_in_ms"`
 	Key       *handedKey `json:"idempotency"`
 	// BarrierHints go into the query of a call, or into the branch of code.
@@ -343,7 +347,22 @@ type signalRequest struct {
 	KnowsDefaults    string `json:"knows_defaults"`
 }
 
-type wire struct{ core.Conn }
+// Each request in flight takes a connection. Requests for a lease have their own bound, because they wait longer for a
+// node that hangs, and must not keep a live run from renewing its lease.
+const (
+	leaseRequestsMax = 32
+	checkpointsMax   = 96
+)
+
+type wire struct {
+	core.Conn
+	// Semaphores, which only a worker's wire has.
+	leaseRequests, checkpoints chan struct{}
+}
+
+func newWorkerWire(client *assent.Client) wire {
+	return wire{core.Of(client), make(chan struct{}, leaseRequestsMax), make(chan struct{}, checkpointsMax)}
+}
 
 func (w wire) start(ctx context.Context, r *startRequest) (*view, error) {
 	v, err := w.send(ctx, core.Request{Route: "startWorkflow", Body: r})
@@ -363,8 +382,17 @@ func (w wire) signalWithStart(ctx context.Context, r *startRequest) error {
 }
 
 func (w wire) checkpoint(ctx context.Context, r checkpointRequest, timeout time.Duration) (*view, error) {
+	inFlight := w.checkpoints
 	if r.Seq == 0 {
 		r.KnowsGenerations, r.KnowsDefaults = true, core.Defaults
+		inFlight = w.leaseRequests
+	}
+	if inFlight != nil {
+		select {
+		case inFlight <- struct{}{}:
+			defer func() { <-inFlight }()
+		case <-ctx.Done(): // The client reports it.
+		}
 	}
 	v, err := w.send(ctx, core.Request{Route: "checkpointWorkflow", Body: r, AttemptTimeout: timeout})
 	return v, inTermsOfStep(err, r.Events)

@@ -30,7 +30,7 @@ type Host interface {
 }
 
 // Remote returns the host for a process without a worker. It starts workflows with the option [Queue] or [Callback].
-func Remote(client *assent.Client) Host { return remote{wire{core.Of(client)}} }
+func Remote(client *assent.Client) Host { return remote{wire{Conn: core.Of(client)}} }
 
 type remote struct{ wire wire }
 
@@ -125,7 +125,7 @@ func newWorker(client *assent.Client, options WorkerOptions) (*Worker, error) {
 		workflows[name] = sliceWorkflow(name, workflows)
 	}
 	w := &Worker{
-		wire:        wire{core.Of(client)},
+		wire:        newWorkerWire(client),
 		callbacks:   callbacks,
 		callbackURL: options.Callback,
 		workflows:   workflows,

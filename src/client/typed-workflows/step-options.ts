@@ -17,13 +17,13 @@ import type { JsonPointer } from '../transactions/outcome-rule.ts';
 
 /**
  * How Assent retries the attempts that end without a result. A refusal is never retried. The
- * backoff survives a crash, and an attempt also counts if its worker crashes.
+ * backoff survives a crash, and a crash uses up an attempt only if the workflow keeps causing it.
  */
 export interface RetryPolicy {
   /**
    * After this many attempts the workflow is rolled back, because the step may have taken effect.
    * An `optional` step throws instead, and `onTimeout: 'tryCancel'` lets a workflow that has paid go
-   * on. Default: unlimited.
+   * on. With 1, the step is never repeated, not even after a crash. Default: unlimited.
    */
   readonly maxAttempts?: number;
   /** Default: 1 s. */

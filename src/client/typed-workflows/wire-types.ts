@@ -76,6 +76,8 @@ export type BeginEvent =
       /** The body of a `startWorkflow`. */
       readonly start: object;
       readonly concurrency: number | undefined;
+      /** In the first slice of a fan-out: how many it has. */
+      readonly slices?: number | undefined;
     }
   | {
       readonly type: 'cleanup';
@@ -166,6 +168,8 @@ export interface JournalRow {
 export interface OpenStep {
   readonly name: string;
   readonly attempts: number;
+  /** Those that were lost with a worker, by no fault of the step. */
+  readonly excused?: number | undefined;
   readonly retry_in_ms: number;
   readonly barrier_hints?: Readonly<Record<string, string>>;
   readonly pivot?: true;

@@ -5,7 +5,7 @@
 // Invariants
 //   EK1. Nothing that a participant or a client wrote decides the kind, or becomes a part of it.
 
-import type { Attempt } from '../transaction/index.ts';
+import { type Attempt, CRASHES_WORKER_DETAIL } from '../transaction/index.ts';
 
 /** The method and the path with which most descriptions begin. A path has no spaces. */
 const REQUEST = /^(?:(?:GET|POST|PUT|PATCH|DELETE) )?\S*\/\S* /;
@@ -40,6 +40,8 @@ export function errorKindOf(
     case 'ongoing':
       return 'ongoing';
     case 'unknown':
+      if (attempt.error?.kind === 'lease_lost' && attempt.detail === CRASHES_WORKER_DETAIL)
+        return 'crashes_worker';
       return attempt.error?.kind ?? kindOfDescription(attempt.detail.replace(REQUEST, ''));
   }
 }

@@ -93,7 +93,9 @@ export { resolveStep } from './typed-workflows/resolutions.ts';
 export { isCancelledByProgram, loadLatest } from './typed-workflows/restarts.ts';
 export { recordSignal } from './typed-workflows/signal.ts';
 export { repeatableNameOf } from './typed-workflows/signal-slots.ts';
-export { hasIndependentItems } from './typed-workflows/stalled-slices.ts';
+
+export { hasIndependentItems, itemWorkflowOf } from './typed-workflows/stalled-slices.ts';
+
 export { asAcknowledged } from './typed-workflows/workflow-problems.ts';
 export {
   isFromClient,

@@ -12,6 +12,7 @@ export {
   forwardComparisonResponse,
   forwardLateResult,
 } from './forwarding.ts';
+export { IS_QUARANTINED } from './open-operations.ts';
 export { OverloadDetector, type Queued } from './overload-detector.ts';
 export { PeerRpc } from './peer-rpc.ts';
 export { priorityOf, priorityOfGid } from './priority.ts';

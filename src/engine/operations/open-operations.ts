@@ -53,7 +53,7 @@ export const IS_OVERLOADED =
 const SWEEP_MS = 25;
 /** A leader may refuse larger commands while it has capacity for small ones. */
 const SMALL_COMMAND_BYTES_MAX = 16 * 1024;
-const QUARANTINED =
+export const IS_QUARANTINED =
   'this cluster was restored from older data, and changes nothing until an operator releases its quarantine; see GET /v1/quarantine';
 
 /** This node's pending client writes, each retried at the leader until applied or timed out. */
@@ -275,7 +275,7 @@ export class OpenOperations {
 
   #dispatch(operation: OpenOperation): void {
     if (operation.attempt === 0 && operation.isQuarantined?.() === true) {
-      this.#finish(operation.seq, refused('QUARANTINED', QUARANTINED));
+      this.#finish(operation.seq, refused('QUARANTINED', IS_QUARANTINED));
       return;
     }
     const { leaderId, term } = this.#consensus.leadership();

@@ -121,6 +121,16 @@ export {
 export { twoPhaseOf } from './two-phase-rows.ts';
 export { hasOpenJoins, joinsWithoutPendingEnding } from './typed-workflows/children.ts';
 export {
+  type Isolation,
+  isOnQueue,
+  isolationOfLiveRun,
+  isolationOfNextRun,
+  isRejected,
+  lossesWithHolder,
+  rejectedUntilMs,
+  withoutCallbackBackoff,
+} from './typed-workflows/failing-runs.ts';
+export {
   awaitsReplay,
   committedSteps,
   compensatedRows,

@@ -13,9 +13,15 @@
 //        wait lists.
 //   QU5. While items wait at the throttle, the waiters with their audience are not woken. So under a
 //        limit, a delivery costs a few reads, whatever the size of the backlog.
+//   QU6. A worker gets only as many runs of a workflow as it can start soon (intake.ts), and only
+//        those that are isolated enough there (patterns/typed-workflows/failing-runs.ts).
+//   QU7. During its backoff, a rejected workflow goes once to each worker that has not rejected it.
 
 import type { Cancel, Clock, Random } from '../../base/ports.ts';
+import { rejectedUntilMs } from '../patterns/index.ts';
 import type { CallOutcome } from '../targets/index.ts';
+import type { Transaction } from '../transaction/index.ts';
+import { Claims } from './claims.ts';
 import { NOT_DELIVERED, outcomeOfAnswer, outcomeOfTimeout, outcomeWhenOver } from './outcomes.ts';
 import { ThrottledWork } from './throttled-work.ts';
 import {
@@ -26,9 +32,10 @@ import {
   WORK_PER_POLL_MAX,
   type WorkItem,
 } from './types.ts';
-import type { Audience, Waiter } from './wait-list.ts';
+import { type Audience, isSameAudience, type Waiter } from './wait-list.ts';
 import { WorkQueue } from './work-queue.ts';
 import { type Delivery, type QueueCall, type Reservation, Worker } from './worker.ts';
+import { WorkerLoad } from './worker-load.ts';
 import { WorkerSlots } from './worker-slots.ts';
 
 const SWEEP_MS = 200;
@@ -48,9 +55,14 @@ interface DispatcherDeps {
   readonly wake: (gid: string) => void;
 }
 
+interface DispatcherConfig {
+  readonly heldBackMax: number;
+  readonly adaptiveIntake: boolean;
+}
+
 export class QueueDispatcher {
   readonly #deps: DispatcherDeps;
-  readonly #config: { readonly heldBackMax: number };
+  readonly #config: DispatcherConfig;
   readonly #queues = new Map<string, WorkQueue>();
   readonly #waiters = new Map<string, Waiter>();
   readonly #reservations = new Map<string, Reservation>();
@@ -59,13 +71,16 @@ export class QueueDispatcher {
   /** The workers that have got room or an outbox since the last flush. */
   readonly #changed = new Set<Worker>();
   readonly #slots = new WorkerSlots();
+  readonly #claims: Claims;
+  #workerCount = 0;
   #listCount = 0;
   #isLeading = false;
   #cancelSweep: Cancel | undefined;
 
-  constructor(deps: DispatcherDeps, config: { readonly heldBackMax: number }) {
+  constructor(deps: DispatcherDeps, config: DispatcherConfig) {
     this.#deps = deps;
     this.#config = config;
+    this.#claims = new Claims(config.heldBackMax, (worker) => this.#flushLater(worker));
   }
 
   get isLeading(): boolean {
@@ -108,6 +123,7 @@ export class QueueDispatcher {
     }
     for (const all of [this.#queues, this.#waiters, this.#reservations, this.#changed]) all.clear();
     this.#throttled.clear();
+    this.#claims.clear();
     this.#listCount = 0;
   }
 
@@ -129,15 +145,25 @@ export class QueueDispatcher {
     const queue = this.#queues.get(audience.queue);
     const isNext = this.#throttled.has(gid) || queue?.listOf(audience) === undefined;
     this.evaluated(gid, undefined);
+    // The workflow is due, so an earlier run has lost its lease.
+    this.#claims.delete(gid);
     const worker = isNext ? queue?.workerFor(audience) : undefined;
     if (worker === undefined) return this.#holdBack(gid, audience, sinceMs);
     this.#reserve(gid, worker, audience, sinceMs);
     return 'start';
   }
 
+  /** As `admit`, for a rejected workflow during its backoff (QU7). */
+  offer(gid: string, audience: Audience, sinceMs: number): 'start' | 'heldBack' | 'noPlace' {
+    const rejectedBy = this.#claims.rejections.of(gid);
+    if (rejectedBy === undefined) return 'noPlace';
+    return this.admit(gid, { ...audience, rejectedBy }, sinceMs);
+  }
+
   /** Call after each evaluation. It frees an unused reservation. */
   evaluated(gid: string, waitsFor: 'worker' | 'throttle' | undefined): void {
     const unused = this.#reservations.size === 0 ? undefined : this.#release(gid);
+    if (unused !== undefined) this.#claims.delete(gid);
     if (waitsFor === 'throttle' && unused !== undefined)
       this.#throttled.add(gid, unused.audience, this.#nowMs());
     else this.#leaveThrottle(gid);
@@ -157,9 +183,13 @@ export class QueueDispatcher {
   }
 
   /** Call when a command has changed the transaction. */
-  changed(gid: string): void {
+  changed(gid: string, after: Transaction | undefined): void {
     const delivery = this.#deliveries.size === 0 ? undefined : this.#deliveries.get(gid);
-    if (delivery?.isOver() === true) this.#end(delivery, outcomeWhenOver(delivery, this.#nowMs()));
+    const isOver = delivery?.isOver() === true;
+    const nowMs = this.#nowMs();
+    this.#claims.changed(gid, after, isOver && delivery.sent !== undefined, nowMs);
+    if (isOver) this.#end(delivery, outcomeWhenOver(delivery, nowMs));
+    if (after !== undefined && rejectedUntilMs(after) !== undefined) this.#deps.wake(gid);
   }
 
   // -------------------------------------------------------------------------------- the workers
@@ -178,11 +208,12 @@ export class QueueDispatcher {
       return true;
     }
     if (!this.#slots.replace(poller.name, known?.poll, poll)) return false;
-    const worker = known ?? new Worker(poll, poller);
+    const worker = known ?? this.#newWorker(poll, poller);
     if (known === undefined) this.#queueOf(poll.queue).workers.set(key, worker);
     this.#respond(worker, []);
     worker.update(poll);
     worker.respond = respond;
+    worker.isAuthorized = poller.isAuthorized;
     worker.seenAtMs = this.#nowMs();
     worker.pollEndsAtMs = worker.seenAtMs + waitMs;
     if (worker.room === 0) this.#respond(worker, []);
@@ -206,6 +237,14 @@ export class QueueDispatcher {
     return this.#deps.clock.monotonicMs();
   }
 
+  #newWorker(poll: Poll, poller: Poller): Worker {
+    this.#workerCount += 1;
+    const { workers } = this.#queueOf(poll.queue);
+    const peers = (): readonly WorkerLoad[] => Array.from(workers.values(), ({ load }) => load);
+    const load = new WorkerLoad(this.#config.adaptiveIntake, peers);
+    return new Worker(poll, poller, this.#workerCount, load);
+  }
+
   #queueOf(name: string): WorkQueue {
     const queue = this.#queues.get(name) ?? new WorkQueue(name);
     this.#queues.set(name, queue);
@@ -221,7 +260,8 @@ export class QueueDispatcher {
     const needsList = queue.listOf(audience) === undefined;
     const isFull =
       queue.waitingCount >= this.#config.heldBackMax - this.#waiters.size ||
-      (needsList && queue.listCount >= WAIT_LISTS_MAX - this.#listCount);
+      (needsList && queue.listCount >= WAIT_LISTS_MAX - this.#listCount) ||
+      (needsList && !queue.mayAddList(audience));
     if (isFull) {
       this.#forgetIfUnused(queue);
       return 'noPlace';
@@ -251,6 +291,7 @@ export class QueueDispatcher {
     const endsAtMs = this.#nowMs() + RESERVATION_MS;
     this.#reservations.set(gid, { worker, audience, sinceMs, endsAtMs });
     worker.reservedCount += 1;
+    this.#claims.add(gid, worker, audience, this.#nowMs());
   }
 
   #release(gid: string): Reservation | undefined {
@@ -280,6 +321,11 @@ export class QueueDispatcher {
   }
 
   #send(worker: Worker): void {
+    if (worker.outbox.size === 0) return;
+    if (worker.respond !== undefined && worker.isAuthorized?.() === false) {
+      worker.room = 0;
+      this.#respond(worker, []);
+    }
     const work: WorkItem[] = [];
     const unwanted: Delivery[] = [];
     for (const delivery of worker.outbox) {
@@ -298,7 +344,7 @@ export class QueueDispatcher {
   /** Moves the delivery from its worker's outbox into a response. */
   #itemOf(delivery: Delivery): WorkItem {
     const { request, reservation } = delivery;
-    const { kind, name } = reservation.audience;
+    const { kind, workflow: name } = reservation.audience;
     const id = Math.floor(this.#deps.random.next() * Number.MAX_SAFE_INTEGER).toString(36);
     const atMs = this.#nowMs();
     reservation.worker.outbox.delete(delivery);
@@ -335,6 +381,7 @@ export class QueueDispatcher {
     if (this.#deliveries.get(request.gid) !== delivery) return;
     this.#deliveries.delete(request.gid);
     if (reservation.worker.outbox.delete(delivery)) this.#flushLater(reservation.worker);
+    if (outcome.kind !== 'success') this.#claims.delete(request.gid);
     delivery.done(outcome);
   }
 
@@ -347,7 +394,7 @@ export class QueueDispatcher {
       // Workers first, so that no item goes back to a poll that is as old as its lost delivery.
       for (const queue of [...this.#queues.values()]) this.#sweepWorkers(queue, nowMs);
       for (const [gid, { endsAtMs }] of this.#reservations)
-        if (endsAtMs <= nowMs) this.#release(gid);
+        if (endsAtMs <= nowMs && this.#release(gid)) this.#claims.delete(gid);
       for (const delivery of [...this.#deliveries.values()])
         if (delivery.endsAtMs <= nowMs) this.#end(delivery, outcomeOfTimeout(delivery, nowMs));
       if (this.#slots.count + this.#deliveries.size + this.#reservations.size > 0)
@@ -357,6 +404,9 @@ export class QueueDispatcher {
 
   #sweepWorkers(queue: WorkQueue, nowMs: number): void {
     for (const [key, worker] of queue.workers) {
+      this.#claims.expire(worker, nowMs);
+      worker.load.adjust(nowMs);
+      if (queue.waitingCount > 0 && worker.load.claims.size > 0) this.#flushLater(worker);
       if (worker.respond !== undefined) {
         if (worker.pollEndsAtMs > nowMs) continue;
         this.#respond(worker, []);
@@ -366,12 +416,9 @@ export class QueueDispatcher {
       if (worker.room === 0 && worker.outbox.size > 0) this.#flushLater(worker);
       if (nowMs - worker.seenAtMs < WORKER_FORGOTTEN_MS) continue;
       queue.workers.delete(key);
+      this.#claims.expire(worker, Number.POSITIVE_INFINITY);
       this.#slots.replace(worker.token, worker.poll, undefined);
     }
     this.#forgetIfUnused(queue);
   }
-}
-
-function isSameAudience(one: Audience, other: Audience): boolean {
-  return one.queue === other.queue && one.kind === other.kind && one.name === other.name;
 }

@@ -43,8 +43,9 @@ export function liveQueuesOf(
   };
   for (const queue of dispatcher.queues.values()) {
     due.set(queue.name, new Map());
+    // A rejected workflow is in its backoff, so it is stuck and not due.
     for (const { audience, size, first } of queue.lists)
-      count(audience, size, first?.sinceMs ?? nowMs);
+      if (audience.rejectedBy === undefined) count(audience, size, first?.sinceMs ?? nowMs);
   }
   for (const { audience, sinceMs } of dispatcher.assigned) count(audience, 1, sinceMs);
   for (const [target, { waitingCount }] of throttle.queues) {
@@ -85,7 +86,7 @@ export function liveWaitOf(
   nowMs: number,
 ): LiveWork | undefined {
   const waiter = dispatcher.waiterOf(gid);
-  if (waiter === undefined) return undefined;
+  if (waiter === undefined || waiter.list.audience.rejectedBy !== undefined) return undefined;
   const { audience, size } = waiter.list;
   const workers = [...(dispatcher.queues.get(audience.queue)?.workers.values() ?? [])];
   return liveWorkOf({ audience, count: size, sinceMs: waiter.sinceMs }, workers, nowMs);
@@ -101,7 +102,7 @@ export function hasWorkForWorkers(dispatcher: QueueDispatcher): boolean {
     lists.some(
       ({ audience }) =>
         !dispatcher.isThrottled(audience) &&
-        [...workers.values()].some((one) => one.mayTake(audience)),
+        [...workers.values()].some((one) => one.mayTake(audience) && one.load.mayHost(audience)),
     ),
   );
 }

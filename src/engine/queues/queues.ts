@@ -4,7 +4,7 @@
 import type { Clock } from '../../base/ports.ts';
 import { hasValidCredentials } from '../authorization/index.ts';
 import type { Actor } from '../commands/index.ts';
-import type { Admin, Consensus, PeerRpc } from '../operations/index.ts';
+import { type Admin, type Consensus, IS_QUARANTINED, type PeerRpc } from '../operations/index.ts';
 import { type LiveSources, liveQueuesOf, liveWaitOf } from './live.ts';
 import {
   type Answer,
@@ -21,7 +21,7 @@ const RELAY_MS = 1_000;
 
 export interface QueueRefusal {
   readonly kind: 'refused';
-  readonly code: 'NO_LEADER' | 'OVERLOADED' | 'UNAUTHENTICATED' | 'INVALID_REQUEST';
+  readonly code: 'NO_LEADER' | 'QUARANTINED' | 'OVERLOADED' | 'UNAUTHENTICATED' | 'INVALID_REQUEST';
   readonly message: string;
 }
 
@@ -40,6 +40,7 @@ const refusal = (code: QueueRefusal['code'], message: string): QueueRefusal => (
 const NO_WORK: PollOutcome = { kind: 'work', work: [] };
 const NOT_SERVING = { kind: 'notServing' } as const;
 const NO_LEADER = refusal('NO_LEADER', 'this node reaches no leader that serves queues');
+const QUARANTINED = refusal('QUARANTINED', IS_QUARANTINED);
 const REVOKED = refusal('UNAUTHENTICATED', 'the credentials have expired or were revoked');
 const TOO_MANY_WORKERS = refusal('OVERLOADED', 'the leader has too many workers of queues');
 
@@ -48,6 +49,7 @@ interface QueuesDeps extends LiveSources {
   /** Cluster time. */
   readonly nowMs: () => number;
   readonly aheadOfWallMs: () => number;
+  readonly isQuarantined: () => boolean;
   readonly admin: Pick<Admin, 'state' | 'isOutdated'>;
   readonly raft: Pick<Consensus, 'leadership'>;
   readonly rpc: Pick<PeerRpc, 'handle' | 'handleAsLeader' | 'call' | 'callLeader'>;
@@ -80,6 +82,7 @@ export class Queues {
     const endMs = clock.monotonicMs() + POLL_WAIT_MS;
     for (let waitMs = POLL_WAIT_MS; waitMs > 0 && !isGone(); waitMs = endMs - clock.monotonicMs()) {
       if (this.#isStopped) return NO_WORK;
+      if (this.#deps.isQuarantined()) return QUARANTINED;
       const response = await this.#askLeader({ kind: 'pollQueue', poll, actor, waitMs }, waitMs);
       if (response.kind === 'work' && response.work.length > 0 && isGone())
         void this.#giveBack(poll, response.work, actor);
@@ -155,9 +158,12 @@ export class Queues {
   #servePoll(poll: Poll, actor: Actor, waitMs: number): Promise<PollOutcome> | LeaderResponse {
     const refused = this.#refusalOf(actor);
     if (refused !== undefined) return refused;
+    const isAuthorized = (): boolean => this.#isAuthorized(actor);
+    const poller = { name: actor.name, gidPrefix: actor.gidPrefix, isAuthorized };
     return new Promise((resolve) => {
-      const respond = (work: readonly WorkItem[]): void => resolve({ kind: 'work', work });
-      if (!this.#deps.dispatcher.poll(poll, actor, waitMs, respond)) resolve(TOO_MANY_WORKERS);
+      const respond = (work: readonly WorkItem[]): void =>
+        resolve(work.length > 0 || isAuthorized() ? { kind: 'work', work } : REVOKED);
+      if (!this.#deps.dispatcher.poll(poll, poller, waitMs, respond)) resolve(TOO_MANY_WORKERS);
     });
   }
 
@@ -170,9 +176,13 @@ export class Queues {
 
   /** The leader checks the credentials again, because the first node may have missed a revocation. */
   #refusalOf(actor: Actor): LeaderResponse | undefined {
-    const { dispatcher, admin, nowMs, aheadOfWallMs } = this.#deps;
-    if (!dispatcher.isLeading) return NOT_SERVING;
-    return hasValidCredentials(admin.state, actor, nowMs() - aheadOfWallMs()) ? undefined : REVOKED;
+    if (!this.#deps.dispatcher.isLeading) return NOT_SERVING;
+    return this.#isAuthorized(actor) ? undefined : REVOKED;
+  }
+
+  #isAuthorized(actor: Actor): boolean {
+    const { admin, nowMs, aheadOfWallMs } = this.#deps;
+    return hasValidCredentials(admin.state, actor, nowMs() - aheadOfWallMs());
   }
 }
 

@@ -13,8 +13,9 @@ interface Group {
   blocksUntilMs: number;
 }
 
-function keyOf({ queue, kind, name, sharedLength }: Audience): string {
-  return `${queue} ${kind} ${sharedLength} ${name}`;
+function keyOf(audience: Audience): string {
+  const { queue, kind, name, sharedLength, workflow, isolation, rejectedBy } = audience;
+  return `${queue} ${kind} ${sharedLength} ${isolation} ${rejectedBy?.join()} ${workflow} ${name}`;
 }
 
 export class ThrottledWork {

@@ -33,6 +33,8 @@ export interface Poller {
   readonly name: string;
   /** The queue's name begins with it. */
   readonly gidPrefix?: string | undefined;
+  /** Asked before work is sent, because a token can be revoked while its poll is open. */
+  readonly isAuthorized?: (() => boolean) | undefined;
 }
 
 /** What a worker must know to take an item: the workflow's name, or the check-back's barrier. */

@@ -1,5 +1,6 @@
 // The gids that wait for a worker, oldest first: a doubly linked list, from which any gid can leave.
 
+import type { Isolation } from '../patterns/index.ts';
 import type { WorkType } from './types.ts';
 
 export interface Waiter {
@@ -19,13 +20,34 @@ export interface Audience extends WorkType {
    * prefix of that name, so the worker may use the gid if its prefix is no longer than this.
    */
   readonly sharedLength: number;
+  /** What the worker runs. It differs from `name` for a slice, which needs its items' workflow. */
+  readonly workflow: string;
+  readonly isolation: Isolation | undefined;
+  /** Set during the backoff of a rejected workflow: the serial numbers of the workers to leave out. */
+  readonly rejectedBy: readonly number[] | undefined;
 }
 
-export function audienceOf(queue: string, type: WorkType, gid: string): Audience {
+type Needs = WorkType & Partial<Pick<Audience, 'workflow' | 'isolation'>>;
+
+export function audienceOf(queue: string, needs: Needs, gid: string): Audience {
+  const { kind, name, workflow = name, isolation } = needs;
   let sharedLength = 0;
   while (sharedLength < queue.length && gid[sharedLength] === queue[sharedLength])
     sharedLength += 1;
-  return { queue, kind: type.kind, name: type.name, sharedLength };
+  return { queue, kind, name, sharedLength, workflow, isolation, rejectedBy: undefined };
+}
+
+export function isSameAudience(one: Audience, other: Audience): boolean {
+  return (
+    one.sharedLength === other.sharedLength &&
+    one.isolation === other.isolation &&
+    one.name === other.name &&
+    one.workflow === other.workflow &&
+    one.kind === other.kind &&
+    one.queue === other.queue &&
+    one.rejectedBy?.length === other.rejectedBy?.length &&
+    one.rejectedBy?.every((worker, at) => worker === other.rejectedBy?.[at]) !== false
+  );
 }
 
 /** The waiters with one audience, so that no poll has to skip an item that it may not take. */

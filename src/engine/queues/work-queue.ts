@@ -2,7 +2,7 @@
 // gets an item, and which items a worker gets.
 
 import type { WorkType } from './types.ts';
-import { type Audience, type Waiter, WaitList } from './wait-list.ts';
+import { type Audience, isSameAudience, type Waiter, WaitList } from './wait-list.ts';
 import type { Worker } from './worker.ts';
 
 /** The waiters of one workflow's name, or of one barrier. */
@@ -11,6 +11,9 @@ interface WaitingType {
   /** When it was served last, as a count of the items that the queue has handed out. */
   turn: number;
 }
+
+/** Rejected workflows differ in the workers that they leave out, and a poll looks at each list. */
+const LISTS_PER_TYPE_MAX = 256;
 
 type AudienceTest = (audience: Audience) => boolean;
 
@@ -22,6 +25,8 @@ export class WorkQueue {
     workflow: new Map(),
     checkBack: new Map(),
   };
+  /** The lists of the workflows that are isolated, and are not known to crash workers. */
+  readonly #suspects = new Set<WaitList>();
   #waitingCount = 0;
   #listCount = 0;
   #turn = 0;
@@ -43,9 +48,14 @@ export class WorkQueue {
     return [...workflow.values(), ...checkBack.values()].flatMap(({ lists }) => lists);
   }
 
-  listOf({ kind, name, sharedLength }: Audience): WaitList | undefined {
-    const type = this.#types[kind].get(name);
-    return type?.lists.find(({ audience }) => audience.sharedLength === sharedLength);
+  listOf(audience: Audience): WaitList | undefined {
+    const type = this.#types[audience.kind].get(audience.name);
+    return type?.lists.find((list) => isSameAudience(list.audience, audience));
+  }
+
+  mayAddList({ kind, name, rejectedBy }: Audience): boolean {
+    const count = this.#types[kind].get(name)?.lists.length ?? 0;
+    return rejectedBy === undefined || count < LISTS_PER_TYPE_MAX;
   }
 
   add(audience: Audience, gid: string, sinceMs: number): Waiter {
@@ -62,14 +72,16 @@ export class WorkQueue {
     const lists = types.get(list.audience.name)?.lists ?? [];
     lists.splice(lists.indexOf(list), 1);
     this.#listCount -= 1;
+    this.#suspects.delete(list);
     if (lists.length === 0) types.delete(list.audience.name);
   }
 
   /** Workers take turns. One that is between two polls gets an item only if no open poll can. */
   workerFor(audience: Audience): Worker | undefined {
+    if (audience.rejectedBy !== undefined) return this.#newestFor(audience);
     let betweenPolls: Worker | undefined;
     for (const [key, worker] of this.workers) {
-      if (worker.free <= 0 || !worker.mayTake(audience)) continue;
+      if (worker.free <= 0 || !this.#accepts(worker, audience)) continue;
       if (worker.respond === undefined) {
         betweenPolls ??= worker;
         continue;
@@ -92,10 +104,11 @@ export class WorkQueue {
       ...barriers.flatMap((name) => checkBack.get(name) ?? []),
       ...workflows.flatMap((name) => workflow.get(name) ?? []),
     ].sort((one, other) => one.turn - other.turn);
+    const isWanted: AudienceTest = (one) => this.#accepts(worker, one) && !isThrottled(one);
     while (types.length > 0) {
       const served: WaitingType[] = [];
       for (const type of types) {
-        const waiter = oldestFor(worker, type, isThrottled);
+        const waiter = oldestOf(type, isWanted);
         if (waiter === undefined) continue;
         this.#turn += 1;
         type.turn = this.#turn;
@@ -106,26 +119,40 @@ export class WorkQueue {
     }
   }
 
+  /** A culprit comes after the other suspects, which its crash would delay once more. */
+  #accepts(worker: Worker, audience: Audience): boolean {
+    if (!worker.mayTake(audience) || !worker.load.hasRoomFor(audience)) return false;
+    if (audience.isolation !== 'culprit') return true;
+    return ![...this.#suspects].some((list) => worker.mayTake(list.audience));
+  }
+
+  /** In a deploy, the newest worker is the likeliest to have the new code. */
+  #newestFor(audience: Audience): Worker | undefined {
+    let newest: Worker | undefined;
+    for (const worker of this.workers.values()) {
+      const isNewer = worker.serial > (newest?.serial ?? 0);
+      if (isNewer && worker.free > 0 && this.#accepts(worker, audience)) newest = worker;
+    }
+    return newest;
+  }
+
   #newList(audience: Audience): WaitList {
     const types = this.#types[audience.kind];
     // A new type goes last, or types that keep emptying would starve the others.
     const type = types.get(audience.name) ?? { lists: [], turn: this.#turn + 0.5 };
     const list = new WaitList(audience);
     type.lists.push(list);
+    if (audience.isolation === 'group' || audience.isolation === 'alone') this.#suspects.add(list);
     types.set(audience.name, type);
     this.#listCount += 1;
     return list;
   }
 }
 
-function oldestFor(
-  worker: Worker,
-  { lists }: WaitingType,
-  isThrottled: AudienceTest,
-): Waiter | undefined {
+function oldestOf({ lists }: WaitingType, isWanted: AudienceTest): Waiter | undefined {
   let oldest: Waiter | undefined;
   for (const { first, audience } of lists) {
-    if (first === undefined || !worker.mayTake(audience) || isThrottled(audience)) continue;
+    if (first === undefined || !isWanted(audience)) continue;
     if (oldest === undefined || first.sinceMs < oldest.sinceMs) oldest = first;
   }
   return oldest;

@@ -3,6 +3,7 @@
 import type { BranchCall, CallOutcome } from '../targets/index.ts';
 import { type Poll, type Poller, WORK_PER_POLL_MAX, type WorkItem } from './types.ts';
 import type { Audience } from './wait-list.ts';
+import type { WorkerLoad } from './worker-load.ts';
 
 /** Room of a worker that is set aside for an item, until the item's call starts. */
 export interface Reservation {
@@ -32,6 +33,11 @@ export interface Delivery extends QueueCall {
 
 export class Worker {
   readonly token: string;
+  /** Counts the workers in the order of their first polls. */
+  readonly serial: number;
+  readonly load: WorkerLoad;
+  /** Whether the credentials of the open poll are still valid. */
+  isAuthorized: Poller['isAuthorized'];
   /** The last poll, which says what the worker knows. */
   poll: Poll;
   /** Responds to the open poll. */
@@ -47,8 +53,10 @@ export class Worker {
   readonly #prefixLength: number;
   #names: Readonly<Record<Audience['kind'], ReadonlySet<string>>> | undefined;
 
-  constructor(poll: Poll, { name, gidPrefix = '' }: Poller) {
+  constructor(poll: Poll, { name, gidPrefix = '' }: Poller, serial: number, load: WorkerLoad) {
     this.poll = poll;
+    this.serial = serial;
+    this.load = load;
     this.token = name;
     this.#prefixLength = gidPrefix.length;
   }
@@ -64,12 +72,13 @@ export class Worker {
     this.#names = undefined;
   }
 
-  mayTake({ kind, name, sharedLength }: Audience): boolean {
+  mayTake({ kind, name, sharedLength, workflow, rejectedBy }: Audience): boolean {
     if (this.poll.isLeaving || sharedLength < this.#prefixLength) return false;
+    if (rejectedBy?.includes(this.serial) === true) return false;
     this.#names ??= {
       workflow: new Set(this.poll.workflows),
       checkBack: new Set(this.poll.barriers),
     };
-    return this.#names[kind].has(name);
+    return this.#names[kind].has(name) && (workflow === name || this.#names[kind].has(workflow));
   }
 }

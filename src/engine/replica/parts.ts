@@ -48,11 +48,13 @@ export function alertManagerOf(
   return config === undefined ? undefined : new AlertManager(deps, config);
 }
 
-export function queuesOf({ admin, rpc, raft, scheduler }: Replica, deps: ReplicaDeps): Queues {
+export function queuesOf(replica: Replica, deps: ReplicaDeps): Queues {
+  const { admin, rpc, raft, scheduler } = replica;
   return new Queues({
     clock: deps.workerClock ?? deps.clock,
     nowMs: () => raft.logTimeNowMs(),
     aheadOfWallMs: () => raft.aheadOfWallMs(),
+    isQuarantined: () => replica.quarantine.isActive,
     admin,
     raft,
     rpc,

@@ -29,6 +29,7 @@ import {
   CALLBACK_ROW,
   keyMayHaveExpired,
   type Pattern,
+  rejectedUntilMs,
 } from '../patterns/index.ts';
 import type { QueueDispatcher } from '../queues/index.ts';
 import type {
@@ -215,8 +216,12 @@ export class Calls {
     const audience = audienceOfRow(run.transaction, row);
     if (audience === undefined) return true;
     const sinceMs = Math.min(run.transaction.state.dueMs ?? nowMs, nowMs);
-    const verdict = this.#dispatcher.admit(run.gid, audience, sinceMs);
-    if (verdict === 'noPlace') this.#defer(run, run.destinationOf(row).target, QUEUE_FULL_DELAY_MS);
+    const isEarly = (rejectedUntilMs(run.transaction) ?? 0) > nowMs;
+    const verdict = isEarly
+      ? this.#dispatcher.offer(run.gid, audience, sinceMs)
+      : this.#dispatcher.admit(run.gid, audience, sinceMs);
+    if (verdict === 'noPlace' && !isEarly)
+      this.#defer(run, run.destinationOf(row).target, QUEUE_FULL_DELAY_MS);
     run.waitsForWorker = verdict === 'heldBack';
     return verdict === 'start';
   }

@@ -47,6 +47,8 @@ export interface SchedulerConfig extends ThrottleConfig, BacklogConfig {
   readonly refusedCallsPerSecondMax: number;
   /** Call results forwarded by former leaders, buffered until their transaction has been loaded. */
   readonly forwardedResultsMax: number;
+  /** A worker of a queue gets only the runs that it can start soon (queues/intake.ts). */
+  readonly adaptiveIntake: boolean;
   /** How often finished transactions past their retention are deleted. */
   readonly purgeIntervalMs: number;
   readonly purgeBatchMax: number;
@@ -77,6 +79,7 @@ export const DEFAULT_SCHEDULER_CONFIG: SchedulerConfig = {
   callsPerTargetMax: 10_000,
   callsMax: 16_384,
   adaptiveConcurrency: true,
+  adaptiveIntake: true,
   heldBackMax: 400_000,
   unfinishedMax: 200_000,
   unfinishedBytesMax: 2 * 1024 ** 3,

@@ -47,6 +47,7 @@ import {
 } from './keyed-calls.ts';
 import { pauseCommandOf, withoutPausedCalls } from './paused-calls.ts';
 import type { ProposeOutcome, SchedulerDeps } from './ports.ts';
+import { nextActionsOf } from './queue-calls.ts';
 import { type LeaderCommand, needsNoRecording, type PendingCommand, type Run } from './run.ts';
 import type { Capacity } from './target-slots.ts';
 import { WidePacer } from './wide-pacer.ts';
@@ -274,7 +275,7 @@ export class Driver {
   /** Asks the pattern what is next. Rows that end without a call do so at once, and it asks again. */
   #nextActions(run: Run, pattern: Pattern, nowMs: number): NextActions {
     for (;;) {
-      const actions = pattern.next(run.transaction, nowMs, run);
+      const actions = nextActionsOf(run, pattern, nowMs);
       const { definition } = run.transaction;
       // The command that records the result of a prepared start makes that start.
       const needsNoCall = (row: number): boolean =>

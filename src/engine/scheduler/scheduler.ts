@@ -255,7 +255,7 @@ export class Scheduler {
     for (const run of changed) {
       this.#driver.drive(run);
     }
-    for (const { gid } of entry.changes) this.dispatcher.changed(gid);
+    for (const { gid, after } of entry.changes) this.dispatcher.changed(gid, after);
     this.#pump();
   }
 

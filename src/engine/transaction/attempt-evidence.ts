@@ -22,6 +22,13 @@ export const NOT_REPEATED: AttemptError = { kind: 'outcome_unknown', delivery: '
 /** The error of a response that looks like a success, but cannot be used. */
 export const BAD_ANSWER: AttemptError = { kind: 'bad_answer', delivery: 'sent' };
 
+/** Older records have only this text to show a lost run, so it must not change. */
+export const LOST_LEASE_DETAIL =
+  'lost its lease: the worker crashed, blocked its thread, or could not reach the cluster';
+/** It makes the error `lease_lost`, which nodes of every release know, a `crashes_worker`. */
+export const CRASHES_WORKER_DETAIL =
+  'lost its lease again, although it ran apart from the other workflows that had lost theirs: it crashes or blocks its worker';
+
 /** Copies the evidence that `from` has. Most attempts have none, and stay as they are. */
 export function withEvidence<T extends object>(
   bare: T,

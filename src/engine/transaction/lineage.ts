@@ -140,6 +140,21 @@ export interface RowDetails {
   readonly isUnread?: true | undefined;
   /** In the `child` row of a stalled slice: the items that it still runs. */
   readonly stragglers?: number | undefined;
+  /** In the callback's row. Nodes of cluster version 19 keep this and the following, but ignore them. */
+  readonly lostRuns?: LostRuns | undefined;
+  /** The step's attempts that were lost with their worker, and do not count towards its maximum. */
+  readonly excusedAttempts?: number | undefined;
+}
+
+/** The runs that a workflow has lost since its last progress. */
+export interface LostRuns {
+  readonly count: number;
+  /** How long the last one is known to have lived. */
+  readonly lastedMs: number;
+  /** When the run began that replaced it. */
+  readonly sinceMs: number;
+  /** The last one was lost while it was isolated. */
+  readonly isCulprit?: true;
 }
 
 /** `open`: a pivot may still succeed. `passed`: one has succeeded, or its outcome stays unknown. */

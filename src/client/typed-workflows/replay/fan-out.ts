@@ -104,10 +104,11 @@ class SliceWindow {
   #stepOf(name: string, slice: Slice): Step {
     const host = this.#host;
     const row = host.recorded(name);
-    let step = sliceStep(host, name, slice);
+    const stepOf = (one: Slice): Step => sliceStep(host, name, one, this.#slices.length);
+    let step = stepOf(slice);
     // A worker in Go records the items with sorted keys.
     if (row !== undefined && hasOtherContent(step, row))
-      step = sliceStep(host, name, { ...slice, items: (slice.items as string[]).map(canonical) });
+      step = stepOf({ ...slice, items: (slice.items as string[]).map(canonical) });
     if (row === undefined && this.#firstChanged !== undefined)
       throw new NondeterminismError(host.gid, changedFanOutMessage(this.#firstChanged, name));
     if (row !== undefined && hasOtherContent(step, row)) this.#firstChanged ??= name;

@@ -113,7 +113,7 @@ export function slicesOf(
  * `slice.items` are JSON texts. The step's fingerprint, which a replay must match, omits the
  * concurrency and the labels, because a deploy may change those.
  */
-export function sliceStep(parent: Parent, name: string, slice: Slice): Step {
+export function sliceStep(parent: Parent, name: string, slice: Slice, sliceCount: number): Step {
   const { items, isIndependent, ...rest } = slice;
   const list = `[${items.join()}]`;
   const input = `${JSON.stringify(rest).slice(0, -1)},"items":${list}}`;
@@ -130,7 +130,12 @@ export function sliceStep(parent: Parent, name: string, slice: Slice): Step {
     'child',
     `${slice.workflow} ${list}${isIndependent ? ' independent' : ''}`,
   );
-  return { name, begin: { type: 'child', name, fingerprint, start, concurrency: undefined } };
+  // The cluster rejects a fan-out that its journal cannot hold, before any item has begun.
+  const slices = slice.from === 0 ? sliceCount : undefined;
+  return {
+    name,
+    begin: { type: 'child', name, fingerprint, start, concurrency: undefined, slices },
+  };
 }
 
 /** The cluster's rules. A slice's input is stored, so no deploy could fix a label that it rejects. */

@@ -27,14 +27,18 @@ export class OpenSteps {
     const open = this.byName.get(name);
     // A pending payment uses up no attempts.
     const exhausted = (open?.exhausted ?? response !== undefined) && { exhausted: true as const };
-    this.byName.set(name, { name, attempts: (open?.attempts ?? 0) + 1, retry_in_ms, ...exhausted });
+    const { attempts = 0, excused } = open ?? {};
+    this.byName.set(name, { name, attempts: attempts + 1, excused, retry_in_ms, ...exhausted });
     const step = this.#execution.openSteps().find((one) => one.name === name);
     if (step !== undefined) this.failIfExhausted(step, detail);
   }
 
   isExhausted({ name, work }: Step): boolean {
-    const { attempts = 0, exhausted } = this.byName.get(name) ?? {};
-    return work !== undefined && attempts >= work.retries.maxAttempts && exhausted === undefined;
+    const { attempts = 0, excused = 0, exhausted } = this.byName.get(name) ?? {};
+    if (work === undefined || exhausted !== undefined) return false;
+    const { maxAttempts } = work.retries;
+    // A single attempt says that the step must never be repeated.
+    return (maxAttempts === 1 ? attempts : attempts - excused) >= maxAttempts;
   }
 
   /**

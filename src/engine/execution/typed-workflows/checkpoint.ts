@@ -28,10 +28,11 @@ import {
   hasBegun,
   isFollowed,
   isHeldBack,
+  isOnQueue,
   isPausedStep,
+  isRejected,
   isRunning,
   isStep,
-  leasedUntilMs,
   leaseHolder,
   leaseMsOf,
   needsWorker,
@@ -50,6 +51,7 @@ import {
   isPivotEvent,
   isSuccessor,
   keyStateOf,
+  lastAttempt,
   nameOfTransaction,
   stepNameOf,
   success,
@@ -71,7 +73,7 @@ import {
   unreadSignalProblem,
 } from './signal-rejections.ts';
 import { recordTrace } from './stack-traces.ts';
-import { takeNewStall, watchSlice } from './stalled-slices.ts';
+import { fanOutExcess, takeNewStall, watchSlice } from './stalled-slices.ts';
 import { recordAttempt, recordStepResult } from './step-results.ts';
 import { fireTimers } from './timers.ts';
 
@@ -110,7 +112,7 @@ export function recordCheckpoint(
   const events = withUnhandledTimeoutAsError(context, draft, checkpoint.events);
   const problem = recordAll(context, draft, events);
   if (problem !== undefined) return { result: error(problem) };
-  const excess = draft.excess(rowsMax);
+  const excess = draft.excess(rowsMax) ?? fanOutExcess(draft, events, rowsMax);
   if (excess !== undefined) return { result: error(excess) };
   const isResolved = applyResolutions(draft, events);
   const hasFailedExhaustedStep = endExhaustedSteps(draft, events);
@@ -213,7 +215,7 @@ export function withLeaseGranted(stored: Transaction, run: string, at: LogTime):
   if (isFree) {
     const attemptCount = (draft.progressOf(CALLBACK_ROW)?.attemptCount ?? 0) + 1;
     draft.change(CALLBACK_ROW, { attemptCount, retryAtMs: undefined });
-  } else recordLostRun(draft, leasedUntilMs(stored));
+  } else recordLostRun(draft, stored);
   scheduleLostRunBackoff(draft);
   applyResolutions(draft);
   takeNewStall(draft);
@@ -366,8 +368,9 @@ function renewOrReleaseLease(
     return;
   }
   // Progress resets the callback's backoff. A failed attempt is not progress: another step may
-  // still crash every run.
-  if (events.some(({ type }) => type !== 'attempt')) draft.planCallback(undefined);
+  // still crash every run. Nor is a published value, which every replay may send again.
+  if (events.some(({ type }) => type !== 'attempt' && type !== 'progress'))
+    draft.planCallback(undefined);
   if (endsAwaitedReplay(transaction, last)) draft.change(CALLBACK_ROW, { isUndoRequired: false });
   if (isFinal(state.status)) state.lease = undefined;
   else if (state.status === 'prepared' && !isRunning(state)) lease(0);
@@ -425,15 +428,20 @@ function retryTimeOf(draft: WorkflowDraft, retries: readonly string[]): number |
   return Math.min(...rows.map((row) => draft.progressOf(row)?.retryAtMs ?? timeMs));
 }
 
+/** A rejected workflow goes to each worker during one backoff, which those errors do not raise. */
+function errorBackoffMs(workflow: Transaction, nowMs: number): number {
+  const { baseIntervalMs } = workflow.definition;
+  const msMax = Math.max(baseIntervalMs, ERROR_BACKOFF_MS_MAX);
+  const callback = workflow.state.branches[CALLBACK_ROW];
+  if (callback === undefined || !isRejected(workflow) || !isOnQueue(workflow))
+    return backoffMs(callback?.unknownCount ?? 0, baseIntervalMs, msMax);
+  const isEarly = (lastAttempt(callback)?.retryAtMs ?? 0) > nowMs;
+  return backoffMs(isEarly ? 0 : 1, Math.max(baseIntervalMs, callback.intervalMs), msMax);
+}
+
 function recordError(draft: WorkflowDraft, event: Event<'error'>): void {
   const { detail, trace } = event;
-  const { baseIntervalMs } = draft.transaction.definition;
-  const errors = draft.progressOf(CALLBACK_ROW)?.unknownCount ?? 0;
-  const intervalMs = backoffMs(
-    errors,
-    baseIntervalMs,
-    Math.max(baseIntervalMs, ERROR_BACKOFF_MS_MAX),
-  );
+  const intervalMs = errorBackoffMs(draft.transaction, draft.at.timeMs);
   const attempt = { outcome: 'unknown', detail, durationMs: 0, intervalMs } as const;
   draft.recordAttempt(CALLBACK_ROW, withEvidence(attempt, event));
   recordTrace(draft, CALLBACK_ROW, trace);

@@ -7,10 +7,20 @@
 //        ended for twice their mean duration. So an ordinary tail wakes no parent.
 //   FW2. A parent's run is not suspended before it has seen a new stall.
 
-import { CALLBACK_ROW, isRunning, isWorkerFailing } from '../../patterns/index.ts';
-import { nameOfTransaction, type Transaction } from '../../transaction/index.ts';
+import { CALLBACK_ROW, callbackOf, isRunning, isWorkerFailing } from '../../patterns/index.ts';
+import {
+  jsonValueAt,
+  nameOfTransaction,
+  parsedValueAt,
+  type Transaction,
+  type TransactionDefinition,
+  type WorkflowEvent,
+} from '../../transaction/index.ts';
 import type { WorkflowDraft } from './draft.ts';
 
+const WORKFLOW_NAME_LENGTH_MAX = 128;
+/** A join, a child and a result. */
+const ROWS_PER_SLICE = 3;
 const QUIET_MS = { min: 5_000, max: 60_000 };
 
 /** The SDKs' workflows for slices. */
@@ -23,6 +33,39 @@ export function isSlice(workflow: Transaction): boolean {
 
 export function hasIndependentItems({ definition }: Transaction): boolean {
   return nameOfTransaction(definition) === INDEPENDENT_SLICE;
+}
+
+/**
+ * The workflow of a slice's items, unless they have workers of their own, as Python allows. `name` is
+ * that of the transaction, which may be no slice.
+ */
+export function itemWorkflowOf(
+  definition: TransactionDefinition,
+  name: string,
+): string | undefined {
+  if (name !== SLICE && name !== INDEPENDENT_SLICE) return undefined;
+  const input = new TextDecoder().decode(callbackOf(definition).payload);
+  const workflow = parsedValueAt(input, '/workflow', input.length);
+  if (workflow === undefined || jsonValueAt(input, '/start/query_prepared') !== undefined)
+    return undefined;
+  return typeof workflow === 'string' ? workflow.slice(0, WORKFLOW_NAME_LENGTH_MAX) : undefined;
+}
+
+/** Why the fan-outs that these events begin would fill the journal before their last slice. */
+export function fanOutExcess(
+  draft: WorkflowDraft,
+  events: readonly WorkflowEvent[],
+  rowsMax: number,
+): string | undefined {
+  let freeRows = rowsMax - draft.rows.length;
+  for (const event of events) {
+    if (event.type !== 'child' || event.slices === undefined || !isRunning(draft.state)) continue;
+    const slicesMax = 1 + Math.floor(freeRows / ROWS_PER_SLICE);
+    if (event.slices > slicesMax)
+      return `step ${event.name}: this fan-out has ${event.slices} slices, and the journal has room for ${slicesMax} (transactions.rowsMax). No item has begun. Pass fewer or smaller items, or divide them among child workflows`;
+    freeRows -= ROWS_PER_SLICE * (event.slices - 1);
+  }
+  return undefined;
 }
 
 /** Call it when a run suspends. Marks a stalled slice, or plans a callback to look again (FW1). */

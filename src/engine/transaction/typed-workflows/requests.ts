@@ -63,6 +63,8 @@ export type WorkflowEvent =
       readonly start: ChildStart;
       readonly concurrency?: number | undefined;
       readonly knowsEffects?: true | undefined;
+      /** In the first slice of a fan-out: how many it has. */
+      readonly slices?: number | undefined;
     }
   /** Ends a step, or a wait whose signal the run has accepted. */
   | {

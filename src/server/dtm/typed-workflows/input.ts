@@ -481,6 +481,9 @@ function childOf(
   const concurrency = event.has('concurrency')
     ? event.count('concurrency', CHILDREN_MAX, 1)
     : undefined;
+  const slices = event.has('slices') && {
+    slices: event.count('slices', Number.MAX_SAFE_INTEGER, 1),
+  };
   const start = event.nested('start');
   const derivedGid = start.has('gid') ? undefined : { gid: childGidOf(parent, name) };
   const text = start.read((raw) => JSON.stringify({ ...raw, ...derivedGid }));
@@ -492,6 +495,7 @@ function childOf(
       fingerprint,
       start: { gid, queryPrepared, customData, options },
       concurrency,
+      ...slices,
       ...(event.isTrue('knows_effects') && { knowsEffects: true }),
     };
   } catch (error) {

@@ -68,7 +68,17 @@ export const CRASHES: Cases = {
     expect(s.services.trace).toEqual(['reserve', 'charge', 'undo-charge', 'undo-reserve']);
   },
 
-  async 'an attempt that a kill has cut short counts towards the limit'(s) {
+  async 'a kill uses up no attempt'(s) {
+    s.services.on('charge', NEVER, json('busy', 503), OK);
+    const retry = { maxAttempts: 2, initialMs: 1 };
+    const run = await mortal(s, [s.call('charge', { retry })]);
+    await s.services.called('charge');
+    await crash(s, run);
+    await run.result();
+    expect(s.services.trace).toEqual(['charge', 'charge', 'charge']);
+  },
+
+  async 'a step with a single attempt is not repeated after a kill'(s) {
     s.services.on('charge', NEVER, OK);
     const run = await mortal(s, [s.call('charge', { retry: { maxAttempts: 1 } })]);
     await s.services.called('charge');

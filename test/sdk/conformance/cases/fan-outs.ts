@@ -27,6 +27,22 @@ export const FAN_OUTS: Cases = {
     expect(s.services.calls.map(sellerOf).sort()).toEqual(['a', 'b', 'c', 'd']);
   },
 
+  async 'only the first slice says how many there are, so that too many stop no fan-out midway'(s) {
+    const counts = new Map<string, number | undefined>();
+    const endpoint = await s.proxy(({ text }, forward) => {
+      const body = JSON.parse(text || '{}') as { events?: { name?: string; slices?: number }[] };
+      for (const { name = '', slices } of body.events ?? [])
+        if (name.startsWith('pay:')) counts.set(name, slices);
+      return forward();
+    });
+    const workflows = [workflow([payouts(['a', 'b', 'c'])]), payout(s, {})];
+    await (await s.start(await s.app(workflows, { endpoints: [endpoint] }))).smoothResult();
+    expect([...counts]).toEqual([
+      ['pay:0', 2],
+      ['pay:1', undefined],
+    ]);
+  },
+
   async 'an independent item fails alone, and each has its outcome and its labels'(s) {
     const run = await s.run(
       workflow([

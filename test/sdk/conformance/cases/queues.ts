@@ -87,6 +87,23 @@ async function sender(s: Stage, workflows: readonly Definition[], settings: Part
   return { app: await s.app(workflows, all), prepared, database };
 }
 
+/** Holds checkpoints until `open`, and notes the runs that have sent one by then. */
+function heldRequests() {
+  const [runs, opened] = [new Set<string>(), gate()];
+  let isOpen = false;
+  return {
+    runs,
+    async hold(text: string): Promise<void> {
+      if (!isOpen) runs.add((JSON.parse(text) as { run: string }).run);
+      await opened.held();
+    },
+    open(): void {
+      isOpen = true;
+      opened.open();
+    },
+  };
+}
+
 export const QUEUES: Cases = {
   async 'a start and a signal reach a worker that has no callback'(s) {
     const main = workflow([s.call('reserve'), GO, s.call('ship'), returns('go')]);
@@ -133,6 +150,61 @@ export const QUEUES: Cases = {
     await worker(s, [main, added]);
     expect(await handle.smoothResult()).toBe(1);
     expect(new Set(old.delivered)).toEqual(new Set([s.gid]));
+  },
+
+  async 'a workflow that has taken a patch passes the old workers, and needs no backoff'(s) {
+    // The backoff would outlast the case.
+    const slow = { retryIntervalMs: 3_600_000 };
+    const after = workflow([{ do: 'patched', id: 'fee' }, GO, s.call('ship')], slow);
+    const first = await worker(s, [after]);
+    const handle = await enqueue(s, first.app);
+    await handle.waiting();
+    await first.app.do('shutdown', {});
+    const before = workflow([GO, s.call('ship')], slow);
+    const old = [await worker(s, [before]), await worker(s, [before])];
+    await handle.signal();
+    for (const { delivered } of old) await s.until(async () => delivered[0]);
+    await worker(s, [after]);
+    await handle.result();
+    expect(s.services.trace).toEqual(['ship']);
+  },
+
+  async 'a fan-out goes only to a worker that knows its items'(s) {
+    const item = workflow([returns('input')], { name: 'item' });
+    const main = workflow([
+      { do: 'fanOut', name: 'all', workflow: 'item', items: [3, 4], concurrency: 1 },
+      returns('all'),
+    ]);
+    const old = await worker(s, [workflow([], { name: 'other' })]);
+    const { app } = await worker(s, [main, item]);
+    expect(await (await enqueue(s, app)).smoothResult()).toEqual([3, 4]);
+    expect(old.delivered).toEqual([]);
+  },
+
+  async 'a worker has at most 32 requests for a lease and 96 checkpoints in flight'(s) {
+    const main = workflow([s.call('ship')]);
+    const starter = await s.app([main]);
+    const gids = Array.from({ length: 110 }, (_, at) => `${s.gid}-${at}`);
+    await Promise.all(gids.map((gid) => enqueue(s, starter, gid)));
+    const [leases, results] = [heldRequests(), heldRequests()];
+    const { held, open } = gate();
+    s.services.on('ship', held);
+    const runsMax = gids.length;
+    const { delivered } = await worker(s, [main], { runsMax }, async (request, forward) => {
+      const { text, target } = request;
+      if (target.endsWith('/checkpointWorkflow') && /"seq":\s*0\b/.test(text))
+        await leases.hold(text);
+      if (text.includes('"complete"')) await results.hold(text);
+      return forward();
+    });
+    await s.until(async () => (leases.runs.size >= 32 && delivered.length > 32) || undefined);
+    leases.open();
+    await s.until(async () => s.services.to('ship')[gids.length - 1]);
+    open();
+    await s.until(async () => results.runs.size >= 96 || undefined);
+    results.open();
+    expect(new Set(await Promise.all(gids.map((gid) => s.end(gid))))).toEqual(new Set(['succeed']));
+    expect([leases.runs.size, results.runs.size]).toEqual([32, 96]);
   },
 
   async 'a worker takes no more than it has room for, and the rest when it has room again'(s) {

@@ -74,26 +74,34 @@ describe('a step that takes its worker down', () => {
     return { ...at, starts, handle: at.cluster.client.workflow(workflowOf(run), 'g') };
   }
 
-  it('uses up its attempts, and is compensated', async () => {
+  it.each([
+    // The first three losses may be another workflow's fault.
+    [2, [1, 2, 3, 4, 5]],
+    [1, [1]],
+  ])('uses up its %i attempts, and is compensated', async (maxAttempts, attempts) => {
     const { starts, handle, failure, calls } = await deadly({
-      retry: { maxAttempts: 2 },
+      retry: { maxAttempts },
       compensate: { url: `${S}/undo`, payload: {} },
     });
     expect(await failure(handle)).toMatchObject({ kind: 'exhausted', step: 'render' });
     expect([starts.map(({ attempt }) => attempt), calls()]).toEqual([
-      [1, 2],
+      attempts,
       ['compensate render'],
     ]);
   });
 
-  it('is shown as the error, and is repeated once an hour in the end', async () => {
+  it('is shown as the error, and is repeated up to an hour later in the end', async () => {
     const { cluster, starts, handle } = await deadly({ compensate: false });
     await cluster.skip('5h');
     expect((await cluster.run(handle.status())).error).toContain('lost its lease');
     const gapsS = starts
       .slice(1)
       .map(({ atMs }, at) => Math.round((atMs - starts[at]!.atMs) / 1_000) - 15);
-    expect(gapsS).toEqual([0, 10, 20, 40, 80, 160, 320, 640, 1_280, 2_560, 3_600, 3_600, 3_600]);
+    const fullS = [0, 10, 20, 40, 80, 160, 320, 640, 1_280, 2_560, 3_600, 3_600, 3_600];
+    for (const [at, full] of fullS.entries()) {
+      expect(gapsS[at]).toBeGreaterThanOrEqual(full / 2);
+      expect(gapsS[at]).toBeLessThanOrEqual(full);
+    }
   });
 });
 

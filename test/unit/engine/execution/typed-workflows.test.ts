@@ -269,7 +269,9 @@ it('LR1, LR2: runs that lose their lease count as attempts of the due steps, are
     send(run, 1, attempt('b', DAY_MS));
     return delayMs;
   });
-  expect(delaysMs).toEqual([0, 10_000, 20_000, 40_000]);
+  // Each is between half of 10, 20 and 40 s and all of it, by a hash of the gid.
+  expect(delaysMs).toEqual([0, 8_913, 15_784, 31_190]);
+  expect(state().branches[2]?.details?.excusedAttempts).toBe(3);
   expect([2, 4].map((row) => state().branches[row]?.attemptCount)).toEqual([4, 5]);
   expect(blockerOf(node.get('g'), node.nowMs)).toMatchObject({
     target: 'http://app:80',
@@ -278,6 +280,26 @@ it('LR1, LR2: runs that lose their lease count as attempts of the due steps, are
   send('e', 2, done('a'), done('b'));
   expect(state().dueMs).toBe(state().lease?.untilMs);
   expect(blockerOf(node.get('g'), node.nowMs)).toBeUndefined();
+});
+
+it('LR3: a step is excused at most ten times, although its workflow makes progress between the losses', () => {
+  const { node, send, state } = started([step('a')]);
+  for (let at = 0; at < 12; at += 1) {
+    node.nowMs = state().dueMs!;
+    send(`run${at}`, 0);
+    send(`run${at}`, 1, step(`other${at}`), done(`other${at}`));
+  }
+  expect(state().branches[2]).toMatchObject({ attemptCount: 12, details: { excusedAttempts: 10 } });
+});
+
+it('LR2: a value that each run publishes before its crash is no progress', () => {
+  const { node, send, state } = started([step('a')]);
+  for (const run of ['b', 'c']) {
+    node.nowMs = state().dueMs!;
+    send(run, 0);
+    send(run, 1, { type: 'progress', data: '1' });
+  }
+  expect(state().dueMs).toBeGreaterThan(state().lease!.untilMs);
 });
 
 it.each([

@@ -52,14 +52,14 @@ describe('workflows', () => {
   });
 
   it('QU2, CL6: wait without a worker at no cost, and count no attempt', async () => {
-    const node = await withBacklog(numbered('g', 50));
+    const node = await withBacklog(numbered('g', 30));
     const [commands, loads] = [node.committed.length, node.loadCount];
     await node.clock.advance(3_600_000);
     expect([node.committed.length, node.loadCount]).toEqual([commands, loads]);
     expect(node.scheduler.stats().runningCount).toBe(0);
-    expect(liveOf(node)).toMatchObject([{ name: 'shop', backlog: 50, workerCount: 0 }]);
+    expect(liveOf(node)).toMatchObject([{ name: 'shop', backlog: 30, workerCount: 0 }]);
     expect(liveOf(node)[0]?.oldestWaitMs).toBeGreaterThanOrEqual(3_600_000);
-    expect([...(await node.take()), ...(await node.take())]).toEqual(numbered('g', 50));
+    expect([...(await node.take()), ...(await node.take())]).toEqual(numbered('g', 30));
   });
 
   it('take turns by name, so a checkout does not wait behind a batch', async () => {

@@ -1,7 +1,7 @@
 // A leader with queues, and workers that poll its dispatcher.
 
 import type { Poll, Poller, WorkItem } from '../../../../src/engine/queues/index.ts';
-import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
+import type { Checkpoint, WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { NODE_DEFAULTS, SchedulerNode, saga } from '../../../support/scheduler-node.ts';
 import { bareInput } from '../machine/fixtures.ts';
@@ -18,8 +18,8 @@ export class QueueLeader extends SchedulerNode {
   }
 
   /** Starts a workflow whose callback is due at once. */
-  start(gid: string, name = 'order', queue = 'shop'): void {
-    const customData = JSON.stringify({ name, data: '' });
+  start(gid: string, name = 'order', queue = 'shop', input = ''): void {
+    const customData = JSON.stringify({ name, data: Buffer.from(input).toString('base64') });
     const queryPrepared = `queue:${queue}`;
     const transaction = bareInput(gid, { type: 'workflow', queryPrepared, customData });
     const first = { run: 'first', events: [SUSPEND], defaults: NODE_DEFAULTS };
@@ -39,10 +39,12 @@ export class QueueLeader extends SchedulerNode {
     const checkpoints: WorkflowEvent[][] = completes
       ? [[], [{ type: 'complete', result: '' }]]
       : [[]];
-    for (const [seq, events] of checkpoints.entries()) {
-      const change = { checkpoint: { run, seq, known: 100, events } };
-      this.applyNow(this.request({ kind: 'changeWorkflow', gid, change, rowsMax: 100 }));
-    }
+    for (const [seq, events] of checkpoints.entries()) this.checkpoint(gid, { run, seq, events });
+  }
+
+  checkpoint(gid: string, checkpoint: Pick<Checkpoint, 'run' | 'seq' | 'events'>): void {
+    const change = { checkpoint: { ...checkpoint, known: 100 } };
+    this.applyNow(this.request({ kind: 'changeWorkflow', gid, change, rowsMax: 100 }));
   }
 
   /** The result holds the response's items once the dispatcher has responded. */

@@ -18,12 +18,13 @@ const POLL: Poll = {
   isLeaving: false,
 };
 
-function queuesOf({ clock, admin, scheduler }: QueueLeader): Queues {
+function queuesOf({ clock, admin, scheduler }: QueueLeader, isQuarantined = false): Queues {
   const raft = { leadership: () => ({ leaderId: 1 }) } as never;
   return new Queues({
     clock,
     nowMs: () => clock.nowMs,
     aheadOfWallMs: () => 0,
+    isQuarantined: () => isQuarantined,
     admin,
     raft,
     rpc: new PeerRpc({ nodeId: 1 } as never),
@@ -38,6 +39,22 @@ it('the leader refuses a revoked token that the first node has accepted', async 
   const refusal = { code: 'UNAUTHENTICATED' };
   expect(await queues.poll({ ...POLL, room: 0 }, revoked, () => false)).toMatchObject(refusal);
   expect(await queues.answer('shop', [], revoked)).toMatchObject(refusal);
+});
+
+it('a poll that is open when its credentials expire gets no work, which another worker takes', async () => {
+  const node = new QueueLeader();
+  let isValid = true;
+  const open = node.poll({}, { name: 'old', isAuthorized: () => isValid });
+  isValid = false;
+  node.start('g');
+  await node.clock.advance(20);
+  expect(open.work).toEqual([]);
+  expect(await node.take({ worker: 'b' })).toEqual(['g']);
+});
+
+it('a poll in a quarantine says so', async () => {
+  const queues = queuesOf(new QueueLeader(), true);
+  expect(await queues.poll(POLL, APP, () => false)).toMatchObject({ code: 'QUARANTINED' });
 });
 
 it('the work of a poll whose connection has died reaches another worker within a second', async () => {

@@ -125,6 +125,9 @@ class FanOut:
         text = f"{_json.encode(head | {'start': self._item_head})[:-1]}{part.fields}}}"
         name = FAN_OUT_INDEPENDENT if self._is_independent else FAN_OUT
         event = _children.event_of(self._slice_head, name, text, part.fingerprint)
+        if not self._begun_count:
+            # The cluster rejects a fan-out that its journal cannot hold, before any item has begun.
+            event["slices"] = len(self._slices)
         task = Task(part.name, "child", event, Verbatim, whole=self.promise)
         task.promise.on_settled = partial(self._note_end, part, task.promise)
         self._begun_count += 1

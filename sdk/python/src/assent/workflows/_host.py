@@ -57,6 +57,10 @@ class Host:
     """The attempts that still execute, although their runs have lost their leases."""
     waiting: set[StepAttempt] = field(default_factory=set)
     """The attempts that have given their slots back, because they wait for other workflows."""
+    checkpoints: threading.Semaphore = field(default_factory=lambda: threading.Semaphore(96))
+    """Bounds the requests in flight, each of which takes a connection."""
+    lease_requests: threading.Semaphore = field(default_factory=lambda: threading.Semaphore(32))
+    """They wait longer for a node that hangs, and must not keep a run from renewing its lease."""
     on_room: Callable[[], None] = lambda: None
     has_room: Callable[[], bool] = lambda: True
 

@@ -310,7 +310,9 @@ class Run:
 
     def _is_exhausted(self, task: Task) -> bool:
         entry, limit = self._open.get(task.name, {}), task.work and task.work.retry.max_attempts
-        return bool(limit and entry.get("attempts", 0) >= limit and not entry.get("exhausted"))
+        # A single attempt says that the step must never be repeated, not even after a crash.
+        used = entry.get("attempts", 0) - (0 if limit == 1 else entry.get("excused", 0))
+        return bool(limit and used >= limit and not entry.get("exhausted"))
 
     def _fail_if_exhausted(self, task: Task, detail: str) -> None:
         """The function is not told, because the step may have taken effect."""
@@ -440,7 +442,8 @@ class Run:
         if (unread := self._execution.unread_waits()) is not None:
             body["unread"] = unread
         timeout = self._run["lease_ms"] / 1000 / _ATTEMPTS_PER_LEASE if self._run else None
-        view = run_sync(self._host.cluster.checkpoint(body, timeout))
+        with self._host.checkpoints if body["seq"] else self._host.lease_requests:
+            view = run_sync(self._host.cluster.checkpoint(body, timeout))
         if "status" not in view:
             raise ClusterError.malformed("it has no workflow")
         # A late copy of the first request may have got this run the lease of the next generation.

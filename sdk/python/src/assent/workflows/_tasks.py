@@ -28,6 +28,7 @@ class Retry:
     """How a step is retried after anything but a result or a refusal. By default, for ever."""
 
     max_attempts: int | None = None
+    """A crash uses one up only if the workflow keeps causing it. With 1, nothing is repeated."""
     initial_interval: Duration = 1
     """The backoff after the first attempt. Each further attempt doubles it."""
     max_interval: Duration = 300

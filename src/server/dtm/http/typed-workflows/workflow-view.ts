@@ -253,11 +253,9 @@ export function runView(
   transaction: Transaction,
   run: string | undefined,
   known: number,
-  {
-    includesTime,
-    clusterVersion,
-  }: { readonly includesTime: boolean; readonly clusterVersion: number },
+  options: { readonly includesTime: boolean; readonly clusterVersion: number },
 ): View {
+  const { includesTime, clusterVersion } = options;
   const { definition, state } = transaction;
   const view = statusView(transaction, known === 0);
   if (run === undefined || isFinal(state.status) || leaseHolder(transaction) !== run) return view;
@@ -266,7 +264,7 @@ export function runView(
       ? undefined
       : Math.min(Math.max(0, atMs - state.updateTimeMs), PARKED_CALL_DELAY_MS);
   const openView = (row: number): View => {
-    const { attemptCount, retryAtMs, key } = state.branches[row] ?? {};
+    const { attemptCount, retryAtMs, key, details } = state.branches[row] ?? {};
     const { waitMs, queued } = startDelayView(state.branches[row], inMs(retryAtMs) ?? 0);
     const mayStart = waitMs === 0 && (state.status === 'prepared' || key?.call.isCode === true);
     const idempotency = key && mayStart ? idempotencyView(transaction, row) : undefined;
@@ -276,6 +274,7 @@ export function runView(
       name,
       branch_id: branchId === name ? undefined : branchId,
       attempts: attemptCount,
+      excused: details?.excusedAttempts,
       // A step whose idempotency key is not usable yet waits 1 ms: the key comes in the response to
       // the next checkpoint request.
       retry_in_ms: key && mayStart && workerKeyOf(transaction, row) === undefined ? 1 : waitMs,

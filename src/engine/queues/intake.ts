@@ -1,0 +1,73 @@
+// How many runs of one workflow a worker gets at once. A run that the worker cannot start soon is
+// better off in the queue, where the names take turns and other workers can get it.
+
+import { type Place, RUNS_INITIAL, RUNS_MIN, StepLine } from './step-line.ts';
+
+/** Further steps share one line. */
+const LINES_MAX = 32;
+const OTHER_STEPS = '*';
+const CUT_HOLDS_MS = 1_000;
+const IDLE_MS_MAX = 60_000;
+
+export class Intake {
+  /** The runs, including those that are only reserved or delivered. */
+  count = 0;
+  #limit = RUNS_INITIAL;
+  #usedAtMs = 0;
+  /** When a line was last too long, with its rate and its fit then. */
+  #cut: { readonly endsPerMs: number; readonly atMs: number; readonly fit: number } | undefined;
+  readonly #lines = new Map<string, StepLine>();
+  readonly #peers: () => readonly Intake[];
+
+  /** `peers` returns the workflow's intakes at all workers of the queue. */
+  constructor(peers: () => readonly Intake[]) {
+    this.#peers = peers;
+  }
+
+  get hasRoom(): boolean {
+    return this.count < this.#limit;
+  }
+
+  enter(step: string, nowMs: number): Place {
+    const key = this.#lines.size < LINES_MAX || this.#lines.has(step) ? step : OTHER_STEPS;
+    const line = this.#lines.get(key) ?? new StepLine(this.#lineOfPeer(key));
+    this.#lines.set(key, line);
+    this.#usedAtMs = nowMs;
+    return line.enter(nowMs);
+  }
+
+  isForgotten(nowMs: number): boolean {
+    return this.count === 0 && nowMs - this.#usedAtMs >= IDLE_MS_MAX;
+  }
+
+  /** Call it at intervals, which let new runs reach the step at which they wait. */
+  adjust(nowMs: number): void {
+    if (this.count === 0) return;
+    let limit = Math.max(this.#limit, 2 * this.count);
+    for (const line of this.#lines.values()) {
+      const spare = line.adjust(nowMs);
+      if (spare < 0)
+        this.#cut = { endsPerMs: line.endsPerMs, atMs: nowMs, fit: line.length + spare };
+      limit = Math.min(limit, this.count + spare);
+    }
+    this.#limit = Math.max(RUNS_MIN, this.#damped(limit, nowMs));
+  }
+
+  /**
+   * Runs may pass other steps before the one that queues. Its line then shows a change late, and the
+   * limit would swing. So after a cut it stays near what that step's rate needs, by Little's law.
+   */
+  #damped(limit: number, nowMs: number): number {
+    const cut = this.#cut;
+    if (cut === undefined) return limit;
+    let unqueuedMs = 0;
+    for (const { baseMs } of this.#lines.values()) unqueuedMs += baseMs;
+    if (nowMs - cut.atMs >= CUT_HOLDS_MS + 2 * unqueuedMs) return limit;
+    const needed = cut.endsPerMs * unqueuedMs;
+    return Math.min(Math.max(limit, needed), needed + Math.max(needed / 2, cut.fit));
+  }
+
+  #lineOfPeer(key: string): StepLine | undefined {
+    return this.#peers().flatMap((peer) => peer.#lines.get(key) ?? [])[0];
+  }
+}

@@ -1,0 +1,163 @@
+// The runs of one worker that are at the same step, and how many of them fit there without queueing.
+//
+// The leader cannot see a worker's connection pool, but it sees how long each step takes. A step
+// that waits in a pool is late, and ends in the order in which it began. A step that waits for a slow
+// service takes as long however many run, or else overtakes others.
+//
+// Invariants
+//   LN1. `fit` falls only after many steps in a row were late and in order. So a service whose
+//        latency varies is not taken for a pool.
+//   LN2. While no step ends, `fit` grows. So steps that wait for each other all get to run.
+//   LN3. If a shorter line does not make a step quicker, its duration becomes the new normal.
+
+/** The runs of one workflow that a worker always gets, and those that it gets at first. */
+export const RUNS_MIN = 8;
+export const RUNS_INITIAL = 32;
+
+/** A step may queue for this long, or for its own duration if that is longer. */
+const WAIT_MS = 250;
+/** A step that takes this long by itself is not limited, because its limit would grow too slowly. */
+const SLOW_MS = 2_000;
+const SILENCE_MS = 500;
+const LATE_STEPS = 16;
+const GROWTH_MAX = 4;
+const RATE_WEIGHT = 0.25;
+/** Durations within this factor count as the same. */
+const SAME_FACTOR = 1.25;
+
+export interface Place {
+  readonly line: StepLine;
+  /** Counts the runs that have entered the line. */
+  readonly number: number;
+  /** The length of the line, with this run. */
+  readonly length: number;
+  readonly sinceMs: number;
+}
+
+/** The steps that were late since the last one that was not. */
+class LateSteps {
+  #count = 0;
+  #fit = 0;
+  /** The one that has entered the longest line. */
+  longest = { length: 0, durationMs: 0, endMs: 0 };
+  /** The durations of those that a shorter line has not helped. */
+  readonly unhelpedMs: number[] = [];
+
+  /** Returns the line's new fit after every `LATE_STEPS`. */
+  add({ length, sinceMs }: Place, durationMs: number, fit: number): number | undefined {
+    const { longest } = this;
+    const isAsSlow = 2 * length <= longest.length && durationMs >= longest.durationMs / SAME_FACTOR;
+    // A stall delays all the steps that run during it alike, so only later ones are compared.
+    if (longest.length > 0 && sinceMs >= longest.endMs && (isAsSlow || length <= RUNS_MIN))
+      this.unhelpedMs.push(durationMs);
+    if (length > longest.length) this.longest = { length, durationMs, endMs: sinceMs + durationMs };
+    this.#fit = this.#count % LATE_STEPS === 0 ? fit : Math.max(this.#fit, fit);
+    this.#count += 1;
+    return this.#count % LATE_STEPS === 0 ? this.#fit : undefined;
+  }
+}
+
+export class StepLine {
+  #fit = RUNS_INITIAL;
+  #enteredCount = 0;
+  #leftCount = 0;
+  /** The shortest duration, which is that of a step that has not queued. */
+  #baseMs: number | undefined;
+  #growsAtMs = 0;
+  /** A moving average, and the line's count when that was last updated. */
+  #rate = { perMs: 0, leftCount: 0, atMs: Number.NEGATIVE_INFINITY };
+  #late: LateSteps | undefined;
+  /**
+   * What all workers know of the step. They may share a pool, in which one worker's steps queue behind
+   * those of the others from the start.
+   */
+  readonly #shared: { baseMs: number; endedAtMs: number };
+
+  /** `peer` is the same step's line at another worker. */
+  constructor(peer: StepLine | undefined) {
+    const unknown = { baseMs: Number.POSITIVE_INFINITY, endedAtMs: Number.NEGATIVE_INFINITY };
+    this.#shared = peer === undefined ? unknown : peer.#shared;
+  }
+
+  get baseMs(): number {
+    return this.#baseMs ?? 0;
+  }
+
+  get endsPerMs(): number {
+    return this.#rate.perMs;
+  }
+
+  get length(): number {
+    return this.#enteredCount - this.#leftCount;
+  }
+
+  enter(nowMs: number): Place {
+    if (this.length === 0) this.#awaitEnd(nowMs);
+    this.#enteredCount += 1;
+    return { line: this, number: this.#enteredCount, length: this.length, sinceMs: nowMs };
+  }
+
+  /** `endMs` is undefined if the step has not ended, so that its duration says nothing. */
+  leave(place: Place, endMs: number | undefined): void {
+    this.#leftCount += 1;
+    if (endMs === undefined) return;
+    const durationMs = Math.max(1, endMs - place.sinceMs);
+    this.#baseMs = Math.min(this.#baseMs ?? this.#shared.baseMs, durationMs);
+    this.#shared.baseMs = Math.min(this.#shared.baseMs, durationMs);
+    this.#shared.endedAtMs = endMs;
+    this.#awaitEnd(endMs);
+    // By Little's law, a line that is longer by this factor takes the allowed time.
+    const factor = this.#allowedMs / durationMs;
+    const hasOvertaken = place.number - this.#leftCount > this.length / 2;
+    if (factor < 1 && !hasOvertaken) {
+      this.#noteLate(place, factor, durationMs);
+      return;
+    }
+    const isUnqueued = durationMs <= SAME_FACTOR * this.#baseMs;
+    const growth = isUnqueued ? GROWTH_MAX : Math.max(factor, hasOvertaken ? 2 : 1);
+    this.#fit = Math.max(this.#fit, place.length * Math.min(GROWTH_MAX, growth));
+    this.#late = undefined;
+  }
+
+  /** Call it at intervals. Returns how many more runs fit, which is negative if the line is too long. */
+  adjust(nowMs: number): number {
+    this.#updateRate(nowMs);
+    const { length } = this;
+    if (length === 0 || this.baseMs >= SLOW_MS) return Number.POSITIVE_INFINITY;
+    if (nowMs >= Math.max(this.#growsAtMs, this.#shared.endedAtMs + SILENCE_MS)) {
+      // A step that has been quick grows slowly, because its database may only be stalled (LN2).
+      const added = this.#baseMs === undefined ? length : RUNS_INITIAL;
+      this.#fit = Math.max(this.#fit, length + added);
+      this.#growsAtMs = nowMs + SILENCE_MS;
+    }
+    // Most runs are elsewhere, so this step is not what they wait for.
+    return 2 * length < this.#fit ? Number.POSITIVE_INFINITY : this.#fit - length;
+  }
+
+  #updateRate(nowMs: number): void {
+    const { perMs, leftCount, atMs } = this.#rate;
+    const latest = (this.#leftCount - leftCount) / Math.max(1, nowMs - atMs);
+    const average = perMs + RATE_WEIGHT * (latest - perMs);
+    this.#rate = { perMs: average, leftCount: this.#leftCount, atMs: nowMs };
+  }
+
+  get #allowedMs(): number {
+    return this.baseMs + Math.max(WAIT_MS, this.baseMs);
+  }
+
+  #awaitEnd(nowMs: number): void {
+    this.#growsAtMs = nowMs + Math.max(SILENCE_MS, this.#allowedMs);
+  }
+
+  #noteLate(place: Place, factor: number, durationMs: number): void {
+    this.#late ??= new LateSteps();
+    this.#fit = this.#late.add(place, durationMs, place.length * factor) ?? this.#fit;
+    const { unhelpedMs, longest } = this.#late;
+    if (unhelpedMs.length < LATE_STEPS) return;
+    // The step itself has become slower (LN3).
+    this.#baseMs = Math.min(...unhelpedMs);
+    this.#shared.baseMs = this.#baseMs;
+    this.#fit = Math.max(this.#fit, longest.length);
+    this.#late = undefined;
+  }
+}

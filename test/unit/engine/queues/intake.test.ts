@@ -1,0 +1,144 @@
+// How many runs a worker gets, by what their steps wait for. All times are those of a manual clock.
+
+import { describe, expect, it } from 'vitest';
+import { Intake } from '../../../../src/engine/queues/intake.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { poolOf, type Work } from './pool.ts';
+
+const RUNS_MAX = 1_000;
+const SWEEP_MS = 200;
+
+/** Evenly spread between the bounds, in no order. */
+function spread(leastMs: number, mostMs: number): () => number {
+  let count = 0;
+  return () => Math.round(leastMs + ((++count * 0.618_034) % 1) * (mostMs - leastMs));
+}
+
+const serviceOf =
+  (clock: ManualClock, durationMs: () => number): Work =>
+  (done) =>
+    clock.after(durationMs(), done);
+
+/** Runs a backlog. `longestMs` is the longest step from `fromMs` on, which a checkout would share. */
+async function drain(
+  clock: ManualClock,
+  count: number,
+  steps: readonly Work[],
+  { workerCount = 1, fromMs = 0 } = {},
+) {
+  const intakes: Intake[] = Array.from({ length: workerCount }, () => new Intake(() => intakes));
+  const startMs = clock.monotonicMs();
+  const result = { totalMs: 0, longestMs: 0 };
+  let [waiting, left] = [count, count];
+  const run = (intake: Intake, at: number): void => {
+    const place = intake.enter(`step${at % 2}`, clock.monotonicMs());
+    steps[at]?.(() => {
+      const nowMs = clock.monotonicMs();
+      place.line.leave(place, nowMs);
+      if (place.sinceMs >= startMs + fromMs && at === steps.length - 1)
+        result.longestMs = Math.max(result.longestMs, nowMs - place.sinceMs);
+      if (at + 1 < steps.length) {
+        run(intake, at + 1);
+        return;
+      }
+      intake.count -= 1;
+      left -= 1;
+      result.totalMs = nowMs - startMs;
+      fill(intake);
+    });
+  };
+  function fill(intake: Intake): void {
+    while (waiting > 0 && intake.hasRoom && intake.count < RUNS_MAX) {
+      waiting -= 1;
+      intake.count += 1;
+      run(intake, 0);
+    }
+  }
+  for (let sweeps = 0; left > 0 && sweeps < 3_000; sweeps += 1) {
+    for (const intake of intakes) intake.adjust(clock.monotonicMs());
+    for (const intake of intakes) fill(intake);
+    await clock.advance(SWEEP_MS);
+  }
+  expect(left).toBe(0);
+  return result;
+}
+
+describe('1,200 steps on a pool of ten', () => {
+  const BUSY_MS = 1.03 * 1_200 * 15;
+
+  it.each([
+    ['of equal length', () => () => 150, 1],
+    ['of varying length', () => spread(10, 290), 1],
+    ['from three workers', () => () => 150, 3],
+  ])('%s queue for under 2 s, and keep it busy', async (_, queryMs, workerCount) => {
+    const clock = new ManualClock();
+    const result = await drain(clock, 1_200, [poolOf(clock, 10, queryMs())], { workerCount });
+    expect(result.longestMs).toBeLessThan(2_000);
+    expect(result.totalMs).toBeLessThan(BUSY_MS);
+  });
+
+  it.each([5, 100, 300, 1_000])(
+    'queue for under 2 s after another step of %i ms',
+    async (firstMs) => {
+      const clock = new ManualClock();
+      const steps = [serviceOf(clock, () => firstMs), poolOf(clock, 10, () => 150)];
+      // The first step lets more runs in, until the first of them have queued at the second.
+      const result = await drain(clock, 1_200, steps, { fromMs: 10 * firstMs });
+      expect(result.longestMs).toBeLessThan(2_000);
+      expect(result.totalMs).toBeLessThan(BUSY_MS + firstMs);
+    },
+  );
+
+  it('keep it busy from loops that call a service before each query', async () => {
+    const clock = new ManualClock();
+    const round = [serviceOf(clock, () => 500), poolOf(clock, 10, () => 150)];
+    const result = await drain(clock, 240, Array.from({ length: 5 }, () => round).flat());
+    expect(result.longestMs).toBeLessThan(2_000);
+    expect(result.totalMs).toBeLessThan(BUSY_MS + 5 * 650);
+  });
+
+  it('queue briefly again soon after the database has stalled', async () => {
+    const clock = new ManualClock();
+    const stallMs = clock.monotonicMs() + 5_000;
+    const pool = poolOf(clock, 10, () =>
+      Math.abs(clock.monotonicMs() - stallMs) < 75 ? 2_000 : 150,
+    );
+    expect((await drain(clock, 1_200, [pool], { fromMs: 8_000 })).longestMs).toBeLessThan(1_000);
+  });
+});
+
+describe('steps that wait for a service without a queue are not starved', () => {
+  // With all of the worker's 1,000 runs from the start, they would take `unlimitedMs`.
+  it.each([
+    ['300 ms', () => () => 300, 900],
+    ['1 s', () => () => 1_000, 3_000],
+    ['10 s', () => () => 10_000, 30_000],
+    ['0.1 to 4 s', () => spread(100, 4_000), 9_000],
+    ['1 to 30 s', () => spread(1_000, 30_000), 68_000],
+  ])('LN1: if it takes %s', async (_, durationOf, unlimitedMs) => {
+    const clock = new ManualClock();
+    const { totalMs } = await drain(clock, 3_000, [serviceOf(clock, durationOf())]);
+    expect(totalMs).toBeLessThan(unlimitedMs + 4_000);
+  });
+
+  it.each([400, 1_000, 5_000, 20_000])('LN3: if it slows down from 50 to %i ms', async (slowMs) => {
+    const clock = new ManualClock();
+    let count = 0;
+    const service = serviceOf(clock, () => (++count < 200 ? 50 : slowMs));
+    expect((await drain(clock, 3_000, [service])).totalMs).toBeLessThan(2_000 + 8 * slowMs);
+  });
+});
+
+it.each([0, 100])(
+  'LN2: steps that wait for each other all run, after %i quick ones',
+  async (quick) => {
+    const clock = new ManualClock();
+    const waiting: (() => void)[] = [];
+    let count = 0;
+    const gate: Work = (done) => {
+      if (++count <= quick) clock.after(5, done);
+      else if (waiting.push(done) === 500) for (const end of waiting) clock.after(5, end);
+    };
+    expect((await drain(clock, quick + 500, [gate])).totalMs).toBeLessThan(10_000);
+  },
+);
