@@ -23,6 +23,8 @@ const action = z.enum([
   'restart',
 ]);
 
+const outcome = z.enum(['succeeded', 'refused', 'not-done']);
+
 const planHash = text(64)
   .optional()
   .describe('From a dry run. The request is rejected if its effect would now differ.');
@@ -109,6 +111,9 @@ export const REPAIR_ENDPOINTS = {
             .describe('For an action on one branch, the first hundred that allow it.'),
         }),
       ),
+      canAcknowledge: z
+        .boolean()
+        .describe('It is on the list of problems, and `acknowledge` takes it off.'),
       repairs: z
         .array(
           z.object({
@@ -120,6 +125,7 @@ export const REPAIR_ENDPOINTS = {
             jobId: z.string().nullable(),
             branchId: z.string().nullable(),
             op: z.string().nullable(),
+            outcome: outcome.optional().describe('What a resolve-branch has recorded.'),
           }),
         )
         .describe('The last eight, and all branch edits, oldest first.'),
@@ -262,8 +268,7 @@ export const REPAIR_ENDPOINTS = {
         .describe(
           'The JSON response of the step. Required if other calls or a workflow use it. It can then need `payload:read`.',
         ),
-      outcome: z
-        .enum(['succeeded', 'refused', 'not-done'])
+      outcome: outcome
         .optional()
         .describe(
           'A step of a typed workflow can also be `refused`. So can a call with an idempotency key, which gets a new key after `not-done`. Default: `succeeded`.',

@@ -15,6 +15,7 @@ import {
   transactionStatus,
   transactionType,
 } from './filter.ts';
+import { recap, rowState, timelineStep } from './timeline.ts';
 
 const time = z.number();
 const rowNumber = z.int().describe('The position of a row in its transaction, from 0.');
@@ -71,11 +72,7 @@ const activity = {
     .describe('This typed workflow was cancelled. Its status is aborting or failed.'),
 };
 
-const summary = z.object({
-  gid: z.string(),
-  ...nameFields,
-  type: transactionType,
-  status: transactionStatus,
+const standing = {
   shownStatus: shownStatus.describe('For a typed workflow, this says more than `status`.'),
   ...activity,
   outcome: z
@@ -92,6 +89,20 @@ const summary = z.object({
     })
     .optional()
     .describe('Why it is rolling back or has failed.'),
+};
+
+const summary = z.object({
+  gid: z.string(),
+  ...nameFields,
+  type: transactionType,
+  status: transactionStatus,
+  ...standing,
+  pendingRollback: z
+    .enum(['cancellation', 'timeout', 'retry_limit', 'parent'])
+    .optional()
+    .describe(
+      'This has asked for a rollback, which waits because a pivot has succeeded or may have.',
+    ),
   parentGid: z.string().optional().describe('The workflow that started this one as a child.'),
   run: z.int().optional().describe('Counts the runs of a workflow that has continued as new.'),
   runOf: z.string().optional().describe('This is an earlier run of the workflow with that gid.'),
@@ -164,6 +175,8 @@ const row = z.object({
   url: z.string().describe('Without payload:read, the query and credentials are removed.'),
   target: z.string().nullable(),
   status: z.enum(['prepared', 'succeed', 'failed']),
+  state: rowState.describe('What has become of this call. Show this, and not `status`.'),
+  step: timelineStep.optional(),
   awaited: z
     .boolean()
     .describe('Whether the transaction waits for this call, sleep, signal or child now.'),
@@ -251,6 +264,7 @@ export const TRANSACTION_ENDPOINTS = {
     }),
     response: summary.extend({
       explanation,
+      recap,
       concurrent: z.boolean(),
       timeoutMs: z.number().nullable().describe('Measured from creation.'),
       requestTimeoutMs: z
@@ -260,7 +274,14 @@ export const TRANSACTION_ENDPOINTS = {
       retryLimit: z.int().nullable(),
       traceId: z.string().optional().describe('Trace id, if the transaction is sampled.'),
       rollbackReason: z.string().nullable(),
-      effects: effects.optional(),
+      effects: z
+        .array(
+          effects.element.extend({
+            stepName: z.string().optional().describe('If `step` is the branch id of a named step.'),
+          }),
+        )
+        .optional()
+        .describe(effects.description ?? ''),
       untakenSignals: untakenSignals.optional(),
       forced: z
         .object({ by: z.string(), reason: z.string(), notUndone: z.array(z.string()) })
@@ -270,7 +291,9 @@ export const TRANSACTION_ENDPOINTS = {
         .object({
           headers: z.record(z.string(), z.string()),
           customData: z.string(),
-          result: z.string(),
+          result: z.string().describe('Of a workflow, in base64.'),
+          inputText: z.string().optional().describe('The input of a workflow, if it is text.'),
+          resultText: z.string().optional().describe('`result` decoded, if it is text.'),
         })
         .nullable(),
       progress: z
@@ -317,7 +340,7 @@ export const TRANSACTION_ENDPOINTS = {
       ...nameFields,
       type: transactionType,
       status: transactionStatus,
-      ...activity,
+      ...standing,
       obstacle,
       url: z.string().nullable().describe('URL of the stuck call, without credentials and query.'),
       idempotencyKey: z.string().optional().describe('The key of the stuck call, if it has one.'),

@@ -65,6 +65,7 @@ const ERROR_KINDS: Pairs = {
   no_access_token: ['No access token', '未获得访问令牌'],
   exception: ['Exception in the program', '程序抛出异常'],
   nondeterminism: ['Code does not match the record', '代码与记录不一致'],
+  outcome_unknown: ['Outcome unknown', '结果未知'],
   payment_overdue: ['Payment overdue', '支付超期未决'],
   refund_rejected: ['Refund rejected', '退款被拒绝'],
   no_receipt: ['Success without a receipt', '成功响应缺少回执'],

@@ -8,6 +8,12 @@ import { integer, optional, orElse, parsed, text } from '../parameters.ts';
 import { pluralize, timeText } from '../text.ts';
 import type { Lines, View } from '../view.ts';
 
+/** The subject of a job's record is only its id, so this adds what the job does. */
+function actionText({ action, after }: { action: string; after?: unknown }): string {
+  const job = action === 'job.start' ? (after as { action?: string; total?: number } | null) : null;
+  return job?.action === undefined ? action : `${action}: ${job.action} ${job.total ?? ''}`;
+}
+
 const list = command({
   name: 'audit list',
   summary: 'List audit records, newest first.',
@@ -41,8 +47,10 @@ const list = command({
       time: ({ timeMs }) => timeText(timeMs),
       actor: ({ actor }) =>
         actor.method === 'anonymous' ? `${actor.name} at ${actor.address}` : actor.name,
-      action: ({ action, outcome }) =>
-        outcome === 'done' ? action : `${action} (${view.state(outcome)})`,
+      action: (record) =>
+        record.outcome === 'done'
+          ? actionText(record)
+          : `${record.action} (${view.state(record.outcome)})`,
       'subject and reason': ({ subject, reason }) =>
         [subject, reason && `"${reason}"`].filter(Boolean).join('  '),
     }),

@@ -16,12 +16,12 @@ import {
 } from '../text.ts';
 import { columnIfUsed, type Lines, type View } from '../view.ts';
 import { FILTER_OPTIONS, filterOf, GID, START_TARGET } from './filter.ts';
+import { recapText, rowStateText, showTimeline } from './timeline.ts';
 import {
   lineageFacts,
   progressText,
   relatedCommands,
   rowNote,
-  rowStatus,
   shownStatus,
   waitingText,
 } from './workflow-text.ts';
@@ -78,7 +78,8 @@ function csvOf(transactions: readonly Summary[]): Lines {
   ];
 }
 
-function outcomeText({ outcome }: Summary, view: View): string | undefined {
+function outcomeText({ outcome, restartedAs }: Summary, view: View): string | undefined {
+  if (restartedAs !== undefined) return 'restarted';
   return outcome && (outcome === 'none' ? 'undone' : view.colors.red('not undone'));
 }
 
@@ -197,6 +198,15 @@ function repairSuggestions(
   };
 }
 
+type Signals = NonNullable<Detail['untakenSignals']>;
+
+function signalsText(signals: Signals | undefined, countOf: (one: Signals[number]) => number) {
+  return signals
+    ?.filter((one) => countOf(one) > 0)
+    .map((one) => `${one.name} (${countOf(one)})`)
+    .join(', ');
+}
+
 function remainsFacts({
   gid,
   forced,
@@ -208,11 +218,12 @@ function remainsFacts({
 >) {
   const steps = effects?.map(
     (one) =>
-      `${one.step}${one.gid === gid ? '' : ` of ${one.gid}`}${one.state === 'done' ? '' : ' (in doubt)'}`,
+      `${one.stepName ?? one.step}${one.gid === gid ? '' : ` of ${one.gid}`}${one.state === 'done' ? '' : ' (in doubt)'}`,
   );
   return {
     'not undone': (steps ?? forced?.notUndone)?.join(', '),
-    'untaken signals': untakenSignals?.map(({ name, count }) => `${name} (${count})`).join(', '),
+    'untaken signals': signalsText(untakenSignals, ({ count, rejected }) => count - rejected),
+    'rejected signals': signalsText(untakenSignals, ({ rejected }) => rejected),
   };
 }
 
@@ -277,7 +288,7 @@ function showRows(detail: Detail, view: View): Lines {
           branch: ({ branchId }) => branchId,
           ...columnIfUsed(rows, 'name', ({ stepName }) => stepName),
           op: ({ op }) => op,
-          status: (row) => rowStatus(row, detail, view),
+          status: (row) => rowStateText(row, view),
           tries: ({ attemptCount }) => attemptCount,
           'next retry': ({ nextTryMs }) => view.when(nextTryMs, nowMs),
           ...columnIfUsed(rows, 'note', (row) => rowNote(row, nowMs, view)),
@@ -322,11 +333,11 @@ function withPage(detail: Detail, { rows, nextRow, awaitedChildren: more }: Deta
 
 const show = command({
   name: 'txn show',
-  summary: 'Show a transaction with its steps, attempts and repairs.',
+  summary: 'Show a transaction with its timeline, calls, attempts and repairs.',
   example: 'order-7',
   args: { gid: GID },
   options: {
-    payloads: flag('Include payloads and headers. This is audited.'),
+    payloads: flag('Include payloads, headers and the results of a workflow. This is audited.'),
     reason: optional(REASON),
   },
   prints: ['transaction'],
@@ -351,6 +362,7 @@ const show = command({
         labels: pairsText(detail.labels, '=', ', '),
         type: `${detail.concurrent ? 'concurrent ' : ''}${type} over ${protocol}`,
         status: waitingText(detail) ?? view.state(shownStatus(detail)),
+        'pending rollback': detail.pendingRollback?.replace('_', ' '),
         progress: progressText(detail, view),
         ...lineageFacts(detail),
         created: `${timeText(createdMs)}, ${durationText(detail.nowMs - createdMs)} ago`,
@@ -358,19 +370,24 @@ const show = command({
         timeout: timeoutMs && durationText(timeoutMs),
         'retry limit': detail.retryLimit,
         trace: detail.traceId,
-        'rolled back': detail.rollbackReason,
+        failure: detail.failure?.kind,
+        reason: detail.rollbackReason,
         'force-stopped by': forced?.by,
         ...remainsFacts(detail),
         headers: pairsText(data?.headers, ': ', '; '),
         'custom data': data?.customData,
-        result: data?.result,
+        input: data?.inputText,
+        result: data?.resultText ?? (data?.result && `${data.result} (base64)`),
+        steps: recapText(detail),
         now: detail.explanation.sentence,
       }),
+      showTimeline(detail, view),
       showRows(detail, view),
       view.section(
         view.table(detail.repairs, {
           repaired: ({ atMs }) => timeText(atMs),
-          action: ({ action, branchId, op }) => [action, branchId, op].filter(Boolean).join(' '),
+          action: ({ action, branchId, op, outcome }) =>
+            [action, branchId, op, outcome && `as ${outcome}`].filter(Boolean).join(' '),
           by: ({ by }) => by,
           job: ({ jobId }) => jobId,
           reason: ({ reason }) => reason,
@@ -382,6 +399,8 @@ const show = command({
       ],
       view.next({
         ...suggestedCommands(detail, detail.rows[detail.obstacle?.row ?? -1]?.url),
+        'Once it is settled':
+          detail.canAcknowledge && `txn acknowledge --reason WHY ${operand(gid)}`,
         ...relatedCommands(detail),
       }),
     ];

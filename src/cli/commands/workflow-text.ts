@@ -19,14 +19,6 @@ const AWAITED = {
   provider: 'its provider',
   pause: 'the end of a pause',
 };
-/** The status to show for an unfinished row, by its op. */
-const OPEN_STATES: Readonly<Record<string, string>> = {
-  action: 'running',
-  child: 'running',
-  sleep: 'sleeping',
-  wait: 'waiting',
-};
-
 /** A node of the previous release sends no `shownStatus`. */
 export function shownStatus(
   summary: Pick<Detail, 'status'> & Partial<Pick<Detail, 'shownStatus'>>,
@@ -55,21 +47,12 @@ export function lineageFacts(detail: Detail) {
   };
 }
 
-/**
- * Whether the row is a child that was rolled back only to a commit point of its own. A `join` row
- * links the parent to a child, and is `wanted` once the parent has decided to cancel that child.
- */
-function isPartlyCommitted({ op, committed, status, branchId }: Row, { rows }: Detail): boolean {
-  if (op !== 'child' || !committed) return false;
-  const isCancel = (one: Row) => one.op === 'join' && one.wanted && one.branchId === branchId;
-  return status !== 'succeed' || rows.some(isCancel);
-}
-
 /** Describes the committed steps, which no rollback compensates. */
 function committedText(detail: Detail): string {
   const marked = detail.rows.filter(({ op, committed }) => committed && op !== 'join');
-  const partCount = marked.filter((row) => isPartlyCommitted(row, detail)).length;
-  const last = marked.findLast((row) => !isPartlyCommitted(row, detail));
+  const isPartial = ({ step }: Row): boolean => step?.state === 'partly_undone';
+  const partCount = marked.filter(isPartial).length;
+  const last = marked.findLast((row) => !isPartial(row));
   const [count, name] = [marked.length - partCount, last?.stepName ?? last?.branchId];
   return [
     (detail.run ?? 1) > 1 && 'the earlier runs',
@@ -79,20 +62,6 @@ function committedText(detail: Detail): string {
   ]
     .filter(Boolean)
     .join(', ');
-}
-
-export function rowStatus(row: Row, detail: Detail, view: View): string {
-  const { rows, awaitedChildren } = detail;
-  const { op, status, awaited, committed, exhausted, attemptCount, childGid } = row;
-  const { yellow } = view.colors;
-  if (committed && op !== 'join')
-    return isPartlyCommitted(row, detail) ? yellow('partly committed') : 'committed';
-  if (exhausted && status !== 'succeed') return yellow('exhausted');
-  const child = awaitedChildren?.find(({ gid }) => gid === childGid);
-  if (status === 'prepared' && child?.stuckGid) return yellow('stuck');
-  if (!awaited) return view.state(status);
-  const state = rows[0]?.op === 'resume' && attemptCount === 0 ? OPEN_STATES[op] : undefined;
-  return state === undefined ? yellow('awaited') : (child?.activity ?? state);
 }
 
 export function rowNote(row: Row, nowMs: number, view: View): string {

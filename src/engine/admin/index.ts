@@ -66,5 +66,6 @@ export { signalWorkflow } from './typed-workflows/signals.ts';
 export {
   acknowledgeWorkflow,
   acknowledgeWorkflows,
+  isAcknowledgeable,
 } from './typed-workflows/workflow-problems.ts';
 export { wakeQueuedWorkflows } from './wake-queued.ts';

@@ -7,6 +7,7 @@ import {
   type Registration,
   restartedAs,
   type Transaction,
+  type TransactionStatus,
   truncateText,
 } from '../transaction/index.ts';
 import type { AdminRefusal } from './admin.ts';
@@ -103,6 +104,10 @@ export interface PlannedRepair {
   /** The workflow that a restart creates. */
   readonly successor?: Transaction;
   readonly summary: string;
+  /** A sentence on how the transaction goes on, unless the repair begins its rollback. */
+  readonly sequel?: string;
+  /** The status that is stored, if saving `after` changes it. */
+  readonly statusAfter?: TransactionStatus;
   readonly warnings?: readonly string[];
   /** The ids of the branches that are compensated. */
   readonly compensated?: readonly string[];

@@ -21,6 +21,7 @@ const KINDS: readonly (readonly [RegExp, FailureKind])[] = [
   [/^RetryCount is greater/, 'exhausted'],
   [/^aborted by |^cancelled/, 'cancelled'],
 ];
+const REFUSAL = /^url:\S* return failed: (.+) FAILURE$/s;
 const WORKFLOW_STEP = /^step ([\w.:-]+) /;
 
 /** Undefined unless the status is `aborting` or `failed`. */
@@ -47,5 +48,7 @@ function plainFailure({ definition, state }: Transaction): Failure {
   const row = isSagaStep ? state.branches.findIndex(({ status }) => status === 'failed') : -1;
   const branch = definition.branches[row];
   const step = branch && (stepOptionsOf(definition, row)?.name ?? branch.branchId);
-  return { kind, step, reason };
+  // The step says more than its URL.
+  const response = step === undefined ? undefined : REFUSAL.exec(reason)?.[1];
+  return { kind, step, reason: response ?? reason };
 }

@@ -25,6 +25,9 @@ export {
 export { errorKindOf, isConnectFailure } from './error-kind.ts';
 export { failureOf } from './failure.ts';
 export { indexedStatusesOf, matches, type TransactionFilter, unfinishedOf } from './filter.ts';
+export { pendingRollbackOf } from './pending-rollback.ts';
+export { recapOf, shownStepName } from './recap.ts';
+export { type AwaitedChild, type RowStates, rowStatesOf, type ShownStep } from './row-states.ts';
 export { isStoredStatus, shownStatusOf, storedStatusesOf } from './shown-status.ts';
 export { activityOf } from './typed-workflows/activity.ts';
 export { isCancelled, parseRollbackReason } from './typed-workflows/failure.ts';

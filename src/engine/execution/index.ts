@@ -13,6 +13,7 @@ export {
   validateInput,
 } from './creation.ts';
 export { clearDeferredHistory, deferredExpiryMs, hasDeferredHistory } from './deferred-history.ts';
+export { withDerivedState } from './derived-state.ts';
 export { forceStopped } from './force-stop.ts';
 export { ENDING_TEXTS, rememberedResult, rememberedText } from './gid-reuse.ts';
 export { transactionWriter } from './import.ts';

@@ -17,6 +17,7 @@ import {
   isRunByWorker,
   pathOfRow,
   pendingPaymentRow,
+  pendingRollbackOf,
   plannedActions,
   targetOfRow,
 } from '../descriptions/index.ts';
@@ -24,12 +25,12 @@ import { isUncertain } from '../execution/index.ts';
 import {
   CALLBACK_ROW,
   committedSteps,
-  effectsOf,
   isHeldBack,
   isRefusedPastPivot,
   isRollbackPending,
   lastingEndingOf,
   openTimers,
+  outcomeOf,
   overdueMsOf,
   plannerOf,
   REFUSED_PAST_PIVOT,
@@ -54,6 +55,7 @@ import {
   type Transaction,
   type TransactionKind,
 } from '../transaction/index.ts';
+import { namedEffectsOf } from './named-effects.ts';
 import { effectsText, errorTexts, rollbackText, rowName, spanText, TYPE_NAMES } from './phrases.ts';
 import { timeoutEvent } from './timeout-event.ts';
 
@@ -122,7 +124,7 @@ export function explain(transaction: Transaction, queryContext: QueryContext): E
   if (isFinal(status))
     return {
       cause: 'finished',
-      sentence: `${subject} ${endText(transaction, nowMs)}.${status === 'failed' ? effectsText(transaction.state.gid, effectsOf(transaction)) : ''}${keptKeyText(transaction, queryContext)}${contradictionText(queryContext)}`,
+      sentence: `${subject} ${endText(transaction, nowMs)}.${remainsText(transaction)}${keptKeyText(transaction, queryContext)}${contradictionText(queryContext)}`,
     };
   const { event, ...wait } = waitOf(transaction, queryContext);
   const { waitsFor, untilMs, unblock } = wait;
@@ -132,6 +134,13 @@ export function explain(transaction: Transaction, queryContext: QueryContext): E
   }
   clauses.push(unblock === undefined ? 'nothing needs to be done' : `it continues when ${unblock}`);
   return { ...wait, sentence: `${clauses.join('; ')}.` };
+}
+
+function remainsText(transaction: Transaction): string {
+  if (transaction.state.status !== 'failed') return '';
+  return outcomeOf(transaction) === 'none'
+    ? ' Everything that it did was undone.'
+    : effectsText(transaction.state.gid, namedEffectsOf(transaction));
 }
 
 function contradictionText({ paymentProblemSteps = [] }: QueryContext): string {
@@ -153,6 +162,8 @@ function directionText(transaction: Transaction): string {
   const pending = lastingEndingOf(transaction);
   if (pending !== undefined)
     return `ends at its next stopping point (${pending.reason}) unless it returns first, because a pivot has succeeded or may have, and `;
+  if (pendingRollbackOf(transaction) !== undefined)
+    return 'is rolled back unless its pivot succeeds, and ';
   return transaction.state.status === 'aborting' ? 'is rolling back and ' : '';
 }
 

@@ -12,6 +12,7 @@ export { findLeftoverKeys } from './leftover-keys.ts';
 export { StateQueries } from './lists.ts';
 export { Monitor } from './monitor.ts';
 export { type PauseEffect, pauseEffectOf } from './pause-effect.ts';
+export { namedEffectsOf } from './named-effects.ts';
 export { rollbackText, spanText } from './phrases.ts';
 export { countTransactions, searchTransactions } from './search.ts';
 export { sampleStuck } from './stuck-sample.ts';

@@ -3,10 +3,10 @@
 import {
   ALL_STEPS,
   type BranchDefinition,
-  type Effect,
   parseServiceUrl,
   type TransactionType,
 } from '../transaction/index.ts';
+import type { NamedEffect } from './named-effects.ts';
 
 export const TYPE_NAMES: Readonly<Record<TransactionType, string>> = {
   saga: 'saga',
@@ -28,13 +28,13 @@ export function rowName(branch: BranchDefinition | undefined): string {
 const EFFECTS_NAMED_MAX = 5;
 
 /** A sentence with a leading space, or nothing. `ownGid` is left out. */
-export function effectsText(ownGid: string, effects: readonly Effect[]): string {
+export function effectsText(ownGid: string, effects: readonly NamedEffect[]): string {
   if (effects.length === 0) return '';
   const named = effects
     .slice(0, EFFECTS_NAMED_MAX)
     .map(
-      ({ gid, step, state }) =>
-        `${step === ALL_STEPS ? 'steps' : step}${gid === ownGid ? '' : ` of ${gid}`} (${state.replace('_', ' ')})`,
+      ({ gid, step, stepName = step, state }) =>
+        `${step === ALL_STEPS ? 'steps' : stepName}${gid === ownGid ? '' : ` of ${gid}`} (${state.replace('_', ' ')})`,
     );
   return ` Not undone: ${named.join(', ')}${effects.length > named.length ? ' and more' : ''}.`;
 }

@@ -175,6 +175,34 @@ function planIfHeldBack(stored: Transaction, context: RepairContext): Plan | und
 function abortPlan(after: Transaction, risk: string | undefined): PlannedRepair {
   const { type, status } = after.state;
   const isPending = status === 'submitted' || isRollbackPending(after.state);
+  const effect = rollbackEffectOf(after);
+  const undo =
+    effect.compensated.length === 0
+      ? 'calls no compensation.'
+      : `will undo what ran or may have run in ${branchesText(effect.compensated)}.`;
+  const onSuccess = type === 'saga' ? 'the saga goes forward' : 'it and the steps before it stay';
+  const rollback = isPending
+    ? `The rollback is pending until the outcome of a pivot is known. If that succeeds, ${onSuccess}. Otherwise, the rollback ${undo}`
+    : `The rollback of the ${type} starts, and ${undo}`;
+  const summary = isFinal(status)
+    ? `The ${type} fails at once, and none of its steps is called.`
+    : rollback;
+  const warnings = [
+    ...(risk === undefined ? [] : [`Find out first whether this is right: ${risk}.`]),
+    ...(isPending
+      ? [
+          'A pivot may have been sent. With a key or a barrier, learning its outcome can repeat it, and it cannot be undone.',
+        ]
+      : []),
+    ...effect.warnings,
+  ];
+  return { kind: 'planned', after, summary, ...effect, warnings };
+}
+
+/** What the rollback that begins in `after` undoes, and what it leaves. */
+export function rollbackEffectOf(
+  after: Transaction,
+): Required<Pick<PlannedRepair, 'compensated' | 'notUndone' | 'warnings'>> {
   const undoRows = requiredUndoRows(after);
   const compensated = undoRows.map(({ branchId }) => branchId);
   const undone = new Set(compensated);
@@ -188,24 +216,7 @@ function abortPlan(after: Transaction, risk: string | undefined): PlannedRepair 
       ? undoRows.filter(({ op }) => op === 'rollback').map(({ branchId }) => branchId)
       : [];
   const committed = committedSteps(after);
-  const undo =
-    compensated.length === 0
-      ? 'no compensation is called.'
-      : `what ran or may have run is undone in ${branchesText(compensated)}.`;
-  const onSuccess = type === 'saga' ? 'the saga goes forward' : 'it and the steps before it stay';
-  const rollback = isPending
-    ? `The rollback is pending until the outcome of a pivot is known. If that succeeds, ${onSuccess}. Otherwise, ${undo}`
-    : `The ${type} is rolled back, and ${undo}`;
-  const summary = isFinal(status)
-    ? `The ${type} fails at once, and none of its steps is called.`
-    : rollback;
   const warnings = [
-    ...(risk === undefined ? [] : [`Find out first whether this is right: ${risk}.`]),
-    ...(isPending
-      ? [
-          'A pivot may have been sent. With a key or a barrier, learning its outcome can repeat it, and it cannot be undone.',
-        ]
-      : []),
     ...(uncompensated.length === 0
       ? []
       : [
@@ -218,7 +229,7 @@ function abortPlan(after: Transaction, risk: string | undefined): PlannedRepair 
       ? []
       : [`Only its program can undo ${branchesText(undoneByWorker)}, so it must be up.`]),
   ];
-  return { kind: 'planned', after, summary, warnings, compensated, notUndone: uncompensated };
+  return { compensated, notUndone: uncompensated, warnings };
 }
 
 /** The transaction after an abort. Undefined: its pattern does not allow one (GU2). */

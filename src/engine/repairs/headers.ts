@@ -69,8 +69,9 @@ export function planHeaders(
     ...(set.length > 0 ? [`gets ${set.join(', ')}`] : []),
     ...(removed.length > 0 ? [`loses ${removed.join(', ')}`] : []),
   ];
-  const summary = `Of its headers, ${whose} ${parts.join(' and ')}. The transaction is tried again now.`;
-  return { kind: 'planned', after: retryNow(edited, context.timeMs), summary, warnings };
+  const summary = `Of its headers, ${whose} ${parts.join(' and ')}.`;
+  const sequel = 'The transaction is tried again now.';
+  return { kind: 'planned', after: retryNow(edited, context.timeMs), summary, sequel, warnings };
 }
 
 export function changedNames(changes: Changes): Record<'set' | 'removed', readonly string[]> {

@@ -94,10 +94,11 @@ export function planKeyedOutcome(
     row,
   });
   if (outcome === 'not-done') {
-    const next = isResolving(stored, row)
-      ? 'is neither repeated nor compensated.'
-      : `is sent ${isKeySent(key) ? 'with a new key' : 'again'}.`;
-    return planned(withNewKey(stored, row, key, context), `had no effect, and ${next}`);
+    const after = withNewKey(stored, row, key, context);
+    if (isResolving(stored, row))
+      return planned(after, 'had no effect, and is neither repeated nor compensated.');
+    const sequel = `It is sent ${isKeySent(key) ? 'with a new key' : 'again'}.`;
+    return { ...planned(after, 'had no effect.'), sequel };
   }
   const isAction = stored.definition.branches[row]?.op === 'action';
   if (outcome === 'refused') {

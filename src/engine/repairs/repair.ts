@@ -43,6 +43,7 @@ import {
   type Transaction,
   truncateText,
 } from '../transaction/index.ts';
+import { withConsequences } from './consequences.ts';
 import { planAbort, planForceStop } from './giving-up.ts';
 import { planHeaders } from './headers.ts';
 import { hashedWarnings } from './kept-key.ts';
@@ -51,6 +52,8 @@ import { planAddBranch, planRelease, planReverse } from './restored.ts';
 import { editableRows, planEdit, planResolve, resolvableRows } from './rows.ts';
 import { withFamily, withPassedPivot } from './typed-workflows/family.ts';
 import { planRestart } from './typed-workflows/restart.ts';
+import { replaceableRows } from './typed-workflows/replaced-results.ts';
+import { discardableSignalRows } from './typed-workflows/signals.ts';
 import { openStepRows } from './typed-workflows/steps.ts';
 
 /**
@@ -74,7 +77,8 @@ export function planRepair(
     context,
   );
   if (own.kind === 'refused' || own.after === stored) return own;
-  const plan = withFamily(stored, request, withPassedPivot(stored, own), context);
+  const foreseen = plannerOf(stored) === undefined ? withConsequences(stored, own, context) : own;
+  const plan = withFamily(stored, request, withPassedPivot(stored, foreseen), context);
   if (plan.kind === 'refused') return plan;
   const earlier = stored.state.repairs ?? [];
   const repair: Repair = {
@@ -86,6 +90,7 @@ export function planRepair(
     jobId: context.jobId,
     row: plan.row,
     payloadBefore: stored.definition.branches[plan.row ?? -1]?.payload,
+    ...(request.action === 'resolve-branch' && { outcome: request.outcome ?? 'succeeded' }),
   };
   // Branch edits are always kept, because the result of a call made before the edit can still
   // arrive (execution/late-results.ts).
@@ -188,7 +193,8 @@ function planRetry(stored: Transaction, context: RepairContext, sendsParkedCalls
     return {
       kind: 'planned',
       after,
-      summary: 'Its parking ends, and it is tried again now.',
+      summary: 'Its parking ends.',
+      sequel: 'It is tried again now.',
       warnings,
     };
   const rows = awaitedRows(after, timeMs).filter(
@@ -203,7 +209,7 @@ function planRetry(stored: Transaction, context: RepairContext, sendsParkedCalls
         : 'it does not wait for a call',
     );
   const hold = blockingTargetText(stored, rows, context) ?? unknownOutcomeText(stored, rows);
-  const summary =
+  const sequel =
     hold === undefined
       ? `It is tried again now, in ${branchesText(branchIds)}. A call that is running is not repeated.`
       : `It is due now, in ${branchesText(branchIds)}, but ${hold}.`;
@@ -214,7 +220,7 @@ function planRetry(stored: Transaction, context: RepairContext, sendsParkedCalls
     !ignoresLimits(stored);
   if (isLimited)
     warnings.push('The call counts towards retry_limit, at which the saga is rolled back.');
-  return { kind: 'planned', after, summary, warnings };
+  return { kind: 'planned', after, summary: '', sequel, warnings };
 }
 
 const encoder = new TextEncoder();
@@ -278,7 +284,7 @@ export function repairReport(
     count: ids.length,
     branchIds: listedBranchIds(ids),
   });
-  const { status } = plan.after.state;
+  const status = plan.statusAfter ?? plan.after.state.status;
   const waits = !isFinal(status) && restorePointOf(state)?.isQuarantined === true;
   const hold = waits ? ' No service is called before the quarantine is released.' : '';
   return {
@@ -312,7 +318,8 @@ export function possibleRepairs(stored: Transaction, context: RepairContext) {
   const transactionRepairs = (
     ['retry', 'abort', 'force-stop', ...restoreActions, ...restart] as const
   ).map((action) => {
-    const plan = planOf(stored, { action, despiteCleanup: true }, context);
+    // An abort that is pending already can still be made at once.
+    const plan = planOf(stored, { action, despiteCleanup: true, now: true }, context);
     const possible = plan.kind === 'planned' && plan.after !== stored;
     const text = plan.kind === 'refused' ? plan.message : plan.summary;
     return { action, possible, whyNot: possible ? null : text, branches: [] };
@@ -333,7 +340,12 @@ export function possibleRepairs(stored: Transaction, context: RepairContext) {
     rowRepairs('edit-branch', editableRows(stored), 'no call is to be made in its present status'),
     rowRepairs(
       'resolve-branch',
-      [...resolvableRows(stored, context.timeMs), ...openStepRows(stored)],
+      [
+        ...resolvableRows(stored, context.timeMs),
+        ...openStepRows(stored),
+        ...replaceableRows(stored),
+        ...discardableSignalRows(stored),
+      ],
       'it does not wait for the success of a call',
     ),
   ];

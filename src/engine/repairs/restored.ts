@@ -75,7 +75,8 @@ export function planRelease(stored: Transaction, context: RepairContext): Plan {
   return {
     kind: 'planned',
     after: { definition, state: { ...released, branches } },
-    summary: `The ${type} goes on as ${status}, and its timeout counts.`,
+    summary: `The ${type} is released.`,
+    sequel: `It goes on as ${status}, and its timeout counts.`,
     warnings: ['Compare it with the services first: the old cluster may have gone another way.'],
   };
 }

@@ -203,8 +203,8 @@ export function planEdit(
     timeMs,
     (at) => at === row,
   );
-  const summary = `${sentences.join(' ')} The transaction is tried again now.`;
-  return { kind: 'planned', after, summary, warnings, row };
+  const sequel = 'The transaction is tried again now.';
+  return { kind: 'planned', after, summary: sentences.join(' '), sequel, warnings, row };
 }
 
 function editedKey(
@@ -412,7 +412,8 @@ function planDone(
     { definition, state: { ...state, branches: state.branches.with(row, done) } },
     timeMs,
   );
-  const summary = `The ${name} counts as a success and is not called again. The transaction goes on.`;
+  const summary = `The ${name} counts as a success and is not called again.`;
+  const sequel = 'The transaction goes on.';
   const warning = resolutionWarning(resolution.op, progress);
   const isCorrected = state.repairs?.some(
     (one) =>
@@ -426,7 +427,7 @@ function planDone(
   const callsCarrySecrets =
     resolution.hasCallSecrets === true && definition.options.principals !== undefined;
   const shapesCalls = values !== undefined && callsCarrySecrets;
-  return { kind: 'planned', after, summary, warnings, notUndone, row, shapesCalls };
+  return { kind: 'planned', after, summary, sequel, warnings, notUndone, row, shapesCalls };
 }
 
 function resolutionWarning(op: string, progress: BranchProgress | undefined): string {

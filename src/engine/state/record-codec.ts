@@ -249,11 +249,13 @@ function unpackLease([run, untilMs, term, seq]: LeaseFields): WorkflowLease {
 }
 
 function packRepair(repair: Repair): readonly unknown[] {
-  const { seq, action, atMs, by, reason, jobId, row, payloadBefore } = repair;
-  return [seq, codeOf(REPAIR_ACTIONS, action), atMs, by, reason, jobId, row, payloadBefore];
+  const { seq, action, atMs, by, reason, jobId, row, payloadBefore, outcome } = repair;
+  const fields = [seq, codeOf(REPAIR_ACTIONS, action), atMs, by, reason, jobId, row, payloadBefore];
+  return outcome === undefined ? fields : [...fields, outcome];
 }
 
-function unpackRepair([seq, action, atMs, by, reason, jobId, row, payload]: RepairFields): Repair {
+function unpackRepair(fields: RepairFields): Repair {
+  const [seq, action, atMs, by, reason, jobId, row, payload, outcome] = fields;
   return {
     seq,
     action: enumValueOf(REPAIR_ACTIONS, action),
@@ -263,6 +265,7 @@ function unpackRepair([seq, action, atMs, by, reason, jobId, row, payload]: Repa
     jobId: nilToUndefined(jobId),
     row: nilToUndefined(row),
     payloadBefore: nilToUndefined(payload),
+    ...(outcome && { outcome }),
   };
 }
 
@@ -275,6 +278,7 @@ type RepairFields = readonly [
   string | null,
   number | null,
   number | null,
+  Repair['outcome']?,
 ];
 
 export type StateFields = readonly [

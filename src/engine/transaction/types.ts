@@ -416,6 +416,8 @@ export interface Repair {
   /** For a repair of one row: its position, and the payload to which it pointed before. */
   readonly row: number | undefined;
   readonly payloadBefore: number | undefined;
+  /** What a `resolve-branch` has recorded. Earlier releases ignore it, and do not store it. */
+  readonly outcome?: 'succeeded' | 'refused' | 'not-done';
 }
 
 /** Why and until when a transaction is suspended (`TransactionState.parked`). */

@@ -8,6 +8,7 @@ import {
   acknowledgeWorkflows,
   denialOfPlan,
   discardTransaction,
+  isAcknowledgeable,
   refusalOfDiscard,
   repairTransaction,
 } from '../../engine/admin/index.ts';
@@ -34,6 +35,7 @@ const listRepairs: Handlers['GET /v1/transactions/{gid}/repairs'] = async ({ gid
   return {
     gid,
     actions: possibleRepairs(stored, repairContextOf(call)),
+    canAcknowledge: isAcknowledgeable(call.replica.admin.state, stored),
     repairs: repairViews(stored),
   };
 };
@@ -195,8 +197,10 @@ export function repairContextOf({ replica, actor }: Call): RepairContext {
 }
 
 function repairViews({ definition, state }: Transaction) {
-  return (state.repairs ?? []).map(({ seq, action, atMs, by, reason, jobId = null, row = -1 }) => {
-    const { branchId = null, op = null } = definition.branches[row] ?? {};
-    return { seq, action, atMs, by, reason, jobId, branchId, op };
-  });
+  return (state.repairs ?? []).map(
+    ({ seq, action, atMs, by, reason, jobId = null, row = -1, outcome }) => {
+      const { branchId = null, op = null } = definition.branches[row] ?? {};
+      return { seq, action, atMs, by, reason, jobId, branchId, op, outcome };
+    },
+  );
 }

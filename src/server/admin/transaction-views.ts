@@ -6,11 +6,10 @@
 //       That is payloads, headers,
 //       custom data, progress, responses, stack traces, reasons, and the query and the user of a URL.
 
-import { isUtf8 } from 'node:buffer';
 import type { ResponseOf } from '../../contract/index.ts';
 import {
+  type AwaitedChild,
   activityOf,
-  awaitedRows,
   blockerOf,
   blockersOf,
   describeTransaction,
@@ -20,12 +19,15 @@ import {
   isFailing,
   isRunByWorker,
   nextTryOf,
+  pendingRollbackOf,
+  type RowStates,
+  recapOf,
+  rowStatesOf,
   shownStatusOf,
   targetOfRow,
 } from '../../engine/descriptions/index.ts';
 import { isHeld as awaitsRelease } from '../../engine/execution/index.ts';
 import {
-  effectsOf,
   isPendingAtProvider,
   isPivot,
   isTimer,
@@ -36,7 +38,13 @@ import {
   untakenSignals,
   valuesIn,
 } from '../../engine/patterns/index.ts';
-import { explain, holdOn, type QueryContext, rollbackText } from '../../engine/queries/index.ts';
+import {
+  explain,
+  holdOn,
+  namedEffectsOf,
+  type QueryContext,
+  rollbackText,
+} from '../../engine/queries/index.ts';
 import {
   awaitsOperator,
   concurrencyKeyOf,
@@ -56,6 +64,7 @@ import {
   truncateText,
 } from '../../engine/transaction/index.ts';
 import { earlierRunsView, lineageView, rowDetailsView } from './lineage-views.ts';
+import { decodedData, stepViewer, textIn } from './step-views.ts';
 
 type Summary = ResponseOf<'GET /v1/transactions'>['transactions'][number];
 type Detail = ResponseOf<'GET /v1/transactions/{gid}'>;
@@ -63,7 +72,7 @@ type StuckGroup = ResponseOf<'GET /v1/stuck'>['groups'][number];
 type Row = Detail['rows'][number];
 type Progress = Transaction['state']['branches'][number];
 
-interface Visibility {
+export interface Visibility {
   /** Whether responses, reasons and whole URLs are shown. */
   readonly texts: boolean;
   readonly payloads: boolean;
@@ -98,6 +107,7 @@ export function summaryView(
     shownStatus: shownStatusOf(transaction, queryContext.nowMs),
     outcome: status === 'failed' ? outcomeOf(transaction) : undefined,
     failure: failureView(transaction, showsTexts),
+    pendingRollback: pendingRollbackOf(transaction),
     protocol: definition.protocol,
     createdMs: state.createTimeMs,
     updatedMs: state.updateTimeMs,
@@ -209,16 +219,19 @@ export function detailView(
   transaction: Transaction,
   queryContext: QueryContext,
   visibility: Visibility,
+  children?: readonly AwaitedChild[],
 ): Omit<Detail, 'index'> {
   const { definition, state } = transaction;
   const { options, customData } = definition;
   const { rollbackReason, forced, result } = state;
   const { nowMs } = queryContext;
+  const states = rowStatesOf(transaction, nowMs, children);
   const reasonOf = (text: string): string =>
     visibility.texts || text === '' ? text : (rollbackText(text) ?? HIDDEN);
   return {
     ...summaryView(transaction, queryContext, visibility.texts),
     explanation: explanationView(transaction, queryContext),
+    recap: recapOf(transaction, states.steps),
     concurrent: definition.concurrent,
     timeoutMs: definition.timeoutMs ?? null,
     requestTimeoutMs: definition.requestTimeoutMs,
@@ -236,11 +249,13 @@ export function detailView(
           },
     ...remainsView(transaction),
     redacted: !visibility.texts,
-    data: visibility.payloads ? { headers: options.branchHeaders, customData, result } : null,
+    data: visibility.payloads
+      ? { headers: options.branchHeaders, customData, result, ...decodedData(transaction) }
+      : null,
     progress: publishedView(transaction, visibility),
     earlierRuns: earlierRunsView(transaction),
     keyHolder: queryContext.lock?.holder,
-    ...rowsView(transaction, nowMs, visibility),
+    ...rowsView(transaction, states, visibility),
     nowMs,
   };
 }
@@ -255,19 +270,20 @@ function publishedView(transaction: Transaction, { payloads }: Visibility): Deta
 function remainsView(transaction: Transaction): Pick<Detail, 'effects' | 'untakenSignals'> {
   const untaken = untakenSignals(transaction);
   return {
-    ...(transaction.state.status === 'failed' && { effects: effectsOf(transaction) }),
+    ...(transaction.state.status === 'failed' && { effects: namedEffectsOf(transaction) }),
     ...(untaken.length > 0 && { untakenSignals: untaken }),
   };
 }
 
 function rowsView(
   transaction: Transaction,
-  nowMs: number,
+  { awaited, calls, steps }: RowStates,
   visibility: Visibility,
 ): Pick<Detail, 'rows' | 'nextRow'> {
   const { definition, state } = transaction;
   const orderOf = rowOrderOf(definition);
-  const awaited = new Set([...awaitedRows(transaction, nowMs), ...openSteps(transaction)]);
+  const shownSteps = new Map(steps.map((step) => [step.row, step]));
+  const viewOfStep = stepViewer(transaction, visibility);
   const states = new Map(stepsOf(transaction).map((step) => [step.row, step.state.kind]));
   const rows: Row[] = [];
   let length = 0;
@@ -281,6 +297,7 @@ function rowsView(
     const payload = isRunByWorker(transaction, row)
       ? undefined
       : definition.payloads[branch.payload ?? -1];
+    const step = shownSteps.get(row);
     const view = {
       row,
       branchId: branch.branchId,
@@ -290,8 +307,11 @@ function rowsView(
       target: targetOfRow(transaction, row) || null,
       after,
       compensates,
+      state: calls[row] ?? 'idle',
+      step: step && viewOfStep(step),
       stepState: states.get(row),
       ...progressView(progress, awaited.has(row), visibility),
+      ...(isUncalled(transaction, row, compensates) && { attemptCount: 0, attempts: [] }),
       ...rowDetailsView(progress),
       ...(awaitsOperator(state) ? { nextTryMs: null } : {}),
       untilMs: isTimer(branch.op) ? timerEndMs(progress) : undefined,
@@ -304,14 +324,10 @@ function rowsView(
   }
 }
 
-/** The steps, children and timers of a typed workflow that have begun, and have no result yet. */
-function openSteps(transaction: Transaction): readonly number[] {
-  const { definition, state } = transaction;
-  if (definition.kind !== 'typedWorkflow' || state.status !== 'prepared') return [];
-  return definition.branches.flatMap(({ op }, row) =>
-    (op === 'action' || op === 'child' || isTimer(op)) && state.branches[row]?.status === 'prepared'
-      ? [row]
-      : [],
+/** A compensation without a URL gets a successful attempt, although no call is made. */
+function isUncalled({ definition }: Transaction, row: number, compensates: number | null): boolean {
+  return (
+    compensates !== null && definition.type !== 'workflow' && definition.branches[row]?.url === ''
   );
 }
 
@@ -386,8 +402,8 @@ function stackOf({ details }: Progress, attempt: number): string | undefined {
 }
 
 function payloadView(bytes: Uint8Array): Row['payload'] {
-  // JSON would take six characters for each control character.
-  const isText = isUtf8(bytes) && !/[^\P{Cc}\t\n\r]/u.test(Buffer.from(bytes).toString());
-  const encoding = isText ? 'utf8' : 'base64';
-  return { encoding, data: Buffer.from(bytes).toString(encoding) };
+  const text = textIn(bytes);
+  return text === undefined
+    ? { encoding: 'base64', data: Buffer.from(bytes).toString('base64') }
+    : { encoding: 'utf8', data: text };
 }

@@ -32,6 +32,7 @@ import {
   explanationView,
   idempotencyKeyView,
   summaryView,
+  type Visibility,
 } from './transaction-views.ts';
 
 export function transactionHandlers() {
@@ -94,12 +95,8 @@ export function transactionHandlers() {
         const index = store.appliedIndex;
         const transaction = await load(call, gid, payloads);
         if (payloads) await call.auditPayloadRead(gid, reason);
-        const queryContext = await queryContextOf(transaction, call);
-        const detail = detailView(transaction, queryContext, { texts, payloads, fromRow });
-        const rows = detail.rows.map(({ row }) => row);
-        const awaitedChildren = await childrenOf(call, transaction, rows, queryContext);
-        const explanation = withLineage(detail.explanation, transaction, awaitedChildren);
-        return { ...detail, explanation, awaitedChildren, index };
+        const visibility = { texts, payloads, fromRow };
+        return { ...(await showTransaction(call, transaction, visibility)), index };
       });
     },
 
@@ -108,14 +105,23 @@ export function transactionHandlers() {
   } satisfies Partial<Handlers>;
 }
 
+async function showTransaction(call: Call, transaction: Transaction, visibility: Visibility) {
+  const queryContext = await queryContextOf(transaction, call);
+  const rows = [...transaction.state.branches.keys()].slice(visibility.fromRow);
+  const children = await childrenOf(call, transaction, rows, queryContext);
+  const detail = detailView(transaction, queryContext, visibility, children);
+  const inPage = new Set(detail.rows.map(({ childGid }) => childGid));
+  const awaitedChildren = children?.filter(({ gid }) => inPage.has(gid));
+  const explanation = withLineage(detail.explanation, transaction, awaitedChildren);
+  return { ...detail, explanation, awaitedChildren };
+}
+
 /** What a transaction waits for. `obstacle` is the call that blocks it, if it is stuck. */
 async function explainTransaction(call: Call, gid: string) {
   const transaction = await load(call, gid, false);
   const queryContext = await queryContextOf(transaction, call);
-  const { name, labels, type, status, activity, waitingOn, cancelled, obstacle } = summaryView(
-    transaction,
-    queryContext,
-  );
+  const summary = summaryView(transaction, queryContext);
+  const { name, labels, type, status, activity, waitingOn, cancelled, obstacle } = summary;
   const branch = transaction.definition.branches[obstacle?.row ?? -1];
   const children = await childrenOf(
     call,
@@ -130,6 +136,9 @@ async function explainTransaction(call: Call, gid: string) {
     labels,
     type,
     status,
+    shownStatus: summary.shownStatus,
+    outcome: summary.outcome,
+    failure: summary.failure,
     activity,
     waitingOn,
     cancelled,

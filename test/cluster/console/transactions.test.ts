@@ -77,7 +77,7 @@ describe('the list of transactions', () => {
 
     await seed.saga('keys-3', urls);
     await v1('POST /v1/transactions/{gid}/force-stop', { gid: 'keys-1', reason: 'test' });
-    await sees(page.locator('[data-gid=keys-1]'), 'Failed');
+    await sees(page.locator('[data-gid=keys-1]'), 'Force-stopped');
     await button(page, 'Show 1 new').waitFor();
     expect(await gidsOn(page)).toEqual(['keys-2', 'keys-1']);
     await button(page, 'Show 1 new').press('Enter');
@@ -190,7 +190,7 @@ describe('bulk repairs', () => {
     expect(await barriers(page)).toEqual([]);
     const line = (await dialog.locator('.command-line code').textContent())!;
     const dryRuns = await run(line.replace(' -- ', ' --dry-run -- '));
-    expect(dryRuns.match(/The saga is rolled back/g)).toHaveLength(2);
+    expect(dryRuns.match(/The rollback of the saga starts/g)).toHaveLength(2);
     await v1('POST /v1/transactions/{gid}/force-stop', { gid: 'pick-2', reason: 'test' });
     await agree(page, 'Abort', 'abort');
     await sees(dialog, 'Not everything was done.');

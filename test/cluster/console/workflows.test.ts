@@ -97,12 +97,9 @@ it('a workflow is approved after a rejected signal, blames its service, sleeps, 
   await shows(list.locator('[data-gid="flow-1"]'), /^\s*Select flow-1\s+Sleeping/);
   await shows(region(page, 'Step cool-off: sleep'), /until \d{4}-/);
   await button(page, 'Cancel the workflow').click();
-  const allOrNothing = dialog.getByRole('checkbox', { name: /^All or nothing/ });
-  expect(await allOrNothing.isChecked()).toBe(true);
-  await shows(dialog, '--all-or-nothing');
-  await dialog.getByText(/^All or nothing/).click();
-  await shows(dialog, 'skips its later steps');
-  await dialog.getByText(/^All or nothing/).click();
+  await dialog.getByText(/^End it at once/).click();
+  await shows(dialog, /skips its later steps.*--now/s);
+  await dialog.getByText(/^End it at once/).click();
   await dialog.getByLabel('Reason').fill('fraud');
   await button(dialog, 'Cancel the workflow').click();
   await expect.poll(() => statusOf('flow-1')).toBe('failed');
@@ -253,7 +250,7 @@ it('leads from a workflow to its stuck grandchild, its children and its earlier 
   const summary = region(page, 'Explanation');
   await shows(
     summary,
-    /^Waiting\s+for a child.*A child is stuck: sub-1~3\.seats.*earlier runs stand/s,
+    /^Waiting\s+for a child.*A child is stuck: sub-1~3\.seats:0~item-1.*earlier runs stand/s,
   );
   for (const name of [
     /^close-account cleanup No attempt/,

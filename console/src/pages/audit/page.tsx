@@ -29,7 +29,7 @@ import {
   UntrustedText,
   visible,
 } from '../../ui/index.ts';
-import { type AuditRecord, RecordDialog, Subject } from './record.tsx';
+import { type AuditRecord, JobAction, RecordDialog, Subject } from './record.tsx';
 import { useWords } from './words.ts';
 
 const FILTERS = ['actor', 'action', 'subject'] as const;
@@ -210,11 +210,12 @@ function RecordTable({ records, hasMore, onOpen }: TableProps) {
   );
 }
 
-function RecordSummary({ action, outcome, subject, actor, timeMs }: AuditRecord) {
+function RecordSummary({ action, outcome, subject, actor, timeMs, after }: AuditRecord) {
   return (
     <>
       <span className="mono nowrap">{visible(action)}</span>{' '}
       {outcome !== 'done' && <Status value={outcome} />}
+      <JobAction action={action} after={after} />
       <div className="only-sm">
         <Subject action={action} subject={subject} />
         <div className="muted small">

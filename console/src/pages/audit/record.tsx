@@ -94,3 +94,15 @@ export function RecordDialog({
     </Modal>
   );
 }
+
+/** What a job does, which its id does not tell. */
+export function JobAction({ action, after }: Pick<AuditRecord, 'action' | 'after'>) {
+  const words = useWords();
+  const job = action === 'job.start' ? (after as { action?: string; total?: number } | null) : null;
+  if (job?.action === undefined) return null;
+  return (
+    <div className="small">
+      <UntrustedText text={words.job(job.action, job.total ?? 0)} />
+    </div>
+  );
+}

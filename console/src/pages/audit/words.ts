@@ -14,6 +14,8 @@ export const useWords = defineWords(
     showNew: 'Show new records',
     number: 'Record',
     record: (seq: number) => `Record ${seq}`,
+    job: (action: string, count: number) =>
+      `Bulk ${action} of ${count.toLocaleString('en')} transaction${count === 1 ? '' : 's'}`,
     when: 'When',
     outcome: 'Outcome',
     reason: 'Reason',
@@ -46,6 +48,7 @@ export const useWords = defineWords(
     showNew: '显示新记录',
     number: '记录',
     record: (seq: number) => `记录 ${seq}`,
+    job: (action, count) => `批量 ${action}，共 ${count.toLocaleString('en')} 个事务`,
     when: '时间',
     outcome: '结果',
     reason: '原因',

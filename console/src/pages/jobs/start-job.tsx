@@ -9,9 +9,11 @@ import { useEffect, useState } from 'react';
 import { call, href, type ResponseOf, useRead } from '../../data/index.ts';
 import {
   ActionDialog,
+  Button,
   commandLine,
   ErrorNotice,
   Link,
+  Modal,
   Notice,
   NumberField,
   QueryState,
@@ -48,6 +50,7 @@ export function StartJob({ action, filter, onClose }: JobRequest & { onClose: ()
   const words = useWords();
   const [id] = useState(newId);
   const [rate, setRate] = useState<number | null>(DEFAULT_RATE);
+  const [started, setStarted] = useState<{ previewCount: number | undefined }>();
   const isFinal = action !== 'retry';
   const choice = useEndAtOnce(action === 'abort');
   const clock = useQuery({
@@ -58,6 +61,8 @@ export function StartJob({ action, filter, onClose }: JobRequest & { onClose: ()
   });
   const bound = isFinal ? clock.data && createdUntil(filter, clock.data.nowMs) : filter;
   const ratePerSecond = rate ?? undefined;
+  // A job that has started is not done, so it gets a dialog of its own.
+  if (started) return <Started id={id} action={action} {...started} onClose={onClose} />;
   return (
     <ActionDialog
       title={words.titles[action]}
@@ -94,9 +99,11 @@ export function StartJob({ action, filter, onClose }: JobRequest & { onClose: ()
       destructive={isFinal}
       confirmText={isFinal ? action : undefined}
       confirmLabel={words.start}
-      result={(_answer, previewed) => (
-        <Started id={id} previewCount={previewed?.count} onClose={onClose} />
-      )}
+      result={(_response, previewed) => {
+        // Called as the response arrives. The dialog above then replaces this one.
+        setStarted({ previewCount: previewed?.count });
+        return null;
+      }}
       onClose={onClose}
     >
       <p>{words.effects[action]}</p>
@@ -140,9 +147,14 @@ function Preview({ response }: { response: ResponseOf<'POST /v1/jobs'> }) {
   );
 }
 
+interface StartedProps extends Pick<JobRequest, 'action'> {
+  readonly id: string;
+  readonly previewCount: number | undefined;
+  readonly onClose: () => void;
+}
+
 /** Follows a job, and closes the dialog when it has ended without a failure. */
-function Started(props: { id: string; previewCount: number | undefined; onClose: () => void }) {
-  const { id, previewCount, onClose } = props;
+function Started({ id, action, previewCount, onClose }: StartedProps) {
   const words = useWords();
   const query = useRead('GET /v1/jobs/{id}', { id }, { everyMs: 1_000 });
   const { data } = query;
@@ -152,16 +164,23 @@ function Started(props: { id: string; previewCount: number | undefined; onClose:
     onClose();
   }, [data, previewCount, onClose]);
   return (
-    <div className="stack">
-      <QueryState query={query}>
-        {(job) => (
-          <>
-            <JobProgress job={job} previewCount={previewCount} />
-            {job.failed > 0 && <Failures job={job} limit={5} />}
-          </>
-        )}
-      </QueryState>
-      <Link href={href('/job', { id })}>{words.openJob}</Link>
-    </div>
+    <Modal title={words.titles[action]} onClose={onClose} hasOwnButtons>
+      <div className="stack">
+        <QueryState query={query}>
+          {(job) => (
+            <>
+              <JobProgress job={job} previewCount={previewCount} />
+              {job.failed > 0 && <Failures job={job} limit={5} />}
+            </>
+          )}
+        </QueryState>
+        <Link href={href('/job', { id })}>{words.openJob}</Link>
+        <div className="modal-buttons">
+          <Button variant="primary" autoFocus onPress={onClose}>
+            {words.close}
+          </Button>
+        </div>
+      </div>
+    </Modal>
   );
 }

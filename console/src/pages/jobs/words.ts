@@ -14,6 +14,7 @@ export const useWords = defineWords(
       abort: 'Abort',
       'force-stop': 'Force-stop',
       release: 'Release',
+      restart: 'Restart',
     },
     all: {
       retry: 'Retry all',
@@ -28,7 +29,7 @@ export const useWords = defineWords(
     effects: {
       retry: 'Their scheduled calls are made now, unless the target is paused.',
       abort:
-        'They are rolled back. This cannot be undone. Transactions started after this preview are not affected.',
+        'The preview says what happens to each. This cannot be undone. Transactions started after this preview are not affected.',
       'force-stop':
         'They are marked as failed, without compensation. This cannot be undone. Transactions started after this preview are not affected.',
     },
@@ -53,6 +54,7 @@ export const useWords = defineWords(
       `You will have to check ${count.toLocaleString('en')} of them manually, because some of their work may not be compensated.`,
     samples: 'Samples',
     andMore: (count: number) => `and ${count.toLocaleString('en')} more`,
+    close: 'Close',
     openJob: 'Open the job',
     job: 'Job',
     status: 'Status',
@@ -91,6 +93,7 @@ export const useWords = defineWords(
       abort: '回滚',
       'force-stop': '强制终止',
       release: '放行',
+      restart: '重新启动',
     },
     all: {
       retry: '全部重试',
@@ -104,7 +107,7 @@ export const useWords = defineWords(
     },
     effects: {
       retry: '立即发出计划中的调用（已暂停的目标除外）。',
-      abort: '这些事务将被回滚，且无法撤销。本次预览之后创建的事务不受影响。',
+      abort: '各事务的结果见预览。此操作无法撤销。本次预览之后创建的事务不受影响。',
       'force-stop':
         '这些事务将以失败结束，不做任何补偿，且无法撤销。本次预览之后创建的事务不受影响。',
     },
@@ -129,6 +132,7 @@ export const useWords = defineWords(
       `其中 ${count.toLocaleString('en')} 个事务有已执行或可能已执行的操作不会被补偿，需要人工核对。`,
     samples: '示例',
     andMore: (count: number) => `另有 ${count.toLocaleString('en')} 个`,
+    close: '关闭',
     openJob: '查看任务',
     job: '任务',
     status: '状态',

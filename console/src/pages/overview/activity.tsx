@@ -17,6 +17,7 @@ import {
 } from '../../ui/index.ts';
 import { useStableOrder } from '../../ui/table.tsx';
 import { useFormat } from '../../words/index.ts';
+import { JobAction } from '../audit/record.tsx';
 import { JobBar } from '../jobs/progress.tsx';
 import { useWords } from './words.ts';
 
@@ -124,7 +125,7 @@ function RecentActions() {
           keyOf={({ seq }) => seq}
           empty={<Empty icon={ScrollText} title={words.noRecentActions} />}
         >
-          {({ action, subject, outcome, actor, reason, timeMs }) => (
+          {({ action, subject, outcome, actor, reason, timeMs, after }) => (
             <>
               <div className="overview-line">
                 <Link href={href('/audit', { action, subject })}>
@@ -132,6 +133,7 @@ function RecentActions() {
                 </Link>
                 {outcome !== 'done' && <Status value={outcome} />}
               </div>
+              <JobAction action={action} after={after} />
               <div className="overview-line muted small">
                 <UntrustedText text={reason ? `${actor.name}: ${reason}` : actor.name} truncate />
                 <Time ms={timeMs} />

@@ -5,6 +5,7 @@ import { href, type ResponseOf, useRead } from '../../data/index.ts';
 import { ButtonLink, ErrorNotice, Link, Notice, ServerText } from '../../ui/index.ts';
 import { useFormat } from '../../words/index.ts';
 import { type Release, ReleaseButton, ReleaseDialog } from '../keys/release.tsx';
+import { AcknowledgeButton, AcknowledgeDialog } from '../transaction/acknowledge.tsx';
 import { useWords } from './words.ts';
 import './problems.css';
 
@@ -18,6 +19,8 @@ export interface Problems extends List {
 }
 
 const ENTRIES_PER_AREA = 5;
+/** The other kinds end when their transactions are repaired. */
+const ACKNOWLEDGED_KINDS = ['workflow_interrupted', 'payment_reversed', 'payment_unexpected'];
 const PAGES: Readonly<Partial<Record<Area, string>>> = {
   cluster: '/cluster',
   targets: '/targets',
@@ -56,9 +59,11 @@ function addressOf({ area, subject, gids: [gid] }: List['problems'][number]): st
 function Entry({
   problem,
   onRelease,
+  onAcknowledge,
 }: {
   problem: List['problems'][number];
   onRelease: (release: Release) => void;
+  onAcknowledge: (gid: string) => void;
 }) {
   const {
     kind,
@@ -73,6 +78,9 @@ function Entry({
       {kind === 'key_kept' && key !== null && holder !== undefined && (
         <ReleaseButton onPress={() => onRelease({ key, holder })} />
       )}
+      {ACKNOWLEDGED_KINDS.includes(kind) && key !== null && (
+        <AcknowledgeButton small onPress={() => onAcknowledge(key)} />
+      )}
     </li>
   );
 }
@@ -80,6 +88,7 @@ function Entry({
 export function ProblemNotices({ areas, problems, error }: Problems) {
   const [words, format] = [useWords(), useFormat()];
   const [release, setRelease] = useState<Release>();
+  const [acknowledged, setAcknowledged] = useState<string>();
   const titles: Readonly<Partial<Record<Area, string>>> = words.areas;
   return (
     <>
@@ -101,6 +110,7 @@ export function ProblemNotices({ areas, problems, error }: Problems) {
                   key={`${problem.kind} ${problem.subject ?? problem.message}`}
                   problem={problem}
                   onRelease={setRelease}
+                  onAcknowledge={setAcknowledged}
                 />
               ))}
             {count > ENTRIES_PER_AREA && (
@@ -110,6 +120,9 @@ export function ProblemNotices({ areas, problems, error }: Problems) {
         </Notice>
       ))}
       {release && <ReleaseDialog release={release} onClose={() => setRelease(undefined)} />}
+      {acknowledged !== undefined && (
+        <AcknowledgeDialog gid={acknowledged} onClose={() => setAcknowledged(undefined)} />
+      )}
     </>
   );
 }

@@ -1,6 +1,6 @@
 // The repairs of one transaction: their buttons, and their dialogs.
 
-import { CheckCheck, Pencil } from 'lucide-react';
+import { ArrowLeftRight, CheckCheck, Pencil, Play } from 'lucide-react';
 import { useState } from 'react';
 import type { ResponseOf } from '../../data/index.ts';
 import {
@@ -19,14 +19,16 @@ import {
 import { useLanguage } from '../../words/index.ts';
 import { useEndAtOnce } from '../jobs/end-at-once.tsx';
 import { ICONS, type JobRequest, VARIANTS } from '../jobs/start-job.tsx';
+import { AcknowledgeDialog } from './acknowledge.tsx';
 import { base64Of } from './curl.ts';
 import { useJsonField } from './json-field.ts';
-import type { Repairs, Row } from './model.ts';
+import type { Detail, Repairs, Row } from './model.ts';
 import { useWords } from './words.ts';
 
 type Repaired = ResponseOf<'POST /v1/transactions/{gid}/retry'>;
-export type Intent =
-  | { readonly action: JobRequest['action']; readonly isCancel?: boolean }
+export type Intent = RepairIntent | { readonly action: 'acknowledge' };
+type RepairIntent =
+  | { readonly action: JobRequest['action'] | 'release' | 'reverse'; readonly isCancel?: boolean }
   | { readonly action: 'edit-headers' }
   | {
       readonly action: 'edit-branch' | 'resolve-branch';
@@ -45,13 +47,32 @@ const ALL_ICONS = {
   'edit-branch': Pencil,
   'edit-headers': Pencil,
   'resolve-branch': CheckCheck,
+  release: Play,
+  reverse: ArrowLeftRight,
 };
+const ALL_VARIANTS: Partial<Record<RepairIntent['action'], 'risky'>> = {
+  ...VARIANTS,
+  reverse: 'risky',
+};
+const PERMISSIONS = {
+  retry: 'txn:operate',
+  abort: 'txn:operate',
+  'force-stop': 'txn:operate',
+  'resolve-branch': 'txn:operate',
+  'edit-branch': 'payload:read',
+  'edit-headers': 'payload:read',
+  release: 'cluster:admin',
+  reverse: 'cluster:admin',
+} as const;
 /** A node lists at most this many branches that allow an action. For the others, the preview decides. */
 const NAMED_MAX = 100;
 
 /** For a typed workflow, an abort is called a cancellation. */
-function useLabel(intent: Intent): string {
+function useLabel(intent: RepairIntent): string {
   const words = useWords();
+  if (intent.action === 'resolve-branch' && intent.row.op === 'signal') return words.rejectSignal;
+  if (intent.action === 'resolve-branch' && intent.isStep && intent.row.status === 'succeed')
+    return words.replaceResult;
   if (
     intent.action === 'resolve-branch' &&
     (intent.row.idempotencyKey !== undefined || intent.row.pivot === true)
@@ -61,7 +82,11 @@ function useLabel(intent: Intent): string {
   return 'isCancel' in intent && intent.isCancel ? words.cancel : words.actions[intent.action];
 }
 
-export function RepairButton({ intent, repairs, onIntent }: RepairProps & { intent: Intent }) {
+export function RepairButton({
+  intent,
+  repairs,
+  onIntent,
+}: RepairProps & { intent: RepairIntent }) {
   const [words, label] = [useWords(), useLabel(intent)];
   const { whyNot, branches } =
     repairs?.actions.find(({ action }) => action === intent.action) ?? {};
@@ -74,11 +99,9 @@ export function RepairButton({ intent, repairs, onIntent }: RepairProps & { inte
   return (
     <Button
       small={'row' in intent}
-      variant={
-        'row' in intent || intent.action === 'edit-headers' ? undefined : VARIANTS[intent.action]
-      }
+      variant={ALL_VARIANTS[intent.action]}
       icon={ALL_ICONS[intent.action]}
-      permission={intent.action.startsWith('edit-') ? 'payload:read' : 'txn:operate'}
+      permission={PERMISSIONS[intent.action]}
       disabledReason={reason && visible(reason)}
       onPress={() => onIntent(intent)}
     >
@@ -111,8 +134,8 @@ function Effect({ response }: { response: Repaired }) {
   );
 }
 
-/** A retry is not bound to its preview, so the toast has the actual effect. */
-function useCommon(intent: Intent, onClose: () => void) {
+/** A retry is not bound to its preview, so the toast has the actual effect, with its warnings. */
+function useCommon(intent: RepairIntent, onClose: () => void) {
   const { action } = intent;
   const title = useLabel(intent);
   const destructive = action !== 'retry';
@@ -121,7 +144,9 @@ function useCommon(intent: Intent, onClose: () => void) {
     title,
     confirmLabel: title,
     preview: (response: Repaired) => <Effect response={response} />,
-    summary: ({ summary }: Repaired) => <ServerText text={summary} />,
+    summary: ({ summary, warnings }: Repaired) => (
+      <ServerText text={[summary, ...warnings].join(' ')} />
+    ),
     pin: ({ planHash }: Repaired) => (destructive ? { planHash } : {}),
     destructive,
     reason,
@@ -152,14 +177,27 @@ function useParentConsent(isNeeded: boolean) {
 }
 
 export function RepairDialog({
+  intent,
+  ...props
+}: Props & { intent: Intent; detail: Detail | undefined }) {
+  return intent.action === 'acknowledge' ? (
+    <AcknowledgeDialog {...props} />
+  ) : (
+    <Repair intent={intent} {...props} />
+  );
+}
+
+function Repair({
   gid,
   intent,
-  isChild,
+  detail,
   onClose,
-}: Props & { intent: Intent; isChild: boolean }) {
+}: Props & { intent: RepairIntent; detail: Detail | undefined }) {
+  const isChild = detail?.parentGid !== undefined;
   const choice = useEndAtOnce('isCancel' in intent && intent.isCancel === true);
-  const consent = useParentConsent(isChild && intent.action !== 'retry');
-  const words = useWords();
+  const consent = useParentConsent(
+    isChild && (intent.action === 'abort' || intent.action === 'force-stop'),
+  );
   const common = useCommon(intent, onClose);
   if (intent.action === 'edit-headers') return <EditHeaders gid={gid} onClose={onClose} />;
   if (!('row' in intent)) {
@@ -175,15 +213,19 @@ export function RepairDialog({
         }
       >
         <UntrustedText mono text={gid} />
-        <p>{words.effects[action]}</p>
         {choice.fields}
         {consent.checkbox}
       </ActionDialog>
     );
   }
   if (intent.action === 'edit-branch') return <Edit gid={gid} row={intent.row} onClose={onClose} />;
+  if (intent.row.op === 'signal')
+    return <RejectSignal gid={gid} row={intent.row} onClose={onClose} />;
   return (
     <Resolve
+      problem={
+        intent.row.status === 'succeed' ? detail?.rows[0]?.attempts.at(-1)?.answer : undefined
+      }
       gid={gid}
       row={intent.row}
       isStep={intent.isStep === true || intent.row.pivot === true}
@@ -193,16 +235,35 @@ export function RepairDialog({
   );
 }
 
+function RejectSignal({ gid, row, onClose }: Props & { row: Row }) {
+  const common = useCommon({ action: 'resolve-branch', row }, onClose);
+  const { branchId, op } = row;
+  return (
+    <ActionDialog
+      {...common}
+      endpoint="POST /v1/transactions/{gid}/resolve-branch"
+      input={{ gid, branchId, op, outcome: 'refused' }}
+      command={(reason) =>
+        commandLine('txn resolve', [gid, branchId, op], { outcome: 'refused', reason })
+      }
+    >
+      <UntrustedText mono text={`${gid} ${branchId}`} />
+    </ActionDialog>
+  );
+}
+
+interface ResolveProps extends Props {
+  readonly row: Row;
+  readonly isStep: boolean;
+  readonly isChild: boolean;
+  /** What the worker has found wrong with the response that was recorded before. */
+  readonly problem: string | null | undefined;
+}
+
 const OUTCOMES = ['succeeded', 'refused', 'not-done'] as const;
 const UNCHOSEN = 'unchosen';
 
-function Resolve({
-  gid,
-  row,
-  isStep,
-  isChild,
-  onClose,
-}: Props & { row: Row; isStep: boolean; isChild: boolean }) {
+function Resolve({ gid, row, isStep, isChild, problem, onClose }: ResolveProps) {
   const words = useWords();
   const common = useCommon({ action: 'resolve-branch', row, isStep }, onClose);
   const { json, field } = useJsonField();
@@ -210,7 +271,8 @@ function Resolve({
   const [chosen, setChosen] = useState<(typeof OUTCOMES)[number] | typeof UNCHOSEN>(UNCHOSEN);
   const { branchId, op, idempotencyKey } = row;
   const isKeyed = idempotencyKey !== undefined;
-  const hasOutcomes = isKeyed || isStep;
+  const isReplacement = row.status === 'succeed';
+  const hasOutcomes = (isKeyed || isStep) && !isReplacement;
   const outcome = chosen === UNCHOSEN ? undefined : chosen;
   const consent = useParentConsent(isChild && outcome === 'refused');
   const needsResponse = row.needsResponse === true && (!hasOutcomes || outcome === 'succeeded');
@@ -232,8 +294,13 @@ function Resolve({
       }
     >
       <UntrustedText mono text={`${gid} ${branchId} ${op}`} />
-      <p>{isKeyed ? words.askProvider : effect}</p>
+      {!isReplacement && <p>{isKeyed ? words.askProvider : effect}</p>}
       {isKeyed && <UntrustedText mono text={idempotencyKey} />}
+      {problem && (
+        <Notice tone="warn" title={words.programError}>
+          <UntrustedText mono text={problem} />
+        </Notice>
+      )}
       {hasOutcomes && (
         <Select
           label={words.keyedOutcome}

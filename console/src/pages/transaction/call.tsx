@@ -24,15 +24,15 @@ import { curlOf, isPlainHttp } from './curl.ts';
 import {
   type Detail,
   foldAttempts,
-  inputOfWorkflow,
+  isResolvable,
   isRunByWorker,
   isSpecificError,
   isTimer,
   isTypedWorkflow,
   nameOfStep,
+  type Repairs,
   type Row,
   resultOf,
-  stateOf,
 } from './model.ts';
 import { useWords } from './words.ts';
 
@@ -50,12 +50,12 @@ export function Call({
   repairProps: RepairProps;
 }) {
   const words = useWords();
-  const state = stateOf(row, detail);
+  const { state } = row;
   const edits = repairProps.repairs?.repairs.filter(({ action }) => action === 'edit-branch');
   const isWorkerStep = isRunByWorker(row, detail);
   const dataRow = isWorkerStep ? resultOf(row, detail) : row;
   const notKept = row.op === 'resume' ? 0 : row.attemptCount - row.attempts.length;
-  const actions = repairsOf(row, detail);
+  const actions = repairsOf(row, detail, repairProps.repairs);
   return (
     <Card
       title={titleOf(row, detail, words)}
@@ -115,9 +115,15 @@ function After({ row, detail }: { row: Row; detail: Detail }) {
   );
 }
 
-function repairsOf(row: Row, detail: Detail): readonly ('edit-branch' | 'resolve-branch')[] {
-  if (isRunByWorker(row, detail))
-    return row.op === 'action' && row.status === 'prepared' ? ['resolve-branch'] : [];
+function repairsOf(
+  row: Row,
+  detail: Detail,
+  repairs: Repairs | undefined,
+): readonly ('edit-branch' | 'resolve-branch')[] {
+  if (isRunByWorker(row, detail)) {
+    const isOpen = row.op === 'action' && row.status === 'prepared';
+    return isOpen || isResolvable(row, repairs) ? ['resolve-branch'] : [];
+  }
   // The compensation is shown below its step, whose button would have the same name.
   const isIdleUndo = isTypedWorkflow(detail) && row.compensates !== null && !row.wanted;
   return isIdleUndo ? ['edit-branch'] : ['edit-branch', 'resolve-branch'];
@@ -249,14 +255,20 @@ export function Payload({ gid, row }: { gid: string; row: Row }) {
   );
 }
 
+function WorkflowResult({ detail: { data } }: { detail: Detail }) {
+  const words = useWords();
+  const label = words.result + (data?.resultText === undefined ? ' (base64)' : '');
+  return <Text label={label} text={data?.resultText ?? data?.result ?? ''} />;
+}
+
 function Revealed({ detail, row }: { detail: Detail; row: Row }) {
   const words = useWords();
-  const { headers = {}, customData = '', result = '' } = detail.data ?? {};
+  const { headers = {}, customData = '', inputText } = detail.data ?? {};
   if (row.op === 'resume') {
     return (
       <>
-        <Text label={words.input} text={inputOfWorkflow(customData)} />
-        <Text label={words.result} text={result} />
+        <Text label={words.input} text={inputText ?? customData} />
+        <WorkflowResult detail={detail} />
         <Text label={words.headers} text={linesOf(headers, ': ')} />
       </>
     );
@@ -275,7 +287,7 @@ function Revealed({ detail, row }: { detail: Detail; row: Row }) {
       <Text label={words.stepHeaders} text={linesOf(row.headers, ': ')} />
       <Text label={words.values} text={linesOf(row.values, ' = ')} />
       <Text label={words.customData} text={customData} />
-      <Text label={words.result} text={result} />
+      <WorkflowResult detail={detail} />
       {isPlainHttp(detail, row) && row.inputs === undefined ? (
         <Curl detail={detail} row={row} />
       ) : (

@@ -8,9 +8,9 @@ import {
   QueryState,
   ServerText,
   Status,
-  TransactionStatus,
   visible,
 } from '../../ui/index.ts';
+import { Standing } from '../transactions/standing.tsx';
 import { Payload, Timing } from './call.tsx';
 import { type Detail, nameOfStep, type Row, resultOf } from './model.ts';
 import { useStepWords } from './step-words.ts';
@@ -35,7 +35,7 @@ export function Child({ detail, row, gid }: { detail: Detail; row: Row; gid: str
             {(child) => (
               <>
                 <div className="row">
-                  <TransactionStatus of={child} />
+                  <Standing of={child} />
                   {child.waitingOn && <span className="muted">{waitingOn[child.waitingOn]}</span>}
                   {child.obstacle !== null && <Status value="stuck" />}
                   {child.name !== null && <NameLink name={child.name} />}

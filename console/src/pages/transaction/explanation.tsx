@@ -1,22 +1,23 @@
 // What a transaction waits for, in one sentence, and the facts about it.
 
+import { Hourglass } from 'lucide-react';
 import { useState } from 'react';
 import { href } from '../../data/index.ts';
 import {
+  Badge,
   Duration,
   ErrorKind,
   GidLink,
   Link,
   ServerText,
   Status,
-  shownStatus,
   TargetLink,
   Time,
-  TransactionStatus,
   UntrustedText,
 } from '../../ui/index.ts';
 import { useFormat, useLanguage, useTerms } from '../../words/index.ts';
 import { type Release, ReleaseButton, ReleaseDialog } from '../keys/release.tsx';
+import { Standing } from '../transactions/standing.tsx';
 import { Committed, Lineage, StuckChildren } from './lineage.tsx';
 import { awaitedSignals, type Detail, isTypedWorkflow, stuckChildren } from './model.ts';
 import { useWords } from './words.ts';
@@ -45,7 +46,7 @@ function Chinese({ detail }: { detail: Detail }) {
   const format = useFormat();
   const situation = stuckChildren(detail).length > 0 ? '正在等待受阻的子工作流。' : CAUSES[cause];
   const sentences = [
-    `该 ${type} 事务（${terms.status(shownStatus(detail))}）${forced === null ? situation : '已被强制终止，不会再调用或补偿任何分支。'}`,
+    `该 ${type} 事务（${terms.status(detail.shownStatus)}）${forced === null ? situation : '已被强制终止，不会再调用或补偿任何分支。'}`,
   ];
   if (obstacle !== null && obstacle.row !== null) {
     const { branchId, stepName, op, target, attemptCount, errorKind } = obstacle;
@@ -69,7 +70,8 @@ function toneOf(detail: Detail) {
   const { status, obstacle, forced } = detail;
   if (forced !== null) return 'forced';
   if (obstacle !== null || stuckChildren(detail).length > 0) return 'warn';
-  if (status === 'failed') return detail.cancelled && detail.outcome === 'none' ? 'neutral' : 'bad';
+  if (status === 'failed')
+    return detail.outcome === 'none' || detail.restartedAs !== undefined ? 'neutral' : 'bad';
   return status === 'succeed' ? 'good' : 'info';
 }
 
@@ -146,18 +148,23 @@ function ConcurrencyKey({
   );
 }
 
-/** The steps that were not undone, and the signals that were not taken. */
+/** The steps that were not undone, and the signals that were not taken or were rejected. */
 function Remains({ detail }: { detail: Detail }) {
   const words = useWords();
   const steps = detail.effects?.map(
-    ({ gid, step, state }) =>
-      `${gid === detail.gid ? '' : `${gid} `}${step}${state === 'done' ? '' : ` (${words.inDoubt})`}`,
+    ({ gid, step, stepName = step, state }) =>
+      `${gid === detail.gid ? '' : `${gid} `}${stepName}${state === 'done' ? '' : ` (${words.inDoubt})`}`,
   );
-  const signals = detail.untakenSignals?.map(({ name, count }) => `${name} (${count})`);
+  const signals = (isRejected: boolean) =>
+    detail.untakenSignals?.flatMap(({ name, count, rejected }) => {
+      const shown = isRejected ? rejected : count - rejected;
+      return shown === 0 ? [] : [`${name} (${shown})`];
+    });
   return (
     [
       [words.notUndone, steps],
-      [words.untakenSignals, signals],
+      [words.untakenSignals, signals(false)],
+      [words.rejectedSignals, signals(true)],
     ] as const
   ).map(
     ([label, items = []]) =>
@@ -174,7 +181,12 @@ function Badges({ detail }: { detail: Detail }) {
   const words = useWords();
   return (
     <div className="row">
-      {(obstacle === null || detail.activity !== 'running') && <TransactionStatus of={detail} />}
+      {(obstacle === null || detail.activity !== 'running') && <Standing of={detail} />}
+      {detail.pendingRollback !== undefined && (
+        <Badge tone="warn" icon={Hourglass}>
+          {words.pendingRollback[detail.pendingRollback]}
+        </Badge>
+      )}
       {detail.waitingOn !== undefined && (
         <span className="muted">{words.waitingOn[detail.waitingOn]}</span>
       )}

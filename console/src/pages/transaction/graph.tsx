@@ -11,7 +11,6 @@ import {
   positionsOf,
   type Row,
   type Step,
-  stateOf,
 } from './model.ts';
 import { useWords } from './words.ts';
 
@@ -93,9 +92,9 @@ function Title({ row }: { row: Row }) {
   );
 }
 
-function Node({ row, detail, selected, onSelect }: Drawing & { row: Row }) {
+function Node({ row, selected, onSelect }: Drawing & { row: Row }) {
   const words = useWords();
-  const state = stateOf(row, detail);
+  const { state } = row;
   const { tone, icon: Icon } = BADGES[state];
   return (
     <ToggleButton

@@ -10,10 +10,14 @@ export function RepairList({ repairs }: Pick<Repairs, 'repairs'>) {
   if (repairs.length === 0) return <p className="muted">{words.noRepairs}</p>;
   return (
     <ol className="one-records" aria-label={words.repairs}>
-      {repairs.map(({ seq, action, atMs, by, reason, jobId, branchId, op }) => (
+      {repairs.map(({ seq, action, atMs, by, reason, jobId, branchId, op, outcome }) => (
         <li key={seq}>
           <div className="row">
-            <strong>{words.actions[action]}</strong>
+            <strong>
+              {action === 'resolve-branch'
+                ? words.recorded[outcome ?? 'unknown']
+                : words.actions[action]}
+            </strong>
             {branchId !== null && <UntrustedText mono text={`${branchId} ${op ?? ''}`} />}
             {jobId !== null && <Link href={href('/job', { id: jobId })}>{words.job(jobId)}</Link>}
           </div>
@@ -35,8 +39,13 @@ function Signature({ by, atMs, reason }: { by: string; atMs: number; reason: str
   );
 }
 
-export function AuditRecords({ gid }: { gid: string }) {
+export function AuditRecords({
+  gid,
+  repairs = [],
+}: { gid: string } & Partial<Pick<Repairs, 'repairs'>>) {
   const words = useWords();
+  // A job is audited once, under its own id.
+  const jobIds = [...new Set(repairs.flatMap(({ jobId }) => jobId ?? []))];
   const denial = useDenial('audit:read');
   const query = useRead(
     'GET /v1/audit',
@@ -54,10 +63,17 @@ export function AuditRecords({ gid }: { gid: string }) {
       title={words.audit}
       actions={<Link href={href('/audit', { subject: gid })}>{words.allRecords}</Link>}
     >
+      {jobIds.map((id) => (
+        <p key={id}>
+          <Link href={href('/audit', { subject: id })}>{words.recordsOfJob(id)}</Link>
+        </p>
+      ))}
       <QueryState query={query}>
         {({ records, next }) =>
           records.length === 0 ? (
-            <p className="muted">{next === null ? words.noRecords : words.noRecentRecords}</p>
+            jobIds.length === 0 && (
+              <p className="muted">{next === null ? words.noRecords : words.noRecentRecords}</p>
+            )
           ) : (
             <ol className="one-records" aria-label={words.audit}>
               {[...records].reverse().map(({ seq, action, outcome, actor, timeMs, reason }) => (

@@ -1,11 +1,11 @@
 // The rows of a transaction as steps, and their positions in the graph. Pure.
 
 import type { ResponseOf } from '../../../../src/contract/index.ts';
-import { isUnfinished } from '../transactions/filter.ts';
 
 export type Detail = ResponseOf<'GET /v1/transactions/{gid}'>;
 export type Repairs = ResponseOf<'GET /v1/transactions/{gid}/repairs'>;
 export type Row = Detail['rows'][number];
+export type State = Row['state'];
 /** A call, and the one that undoes it. */
 export type Step = readonly [Row, ...Row[]];
 
@@ -22,9 +22,11 @@ export function isTimer({ op }: Row): boolean {
   return op === 'sleep' || op === 'wait';
 }
 
-/** A child that has failed is marked too, if some of its own steps are committed. */
-export function isCommittedStep({ committed, op, status }: Row): boolean {
-  return committed === true && op !== 'join' && status === 'succeed';
+/** Whether the node lists the row among those whose outcome can be recorded now. */
+export function isResolvable(row: Row, repairs: Repairs | undefined): boolean {
+  const { branches = [] } =
+    repairs?.actions.find(({ action }) => action === 'resolve-branch') ?? {};
+  return branches.some(({ branchId, op }) => branchId === row.branchId && op === row.op);
 }
 
 export function nameOfStep({ stepName, branchId }: Row): string {
@@ -58,30 +60,6 @@ export function stepsOf(rows: readonly Row[]): Step[] {
   for (const row of rows) if (row.compensates === null) steps.set(row.row, [row]);
   for (const row of rows) if (row.compensates !== null) steps.get(row.compensates)?.push(row);
   return [...steps.values()];
-}
-
-function timerState({ op, status, awaited }: Row) {
-  if (status === 'succeed') return op === 'sleep' ? 'elapsed' : 'signalled';
-  if (status === 'failed') return 'timedOut';
-  if (!awaited) return 'abandoned';
-  return op === 'sleep' ? 'sleeping' : 'listening';
-}
-
-export function stateOf(row: Row, detail: Detail) {
-  const { status } = detail;
-  if (isTimer(row)) return timerState(row);
-  if (isCommittedStep(row)) return 'committed';
-  if (row.exhausted && row.status !== 'succeed') return 'exhausted';
-  if (row.status !== 'prepared') return row.status;
-  if (row.wanted && detail.runOf !== undefined) return 'handedOn';
-  // A worker records its step before it runs it.
-  if (row.op === 'action' && row.attemptCount === 0 && isTypedWorkflow(detail))
-    return row.awaited ? 'running' : 'unknown';
-  if (row.awaited) return row.attemptCount > 0 ? 'retrying' : 'due';
-  if (row.attemptCount > 0) return 'unknown';
-  const isCompensation = row.compensates !== null || row.cleanup === true || row.inherited === true;
-  const mayBeCalled = isCompensation ? row.wanted : status !== 'aborting';
-  return isUnfinished(status) && mayBeCalled ? 'waiting' : 'idle';
 }
 
 type Attempt = Row['attempts'][number];
@@ -133,14 +111,4 @@ export function positionsOf(steps: readonly Step[]): Position[] {
     return places.set(step, { step, column, lane, before }).get(step);
   };
   return steps.flatMap((step) => place(step) ?? []);
-}
-
-/** As in dtm, a workflow's custom data has its name, and its input in base64. */
-export function inputOfWorkflow(customData: string): string {
-  try {
-    const { data } = JSON.parse(customData) as { data: string };
-    return new TextDecoder().decode(Uint8Array.from(atob(data), (byte) => byte.charCodeAt(0)));
-  } catch {
-    return customData;
-  }
 }

@@ -20,6 +20,7 @@ import {
 } from '../../ui/index.ts';
 import { ACTIONS } from '../jobs/start-job.tsx';
 import { LIVE } from '../transactions/reading.ts';
+import { AcknowledgeButton } from './acknowledge.tsx';
 import { type Intent, RepairButton, RepairDialog, type RepairProps } from './actions.tsx';
 import { WorkflowData } from './call.tsx';
 import { EraseButton } from './erase.tsx';
@@ -27,12 +28,16 @@ import { Explanation } from './explanation.tsx';
 import { AuditRecords, RepairList } from './history.tsx';
 import { type Detail, isTypedWorkflow } from './model.ts';
 import { WorkflowProgress } from './progress.tsx';
+import { Recap } from './recap.tsx';
 import { withAllRows } from './row-pages.ts';
 import { SignalButton, Signals } from './signals.tsx';
 import { Steps } from './steps.tsx';
 import { useWords } from './words.ts';
 import { WorkflowSteps } from './workflow-steps.tsx';
 import './transaction.css';
+
+/** These apply only after a restore, so they are hidden otherwise. */
+const RESTORE_ACTIONS = ['release', 'reverse'] as const;
 
 /** If there is no such transaction, returns what the cluster says of its gid. */
 async function readAllRows(gid: string, signal: AbortSignal): Promise<Detail | string> {
@@ -79,6 +84,7 @@ function Transaction({ gid }: { gid: string }) {
           ) : (
             <>
               <Explanation detail={detail} />
+              <Recap detail={detail} />
               {isTyped ? (
                 <Workflow detail={detail} repairProps={repairProps} />
               ) : (
@@ -90,7 +96,7 @@ function Transaction({ gid }: { gid: string }) {
                     {(response) => <RepairList repairs={response.repairs} />}
                   </QueryState>
                 </Card>
-                <AuditRecords gid={gid} />
+                <AuditRecords gid={gid} repairs={repairs.data?.repairs} />
               </div>
             </>
           )
@@ -99,7 +105,7 @@ function Transaction({ gid }: { gid: string }) {
       {intent !== undefined && (
         <RepairDialog
           gid={gid}
-          isChild={found?.parentGid !== undefined}
+          detail={found}
           intent={intent}
           onClose={() => onIntent(undefined)}
         />
@@ -111,9 +117,17 @@ function Transaction({ gid }: { gid: string }) {
 function Actions({ detail, repairProps }: { detail: Detail; repairProps: RepairProps }) {
   const words = useWords();
   const isTyped = isTypedWorkflow(detail);
+  const isPossible = (action: string) =>
+    repairProps.repairs?.actions.some((one) => one.action === action && one.possible);
   return (
     <>
       <CopyButton text={detail.gid} label={words.copy('gid')} />
+      {repairProps.repairs?.canAcknowledge === true && (
+        <AcknowledgeButton onPress={() => repairProps.onIntent({ action: 'acknowledge' })} />
+      )}
+      {RESTORE_ACTIONS.filter(isPossible).map((action) => (
+        <RepairButton key={action} intent={{ action }} {...repairProps} />
+      ))}
       {isTyped && <SignalButton detail={detail} />}
       <RepairButton intent={{ action: 'edit-headers' }} {...repairProps} />
       {ACTIONS.map((action) => (
@@ -134,7 +148,7 @@ function Workflow({ detail, repairProps }: { detail: Detail; repairProps: Repair
       <WorkflowSteps detail={detail} repairProps={repairProps} />
       <div className="grid">
         <WorkflowProgress detail={detail} />
-        <Signals detail={detail} />
+        <Signals detail={detail} repairProps={repairProps} />
         <WorkflowData detail={detail} />
       </div>
     </>
@@ -160,6 +174,9 @@ function Missing({ gid, message }: { gid: string; message: string }) {
         </Empty>
       </Card>
     );
+  // A gid may have spaces at its ends, so the exact one is tried first.
+  if (gid.trim() !== gid && gid.trim() !== '')
+    return <Redirect to={href('/transaction', { gid: gid.trim() })} replace />;
   const [, runOf, run] = /^(.+)~(\d+)$/s.exec(gid) ?? [];
   if (runOf !== undefined)
     return (

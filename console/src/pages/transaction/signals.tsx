@@ -14,16 +14,17 @@ import {
   UntrustedText,
   visible,
 } from '../../ui/index.ts';
+import { RepairButton, type RepairProps } from './actions.tsx';
 import { BADGES } from './badges.ts';
 import { Payload } from './call.tsx';
 import { useJsonField } from './json-field.ts';
-import { awaitedSignals, type Detail, nameOfStep } from './model.ts';
+import { awaitedSignals, type Detail, isResolvable, nameOfStep } from './model.ts';
 import { useStepWords } from './step-words.ts';
 import { useWords } from './words.ts';
 
 const LATEST_COUNT = 5;
 
-export function Signals({ detail }: { detail: Detail }) {
+export function Signals({ detail, repairProps }: { detail: Detail; repairProps: RepairProps }) {
   const words = useWords();
   const signals = detail.rows.filter(({ op }) => op === 'signal');
   const { allSignals } = useStepWords();
@@ -52,6 +53,9 @@ export function Signals({ detail }: { detail: Detail }) {
                 {row.status === 'failed' ? words.rejected : words.received}
               </Badge>
               <Time ms={row.createdMs} absolute />
+              {row.status === 'succeed' && isResolvable(row, repairProps.repairs) && (
+                <RepairButton intent={{ action: 'resolve-branch', row }} {...repairProps} />
+              )}
             </div>
             {row.status === 'failed' && (
               <UntrustedText mono text={row.attempts.at(-1)?.answer ?? words.redacted} />

@@ -1,11 +1,6 @@
 // The rows of a typed workflow as one line for each step, and the bars of these lines. Pure.
 
-import { isUnfinished } from '../transactions/filter.ts';
-import type { BADGES } from './badges.ts';
-import { type Detail, isCommittedStep, isTimer, nameOfStep, type Row, stateOf } from './model.ts';
-
-type State = keyof typeof BADGES;
-type Child = NonNullable<Detail['awaitedChildren']>[number];
+import { type Detail, isTimer, nameOfStep, type Row, type State } from './model.ts';
 
 export interface Bar {
   readonly state: State;
@@ -24,16 +19,16 @@ export interface StepLine {
   readonly bars: readonly Bar[];
 }
 
-const UNDOING = new Set(['compensate', 'rollback', 'join']);
 const OPEN = new Set<State>([
   'running',
   'sleeping',
   'listening',
   'due',
+  'paused',
   'retrying',
-  'compensationDue',
+  'compensation_due',
   'compensating',
-  'compensationStuck',
+  'compensation_stuck',
   'cancelling',
 ]);
 const PROBLEM_STATES = new Set<State>([
@@ -41,9 +36,9 @@ const PROBLEM_STATES = new Set<State>([
   'exhausted',
   'retrying',
   'unknown',
-  'compensationStuck',
-  'notCompensated',
-  'partlyStands',
+  'compensation_stuck',
+  'not_undone',
+  'partly_undone',
 ]);
 
 export const LINE_FILTERS = {
@@ -58,89 +53,22 @@ export const LINE_FILTERS = {
 
 export type LineFilter = keyof typeof LINE_FILTERS;
 
-/** Results belong to their steps, and signals have a list. The callback matters only while it fails. */
-function isStep({ row, op, awaited, attempts }: Row, { obstacle }: Detail): boolean {
-  if (op === 'resume') return obstacle?.row === row || (awaited && attempts.length > 0);
-  return op !== 'result' && op !== 'signal' && !UNDOING.has(op);
+/** The callback has a line only while it fails. */
+function isFailingCallback({ row, op, awaited, attempts }: Row, { obstacle }: Detail): boolean {
+  return op === 'resume' && (obstacle?.row === row || (awaited && attempts.length > 0));
 }
 
 export function stepLinesOf(detail: Detail): StepLine[] {
-  const { rows, awaitedChildren = [] } = detail;
-  const children = new Map(awaitedChildren.map((child) => [child.gid, child]));
-  const standsAlone = (row: Row) => row.cleanup === true || row.inherited === true;
-  const undos = new Map(
-    rows
-      .filter((row) => UNDOING.has(row.op) && !standsAlone(row))
-      .map((row) => [row.branchId, row]),
-  );
-  return rows.flatMap((row): StepLine[] => {
-    const child = children.get(row.childGid ?? '');
-    // The child of an earlier run matters only until it has ended.
-    if (row.op === 'join' && !row.wanted && row.status !== 'prepared') return [];
-    if (UNDOING.has(row.op))
-      return standsAlone(row) ? [loneLine(row, undoBar(row, detail, child), detail, child)] : [];
-    if (!isStep(row, detail)) return [];
-    const undo = row.op === 'action' || row.op === 'child' ? undos.get(row.branchId) : undefined;
-    return [stepLine(row, undo, detail, child)];
+  return detail.rows.flatMap((row): StepLine[] => {
+    if (row.step === undefined && !isFailingCallback(row, detail)) return [];
+    const state = row.step?.state ?? row.state;
+    const undo = detail.rows[row.step?.undoRow ?? -1];
+    const standsAlone = row.cleanup === true || row.inherited === true;
+    const bars = standsAlone
+      ? undoBars(row, state, detail)
+      : [ownBar(row, row.state, detail), ...(undo ? undoBars(undo, state, detail) : [])];
+    return [{ row, undo, state, bars }];
   });
-}
-
-function loneLine(row: Row, bar: Bar | undefined, detail: Detail, child?: Child): StepLine {
-  const joined = detail.runOf === undefined ? childState(child) : 'handedOn';
-  const undone = undoState(row, detail, child) ?? (row.op === 'join' ? joined : 'idle');
-  // A cleanup undoes no step.
-  const state = row.cleanup && undone === 'compensated' ? 'succeed' : undone;
-  return { row, undo: undefined, state, bars: bar === undefined ? [] : [bar] };
-}
-
-function stepLine(row: Row, undo: Row | undefined, detail: Detail, child?: Child): StepLine {
-  const own = ownState(row, detail, child);
-  // A child that has failed has rolled itself back.
-  const undoing = row.op === 'child' && row.status === 'failed' ? undefined : undo;
-  const ended = undoing && undoState(undoing, detail, child);
-  // A barrier has skipped the compensation.
-  const isSkipped = ended === 'compensated' && row.op === 'action' && row.stepState === 'done';
-  const undone = isSkipped ? 'notCompensated' : ended;
-  const second = undoing && undoBar(undoing, detail, child);
-  const bars = [ownBar(row, own, detail), ...(second === undefined ? [] : [second])];
-  return { row, undo, state: combined(row, own, undone), bars };
-}
-
-function combined(row: Row, own: State, undone: State | undefined): State {
-  if (undone === undefined) return own;
-  // The mark of a child whose rollback has stopped at a commit point of its own.
-  if (row.committed) return 'partlyStands';
-  if (row.op === 'child' && row.status === 'prepared') {
-    if (undone === 'compensated') return 'cancelled';
-    return undone === 'compensationStuck' || undone === 'notCompensated' ? undone : 'cancelling';
-  }
-  // A rollback repeats a step with an idempotency key before it compensates it.
-  if (own === 'retrying') return own;
-  // Why the step did not succeed says more than that its barrier is closed.
-  const isSettled = undone === 'compensated' || undone === 'handedOn';
-  return isSettled && (own === 'failed' || own === 'exhausted') ? own : undone;
-}
-
-function ownState(row: Row, detail: Detail, child?: Child): State {
-  if (row.op !== 'child' || row.status !== 'prepared') return stateOf(row, detail);
-  return row.awaited ? childState(child) : 'abandoned';
-}
-
-/** For children beyond the number that a node reads, it is known only that they have not ended. */
-function childState(child: Child | undefined): State {
-  if (child?.status === 'failed') return 'failed';
-  if (child?.stuckGid) return 'retrying';
-  if (child?.activity === 'sleeping') return 'sleeping';
-  return child?.activity === 'waiting' ? 'listening' : 'running';
-}
-
-/** Returns undefined if nothing is to be undone. */
-function undoState(undo: Row, { status, runOf }: Detail, child?: Child): State | undefined {
-  if (!undo.wanted) return undefined;
-  if (undo.status !== 'prepared') return 'compensated';
-  if (!isUnfinished(status)) return runOf === undefined ? 'notCompensated' : 'handedOn';
-  if (child?.stuckGid || undo.attempts.length > 0) return 'compensationStuck';
-  return undo.awaited || child !== undefined ? 'compensating' : 'compensationDue';
 }
 
 function endOf({ atMs, durationMs }: Row['attempts'][number]): number {
@@ -157,11 +85,11 @@ function ownBar(row: Row, state: State, detail: Detail): Bar {
 }
 
 /** A compensation is recorded long before it runs, so only its attempts and its end tell when. */
-function undoBar(undo: Row, detail: Detail, child?: Child): Bar | undefined {
-  const state = undoState(undo, detail, child);
+function undoBars(undo: Row, state: State, detail: Detail): Bar[] {
   const fromMs = undo.attempts[0]?.atMs ?? undo.finishedMs;
-  if (state === undefined || fromMs === null) return undefined;
-  return { state, fromMs, toMs: undo.finishedMs ?? detail.finishedMs ?? undefined };
+  if (!undo.wanted || undo.state === 'not_needed' || fromMs === null) return [];
+  const toMs = undo.finishedMs ?? detail.finishedMs ?? undefined;
+  return [{ state: undo.state === 'succeed' ? 'compensated' : state, fromMs, toMs }];
 }
 
 /**
@@ -169,14 +97,10 @@ function undoBar(undo: Row, detail: Detail, child?: Child): Bar | undefined {
  * commit points.
  */
 export function committedOf({ rows, run = 1 }: Detail) {
-  const cancelled = new Set(
-    rows.filter(({ op, wanted }) => op === 'join' && wanted).map(({ branchId }) => branchId),
-  );
-  const isWhole = (row: Row) => isCommittedStep(row) && !cancelled.has(row.branchId);
   return {
     earlierRuns: run > 1,
-    steps: rows.filter(isWhole),
-    children: rows.filter((row) => row.op === 'child' && row.committed && !isWhole(row)),
+    steps: rows.filter(({ step }) => step?.state === 'committed'),
+    children: rows.filter(({ step, committed }) => committed && step?.state === 'partly_undone'),
   };
 }
 
@@ -197,7 +121,7 @@ export function currentLine(
   return (
     lines.find(({ row, undo }) => isBlocker(row) || isBlocker(undo)) ??
     lines.find((line) => open(line) && PROBLEM_STATES.has(line.state)) ??
-    lines.find((line) => open(line) && line.state !== 'compensationDue') ??
+    lines.find((line) => open(line) && line.state !== 'compensation_due') ??
     lines.findLast(problems) ??
     lines.at(-1)
   );

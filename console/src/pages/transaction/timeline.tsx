@@ -14,6 +14,8 @@ const OUTCOMES = {
   unknown: { tone: 'warn', sign: '!' },
 };
 
+/** A compensation that was omitted or skipped has an end, but no call. */
+const hasEnded = ({ state }: Row) => ['succeed', 'committed', 'failed'].includes(state);
 const startOf = (row: Row) => row.attempts[0]?.atMs ?? row.finishedMs ?? Number.MAX_VALUE;
 
 export function Timeline({ detail, steps, selected, onSelect }: Drawing) {
@@ -21,7 +23,7 @@ export function Timeline({ detail, steps, selected, onSelect }: Drawing) {
   const format = useFormat();
   const rows = steps
     .flat()
-    .filter((row) => row.attemptCount > 0 || row.awaited || row.finishedMs !== null)
+    .filter((row) => row.attemptCount > 0 || row.awaited || hasEnded(row))
     .sort((one, other) => startOf(one) - startOf(other));
   if (rows.length === 0) return <Empty title={words.noCalls} />;
   const ends = rows.flatMap(({ attempts }) => attempts.map((one) => one.atMs + one.durationMs));

@@ -20,6 +20,8 @@ export function Chips({
   const textOf = (field: keyof Filter): string => {
     const value = filter[field];
     if (field === 'labels') return filter.labels?.join(', ') ?? '';
+    if (field === 'failureKind' && filter.failureKind)
+      return words.failureKinds[filter.failureKind];
     if (typeof value === 'object') return value.map((status) => terms.status(status)).join(', ');
     if (typeof value === 'boolean') return value ? words.yes : words.no;
     return typeof value === 'number' && field !== 'attemptsMin'

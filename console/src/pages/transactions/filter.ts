@@ -126,3 +126,27 @@ export function optionsOf(filter: Filter) {
 export function isNarrowing({ statuses = STATUSES, ...others }: Filter): boolean {
   return fieldsOf(others).length > 0 || !UNFINISHED.every((status) => statuses.includes(status));
 }
+
+/** The labels that the filter asks for come first. */
+export function labelsInOrder(
+  labels: Readonly<Record<string, string>>,
+  filter: Filter,
+): [key: string, value: string][] {
+  const sought = new Set(filter.labels?.map((label) => label.split('=', 1)[0]));
+  return Object.entries(labels).toSorted(
+    ([one], [other]) => Number(sought.has(other)) - Number(sought.has(one)),
+  );
+}
+
+/** Reads labels as people type them, with spaces around the commas and the equals signs. */
+export function labelsIn(text: string): string[] {
+  return text
+    .split(',')
+    .map((label) => label.trim().replace(/\s*=\s*/, '='))
+    .filter(Boolean);
+}
+
+/** As in src/contract/filter.ts, from which the console imports only types. */
+export function isLabel(label: string): boolean {
+  return /^[A-Za-z0-9][\w./-]{0,62}(=[^,]{0,128})?$/.test(label);
+}

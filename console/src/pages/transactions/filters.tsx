@@ -2,10 +2,26 @@
 
 import { SlidersHorizontal } from 'lucide-react';
 import { useState } from 'react';
-import { useNow, useParams } from '../../data/index.ts';
-import { Button, Checkbox, Modal, NumberField, Select, TextField } from '../../ui/index.ts';
+import { useDenial, useNow, useParams } from '../../data/index.ts';
+import {
+  Button,
+  Checkbox,
+  Modal,
+  NumberField,
+  Select,
+  TextField,
+  visible,
+} from '../../ui/index.ts';
 import { useFormat, useTerms } from '../../words/index.ts';
-import { type Filter, STATUSES, TYPES, UNFINISHED } from './filter.ts';
+import {
+  FAILURE_KINDS,
+  type Filter,
+  isLabel,
+  labelsIn,
+  STATUSES,
+  TYPES,
+  UNFINISHED,
+} from './filter.ts';
 import { Views } from './views.tsx';
 import { useWords } from './words.ts';
 
@@ -40,7 +56,7 @@ export function Filters({ filter }: { filter: Filter }) {
         label={words.search}
         placeholder={words.search}
         value={filter.gidPrefix ?? ''}
-        onChange={(text) => setParams({ gidPrefix: text || undefined }, { replace: true })}
+        onChange={(text) => setParams({ gidPrefix: typedPrefix(text, filter) }, { replace: true })}
       />
       <Select
         hideLabel
@@ -74,11 +90,12 @@ export function Filters({ filter }: { filter: Filter }) {
   );
 }
 
-function listOf(text: string): string[] {
-  return text
-    .split(',')
-    .map((item) => item.trim())
-    .filter(Boolean);
+/** A pasted gid loses the spaces around it. A typed space stays, because a gid can have one. */
+function typedPrefix(text: string, { gidPrefix = '' }: Filter): string {
+  const isOneKey = text.length <= gidPrefix.length + 1 && gidPrefix !== '';
+  return isOneKey && (text.startsWith(gidPrefix) || gidPrefix.startsWith(text))
+    ? text
+    : text.trim();
 }
 
 function localText(ms: number | undefined): string {
@@ -119,11 +136,57 @@ function OutcomeFilter({ draft, change }: { draft: Filter; change: (patch: Filte
   );
 }
 
+function FailureFilter({ draft, change }: { draft: Filter; change: (patch: Filter) => void }) {
+  const words = useWords();
+  const maySearch = useDenial('payload:read') === undefined;
+  return (
+    <>
+      <Select
+        label={words.fields.failureKind}
+        value={draft.failureKind ?? ANY}
+        options={[
+          { value: ANY, label: words.anyFailure },
+          ...FAILURE_KINDS.map((value) => ({ value, label: words.failureKinds[value] })),
+        ]}
+        onChange={(value) => change({ failureKind: FAILURE_KINDS.find((kind) => kind === value) })}
+      />
+      {maySearch && (
+        <TextField
+          label={words.fields.failureText}
+          maxLength={256}
+          value={draft.failureText ?? ''}
+          onChange={(text) => change({ failureText: text || undefined })}
+        />
+      )}
+    </>
+  );
+}
+
+function CreationFilter({ draft, change }: { draft: Filter; change: (patch: Filter) => void }) {
+  const words = useWords();
+  return (
+    <>
+      {(['createdFromMs', 'createdToMs'] as const).map((field) => (
+        <TextField
+          key={field}
+          type="datetime-local"
+          label={words.fields[field]}
+          description={words.localTime}
+          value={localText(draft[field])}
+          onChange={(text) => change({ [field]: Date.parse(text) || undefined })}
+        />
+      ))}
+      <Spans change={change} />
+    </>
+  );
+}
+
 function MoreFilters({ filter, onClose }: { filter: Filter; onClose: () => void }) {
   const words = useWords();
   const [, setParams] = useParams();
   const [draft, setDraft] = useState(filter);
   const [labels, setLabels] = useState(filter.labels?.join(', ') ?? '');
+  const invalid = labelsIn(labels).find((label) => !isLabel(label));
   const change = (patch: Filter) => setDraft((before) => ({ ...before, ...patch }));
   return (
     <Modal hasOwnButtons title={words.more} onClose={onClose}>
@@ -131,7 +194,8 @@ function MoreFilters({ filter, onClose }: { filter: Filter; onClose: () => void 
         className="stack"
         onSubmit={(event) => {
           event.preventDefault();
-          setParams({ ...draft, labels: listOf(labels) });
+          if (invalid !== undefined) return;
+          setParams({ ...draft, name: draft.name?.trim(), labels: labelsIn(labels) });
           onClose();
         }}
       >
@@ -145,11 +209,13 @@ function MoreFilters({ filter, onClose }: { filter: Filter; onClose: () => void 
           mono
           label={words.fields.labels}
           description={words.labelsHint}
+          error={invalid && words.invalidLabel(visible(invalid))}
           placeholder="region=eu, vip"
           value={labels}
           onChange={setLabels}
         />
         <OutcomeFilter draft={draft} change={change} />
+        <FailureFilter draft={draft} change={change} />
         {(['target', 'path', 'errorKind'] as const).map((field) => (
           <TextField
             key={field}
@@ -166,17 +232,7 @@ function MoreFilters({ filter, onClose }: { filter: Filter; onClose: () => void 
           value={draft.attemptsMin ?? null}
           onChange={(count) => change({ attemptsMin: count ?? undefined })}
         />
-        {(['createdFromMs', 'createdToMs'] as const).map((field) => (
-          <TextField
-            key={field}
-            type="datetime-local"
-            label={words.fields[field]}
-            description={words.localTime}
-            value={localText(draft[field])}
-            onChange={(text) => change({ [field]: Date.parse(text) || undefined })}
-          />
-        ))}
-        <Spans change={change} />
+        <CreationFilter draft={draft} change={change} />
         <div className="modal-buttons">
           <Button onPress={onClose}>{words.cancel}</Button>
           <Button type="submit" variant="primary">

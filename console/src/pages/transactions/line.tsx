@@ -11,17 +11,28 @@ import {
   NameLink,
   Status,
   Time,
-  TransactionStatus,
   UntrustedText,
   visible,
 } from '../../ui/index.ts';
 import { useTerms } from '../../words/index.ts';
-import { type Filter, isUnfinished } from './filter.ts';
+import { type Filter, isUnfinished, labelsInOrder } from './filter.ts';
 import type { Summary } from './list-window.ts';
 import { SELECTED_MAX, type Selection } from './selection.tsx';
+import { Standing } from './standing.tsx';
 import { useWords } from './words.ts';
 
-const LABELS_SHOWN_MAX = 2;
+/** About so many characters of labels fit into their column at 1,280 pixels. */
+const LABEL_CHARS_MAX = 32;
+
+/** A label is left out rather than cut, unless it is the first. */
+function fittingCount(labels: readonly (readonly [string, string])[]): number {
+  let length = 0;
+  const count = labels.findIndex(([key, value]) => {
+    length += key.length + value.length + 4;
+    return length > LABEL_CHARS_MAX;
+  });
+  return count < 0 ? labels.length : Math.max(1, count);
+}
 
 /** `open`: the gids of the rows that can be selected. */
 export function Head({ open, selection }: { open: readonly string[]; selection: Selection }) {
@@ -65,7 +76,8 @@ interface LineProps {
 export const Line = memo(({ row, filter, isDeleted, position, selection }: LineProps) => {
   const isSelected = selection.gids.has(row.gid);
   const words = useWords();
-  const labels = Object.entries(row.labels);
+  const labels = labelsInOrder(row.labels, filter);
+  const shownCount = fittingCount(labels);
   const obstacle = isDeleted ? null : row.obstacle;
   return (
     <tr aria-rowindex={position + 2} data-gid={row.gid} data-chosen={isSelected || undefined}>
@@ -85,32 +97,42 @@ export const Line = memo(({ row, filter, isDeleted, position, selection }: LineP
         {isDeleted ? (
           <Badge tone="neutral">{words.deleted}</Badge>
         ) : obstacle === null ? (
-          <TransactionStatus of={row} />
+          <Standing of={row} />
         ) : (
           <Status value="stuck" />
         )}
       </td>
       <td>
-        <GidLink gid={row.gid} />
+        <span className="txn-two-lines">
+          <GidLink gid={row.gid} />
+          {row.failure && (
+            <span className="only-sm muted">
+              <Failure failure={row.failure} />
+            </span>
+          )}
+        </span>
       </td>
       <td className="hide-md">
-        <span className="txn-cause">
+        <span className="txn-two-lines">
           {row.name === null ? (
             <span className="muted">{row.type}</span>
           ) : (
             <NameLink name={row.name} within={filter} />
           )}
-          <LabelLinks
-            labels={Object.fromEntries(labels.slice(0, LABELS_SHOWN_MAX))}
-            within={filter}
-          />
-          {labels.length > LABELS_SHOWN_MAX && (
-            <span className="muted small">+{labels.length - LABELS_SHOWN_MAX}</span>
-          )}
+          <span className="txn-labels" title={labels.map((pair) => pair.join('=')).join(', ')}>
+            <LabelLinks labels={Object.fromEntries(labels.slice(0, shownCount))} within={filter} />
+            {labels.length > shownCount && (
+              <span className="muted small">+{labels.length - shownCount}</span>
+            )}
+          </span>
         </span>
       </td>
       <td className="hide-sm">
-        {obstacle !== null && <Cause obstacle={obstacle} isAborting={row.status === 'aborting'} />}
+        {obstacle === null ? (
+          row.failure && <Failure failure={row.failure} />
+        ) : (
+          <Cause obstacle={obstacle} isAborting={row.status === 'aborting'} />
+        )}
       </td>
       <td className="txn-wide muted">{row.attemptCount}</td>
       <td className="txn-wide muted">{obstacle !== null && <Time ms={obstacle.nextTryMs} />}</td>
@@ -120,6 +142,24 @@ export const Line = memo(({ row, filter, isDeleted, position, selection }: LineP
     </tr>
   );
 });
+
+function Failure({
+  failure: { kind, step, reason },
+}: {
+  failure: NonNullable<Summary['failure']>;
+}) {
+  const words = useWords();
+  return (
+    <span className="txn-stuck-on">
+      <UntrustedText truncate text={[words.failureKinds[kind], step].filter(Boolean).join(' · ')} />
+      {reason && (
+        <span className="txn-reason muted hide-sm">
+          <UntrustedText truncate text={reason} />
+        </span>
+      )}
+    </span>
+  );
+}
 
 /** The target has a line of its own, because its end, the port, often tells services apart. */
 function Cause(props: { obstacle: NonNullable<Summary['obstacle']>; isAborting: boolean }) {

@@ -12,6 +12,8 @@ import { useWords } from './words.ts';
 /** Each selected transaction takes one request. A job has no such limit. */
 export const SELECTED_MAX = 100;
 
+const WARNINGS_SHOWN_MAX = 3;
+
 export interface Selection {
   readonly gids: ReadonlySet<string>;
   readonly set: (gids: readonly string[], isSelected: boolean) => void;
@@ -120,7 +122,14 @@ export function RepairSelection(props: {
       destructive={isFinal}
       confirmText={isFinal ? action : undefined}
       confirmLabel={repairWords.actions[action]}
-      summary={(outcomes) => words.changed(changed(outcomes), gids.length)}
+      summary={(outcomes) =>
+        [
+          words.changed(changed(outcomes), gids.length),
+          ...new Set(outcomes.flatMap(({ response }) => response?.warnings ?? [])),
+        ]
+          .slice(0, 1 + WARNINGS_SHOWN_MAX)
+          .join(' ')
+      }
       isPartial={(outcomes) => outcomes.some(({ response }) => response === undefined)}
       result={(outcomes) =>
         outcomes.every(isChanged) ? undefined : (

@@ -6,16 +6,29 @@ import { type AdminContext, asAcknowledged } from '../../execution/index.ts';
 import {
   type PaymentProblem,
   paymentProblemsOf,
+  type ReadableState,
   workflowProblemOf,
   writePaymentProblems,
   writeWorkflowProblem,
 } from '../../state/index.ts';
-import { isFinal } from '../../transaction/index.ts';
+import { isFinal, type Transaction } from '../../transaction/index.ts';
 import { adminCommand } from '../command.ts';
 
 /** An overdue or rejected payment stays listed until it is resolved (records.ts PF6). */
-function isOpen({ table }: AdminContext, gid: string, { kind }: PaymentProblem): boolean {
-  if (kind !== 'overdue' && kind !== 'rejected') return false;
+function needsResolution({ kind }: PaymentProblem): boolean {
+  return kind === 'overdue' || kind === 'rejected';
+}
+
+export function isAcknowledgeable(state: ReadableState, stored: Transaction): boolean {
+  const { gid, status } = stored.state;
+  return (
+    workflowProblemOf(state, gid) !== undefined ||
+    paymentProblemsOf(state, gid).some((one) => isFinal(status) || !needsResolution(one))
+  );
+}
+
+function isOpen({ table }: AdminContext, gid: string, problem: PaymentProblem): boolean {
+  if (!needsResolution(problem)) return false;
   const stored = table.loadIfIntact(gid);
   return stored !== undefined && !isFinal(stored.state.status);
 }

@@ -13,6 +13,34 @@ import { WorkflowDraft } from '../../execution/index.ts';
 import { isRunning, leaseHolder, valuesNeededOf } from '../../patterns/index.ts';
 import { isReadableJson, lastAttempt, type Transaction } from '../../transaction/index.ts';
 
+function isRecordedByOperator({ state }: Transaction, row: number): boolean {
+  const progress = state.branches[row];
+  return (
+    progress?.status === 'succeed' &&
+    lastAttempt(progress)?.detail.startsWith('marked as done') === true
+  );
+}
+
+function resultRowOf({ definition: { branches } }: Transaction, row: number): number {
+  return branches.findIndex(
+    ({ op, branchId }) => op === 'result' && branchId === branches[row]?.branchId,
+  );
+}
+
+function hasGoneOn({ definition }: Transaction, resultRow: number): boolean {
+  const later = definition.branches.slice(resultRow + 1);
+  return later.some(({ op }) => op !== 'signal' && op !== 'result');
+}
+
+/** The steps whose recorded responses can still be replaced (RS3). */
+export function replaceableRows(stored: Transaction): readonly number[] {
+  if (stored.definition.kind !== 'typedWorkflow' || !isRunning(stored.state)) return [];
+  return stored.definition.branches.flatMap(({ op }, row) => {
+    const at = op === 'action' && isRecordedByOperator(stored, row) ? resultRowOf(stored, row) : -1;
+    return at >= 0 && !hasGoneOn(stored, at) ? [row] : [];
+  });
+}
+
 /** Undefined: the request replaces nothing, because it is a repeat, or no operator gave the response. */
 export function planReplacedResult(
   stored: Transaction,
@@ -21,12 +49,9 @@ export function planReplacedResult(
   { timeMs }: RepairContext,
 ): Plan | undefined {
   const { definition, state } = stored;
-  const progress = state.branches[row];
-  const isByOperator = progress && lastAttempt(progress)?.detail.startsWith('marked as done');
-  if (!isByOperator || outcome !== 'succeeded' || response === undefined) return undefined;
-  const at = definition.branches.findIndex(
-    ({ op, branchId }) => op === 'result' && branchId === definition.branches[row]?.branchId,
-  );
+  if (!isRecordedByOperator(stored, row) || outcome !== 'succeeded' || response === undefined)
+    return undefined;
+  const at = resultRowOf(stored, row);
   if (at < 0 || !isRunning(state)) return undefined;
   const recorded = definition.payloads[definition.branches[at]?.payload ?? -1];
   if (recorded instanceof Uint8Array && new TextDecoder().decode(recorded) === response)
@@ -42,7 +67,8 @@ export function planReplacedResult(
   return {
     kind: 'planned',
     after: draft.transaction,
-    summary: `The response of the ${name} is replaced. The workflow goes on with this result.`,
+    summary: `The response of the ${name} is replaced.`,
+    sequel: 'The workflow goes on with this result.',
     row,
     shapesCalls: true,
     hashedFields: [response],
@@ -56,9 +82,7 @@ function problemOf(
   response: string,
 ): string | undefined {
   if (!isReadableJson(response)) return 'the new one is not JSON';
-  const later = stored.definition.branches.slice(resultRow + 1);
-  if (later.some(({ op }) => op !== 'signal' && op !== 'result'))
-    return 'the function has gone on with it';
+  if (hasGoneOn(stored, resultRow)) return 'the function has gone on with it';
   if (leaseHolder(stored) !== undefined) return 'its program is running; try again shortly';
   const values = valuesNeededOf(stored, row, response);
   if (typeof values === 'string') return values;

@@ -9,8 +9,18 @@ import {
   unchanged,
 } from '../../commands/index.ts';
 import { WorkflowDraft } from '../../execution/index.ts';
-import { isRunning, pendingSignals, retryNow } from '../../patterns/index.ts';
+import { isRunning, isWorkerFailing, pendingSignals, retryNow } from '../../patterns/index.ts';
 import type { Transaction } from '../../transaction/index.ts';
+
+/** The signals that may be why the worker fails, and that it is not allowed to reject yet. */
+export function discardableSignalRows(stored: Transaction): readonly number[] {
+  const { definition, state } = stored;
+  if (definition.kind !== 'typedWorkflow' || !isRunning(state) || !isWorkerFailing(stored))
+    return [];
+  return pendingSignals(stored).flatMap(({ row }) =>
+    state.branches[row]?.details?.isValidated === true ? [row] : [],
+  );
+}
 
 /** A worker may be taking the signal right now, so this only allows its rejection. */
 export function planSignalDiscard(

@@ -75,7 +75,8 @@ export function planStepOutcome(
   const isSuccess = resolution.status === 'succeed';
   const plan = {
     kind: 'planned',
-    summary: `The ${name} ${effectText(stored, row, isSuccess)}`,
+    summary: `The ${name} counts as ${isSuccess ? 'a success' : 'refused'}, and is not run again.`,
+    sequel: sequelOf(stored, row, isSuccess),
     warnings: isSuccess
       ? [BARRIER_WARNING, SCHEMA_WARNING, LATE_ATTEMPT_WARNING]
       : [LATE_ATTEMPT_WARNING],
@@ -98,8 +99,8 @@ export function planStepOutcome(
   const when = isIdle
     ? 'at its next checkpoint'
     : 'once no attempt of the step is running, unless that attempt brings a result';
-  const summary = `${plan.summary} Its program is running, so this takes effect ${when}.`;
-  return { ...plan, summary, after: later.transaction };
+  const sequel = `${plan.sequel} Its program is running, so this takes effect ${when}.`;
+  return { ...plan, sequel, after: later.transaction };
 }
 
 /** The step's resolution, or what is wrong with the request. */
@@ -122,14 +123,13 @@ function resolutionOf(
     : 'needs its result, as JSON in response; give null if it has none';
 }
 
-function effectText({ definition, state }: Transaction, row: number, isSuccess: boolean): string {
-  const counts = `counts as ${isSuccess ? 'a success' : 'refused'}, and is not run again.`;
-  if (state.status !== 'prepared') return `${counts} The rollback goes on.`;
-  if (isSuccess) return `${counts} The workflow goes on with this result.`;
+function sequelOf({ definition, state }: Transaction, row: number, isSuccess: boolean): string {
+  if (state.status !== 'prepared') return 'The rollback goes on.';
+  if (isSuccess) return 'The workflow goes on with this result.';
   const { branchId } = definition.branches[row] ?? {};
   const hasUndo = definition.branches.some((one, at) => one.branchId === branchId && at !== row);
   const undo = hasUndo ? 'The step is compensated either way.' : 'The step has no compensation.';
-  return `${counts} Unless the function catches the refusal, the workflow is rolled back. ${undo}`;
+  return `Unless the function catches the refusal, the workflow is rolled back. ${undo}`;
 }
 
 /**

@@ -30,7 +30,7 @@ export async function startProgram(stage: Stage, name = 'order', idempotency?: '
       });
       if (bug.message !== undefined) throw new Error(bug.message);
       await flow.step('quote', () => Promise.resolve({ cents: 4_900, item }), {
-        compensate: false,
+        readOnly: true,
       });
       flow.setProgress({ stage: 'quoted', item });
       const approval = await flow.waitFor('approval', { timeout: '3d' });

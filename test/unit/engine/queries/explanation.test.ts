@@ -108,7 +108,7 @@ describe('an explanation', () => {
     });
     replica.nowMs += 300_000;
     expect(said(replica)).toBe(
-      'The saga failed 5 min ago because a service refused it, and waits for nothing.',
+      'The saga failed 5 min ago because a service refused it, and waits for nothing. Everything that it did was undone.',
     );
     const context = { nowMs: replica.nowMs, isQuarantined: false, holdOf: () => undefined };
     const contradicted = {
@@ -117,7 +117,7 @@ describe('an explanation', () => {
       paymentProblemSteps: ['01', '01'],
     };
     expect(explain(replica.get('g'), contradicted).sentence).toContain(
-      'nothing. But the provider has reported another result for 01, which',
+      'undone. But the provider has reported another result for 01, which',
     );
     expect(orders(replica)).toEqual(['2|1', '|', '|3', '1|']);
   });

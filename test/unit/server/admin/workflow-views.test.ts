@@ -11,6 +11,7 @@ import {
   matching,
   stepLinesOf,
 } from '../../../../console/src/pages/transaction/step-lines.ts';
+import type { AwaitedChild } from '../../../../src/engine/descriptions/index.ts';
 import { freshProgress } from '../../../../src/engine/patterns/index.ts';
 import type {
   BranchOp,
@@ -43,10 +44,17 @@ function workflow(rows: readonly Given[], more: Partial<TransactionState> = {}):
   };
 }
 
-function detailOf(rows: readonly Given[], more?: Partial<TransactionState>) {
+function detailOf(
+  rows: readonly Given[],
+  more?: Partial<TransactionState>,
+  children?: readonly AwaitedChild[],
+) {
   const calm = { isQuarantined: false, holdOf: () => undefined, isThrottled: () => false };
   const shown = { texts: true, payloads: false, fromRow: 0 };
-  return { ...detailView(workflow(rows, more), { nowMs: NOW_MS, ...calm }, shown), index: 1 };
+  return {
+    ...detailView(workflow(rows, more), { nowMs: NOW_MS, ...calm }, shown, children),
+    index: 1,
+  };
 }
 
 const statesOf = (...given: Parameters<typeof detailOf>) =>
@@ -171,7 +179,7 @@ describe('the lines of the console', () => {
       'pay committed',
       'mail exhausted',
       'close idle',
-      expect.stringMatching(/^mail compensat(ing|ionDue)$/),
+      expect.stringMatching(/^mail compensat(ing|ion_due)$/),
       'plan#3 listening',
     ]);
     expect(awaitedSignals(detailOf(rows))).toEqual(['plan']);
@@ -183,12 +191,12 @@ describe('the lines of the console', () => {
       ['action', 'pay', DONE],
     ];
     expect(statesOf(step({}))).toEqual(['pay succeed']);
-    expect(statesOf(step(wanted), { status: 'failed' })).toEqual(['pay notCompensated']);
+    expect(statesOf(step(wanted), { status: 'failed' })).toEqual(['pay not_undone']);
     const record = { status: 'succeed', lineage: { runOf: 'g' } } as const;
-    expect(statesOf(step(wanted), record)).toEqual(['pay handedOn']);
+    expect(statesOf(step(wanted), record)).toEqual(['pay handed_on']);
     expect(statesOf(step({ ...wanted, ...DONE }), aborting)).toEqual(['pay compensated']);
     const skipped = { ...wanted, ...DONE, details: { hasSkippedWork: true } } as const;
-    expect(statesOf(step(skipped), aborting)).toEqual(['pay notCompensated']);
+    expect(statesOf(step(skipped), aborting)).toEqual(['pay not_undone']);
   });
 
   it('tell a child that was undone from one that has ended, or of which a part stands', () => {
@@ -208,7 +216,7 @@ describe('the lines of the console', () => {
     expect(statesOf(rows, aborting)).toEqual([
       'final committed',
       'undone compensated',
-      'part partlyStands',
+      'part partly_undone',
       'refused failed',
       'stopped cancelled',
       'slow cancelling',
@@ -221,13 +229,11 @@ describe('the lines of the console', () => {
   });
 
   it('open at a stuck child, and count it as a problem', () => {
-    const detail = {
-      ...detailOf([
-        ['action', 'a'],
-        ['child', 'c', CHILD],
-      ]),
-      awaitedChildren: [{ gid: 'c', status: 'prepared' as const, stuckGid: 'c' }],
-    };
+    const rows: Given[] = [
+      ['action', 'a'],
+      ['child', 'c', CHILD],
+    ];
+    const detail = detailOf(rows, {}, [{ gid: 'c', status: 'prepared', stuckGid: 'c' }]);
     const lines = stepLinesOf(detail);
     expect([currentLine(lines, detail)]).toEqual(matching(lines, 'problems', ''));
     expect(currentLine(lines, detail)?.row.childGid).toBe('c');
