@@ -91,6 +91,7 @@ const STATE_LABELS = new Map([
   ['well', 'healthy'],
   ['whole', 'intact'],
   ['ended', 'resolved'],
+  ['no_worker', 'no worker'],
 ]);
 
 /** The label of an enum value of the API. JSON output keeps the value itself. */

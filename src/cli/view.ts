@@ -22,7 +22,7 @@ const PLAIN = {
 
 const GOOD = /^(ok|healthy|succeed|done|finished|leader|allowed|valid|intact|resolved)$/;
 const BAD =
-  /^(problem|unavailable|failed|failing|down|denied|unreachable|empty|open|expired|broken)$/;
+  /^(problem|unavailable|failed|failing|down|denied|unreachable|empty|open|expired|broken|no worker)$/;
 const WARNING =
   /^(warning|degraded|paused|aborting|behind|recovering|releasing|throttled|stopped|parked|older|unread)$/;
 

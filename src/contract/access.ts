@@ -115,7 +115,14 @@ export const ACCESS_ENDPOINTS = {
     needs: 'security:admin',
     summary: 'Revoke a token and its logins immediately.',
     input: z.strictObject({ name, ...changeFields }),
-    response: z.object({ token, index: raftIndex.nullable() }),
+    response: z.object({
+      token,
+      warnings: z
+        .array(z.string())
+        .optional()
+        .describe('What stops with it, such as its schedules.'),
+      index: raftIndex.nullable(),
+    }),
   },
   'GET /v1/login': {
     needs: 'nothing',

@@ -41,7 +41,8 @@ const queue = z.object({
 export const QUEUE_ENDPOINTS = {
   'GET /v1/queues': {
     needs: 'txn:read',
-    summary: 'List up to 200 queues that have workers or due work, the longest wait first.',
+    summary:
+      'List up to 200 queues that have workers, due work or a pause, the longest wait first.',
     input: z.strictObject({ name: text(100).optional().describe('Only this queue.') }),
     response: z.object({ queues: z.array(queue) }),
   },

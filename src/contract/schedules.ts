@@ -103,6 +103,17 @@ const schedule = summary.extend({
     .describe(
       'Up to 100 queued runs that were dropped, and neither requested again nor acknowledged.',
     ),
+  losses: z
+    .array(
+      z.object({
+        kind: z.enum(['missed', 'dropped']),
+        count: z.int().optional().describe('Of dropped runs, also those beyond the first 100.'),
+        reason: z.string().describe('Of the last one.'),
+        atMs: z.number(),
+      }),
+    )
+    .optional()
+    .describe('What has not run, and was neither made up for nor acknowledged.'),
   gaps: z
     .array(z.object({ fromMs: z.int(), untilMs: z.int(), inDoubt: z.boolean() }))
     .describe('The spans whose occurrences have no run, each without its `untilMs`.'),

@@ -22,7 +22,13 @@ const changeFields = {
 
 const changed = z.object({
   version: z.int().describe('The latest version. After a dry run, pass it as basedOn.'),
-  changes: z.array(change),
+  changes: z.array(
+    change.extend({
+      nodeValue: displayValue
+        .optional()
+        .describe('What applies on the responding node without an override.'),
+    }),
+  ),
   index: raftIndex.nullable(),
 });
 

@@ -80,9 +80,11 @@ const live = z.object({
 
 const target = z.object({
   target: z.string().describe('scheme://host:port for HTTP, and host:port for gRPC.'),
+  queue: z.string().optional().describe('The name of the queue, if the target is one.'),
   health: z
     .enum([
       'paused',
+      'no_worker',
       'down',
       'failing',
       'degraded',
@@ -92,7 +94,9 @@ const target = z.object({
       'idle',
       'unknown',
     ])
-    .describe('The first that applies. A target is down while connections fail.'),
+    .describe(
+      'The first that applies. A target is down while connections fail. Only a queue can have no worker.',
+    ),
   summary: z.string().describe('A human-readable sentence.'),
   pause: pause.nullable(),
   limits,
@@ -147,6 +151,10 @@ const force = z.boolean().default(false).describe('Accept a target that has neve
 const changed = z.object({
   target: target.describe('The target after the change.'),
   changed: z.boolean().describe('False if it was already in this state.'),
+  warnings: z
+    .array(z.string())
+    .optional()
+    .describe('Such as that the path matches no known route.'),
   index: raftIndex.nullable(),
 });
 

@@ -16,6 +16,7 @@ const topic = z.object({
     z.object({
       url: z.string().describe('Without payload:read, the query and credentials are removed.'),
       remark: z.string(),
+      ref: z.string().optional().describe('Identifies the subscriber until the topic changes.'),
     }),
   ),
 });
@@ -52,7 +53,14 @@ export const TOPIC_ENDPOINTS = {
   'POST /v1/topics/{name}/unsubscribe': {
     needs: 'topic:write',
     summary: 'Remove a subscriber. It still receives messages that were already accepted.',
-    input: z.strictObject({ name, url, ...changeFields }),
+    input: z.strictObject({
+      name,
+      url,
+      ref: text(40)
+        .optional()
+        .describe('Chooses among subscribers that are shown with the same URL.'),
+      ...changeFields,
+    }),
     response: changed,
   },
   'DELETE /v1/topics/{name}': {

@@ -124,7 +124,14 @@ export const WEBHOOK_ENDPOINTS = {
       eventsMax: eventsMax.optional(),
       ...changeFields,
     }),
-    response: z.object({ webhook, index }),
+    response: z.object({
+      webhook,
+      hiddenUrlPart: z
+        .enum(['added', 'replaced', 'removed'])
+        .optional()
+        .describe("What happens to the URL's user, password and query, which are never shown."),
+      index,
+    }),
   },
   'POST /v1/webhooks/{name}/pause': {
     needs: 'txn:operate',

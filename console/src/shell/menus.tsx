@@ -2,8 +2,9 @@ import { useMutation } from '@tanstack/react-query';
 import { CircleUser, Languages } from 'lucide-react';
 import { useState } from 'react';
 import { Header, Menu, MenuItem, MenuSection, MenuTrigger, Popover } from 'react-aria-components';
-import { heldToken, identity } from '../data/call.ts';
+import { heldToken } from '../data/call.ts';
 import { call, navigate, useIdentity } from '../data/index.ts';
+import { forgetLogin } from '../pages/login/ended.ts';
 import { type Store, useStore } from '../store.ts';
 import { theme } from '../theme.ts';
 import {
@@ -108,7 +109,7 @@ export function AccountMenu() {
       if (heldToken.get() === undefined) await loggedOut;
       else loggedOut.catch(() => undefined);
     },
-    onSuccess: () => identity.set(null),
+    onSuccess: forgetLogin,
   });
   return (
     <>

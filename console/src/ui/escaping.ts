@@ -3,11 +3,19 @@
 /** Invisible and bidirectional formatting characters. */
 const INVISIBLE = /[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]/gu;
 
+function codePointText(character: string): string {
+  return `‹U+${(character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0')}›`;
+}
+
 export function visible(text: string, keepsLines = false): string {
-  return text.replace(INVISIBLE, (character) => {
-    if (keepsLines && '\n\t'.includes(character)) return character;
-    return `‹U+${(character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0')}›`;
-  });
+  return text.replace(INVISIBLE, (character) =>
+    keepsLines && '\n\t'.includes(character) ? character : codePointText(character),
+  );
+}
+
+/** Also shows a space at either end, by which two names could differ unnoticed. */
+export function visibleName(text: string): string {
+  return visible(text).replace(/^\s|\s$/g, codePointText);
 }
 
 function asBytes(text: string): string {

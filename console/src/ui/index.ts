@@ -13,5 +13,14 @@ export { ErrorNotice, Loading, QueryState } from './query-state.tsx';
 export { useShortcut } from './shortcuts.ts';
 export { Badge, ErrorKind, Status, shownStatus, type Tone, TransactionStatus } from './status.tsx';
 export { type Column, Table, useStableOrder } from './table.tsx';
-export { Duration, GidLink, ServerText, TargetLink, Time, UntrustedText } from './text.tsx';
+export {
+  Duration,
+  GidLink,
+  ServerText,
+  TargetLink,
+  Time,
+  UntrustedText,
+  ZonedTime,
+} from './text.tsx';
 export { Toast, toast } from './toast.tsx';
+export { Warnings } from './warnings.tsx';

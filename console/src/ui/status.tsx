@@ -61,7 +61,7 @@ const BADGES: readonly (readonly [Tone, LucideIcon, readonly string[]])[] = [
   [
     'bad',
     CircleX,
-    ['failed', 'failure', 'down', 'failing', 'unavailable', 'unreachable', 'denied'],
+    ['failed', 'failure', 'down', 'no_worker', 'failing', 'unavailable', 'unreachable', 'denied'],
   ],
   ['forced', Ban, ['forced', 'quarantine']],
   ['neutral', CircleSlash, ['cancelled']],

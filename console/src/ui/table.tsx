@@ -1,12 +1,16 @@
-import { type ReactNode, useState } from 'react';
+import { type ReactNode, useCallback, useState } from 'react';
 import { Empty } from './layout.tsx';
 import { useWords } from './words.ts';
+
+/** With less room for each column, a row becomes a block of labelled values. */
+const COLUMN_WIDTH_MIN = 104;
 
 export interface Column<Row> {
   /** Headers are unique within a table. */
   readonly header: string;
   readonly cell: (row: Row) => ReactNode;
   readonly align?: 'end';
+  /** Only for a column that another cell repeats on such a screen. */
   readonly hideBelow?: 'sm' | 'md';
 }
 
@@ -31,19 +35,27 @@ export function useStableOrder<Row>(rows: readonly Row[], keyOf: (row: Row) => s
   };
 }
 
-/** A container is a tab stop only while it can scroll. */
-function focusableIfScrolling(box: HTMLDivElement): () => void {
-  const observer = new ResizeObserver(() => {
-    if (box.scrollWidth > box.clientWidth || box.scrollHeight > box.clientHeight) box.tabIndex = 0;
-    else box.removeAttribute('tabindex');
-  });
-  for (const element of [box, ...box.children]) observer.observe(element);
-  return () => observer.disconnect();
+/** Follows the width of a container, which is a tab stop only while it can scroll. */
+function useBox() {
+  const [width, setWidth] = useState(Number.POSITIVE_INFINITY);
+  const ref = useCallback((box: HTMLDivElement) => {
+    setWidth(box.offsetWidth);
+    const observer = new ResizeObserver(() => {
+      setWidth(box.offsetWidth);
+      if (box.scrollWidth > box.clientWidth || box.scrollHeight > box.clientHeight)
+        box.tabIndex = 0;
+      else box.removeAttribute('tabindex');
+    });
+    for (const element of [box, ...box.children]) observer.observe(element);
+    return () => observer.disconnect();
+  }, []);
+  return [width, ref] as const;
 }
 
 export function Table<Row>({ label, rows, rowKey, columns, empty }: TableProps<Row>) {
   const words = useWords();
   const { ordered, pointerProps } = useStableOrder(rows, rowKey);
+  const [width, boxRef] = useBox();
   if (rows.length === 0)
     return typeof empty === 'string' ? (
       <Empty title={empty} />
@@ -54,9 +66,10 @@ export function Table<Row>({ label, rows, rowKey, columns, empty }: TableProps<R
     'data-align': align,
     className: hideBelow && `hide-${hideBelow}`,
   });
+  const isStacked = width < columns.filter((one) => !one.hideBelow).length * COLUMN_WIDTH_MIN;
   return (
-    <div className="table-box" ref={focusableIfScrolling} {...pointerProps}>
-      <table className="table" aria-label={label}>
+    <div className="table-box" ref={boxRef} {...pointerProps}>
+      <table className="table" aria-label={label} data-stacked={isStacked || undefined}>
         <thead>
           <tr>
             {columns.map((column) => (
@@ -70,7 +83,7 @@ export function Table<Row>({ label, rows, rowKey, columns, empty }: TableProps<R
           {ordered.map((row) => (
             <tr key={rowKey(row)}>
               {columns.map((column) => (
-                <td key={column.header} {...cellProps(column)}>
+                <td key={column.header} data-label={column.header} {...cellProps(column)}>
                   {column.cell(row)}
                 </td>
               ))}

@@ -1,7 +1,7 @@
 import { href, useNow } from '../data/index.ts';
 import { useFormat } from '../words/index.ts';
 import { Link } from './button.tsx';
-import { visible } from './escaping.ts';
+import { visible, visibleName } from './escaping.ts';
 import { useWords } from './words.ts';
 
 const NOTHING = <span className="muted">–</span>;
@@ -18,7 +18,7 @@ export function UntrustedText({
   block?: boolean;
   truncate?: boolean;
 }) {
-  const shown = visible(text, block);
+  const shown = mono && !block ? visibleName(text) : visible(text, block);
   if (block)
     return (
       <pre className="untrusted-block" translate="no">
@@ -80,5 +80,20 @@ export function Time({ ms, absolute }: { ms: number | null; absolute?: boolean }
     >
       {absolute ? format.time(ms) : relative}
     </time>
+  );
+}
+
+/** A time in the zone that it was planned in, and in the user's if that differs. */
+export function ZonedTime({ ms, timeZone }: { ms: number; timeZone: string | null }) {
+  const format = useFormat();
+  const planned = format.time(ms, timeZone ?? undefined);
+  if (planned === format.time(ms)) return <Time ms={ms} absolute />;
+  return (
+    <span>
+      <span className="nowrap">{planned}</span>{' '}
+      <span className="muted small nowrap">
+        (<Time ms={ms} absolute />)
+      </span>
+    </span>
   );
 }

@@ -30,25 +30,57 @@ function bytes(count: number): string {
   return `${SHORT.format(count / 1_024 ** power)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power] ?? ''}`;
 }
 
-function formats(language: Language, isUtc: boolean) {
-  const stamp = (ms: number): string => {
-    const date = new Date(isUtc ? ms : ms - new Date(ms).getTimezoneOffset() * 60_000);
-    // A client can request a delivery time outside the range of Date.
-    return Number.isNaN(date.getTime()) ? '∞' : date.toISOString().slice(0, -5).replace('T', ' ');
-  };
+const calendars = new Map<string | undefined, Intl.DateTimeFormat>();
+
+/** Without a zone it is the browser's. One that the browser does not know becomes UTC. */
+function calendarOf(timeZone: string | undefined): Intl.DateTimeFormat {
+  try {
+    const calendar =
+      calendars.get(timeZone) ??
+      new Intl.DateTimeFormat('en', {
+        timeZone,
+        timeZoneName: 'shortOffset',
+        hourCycle: 'h23',
+        year: 'numeric',
+        month: '2-digit',
+        day: '2-digit',
+        hour: '2-digit',
+        minute: '2-digit',
+        second: '2-digit',
+      });
+    calendars.set(timeZone, calendar);
+    return calendar;
+  } catch {
+    return calendarOf('UTC');
+  }
+}
+
+/** Every time names its zone, by its offset, because abbreviations such as CST are ambiguous. */
+function stamp(ms: number, timeZone: string | undefined, hasDate: boolean): string {
+  // A client can request a delivery time outside the range of Date.
+  if (Number.isNaN(new Date(ms).getTime())) return '∞';
+  const parts = calendarOf(timeZone).formatToParts(ms);
+  const of = (...types: readonly Intl.DateTimeFormatPartTypes[]) =>
+    types.map((type) => parts.find((part) => part.type === type)?.value);
+  const offset = String(of('timeZoneName')).replace(/^GMT(\+0$)?/, 'UTC');
+  const clock = `${of('hour', 'minute', 'second').join(':')} ${offset}`;
+  return hasDate ? `${of('year', 'month', 'day').join('-')} ${clock}` : clock;
+}
+
+function formats(language: Language, chosenZone: 'UTC' | undefined) {
   return {
     number: (value: number) => NUMBER.format(value),
     percent: (share: number) => `${SHORT.format(share * 100)}%`,
     bytes,
     duration: (ms: number) => duration(ms, language),
-    time: (ms: number) => (isUtc ? `${stamp(ms)} UTC` : stamp(ms)),
-    clock: (ms: number) => stamp(ms).slice(-8),
+    time: (ms: number, timeZone: string | undefined = chosenZone) => stamp(ms, timeZone, true),
+    clock: (ms: number) => stamp(ms, chosenZone, false),
   };
 }
 
 const FORMATS = {
-  en: { local: formats('en', false), utc: formats('en', true) },
-  zh: { local: formats('zh', false), utc: formats('zh', true) },
+  en: { local: formats('en', undefined), utc: formats('en', 'UTC') },
+  zh: { local: formats('zh', undefined), utc: formats('zh', 'UTC') },
 };
 
 export function useFormat() {

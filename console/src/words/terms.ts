@@ -22,6 +22,7 @@ const STATUSES: Pairs = {
   throttled: ['Throttled', '限流中'],
   releasing: ['Releasing', '积压释放中'],
   healthy: ['Healthy', '健康'],
+  no_worker: ['No worker', '无工作进程'],
   idle: ['Idle', '空闲'],
   unknown: ['Unknown', '未知'],
   well: ['Healthy', '正常'],

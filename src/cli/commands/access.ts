@@ -5,6 +5,7 @@ import { command } from '../definition.ts';
 import { CHANGE_OPTIONS, choice, duration, optional, orElse, text } from '../parameters.ts';
 import type { Session } from '../session.ts';
 import { timeText } from '../text.ts';
+import type { Lines, View } from '../view.ts';
 
 type IssuedSecret = ResponseOf<'POST /v1/tokens'>;
 
@@ -29,10 +30,16 @@ function showIssued({ token, secret }: IssuedSecret): string {
   return secret ?? tokenText(token);
 }
 
-function showRevoked({ token, index }: ResponseOf<'POST /v1/tokens/{name}/revoke'>): string[] {
-  return index === null
-    ? [tokenText(token), 'Clients that use it will be rejected immediately.']
-    : [`The token ${token.name} is revoked.`];
+function showRevoked(
+  { token, warnings = [], index }: ResponseOf<'POST /v1/tokens/{name}/revoke'>,
+  view: View,
+): Lines {
+  return [
+    index === null
+      ? [tokenText(token), 'Clients that use it will be rejected immediately.']
+      : `The token ${token.name} is revoked.`,
+    warnings.map((warning) => view.wrapped(warning, view.colors.yellow('Warning: '))),
+  ];
 }
 
 function showRevokedLogin({ login, index }: ResponseOf<'POST /v1/logins/{id}/revoke'>): string[] {

@@ -81,10 +81,13 @@ function showChanged({ changes, index, version }: ChangeResponse, view: View): L
       `The settings are now at version ${version}.`,
       view.next({ 'Undo it': `config rollback ${version - 1}` }),
     ];
-  return changes.map(
-    ({ name, before, after }) =>
-      `${name}: ${valueText(before)} → ${view.colors.bold(valueText(after))}`,
-  );
+  return changes.map(({ name, before, after, nodeValue }) => {
+    const side = (value: typeof before): string =>
+      value === null && nodeValue !== undefined
+        ? `${valueText(value)} [${valueText(nodeValue)} on this node]`
+        : valueText(value);
+    return `${name}: ${side(before)} → ${view.colors.bold(side(after))}`;
+  });
 }
 
 /**

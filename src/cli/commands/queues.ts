@@ -12,8 +12,7 @@ type Queue = ResponseOf<'GET /v1/queues'>['queues'][number];
 function queuesTable(queues: readonly Queue[], view: View): string[] {
   return view.table(queues, {
     queue: ({ name }) => name,
-    state: ({ state }) =>
-      state === 'no_worker' ? view.colors.red('no worker') : view.state(state),
+    state: ({ state }) => view.state(state),
     workers: ({ workerCount }) => workerCount,
     backlog: ({ backlog }) => backlog,
     'oldest wait': ({ backlog, oldestWaitMs }) =>

@@ -86,6 +86,8 @@ function showSchedule(schedule: Schedule, view: View): Lines {
     ),
     view.next({
       'Resume it': paused !== null && `schedule resume ${shellQuote(id)}`,
+      'Acknowledge what has not run':
+        Boolean(schedule.losses?.length) && `schedule acknowledge ${shellQuote(id)}`,
       'Fill the last gap': period && `schedule backfill ${shellQuote(id)} ${period}`,
       'See its runs': counts.started > 0 && `txn list --label ${shellQuote(`schedule=${id}`)}`,
     }),

@@ -175,7 +175,7 @@ const show = command({
 
 /** Shows a target after a change, without its health, which still reflects the minute before. */
 function showChanged(
-  { target, changed }: ResponseOf<'POST /v1/targets/{target}/pause'>,
+  { target, changed, warnings = [] }: ResponseOf<'POST /v1/targets/{target}/pause'>,
   view: View,
 ): Lines {
   const limitsSummary = limitsText(target);
@@ -190,6 +190,7 @@ function showChanged(
       ? target.pause === null && 'It has no limits of its own.'
       : `Its limits: ${limitsSummary}.`,
     !changed && 'Nothing changed.',
+    warnings.map((warning) => view.wrapped(warning, view.colors.yellow('Warning: '))),
     view.section(pathTable(target, view)),
   ];
 }

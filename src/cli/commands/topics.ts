@@ -4,6 +4,7 @@ import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { CHANGE_OPTIONS, optional, text } from '../parameters.ts';
 import { operand, pluralize, timeText } from '../text.ts';
+import { columnIfUsed } from '../view.ts';
 
 const NAME = text('name', 'Topic name.');
 const SUBSCRIBER = { name: NAME, url: text('url', 'Subscriber URL.') };
@@ -63,7 +64,13 @@ export const TOPIC_COMMANDS = [
     show: ({ name, subscribers }, view) => [
       `The topic ${name} has ${pluralize(subscribers.length, 'subscriber')}.`,
       view.section(
-        view.table(subscribers, { url: ({ url }) => url, remark: ({ remark }) => remark }),
+        view.table(subscribers, {
+          url: ({ url }) => url,
+          remark: ({ remark }) => remark,
+          ...columnIfUsed(subscribers, 'ref', ({ url, ref }) =>
+            subscribers.filter((one) => one.url === url).length > 1 ? ref : undefined,
+          ),
+        }),
       ),
     ],
   }),
@@ -83,12 +90,23 @@ export const TOPIC_COMMANDS = [
     summary: 'Remove a subscriber. It still receives messages that were already accepted.',
     example: 'orders http://bank:8081/orders',
     args: SUBSCRIBER,
-    options: CHANGE_OPTIONS,
+    options: {
+      ref: optional(
+        text('ref', 'Chooses among subscribers that "assent topic show" lists with the same URL.'),
+      ),
+      ...CHANGE_OPTIONS,
+    },
     prints: ['POST /v1/topics/{name}/unsubscribe'],
-    run: ({ name, url, reason }, session) =>
+    run: ({ name, url, ref, reason }, session) =>
       session.previewed(
         (dryRun) =>
-          session.cluster.call('POST /v1/topics/{name}/unsubscribe', { name, url, reason, dryRun }),
+          session.cluster.call('POST /v1/topics/{name}/unsubscribe', {
+            name,
+            url,
+            ref,
+            reason,
+            dryRun,
+          }),
         showChanged,
       ),
     show: showChanged,

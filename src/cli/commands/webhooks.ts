@@ -160,8 +160,10 @@ const edit = command({
     };
     return cluster.call('POST /v1/webhooks/{name}', input, { effect: 'idempotent' });
   },
-  show: ({ webhook, index }) => [
+  show: ({ webhook, hiddenUrlPart, index }) => [
     `The webhook ${webhook.name} ${index === null ? 'would send' : 'now sends'} its events (${filterText(webhook)}) to ${webhook.url}.`,
+    hiddenUrlPart !== undefined &&
+      `The URL's query or credentials, which are never shown, ${index === null ? 'would be' : 'were'} ${hiddenUrlPart}.`,
     webhook.paused !== null && `It stays paused until "assent webhook resume ${webhook.name}".`,
   ],
 });

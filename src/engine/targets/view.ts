@@ -11,6 +11,7 @@ import type { WaitLimit } from './route-queue.ts';
 /** The health states, those that need attention first. */
 export const HEALTH_STATES = [
   'paused',
+  'no_worker',
   'down',
   'failing',
   'degraded',

@@ -110,6 +110,16 @@ const ID = /^\d|^[\da-f-]{16,}$|\d{3}|(?:\d[a-z_-]+){2}\d|[^\w.~:-]|^.{65}/i;
 const CHILDREN_MAX = 32;
 const DEPTH_MAX = 6;
 
+/** Whether a path of the route can have the prefix. A route has lost its ids, and its deepest segments. */
+export function mayHavePrefix(route: string, prefix: string): boolean {
+  const names = split(route);
+  return split(prefix).every((one, at) =>
+    at < names.length
+      ? one === names[at] || one === ANY || names[at] === ANY
+      : names.length >= DEPTH_MAX,
+  );
+}
+
 type Children = Map<string, Children>;
 
 /** Derives the routes of one target service, from a trie of at most `namesMax` path segments. */

@@ -6,6 +6,7 @@ import type { Feature, FeatureDeps, StateGauge } from '../../server/admin/featur
 import { transactionDefaults } from '../../server/dtm/input-defaults.ts';
 import { SCHEDULES_MACHINE } from './engine.ts';
 import { scheduleProblems } from './problems.ts';
+import { revocationWarnings } from './revocation.ts';
 import { scheduleHandlers } from './routes.ts';
 import { pausedCountOf, totalsOf } from './schedule.ts';
 import { ScheduleTask } from './task.ts';
@@ -41,5 +42,6 @@ export function schedules({ settings }: Pick<FeatureDeps, 'settings'>): Feature 
     routes: scheduleHandlers,
     gauges: GAUGES,
     problems: [scheduleProblems()],
+    revocationWarnings,
   };
 }

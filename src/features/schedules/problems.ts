@@ -3,7 +3,7 @@
 
 import { spanText } from '../../engine/queries/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
-import { type ReadableState, readDocument, scheduleRange } from '../../engine/state/index.ts';
+import type { ReadableState } from '../../engine/state/index.ts';
 import {
   countText,
   type Problem,
@@ -11,13 +11,12 @@ import {
   type Report,
   reportOf,
 } from '../../server/admin/problems/source.ts';
-import { requestSlice } from '../../server/http/pacing.ts';
 import { type Deletion, deletionsSince } from './losses.ts';
 import { revocationOf } from './owner.ts';
+import { forEachSchedule } from './scan.ts';
 import { failuresOf, isStalled, type Loss, type Schedule, totalsOf } from './schedule.ts';
 import { stateOf, summaryOf } from './views.ts';
 
-const PAGE = { limit: 250, bytesMax: 512 * 1_024 };
 /** No index has the states. So beyond this many schedules, a scan is reused for a time that grows with them. */
 const ALWAYS_SCANNED_MAX = 1_000;
 const REUSE_MS_PER_SCHEDULE = 5;
@@ -75,24 +74,15 @@ function deletionsOf({ state, nowMs }: Present): readonly Deletion[] {
 }
 
 async function scan(replica: LocalReplica): Promise<Report> {
-  const { store } = replica;
   const present = presentOf(replica);
-  const timeSlice = requestSlice();
   const problems = deletionsOf(present).map((one) => problemOf(one.id, deletionFinding(one)));
-  for (let lastId = ''; ; ) {
-    await timeSlice.yieldIfOver();
-    const page = await store.reader.range({ ...scheduleRange('', lastId), ...PAGE });
-    if (page.length === 0)
-      return reportOf(problems, 'None has stopped, is late, has lost runs or keeps failing.');
-    for (const [key, bytes] of page) {
-      const schedule = readDocument({ get: () => bytes }, key) as Schedule;
-      for (const find of [stoppedOrLate, missedRuns, droppedRuns, failedRuns]) {
-        const finding = find(schedule, present);
-        if (finding !== undefined) problems.push(problemOf(schedule.id, finding));
-      }
-      lastId = schedule.id;
+  await forEachSchedule(replica, (schedule) => {
+    for (const find of [stoppedOrLate, missedRuns, droppedRuns, failedRuns]) {
+      const finding = find(schedule, present);
+      if (finding !== undefined) problems.push(problemOf(schedule.id, finding));
     }
-  }
+  });
+  return reportOf(problems, 'None has stopped, is late, has lost runs or keeps failing.');
 }
 
 function problemOf(id: string, { text, ...finding }: Finding): Problem {

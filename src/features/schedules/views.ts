@@ -21,6 +21,7 @@ import { transitionOf } from './transition.ts';
 import { nextAfter, shiftOf } from './zone-rules.ts';
 
 type Summary = ResponseOf<'GET /v1/schedules'>['schedules'][number];
+type Details = ResponseOf<'GET /v1/schedules/{id}'>;
 
 const UPCOMING_COUNT = 5;
 const AHEAD_MS_MAX = 60_000;
@@ -133,11 +134,15 @@ export function summaryOf(state: ReadableState, schedule: Schedule, nowMs: numbe
   };
 }
 
-export function detailsOf(
-  state: ReadableState,
-  schedule: Schedule,
-  nowMs: number,
-): ResponseOf<'GET /v1/schedules/{id}'> {
+function lossesOf({ missed, dropped }: Schedule): Details['losses'] {
+  const count = dropped && dropped.runs.length + dropped.unnamedCount;
+  return [
+    missed && ({ kind: 'missed', reason: missed.reason, atMs: missed.atMs } as const),
+    dropped && ({ kind: 'dropped', count, reason: dropped.reason, atMs: dropped.atMs } as const),
+  ].filter((loss) => loss !== undefined);
+}
+
+export function detailsOf(state: ReadableState, schedule: Schedule, nowMs: number): Details {
   const summary = summaryOf(state, schedule, nowMs);
   const { steps = [], queryPrepared = '', options } = templateOf(state, schedule.id);
   const urls = [queryPrepared, ...steps.map(({ action }) => action)].filter((url) => url !== '');
@@ -160,6 +165,7 @@ export function detailsOf(
       reason: reason ?? null,
     })),
     dropped: (schedule.dropped?.runs ?? []).map(({ gid, scheduledMs }) => ({ gid, scheduledMs })),
+    losses: lossesOf(schedule),
     gaps: schedule.gaps
       .filter(({ untilMs }) => untilMs > createdMs + 1)
       .map(({ fromMs, untilMs, state: known }) => ({

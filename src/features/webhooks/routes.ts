@@ -3,6 +3,7 @@
 
 import { randomBytes } from 'node:crypto';
 import type { CheckedInputOf } from '../../contract/index.ts';
+import { redactedUrl } from '../../engine/transaction/index.ts';
 import { withAudit } from '../../server/admin/audited.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
 import { isPostableUrl } from '../../server/config/index.ts';
@@ -52,13 +53,14 @@ export const webhookHandlers = {
     const hook = await requireWebhook(name, call);
     const changed = edited(call.replica.admin.state, hook, edit);
     if (typeof changed === 'string') throw new ApiError('NOT_POSSIBLE', changed);
-    if (dryRun) return { webhook: viewOf(changed, call), index: null };
+    const hiddenUrlPart = hiddenChangeOf(hook.url, changed.url);
+    if (dryRun) return { webhook: viewOf(changed, call), hiddenUrlPart, index: null };
     const { result, index } = await call.propose(
       editWebhook,
       { ...edit, id: hook.id, name },
       reason,
     );
-    return { webhook: result, index };
+    return { webhook: result, hiddenUrlPart, index };
   },
 
   'POST /v1/webhooks/{name}/pause': (input, call) => pauseOrResume(pauseWebhook, input, call),
@@ -117,6 +119,17 @@ function checkUrl(url: string, call: Call): void {
     ? call.deps.egress.forClient(call.actor).refusalOfUrl(url)
     : `must be an http or https URL of at most ${URL_LENGTH_MAX} characters; it is not shown here, because it may have a secret`;
   if (validationError !== undefined) throw new ApiError('BAD_REQUEST', `url ${validationError}`);
+}
+
+/** The shown URL can stay the same while the receiver gets another secret, or none. */
+function hiddenChangeOf(
+  before: string,
+  after: string,
+): 'added' | 'replaced' | 'removed' | undefined {
+  if (before === after) return undefined;
+  const [had, has] = [before, after].map((url) => url !== redactedUrl(url));
+  if (had) return has ? 'replaced' : 'removed';
+  return has ? 'added' : undefined;
 }
 
 async function requireWebhook(name: string, call: Call): Promise<Webhook> {

@@ -35,6 +35,7 @@ export const CONSOLE_PAGES = [
   '/transactions',
   '/transaction',
   '/stuck',
+  '/pauses',
   '/jobs',
   '/job',
   '/targets',

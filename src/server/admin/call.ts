@@ -11,6 +11,7 @@ import type {
   StreamName,
 } from '../../contract/index.ts';
 import { type AdminCommand, recordNote } from '../../engine/admin/index.ts';
+import type { Token } from '../../engine/authorization/index.ts';
 import type { Recovery } from '../../engine/backup/index.ts';
 import { type Actor, hasPermission } from '../../engine/commands/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
@@ -37,6 +38,12 @@ export interface Cluster {
   readonly isEmpty: (id: NodeId) => boolean;
 }
 
+/** A feature whose work depends on tokens. */
+export interface TokenDependent {
+  /** Says in sentences what stops when the token is revoked. */
+  readonly revocationWarnings?: (replica: LocalReplica, token: Token) => Promise<readonly string[]>;
+}
+
 /** The dependencies of the handlers. */
 export interface V1Deps {
   readonly authorizer: Authorizer;
@@ -52,6 +59,7 @@ export interface V1Deps {
   readonly logger: Logger;
   readonly version: string;
   readonly settings: LiveSettings;
+  readonly features?: readonly TokenDependent[];
 }
 
 export type Handlers = {

@@ -10,7 +10,7 @@ import type { RequestWrapper } from '../listener/request-wrapper.ts';
 import type { NodeLog } from '../logging/logger.ts';
 import type { Directory } from '../participants/discovery/directory.ts';
 import type { Certificates } from '../tls/index.ts';
-import type { Handlers } from './call.ts';
+import type { Handlers, TokenDependent } from './call.ts';
 import type { ProblemSource } from './problems/source.ts';
 
 /**
@@ -42,7 +42,7 @@ export interface StateGauge {
   read(state: ReadableState): number | Readonly<Record<string, number>>;
 }
 
-export interface Feature extends EngineFeature {
+export interface Feature extends EngineFeature, TokenDependent {
   /** Handlers for endpoints of the admin API (src/contract). */
   readonly routes?: Partial<Handlers>;
   /** The node registers them, so that the test kit can have the feature without a metrics library. */

@@ -102,7 +102,7 @@ async function change(
   if (basedOn !== undefined && basedOn !== version) {
     throw new ApiError(
       'NOT_POSSIBLE',
-      `basedOn is ${basedOn}, but the settings have version ${version} by now`,
+      `the settings have changed since the preview, from version ${basedOn} to ${version}; check the change again, and repeat it`,
     );
   }
   const problems = configProblems(call.deps.settings.with(values));
@@ -119,13 +119,18 @@ async function change(
     call.request.head,
   );
   if (lockoutReason !== undefined) throw new ApiError('NOT_POSSIBLE', lockoutReason);
-  if (dryRun) return { version, changes, index: null };
+  const own = call.deps.settings.with({});
+  const shown = changes.map((one) => {
+    const setting = SETTINGS.get(one.name);
+    return { ...one, nodeValue: setting && displayValue(valueAt(own, one.name), setting) };
+  });
+  if (dryRun) return { version, changes: shown, index: null };
   const { result, index } = await call.propose(
     changeSettings,
     { basedOn: version, values },
     reason,
   );
-  return { version: result, changes, index };
+  return { version: result, changes: shown, index };
 }
 
 /** Returns the setting if it can be changed at runtime ("live"), or else throws. */

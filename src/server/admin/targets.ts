@@ -17,6 +17,7 @@ import {
   StepLimiter,
   type TargetRecord,
 } from '../../engine/execution/index.ts';
+import type { LiveQueue } from '../../engine/queues/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import {
   findTarget,
@@ -26,13 +27,18 @@ import {
 } from '../../engine/targets/index.ts';
 import {
   INVALID_TARGET,
+  mayHavePrefix,
   PREFIX_FORM,
   prefixOf,
+  queueAddressOf,
   START_URL,
   targetOfQueue,
 } from '../../engine/transaction/index.ts';
 import { shownValue } from '../dtm/index.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
+import { needsWorker } from './queues.ts';
+
+type TargetView = ResponseOf<'GET /v1/targets'>['targets'][number];
 
 const NAMES_SHOWN_MAX = 5;
 
@@ -41,6 +47,7 @@ interface TargetsSnapshot {
   readonly stats: ReadonlyMap<string, LiveTarget> | undefined;
   /** The open alerts. */
   readonly alerts: readonly Alert[];
+  readonly queues: readonly LiveQueue[];
 }
 
 interface TargetChangeInput {
@@ -57,14 +64,15 @@ export const targetHandlers = {
     return { targets: targets.slice(0, limit), total: targets.length };
   },
   'GET /v1/targets/{target}': async ({ target }, call) => {
-    const { names, stats, alerts } = await readTargets(call);
+    const snapshot = await readTargets(call);
+    const { names, stats, alerts } = snapshot;
     const isKnown = findTarget(target, names).found.length > 0;
     const name = nameOf(target, isKnown ? names : await withStuckTargets(names, call));
     const { admin, raft, targets } = call.replica;
     const found = stats?.has(name) === true ? await targets.addresses(name) : undefined;
     const targetStats = stats?.has(name) === true ? await targets.live(name) : undefined;
     return {
-      ...viewOfTarget(recordOf(call, name), targetStats ?? stats, alerts),
+      ...viewOf(recordOf(call, name), snapshot, targetStats ?? stats),
       ...found,
       steps: new StepLimiter(admin.state, name, { timeMs: raft.logTimeNowMs(), term: 0 }).counts,
       alerts: alerts.filter((alert) => alert.target === name).map(alertView),
@@ -136,19 +144,50 @@ async function snapshotOf({ targets, alerts, queues }: LocalReplica): Promise<Ta
   const all = alerts?.list() ?? [];
   const called = [...(stats?.keys() ?? []), ...live.map(({ name }) => targetOfQueue(name))];
   const names = [...new Set([...targets.records().keys(), ...called])].sort();
-  return { names, stats, alerts: all.filter(({ endedMs }) => endedMs === null) };
+  return { names, stats, alerts: all.filter(({ endedMs }) => endedMs === null), queues: live };
+}
+
+/** Nodes do not call a queue's workers, so the statistics of calls do not show that it has none. */
+function viewOf(
+  record: TargetRecord,
+  { alerts, queues }: TargetsSnapshot,
+  stats: TargetsSnapshot['stats'],
+): TargetView {
+  const view = viewOfTarget(record, stats, alerts);
+  const queue = queueAddressOf(record.target)?.queue;
+  if (queue === undefined) return view;
+  const live = queues.find(({ name }) => name === queue);
+  if (view.health === 'paused' || live === undefined || !needsWorker(live))
+    return { ...view, queue };
+  const summary = `${record.target} has no worker that takes its work.`;
+  return { ...view, queue, health: 'no_worker', summary };
 }
 
 /** Those that need attention come first. */
-export async function targetViews(
-  replica: LocalReplica,
-): Promise<ResponseOf<'GET /v1/targets'>['targets']> {
-  const { names, stats, alerts } = await snapshotOf(replica);
-  return names
+export async function targetViews(replica: LocalReplica): Promise<readonly TargetView[]> {
+  const snapshot = await snapshotOf(replica);
+  return snapshot.names
     .map((name) =>
-      viewOfTarget(replica.targets.recordOf(name) ?? defaultTargetRecord(name), stats, alerts),
+      viewOf(replica.targets.recordOf(name) ?? defaultTargetRecord(name), snapshot, snapshot.stats),
     )
     .sort((one, other) => HEALTH_STATES.indexOf(one.health) - HEALTH_STATES.indexOf(other.health));
+}
+
+function some(names: readonly string[]): string {
+  const more = names.length > NAMES_SHOWN_MAX ? ' and more' : '';
+  return names.slice(0, NAMES_SHOWN_MAX).join(', ') + more;
+}
+
+/** A prefix that matches nothing is accepted, because its first call may be yet to come. */
+async function pathWarnings(call: Call, target: string, path: string): Promise<readonly string[]> {
+  const live = (await call.replica.targets.live(target))?.get(target);
+  const routes = [...new Set(live?.routes?.map(({ route }) => route))];
+  if (routes.some((route) => mayHavePrefix(route, path))) return [];
+  return [
+    routes.length === 0
+      ? `The leader knows no route of ${target} yet, so it cannot check that ${path} matches one.`
+      : `No known route matches ${path}, so the calls to ${some(routes)} go on. A prefix matches whole segments only.`,
+  ];
 }
 
 function recordOf(call: Call, name: string): TargetRecord {
@@ -161,9 +200,6 @@ function recordOf(call: Call, name: string): TargetRecord {
  */
 function nameOf(text: string, known: readonly string[], force?: boolean): string {
   const { name, found } = findTarget(text, known);
-  const some = (names: readonly string[]): string =>
-    names.slice(0, NAMES_SHOWN_MAX).join(', ') +
-    (names.length > NAMES_SHOWN_MAX ? ' and more' : '');
   if (found.length > 1) {
     throw new ApiError(
       'BAD_REQUEST',
@@ -192,20 +228,23 @@ async function change(
   wanted: TargetChange,
 ): Promise<ResponseOf<'POST /v1/targets/{target}/pause'>> {
   const path = prefix === undefined ? undefined : checkedPrefix(prefix);
-  const { names, stats, alerts } = await readTargets(call);
+  const snapshot = await readTargets(call);
   const { targets, raft } = call.replica;
-  const target = nameOf(text, names, force);
+  const target = nameOf(text, snapshot.names, force);
   if (target === START_URL)
     throw new ApiError(
       'NOT_POSSIBLE',
       `${START_URL} is no service, so pause or limit the targets of the started transactions`,
     );
+  const warnings =
+    path === undefined || wanted.kind === 'resume' ? [] : await pathWarnings(call, target, path);
   if (dryRun) {
     const before = recordOf(call, target);
     const context = { timeMs: Math.round(raft.logTimeNowMs()), actor: call.actor, reason };
     const after = changedTarget(before, wanted, context, path);
     if (after === undefined) throw new ApiError('NOT_POSSIBLE', TOO_MANY_PATHS);
-    return { target: viewOfTarget(after, stats, alerts), changed: after !== before, index: null };
+    const view = viewOf(after, snapshot, snapshot.stats);
+    return { target: view, changed: after !== before, warnings, index: null };
   }
   const command = path === undefined ? changeTarget : changeTargetPath;
   const { index, result } = await call.propose(command, { target, path, change: wanted }, reason);
@@ -218,7 +257,8 @@ async function change(
       'the pause is recorded, but no leader has confirmed that it starts no more calls; repeat the request',
     );
   }
-  return { target: viewOfTarget(result.record, confirmed, alerts), changed: result.changed, index };
+  const view = viewOf(result.record, snapshot, confirmed);
+  return { target: view, changed: result.changed, warnings, index };
 }
 
 /** Omits the alert's sample call, because not every reader may see its URL and error. */

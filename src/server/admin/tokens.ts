@@ -1,6 +1,7 @@
 // Creates, rotates and revokes tokens. A secret is generated here, and leaves this node only in the
 // response.
 
+import { messageOf } from '../../base/errors.ts';
 import { newGid } from '../../base/gid.ts';
 import type { ResponseOf } from '../../contract/index.ts';
 import {
@@ -75,12 +76,27 @@ export const tokenHandlers = {
   },
 
   'POST /v1/tokens/{name}/revoke': async ({ name, reason, dryRun }, call) => {
-    const token = redactedToken(await existing(name, call));
-    if (dryRun) return { token, index: null };
+    const stored = await existing(name, call);
+    const token = redactedToken(stored);
+    const warnings = await revocationWarningsOf(stored, call);
+    if (dryRun) return { token, warnings, index: null };
     const { index } = await call.propose(changeToken, { name, basedOn: null, token: null }, reason);
-    return { token, index };
+    return { token, warnings, index };
   },
 } satisfies Partial<Handlers>;
+
+/** A token that has leaked must be revocable even if a feature cannot say what depends on it. */
+async function revocationWarningsOf(token: Token, call: Call): Promise<readonly string[]> {
+  const warnings: string[] = [];
+  for (const { revocationWarnings } of call.deps.features ?? []) {
+    try {
+      warnings.push(...((await revocationWarnings?.(call.replica, token)) ?? []));
+    } catch (error) {
+      warnings.push(`What depends on the token could not be checked: ${messageOf(error)}.`);
+    }
+  }
+  return warnings;
+}
 
 async function existing(name: string, call: Call): Promise<Token> {
   const token = await call.read((state) => TOKENS.get(state, name));

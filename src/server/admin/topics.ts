@@ -45,7 +45,15 @@ export function topicHandlers(topics: TopicRequests) {
       const { name, url, remark } = input;
       const subscription = { topic: name, url, remark };
       topics.checkSubscription(subscription, call.actor);
-      const { subscribers = [] } = (await find(call, name)) ?? {};
+      const topic = await find(call, name);
+      // dtm's routes accept such a name, so a topic that has one stays usable.
+      if (topic === undefined && name !== name.trim()) {
+        throw new ApiError(
+          'BAD_REQUEST',
+          `the name of a new topic must not begin or end with a space, got ${shownValue(name)}`,
+        );
+      }
+      const { subscribers = [] } = topic ?? {};
       if (subscribers.some((one) => one.url === url)) {
         throw new ApiError('NOT_POSSIBLE', `this url subscribes to ${shownValue(name)} already`);
       }
@@ -55,7 +63,7 @@ export function topicHandlers(topics: TopicRequests) {
 
     'POST /v1/topics/{name}/unsubscribe': async (input, call) => {
       const topic = await existing(call, input.name);
-      const subscription = { topic: topic.name, url: subscriberOf(topic, input.url, call) };
+      const subscription = { topic: topic.name, url: subscriberOf(topic, input, call) };
       const { length } = topic.subscribers;
       return change(input, call, [length, length - 1], (to) =>
         topics.unsubscribe(to, subscription),
@@ -88,10 +96,29 @@ async function change(
   };
 }
 
+/** It is no hash of the URL, against which a viewer could test guesses of a secret. */
+function refOf({ version }: Topic, at: number): string {
+  return `${version}.${at + 1}`;
+}
+
 /**
- * Finds the subscriber's URL. A caller who sees only redacted URLs may give one, if it is unique.
+ * Finds the subscriber's URL. A caller who sees only redacted URLs may give one, if it is unique
+ * or comes with a ref.
  */
-function subscriberOf({ name, subscribers }: Topic, url: string, call: Call): string {
+function subscriberOf(
+  topic: Topic,
+  { url, ref }: { readonly url: string; readonly ref?: string | undefined },
+  call: Call,
+): string {
+  const { name, subscribers } = topic;
+  if (ref !== undefined) {
+    const chosen = subscribers.find((_, at) => refOf(topic, at) === ref)?.url;
+    if (chosen !== undefined && [chosen, redactedUrl(chosen)].includes(url)) return chosen;
+    throw new ApiError(
+      'NOT_POSSIBLE',
+      `no subscriber with this url has the ref ${shownValue(ref)}; refs change with the topic, so look at it again`,
+    );
+  }
   if (subscribers.some((one) => one.url === url)) return url;
   const [only, another] = subscribers.filter((one) => urlFor(call, one.url) === url);
   if (only === undefined)
@@ -99,7 +126,7 @@ function subscriberOf({ name, subscribers }: Topic, url: string, call: Call): st
   if (another === undefined) return only.url;
   throw new ApiError(
     'NOT_POSSIBLE',
-    'several subscribers are shown with this url; give the full URL',
+    'several subscribers are shown with this url; give the full URL, or the ref that the topic shows',
   );
 }
 
@@ -113,7 +140,11 @@ function view(topic: Topic, call: Call): ResponseOf<'GET /v1/topics/{name}'> {
     version: topic.version,
     createdMs: topic.createTimeMs,
     updatedMs: topic.updateTimeMs,
-    subscribers: topic.subscribers.map(({ url, remark }) => ({ url: urlFor(call, url), remark })),
+    subscribers: topic.subscribers.map(({ url, remark }, at) => ({
+      url: urlFor(call, url),
+      remark,
+      ref: refOf(topic, at),
+    })),
   };
 }
 

@@ -33,6 +33,7 @@ const PLANS: Readonly<Record<(typeof CONSOLE_PAGES)[number], Plan>> = {
     dialogs: ['Abort', 'Edit the headers', 'Edit the call', 'Mark as done'],
   },
   '/stuck': { dialogs: ['Retry all'] },
+  '/pauses': { dialogs: ['Pause transactions', 'Resume'] },
   '/jobs': {},
   '/job': { query: `id=${PREFIX}` },
   '/targets': {},
@@ -73,11 +74,15 @@ beforeAll(async () => {
   await stage.v1('POST /v1/schedules/{id}/trigger', { id: name });
   await stage.seed.keptKey(name, shop.steps[1]!);
   await stage.seed.queued(name);
+  await stage.v1('POST /v1/pauses', { name, reason: name });
   visited = await stage.visit('/');
   await settled(visited.page);
   await goTo(visited.page, '/nowhere');
 });
-afterAll(() => visited.page.context().close());
+afterAll(async () => {
+  await visited.page.context().close();
+  await stage.v1('POST /v1/pauses/resume', { name: PREFIX });
+});
 
 /** A live page can change in the middle of a check. A real flaw is still there afterwards. */
 async function lasting(page: Page, check: typeof barriers): Promise<string[]> {

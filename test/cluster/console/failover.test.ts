@@ -54,6 +54,10 @@ function viewsOf(name: string, target: string): Record<(typeof PATHS)[number], V
       selector: '.stuck-count strong',
       truth: async () => (await v1('GET /v1/stuck')).groups.map(({ count }) => figure(count)),
     },
+    '/pauses': {
+      selector: 'tbody td:first-child a',
+      truth: async () => (await v1('GET /v1/pauses')).pauses.map(({ value }) => value),
+    },
     '/jobs': {
       selector: `tr:has(:text-is("${name}")) td:nth-child(2)`,
       truth: async () => [word((await job()).status)],
@@ -152,6 +156,7 @@ async function change(name: string, shop: Awaited<ReturnType<typeof seedShop>>):
   await v1('POST /v1/schedules/{id}/pause', { id: `${name}yearly` });
   await stage.seed.keptKey(name, shop.steps[1]!);
   await stage.seed.queued(name);
+  await v1('POST /v1/pauses', { name });
   await v1('POST /v1/tokens', { name, role: 'viewer' });
   for (const value of [123_000, null])
     await v1('POST /v1/settings', { values: { [SETTING]: value } });
@@ -225,6 +230,7 @@ it('every page goes on when the leader dies, whether that is another node or its
         .waitFor();
       await expectTruth(page, views[path]);
     }
+    await v1('POST /v1/pauses/resume', { name });
     // The overview has room for only a few groups, which other tests need.
     await v1('POST /v1/jobs', {
       action: 'force-stop',

@@ -15,6 +15,7 @@ import {
   TextField,
   Time,
   UntrustedText,
+  Warnings,
 } from '../../ui/index.ts';
 import { useWords } from './words.ts';
 export type Token = ResponseOf<'GET /v1/tokens'>['tokens'][number];
@@ -176,7 +177,12 @@ export function RevokeDialog({ name, onClose }: Props) {
       confirmText={name}
       onClose={onClose}
       command={(reason) => commandLine('token revoke', [name], { reason })}
-      preview={({ token }) => <TokenFacts token={token} />}
+      preview={({ token, warnings }) => (
+        <>
+          <TokenFacts token={token} />
+          <Warnings warnings={warnings} />
+        </>
+      )}
     >
       <p>{words.revokeEffect}</p>
       {isOwn && <Notice tone="warn">{words.own}</Notice>}

@@ -151,18 +151,14 @@ function TokenTable({
       columns={[
         {
           header: words.name,
-          cell: ({ name, role }) => (
-            <>
-              <Link href={href('/audit', { actor: name })}>
-                <UntrustedText text={name} mono />
-              </Link>
-              <div className="only-sm muted small">{role}</div>
-            </>
+          cell: ({ name }) => (
+            <Link href={href('/audit', { actor: name })}>
+              <UntrustedText text={name} mono />
+            </Link>
           ),
         },
         {
           header: words.role,
-          hideBelow: 'sm',
           cell: ({ role, gidPrefix }) => (
             <>
               {role}
@@ -176,7 +172,6 @@ function TokenTable({
         },
         {
           header: words.created,
-          hideBelow: 'md',
           cell: ({ createdAtMs, createdBy }) => (
             <>
               <Time ms={createdAtMs} /> · <UntrustedText text={createdBy} />
@@ -185,7 +180,6 @@ function TokenTable({
         },
         {
           header: words.rotated,
-          hideBelow: 'md',
           cell: ({ rotatedAtMs }) => <Time ms={rotatedAtMs} />,
         },
         { header: words.expires, cell: (token) => <Expiry token={token} /> },

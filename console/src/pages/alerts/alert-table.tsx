@@ -45,9 +45,15 @@ export function AlertTable({ alerts }: { readonly alerts: readonly Alert[] }) {
         { header: words.state, cell: ({ state }) => <Status value={state} /> },
         {
           header: words.cause,
-          cell: ({ target, errorKind, summary }) =>
+          cell: ({ target, errorKind, summary, updatedMs }) =>
             target === '' ? (
-              <ServerText text={summary} />
+              // The text is stored with the alert, so the ages in it count from that time.
+              <>
+                <div className="muted small">
+                  {words.asOf} <Time ms={updatedMs} absolute /> · <Time ms={updatedMs} />
+                </div>
+                <ServerText text={summary} />
+              </>
             ) : (
               <>
                 <TargetLink target={target} />
@@ -60,7 +66,6 @@ export function AlertTable({ alerts }: { readonly alerts: readonly Alert[] }) {
         { header: words.stuck, align: 'end', cell: (alert) => <Count {...alert} /> },
         {
           header: words.samples,
-          hideBelow: 'md',
           cell: ({ gids }) =>
             gids.slice(0, 2).map((gid) => (
               <div key={gid}>
@@ -70,7 +75,6 @@ export function AlertTable({ alerts }: { readonly alerts: readonly Alert[] }) {
         },
         {
           header: words.opened,
-          hideBelow: 'sm',
           cell: ({ openedMs, endedMs }) => (
             <>
               <Time ms={openedMs} />
@@ -84,7 +88,6 @@ export function AlertTable({ alerts }: { readonly alerts: readonly Alert[] }) {
         },
         {
           header: words.delivery,
-          hideBelow: 'sm',
           cell: ({ delivery }) => (
             <Badge {...DELIVERIES[delivery]}>{words.deliveries[delivery]}</Badge>
           ),

@@ -129,7 +129,6 @@ function CertificateTable({ uses }: Uses) {
         { header: words.subject, cell: ({ subject, names }) => pair(subject, names.join(', ')) },
         {
           header: words.issuer,
-          hideBelow: 'md',
           cell: ({ issuer, fingerprint }) => pair(issuer, fingerprint),
         },
         { header: words.expires, cell: (certificate) => <Validity {...certificate} /> },

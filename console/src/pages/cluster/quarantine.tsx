@@ -197,7 +197,6 @@ function Report({
               },
               {
                 header: words.state,
-                hideBelow: 'sm',
                 cell: ({ status }) => <Status value={status} />,
               },
               { header: words.onRelease, cell: (one) => <ReleaseOutcome {...one} /> },

@@ -43,18 +43,15 @@ export default function KeysPage() {
                   },
                   {
                     header: words.holder,
-                    hideBelow: 'sm',
                     cell: ({ holder }) => <GidLink gid={holder} />,
                   },
                   {
                     header: words.since,
-                    hideBelow: 'md',
                     cell: ({ sinceMs }) => <Time ms={sinceMs} />,
                   },
                   {
                     header: words.waiting,
                     align: 'end',
-                    hideBelow: 'sm',
                     cell: ({ waiting }) => format.number(waiting),
                   },
                   {

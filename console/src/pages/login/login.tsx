@@ -8,6 +8,7 @@ import type { Identity } from '../../data/identity.ts';
 import { ApiError, call, href, navigate, useRead } from '../../data/index.ts';
 import logo from '../../logo.svg';
 import { DisplayMenu } from '../../shell/menus.tsx';
+import { useStore } from '../../store.ts';
 import {
   Button,
   Card,
@@ -18,6 +19,7 @@ import {
   ServerText,
   TextField,
 } from '../../ui/index.ts';
+import { hasLoginEnded } from './ended.ts';
 import { isProviderReturn, ownPage } from './return.ts';
 import { useWords } from './words.ts';
 
@@ -107,6 +109,18 @@ function Failure({ error }: { error: Error }) {
   );
 }
 
+function EndedNotice() {
+  const words = useWords();
+  if (!useStore(hasLoginEnded)) return null;
+  return (
+    <div role="alert">
+      <Notice tone="warn" title={words.ended}>
+        {words.endedHint}
+      </Notice>
+    </div>
+  );
+}
+
 export function Login() {
   const words = useWords();
   const offer = useRead('GET /v1/login', {});
@@ -133,6 +147,7 @@ export function Login() {
       </div>
       <Card>
         <Page title={words.title} description={words.description}>
+          {isIdle && <EndedNotice />}
           {error && <Failure error={error} />}
           {isIdle && arrival.has('error') && (
             <div role="alert">

@@ -2,7 +2,7 @@
 
 import { useState } from 'react';
 import { Redirect } from 'wouter';
-import { href, type ResponseOf, useParams, useRead } from '../../data/index.ts';
+import { ApiError, href, type ResponseOf, useParams, useRead } from '../../data/index.ts';
 import {
   Card,
   CommandLine,
@@ -21,11 +21,13 @@ import {
   Table,
   Time,
   UntrustedText,
+  ZonedTime,
 } from '../../ui/index.ts';
 import { useFormat } from '../../words/index.ts';
 import { type Choice, ScheduleButtons, ScheduleDialog } from '../schedules/dialogs.tsx';
 import { Starts, State, startsRuns, Times } from '../schedules/summary.tsx';
 import { useWords } from '../schedules/words.ts';
+import { Losses } from './losses.tsx';
 
 type Details = ResponseOf<'GET /v1/schedules/{id}'>;
 
@@ -38,15 +40,19 @@ function OneSchedule({ id }: { id: string }) {
   const words = useWords();
   const query = useRead('GET /v1/schedules/{id}', { id });
   const [choice, setChoice] = useState<Choice>();
+  const isDeleted = query.error instanceof ApiError && query.error.status === 404;
   return (
     <Page
       title={id}
       back={{ href: '/schedules', label: words.title }}
-      actions={query.data && <ScheduleButtons schedule={query.data} onChoose={setChoice} />}
+      actions={
+        query.data && !isDeleted && <ScheduleButtons schedule={query.data} onChoose={setChoice} />
+      }
     >
       <QueryState query={query}>
         {(schedule) => (
           <>
+            <Losses {...schedule} />
             <div className="grid">
               <Progress {...schedule} />
               <Definition {...schedule} />
@@ -64,7 +70,7 @@ function OneSchedule({ id }: { id: string }) {
 
 function Progress(schedule: Details) {
   const words = useWords();
-  const { runningGid, queued, upcoming } = schedule;
+  const { runningGid, queued, upcoming, timeZone } = schedule;
   return (
     <Card title={words.state}>
       <div className="stack">
@@ -80,7 +86,7 @@ function Progress(schedule: Details) {
             <div className="small muted">{words.next}</div>
             {upcoming.map((ms) => (
               <div key={ms}>
-                <Time ms={ms} absolute />
+                <ZonedTime ms={ms} timeZone={timeZone} />
               </div>
             ))}
           </div>
@@ -135,7 +141,7 @@ function Counts({ counts }: Details) {
   );
 }
 
-function History({ id, events }: Details) {
+function History({ id, events, timeZone }: Details) {
   const words = useWords();
   return (
     <Card
@@ -155,7 +161,7 @@ function History({ id, events }: Details) {
         columns={[
           {
             header: words.scheduled,
-            cell: ({ scheduledMs }) => <Time ms={scheduledMs} absolute />,
+            cell: ({ scheduledMs }) => <ZonedTime ms={scheduledMs} timeZone={timeZone} />,
           },
           {
             header: words.outcome,

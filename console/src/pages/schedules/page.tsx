@@ -140,7 +140,6 @@ function useColumns(onChoose: (choice: Choice) => void): readonly Column<Schedul
   const count = (header: string, of: keyof Schedule['counts']): Column<Schedule> => ({
     header,
     align: 'end',
-    hideBelow: 'md',
     cell: ({ counts }) => format.number(counts[of]),
   });
   return [
@@ -160,7 +159,6 @@ function useColumns(onChoose: (choice: Choice) => void): readonly Column<Schedul
     { header: words.state, cell: (schedule) => <State {...schedule} /> },
     {
       header: words.next,
-      hideBelow: 'sm',
       cell: (schedule) => <Time ms={startsRuns(schedule) ? schedule.nextMs : null} />,
     },
     count(words.outcomes.started, 'started'),

@@ -13,7 +13,8 @@ import {
   TextField,
   UntrustedText,
 } from '../../ui/index.ts';
-import { useFormat } from '../../words/index.ts';
+import { useFormat, useLanguage } from '../../words/index.ts';
+import { DESCRIPTIONS_ZH } from './descriptions-zh.ts';
 import { useWords } from './words.ts';
 export type Setting = ResponseOf<'GET /v1/settings'>['settings'][number];
 type Changed = ResponseOf<'POST /v1/settings'>;
@@ -37,14 +38,27 @@ export function Value({ name, value }: Pick<Setting, 'name' | 'value'>) {
   );
 }
 
+export function Description({ name, description }: Setting) {
+  const translation = useLanguage() === 'zh' ? DESCRIPTIONS_ZH[name] : undefined;
+  return translation === undefined ? (
+    <ServerText text={description} />
+  ) : (
+    <span className="untrusted">{translation}</span>
+  );
+}
+
 export function Changes({ changes }: Pick<Changed, 'changes'>) {
-  const { notSet } = useWords();
+  const { notSet, onThisNode } = useWords();
+  const side = (value: Setting['value'] | null, nodeValue: Setting['value'] | undefined) => {
+    if (value !== null) return textOf(value);
+    return nodeValue === undefined ? notSet : onThisNode(textOf(nodeValue));
+  };
   return (
     <Difference
-      changes={changes.map(({ name, before, after }) => ({
+      changes={changes.map(({ name, before, after, nodeValue }) => ({
         name,
-        before: textOf(before ?? notSet),
-        after: textOf(after ?? notSet),
+        before: side(before, nodeValue),
+        after: side(after, nodeValue),
       }))}
     />
   );
@@ -97,7 +111,7 @@ export function EditDialog({
         ]}
       />
       <p className="muted">
-        <ServerText text={setting.description} />
+        <Description {...setting} />
       </p>
       {setting.source === 'cluster' && (
         <Checkbox isSelected={isUnset} onChange={setUnset}>

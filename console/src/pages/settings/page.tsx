@@ -12,10 +12,10 @@ import {
   Page,
   QueryState,
   Segments,
-  ServerText,
   TextField,
 } from '../../ui/index.ts';
-import { EditDialog, type Setting, Value } from './dialogs.tsx';
+import { DESCRIPTIONS_ZH } from './descriptions-zh.ts';
+import { Description, EditDialog, type Setting, Value } from './dialogs.tsx';
 import { Versions } from './versions.tsx';
 import { useWords } from './words.ts';
 import './settings.css';
@@ -60,7 +60,9 @@ function Values() {
   const searchTerms = search.toLowerCase().split(' ');
   const matches = ({ name, description, value, live, source }: Setting) =>
     ({ all: true, live, changed: source !== 'default' })[view] &&
-    searchTerms.every((word) => `${name} ${description} ${value}`.toLowerCase().includes(word));
+    searchTerms.every((word) =>
+      `${name} ${description} ${DESCRIPTIONS_ZH[name] ?? ''} ${value}`.toLowerCase().includes(word),
+    );
   return (
     <div className="stack">
       <div className="toolbar">
@@ -121,13 +123,13 @@ function SettingRow({
   readonly onEdit: () => void;
 }) {
   const words = useWords();
-  const { name, value, source, description, live } = setting;
+  const { name, value, source, live } = setting;
   return (
     <li className="setting">
       <div>
         <strong className="mono">{name}</strong>
         <div className="muted small">
-          <ServerText text={description} />
+          <Description {...setting} />
         </div>
       </div>
       <div>

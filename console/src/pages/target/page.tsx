@@ -8,6 +8,7 @@ import {
   ButtonLink,
   Card,
   Empty,
+  Link,
   Page,
   QueryState,
   UntrustedText,
@@ -113,9 +114,15 @@ function Sections(shown: ResponseOf<'GET /v1/targets/{target}'>) {
         <Errors {...shown} />
         <Connection {...shown} />
         <Limits {...shown} />
-        <Card title={shared.egress}>
-          <EgressVerdict url={urlOf(shown.target)} />
-        </Card>
+        {shown.queue === undefined ? (
+          <Card title={shared.egress}>
+            <EgressVerdict url={urlOf(shown.target)} />
+          </Card>
+        ) : (
+          <Card title={words.queue}>
+            <Link href="/queues">{words.seeQueue}</Link>
+          </Card>
+        )}
       </div>
       <Paths {...shown} />
       <Routes {...shown} />

@@ -37,20 +37,17 @@ export function Routes({ live }: Target) {
           {
             header: shared.inflight,
             align: 'end',
-            hideBelow: 'sm',
             cell: ({ inflight }) => format.number(inflight),
           },
           {
             header: words.adaptiveLimit,
             align: 'end',
-            hideBelow: 'sm',
             cell: ({ adaptiveLimit }) =>
               adaptiveLimit === null ? '–' : format.number(adaptiveLimit),
           },
           {
             header: shared.waiting,
             align: 'end',
-            hideBelow: 'sm',
             cell: ({ waits }) => format.number(waits.reduce((sum, { count }) => sum + count, 0)),
           },
           {
@@ -81,7 +78,6 @@ export function Paths({ target, paths = [] }: Target) {
               { header: shared.path, cell: ({ path }) => <UntrustedText mono text={path} /> },
               ...LIMITS.map((name) => ({
                 header: shared[name],
-                hideBelow: 'md' as const,
                 cell: ({ limits }: (typeof paths)[number]) => textOf(limits, name),
               })),
               {

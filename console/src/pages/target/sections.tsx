@@ -197,7 +197,7 @@ export function Addresses({ addresses }: Target) {
             ),
           },
           { header: words.weight, cell: ({ weight }) => Number(weight.toFixed(2)) },
-          { header: words.priority, hideBelow: 'sm', cell: ({ priority }) => priority },
+          { header: words.priority, cell: ({ priority }) => priority },
         ]}
       />
     </Card>
@@ -233,7 +233,7 @@ export function PastEvents({ target, history }: Target) {
             header: words.event,
             cell: ({ event }) => <Badge {...EVENTS[event]}>{words.events[event]}</Badge>,
           },
-          { header: words.by, hideBelow: 'sm', cell: ({ by }) => <UntrustedText text={by} /> },
+          { header: words.by, cell: ({ by }) => <UntrustedText text={by} /> },
           { header: words.detail, cell: ({ detail }) => <ServerText text={detail} /> },
         ]}
       />

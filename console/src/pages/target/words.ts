@@ -11,6 +11,7 @@ export const useWords = defineWords(
     spread: (median: string, max: string) => `median ${median}, max ${max}`,
     healthHints: {
       paused: 'Calls to this target are paused. Transaction timeouts keep running.',
+      no_worker: 'Its work waits until a worker that can run it polls this queue.',
       down: 'Connections are failing. The circuit breaker is open, and probes it periodically.',
       failing: 'Most recent calls got no usable response.',
       degraded: 'Some calls in the last minute got no usable response.',
@@ -21,6 +22,8 @@ export const useWords = defineWords(
       idle: 'The current leader has had no response from it in the last minute.',
       unknown: 'No statistics are available, because the leader is unreachable.',
     },
+    queue: 'Queue',
+    seeQueue: 'See its workers and its waiting work',
     routes: 'Routes',
     route: 'Route',
     retries: 'retries',
@@ -78,6 +81,7 @@ export const useWords = defineWords(
     spread: (median: string, max: string) => `中位数 ${median}，最慢 ${max}`,
     healthHints: {
       paused: '不再发起对该服务的调用，事务的超时仍在计时。',
+      no_worker: '在能够执行这些任务的工作进程轮询此队列之前，任务将一直等待。',
       down: '无法建立连接。调用已暂缓，并会不时试探一次。',
       failing: '最近的大多数调用都没有得到可用的响应。',
       degraded: '最近一分钟内有部分调用没有得到可用的响应。',
@@ -87,6 +91,8 @@ export const useWords = defineWords(
       idle: '当前主节点最近一分钟内没有完成对它的调用。',
       unknown: '主节点没有响应，因此没有统计数据。',
     },
+    queue: '队列',
+    seeQueue: '查看其工作进程和等待中的任务',
     routes: '路由',
     route: '路由',
     retries: '重试',

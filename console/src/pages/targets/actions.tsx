@@ -14,6 +14,8 @@ import {
   periodMs,
   TextField,
   UntrustedText,
+  visible,
+  Warnings,
 } from '../../ui/index.ts';
 import { useFormat } from '../../words/index.ts';
 import { useWords } from './words.ts';
@@ -71,7 +73,15 @@ export function PauseDialog({ target, onClose }: Props) {
       command={(reason) =>
         commandLine('target pause', [target], { path, for: period, force: true, reason })
       }
-      preview={(response) => <Effect text={words.pauseEffect} target={response.target} />}
+      preview={(response) => (
+        <>
+          <Warnings warnings={response.warnings} />
+          <Effect text={words.pauseEffect(path && visible(path))} target={response.target} />
+        </>
+      )}
+      result={({ warnings = [] }) =>
+        warnings.length === 0 ? undefined : <Warnings warnings={warnings} />
+      }
     >
       <UntrustedText text={target} mono />
       <PeriodSelect

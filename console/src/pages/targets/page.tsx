@@ -147,7 +147,7 @@ function TargetTable({
         </Link>
       );
     };
-    return { header, cell, align: 'end', hideBelow: 'sm' } as const;
+    return { header, cell, align: 'end' } as const;
   };
   return (
     <Table
@@ -156,22 +156,20 @@ function TargetTable({
       rowKey={nameOf}
       empty={<Empty title={words.noMatch} />}
       columns={[
-        { header: words.target, cell: (row) => <TargetCell row={row} /> },
-        { header: words.health, hideBelow: 'sm', cell: (target) => <Health target={target} /> },
+        { header: words.target, cell: ({ target }) => <TargetLink target={target} /> },
+        { header: words.health, cell: (target) => <Health target={target} /> },
         figure(words.stuck, ({ stuck }) => stuck, true),
         figure(words.calls, ({ live }) => live?.calls),
         figure(words.errors, ({ live }) => live?.errors, true),
-        { ...figure(words.waiting, ({ live }) => live?.waiting), hideBelow: 'md' },
+        figure(words.waiting, ({ live }) => live?.waiting),
         {
           header: words.longestWait,
           align: 'end',
-          hideBelow: 'md',
           cell: ({ live }) => <LongestWait waits={live?.waits} />,
         },
         {
           header: words.latency,
           align: 'end',
-          hideBelow: 'md',
           cell: ({ live }) => <Duration ms={live?.latencyMs?.p99 ?? null} />,
         },
         {
@@ -193,21 +191,6 @@ function TargetTable({
   );
 }
 
-/** On a narrow screen this cell also shows the content of the hidden columns. */
-function TargetCell({ row }: { readonly row: Row }) {
-  const words = useWords();
-  const format = useFormat();
-  return (
-    <>
-      <TargetLink target={row.target} />
-      <div className="only-sm">
-        <Health target={row} />
-        {Boolean(row.stuck) && `${words.stuck} ${format.number(row.stuck ?? 0)}`}
-      </div>
-    </>
-  );
-}
-
 function Health({ target: { health, limits, paths = [], live } }: { readonly target: Target }) {
   const words = useWords();
   const [commonest] = Object.keys(live?.errorsByKind ?? {});
@@ -224,11 +207,7 @@ function Health({ target: { health, limits, paths = [], live } }: { readonly tar
           {words.limited}
         </Badge>
       )}
-      {commonest !== undefined && (
-        <span className="hide-md">
-          <ErrorKind kind={commonest} />
-        </span>
-      )}
+      {commonest !== undefined && <ErrorKind kind={commonest} />}
     </div>
   );
 }

@@ -41,8 +41,8 @@ export const useWords = defineWords(
     pauseTitle: 'Pause the target',
     pauseFor: 'Duration',
     untilResumed: 'Until resumed',
-    pauseEffect:
-      'No new calls to it will start. New transactions are still accepted. Timeouts keep running, so a long pause can roll transactions back.',
+    pauseEffect: (path: string | undefined) =>
+      `${path === undefined ? 'No new calls to it will start' : `Only calls under ${path} are held back`}. New transactions are still accepted. Timeouts keep running, so a long pause can roll transactions back.`,
     inflight: 'Calls in flight',
     resume: 'Resume',
     resumeTitle: 'Resume the target',
@@ -108,8 +108,8 @@ export const useWords = defineWords(
     pauseTitle: '暂停目标服务',
     pauseFor: '暂停时长',
     untilResumed: '直到手动恢复',
-    pauseEffect:
-      '将不再发起对它的调用，新事务仍会被接受。超时继续计时，因此长时间暂停可能导致事务回滚。',
+    pauseEffect: (path) =>
+      `${path === undefined ? '将不再发起对它的调用' : `仅暂缓 ${path} 之下的调用`}，新事务仍会被接受。超时继续计时，因此长时间暂停可能导致事务回滚。`,
     inflight: '进行中的调用',
     resume: '恢复',
     resumeTitle: '恢复目标服务',

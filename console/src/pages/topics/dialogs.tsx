@@ -5,6 +5,8 @@ import type { ResponseOf } from '../../data/index.ts';
 import { ActionDialog, commandLine, Difference, TextField, UntrustedText } from '../../ui/index.ts';
 import { useWords } from './words.ts';
 
+export type Subscriber = ResponseOf<'GET /v1/topics/{name}'>['subscribers'][number];
+
 interface Props {
   readonly name: string;
   readonly onClose: () => void;
@@ -34,8 +36,9 @@ function Effect({
 /** If the name is empty, the dialog asks for one. */
 export function SubscribeDialog({ name: given, onClose }: Props) {
   const words = useWords();
-  const [name, setName] = useState(given);
-  const [url, setUrl] = useState('');
+  const [typedName, setName] = useState('');
+  const [typedUrl, setUrl] = useState('');
+  const [name, url] = [given || typedName.trim(), typedUrl.trim()];
   const [remark, setRemark] = useState('');
   return (
     <ActionDialog
@@ -50,14 +53,14 @@ export function SubscribeDialog({ name: given, onClose }: Props) {
       preview={(response) => <Effect text={words.subscribeEffect} response={response} />}
     >
       {given === '' ? (
-        <TextField label={words.topic} value={name} onChange={setName} mono autoFocus />
+        <TextField label={words.topic} value={typedName} onChange={setName} mono autoFocus />
       ) : (
         <UntrustedText text={name} mono />
       )}
       <TextField
         label={words.url}
         placeholder="http://bank:8081/orders"
-        value={url}
+        value={typedUrl}
         onChange={setUrl}
         mono
         autoFocus={given !== ''}
@@ -67,21 +70,26 @@ export function SubscribeDialog({ name: given, onClose }: Props) {
   );
 }
 
-export function UnsubscribeDialog({ name, url, onClose }: Props & { readonly url: string }) {
+export function UnsubscribeDialog({
+  name,
+  subscriber: { url, remark, ref },
+  onClose,
+}: Props & { readonly subscriber: Subscriber }) {
   const words = useWords();
   return (
     <ActionDialog
       title={words.unsubscribeTitle}
       endpoint="POST /v1/topics/{name}/unsubscribe"
-      input={{ name, url }}
+      input={{ name, url, ref }}
       confirmLabel={words.unsubscribe}
       destructive
       onClose={onClose}
-      command={(reason) => commandLine('topic unsubscribe', [name, url], { reason })}
+      command={(reason) => commandLine('topic unsubscribe', [name, url], { ref, reason })}
       preview={(response) => <Effect text={words.unsubscribeEffect} response={response} />}
     >
-      <UntrustedText text={name} />
+      <UntrustedText text={name} mono />
       <UntrustedText text={url} mono />
+      {remark !== '' && <UntrustedText text={remark} />}
     </ActionDialog>
   );
 }

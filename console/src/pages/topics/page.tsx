@@ -14,14 +14,14 @@ import {
   UntrustedText,
   useStableOrder,
 } from '../../ui/index.ts';
-import { DeleteDialog, SubscribeDialog, UnsubscribeDialog } from './dialogs.tsx';
+import { DeleteDialog, SubscribeDialog, type Subscriber, UnsubscribeDialog } from './dialogs.tsx';
 import { useWords } from './words.ts';
 import './topics.css';
 
 type Topic = ResponseOf<'GET /v1/topics/{name}'>;
 type Change =
   | { readonly kind: 'subscribe' | 'delete'; readonly name: string }
-  | { readonly kind: 'unsubscribe'; readonly name: string; readonly url: string };
+  | { readonly kind: 'unsubscribe'; readonly name: string; readonly subscriber: Subscriber };
 
 export default function TopicsPage() {
   const words = useWords();
@@ -74,11 +74,19 @@ export default function TopicsPage() {
       </QueryState>
       {change?.kind === 'subscribe' && <SubscribeDialog name={change.name} onClose={close} />}
       {change?.kind === 'unsubscribe' && (
-        <UnsubscribeDialog name={change.name} url={change.url} onClose={close} />
+        <UnsubscribeDialog name={change.name} subscriber={change.subscriber} onClose={close} />
       )}
       {change?.kind === 'delete' && <DeleteDialog name={change.name} onClose={close} />}
     </Page>
   );
+}
+
+/** Without their queries, which not everybody may see, two URLs can look the same. */
+function rowsOf({ subscribers }: Topic) {
+  return subscribers.map((one, place) => {
+    const isAmbiguous = subscribers.some((other) => other !== one && other.url === one.url);
+    return { ...one, place, isAmbiguous, ref: isAmbiguous ? one.ref : undefined };
+  });
 }
 
 function TopicCard({
@@ -90,12 +98,11 @@ function TopicCard({
 }) {
   const words = useWords();
   const { name, updatedMs } = topic;
-  // Without their queries, which not everybody may see, two URLs can look the same.
-  const subscribers = topic.subscribers.map((one, place) => ({ ...one, place }));
+  const subscribers = rowsOf(topic);
   return (
     <Card
       flush
-      title={<UntrustedText text={name} />}
+      title={<UntrustedText text={name} mono />}
       actions={
         <>
           <Button
@@ -119,19 +126,22 @@ function TopicCard({
     >
       <ul className="subscribers" aria-label={words.subscribers}>
         {subscribers.length === 0 && <li className="muted">{words.nobody}</li>}
-        {subscribers.map(({ url, remark, place }) => (
+        {subscribers.map(({ url, remark, ref, place, isAmbiguous }) => (
           <li key={`${place} ${url}`}>
             <div>
               <UntrustedText text={url} mono />
               <div className="muted small">
                 <UntrustedText text={remark} />
               </div>
+              {isAmbiguous && <div className="muted small">{words.ambiguous(place + 1)}</div>}
             </div>
             <Button
               small
               variant="quiet"
               permission="topic:write"
-              onPress={() => onChange({ kind: 'unsubscribe', name, url })}
+              onPress={() =>
+                onChange({ kind: 'unsubscribe', name, subscriber: { url, remark, ref } })
+              }
             >
               {words.unsubscribe}
             </Button>

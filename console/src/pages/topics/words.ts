@@ -23,6 +23,8 @@ export const useWords = defineWords(
     removeEffect: 'New messages to this topic will be rejected.',
     none: 'No topics',
     noneHint: 'A topic is created with its first subscriber.',
+    ambiguous: (place: number) =>
+      `Subscriber ${place}. It differs from another only in a query or credentials, which your role may not see.`,
     nobody: 'This topic has no subscribers.',
     first: 'First page',
     next: 'Next page',
@@ -48,6 +50,8 @@ export const useWords = defineWords(
     removeEffect: '发往此主题的新消息将被拒绝。',
     none: '没有主题',
     noneHint: '添加第一个订阅者即可创建主题。',
+    ambiguous: (place) =>
+      `第 ${place} 个订阅者。它与另一个订阅者仅查询参数或凭据不同，而您的角色无权查看这些内容。`,
     nobody: '此主题没有订阅者。',
     first: '第一页',
     next: '下一页',

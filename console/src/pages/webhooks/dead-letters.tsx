@@ -42,10 +42,9 @@ export function DeadLetters({
     { header: words.transaction, cell: ({ gid }) => <GidLink gid={gid} /> },
     // A green badge would read as if the event had been delivered.
     { header: words.event, cell: ({ status }) => words.became(terms.status(status)) },
-    { header: words.changed, hideBelow: 'md', cell: ({ timeMs }) => <Time ms={timeMs} /> },
+    { header: words.changed, cell: ({ timeMs }) => <Time ms={timeMs} /> },
     {
       header: words.lastFailure,
-      hideBelow: 'sm',
       cell: ({ failure }) => <UntrustedText text={failure?.reason ?? ''} />,
     },
     {

@@ -7,6 +7,7 @@ import {
   Checkbox,
   commandLine,
   Difference,
+  Notice,
   NumberField,
   TextField,
   UntrustedText,
@@ -32,9 +33,12 @@ export function filterText({ statuses, types, gidPrefix }: WebhookView): string 
     .join(' · ');
 }
 
-export function PauseDialog({ hook, onClose }: Props) {
+export function PauseDialog({
+  hook,
+  action,
+  onClose,
+}: Props & { readonly action: 'pause' | 'resume' }) {
   const [words, format] = [useWords(), useFormat()];
-  const action = hook.paused ? 'resume' : 'pause';
   return (
     <ActionDialog
       title={words[action]}
@@ -104,19 +108,37 @@ function editCommand(name: string, changes: Changes, reason: string): string {
   });
 }
 
-function EditPreview({ before, after }: { before: WebhookView; after: WebhookView }) {
+function EditPreview({
+  before,
+  typedUrl,
+  response: { webhook: after, hiddenUrlPart },
+}: {
+  before: WebhookView;
+  typedUrl: string | undefined;
+  response: ResponseOf<'POST /v1/webhooks/{name}'>;
+}) {
   const words = useWords();
   const change = (name: string, of: (hook: WebhookView) => string) => ({
     name,
     before: of(before),
     after: of(after),
   });
+  const hadHiddenPart = hiddenUrlPart === 'replaced' || hiddenUrlPart === 'removed';
   const changes = [
-    change(words.url, ({ url }) => url),
+    {
+      name: words.url,
+      before: hadHiddenPart ? `${before.url} ${words.hidden}` : before.url,
+      after: (hiddenUrlPart && typedUrl) ?? after.url,
+    },
     change(words.events, (hook) => filterText(hook) || words.all),
     ...LIMIT_NAMES.map((limit) => change(words.limits[limit], (hook) => String(hook[limit]))),
   ];
-  return <Difference changes={changes} />;
+  return (
+    <>
+      {hadHiddenPart && <Notice tone="warn">{words.hiddenPart[hiddenUrlPart]}</Notice>}
+      <Difference changes={changes} />
+    </>
+  );
 }
 
 export function EditDialog({ hook, onClose }: Props) {
@@ -136,7 +158,9 @@ export function EditDialog({ hook, onClose }: Props) {
       confirmLabel={words.save}
       onClose={onClose}
       command={(reason) => editCommand(hook.name, changes, reason)}
-      preview={({ webhook }) => <EditPreview before={hook} after={webhook} />}
+      preview={(response) => (
+        <EditPreview before={hook} typedUrl={changes.url} response={response} />
+      )}
     >
       <TextField
         label={words.newUrl}

@@ -2,7 +2,7 @@
 
 import { Webhook } from 'lucide-react';
 import { useState } from 'react';
-import { useRead } from '../../data/index.ts';
+import { useNow, useRead } from '../../data/index.ts';
 import {
   Button,
   Card,
@@ -51,10 +51,18 @@ interface CardProps {
   readonly onChoose: (choice: Choice) => void;
 }
 
+/** Whether delivery waits for the time that the receiver has named by Retry-After. */
+function useIsHeld({ paused, notBeforeMs }: WebhookView): boolean {
+  return (notBeforeMs ?? 0) > useNow() && paused === null;
+}
+
 function Actions({ hook, onChoose }: CardProps) {
   const words = useWords();
   // A dialog keeps the hook as it was, so that it does not turn from pausing to resuming.
-  const [open, setOpen] = useState<{ Dialog: typeof EditDialog; hook: WebhookView }>();
+  const [open, setOpen] = useState<{ action: 'pause' | 'resume' | 'edit'; hook: WebhookView }>();
+  const close = (): void => setOpen(undefined);
+  const toggle = hook.paused ? 'resume' : 'pause';
+  const isHeld = useIsHeld(hook);
   const { name } = hook;
   return (
     <>
@@ -69,17 +77,21 @@ function Actions({ hook, onChoose }: CardProps) {
             {words.many[action]}
           </Button>
         ))}
-      <Button small permission="txn:operate" onPress={() => setOpen({ Dialog: PauseDialog, hook })}>
-        {hook.paused ? words.resume : words.pause}
+      {isHeld && (
+        <Button small permission="txn:operate" onPress={() => setOpen({ action: 'resume', hook })}>
+          {words.sendNow}
+        </Button>
+      )}
+      <Button small permission="txn:operate" onPress={() => setOpen({ action: toggle, hook })}>
+        {words[toggle]}
       </Button>
-      <Button
-        small
-        permission="security:admin"
-        onPress={() => setOpen({ Dialog: EditDialog, hook })}
-      >
+      <Button small permission="security:admin" onPress={() => setOpen({ action: 'edit', hook })}>
         {words.edit}
       </Button>
-      {open && <open.Dialog hook={open.hook} onClose={() => setOpen(undefined)} />}
+      {open?.action === 'edit' && <EditDialog hook={open.hook} onClose={close} />}
+      {open && open.action !== 'edit' && (
+        <PauseDialog hook={open.hook} action={open.action} onClose={close} />
+      )}
     </>
   );
 }
@@ -87,6 +99,7 @@ function Actions({ hook, onChoose }: CardProps) {
 function WebhookCard({ hook, onChoose }: CardProps) {
   const [words, format] = [useWords(), useFormat()];
   const { name, oldestMs, lastFailure, paused } = hook;
+  const isHeld = useIsHeld(hook);
   return (
     <Card
       title={<UntrustedText text={name} />}
@@ -98,7 +111,13 @@ function WebhookCard({ hook, onChoose }: CardProps) {
             <Time ms={paused.sinceMs} />
           </Notice>
         )}
-        {!paused && hook.failing && hook.waiting > 0 && (
+        {isHeld && (
+          <Notice tone="warn" title={words.held}>
+            {words.nextAttempt} <Time ms={hook.notBeforeMs} absolute /> ·{' '}
+            <Time ms={hook.notBeforeMs} />
+          </Notice>
+        )}
+        {!paused && !isHeld && hook.failing && hook.waiting > 0 && (
           <Notice tone="warn" title={words.failing} />
         )}
         {hook.dropped > 0 && (

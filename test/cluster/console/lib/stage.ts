@@ -19,6 +19,7 @@ export interface Visit {
   readonly height?: number;
   readonly colorScheme?: 'light' | 'dark';
   readonly locale?: string;
+  readonly timeZone?: string;
   /** In place of the balancer. */
   readonly base?: string;
 }
@@ -64,6 +65,7 @@ export async function startStage() {
       height = 900,
       colorScheme = 'light',
       locale = 'en-US',
+      timeZone = 'UTC',
       base = url,
     } = options;
     const context = await browser.newContext({
@@ -71,7 +73,7 @@ export async function startStage() {
       viewport: { width, height },
       colorScheme,
       locale,
-      timezoneId: 'UTC',
+      timezoneId: timeZone,
       reducedMotion: 'reduce',
       permissions: ['clipboard-read', 'clipboard-write'],
       extraHTTPHeaders: as === undefined ? {} : { 'x-forwarded-for': '192.0.2.7' },
