@@ -55,6 +55,8 @@ export const BENCHMARKS: readonly Benchmark[] = [
     file: 'compare.ts',
     args: ['--systems', 'assent,dtm-redis', '--clients', '64', '--kinds', PATTERN_KINDS],
   },
+  benchmark('pause-rules', NOTHING, 'What a thousand pause rules add to the CPU time of a saga'),
+  benchmark('paused', PROGRAMS, 'What paused workflows cost the leader, and how they drain'),
   inFolder('payout', PROGRAMS, 'A payout to 100,000 sellers while leaders and workers are killed'),
   benchmark(
     'pending-payments',

@@ -4,7 +4,6 @@
 //   npm run bench -- pending-payments --payments 100000 --per-second 100
 
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -12,6 +11,7 @@ import { parseArgs } from 'node:util';
 import { createClient, newGid, stripe } from '../src/client/index.ts';
 import { LocalCluster, until } from '../test/support/local-cluster.ts';
 import { conditions, conditionsLine } from './lib/conditions.ts';
+import { mainThreadMs } from './lib/main-thread.ts';
 
 const { values } = parseArgs({
   options: {
@@ -26,7 +26,6 @@ const SETTLE_MS = 45_000;
 const MEASURE_S = 60;
 /** What 100,000 payments need once they are an hour old. Younger ones are looked up more often. */
 const STEADY_RATE = 31;
-const TICK_MS = 10;
 
 let [createdCount, lookupCount] = [0, 0];
 const server = createServer((request, response) => {
@@ -43,11 +42,6 @@ const client = createClient({ endpoints: cluster.nodes.map(({ url }) => url) });
 const payload = { amount: 4900, currency: 'eur', payment_method: 'pm_sepa' };
 const debit = stripe.at(origin).saga.paymentIntent({ payload });
 const pay = (): Promise<unknown> => client.saga({ gid: newGid() }).add(debit).submit();
-
-function mainThreadMs(pid: number | undefined): number {
-  const fields = readFileSync(`/proc/${pid}/task/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ');
-  return (Number(fields?.[11]) + Number(fields?.[12])) * TICK_MS;
-}
 
 async function limit(callsPerSecond: number, path?: string): Promise<void> {
   const { url } = await cluster.leader();

@@ -33,7 +33,7 @@ export function timerEndMs({ createTimeMs, intervalMs }: BranchProgress): number
   return intervalMs === 0 ? undefined : createTimeMs + intervalMs;
 }
 
-interface Timer {
+export interface Timer {
   readonly row: number;
   readonly op: BranchOp;
   readonly name: string;

@@ -61,6 +61,7 @@ import {
   needsWorker,
   nextCompensation,
   openTimers,
+  type Timer,
   standaloneCompensations,
   workerRunsNext,
 } from './journal.ts';
@@ -261,8 +262,15 @@ function waitText(transaction: Transaction, nowMs: number): string {
   const nextUndo = nextCompensation(transaction);
   if (isCompensating(state) && (nextUndo === undefined || isJoin(transaction, nextUndo)))
     return 'the end of its children';
-  const [timer] = openTimers(transaction);
-  if (timer === undefined || state.status !== 'prepared') return 'its next attempt';
+  const timers = openTimers(transaction);
+  const [first] = timers;
+  if (first === undefined || state.status !== 'prepared') return 'its next attempt';
+  // A sleep that has lost a race stays open, so it must not hide the signal or the child.
+  const event = first.op === 'sleep' ? timers.find(({ op }) => op !== 'sleep') : undefined;
+  return event === undefined ? timerText(first) : `${timerText(event)} or ${timerText(first)}`;
+}
+
+function timerText(timer: Timer): string {
   if (timer.op === 'child') return `the child ${stepNameOf(timer.name)}`;
   const name = timer.name.replace(/#\d+$/, '');
   return timer.op === 'wait' ? `the signal ${name}` : `the end of the sleep ${name}`;
