@@ -28,7 +28,9 @@ const load = { count: Number(values.sagas), clients: Number(values.clients) };
 try {
   for (let round = 1; round <= Number(values.rounds); round += 1) {
     const { perSecond, micros } = await runSagas(replica, load);
-    console.log(`round ${round}: ${perSecond} sagas/s, ${micros.toFixed(0)} µs of processor time each`);
+    console.log(
+      `round ${round}: ${perSecond} sagas/s, ${micros.toFixed(0)} µs of processor time each`,
+    );
   }
 } finally {
   await replica.stop();

@@ -32,7 +32,11 @@ try {
   console.log(conditionsLine(conditions()));
   for (let rule = 0; rule < Number(values.rules); rule += 1) {
     const selector = `${['gid:order-', 'name:flow-', 'label:seller='][rule % 3] ?? ''}${rule}`;
-    const result = await ruled.admin.propose(pauseTransactions, { selector }, { actor: CLUSTER_ACTOR });
+    const result = await ruled.admin.propose(
+      pauseTransactions,
+      { selector },
+      { actor: CLUSTER_ACTOR },
+    );
     if (result.kind !== 'done') throw new Error(JSON.stringify(result));
   }
   const ratios: number[] = [];

@@ -1,14 +1,14 @@
 // A replica of one node without sockets, on a log that never waits for the disk, with services that
 // answer at once.
 
-import type { Extensions } from '../../src/engine/transaction/index.ts';
-import { CLUSTER_VERSION_MAX } from '../../src/raft/index.ts';
 import { systemClock, systemRandom } from '../../src/base/system.ts';
 import { formatDirectory, NodeFiles } from '../../src/engine/log/index.ts';
 import type { Coordinator } from '../../src/engine/operations/index.ts';
 import { LocalReplica } from '../../src/engine/replica/index.ts';
 import { LevelKvOpener } from '../../src/engine/store/index.ts';
 import type { BranchCall, CallOutcome, ParticipantCaller } from '../../src/engine/targets/index.ts';
+import type { Extensions } from '../../src/engine/transaction/index.ts';
+import { CLUSTER_VERSION_MAX } from '../../src/raft/index.ts';
 import { loadConfig } from '../../src/server/config/index.ts';
 import { replicaConfig } from '../../src/server/node/engine-config.ts';
 import { fatal, gidOf, silent, submitOf } from '../micro/samples.ts';
@@ -91,7 +91,11 @@ export async function openReplica(directory: string): Promise<LocalReplica> {
   return replica;
 }
 
-async function runOne(coordinator: Coordinator, seq: number, extensions?: Extensions): Promise<void> {
+async function runOne(
+  coordinator: Coordinator,
+  seq: number,
+  extensions?: Extensions,
+): Promise<void> {
   const command = submitOf(seq);
   if (command.kind !== 'operation' || command.request.kind !== 'submit')
     throw new Error('the sample is not a submit');

@@ -167,6 +167,11 @@ export const REGRESSIONS: readonly Regression[] = [
     found: "a force stop's preview stayed valid after a rollback had undone a child that it kept",
   },
   {
+    seed: 990_200_191,
+    level: 'combined',
+    found: 'no worker was called for a paused step that the release of a restore put in doubt',
+  },
+  {
     seed: 16,
     level: 'operators',
     found: 'a step that was paused during its attempt was not retried after an unknown outcome',

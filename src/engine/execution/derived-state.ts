@@ -97,8 +97,8 @@ function holdUnprovenCompensations({ timeMs }: SaveContext, after: Transaction):
 }
 
 /** After every step that can end a row or begin a rollback. */
-function endIdlePause(_context: SaveContext, after: Transaction): Transaction {
-  return withoutIdlePause(after);
+function endIdlePause({ timeMs }: SaveContext, after: Transaction): Transaction {
+  return withoutIdlePause({ timeMs, term: 0 }, after);
 }
 
 /** After every step that changes what is called next. */

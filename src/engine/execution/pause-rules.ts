@@ -9,6 +9,7 @@
 
 import {
   isGoingForward,
+  isOpenStep,
   isPausedStep,
   isUnsentStep,
   isWorkerFailing,
@@ -104,12 +105,22 @@ export function withStepsPaused(
 export function asResumed(context: RuleContext & LogTime, stored: Transaction): Transaction {
   const selector = ruleFor(context, stored);
   if (selector !== undefined) return withDetails(stored, { pause: { selector } });
-  const unmarked = withDetails(stored, { pause: undefined });
-  if (stored.definition.kind !== 'typedWorkflow') return unmarked;
-  const { timeMs } = context;
-  const draft = new WorkflowDraft(unmarked, context);
-  for (const [row, { details, retryAtMs = timeMs }] of stored.state.branches.entries()) {
-    if (details?.paused === undefined) continue;
+  return withStepsFreed(context, withDetails(stored, { pause: undefined }), () => true);
+}
+
+/** Lets a worker run those of a workflow's paused steps that `isFreed` selects. */
+function withStepsFreed(
+  at: LogTime,
+  stored: Transaction,
+  isFreed: (row: number) => boolean,
+): Transaction {
+  const { timeMs } = at;
+  const freed = [...stored.state.branches.entries()].filter(
+    ([row, { details }]) => details?.paused !== undefined && isFreed(row),
+  );
+  if (freed.length === 0) return stored;
+  const draft = new WorkflowDraft(stored, at);
+  for (const [row, { retryAtMs = timeMs }] of freed) {
     draft.addDetails(row, { paused: undefined });
     // The time shows a later pause that no worker has been granted the step.
     draft.change(row, { retryAtMs });
@@ -119,12 +130,19 @@ export function asResumed(context: RuleContext & LogTime, stored: Transaction): 
   return draft.transaction;
 }
 
-/** Removes the mark once no step waits any more, as when a rollback has begun. */
-export function withoutIdlePause(transaction: Transaction): Transaction {
-  const { lineage, branches } = transaction.state;
-  if (lineage?.pause === undefined || branches.some((_, row) => isPausedStep(transaction, row)))
-    return transaction;
-  return withDetails(transaction, { pause: undefined });
+/**
+ * Frees the steps that may have been sent after all, as by the old cluster of a restore (PU1).
+ * Removes the mark once no step waits any more, as when a rollback has begun.
+ */
+export function withoutIdlePause(at: LogTime, stored: Transaction): Transaction {
+  if (stored.state.lineage?.pause === undefined) return stored;
+  const after = withStepsFreed(
+    at,
+    stored,
+    (row) => isOpenStep(stored, row) && !isUnsentStep(stored, row),
+  );
+  if (after.state.branches.some((_, row) => isPausedStep(after, row))) return after;
+  return withDetails(after, { pause: undefined });
 }
 
 /** Moves the gid between the queues as its mark has changed (PU3). A new mark gets its position. */

@@ -51,8 +51,8 @@ import { planBeforeStart } from './planned.ts';
 import { planAddBranch, planRelease, planReverse } from './restored.ts';
 import { editableRows, planEdit, planResolve, resolvableRows } from './rows.ts';
 import { withFamily, withPassedPivot } from './typed-workflows/family.ts';
-import { planRestart } from './typed-workflows/restart.ts';
 import { replaceableRows } from './typed-workflows/replaced-results.ts';
+import { planRestart } from './typed-workflows/restart.ts';
 import { discardableSignalRows } from './typed-workflows/signals.ts';
 import { openStepRows } from './typed-workflows/steps.ts';
 

@@ -173,7 +173,10 @@ export const startJob = adminCommand({
 });
 
 /** A leader of the previous release knows no restart, and would ignore a failure filter. */
-export function startCommandFor({ action, filter }: Pick<JobSpec, 'action' | 'filter'>): typeof startJob {
+export function startCommandFor({
+  action,
+  filter,
+}: Pick<JobSpec, 'action' | 'filter'>): typeof startJob {
   const isNew =
     action === 'restart' ||
     (filter.failureKind ?? filter.failureText) !== undefined ||

@@ -45,6 +45,7 @@ export interface Definition {
   readonly retryIntervalMs?: number;
   readonly headers?: Texts;
   readonly changedSteps?: readonly string[];
+  readonly restartable?: true;
 }
 
 /** A value with this field is valid only before that time, in milliseconds. Any other is valid. */

@@ -26,6 +26,7 @@ func programOf(definitions []definition) *program {
 			durable.ChangedSteps(d.ChangedSteps...),
 			when(d.TimeoutMs > 0, durable.Timeout(d.TimeoutMs.duration())),
 			when(d.OnTimeout == "cancel", durable.CancelOnTimeout()),
+			when(d.Restartable, durable.Restartable()),
 			when(d.RetryIntervalMs > 0, durable.RetryInterval(d.RetryIntervalMs.duration())),
 		}
 		for name, value := range d.Headers {

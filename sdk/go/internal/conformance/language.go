@@ -22,6 +22,7 @@ type definition struct {
 	RetryIntervalMs millis
 	Headers         map[string]string
 	ChangedSteps    []string
+	Restartable     bool
 }
 
 // A statement has the fields of all kinds.

@@ -56,7 +56,10 @@ def workflow_of(definition, known):
     """`known` has the definition and the workflow for each name of the app."""
 
     @workflow(
-        definition["name"], progress=Checked, changed_steps=definition.get("changedSteps", ())
+        definition["name"],
+        progress=Checked,
+        changed_steps=definition.get("changedSteps", ()),
+        restartable=definition.get("restartable", False),
     )
     async def function(flow: Flow, value: Checked) -> Any:
         returned = await Interpreter(flow, definition, known, value).block(definition["body"])

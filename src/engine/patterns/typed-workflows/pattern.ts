@@ -61,8 +61,8 @@ import {
   needsWorker,
   nextCompensation,
   openTimers,
-  type Timer,
   standaloneCompensations,
+  type Timer,
   workerRunsNext,
 } from './journal.ts';
 

@@ -137,7 +137,10 @@ describe('a cluster', () => {
       `const { now } = Date; Date.now = () => now() - ${TWO_DAYS_MS}; await import(${JSON.stringify(main)});`,
     );
     for (const node of cluster.nodes) {
-      Object.assign(node.settings, store.settings, { 'retention.purgeIntervalMs': '100', 'retention.finishedMs': '1d' });
+      Object.assign(node.settings, store.settings, {
+        'retention.purgeIntervalMs': '100',
+        'retention.finishedMs': '1d',
+      });
       node.main = past;
     }
     await cluster.startAll();

@@ -21,6 +21,7 @@ import { QUEUES } from './queues.ts';
 import { RECEIPTS, VERDICTS, WORKFLOW_RECEIPTS } from './receipts.ts';
 import { REPLAY } from './replay.ts';
 import { RESPONSES } from './responses.ts';
+import { RESTARTS } from './restarts.ts';
 import { RETRIES } from './retries.ts';
 import { ROLLBACKS } from './rollbacks.ts';
 import { SCHEDULES } from './schedules.ts';
@@ -58,6 +59,7 @@ const GROUPS = {
   schedules: SCHEDULES,
   pivots: PIVOTS,
   endings: ENDINGS,
+  restarts: RESTARTS,
   signatures: SIGNATURES,
   barriers: BARRIERS,
   fallbacks: FALLBACKS,

@@ -85,7 +85,7 @@ export class DevNode {
   /** As an operator. Resolves with whether the node has accepted it. */
   async repair(
     gid: string,
-    action: 'retry' | 'abort' | 'force-stop' | 'signal' | 'resolve-branch',
+    action: 'retry' | 'abort' | 'restart' | 'force-stop' | 'signal' | 'resolve-branch',
     body: object = {},
   ): Promise<boolean> {
     const target = `/v1/transactions/${encodeURIComponent(gid)}/${action}`;

@@ -65,6 +65,7 @@ function workflowOf(definition: Definition, workflows: Workflows): Workflow {
       headers,
       changedSteps,
       onTimeout,
+      restartable: definition.restartable,
     }),
     run: async (flow: unknown, input: unknown) =>
       (await new Interpreter(flow as Flow, workflows, input).block(body))?.value ?? null,

@@ -97,6 +97,11 @@ describe('a filter', () => {
       { failureKind: 'timeout' },
       { failureText: 'no funds' },
     ];
-    expect(filters.map((filter) => startCommandFor({ action: 'retry', filter }).since)).toEqual([undefined, 20, 20, 20]);
+    expect(filters.map((filter) => startCommandFor({ action: 'retry', filter }).since)).toEqual([
+      undefined,
+      20,
+      20,
+      20,
+    ]);
   });
 });
