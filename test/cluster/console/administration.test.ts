@@ -58,7 +58,7 @@ describe('the page of settings', () => {
 
     await stage.v1('POST /v1/settings', { values: { [name]: 550 } });
     await button(dialog, 'Apply').click();
-    await shows(dialog, /Before 550.*by now/s);
+    await shows(dialog, /Before 550.*changed since the preview/s);
     await confirmAndClose(page, 'Apply');
     await shows(main, /600\s+Set for the cluster\s+Default 500/);
 
