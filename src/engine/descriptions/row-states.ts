@@ -17,7 +17,12 @@ import {
   stepsOf,
   twoPhaseOf,
 } from '../patterns/index.ts';
-import { type BranchProgress, isFinal, type Transaction } from '../transaction/index.ts';
+import {
+  type BranchProgress,
+  isFinal,
+  lastAttempt,
+  type Transaction,
+} from '../transaction/index.ts';
 import { awaitedRows } from './blockers.ts';
 
 export type RowState =
@@ -149,6 +154,7 @@ function callStateOf(facts: Facts, row: number, progress: BranchProgress): RowSt
   const op = facts.definition.branches[row]?.op;
   const { status, isCommitted, details } = progress;
   if (isTimer(op)) return timerStateOf(op === 'sleep', progress, facts.awaited.has(row));
+  if (op === 'resume') return callbackStateOf(progress, facts.awaited.has(row));
   if (isOmittedUndo(facts, row)) return 'no_compensation';
   if (isSkipped(progress)) return 'not_needed';
   if (status === 'succeed') return isCommitted === true && op !== 'join' ? 'committed' : status;
@@ -156,6 +162,12 @@ function callStateOf(facts: Facts, row: number, progress: BranchProgress): RowSt
   if (status === 'failed') return status;
   if (op !== 'child') return openCallStateOf(facts, row, progress);
   return facts.awaited.has(row) ? childStateOf(facts, row) : 'abandoned';
+}
+
+/** A typed workflow's callback never ends, and counts each of its runs as an attempt. */
+function callbackStateOf(progress: BranchProgress, isAwaited: boolean): RowState {
+  if (!isAwaited) return 'idle';
+  return lastAttempt(progress) === undefined ? 'due' : 'retrying';
 }
 
 function timerStateOf(isSleep: boolean, { status }: BranchProgress, isAwaited: boolean): RowState {

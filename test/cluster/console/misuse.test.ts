@@ -27,7 +27,7 @@ it('a gid that cannot be in a path does not stop the list from following changes
   const row = page.locator('[data-gid=".."]');
   await shows(row, 'Stuck');
   await seedsAt(base).dtm('forceStop', { gid: '..' });
-  await shows(row, 'Failed');
+  await shows(row, 'Force-stopped');
 });
 
 it('there is no curl for a URL that the nodes may not call', async () => {

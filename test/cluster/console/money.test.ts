@@ -90,7 +90,7 @@ describe('a failed saga', () => {
     }
     const shown = await cli('txn show kept-1');
     expect(shown).toContain(sentence);
-    expect(shown).toMatch(/^charge +not undone +\d{4}-\S+ +\d+ +1 /m);
+    expect(shown).toMatch(/^charge +not undone +\d{4}-\S+ +[\d,]+ +1 /m);
     expect(shown).toMatch(/^02 +charge +compensate +not undone +0 /m);
   });
 
@@ -231,7 +231,7 @@ describe('a payout in doubt', () => {
     await expectUsable(page, 'workflow-results');
     const shown = await cli('txn show doubt-3 --payloads');
     expect(shown).toContain(result);
-    expect(shown).toMatch(/^payout +committed +\S+ +\d+ +1 .*\{"id":"tr_7"\}$/m);
+    expect(shown).toMatch(/^payout +committed +\S+ +[\d,]+ +1 .*\{"id":"tr_7"\}$/m);
   });
 });
 

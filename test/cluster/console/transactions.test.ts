@@ -15,7 +15,7 @@ const button = (within: Page | Locator, name: string) =>
 const sees = (within: Page | Locator, text: string | RegExp) =>
   within.getByText(text).first().waitFor();
 const detailOf = (gid: string) => v1('GET /v1/transactions/{gid}', { gid });
-const gidsOn = (page: Page) => page.locator('tbody td:nth-child(3)').allTextContents();
+const gidsOn = (page: Page) => page.locator('tbody td:nth-child(3) a').allTextContents();
 /** The old list stays on screen while the new one loads, and what is selected in it is then dropped. */
 const untilListed = (page: Page) => page.locator('.txn-results[aria-busy=false]').waitFor();
 const hasNoMarkup = async (page: Page) => expect(await page.locator('img[src=x]').count()).toBe(0);

@@ -193,7 +193,9 @@ it('a workflow with 1,000 steps opens at the running one, and is searched and wa
   const gid = 'payout-1';
   const handle = await payouts.start(gid, { sellers: 1_000, declined: 412, slow: 997 });
   await expect
-    .poll(async () => (await stage.v1('GET /v1/transactions/{gid}', { gid })).rowCounts)
+    .poll(
+      async () => (await v1('GET /v1/transactions', { gidPrefix: gid })).transactions[0]?.rowCounts,
+    )
     .toEqual({ all: 1_000, succeeded: 998, failed: 1 });
   const page = await open(`/transaction?gid=${gid}`);
   const selected = page.getByRole('option', { selected: true });

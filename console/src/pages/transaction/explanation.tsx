@@ -11,6 +11,7 @@ import {
   Link,
   ServerText,
   Status,
+  shownStatus,
   TargetLink,
   Time,
   UntrustedText,
@@ -46,7 +47,7 @@ function Chinese({ detail }: { detail: Detail }) {
   const format = useFormat();
   const situation = stuckChildren(detail).length > 0 ? '正在等待受阻的子工作流。' : CAUSES[cause];
   const sentences = [
-    `该 ${type} 事务（${terms.status(detail.shownStatus)}）${forced === null ? situation : '已被强制终止，不会再调用或补偿任何分支。'}`,
+    `该 ${type} 事务（${terms.status(shownStatus(detail))}）${forced === null ? situation : '已被强制终止，不会再调用或补偿任何分支。'}`,
   ];
   if (obstacle !== null && obstacle.row !== null) {
     const { branchId, stepName, op, target, attemptCount, errorKind } = obstacle;

@@ -64,7 +64,7 @@ export function AuditRecords({
       actions={<Link href={href('/audit', { subject: gid })}>{words.allRecords}</Link>}
     >
       {jobIds.map((id) => (
-        <p key={id}>
+        <p key={id} className="one-job-records">
           <Link href={href('/audit', { subject: id })}>{words.recordsOfJob(id)}</Link>
         </p>
       ))}

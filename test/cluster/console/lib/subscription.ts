@@ -27,7 +27,10 @@ export async function startSubscriptions(stage: Stage) {
         return user;
       };
       const retry = { initialInterval: '30m', maxInterval: '30m' } as const;
-      return flow.step('renew', renew, { retry, compensate: { url: `${service.url}/free` } });
+      return flow.step('renew', renew, {
+        retry,
+        compensate: { url: `${service.url}/free`, payload: { user } },
+      });
     },
   });
   const subscription = createWorkflow({

@@ -186,7 +186,7 @@ it('shows an operator the wait, takes a signal, and blames the service that fail
   expect(await cli(`txn explain ${gid}`)).toMatch(
     /order.*action charge at http:\S+,\s+which\s+returned\s+503/s,
   );
-  expect(await cli(`txn show ${gid}`)).toMatch(/charge +action +awaited.*the ledger is locked/s);
+  expect(await cli(`txn show ${gid}`)).toMatch(/charge +action +retrying.*the ledger is locked/s);
   expect(await cli(`audit list --subject ${gid}`)).toContain('txn.signal');
   failing.clear();
   expect(await handle.result()).toEqual({ paymentId: 'charge-1' });
@@ -270,7 +270,7 @@ it('gives an operator the URL and the key of a call with an unknown outcome, and
   const [, key] = /The idempotency key is ([\da-f-]{36})\n/.exec(explained) ?? [];
   const shown = await cli(`txn show ${gid}`);
   expect(shown).toContain(`Idempotency key of charge action: ${key}\n`);
-  expect(shown).toMatch(/charge +action +awaited +\d+ +- /);
+  expect(shown).toMatch(/charge +action +retrying +\d+ +- /);
   await cli(`txn resolve ${gid} charge action --outcome refused --reason declined --yes`);
   await expect(handle.result()).rejects.toMatchObject({ kind: 'refused' });
 });
@@ -278,7 +278,9 @@ it('gives an operator the URL and the key of a call with an unknown outcome, and
 it('lets an operator abort it, and mark a failing compensation as done', async () => {
   const { handle, gid } = await waiting();
   failing.add(`${gid} reserve`);
-  expect(await cli(`txn abort ${gid} --reason fraud --yes`)).toContain('undone in branch reserve');
+  expect(await cli(`txn abort ${gid} --reason fraud --yes`)).toMatch(
+    /will undo .* in\s+branch\s+reserve/s,
+  );
   await expect
     .poll(() => cli(`txn explain ${gid}`))
     .toMatch(/rolling back.*compensation\s+reserve.*503/s);

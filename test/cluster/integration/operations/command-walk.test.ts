@@ -157,7 +157,7 @@ it.each(['people', 'scripts'])(
       /No matching transactions/,
     );
     await step('txn list --not-stuck --gid-prefix a-1', /No matching transactions/);
-    await step('txn show a-1 --payloads', /01 +action +awaited.*http_503.*closed.*"sum":30/s);
+    await step('txn show a-1 --payloads', /01 +action +retrying.*http_503.*closed.*"sum":30/s);
     await step('txn show nobody', /NO_SUCH_THING/, 6);
     await step('txn explain a-1', /503.*assent txn retry a-1/s);
     await step('target list', /TARGET +HEALTH.*\nhttp:/);
@@ -196,7 +196,7 @@ it.each(['people', 'scripts'])(
     await step('txn abort a-1 --reason late --yes', /NOT_POSSIBLE/, 7);
     await step('txn resolve a-2 01 action --reason booked --yes', /Done/);
     await becomes('a-2', 'succeed');
-    await step('txn show a-2', /resolve-branch 01 action +local +- +booked/);
+    await step('txn show a-2', /resolve-branch 01 action as succeeded +local +- +booked/);
     await step('txn abort a-3 --reason cancelled --yes', /Done/);
     await becomes('a-3', 'failed');
     await step('txn force-stop a-4 --reason refunded --yes', /Done/);
