@@ -1,7 +1,7 @@
 // What a worker with default settings takes from a backlog: how long a checkout waits behind a batch
 // on a small pool, and whether quick workflows, slow services and waits for other workflows suffer.
 //
-//   npm run bench -- intake --rounds 3 [--main ANOTHER_BUILD/dist/server/assent-node.cjs]
+//   npm run bench -- intake --rounds 3 [--main ANOTHER_BUILD/dist/server/main.js]
 
 import { globalAgent } from 'node:http';
 import { setTimeout as pause } from 'node:timers/promises';

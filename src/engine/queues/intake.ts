@@ -9,13 +9,20 @@ const OTHER_STEPS = '*';
 const CUT_HOLDS_MS = 1_000;
 const IDLE_MS_MAX = 60_000;
 
+/** The line that was last too long, with its rate and its fit at that time. */
+interface Cut {
+  readonly line: StepLine;
+  readonly atMs: number;
+  readonly endsPerMs: number;
+  readonly fit: number;
+}
+
 export class Intake {
   /** The runs, including those that are only reserved or delivered. */
   count = 0;
   #limit = RUNS_INITIAL;
   #usedAtMs = 0;
-  /** When a line was last too long, with its rate and its fit then. */
-  #cut: { readonly endsPerMs: number; readonly atMs: number; readonly fit: number } | undefined;
+  #cut: Cut | undefined;
   readonly #lines = new Map<string, StepLine>();
   readonly #peers: () => readonly Intake[];
 
@@ -33,7 +40,7 @@ export class Intake {
     const line = this.#lines.get(key) ?? new StepLine(this.#lineOfPeer(key));
     this.#lines.set(key, line);
     this.#usedAtMs = nowMs;
-    return line.enter(nowMs);
+    return line.enter(nowMs, this.count);
   }
 
   isForgotten(nowMs: number): boolean {
@@ -47,7 +54,7 @@ export class Intake {
     for (const line of this.#lines.values()) {
       const spare = line.adjust(nowMs);
       if (spare < 0)
-        this.#cut = { endsPerMs: line.endsPerMs, atMs: nowMs, fit: line.length + spare };
+        this.#cut = { line, endsPerMs: line.endsPerMs, atMs: nowMs, fit: line.length + spare };
       limit = Math.min(limit, this.count + spare);
     }
     this.#limit = Math.max(RUNS_MIN, this.#damped(limit, nowMs));
@@ -61,7 +68,8 @@ export class Intake {
     const cut = this.#cut;
     if (cut === undefined) return limit;
     let unqueuedMs = 0;
-    for (const { baseMs } of this.#lines.values()) unqueuedMs += baseMs;
+    for (const line of this.#lines.values())
+      unqueuedMs += line === cut.line ? line.baseMs : line.unqueuedMs;
     if (nowMs - cut.atMs >= CUT_HOLDS_MS + 2 * unqueuedMs) return limit;
     const needed = cut.endsPerMs * unqueuedMs;
     return Math.min(Math.max(limit, needed), needed + Math.max(needed / 2, cut.fit));

@@ -8,7 +8,7 @@
 //   LN1. `fit` falls only after many steps in a row were late and in order. So a service whose
 //        latency varies is not taken for a pool.
 //   LN2. While no step ends, `fit` grows. So steps that wait for each other all get to run.
-//   LN3. If a shorter line does not make a step quicker, its duration becomes the new normal.
+//   LN3. If fewer runs do not make a step quicker, its duration becomes the new normal.
 
 /** The runs of one workflow that a worker always gets, and those that it gets at first. */
 export const RUNS_MIN = 8;
@@ -31,6 +31,8 @@ export interface Place {
   readonly number: number;
   /** The length of the line, with this run. */
   readonly length: number;
+  /** The worker's runs of this workflow, at whichever step. */
+  readonly runCount: number;
   readonly sinceMs: number;
 }
 
@@ -38,23 +40,31 @@ export interface Place {
 class LateSteps {
   #count = 0;
   #fit = 0;
-  /** The one that has entered the longest line. */
-  longest = { length: 0, durationMs: 0, endMs: 0 };
-  /** The durations of those that a shorter line has not helped. */
+  /** The one that has begun beside the most runs, and the length of the longest line. */
+  #busiest = { runCount: 0, durationMs: 0, endMs: 0 };
+  lengthMax = 0;
+  /** The durations of those that fewer runs have not helped. */
   readonly unhelpedMs: number[] = [];
 
   /** Returns the line's new fit after every `LATE_STEPS`. */
-  add({ length, sinceMs }: Place, durationMs: number, fit: number): number | undefined {
-    const { longest } = this;
-    const isAsSlow = 2 * length <= longest.length && durationMs >= longest.durationMs / SAME_FACTOR;
+  add({ length, runCount, sinceMs }: Place, durationMs: number, fit: number): number | undefined {
+    const busiest = this.#busiest;
+    const isAsSlow =
+      2 * runCount <= busiest.runCount && durationMs >= busiest.durationMs / SAME_FACTOR;
     // A stall delays all the steps that run during it alike, so only later ones are compared.
-    if (longest.length > 0 && sinceMs >= longest.endMs && (isAsSlow || length <= RUNS_MIN))
+    if (this.#count > 0 && sinceMs >= busiest.endMs && (isAsSlow || runCount <= RUNS_MIN))
       this.unhelpedMs.push(durationMs);
-    if (length > longest.length) this.longest = { length, durationMs, endMs: sinceMs + durationMs };
+    if (runCount > busiest.runCount)
+      this.#busiest = { runCount, durationMs, endMs: sinceMs + durationMs };
+    this.lengthMax = Math.max(this.lengthMax, length);
     this.#fit = this.#count % LATE_STEPS === 0 ? fit : Math.max(this.#fit, fit);
     this.#count += 1;
     return this.#count % LATE_STEPS === 0 ? this.#fit : undefined;
   }
+}
+
+function average(before: number, latest: number, weight: number): number {
+  return before + weight * (latest - before);
 }
 
 export class StepLine {
@@ -63,6 +73,9 @@ export class StepLine {
   #leftCount = 0;
   /** The shortest duration, which is that of a step that has not queued. */
   #baseMs: number | undefined;
+  #meanMs: number | undefined;
+  /** From a cut until a step ends without queueing, or overtakes others. */
+  #isQueued = false;
   #growsAtMs = 0;
   /** A moving average, and the line's count when that was last updated. */
   #rate = { perMs: 0, leftCount: 0, atMs: Number.NEGATIVE_INFINITY };
@@ -83,6 +96,11 @@ export class StepLine {
     return this.#baseMs ?? 0;
   }
 
+  /** How long the step takes on average, if it does not queue. */
+  get unqueuedMs(): number {
+    return this.#isQueued ? this.baseMs : (this.#meanMs ?? 0);
+  }
+
   get endsPerMs(): number {
     return this.#rate.perMs;
   }
@@ -91,10 +109,16 @@ export class StepLine {
     return this.#enteredCount - this.#leftCount;
   }
 
-  enter(nowMs: number): Place {
+  enter(nowMs: number, runCount: number): Place {
     if (this.length === 0) this.#awaitEnd(nowMs);
     this.#enteredCount += 1;
-    return { line: this, number: this.#enteredCount, length: this.length, sinceMs: nowMs };
+    return {
+      line: this,
+      number: this.#enteredCount,
+      length: this.length,
+      runCount,
+      sinceMs: nowMs,
+    };
   }
 
   /** `endMs` is undefined if the step has not ended, so that its duration says nothing. */
@@ -105,6 +129,7 @@ export class StepLine {
     this.#baseMs = Math.min(this.#baseMs ?? this.#shared.baseMs, durationMs);
     this.#shared.baseMs = Math.min(this.#shared.baseMs, durationMs);
     this.#shared.endedAtMs = endMs;
+    this.#meanMs = average(this.#meanMs ?? durationMs, durationMs, 1 / LATE_STEPS);
     this.#awaitEnd(endMs);
     // By Little's law, a line that is longer by this factor takes the allowed time.
     const factor = this.#allowedMs / durationMs;
@@ -114,6 +139,7 @@ export class StepLine {
       return;
     }
     const isUnqueued = durationMs <= SAME_FACTOR * this.#baseMs;
+    if (isUnqueued || hasOvertaken) this.#isQueued = false;
     const growth = isUnqueued ? GROWTH_MAX : Math.max(factor, hasOvertaken ? 2 : 1);
     this.#fit = Math.max(this.#fit, place.length * Math.min(GROWTH_MAX, growth));
     this.#late = undefined;
@@ -137,8 +163,11 @@ export class StepLine {
   #updateRate(nowMs: number): void {
     const { perMs, leftCount, atMs } = this.#rate;
     const latest = (this.#leftCount - leftCount) / Math.max(1, nowMs - atMs);
-    const average = perMs + RATE_WEIGHT * (latest - perMs);
-    this.#rate = { perMs: average, leftCount: this.#leftCount, atMs: nowMs };
+    this.#rate = {
+      perMs: average(perMs, latest, RATE_WEIGHT),
+      leftCount: this.#leftCount,
+      atMs: nowMs,
+    };
   }
 
   get #allowedMs(): number {
@@ -151,13 +180,15 @@ export class StepLine {
 
   #noteLate(place: Place, factor: number, durationMs: number): void {
     this.#late ??= new LateSteps();
-    this.#fit = this.#late.add(place, durationMs, place.length * factor) ?? this.#fit;
-    const { unhelpedMs, longest } = this.#late;
+    const fit = this.#late.add(place, durationMs, place.length * factor);
+    this.#fit = fit ?? this.#fit;
+    this.#isQueued ||= fit !== undefined;
+    const { unhelpedMs, lengthMax } = this.#late;
     if (unhelpedMs.length < LATE_STEPS) return;
     // The step itself has become slower (LN3).
     this.#baseMs = Math.min(...unhelpedMs);
     this.#shared.baseMs = this.#baseMs;
-    this.#fit = Math.max(this.#fit, longest.length);
+    this.#fit = Math.max(this.#fit, lengthMax);
     this.#late = undefined;
   }
 }

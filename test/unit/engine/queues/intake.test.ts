@@ -24,14 +24,14 @@ async function drain(
   clock: ManualClock,
   count: number,
   steps: readonly Work[],
-  { workerCount = 1, fromMs = 0 } = {},
+  { workerCount = 1, fromMs = 0, stepNames = steps.length } = {},
 ) {
   const intakes: Intake[] = Array.from({ length: workerCount }, () => new Intake(() => intakes));
   const startMs = clock.monotonicMs();
   const result = { totalMs: 0, longestMs: 0 };
   let [waiting, left] = [count, count];
   const run = (intake: Intake, at: number): void => {
-    const place = intake.enter(`step${at % 2}`, clock.monotonicMs());
+    const place = intake.enter(`step${at % stepNames}`, clock.monotonicMs());
     steps[at]?.(() => {
       const nowMs = clock.monotonicMs();
       place.line.leave(place, nowMs);
@@ -89,10 +89,34 @@ describe('1,200 steps on a pool of ten', () => {
     },
   );
 
+  it.each(['before', 'after'])(
+    'keep it busy with a service of 0.1 to 4 s %s them',
+    async (order) => {
+      const clock = new ManualClock();
+      const steps = [serviceOf(clock, spread(100, 4_000)), poolOf(clock, 10, () => 150)];
+      const { totalMs } = await drain(
+        clock,
+        1_200,
+        order === 'before' ? steps : steps.toReversed(),
+      );
+      expect(totalMs).toBeLessThan(1.05 * (BUSY_MS + 4_000));
+    },
+  );
+
+  it('queue for under 2 s in workflows of four queries each', async () => {
+    const clock = new ManualClock();
+    const pool = poolOf(clock, 10, () => 150);
+    const result = await drain(clock, 300, [pool, pool, pool, pool]);
+    expect(result.longestMs).toBeLessThan(2_000);
+    expect(result.totalMs).toBeLessThan(BUSY_MS);
+  });
+
   it('keep it busy from loops that call a service before each query', async () => {
     const clock = new ManualClock();
     const round = [serviceOf(clock, () => 500), poolOf(clock, 10, () => 150)];
-    const result = await drain(clock, 240, Array.from({ length: 5 }, () => round).flat());
+    const result = await drain(clock, 240, Array.from({ length: 5 }, () => round).flat(), {
+      stepNames: 2,
+    });
     expect(result.longestMs).toBeLessThan(2_000);
     expect(result.totalMs).toBeLessThan(BUSY_MS + 5 * 650);
   });
