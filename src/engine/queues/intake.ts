@@ -3,6 +3,8 @@
 
 import { type Place, RUNS_INITIAL, RUNS_MIN, StepLine } from './step-line.ts';
 
+/** The line of the runs that have not sent their first checkpoint. */
+export const STARTING_LINE = '';
 /** Further steps share one line. */
 const LINES_MAX = 32;
 const OTHER_STEPS = '*';
@@ -37,7 +39,7 @@ export class Intake {
 
   enter(step: string, nowMs: number): Place {
     const key = this.#lines.size < LINES_MAX || this.#lines.has(step) ? step : OTHER_STEPS;
-    const line = this.#lines.get(key) ?? new StepLine(this.#lineOfPeer(key));
+    const line = this.#lines.get(key) ?? new StepLine(this.#lineOfPeer(key), key !== STARTING_LINE);
     this.#lines.set(key, line);
     this.#usedAtMs = nowMs;
     return line.enter(nowMs, this.count);

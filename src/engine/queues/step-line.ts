@@ -86,8 +86,14 @@ export class StepLine {
    */
   readonly #shared: { baseMs: number; endedAtMs: number };
 
-  /** `peer` is the same step's line at another worker. */
-  constructor(peer: StepLine | undefined) {
+  readonly #isStep: boolean;
+
+  /**
+   * `peer` is the same line at another worker. Without `isStep`, the runs wait only for the worker to
+   * begin them, so a slow or silent line is no reason to send more.
+   */
+  constructor(peer: StepLine | undefined, isStep: boolean) {
+    this.#isStep = isStep;
     const unknown = { baseMs: Number.POSITIVE_INFINITY, endedAtMs: Number.NEGATIVE_INFINITY };
     this.#shared = peer === undefined ? unknown : peer.#shared;
   }
@@ -149,8 +155,8 @@ export class StepLine {
   adjust(nowMs: number): number {
     this.#updateRate(nowMs);
     const { length } = this;
-    if (length === 0 || this.baseMs >= SLOW_MS) return Number.POSITIVE_INFINITY;
-    if (nowMs >= Math.max(this.#growsAtMs, this.#shared.endedAtMs + SILENCE_MS)) {
+    if (length === 0 || (this.#isStep && this.baseMs >= SLOW_MS)) return Number.POSITIVE_INFINITY;
+    if (this.#isStep && nowMs >= Math.max(this.#growsAtMs, this.#shared.endedAtMs + SILENCE_MS)) {
       // A step that has been quick grows slowly, because its database may only be stalled (LN2).
       const added = this.#baseMs === undefined ? length : RUNS_INITIAL;
       this.#fit = Math.max(this.#fit, length + added);

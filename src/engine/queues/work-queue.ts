@@ -25,7 +25,7 @@ export class WorkQueue {
     workflow: new Map(),
     checkBack: new Map(),
   };
-  /** The lists of the workflows that are isolated, and are not known to crash workers. */
+  /** The lists of the workflows that have lost a run, and are not known to crash workers. */
   readonly #suspects = new Set<WaitList>();
   #waitingCount = 0;
   #listCount = 0;
@@ -142,7 +142,7 @@ export class WorkQueue {
     const type = types.get(audience.name) ?? { lists: [], turn: this.#turn + 0.5 };
     const list = new WaitList(audience);
     type.lists.push(list);
-    if (audience.isolation === 'group' || audience.isolation === 'alone') this.#suspects.add(list);
+    if ((audience.isolation ?? 'culprit') !== 'culprit') this.#suspects.add(list);
     types.set(audience.name, type);
     this.#listCount += 1;
     return list;

@@ -3,18 +3,17 @@
 
 import { type Isolation, isolationOfLiveRun, leaseHolder, leaseMsOf } from '../patterns/index.ts';
 import { lacksPermit, type Transaction } from '../transaction/index.ts';
-import { Intake } from './intake.ts';
+import { Intake, STARTING_LINE } from './intake.ts';
 import type { Place } from './step-line.ts';
 import type { Audience } from './wait-list.ts';
 
 /** The square root of a full worker's runs, which finds a culprit among them soonest. */
 const GROUP_SIZE = 32;
-/** The line of the runs that have not sent their first checkpoint. */
-const STARTING = { key: '', row: -1 };
+const STARTING = { key: STARTING_LINE, row: -1 };
 /** The steps of a loop, such as `pay:7` or `item-7`, share a line. */
 const STEP_SUFFIX = /[:~\d].*/s;
 
-type Suspicion = Isolation | 'recovering' | undefined;
+type Suspicion = Isolation | undefined;
 
 export interface Claim {
   readonly audience: Audience;
@@ -48,7 +47,7 @@ export class WorkerLoad {
 
   /** Whether the workflow would be as isolated here as it must be. */
   mayHost({ isolation }: Audience): boolean {
-    if (isolation === undefined) return true;
+    if (isolation === undefined || isolation === 'recovering') return true;
     const { recovering, group, alone, culprit } = this.#suspects;
     if (alone + culprit > 0) return false;
     if (isolation === 'group') return group < GROUP_SIZE;

@@ -25,10 +25,11 @@ const LOSSES_UNTIL = { group: 2, alone: 3 };
 const PROBATION_MS_MIN = 30_000;
 
 /**
- * Which other suspects a workflow may share a worker with: a small `group`, or none. A `culprit` has
- * been lost alone, so it also keeps away from every workflow that is recovering from a lost run.
+ * Which other suspects a workflow with a lost run may share a worker with: any while it is only
+ * `recovering`, then a small `group`, and then none. A `culprit` has been lost alone, so it also keeps
+ * away from those that are recovering.
  */
-export type Isolation = 'group' | 'alone' | 'culprit';
+export type Isolation = 'recovering' | 'group' | 'alone' | 'culprit';
 
 function recordedLosses({ state }: Transaction): LostRuns | undefined {
   return state.branches[CALLBACK_ROW]?.details?.lostRuns;
@@ -56,26 +57,24 @@ export function lossesWithHolder(workflow: Transaction, nowMs: number): LostRuns
   return wasAlone ? { isCulprit: true, ...losses } : losses;
 }
 
-function isolationAfter({ count, isCulprit }: LostRuns): Isolation | undefined {
+function isolationAfter({ count, isCulprit }: LostRuns): Isolation {
   if (isCulprit === true) return 'culprit';
   if (count >= LOSSES_UNTIL.alone) return 'alone';
-  return count >= LOSSES_UNTIL.group ? 'group' : undefined;
+  return count >= LOSSES_UNTIL.group ? 'group' : 'recovering';
 }
 
 /** For a workflow that is due, so that a lease which it still has is expired. */
 export function isolationOfNextRun(workflow: Transaction): Isolation | undefined {
-  const losses = recordedLosses(workflow);
-  if (losses === undefined) return undefined;
-  return isolationAfter(
-    leaseHolder(workflow) === undefined ? losses : lossesWithHolder(workflow, 0),
-  );
+  const isLost = leaseHolder(workflow) !== undefined;
+  const losses = isLost ? lossesWithHolder(workflow, 0) : recordedLosses(workflow);
+  return losses && isolationAfter(losses);
 }
 
-/** `recovering`: the run replaces a lost one, and needs no isolation (FR2). */
-export function isolationOfLiveRun(workflow: Transaction): Isolation | 'recovering' | undefined {
+/** A run that has outlived its probation is only `recovering` (FR2). */
+export function isolationOfLiveRun(workflow: Transaction): Isolation | undefined {
   const losses = recordedLosses(workflow);
   if (losses === undefined) return undefined;
-  return (isOnProbation(workflow, losses) ? isolationAfter(losses) : undefined) ?? 'recovering';
+  return isOnProbation(workflow, losses) ? isolationAfter(losses) : 'recovering';
 }
 
 export function isOnQueue({ definition }: Transaction): boolean {

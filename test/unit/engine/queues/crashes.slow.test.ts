@@ -8,7 +8,7 @@ import { ModelWorker } from './model-worker.ts';
 const MINUTE_MS = 60_000;
 
 /** Each `report` crashes its worker after `crashMs`, and each `order` takes `orderMs`. */
-function supervised({ orderMs = 4_000, crashMs = 300, workerCount = 1 }) {
+function supervised({ orderMs = 4_000, crashMs = 300, workerCount = 1, restartMs = 500 }) {
   const node = new QueueLeader();
   const workers = new Set<ModelWorker>();
   const counts = { workers: 0, crashes: 0 };
@@ -16,7 +16,7 @@ function supervised({ orderMs = 4_000, crashMs = 300, workerCount = 1 }) {
     if (!workers.delete(worker)) return;
     worker.crash();
     counts.crashes += 1;
-    node.clock.after(500, launch);
+    node.clock.after(restartMs, launch);
   };
   function launch(): void {
     counts.workers += 1;
@@ -76,16 +76,19 @@ it.each([
   expect(at.charged('report')).toBeGreaterThan(0);
 });
 
-it('a known culprit waits for a long step that it has interrupted once', async () => {
-  const at = supervised({ orderMs: 30 * MINUTE_MS });
-  at.node.start('report', 'report');
-  while (at.errorOf('report') !== 'crashes_worker') await at.node.clock.advance(5_000);
-  await at.node.clock.advance(5_000);
-  at.order(1);
-  await at.node.clock.advance(35 * MINUTE_MS);
-  expect(at.unfinished()).toEqual([]);
-  expect(at.node.committedNow('order-0')?.state.branches[1]?.attemptCount).toBe(1);
-});
+it.each([500, 5 * MINUTE_MS])(
+  'a known culprit waits for a long step that it has interrupted once, after a restart of %i ms',
+  async (restartMs) => {
+    const at = supervised({ orderMs: 10 * MINUTE_MS, restartMs });
+    at.node.start('report', 'report');
+    while (at.errorOf('report') !== 'crashes_worker') await at.node.clock.advance(5_000);
+    await at.node.clock.advance(5_000);
+    at.order(1);
+    await at.node.clock.advance(22 * MINUTE_MS);
+    expect(at.unfinished()).toEqual([]);
+    expect(at.node.committedNow('order-0')?.state.branches[1]?.attemptCount).toBe(1);
+  },
+);
 
 it('the runs of a worker that is killed once all go on together', async () => {
   const at = supervised({ orderMs: MINUTE_MS });

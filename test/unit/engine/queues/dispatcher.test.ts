@@ -72,6 +72,14 @@ describe('workflows', () => {
     expect(next.flat()).toEqual(['batch1', 'checkout', 'batch2']);
   });
 
+  it('QU6: stop coming while a worker begins none of those that it has', async () => {
+    const node = await withBacklog(numbered('g', 100));
+    expect(await node.take()).toHaveLength(32);
+    const next = node.poll();
+    await node.clock.advance(2_500);
+    expect(next.work).toBeUndefined();
+  });
+
   it('spread over the idle workers', async () => {
     const node = new QueueLeader();
     const responses = ['a', 'b', 'c'].map((worker) => node.poll({ worker }));
