@@ -216,7 +216,7 @@ it.each(['people', 'scripts'])(
     await step('txn signal w-1 approval --data true', /which was waiting for it/);
     await step('txn abort w-1 --all-or-nothing --reason withdrawn --yes', /Done/);
     await becomes('w-1', 'failed');
-    await step('txn acknowledge w-1', /has no workflow "w-1"/, 6);
+    await step('txn acknowledge w-1', /has no transaction "w-1"/, 6);
     // problems.test.ts acknowledges a workflow that is listed.
     walked.add('txn acknowledge');
     for (const gid of ['k-1', 'k-2']) {
