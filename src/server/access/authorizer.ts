@@ -227,7 +227,8 @@ export class Authorizer {
     address: string,
   ): Authentication | Promise<Authentication> {
     if (rule.needs === 'nothing') return ANONYMOUS;
-    return rule.allowsAnonymous && !this.#isStrict
+    const hasLogin = rule.isV1 && secretOfCookie(head, 'login') !== undefined;
+    return rule.allowsAnonymous && !this.#isStrict && !hasLogin
       ? this.identities.optional(head, address)
       : this.identities.required(head, address, rule.isV1);
   }

@@ -73,12 +73,11 @@ function JobTable({ jobs }: { jobs: readonly Job[] }) {
           ),
         },
         { header: words.status, cell: ({ status }) => <Status value={status} /> },
-        { header: words.filter, hideBelow: 'md', cell: ({ filter }) => <Chips filter={filter} /> },
-        { header: words.progress, hideBelow: 'sm', cell: (job) => <JobBar job={job} /> },
+        { header: words.filter, cell: ({ filter }) => <Chips filter={filter} /> },
+        { header: words.progress, cell: (job) => <JobBar job={job} /> },
         {
           header: words.counts.done,
           align: 'end',
-          hideBelow: 'sm',
           cell: ({ done, total }) => `${format.number(done)} / ${format.number(total)}`,
         },
         {
@@ -87,10 +86,9 @@ function JobTable({ jobs }: { jobs: readonly Job[] }) {
           cell: ({ id, failed }) =>
             failed === 0 ? 0 : <Link href={href('/job', { id })}>{format.number(failed)}</Link>,
         },
-        { header: words.by, hideBelow: 'md', cell: ({ by }) => <UntrustedText text={by} /> },
+        { header: words.by, cell: ({ by }) => <UntrustedText text={by} /> },
         {
           header: words.started,
-          hideBelow: 'sm',
           cell: ({ startedMs }) => <Time ms={startedMs} />,
         },
       ]}

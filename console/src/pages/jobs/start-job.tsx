@@ -4,7 +4,7 @@
 // resending idempotent. An irreversible job changes only the transactions that the preview counted.
 
 import { useQuery } from '@tanstack/react-query';
-import { OctagonX, RotateCw, Undo2 } from 'lucide-react';
+import { OctagonX, Repeat, RotateCw, Undo2 } from 'lucide-react';
 import { useEffect, useState } from 'react';
 import { call, href, type ResponseOf, useRead } from '../../data/index.ts';
 import {
@@ -25,17 +25,23 @@ import { useLanguage } from '../../words/index.ts';
 import { Chips } from '../transactions/chips.tsx';
 import { createdUntil, type Filter, fieldsOf, inputOf, optionsOf } from '../transactions/filter.ts';
 import { ONCE } from '../transactions/reading.ts';
+import { useDespiteCleanup } from './despite-cleanup.tsx';
 import { useEndAtOnce } from './end-at-once.tsx';
 import { Failures, JobProgress, JobSummary } from './progress.tsx';
 import { useWords } from './words.ts';
 
 export const ACTIONS = ['retry', 'abort', 'force-stop'] as const;
-export const ICONS = { retry: RotateCw, abort: Undo2, 'force-stop': OctagonX };
-export const VARIANTS = { retry: undefined, abort: 'risky', 'force-stop': 'risky' } as const;
+export const ICONS = { retry: RotateCw, abort: Undo2, 'force-stop': OctagonX, restart: Repeat };
+export const VARIANTS = {
+  retry: undefined,
+  abort: 'risky',
+  'force-stop': 'risky',
+  restart: 'risky',
+} as const;
 const DEFAULT_RATE = 500;
 
 export interface JobRequest {
-  readonly action: (typeof ACTIONS)[number];
+  readonly action: (typeof ACTIONS)[number] | 'restart';
   readonly filter: Filter;
 }
 
@@ -53,6 +59,7 @@ export function StartJob({ action, filter, onClose }: JobRequest & { onClose: ()
   const [started, setStarted] = useState<{ previewCount: number | undefined }>();
   const isFinal = action !== 'retry';
   const choice = useEndAtOnce(action === 'abort');
+  const cleanup = useDespiteCleanup(action === 'restart');
   const clock = useQuery({
     ...ONCE,
     queryKey: ['time of a preview', id],
@@ -73,6 +80,7 @@ export function StartJob({ action, filter, onClose }: JobRequest & { onClose: ()
           : {
               action,
               ...choice.input,
+              ...cleanup.input,
               ...inputOf(bound),
               all: fieldsOf(filter).length === 0,
               id,
@@ -90,6 +98,7 @@ export function StartJob({ action, filter, onClose }: JobRequest & { onClose: ()
         commandLine(`txn ${action}`, [], {
           ...optionsOf(bound ?? filter),
           ...choice.flag,
+          ...cleanup.flag,
           rate: ratePerSecond === DEFAULT_RATE ? undefined : ratePerSecond,
           'job-id': id,
           reason,
@@ -109,6 +118,7 @@ export function StartJob({ action, filter, onClose }: JobRequest & { onClose: ()
       <p>{words.effects[action]}</p>
       <Chips filter={filter} />
       {choice.fields}
+      {cleanup.fields}
       {clock.error !== null && <ErrorNotice error={clock.error} />}
       <NumberField label={words.rate} min={1} max={10_000} value={rate} onChange={setRate} />
     </ActionDialog>

@@ -9,6 +9,7 @@ export const useWords = defineWords(
     showNew: (count: number) => `Show ${count} new`,
     endAtOnce: 'End it at once, even if it has paid',
     skipsBooking: 'A workflow that has paid then skips its later steps, such as the booking.',
+    despiteCleanup: 'Restart it even if its cleanup has run. I have redone what that has undone.',
     actions: {
       retry: 'Retry',
       abort: 'Abort',
@@ -20,13 +21,16 @@ export const useWords = defineWords(
       retry: 'Retry all',
       abort: 'Abort all',
       'force-stop': 'Force-stop all',
+      restart: 'Restart all',
     },
     titles: {
       retry: 'Retry all that match',
       abort: 'Abort all that match',
       'force-stop': 'Force-stop all that match',
+      restart: 'Restart all that match',
     },
     effects: {
+      restart: 'Each typed workflow that was rolled back completely runs again, under a new gid.',
       retry: 'Their scheduled calls are made now, unless the target is paused.',
       abort:
         'The preview says what happens to each. This cannot be undone. Transactions started after this preview are not affected.',
@@ -88,24 +92,28 @@ export const useWords = defineWords(
     showNew: (count: number) => `显示 ${count} 个新任务`,
     endAtOnce: '立即终止，即使已经付款',
     skipsBooking: '已付款的工作流会跳过其后续步骤（例如记账）。',
+    despiteCleanup: '即使清理步骤已执行也重新运行（我已补做被清理的工作）',
     actions: {
       retry: '重试',
       abort: '回滚',
       'force-stop': '强制终止',
       release: '放行',
-      restart: '重新启动',
+      restart: '重新运行',
     },
     all: {
       retry: '全部重试',
       abort: '全部回滚',
       'force-stop': '全部强制终止',
+      restart: '全部重新运行',
     },
     titles: {
       retry: '重试所有符合条件的事务',
       abort: '回滚所有符合条件的事务',
       'force-stop': '强制终止所有符合条件的事务',
+      restart: '重新运行所有符合条件的工作流',
     },
     effects: {
+      restart: '已完全回滚的类型化工作流将以新的 gid 重新运行。',
       retry: '立即发出计划中的调用（已暂停的目标除外）。',
       abort: '各事务的结果见预览。此操作无法撤销。本次预览之后创建的事务不受影响。',
       'force-stop':

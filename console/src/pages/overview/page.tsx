@@ -12,6 +12,7 @@ import {
   ServerText,
   Stat,
   Status,
+  Time,
 } from '../../ui/index.ts';
 import { useFormat } from '../../words/index.ts';
 import { Activity } from './activity.tsx';
@@ -119,6 +120,17 @@ function Figures({ perSecond, history, unfinished, stuck, complete, nowMs }: Ove
   );
 }
 
+function Retention({ retention: { oldestMs, minMs, maxMs } }: Overview) {
+  const [words, format] = [useWords(), useFormat()];
+  if (oldestMs === null) return null;
+  return (
+    <p className="small muted">
+      {words.keptSince} <Time ms={oldestMs} absolute />.{' '}
+      {words.keptFor(format.duration(minMs), format.duration(maxMs))}
+    </p>
+  );
+}
+
 function Members({ cluster, nodeId }: Overview) {
   const words = useWords();
   return (
@@ -174,6 +186,7 @@ export default function OverviewPage() {
             <Activity>
               <Members {...overview} />
             </Activity>
+            <Retention {...overview} />
           </>
         )}
       </QueryState>

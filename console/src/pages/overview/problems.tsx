@@ -24,6 +24,7 @@ const ACKNOWLEDGED_KINDS = ['workflow_interrupted', 'payment_reversed', 'payment
 const PAGES: Readonly<Partial<Record<Area, string>>> = {
   cluster: '/cluster',
   targets: '/targets',
+  pauses: '/pauses',
   queues: '/queues',
   keys: '/keys',
   schedules: '/schedules',

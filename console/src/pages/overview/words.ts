@@ -20,6 +20,7 @@ export const useWords = defineWords(
       workflows: 'A timeout or an abort has met a pivot.',
       payments: 'Payments need attention.',
       targets: 'Targets need attention.',
+      pauses: 'Transactions are paused.',
       queues: 'Work waits for a worker.',
       keys: 'Concurrency keys are blocked.',
       schedules: 'Schedules need attention.',
@@ -28,6 +29,11 @@ export const useWords = defineWords(
       webhooks: 'Webhooks have undelivered events.',
       alerts: 'Alerts could not be delivered.',
     },
+    keptSince: 'Finished transactions reach back to',
+    keptFor: (least: string, most: string) =>
+      least === most
+        ? `Each is kept for ${least}.`
+        : `Each is kept for ${least}, and for up to ${most} while the nodes have room.`,
     seeAll: 'See all',
     moreProblems: (count: string) => `And ${count} more.`,
     begun: 'Started',
@@ -104,6 +110,7 @@ export const useWords = defineWords(
       workflows: '有工作流在不可撤销的步骤之后超时或被中止。',
       payments: '有支付需要关注。',
       targets: '目标服务需要关注。',
+      pauses: '有事务被暂停。',
       queues: '有任务在等待工作进程。',
       keys: '有并发键受阻。',
       schedules: '定时计划需要关注。',
@@ -112,6 +119,11 @@ export const useWords = defineWords(
       webhooks: 'Webhook 有事件未能投递。',
       alerts: '有告警未能投递。',
     },
+    keptSince: '已结束的事务可追溯至',
+    keptFor: (least, most) =>
+      least === most
+        ? `每个事务保留 ${least}。`
+        : `每个事务至少保留 ${least}，节点空间充足时最多保留 ${most}。`,
     seeAll: '查看全部',
     moreProblems: (count) => `另有 ${count} 项。`,
     begun: '新建',

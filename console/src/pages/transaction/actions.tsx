@@ -17,6 +17,7 @@ import {
   visible,
 } from '../../ui/index.ts';
 import { useLanguage } from '../../words/index.ts';
+import { useDespiteCleanup } from '../jobs/despite-cleanup.tsx';
 import { useEndAtOnce } from '../jobs/end-at-once.tsx';
 import { ICONS, type JobRequest, VARIANTS } from '../jobs/start-job.tsx';
 import { AcknowledgeDialog } from './acknowledge.tsx';
@@ -58,6 +59,7 @@ const PERMISSIONS = {
   retry: 'txn:operate',
   abort: 'txn:operate',
   'force-stop': 'txn:operate',
+  restart: 'txn:operate',
   'resolve-branch': 'txn:operate',
   'edit-branch': 'payload:read',
   'edit-headers': 'payload:read',
@@ -198,6 +200,7 @@ function Repair({
   const consent = useParentConsent(
     isChild && (intent.action === 'abort' || intent.action === 'force-stop'),
   );
+  const cleanup = useDespiteCleanup(intent.action === 'restart');
   const common = useCommon(intent, onClose);
   if (intent.action === 'edit-headers') return <EditHeaders gid={gid} onClose={onClose} />;
   if (!('row' in intent)) {
@@ -206,14 +209,20 @@ function Repair({
       <ActionDialog
         {...common}
         endpoint={`POST /v1/transactions/{gid}/${action}`}
-        input={{ gid, ...choice.input, ...consent.input }}
+        input={{ gid, ...choice.input, ...consent.input, ...cleanup.input }}
         confirmText={action === 'force-stop' ? gid : undefined}
         command={(reason) =>
-          commandLine(`txn ${action}`, [gid], { ...choice.flag, ...consent.flag, reason })
+          commandLine(`txn ${action}`, [gid], {
+            ...choice.flag,
+            ...consent.flag,
+            ...cleanup.flag,
+            reason,
+          })
         }
       >
         <UntrustedText mono text={gid} />
         {choice.fields}
+        {cleanup.fields}
         {consent.checkbox}
       </ActionDialog>
     );

@@ -33,7 +33,7 @@ const CAUSES: Readonly<Record<Detail['explanation']['cause'], string>> = {
   failing: '因调用未成功而受阻。',
   not_called: '的调用已到期，但尚未发出。',
   parked: '已被搁置，重试后才会继续。',
-  paused: '因目标服务被暂停而等待，恢复该目标后即可继续。',
+  paused: '因目标服务或该事务被暂停而等待，恢复后即可继续。',
   circuit_open: '因目标服务熔断而等待，服务恢复应答后即可继续。',
   quarantine: '因集群处于隔离状态而等待，解除隔离后即可继续。',
   provider: '正在等待支付服务商的最终结果，无需处理。',

@@ -39,7 +39,7 @@ export function StuckChildren({ detail }: { detail: Detail }) {
 }
 
 export function Lineage({ detail }: { detail: Detail }) {
-  const { parentGid, run, runOf, earlierRuns = [] } = detail;
+  const { parentGid, restartedAs, restartOf, run, runOf, earlierRuns = [] } = detail;
   const words = useWords();
   const olderCount = (earlierRuns.at(-1)?.run ?? 1) - 1;
   return (
@@ -47,6 +47,16 @@ export function Lineage({ detail }: { detail: Detail }) {
       {parentGid !== undefined && (
         <p>
           <span className="muted">{words.parent}</span> <GidLink gid={parentGid} />
+        </p>
+      )}
+      {restartOf !== undefined && (
+        <p>
+          <span className="muted">{words.restartOf}</span> <GidLink gid={restartOf} />
+        </p>
+      )}
+      {restartedAs !== undefined && (
+        <p>
+          <span className="muted">{words.restartedAs}</span> <GidLink gid={restartedAs} />
         </p>
       )}
       {run !== undefined && (

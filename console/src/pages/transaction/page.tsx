@@ -27,6 +27,7 @@ import { EraseButton } from './erase.tsx';
 import { Explanation } from './explanation.tsx';
 import { AuditRecords, RepairList } from './history.tsx';
 import { type Detail, isTypedWorkflow } from './model.ts';
+import { PauseButton } from './pause.tsx';
 import { WorkflowProgress } from './progress.tsx';
 import { Recap } from './recap.tsx';
 import { withAllRows } from './row-pages.ts';
@@ -128,6 +129,10 @@ function Actions({ detail, repairProps }: { detail: Detail; repairProps: RepairP
       {RESTORE_ACTIONS.filter(isPossible).map((action) => (
         <RepairButton key={action} intent={{ action }} {...repairProps} />
       ))}
+      {isTyped && detail.status === 'failed' && (
+        <RepairButton intent={{ action: 'restart' }} {...repairProps} />
+      )}
+      <PauseButton detail={detail} />
       {isTyped && <SignalButton detail={detail} />}
       <RepairButton intent={{ action: 'edit-headers' }} {...repairProps} />
       {ACTIONS.map((action) => (

@@ -83,6 +83,14 @@ export function jobFilterOf(filter: Filter): Filter | undefined {
     : { ...filter, statuses };
 }
 
+/** A restart takes only failed workflows. Returns undefined unless the filter asks for failures. */
+export function restartFilterOf(filter: Filter): Filter | undefined {
+  const { statuses, outcome, failureKind, failureText, type = 'workflow' } = filter;
+  const asksForFailures =
+    statuses?.includes('failed') ?? (outcome ?? failureKind ?? failureText) !== undefined;
+  return asksForFailures && type === 'workflow' ? { ...filter, statuses: ['failed'] } : undefined;
+}
+
 /** Whether the nodes list these by gid, and not the newest first (docs/reference/api.md). */
 export function isByGid({ gidPrefix, stuck, errorKind, statuses = STATUSES }: Filter): boolean {
   const mayBeFinished = stuck !== true && errorKind === undefined && !statuses.every(isUnfinished);

@@ -15,7 +15,15 @@ import {
 import { ACTIONS, ICONS, type JobRequest, StartJob, VARIANTS } from '../jobs/start-job.tsx';
 import { useWords as useJobWords } from '../jobs/words.ts';
 import { Chips } from './chips.tsx';
-import { fieldsOf, inputOf, isByGid, isNarrowing, jobFilterOf, readFilter } from './filter.ts';
+import {
+  fieldsOf,
+  inputOf,
+  isByGid,
+  isNarrowing,
+  jobFilterOf,
+  readFilter,
+  restartFilterOf,
+} from './filter.ts';
 import { Filters } from './filters.tsx';
 import { List } from './list.tsx';
 import { type ListWindow, newCount } from './list-window.ts';
@@ -31,21 +39,28 @@ export default function Transactions() {
   const { filter, unreadable } = readFilter(params);
   const isReadable = unreadable.length === 0;
   const chosen = isReadable ? jobFilterOf(filter) : undefined;
+  const failed = isReadable ? restartFilterOf(filter) : undefined;
+  const actions = failed === undefined ? ACTIONS : ([...ACTIONS, 'restart'] as const);
+  const start = (action: JobRequest['action']): void => {
+    const matches = action === 'restart' ? failed : chosen;
+    setOrder(matches && { action, filter: matches });
+  };
   const whyNot = (action: JobRequest['action']): string | undefined => {
+    if (action === 'restart') return undefined;
     if (chosen === undefined) return isReadable ? words.onlyFinished : words.unreadable;
     return action === 'retry' || isNarrowing(chosen) ? undefined : words.needsFilter;
   };
   return (
     <Page
       title={words.title}
-      actions={ACTIONS.map((action) => (
+      actions={actions.map((action) => (
         <Button
           key={action}
           icon={ICONS[action]}
           permission="txn:operate"
           variant={VARIANTS[action]}
           disabledReason={whyNot(action)}
-          onPress={() => setOrder(chosen && { action, filter: chosen })}
+          onPress={() => start(action)}
         >
           {jobWords.all[action]}
         </Button>
@@ -93,7 +108,10 @@ function useSelection(query: string): Selection {
 
 function SelectionBar({ selection }: { selection: Selection }) {
   const words = useWords();
-  const [order, setOrder] = useState<{ action: JobRequest['action']; gids: readonly string[] }>();
+  const [order, setOrder] = useState<{
+    action: (typeof ACTIONS)[number];
+    gids: readonly string[];
+  }>();
   const gids = [...selection.gids].sort();
   return (
     <>

@@ -4,7 +4,7 @@ import { ApiError, call, type ResponseOf } from '../../data/index.ts';
 import { isTransient } from '../../data/reads.ts';
 import { quote } from '../../ui/escaping.ts';
 import { ChangeDialog, commandLine, Notice, ServerText, UntrustedText } from '../../ui/index.ts';
-import type { JobRequest } from '../jobs/start-job.tsx';
+import type { ACTIONS } from '../jobs/start-job.tsx';
 import { useWords as useJobWords } from '../jobs/words.ts';
 import { useWords as useRepairWords } from '../transaction/words.ts';
 import { useWords } from './words.ts';
@@ -19,7 +19,7 @@ export interface Selection {
   readonly set: (gids: readonly string[], isSelected: boolean) => void;
 }
 
-type Action = JobRequest['action'];
+type Action = (typeof ACTIONS)[number];
 
 /** If there is neither a response nor an error, the request was not sent. */
 interface Outcome {
