@@ -52,7 +52,7 @@ it.each([
   ],
   [
     'txn list --status failed,done',
-    'must be one of prepared, submitted, aborting, succeed, failed, got "done"',
+    'must be one of prepared, submitted, aborting, succeed, failed, running, sleeping, waiting, cancelled, continued, got "done"',
   ],
   ['txn list --target a --target b', '--target must be given only once'],
   ['txn list --created-to 2026-02-30T00:00:00Z', '--created-to must be a UTC timestamp'],
@@ -94,7 +94,7 @@ it('bash completes commands, options and values', async () => {
   );
   const script = (await assent('completion bash')).stdout + trials.join('\n');
   expect(execFileSync('bash', ['-c', script]).toString()).toBe(
-    'target\nretry resolve reverse release\n--dry-run\nsubmitted succeed\n\n',
+    'target\nretry restart resolve reverse release resume\n--dry-run\nsubmitted succeed\n\n',
   );
 });
 

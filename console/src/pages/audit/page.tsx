@@ -181,9 +181,10 @@ function RecordTable({ records, hasMore, onOpen }: TableProps) {
             </Button>
           ),
         },
-        { header: words.when, cell: ({ timeMs }) => <Time ms={timeMs} /> },
+        { header: words.when, hideBelow: 'sm', cell: ({ timeMs }) => <Time ms={timeMs} /> },
         {
           header: words.actor,
+          hideBelow: 'sm',
           cell: ({ actor }) => (
             <Link href={href('/audit', { actor: actor.name })}>
               <UntrustedText text={actor.name} />
@@ -196,10 +197,12 @@ function RecordTable({ records, hasMore, onOpen }: TableProps) {
         },
         {
           header: words.subject,
+          hideBelow: 'sm',
           cell: ({ action, subject }) => <Subject action={action} subject={subject} />,
         },
         {
           header: words.reason,
+          hideBelow: 'md',
           cell: ({ reason }) => <UntrustedText text={reason} />,
         },
       ]}

@@ -216,6 +216,12 @@ it.each(['people', 'scripts'])(
     await step('txn signal w-1 approval --data true', /which was waiting for it/);
     await step('txn abort w-1 --all-or-nothing --reason withdrawn --yes', /Done/);
     await becomes('w-1', 'failed');
+    await step('txn pause --name w --reason fraud --yes', /Done.*later starts/s);
+    await step('txn pauses', /name w +paused +0 .*fraud/);
+    await step('txn resume --name w --rate 5 --yes', /Done/);
+    await step('txn restart w-1 --reason fixed --yes', /Done.*as w-1~restart-1/s);
+    await step('txn show w-1', /restarted.*as w-1~restart-1/s);
+    await step('txn force-stop w-1~restart-1 --reason withdrawn --yes', /Done/);
     await step('txn acknowledge w-1', /has no transaction "w-1"/, 6);
     // problems.test.ts acknowledges a workflow that is listed.
     walked.add('txn acknowledge');
@@ -272,7 +278,7 @@ it.each(['people', 'scripts'])(
     await step('config set logging.level=loud --yes', /logging.level must be/, 2);
     await step(
       'config set logging.level=warn --yes --reason noise',
-      /\(not set\) → warn.*version 1/s,
+      /\(not set\) \[info on this node\] → warn.*version 1/s,
     );
     await step('config unset logging.level --yes', /version 2/);
     await step('config rollback 1 --yes', /version 3/);
