@@ -8,13 +8,7 @@ import {
   type RequestOutcome,
   withStepRules,
 } from '../patterns/index.ts';
-import {
-  gidProblem,
-  type MutableState,
-  type ReadableState,
-  rememberedIn,
-  tombstoneIn,
-} from '../state/index.ts';
+import { gidProblem, type MutableState, type ReadableState, tombstoneIn } from '../state/index.ts';
 import {
   calledTargetOf,
   dtmKindOf,
@@ -38,7 +32,7 @@ import {
   workflowNameIn,
 } from '../transaction/index.ts';
 import { refusalOfKey } from './concurrency-keys.ts';
-import { rememberedResult, withReusedGid } from './gid-reuse.ts';
+import { refusalIfRemembered, withReusedGid } from './gid-reuse.ts';
 import { type AuthorContext, initialPrincipals, subscribedRows } from './principals.ts';
 import type { Sessions } from './sessions.ts';
 import { publishProblem, subscribersFor, subscribersOfRows, type TopicTable } from './topics.ts';
@@ -214,8 +208,8 @@ export function buildTransaction(
   submitted: boolean,
 ): Transaction | OperationResult {
   const tombstone = tombstoneIn(context.state, input.gid);
-  const remembered = rememberedIn(tombstone);
-  if (remembered !== undefined) return rememberedResult(remembered);
+  const remembered = tombstone && refusalIfRemembered(context.state, input.gid);
+  if (remembered !== undefined) return remembered;
   const { topics } = context;
   // Read the subscribers first, so that a storage error is not blamed on the pattern.
   const subscribers = subscribersFor(topics, input);

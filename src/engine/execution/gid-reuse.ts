@@ -34,6 +34,7 @@ import {
   type GidReuseDetails,
   type OperationResult,
   type ProviderCall,
+  successorGidOf,
   type Transaction,
 } from '../transaction/index.ts';
 
@@ -70,7 +71,8 @@ export function refusalIfRemembered(
 ): OperationResult | undefined {
   if (gidProblem(gid) !== undefined) return undefined;
   const remembered = rememberedIn(tombstoneIn(state, gid));
-  return remembered && rememberedResult(remembered);
+  const ofSuccessor = remembered?.isRestarted && refusalIfRemembered(state, successorGidOf(gid));
+  return ofSuccessor ?? (remembered && rememberedResult(remembered));
 }
 
 const REUSED_WITH_KEY = error(
@@ -122,11 +124,14 @@ export function writeTombstone(state: MutableState, table: Table, ended: Transac
   const hasFailed = ended.state.status === 'failed';
   if (options.extensions === undefined && kind !== 'typedWorkflow' && !hasFailed) return;
   const hasSeenKeys = familyUsesKeys(table, ended);
+  // A successor can outlast any gid retention of its original, whose gid must go on leading to it.
+  const isOfRestart = (restartFlagOf(ended) ?? options.extensions?.restartOf) !== undefined;
   const hasDefault =
-    options.extensions?.gidRetentionMs === undefined && needsTombstone(ended, hasSeenKeys);
+    isOfRestart ||
+    (options.extensions?.gidRetentionMs === undefined && needsTombstone(ended, hasSeenKeys));
   const retentionMs = ownRetentionMs(ended);
   if (retentionMs === undefined && !hasDefault) return;
-  const byDefault = hasSeenKeys || hasFailed ? endingOf(ended) : 'reusable';
+  const byDefault = hasSeenKeys || hasFailed || isOfRestart ? endingOf(ended) : 'reusable';
   const key = tombstoneKey(gid);
   const atMs = endedMs(ended.state);
   const bytes = encodeTombstone({

@@ -12,13 +12,21 @@ import {
   leaseHolder,
   pivotsOf,
 } from '../patterns/index.ts';
-import { RuleIndex, type Selector, type StateReader, selectionOf } from '../state/index.ts';
+import {
+  RuleIndex,
+  readRemembered,
+  type Selector,
+  type StateReader,
+  selectionOf,
+} from '../state/index.ts';
 import { readListed } from '../store/index.ts';
 import {
   type BranchProgress,
   isFinal,
   keyStateOf,
   lacksPermit,
+  restartedAs,
+  successorGidOf,
   type Transaction,
 } from '../transaction/index.ts';
 import { searchTransactions } from './search.ts';
@@ -98,7 +106,7 @@ async function* matchesOf(selector: Selector, scan: Scan): AsyncGenerator<Page> 
   const { reader, nowMs, timeSlice } = scan;
   const { kind, value } = selectionOf(selector);
   if (kind === 'gid') {
-    const found = await readListed(reader(), value);
+    const found = await readSelected(reader, value);
     const isOpen = found !== undefined && !isFinal(found.state.status);
     yield { transactions: isOpen ? [found] : [], scanned: 1 };
     return;
@@ -112,6 +120,23 @@ async function* matchesOf(selector: Selector, scan: Scan): AsyncGenerator<Page> 
     );
     if (page !== undefined) yield page;
     cursor = page?.cursor;
+  }
+}
+
+/** The rule for a gid also selects the workflows that restarts have derived from it. */
+async function readSelected(
+  reader: Scan['reader'],
+  first: string,
+): Promise<Transaction | undefined> {
+  for (let gid = first; ; gid = successorGidOf(gid)) {
+    const found = await readListed(reader(), gid);
+    const isRestarted = found
+      ? restartedAs(found)
+      : (await readRemembered(reader(), gid))?.isRestarted;
+    if (isRestarted !== undefined) continue;
+    return gid === first || found?.definition.options.extensions?.restartOf === first
+      ? found
+      : undefined;
   }
 }
 

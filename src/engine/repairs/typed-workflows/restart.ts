@@ -41,6 +41,10 @@ const CLEANUP_RISK =
   'its cleanup has run, and a restart does not repeat what that has undone, such as the local transaction of a start on commit';
 const RESTORE_WARNING =
   'It comes from restored data, so the old cluster may have restarted it already. The successor has the same gid and idempotency keys as it would have had there.';
+const RETENTION_WARNING =
+  'From now on its gid is remembered for retention.gidMs or longer, even if its own gidRetention is shorter.';
+/** The gid of an occurrence, and the number of its repeat (features/schedules/repeats.ts). */
+const SCHEDULED_RUN = /^([\w.:/-]{1,80}@[\dT:-]+Z)(?:-t0(\d))?$/;
 
 export function planRestart(
   stored: Transaction,
@@ -50,7 +54,8 @@ export function planRestart(
   const earlier = restartedAs(stored);
   if (earlier !== undefined) return unchanged(stored, `it was restarted already, as ${earlier}`);
   const gid = successorGidOf(stored.state.gid);
-  const problem = whyNotRestartable(stored) ?? whyNoSuccessor(gid, context);
+  const problem =
+    whyNotRestartable(stored) ?? whyRepeated(stored, context) ?? whyNoSuccessor(gid, context);
   if (problem !== undefined) return impossible(problem);
   const hasCleanedUp = stored.state.branches.some(
     ({ details, isUndoRequired }) => details?.isCleanup === true && isUndoRequired,
@@ -68,6 +73,9 @@ export function planRestart(
     warnings: [
       ...(hasCleanedUp ? [`This needs --despite-cleanup, because ${CLEANUP_RISK}.`] : []),
       ...(isFromOldCluster(context.state, stored) ? [RESTORE_WARNING] : []),
+      ...(stored.definition.options.extensions?.gidRetentionMs === undefined
+        ? []
+        : [RETENTION_WARNING]),
     ],
   };
 }
@@ -88,9 +96,24 @@ function whyNoSuccessor(gid: string, { state, isUnfinalized }: RepairContext): s
   if (isUnfinalized === true) return notFinalized(RESTART_VERSION);
   if (restartCountOf(gid) > RESTARTS_MAX)
     return `a workflow can be restarted at most ${RESTARTS_MAX} times`;
-  return (loaderOf(state).loadIfIntact(gid) ?? tombstoneIn(state, gid)) === undefined
-    ? undefined
-    : `another transaction has used the gid ${gid}, which its successor would need`;
+  return isTaken(state, gid)
+    ? `another transaction has used the gid ${gid}, which its successor would need`
+    : undefined;
+}
+
+/** A schedule's backfill also runs rolled-back work again, so an occurrence could be paid twice. */
+function whyRepeated({ definition }: Transaction, { state }: RepairContext): string | undefined {
+  const first = definition.options.extensions?.restartOf ?? definition.gid;
+  const [, occurrence, count = '0'] = SCHEDULED_RUN.exec(first) ?? [];
+  if (occurrence === undefined) return undefined;
+  const repeat = `${occurrence}-t0${Number(count) + 1}`;
+  return isTaken(state, repeat)
+    ? `a backfill has run its occurrence again, as ${repeat}`
+    : undefined;
+}
+
+function isTaken(state: RepairContext['state'], gid: string): boolean {
+  return (loaderOf(state).loadIfIntact(gid) ?? tombstoneIn(state, gid)) !== undefined;
 }
 
 function successorOf(original: Transaction, gid: string, context: RepairContext): Transaction {

@@ -208,14 +208,15 @@ export class WorkflowRequests {
 
 type Read = Awaited<ReturnType<Coordinator['query']>>;
 
-/** Follows an operator's restarts to the newest successor that is still stored. */
+/** Follows an operator's restarts to the newest successor that is still stored or remembered. */
 async function readLatest(gid: string, read: (gid: string) => Promise<Read>): Promise<Read> {
   const found = await read(gid);
   if (found.kind !== 'value') return found;
   const isRestarted = found.value ? restartedAs(found.value) : found.remembered?.isRestarted;
   if (isRestarted === undefined) return found;
   const latest = await readLatest(successorGidOf(gid), read);
-  return latest.kind === 'value' && latest.value === undefined ? found : latest;
+  const isForgotten = latest.kind === 'value' && (latest.value ?? latest.remembered) === undefined;
+  return isForgotten ? found : latest;
 }
 
 async function readTypedWorkflow(

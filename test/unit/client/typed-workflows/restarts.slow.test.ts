@@ -1,16 +1,22 @@
 // An operator's restart of a workflow that was rolled back.
 
+import assert from 'node:assert/strict';
 import { describe, expect, it } from 'vitest';
+import { TimeSlice } from '../../../../src/base/time-slice.ts';
 import {
   createWorkflow,
   FailureError,
   type StrictFlow,
   typed,
 } from '../../../../src/client/index.ts';
+import { pauseEffectOf } from '../../../../src/engine/queries/index.ts';
+import { expiryHorizonMs } from '../../../../src/engine/replica/expiry-horizon.ts';
 import { successorGidOf } from '../../../../src/engine/transaction/index.ts';
+import { MemoryCluster } from '../../../../src/testing/cluster.ts';
 import { bank, named, PIVOT } from './payouts.ts';
 import { keyedUndoable, S, undoable } from './world.ts';
 
+const DAY_MS = 86_400_000;
 const NEXT = 'g~restart-1';
 type Run = (flow: StrictFlow, input: unknown) => Promise<unknown>;
 
@@ -140,6 +146,98 @@ it('a successor that fails can be restarted in turn, and a rule for the first gi
   expect(await at.status('g~restart-2')).toBe('succeed');
 });
 
+describe('RN2: despite a short gid retention, the original gid', () => {
+  const brief = (run: Run) =>
+    createWorkflow({
+      name: 'brief',
+      input: typed<unknown>(),
+      gidRetention: '1h',
+      restartable: true,
+      run,
+    });
+
+  it('starts nothing while the successor runs, and is remembered with its ending', async () => {
+    const at = await failed(fixed);
+    const broken = brief(buggy);
+    await at.cluster.run(at.deploy(broken).start(broken, null, { gid: 'b' }));
+    await at.cluster.skip('1m');
+    const slow = brief(async (flow) => {
+      await flow.call('debit', undoable('debit'));
+      await flow.sleep('review', '5d');
+    });
+    const worker = at.deploy(slow);
+    const start = () => at.cluster.run(worker.start(slow, null, { gid: 'b' }));
+    await at.restart('b');
+    await at.cluster.skip('3d');
+    await expect(at.operator.read('b')).rejects.toThrow('no b');
+    await start();
+    await at.cluster.skip('5d');
+    await expect(at.operator.read('b~restart-1')).rejects.toThrow('no b');
+    expect((await at.cluster.run(worker.handle(slow, 'b').status())).status).toBe('succeed');
+    await expect(start()).rejects.toMatchObject({ ending: 'succeeded' });
+    expect(at.count('/debit')).toBe(1);
+  });
+});
+
+it.each(['1s', '3d'] as const)(
+  'the preview of a pause by the first gid counts the successor after %s',
+  async (age) => {
+    const at = await failed();
+    at.deploy(approved);
+    await at.restart();
+    await at.cluster.skip(age);
+    assert(at.cluster instanceof MemoryCluster);
+    const { store } = at.cluster.node.replica ?? assert.fail('the node is down');
+    const clock = { monotonicMs: () => 0, after: () => () => undefined };
+    const timeSlice = new TimeSlice(clock as never, { workMs: 1, pauseMs: 0 });
+    const scan = { reader: () => store.reader, nowMs: at.cluster.now().getTime(), timeSlice };
+    expect(await at.cluster.run(() => pauseEffectOf('gid:g', scan))).toMatchObject({
+      count: 1,
+      sampleGids: [NEXT],
+    });
+  },
+);
+
+it('the changed original, which is in the live state, has the extended retention too', async () => {
+  const at = await failed();
+  await at.restart();
+  assert(at.cluster instanceof MemoryCluster);
+  const { store } = at.cluster.node.replica ?? assert.fail('the node is down');
+  const nowMs = at.cluster.now().getTime();
+  const isPassed = async (days: number, earlyUntilMs = 0) => {
+    const extension = { keepMs: 30 * DAY_MS, earlyUntilMs };
+    const now = { timeMs: nowMs + days * DAY_MS };
+    return (await at.cluster.run(() => expiryHorizonMs(store, now, extension))) > nowMs + DAY_MS;
+  };
+  expect([await isPassed(29), await isPassed(31), await isPassed(2, Infinity)]).toEqual([
+    false,
+    true,
+    true,
+  ]);
+});
+
+it('RN3: a signal from a worker that is not restartable starts no successor', async () => {
+  const at = await failed();
+  const workflow = booking(fixed);
+  const worker = at.deploy(workflow);
+  await at.restart();
+  for (const gid of ['g', NEXT])
+    await at.cluster.run(worker.handle(workflow, gid).signal('approval', 'yes'));
+  await at.cluster.skip('10m');
+  expect([at.count('/charge'), await at.status(NEXT)]).toEqual([1, 'prepared']);
+});
+
+it('RN2: a signal with a start reaches the successor', async () => {
+  const at = await failed();
+  const worker = at.deploy(approved);
+  await at.restart();
+  await at.cluster.run(
+    worker.signalWithStart(approved, { seats: 2 }, 'approval', 'yes', { gid: 'g' }),
+  );
+  await at.cluster.skip('1m');
+  expect(await at.status(NEXT)).toBe('succeed');
+});
+
 it('copies no signal, because an old approval must not authorize a new attempt', async () => {
   const at = await failed(async (flow) => {
     await flow.sleep('review', '1h');
@@ -199,6 +297,16 @@ describe('a restart is rejected', () => {
     at.respond(200, '/undo-debit');
     await at.cluster.ended('g');
     expect(await at.restart()).toContain(NEXT);
+  });
+
+  it('for a run of a schedule that a backfill has repeated, but not for that repeat', async () => {
+    const gid = 'payouts@2027-03-01T01:30:00Z';
+    const at = await failed(buggy, { gid });
+    const workflow = booking(buggy);
+    await at.cluster.run(at.deploy(workflow).start(workflow, null, { gid: `${gid}-t01` }));
+    await at.cluster.skip('1m');
+    await expect(at.restart(gid)).rejects.toThrow('a backfill has run its occurrence again');
+    expect(await at.restart(`${gid}-t01`)).toContain(`${gid}-t01~restart-1`);
   });
 
   it('for a child, a saga, and a successor whose gid is taken', async () => {

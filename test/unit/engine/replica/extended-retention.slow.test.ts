@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { recordTimeJump } from '../../../../src/engine/execution/time-jumps.ts';
+import { DiskQuorum } from '../../../../src/engine/members/disk-quorum.ts';
 import { extensionOf } from '../../../../src/engine/replica/extended-retention.ts';
 import { firstExpiredMs, historyHorizonMs } from '../../../../src/engine/replica/index.ts';
 import { encodeHistoryRecord, historyKey } from '../../../../src/engine/state/index.ts';
@@ -107,5 +108,29 @@ describe('the extension', () => {
 
   it('XR2: yields to the member that has the least room', () => {
     expect(extension({ freeBytes: 350, reportedMs: 3 * DAY }).earlyUntilMs).toBe(3 * DAY);
+  });
+
+  it('XR2: the leader learns that from its poll, and forgets it with its term', async () => {
+    const members = [undefined, 3 * DAY, DAY].map((earlyExpiryMs, at) => ({
+      id: at + 1,
+      earlyExpiryMs,
+    }));
+    let onPolled!: () => void;
+    const polled = new Promise<void>((resolve) => (onPolled = resolve));
+    const quorum = new DiskQuorum({
+      configuration: () => ({ voters: [1, 2, 3], outgoing: [], learners: [], learnersNext: [] }),
+      pollStatus: () => Promise.resolve(members),
+      clock: {
+        after() {
+          onPolled();
+          return () => undefined;
+        },
+      },
+    } as never);
+    const stop = quorum.watch();
+    await polled;
+    expect(quorum.earlyExpiryMs).toBe(3 * DAY);
+    stop();
+    expect(quorum.earlyExpiryMs).toBe(0);
   });
 });
