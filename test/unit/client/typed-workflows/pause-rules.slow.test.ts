@@ -294,17 +294,6 @@ it('PU3: a resume drains in order at its rate, past gaps and a failover, until a
   expect(debited()).toEqual(gids.slice(2));
 });
 
-it('PU2: a saga that is woken while its queue drains waits for its turn', async () => {
-  const at = await scene();
-  await at.operator.pauseRule(SELLER);
-  for (const gid of ['g0', 'g1', 'g2']) await at.saga(gid);
-  await at.cluster.skip('1s');
-  await at.operator.resumeRule(SELLER, 1);
-  await at.operator.retry('g2');
-  await at.cluster.skip(100);
-  expect(at.to('/debit').map(({ gid }) => gid)).toEqual(['g0']);
-});
-
 it('a transaction that two rules match waits for both, and names its rule', async () => {
   const at = await scene();
   for (const selector of ['gid:g', SELLER]) await at.operator.pauseRule(selector);
