@@ -65,6 +65,7 @@ const ERROR_KINDS: Pairs = {
   egress_denied: ['Egress denied', '出站规则禁止'],
   no_access_token: ['No access token', '未获得访问令牌'],
   exception: ['Exception in the program', '程序抛出异常'],
+  crashes_worker: ['Crashes its worker', '导致工作进程崩溃'],
   nondeterminism: ['Code does not match the record', '代码与记录不一致'],
   outcome_unknown: ['Outcome unknown', '结果未知'],
   payment_overdue: ['Payment overdue', '支付超期未决'],

@@ -79,6 +79,10 @@ const ERRORS: Readonly<Record<string, readonly [string, string]>> = {
     'was rejected by the provider',
     'an operator removes the cause and records the outcome as not-done, or moves the money by hand and records it as succeeded ("assent txn resolve")',
   ],
+  crashes_worker: [
+    'crashed or blocked its worker, also when it ran apart from other suspects',
+    'the program is fixed, or the workflow is aborted',
+  ],
   nondeterminism: [
     'found that the code does not match the recorded steps',
     'matching code is deployed, or the workflow is aborted',

@@ -244,6 +244,11 @@ export class Driver {
         this.#recordUncommitted(run, nowMs),
       );
     }
+    return this.#act(run, pattern, nowMs);
+  }
+
+  /** Records and calls what the pattern wants next. Returns when to advance the run again. */
+  #act(run: Run, pattern: Pattern, nowMs: number): number | undefined {
     const wanted = this.#nextActions(run, pattern, nowMs);
     const actions = withoutPausedCalls(run.transaction, wanted, this.#deps.pauseRules?.());
     run.actions = actions;
