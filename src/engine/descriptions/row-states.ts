@@ -2,7 +2,7 @@
 // only show it. Pure.
 //
 // Invariants
-//   RV1. In a failed transaction, a step is shown as remaining exactly if it is among the effects
+//   SR1. In a failed transaction, a step is shown as remaining exactly if it is among the effects
 //        (patterns/effects.ts). A compensation is shown as succeeded only if it was made.
 
 import {

@@ -2,7 +2,7 @@
 // the leader rolls a saga back after a refusal, or if its time is up.
 //
 // Invariants
-//   RC1. A plan tells of these consequences by running the very functions that bring them about. So
+//   QC1. A plan tells of these consequences by running the very functions that bring them about. So
 //        it never promises a call that a rollback then replaces.
 
 import { branchesText, type PlannedRepair, type RepairContext } from '../commands/index.ts';

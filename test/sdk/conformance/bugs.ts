@@ -184,8 +184,8 @@ export const BUGS: readonly Bug[] = [
   {
     what: 'a callback resumes a workflow of any application',
     file: `${GO}/worker.go`,
-    from: ', Callbacks: w.callbacks}',
-    to: '}',
+    from: ' Callbacks: w.callbacks, Restartable',
+    to: ' Restartable',
     caughtBy: 'workflows: a worker does not resume a workflow that has another callback',
     symptom: /calls: foreign/,
   },

@@ -1,9 +1,10 @@
 // How the cluster stores a workflow's progress, and who gets to see it.
 
 import { expect, it, vi } from 'vitest';
-import { progressText, shownStatus } from '../../../../src/cli/commands/workflow-text.ts';
+import { progressText } from '../../../../src/cli/commands/workflow-text.ts';
 import type { View } from '../../../../src/cli/view.ts';
 import type { Command } from '../../../../src/engine/commands/index.ts';
+import { shownStatusOf } from '../../../../src/engine/descriptions/index.ts';
 import { definitionKey, readTransactionSync } from '../../../../src/engine/state/index.ts';
 import {
   publishedProgressOf,
@@ -89,10 +90,10 @@ it('TV1: shows the value only with the payloads, and a cancellation beside the s
     '"ann@example.com" (version 1, now)',
   ]);
   const statuses = ['aborting', 'failed'] as const;
-  expect(statuses.map((status) => shownStatus({ ...detail(false), status }))).toEqual([
-    'aborting',
-    'cancelled',
-  ]);
+  const { definition, state } = node.get('g');
+  expect(
+    statuses.map((status) => shownStatusOf({ definition, state: { ...state, status } }, 0)),
+  ).toEqual(['aborting', 'cancelled']);
 });
 
 it('SW1: the signal of a start reaches the leader', () => {

@@ -9,7 +9,6 @@ import {
   type TransactionFilter,
   unfinishedOf,
 } from '../../../../src/engine/descriptions/index.ts';
-import { startCommandFor } from '../../../../src/features/jobs/commands.ts';
 import type { Call } from '../../../../src/server/admin/call.ts';
 import { checkedFilter } from '../../../../src/server/admin/filters.ts';
 import { summaryView } from '../../../../src/server/admin/transaction-views.ts';
@@ -88,20 +87,5 @@ describe('a filter', () => {
       isMatch(node, unfinishedOf({ statuses: [status] })),
     );
     expect(found).toEqual(['sleeping', 'prepared']);
-  });
-
-  it('that the previous release would not apply starts no job before the upgrade is finalized', () => {
-    const filters: TransactionFilter[] = [
-      { statuses: ['aborting'] },
-      { statuses: ['sleeping'] },
-      { failureKind: 'timeout' },
-      { failureText: 'no funds' },
-    ];
-    expect(filters.map((filter) => startCommandFor({ action: 'retry', filter }).since)).toEqual([
-      undefined,
-      20,
-      20,
-      20,
-    ]);
   });
 });

@@ -161,7 +161,7 @@ function checkShownStates(node: KeyedLeader): void {
   }
 }
 
-it('RC1, RV1: a repair does what its preview says, and the steps are then shown as they are', async () => {
+it('QC1, SR1: a repair does what its preview says, and the steps are then shown as they are', async () => {
   const seen = new Set<string>();
   const repairs = fc.array(choices, { minLength: 1, maxLength: 4 });
   const property = fc.asyncProperty(incidents, repairs, async (incident, chosen) => {
