@@ -9,7 +9,12 @@ import { adminCommand } from '../../engine/admin/index.ts';
 import { type AdminOutcome, refuse } from '../../engine/commands/index.ts';
 import { type AdminContext, load } from '../../engine/execution/index.ts';
 import { outcomeOf } from '../../engine/patterns/index.ts';
-import { isFinal, type Transaction } from '../../engine/transaction/index.ts';
+import {
+  isFinal,
+  restartedAs,
+  type Transaction,
+  withDetails,
+} from '../../engine/transaction/index.ts';
 
 /** The creation time tells the transaction from a later one with its gid. */
 export type Member = readonly [gid: string, createTimeMs: number];
@@ -22,7 +27,12 @@ export interface Obstacle {
 export function obstacleOf(transaction: Transaction, isForced: boolean): Obstacle | undefined {
   const { gid, status } = transaction.state;
   if (!isFinal(status)) return { gid, kind: 'unfinished' };
-  const leavesSteps = status === 'failed' && outcomeOf(transaction) === 'unknown';
+  // A successor is a member of the family, and is checked by itself.
+  const alone =
+    restartedAs(transaction) !== undefined
+      ? withDetails(transaction, { isRestarted: undefined })
+      : transaction;
+  const leavesSteps = status === 'failed' && outcomeOf(alone) === 'unknown';
   return leavesSteps && !isForced ? { gid, kind: 'needs_force' } : undefined;
 }
 

@@ -1,12 +1,17 @@
-// Lists the family of a transaction: its topmost ancestor, that one's earlier runs, and all their
-// descendants.
+// Lists the family of a transaction: its topmost ancestor, that one's earlier runs, the workflows
+// that restarts link it to, which have the same input, and all their descendants.
 //
 // Invariant
 //   EA3. After an erasure that has stopped halfway, the same request finds the rest. So the member
 //        that it has selected is erased last, after its ancestors. Every other member is erased
 //        before the one through which it is found.
 
-import { gidOfRun, type Transaction } from '../../engine/transaction/index.ts';
+import {
+  gidOfRun,
+  predecessorGidOf,
+  restartedAs,
+  type Transaction,
+} from '../../engine/transaction/index.ts';
 
 export interface FamilyReads {
   transaction(gid: string): Promise<Transaction | undefined>;
@@ -22,12 +27,14 @@ const MISSING_RUNS_MAX = 16;
  */
 export async function pathTo(reads: FamilyReads, member: Transaction): Promise<Transaction[]> {
   const { lineage, createTimeMs } = member.state;
-  const gid = lineage?.runOf ?? lineage?.parent?.gid;
+  const gid = lineage?.runOf ?? lineage?.parent?.gid ?? predecessorGidOf(member);
   const above = gid === undefined ? undefined : await reads.transaction(gid);
   const isRelated =
     above !== undefined &&
     above.state.createTimeMs <= createTimeMs &&
-    (lineage?.runOf !== undefined || depthOf(above) < depthOf(member));
+    (lineage?.runOf !== undefined ||
+      depthOf(above) < depthOf(member) ||
+      restartedAs(above) === member.state.gid);
   return isRelated ? [...(await pathTo(reads, above)), member] : [member];
 }
 
@@ -63,6 +70,10 @@ async function* membersOf(
     yield run;
   }
   yield* descendantsOf(reads, root, seen);
+  const next = restartedAs(root);
+  const successor = next === undefined ? undefined : await reads.transaction(next);
+  if (successor !== undefined && predecessorGidOf(successor) === root.state.gid)
+    yield* membersOf(reads, successor);
   yield root;
 }
 

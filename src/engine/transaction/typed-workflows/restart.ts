@@ -35,6 +35,13 @@ export function restartedAs({ state }: Transaction): string | undefined {
   return state.lineage?.isRestarted === true ? successorGidOf(state.gid) : undefined;
 }
 
+/** The gid of the workflow whose restart has created this one, if any. */
+export function predecessorGidOf({ definition, state }: Transaction): string | undefined {
+  const first = definition.options.extensions?.restartOf;
+  if (first === undefined || successorGidOf(first) === state.gid) return first;
+  return state.gid.replace(SUFFIX, `${MARKER}${restartCountOf(state.gid) - 1}`);
+}
+
 /** Whether it is the first generation of a workflow that a restart has created. */
 export function isSuccessor({ definition, state }: Transaction): boolean {
   const { restartOf } = definition.options.extensions ?? {};

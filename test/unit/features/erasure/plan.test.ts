@@ -1,6 +1,6 @@
 // The order of an erasure, on a family of three runs with children and grandchildren.
 
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { gidOfRun, type Transaction } from '../../../../src/engine/transaction/index.ts';
 import { planErasure } from '../../../../src/features/erasure/plan.ts';
 
@@ -45,6 +45,33 @@ it.each([...FAMILY.keys()])(
     }
   },
 );
+
+describe('the restarts of a workflow, which have its input,', () => {
+  const gids = ['g', 'g~restart-1', 'g~restart-2'];
+  const chain = (lastStatus: string) =>
+    new Map(
+      gids.map((gid, at) => {
+        const [, { state }] = member(gid, { isRestarted: at < 2 || undefined });
+        const definition = {
+          type: 'workflow',
+          kind: 'typedWorkflow',
+          branches: [],
+          options: { extensions: at === 0 ? {} : { restartOf: 'g' } },
+        };
+        const ended = { ...state, status: at < 2 ? 'failed' : lastStatus, rollbackReason: '' };
+        return [gid, { definition, state: ended } as unknown as Transaction] as const;
+      }),
+    );
+
+  it.each(gids)(
+    'are erased together by %s, without force, once the last has ended',
+    async (gid) => {
+      const order = await planned(chain('succeed'), gid);
+      expect([order.toSorted(), order.at(-1)]).toEqual([gids, gid]);
+      expect(await planned(chain('prepared'), gid)).toEqual([]);
+    },
+  );
+});
 
 it.each([
   ['succeed', 5_000],
