@@ -172,6 +172,12 @@ export const REGRESSIONS: readonly Regression[] = [
     found: 'no worker was called for a paused step that the release of a restore put in doubt',
   },
   {
+    seed: 990_301_939,
+    level: 'combined',
+    found:
+      "a failure left out the old cluster's fallback for a child, once a later step was checked",
+  },
+  {
     seed: 16,
     level: 'operators',
     found: 'a step that was paused during its attempt was not retried after an unknown outcome',

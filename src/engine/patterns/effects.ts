@@ -23,7 +23,7 @@ import { committedSteps } from './typed-workflows/journal.ts';
 export const EFFECTS_MAX = 100;
 
 /** The steps that are done or in doubt, and that no due compensation undoes. */
-function remainingSteps(transaction: Transaction): readonly Step[] {
+export function remainingSteps(transaction: Transaction): readonly Step[] {
   return stepsOf(transaction).filter(({ state, undo }) => {
     if (!mayHaveEffect(state) || undo.kind === 'read_only') return false;
     if (!('row' in undo)) return true;

@@ -34,6 +34,7 @@ export {
   leavesSteps,
   notUndone,
   outcomeOf,
+  remainingSteps,
 } from './effects.ts';
 export { type ImportContext, type ImportedRecord, importedTransaction } from './imported.ts';
 export { ageUncertaintyMs, type ClockReadings, keyMayHaveExpired } from './key-age.ts';

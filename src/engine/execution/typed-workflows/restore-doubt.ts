@@ -3,7 +3,7 @@
 // too, because the old cluster may have taken another path, such as a fallback. Likewise, it may
 // have had the submit of any other transaction that was still prepared.
 
-import { isRunning } from '../../patterns/index.ts';
+import { isRunning, remainingSteps } from '../../patterns/index.ts';
 import { isFromOldCluster, type ReadableState } from '../../state/index.ts';
 import type { Transaction } from '../../transaction/index.ts';
 import { restoredStartOf } from '../keys.ts';
@@ -34,10 +34,29 @@ export function mayLackPivot(stored: ReadableState, { definition, state }: Trans
 function mayHaveGoneFurther(stored: ReadableState, failed: Transaction): boolean {
   const { type, status, branches } = failed.state;
   if (failed.definition.kind === 'typedWorkflow')
-    return restoredStartOf(stored, failed, branches.length)?.reachedMs !== undefined;
+    return mayHaveReached(stored, failed, branches.length) || mayHaveFallenBack(stored, failed);
   // The rollback of a restored saga compensates all its steps.
   if (type === 'saga' && status === 'aborting') return false;
   return isFromOldCluster(stored, failed);
+}
+
+function mayHaveReached(stored: ReadableState, workflow: Transaction, row: number): boolean {
+  return restoredStartOf(stored, workflow, row)?.reachedMs !== undefined;
+}
+
+/**
+ * A child that has left steps here may have left none in the old cluster, whose workflow then took a
+ * fallback. An operator's check of a later step says nothing about that path.
+ */
+function mayHaveFallenBack(stored: ReadableState, workflow: Transaction): boolean {
+  const { definition, state } = workflow;
+  return definition.branches.some(
+    ({ op }, row) =>
+      op === 'child' &&
+      state.branches[row]?.status === 'failed' &&
+      mayHaveReached(stored, workflow, row + 1) &&
+      remainingSteps(workflow).some((step) => step.row === row),
+  );
 }
 
 /** A function that has failed by itself has repeated the old cluster's steps on its way there. */
