@@ -1,7 +1,7 @@
 // One sentence on what a transaction has done, undone and left, for people who answer its customer.
 // It has only the names of steps, so everybody may read it. Pure.
 
-import { isTimer, outcomeOf } from '../patterns/index.ts';
+import { isTimer, outcomeOf, stepsOf } from '../patterns/index.ts';
 import { restartedAs, stepNameOf, stepOptionsOf, type Transaction } from '../transaction/index.ts';
 import type { RowState, ShownStep } from './row-states.ts';
 
@@ -74,7 +74,11 @@ export function shownStepName({ definition }: Transaction, row: number): string 
 }
 
 export function recapOf(transaction: Transaction, steps: readonly ShownStep[]): Recap {
-  const kinds = steps.map((step) => groupKindOf(transaction, step));
+  const inDoubt = rowsInDoubt(transaction);
+  const kinds = steps.map((step) => {
+    const kind = groupKindOf(transaction, step);
+    return kind === 'failed' && inDoubt.has(step.row) ? 'in_doubt' : kind;
+  });
   const groups = (Object.keys(PHRASES) as GroupKind[]).flatMap((kind) => {
     const members = steps.filter((_, at) => kinds[at] === kind);
     const names = members.slice(0, NAMES_MAX).map(({ row }) => shownStepName(transaction, row));
@@ -84,6 +88,15 @@ export function recapOf(transaction: Transaction, steps: readonly ShownStep[]): 
   const noun = groups[0]?.count === 1 ? 'Step' : 'Steps';
   const told = clauses.length === 0 ? 'No step is recorded' : `${noun} ${clauses.join('; ')}`;
   return { sentence: `${told}${conclusionOf(transaction, groups)}.`, groups };
+}
+
+/** A step can use up its attempts, or be refused, after an attempt that has taken effect. */
+function rowsInDoubt(transaction: Transaction): ReadonlySet<number> {
+  const steps = stepsOf(transaction).filter(
+    ({ state, undo }) =>
+      state.kind === 'in_doubt' && undo.kind !== 'read_only' && undo.kind !== 'child',
+  );
+  return new Set(steps.map(({ row }) => row));
 }
 
 /** Undefined: the step has no effect to tell of. */

@@ -215,6 +215,11 @@ function openUndoStateOf(facts: Facts, row: number): RowState | undefined {
   return facts.awaited.has(row) || child !== undefined ? 'compensating' : 'compensation_due';
 }
 
+/** If the pivot turns out to have succeeded, the compensation is never made. */
+function isHeldByPivot({ state }: Facts, undoing: RowState | undefined): boolean {
+  return undoing === 'compensation_due' && isRollbackPending(state);
+}
+
 function stepStateOf(facts: Facts, step: Step, own: RowState): RowState {
   const { state, undo } = step;
   if (undo.kind === 'child') return childStepStateOf(facts, step, undo, own);
@@ -224,6 +229,7 @@ function stepStateOf(facts: Facts, step: Step, own: RowState): RowState {
   // A rollback repeats a step with an idempotency key before it compensates it.
   if (own === 'committed' || own === 'retrying') return own;
   const undoing = 'row' in undo ? openUndoStateOf(facts, undo.row) : undefined;
+  if (isHeldByPivot(facts, undoing)) return own;
   if (undoing !== undefined) return undoing === 'handed_on' && hasFailed ? own : undoing;
   return remainingStateOf(facts, step) ?? own;
 }
@@ -256,6 +262,7 @@ function childStepStateOf(
   const undoing = openUndoStateOf(facts, row);
   if (undoing === undefined)
     return own === 'committed' ? own : (remainingStateOf(facts, step) ?? own);
+  if (!isRunning && isHeldByPivot(facts, undoing)) return own;
   return isRunning && undoing !== 'compensation_stuck' ? 'cancelling' : undoing;
 }
 

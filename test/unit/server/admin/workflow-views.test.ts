@@ -160,6 +160,22 @@ describe('the relatives of a workflow', () => {
   });
 });
 
+describe('the recap', () => {
+  it.each(['prepared', 'succeed'] as const)(
+    'says that an exhausted step may have taken effect, while the status is %s',
+    (status) => {
+      const rows: Given[] = [
+        ['action', 'price', { attemptCount: 1, details: { isExhausted: true, isReadOnly: true } }],
+        ['action', 'tip', { attemptCount: 1, details: { isExhausted: true } }],
+        ['action', 'fee', FAILED],
+      ];
+      expect(detailOf(rows, { status }).recap.sentence).toBe(
+        'Steps price and fee did not succeed; tip may have taken effect and is NOT undone.',
+      );
+    },
+  );
+});
+
 describe('the lines of the console', () => {
   const aborting = { status: 'aborting' } as const;
   const wanted = { isUndoRequired: true };
