@@ -57,6 +57,7 @@ function csvOf(transactions: readonly Summary[]): Lines {
         name,
         labels,
         outcome,
+        restartedAs,
         failure,
       }) =>
         csvLine([
@@ -70,7 +71,7 @@ function csvOf(transactions: readonly Summary[]): Lines {
           blocker?.errorKind,
           name,
           pairsText(labels, '=', ','),
-          outcome,
+          restartedAs === undefined ? outcome : 'restarted',
           failure?.kind,
           failure?.reason,
         ]),

@@ -41,6 +41,8 @@ export function lineageFacts(detail: Detail) {
   const { parentGid, run, runOf } = detail;
   return {
     parent: parentGid,
+    'restart of': detail.restartOf,
+    'restarted as': detail.restartedAs,
     'concurrency key': detail.concurrencyKey,
     run: runOf === undefined ? run : `${run} of ${runOf}`,
     committed: committedText(detail),
@@ -78,11 +80,12 @@ export function rowNote(row: Row, nowMs: number, view: View): string {
 }
 
 /** Suggests commands that show related workflows. */
-export function relatedCommands({ awaitedChildren, earlierRuns, runOf }: Detail) {
+export function relatedCommands({ awaitedChildren, earlierRuns, runOf, restartedAs }: Detail) {
   const show = (gid: string | undefined) => gid && `txn show ${operand(gid)}`;
   return {
     'See the stuck child': show(awaitedChildren?.find(({ stuckGid }) => stuckGid)?.stuckGid),
     'See the previous run': show(earlierRuns?.[0]?.gid),
     'See the latest run': show(runOf),
+    'See how the restart went': show(restartedAs),
   };
 }

@@ -1,0 +1,38 @@
+// A restarted workflow stays failed, so the CLI must lead to its successor, which may have paid.
+
+import { expect, it } from 'vitest';
+import { TRANSACTION_COMMANDS } from '../../../src/cli/commands/transactions.ts';
+import type { Terminal } from '../../../src/cli/terminal.ts';
+import { textOf, View } from '../../../src/cli/view.ts';
+import { detailView } from '../../../src/server/admin/transaction-views.ts';
+import { bareInput, DEFAULTS, Replica, START_MS } from '../engine/machine/fixtures.ts';
+
+function workflow() {
+  const node = new Replica();
+  const transaction = bareInput('g', { type: 'workflow', queryPrepared: 'http://app/' });
+  node.operate({ kind: 'startWorkflow', transaction, defaults: DEFAULTS, run: 'a', events: [] });
+  const calm = { isQuarantined: false, holdOf: () => undefined, isThrottled: () => false };
+  const shown = { texts: true, payloads: false, fromRow: 0 };
+  return { ...detailView(node.get('g'), { nowMs: START_MS, ...calm }, shown), repairs: [] };
+}
+
+function printed(commandName: string, response: object, input: object = {}): string {
+  const command = TRANSACTION_COMMANDS.find(({ name }) => name === commandName)!;
+  const terminal = { environment: {}, nowMs: () => START_MS } as Terminal;
+  return textOf(command.show(response, new View(terminal, process.stdout, true), input));
+}
+
+it('txn show links a restarted workflow and its successor', () => {
+  const original = printed('txn show', { ...workflow(), restartedAs: 'g~restart-1' });
+  expect(original).toMatch(/^restarted as +g~restart-1$/m);
+  expect(original).toContain("assent txn show 'g~restart-1'");
+  expect(printed('txn show', { ...workflow(), restartOf: 'f' })).toMatch(/^restart of +f$/m);
+});
+
+it('txn list --csv tells a restarted workflow from one whose steps remain', () => {
+  const failed = { ...workflow(), status: 'failed', outcome: 'unknown' };
+  const transactions = [failed, { ...failed, restartedAs: 'g~restart-1' }];
+  const lines = printed('txn list', { transactions, next: null }, { csv: true }).trim().split('\n');
+  const column = lines[0]!.split(',').indexOf('outcome');
+  expect(lines.slice(1).map((line) => line.split(',')[column])).toEqual(['unknown', 'restarted']);
+});
