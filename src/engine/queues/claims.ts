@@ -45,8 +45,16 @@ export class Claims {
       if (claim.suspicion !== suspicion) this.#onRoom(worker);
       return;
     }
-    if (!isOver && isRejected(after))
-      this.rejections.add(gid, worker.serial, claim.audience.rejectedBy === undefined);
+    if (!isOver && isRejected(after)) this.rejected(gid);
+    this.delete(gid);
+  }
+
+  /** Ends the claim, if its run had the lease, and counts that run's worker as one that rejects. */
+  rejected(gid: string): void {
+    const worker = this.#workers.get(gid);
+    const claim = worker?.load.claims.get(gid);
+    if (worker === undefined || claim?.run === undefined) return;
+    this.rejections.add(gid, worker.serial, claim.audience.rejectedBy === undefined);
     this.delete(gid);
   }
 

@@ -155,6 +155,8 @@ export class QueueDispatcher {
 
   /** As `admit`, for a rejected workflow during its backoff (QU7). */
   offer(gid: string, audience: Audience, sinceMs: number): 'start' | 'heldBack' | 'noPlace' {
+    // A workflow with a call in flight is evaluated before `changed` has seen its rejection.
+    this.#claims.rejected(gid);
     const rejectedBy = this.#claims.rejections.of(gid);
     if (rejectedBy === undefined) return 'noPlace';
     return this.admit(gid, { ...audience, rejectedBy }, sinceMs);

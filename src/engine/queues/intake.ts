@@ -9,6 +9,8 @@ export const STARTING_LINE = '';
 const LINES_MAX = 32;
 const OTHER_STEPS = '*';
 const CUT_HOLDS_MS = 1_000;
+/** Longer runs get no ceiling after a cut, which would keep them out for twice their duration. */
+const CEILING_RUN_MS_MAX = 5_000;
 const IDLE_MS_MAX = 60_000;
 
 /** The line that was last too long, with its rate and its fit at that time. */
@@ -53,9 +55,10 @@ export class Intake {
   adjust(nowMs: number): void {
     if (this.count === 0) return;
     let limit = Math.max(this.#limit, 2 * this.count);
-    for (const line of this.#lines.values()) {
+    for (const [key, line] of this.#lines) {
       const spare = line.adjust(nowMs);
-      if (spare < 0)
+      // No step comes before the starting line, so it needs no damping.
+      if (spare < 0 && key !== STARTING_LINE)
         this.#cut = { line, endsPerMs: line.endsPerMs, atMs: nowMs, fit: line.length + spare };
       limit = Math.min(limit, this.count + spare);
     }
@@ -74,6 +77,7 @@ export class Intake {
       unqueuedMs += line === cut.line ? line.baseMs : line.unqueuedMs;
     if (nowMs - cut.atMs >= CUT_HOLDS_MS + 2 * unqueuedMs) return limit;
     const needed = cut.endsPerMs * unqueuedMs;
+    if (unqueuedMs > CEILING_RUN_MS_MAX) return Math.max(limit, needed);
     return Math.min(Math.max(limit, needed), needed + Math.max(needed / 2, cut.fit));
   }
 

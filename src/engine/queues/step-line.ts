@@ -9,6 +9,8 @@
 //        latency varies is not taken for a pool.
 //   LN2. While no step ends, `fit` grows. So steps that wait for each other all get to run.
 //   LN3. If fewer runs do not make a step quicker, its duration becomes the new normal.
+//   LN4. A few quick steps, such as cache hits, neither prevent nor undo that. And one that overtakes
+//        others does not set the normal duration.
 
 /** The runs of one workflow that a worker always gets, and those that it gets at first. */
 export const RUNS_MIN = 8;
@@ -24,6 +26,8 @@ const GROWTH_MAX = 4;
 const RATE_WEIGHT = 0.25;
 /** Durations within this factor count as the same. */
 const SAME_FACTOR = 1.25;
+/** A step that is quicker than the average by this factor has skipped the usual work. */
+const SHORTCUT_FACTOR = 4;
 
 export interface Place {
   readonly line: StepLine;
@@ -36,7 +40,7 @@ export interface Place {
   readonly sinceMs: number;
 }
 
-/** The steps that were late since the last one that was not. */
+/** The steps that were late since the last ordinary one that was not. */
 class LateSteps {
   #count = 0;
   #fit = 0;
@@ -45,6 +49,11 @@ class LateSteps {
   lengthMax = 0;
   /** The durations of those that fewer runs have not helped. */
   readonly unhelpedMs: number[] = [];
+
+  /** A shortcut breaks the sequence, but says nothing of how long the other steps take (LN4). */
+  interrupt(): void {
+    this.#count = 0;
+  }
 
   /** Returns the line's new fit after every `LATE_STEPS`. */
   add({ length, runCount, sinceMs }: Place, durationMs: number, fit: number): number | undefined {
@@ -71,8 +80,10 @@ export class StepLine {
   #fit = RUNS_INITIAL;
   #enteredCount = 0;
   #leftCount = 0;
-  /** The shortest duration, which is that of a step that has not queued. */
+  /** The normal duration, which is that of a step that has not queued. */
   #baseMs: number | undefined;
+  /** Whether it comes from LN3. */
+  #isBaseRaised = false;
   #meanMs: number | undefined;
   /** From a cut until a step ends without queueing, or overtakes others. */
   #isQueued = false;
@@ -132,23 +143,22 @@ export class StepLine {
     this.#leftCount += 1;
     if (endMs === undefined) return;
     const durationMs = Math.max(1, endMs - place.sinceMs);
-    this.#baseMs = Math.min(this.#baseMs ?? this.#shared.baseMs, durationMs);
-    this.#shared.baseMs = Math.min(this.#shared.baseMs, durationMs);
+    const hasOvertaken = place.number - this.#leftCount > this.length / 2;
+    this.#noteDuration(durationMs, hasOvertaken);
     this.#shared.endedAtMs = endMs;
-    this.#meanMs = average(this.#meanMs ?? durationMs, durationMs, 1 / LATE_STEPS);
     this.#awaitEnd(endMs);
     // By Little's law, a line that is longer by this factor takes the allowed time.
     const factor = this.#allowedMs / durationMs;
-    const hasOvertaken = place.number - this.#leftCount > this.length / 2;
     if (factor < 1 && !hasOvertaken) {
       this.#noteLate(place, factor, durationMs);
       return;
     }
-    const isUnqueued = durationMs <= SAME_FACTOR * this.#baseMs;
+    const isUnqueued = durationMs <= SAME_FACTOR * this.baseMs;
     if (isUnqueued || hasOvertaken) this.#isQueued = false;
     const growth = isUnqueued ? GROWTH_MAX : Math.max(factor, hasOvertaken ? 2 : 1);
     this.#fit = Math.max(this.#fit, place.length * Math.min(GROWTH_MAX, growth));
-    this.#late = undefined;
+    if (durationMs * SHORTCUT_FACTOR < (this.#meanMs ?? 0)) this.#late?.interrupt();
+    else this.#late = undefined;
   }
 
   /** Call it at intervals. Returns how many more runs fit, which is negative if the line is too long. */
@@ -184,6 +194,15 @@ export class StepLine {
     this.#growsAtMs = nowMs + Math.max(SILENCE_MS, this.#allowedMs);
   }
 
+  /** See LN4. */
+  #noteDuration(durationMs: number, hasOvertaken: boolean): void {
+    this.#meanMs = average(this.#meanMs ?? durationMs, durationMs, 1 / LATE_STEPS);
+    this.#isBaseRaised &&= this.#meanMs >= this.baseMs / 2;
+    if (this.#baseMs !== undefined && (hasOvertaken || this.#isBaseRaised)) return;
+    this.#baseMs = Math.min(this.#baseMs ?? this.#shared.baseMs, durationMs);
+    this.#shared.baseMs = Math.min(this.#shared.baseMs, durationMs);
+  }
+
   #noteLate(place: Place, factor: number, durationMs: number): void {
     this.#late ??= new LateSteps();
     const fit = this.#late.add(place, durationMs, place.length * factor);
@@ -193,6 +212,7 @@ export class StepLine {
     if (unhelpedMs.length < LATE_STEPS) return;
     // The step itself has become slower (LN3).
     this.#baseMs = Math.min(...unhelpedMs);
+    this.#isBaseRaised = true;
     this.#shared.baseMs = this.#baseMs;
     this.#fit = Math.max(this.#fit, lengthMax);
     this.#late = undefined;

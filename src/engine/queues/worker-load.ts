@@ -23,7 +23,8 @@ export interface Claim {
   run: string | undefined;
   /** When that lease expires, on the dispatcher's clock. */
   endsAtMs: number;
-  step: { readonly row: number; readonly place: Place } | undefined;
+  /** `isPartial`: the step began earlier, beside another, so its time in the line says nothing. */
+  step: { readonly row: number; readonly place: Place; readonly isPartial?: boolean } | undefined;
 }
 
 export class WorkerLoad {
@@ -118,11 +119,12 @@ function moveOn(claim: Claim, workflow: Transaction, isLive: boolean, nowMs: num
   const isStarting = row === undefined && isLive && state.lease?.seq === 0;
   if (isStarting || row === step?.row) return;
   const hasEnded = state.branches[step?.row ?? STARTING.row]?.status !== 'prepared';
-  step?.place.line.leave(step.place, hasEnded ? nowMs : undefined);
+  step?.place.line.leave(step.place, hasEnded && step.isPartial !== true ? nowMs : undefined);
   claim.step = undefined;
   if (row === undefined) return;
   const key = definition.branches[row]?.branchId.replace(STEP_SUFFIX, '') ?? '';
-  claim.step = { row, place: claim.intake.enter(key, nowMs) };
+  const isPartial = step !== undefined && row < step.row;
+  claim.step = { row, place: claim.intake.enter(key, nowMs), isPartial };
 }
 
 /** A step that waits for its retry, or for a limit of its service, is not running. */

@@ -112,3 +112,18 @@ it('FR2: long steps that were killed three times do not wait for each other to e
   await at.node.clock.advance(2 * MINUTE_MS);
   expect([...at.workers][0]?.running.size).toBe(4);
 });
+
+it('FR1: a long step that is killed again after its probation is not blamed', async () => {
+  const at = supervised({ orderMs: 60 * MINUTE_MS });
+  at.order(1);
+  for (const lastsMs of [0, 0, 0, 2 * MINUTE_MS]) {
+    do await at.node.clock.advance(1_000);
+    while (([...at.workers][0]?.running.size ?? 0) < 1);
+    await at.node.clock.advance(lastsMs);
+    at.crash([...at.workers][0]!);
+  }
+  await at.node.clock.advance(2 * MINUTE_MS);
+  expect(at.node.committedNow('order-0')?.state.branches[1]?.attemptCount).toBe(4);
+  expect(at.charged('order-0')).toBe(0);
+  expect(at.errorOf('order-0')).not.toBe('crashes_worker');
+});

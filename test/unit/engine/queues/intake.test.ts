@@ -1,7 +1,7 @@
 // How many runs a worker gets, by what their steps wait for. All times are those of a manual clock.
 
 import { describe, expect, it } from 'vitest';
-import { Intake } from '../../../../src/engine/queues/intake.ts';
+import { Intake, STARTING_LINE } from '../../../../src/engine/queues/intake.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { poolOf, type Work } from './pool.ts';
 
@@ -12,6 +12,15 @@ const SWEEP_MS = 200;
 function spread(leastMs: number, mostMs: number): () => number {
   let count = 0;
   return () => Math.round(leastMs + ((++count * 0.618_034) % 1) * (mostMs - leastMs));
+}
+
+/** True for this share of the calls, at irregular but repeatable positions. */
+function chance(share: number): () => boolean {
+  let seed = 12_345;
+  return () => {
+    seed = (seed * 48_271) % 2_147_483_647;
+    return seed / 2_147_483_647 < share;
+  };
 }
 
 const serviceOf =
@@ -121,6 +130,13 @@ describe('1,200 steps on a pool of ten', () => {
     expect(result.totalMs).toBeLessThan(BUSY_MS + 5 * 650);
   });
 
+  it('queue for under 2 s if one in a hundred skips it', async () => {
+    const clock = new ManualClock();
+    const [pool, skips] = [poolOf(clock, 10, () => 150), chance(0.01)];
+    const step: Work = (done) => (skips() ? serviceOf(clock, () => 5) : pool)(done);
+    expect((await drain(clock, 1_200, [step])).longestMs).toBeLessThan(2_000);
+  });
+
   it('queue briefly again soon after the database has stalled', async () => {
     const clock = new ManualClock();
     const stallMs = clock.monotonicMs() + 5_000;
@@ -145,6 +161,16 @@ describe('steps that wait for a service without a queue are not starved', () => 
     expect(totalMs).toBeLessThan(unlimitedMs + 4_000);
   });
 
+  it.each([0.01, 0.06, 0.1])(
+    'LN4: if it takes 1 s, and a share of %f hits a cache',
+    async (share) => {
+      const clock = new ManualClock();
+      const isHit = chance(share);
+      const service = serviceOf(clock, () => (isHit() ? 5 : 1_000));
+      expect((await drain(clock, 6_000, [service])).totalMs).toBeLessThan(6_000 + 8_000);
+    },
+  );
+
   it.each([400, 1_000, 5_000, 20_000])('LN3: if it slows down from 50 to %i ms', async (slowMs) => {
     const clock = new ManualClock();
     let count = 0;
@@ -164,5 +190,25 @@ it.each([0, 100])(
       else if (waiting.push(done) === 500) for (const end of waiting) clock.after(5, end);
     };
     expect((await drain(clock, quick + 500, [gate])).totalMs).toBeLessThan(10_000);
+  },
+);
+
+it.each([
+  { first: STARTING_LINE, slowMs: 4_000 },
+  { first: 'quick', slowMs: 600_000 },
+])(
+  'a burst that an adjustment finds at its first step keeps no slow runs out: %o',
+  ({ first, slowMs }) => {
+    const intake: Intake = new Intake(() => [intake]);
+    const ended = intake.enter('slow', 0);
+    ended.line.leave(ended, slowMs);
+    intake.count = 100;
+    const burst = Array.from({ length: 100 }, () => intake.enter(first, slowMs));
+    intake.adjust(slowMs + 1);
+    expect(intake.hasRoom).toBe(false);
+    // The line's rate is still 0 at the cut.
+    for (const place of burst) place.line.leave(place, slowMs + 5);
+    intake.adjust(slowMs + SWEEP_MS);
+    expect(intake.hasRoom).toBe(true);
   },
 );
