@@ -24,9 +24,12 @@ const SCRAPE_MS = 15_000;
 const RULE = { name: 'payout', reason: 'benchmark' };
 
 let paidCount = 0;
+const pay = (): void => {
+  paidCount += 1;
+};
 const payout = createWorkflow({
   name: RULE.name,
-  run: (flow) => flow.step('pay', () => void paidCount++, { compensate: false }),
+  run: (flow) => flow.step('pay', pay, { compensate: false }),
 });
 const cluster = await LocalCluster.create({ nodes: 3 });
 const client = createClient({ endpoints: cluster.nodes.map(({ url }) => url) });

@@ -48,6 +48,7 @@ export const PAUSE_ENDPOINTS = {
         .describe('Steps that were granted, and may still start. Null if no leader has responded.'),
       inDoubtCount: z.int().describe('Steps that may have been sent. They are retried.'),
       unbookedCount: z.int().describe('Transactions with a successful pivot, and no commit since.'),
+      payingCount: z.int().describe('Other transactions, whose pivot is granted or in doubt.'),
       timeoutCount: z.int().describe('Transactions whose timeout keeps running.'),
       firstTimeoutMs: z.number().nullable(),
       sampleGids: z.array(z.string()),

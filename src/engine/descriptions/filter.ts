@@ -7,6 +7,7 @@ import {
   isRollback,
   labelsOf,
   nameOfTransaction,
+  restartedAs,
   TRANSACTION_STATUSES,
   type Transaction,
   type TransactionStatus,
@@ -34,7 +35,7 @@ export interface TransactionFilter {
   /** The transaction is stuck with this kind of error, and on `target` if that is given. */
   readonly errorKind?: string | undefined;
   readonly stuck?: boolean | undefined;
-  /** The transaction has failed with this outcome. */
+  /** The transaction has failed with this outcome. A workflow that was restarted has neither. */
   readonly outcome?: 'none' | 'unknown' | undefined;
   /** The transaction is rolling back or has failed, with this kind of failure. */
   readonly failureKind?: FailureKind | undefined;
@@ -105,7 +106,9 @@ function matchesFailure(
 function matchesOutcome({ outcome }: TransactionFilter, transaction: Transaction): boolean {
   return (
     outcome === undefined ||
-    (transaction.state.status === 'failed' && outcomeOf(transaction) === outcome)
+    (transaction.state.status === 'failed' &&
+      restartedAs(transaction) === undefined &&
+      outcomeOf(transaction) === outcome)
   );
 }
 

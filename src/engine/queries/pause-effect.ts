@@ -8,6 +8,7 @@ import {
   isGoingForward,
   isOpenStep,
   isPausable,
+  isPivot,
   isUnsentStep,
   leaseHolder,
   pivotsOf,
@@ -43,6 +44,8 @@ export interface PauseEffect {
   inDoubtCount: number;
   /** The transactions whose pivot has succeeded, and whose steps after it have not all run. */
   unbookedCount: number;
+  /** The others whose pivot was granted or may have been sent, so that they may yet be unbooked. */
+  payingCount: number;
   timeoutCount: number;
   firstTimeoutMs: number | undefined;
   readonly sampleGids: string[];
@@ -68,6 +71,7 @@ export async function pauseEffectOf(selector: Selector, scan: Scan): Promise<Pau
     grantedCount: 0,
     inDoubtCount: 0,
     unbookedCount: 0,
+    payingCount: 0,
     timeoutCount: 0,
     firstTimeoutMs: undefined,
     sampleGids: [],
@@ -158,14 +162,18 @@ function add(effect: PauseEffect, transaction: Transaction, isDescendant: boolea
   effect.count += 1;
   if (isDescendant) effect.descendantCount += 1;
   if (effect.sampleGids.length < SAMPLES_MAX) effect.sampleGids.push(state.gid);
+  let isPaying = false;
   for (const [row, progress] of state.branches.entries()) {
     if (!isOpenStep(transaction, row)) continue;
     const isUnsent = isUnsentStep(transaction, row);
-    if (isGrantedToWorker(transaction, progress, isUnsent)) effect.grantedCount += 1;
+    const isInWorker = isGrantedToWorker(transaction, progress, isUnsent);
+    if (isInWorker) effect.grantedCount += 1;
     else if (!isUnsent) effect.inDoubtCount += 1;
+    isPaying ||= isPivot(progress) && (isInWorker || !isUnsent);
   }
   const { hasPassed, hasUncommitted } = pivotsOf(state);
   if (hasUncommitted) effect.unbookedCount += 1;
+  else if (isPaying) effect.payingCount += 1;
   const timeoutMs = timeoutMsOf(transaction, hasPassed);
   if (timeoutMs === undefined) return;
   effect.timeoutCount += 1;

@@ -36,6 +36,7 @@ import {
   compensationsOfAnyLeader,
   createPatterns,
   hasOpenJoins,
+  isGoingForward,
   isPastPivot,
   isRollbackPending,
   notUndone,
@@ -301,6 +302,8 @@ export function planForceStop(stored: Transaction, context: RepairContext): Plan
     uncompensated.length === 0
       ? []
       : [`What ran or may have run in ${branchesText(uncompensated)} is NOT undone.`];
+  if (isGoingForward(stored) && pivotsOf(stored.state).hasUncommitted)
+    warnings.push('A pivot has succeeded, and the steps after it, such as a booking, never run.');
   if (type === 'tcc' || type === 'xa')
     warnings.push('Branches that are still open keep their reservations and locks.');
   if (type === 'msg') warnings.push('Whoever has not got the message yet never gets it.');

@@ -140,10 +140,18 @@ function summaryOf(
 }
 
 function warningsOf(effect: PauseEffect, nowMs: number): readonly string[] {
-  const { unbookedCount, timeoutCount, firstTimeoutMs = nowMs, unaffectedCount } = effect;
+  const {
+    unbookedCount,
+    payingCount,
+    timeoutCount,
+    firstTimeoutMs = nowMs,
+    unaffectedCount,
+  } = effect;
   return [
     unbookedCount > 0 &&
       `${countText(unbookedCount, 'transaction has', 'transactions have')} paid and not yet booked: a pivot has succeeded, and the steps after it wait too.`,
+    payingCount > 0 &&
+      `${countText(payingCount, 'transaction has', 'transactions have')} a pivot under way, and may be left paid and not booked.`,
     timeoutCount > 0 &&
       `Timeouts keep running, and can roll back ${countText(timeoutCount, 'transaction')}, the first in ${spanText(Math.max(0, firstTimeoutMs - nowMs))}.`,
     unaffectedCount > 0 &&

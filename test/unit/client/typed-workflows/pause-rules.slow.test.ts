@@ -131,11 +131,21 @@ it('PU1: follows a payout in doubt to its outcome, and holds its booking', async
   await at.begin('g');
   await at.cluster.skip('5s');
   await at.operator.pauseRule(SELLER);
-  expect(await at.effect()).toMatchObject({ count: 1, inDoubtCount: 1, unbookedCount: 0 });
+  expect(await at.effect()).toMatchObject({
+    count: 1,
+    inDoubtCount: 1,
+    unbookedCount: 0,
+    payingCount: 1,
+  });
   at.respond(200);
   await at.cluster.skip('1h');
   expect([at.to('/payout').at(-1)?.status, at.count('/book')]).toEqual([200, 0]);
-  expect(await at.effect()).toMatchObject({ inDoubtCount: 0, grantedCount: 0, unbookedCount: 1 });
+  expect(await at.effect()).toMatchObject({
+    inDoubtCount: 0,
+    grantedCount: 0,
+    unbookedCount: 1,
+    payingCount: 0,
+  });
   await at.operator.resumeRule(SELLER);
   await at.cluster.skip('1m');
   expect([await at.status('g'), at.count('/book')]).toEqual(['succeed', 1]);

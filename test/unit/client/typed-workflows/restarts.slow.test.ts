@@ -9,6 +9,7 @@ import {
   type StrictFlow,
   typed,
 } from '../../../../src/client/index.ts';
+import { matches } from '../../../../src/engine/descriptions/index.ts';
 import { pauseEffectOf } from '../../../../src/engine/queries/index.ts';
 import { expiryHorizonMs } from '../../../../src/engine/replica/expiry-horizon.ts';
 import { successorGidOf } from '../../../../src/engine/transaction/index.ts';
@@ -189,7 +190,7 @@ it.each(['1s', '3d'] as const)(
     assert(at.cluster instanceof MemoryCluster);
     const { store } = at.cluster.node.replica ?? assert.fail('the node is down');
     const clock = { monotonicMs: () => 0, after: () => () => undefined };
-    const timeSlice = new TimeSlice(clock as never, { workMs: 1, pauseMs: 0 });
+    const timeSlice = new TimeSlice(clock, { workMs: 1, pauseMs: 0 });
     const scan = { reader: () => store.reader, nowMs: at.cluster.now().getTime(), timeSlice };
     expect(await at.cluster.run(() => pauseEffectOf('gid:g', scan))).toMatchObject({
       count: 1,
@@ -331,4 +332,12 @@ it("the gids of successors fit a barrier's column, and differ for long gids with
   const [one, other] = ['a', 'b'].map((end) => successorGidOf('x'.repeat(127) + end));
   expect([one === other, one?.length, one?.startsWith('x'.repeat(99))]).toEqual([false, 127, true]);
   expect(successorGidOf(one ?? '')).toBe(one?.replace(/1$/, '2'));
+});
+
+it('a restarted workflow is not listed among the failures whose steps remain', async () => {
+  const at = await failed();
+  await at.restart();
+  const original = await at.operator.read();
+  const outcomes = ['none', 'unknown'] as const;
+  expect(outcomes.filter((outcome) => matches({ outcome }, original, 0))).toEqual([]);
 });
