@@ -58,7 +58,7 @@ export default tseslint.config(
   {
     ignores: [
       '**/dist',
-      '**/target',
+      '{sdk,test}/**/target',
       '**/{.venv,venv}',
       'sdk/python',
       '.mutants',

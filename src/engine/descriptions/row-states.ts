@@ -21,6 +21,7 @@ import {
   type BranchProgress,
   isFinal,
   lastAttempt,
+  NEVER_MS,
   type Transaction,
 } from '../transaction/index.ts';
 import { awaitedRows } from './blockers.ts';
@@ -185,10 +186,15 @@ function openCallStateOf(facts: Facts, row: number, progress: BranchProgress): R
   // A worker records its step before it runs it.
   const isBegun = definition.kind === 'typedWorkflow' && definition.branches[row]?.op === 'action';
   if (isBegun && attemptCount === 0) return awaited.has(row) ? 'running' : 'unknown';
-  if (awaited.has(row)) return attemptCount > 0 ? 'retrying' : 'due';
+  if (awaited.has(row) && !isParked(progress)) return attemptCount > 0 ? 'retrying' : 'due';
   if (attemptCount > 0) return 'unknown';
   const mayBeCalled = isUndo(facts, row) ? isUndoRequired : state.status !== 'aborting';
   return !isFinal(state.status) && mayBeCalled ? 'waiting' : 'idle';
+}
+
+/** Only an operator ends its wait, so it is not being retried. */
+function isParked(progress: BranchProgress): boolean {
+  return progress.retryAtMs === NEVER_MS && lastAttempt(progress)?.parkedFor !== undefined;
 }
 
 function childOf({ state, children }: Facts, row: number): AwaitedChild | undefined {

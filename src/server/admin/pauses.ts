@@ -106,7 +106,7 @@ async function reportOfPause(
   return {
     ...counts,
     summary: summaryOf(selector, wasInForce, effect, grantedCount),
-    warnings: warningsOf(effect, nowMs),
+    warnings: warningsOf(selector, effect, nowMs),
     grantedCount,
     firstTimeoutMs,
     complete: isComplete,
@@ -139,7 +139,7 @@ function summaryOf(
     .join(' ');
 }
 
-function warningsOf(effect: PauseEffect, nowMs: number): readonly string[] {
+function warningsOf(selector: Selector, effect: PauseEffect, nowMs: number): readonly string[] {
   const {
     unbookedCount,
     payingCount,
@@ -148,6 +148,9 @@ function warningsOf(effect: PauseEffect, nowMs: number): readonly string[] {
     unaffectedCount,
   } = effect;
   return [
+    selectionOf(selector).kind === 'gid' &&
+      effect.count + unaffectedCount === 0 &&
+      'No unfinished transaction has this gid, so check its spelling.',
     unbookedCount > 0 &&
       `${countText(unbookedCount, 'transaction has', 'transactions have')} paid and not yet booked: a pivot has succeeded, and the steps after it wait too.`,
     payingCount > 0 &&

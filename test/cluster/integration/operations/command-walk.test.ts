@@ -216,6 +216,7 @@ it.each(['people', 'scripts'])(
     await step('txn signal w-1 approval --data true', /which was waiting for it/);
     await step('txn abort w-1 --all-or-nothing --reason withdrawn --yes', /Done/);
     await becomes('w-1', 'failed');
+    await step('txn pause w-0 --reason typo --dry-run', /No unfinished transaction has this gid/);
     await step('txn pause --name w --reason fraud --yes', /Done.*later starts/s);
     await step('txn pauses', /name w +paused +0 .*fraud/);
     await step('txn resume --name w --rate 5 --yes', /Done/);

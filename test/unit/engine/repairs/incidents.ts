@@ -26,7 +26,7 @@ export const incidents = fc.record({
   isRefused: fc.constantFrom(false, false, true),
   isUndoFailing: fc.boolean(),
   isCancelled: fc.boolean(),
-  aftermath: fc.constantFrom('none', 'none', 'expiry', 'expiry', 'restore', 'recovery'),
+  aftermath: fc.constantFrom('none', 'none', 'expiry', 'expiry', 'restore', 'recovery', 'end'),
 });
 
 export type Incident = typeof incidents extends fc.Arbitrary<infer T> ? T : never;
@@ -130,6 +130,7 @@ export async function stage(incident: Incident): Promise<KeyedLeader> {
   await node.settle();
   if (isCancelled && type === 'workflow')
     node.ask({ kind: 'abort', gid: 'g', type, rollbackReason: 'cancelled', isAllOrNothing: true });
+  if (aftermath === 'end') await runOn(node);
   if (aftermath === 'expiry') await node.outage(2 * DAY_MS);
   if (aftermath === 'restore' || aftermath === 'recovery')
     await node.restoreAfter(1_000, () => suspend(node), 'all');
@@ -156,7 +157,7 @@ export const choices = fc.record({
   action: fc.constantFrom(
     ...(['retry', 'abort', 'abort', 'force-stop', 'edit-branch', 'edit-headers'] as const),
     ...(['resolve-branch', 'resolve-branch', 'resolve-branch', 'resolve-branch'] as const),
-    ...(['release', 'reverse', 'add-branch'] as const),
+    ...(['release', 'reverse', 'add-branch', 'restart'] as const),
   ),
   row: fc.nat(5),
   outcome: fc.constantFrom('succeeded', 'refused', 'not-done'),
@@ -196,6 +197,7 @@ export function requestOf(choice: Choice, { definition, state }: Transaction): R
     case 'force-stop':
     case 'release':
     case 'reverse':
+    case 'restart':
       return { action };
   }
 }

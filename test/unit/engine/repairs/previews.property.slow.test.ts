@@ -72,6 +72,20 @@ const EXAMPLES: [Incident, Choice[]][] = [
     { ...INCIDENT, type: 'tcc', isRefused: true, aftermath: 'recovery' },
     [{ ...CHOICE, action: 'reverse' }],
   ],
+  [
+    {
+      ...INCIDENT,
+      type: 'workflow',
+      steps: ['plain'],
+      isRefused: true,
+      isCancelled: false,
+      aftermath: 'end',
+    },
+    [
+      { ...CHOICE, action: 'restart' },
+      { ...CHOICE, action: 'restart' },
+    ],
+  ],
 ];
 
 const stored = (node: KeyedLeader): Transaction => node.committedNow('g')!;
@@ -124,12 +138,20 @@ function checkForceStop(end: Transaction, preview: RepairReport, calls: readonly
   );
 }
 
+function checkRestart(node: KeyedLeader, preview: RepairReport, calls: readonly string[]): void {
+  expect(effectsOf(stored(node))).toEqual([]);
+  expect(node.committedNow(preview.successor!)?.state.status).toBe('prepared');
+  expect(node.committedNow('g~restart-2')).toBeUndefined();
+  expect(calls.filter((line) => line !== 'workflow 00')).toEqual([]);
+}
+
 function checkWhatFollowed(node: KeyedLeader, { request, preview, callCount }: Repaired): void {
   const [end, calls] = [stored(node), node.lines.slice(callCount)];
   const { summary, statusBefore } = preview;
   const line = 'op' in request ? `${request.op} ${request.branchId}` : '';
   const isHeld = summary.includes('No service is called');
   if (request.action === 'force-stop') checkForceStop(end, preview, calls);
+  else if (request.action === 'restart') checkRestart(node, preview, calls);
   else if (isHeld) expect(calls).toEqual([]);
   else if (STARTS_ROLLBACK.test(summary)) checkRollback(end, preview, calls);
   // A TCC or an XA transaction that is not submitted times out later, whatever the repair was.
@@ -191,9 +213,23 @@ it('QC1, SR1: a repair does what its preview says, and the steps are then shown 
     'force-stop',
     'release',
     'resolve-branch',
+    'restart',
     'retry',
     'reverse',
     'saga ending',
     'workflow ending',
   ]);
+});
+
+it('a call that waits for an operator is shown as unknown, and not as retrying', async () => {
+  const node = await stage({ ...INCIDENT, type: 'saga', steps: ['keyed'] });
+  const { steps } = rowStatesOf(stored(node), node.clock.nowMs);
+  expect(steps.map(({ state }) => state)).toEqual(['unknown']);
+});
+
+it('the preview of a force stop warns of the booking that follows a payout', async () => {
+  const steps = ['pivot', 'plain'] as const;
+  const node = await stage({ ...INCIDENT, type: 'workflow', steps: [...steps], aftermath: 'none' });
+  const { warnings } = repairAsPreviewed(node, { action: 'force-stop' })!.preview;
+  expect(warnings.join()).toContain('such as a booking, never run');
 });
