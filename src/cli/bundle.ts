@@ -4,6 +4,7 @@
 
 import { createHash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
+import { createTar } from 'nanotar';
 import type { ResponseOf } from '../contract/index.ts';
 import type { Cluster } from './cluster.ts';
 import { Failure } from './failure.ts';
@@ -15,7 +16,6 @@ interface Contents {
   readonly missing: { readonly part: string; readonly problem: string }[];
 }
 
-const BLOCK_BYTES = 512;
 const ALL = { limit: 1_000 };
 
 /** @throws Failure if it is interrupted */
@@ -40,10 +40,12 @@ export async function bundleOf(cluster: Cluster, reports: Reports) {
       sha256: createHash('sha256').update(text).digest('hex'),
     })),
   };
-  const entries = [['manifest.json', json(manifest)] as const, ...files].flatMap(([name, text]) =>
-    tarEntry(`assent-debug/${name}`, Buffer.from(text), now),
-  );
-  const archive = gzipSync(Buffer.concat([...entries, Buffer.alloc(2 * BLOCK_BYTES)]));
+  const entries = [['manifest.json', json(manifest)] as const, ...files].map(([name, data]) => ({
+    name: `assent-debug/${name}`,
+    data,
+  }));
+  const attrs = { mode: '600', uid: 0, gid: 0, mtime: now.getTime() };
+  const archive = gzipSync(createTar(entries, { attrs }));
   return { archive, nodeIds: nodes.map(({ nodeId }) => nodeId), missing };
 }
 
@@ -101,27 +103,4 @@ function withoutPaths({ webhooks }: ResponseOf<'GET /v1/webhooks'>) {
 
 function json(value: unknown): string {
   return `${JSON.stringify(value, null, 2)}\n`;
-}
-
-/** A regular file in ustar format. Our names are short ASCII, so they need no extensions. */
-function tarEntry(name: string, content: Buffer, time: Date): Buffer[] {
-  const octal = (value: number, digits: number) => `${value.toString(8).padStart(digits, '0')}\0`;
-  const header = Buffer.alloc(BLOCK_BYTES);
-  const [mode, owner, group] = [octal(0o600, 7), octal(0, 7), octal(0, 7)];
-  const [size, changed] = [
-    octal(content.length, 11),
-    octal(Math.floor(time.getTime() / 1_000), 11),
-  ];
-  // The checksum counts its own field as blanks. The 0 after it means a plain file.
-  header.write(
-    `${name.padEnd(100, '\0')}${mode}${owner}${group}${size}${changed}${' '.repeat(8)}0`,
-  );
-  header.write('ustar\x0000', 257);
-  const checksum = header.reduce((sum, byte) => sum + byte, 0);
-  header.write(octal(checksum, 6), 148);
-  return [
-    header,
-    content,
-    Buffer.alloc((BLOCK_BYTES - (content.length % BLOCK_BYTES)) % BLOCK_BYTES),
-  ];
 }

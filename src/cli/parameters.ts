@@ -1,5 +1,7 @@
 // The kinds of arguments and options, and the options that many commands share.
 
+import { UNITS_MS } from '../shared/durations.ts';
+
 export interface Parameter<T> {
   readonly help: string;
   /** What the help shows for the value. A flag has none. */
@@ -53,14 +55,6 @@ export function integer(help: string, min = 1, max = Number.MAX_SAFE_INTEGER): P
   );
 }
 
-const UNITS_MS: Readonly<Record<string, number>> = {
-  ms: 1,
-  s: 1_000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-};
-
 /** Parses a duration into milliseconds. */
 export function duration(help: string): Parameter<number> {
   return parsed('duration', help, 'a duration such as 500ms, 90s, 5m, 2h or 7d', millisecondsOf);
@@ -85,7 +79,7 @@ export function timestamp(help: string): Parameter<number> {
 
 function millisecondsOf(arg: string): number | undefined {
   const [, count, unit = ''] = /^(\d{1,8})(ms|[smhd])$/.exec(arg) ?? [];
-  const unitMs = UNITS_MS[unit];
+  const unitMs = UNITS_MS.get(unit);
   return unitMs === undefined ? undefined : Number(count) * unitMs;
 }
 

@@ -3,7 +3,6 @@
 // because guessing would make replicas diverge.
 
 import { Packr, RESET_BUFFER_MODE } from 'msgpackr';
-import { packPlain } from './plain-packer.ts';
 
 const packr = new Packr({
   useRecords: false,
@@ -78,12 +77,6 @@ export function allocateBytes(length: number): Uint8Array {
 }
 
 export function packVersioned(version: number, fields: readonly unknown[]): Uint8Array {
-  const plain = packPlain(version, fields);
-  if (plain !== undefined) {
-    const bytes = allocateBytes(plain.length);
-    bytes.set(plain);
-    return bytes;
-  }
   const packed = packr.pack(fields, RESET_BUFFER_MODE);
   const bytes = allocateBytes(packed.length + 1);
   bytes[0] = version;

@@ -17,16 +17,8 @@ const REQUEST_TIMEOUT_MS = 120_000;
 const RETRY_DELAYS_MS = [200, 1_000];
 const RESPONSE_BYTES_MAX = 4 * 1_024 * 1_024;
 /** A page of a listing has 1,000 files, and a store may send each in its own chunk. */
-const ELEMENTS_MAX = 10_000;
 const CHUNKS_MAX = 16_384;
 const HASHED_BYTES_MAX = 512 * 1_024;
-const ENTITIES: Readonly<Record<string, string>> = {
-  amp: '&',
-  lt: '<',
-  gt: '>',
-  quot: '"',
-  apos: "'",
-};
 /** The domains of China and the European Sovereign Cloud, by the first word of a region. */
 const DOMAINS: Readonly<Record<string, string>> = { cn: 'amazonaws.com.cn', eusc: 'amazonaws.eu' };
 
@@ -47,31 +39,6 @@ interface S3Response {
 }
 
 export type SendS3 = (request: S3Request, signal: AbortSignal) => Promise<S3Response>;
-
-/** The XML within the elements of this name. */
-export function elementsOf(xml: string, name: string): readonly string[] {
-  const rests = xml.split(`<${name}>`, ELEMENTS_MAX + 2).slice(1);
-  if (rests.length > ELEMENTS_MAX)
-    throw new DestinationError(
-      'REFUSED',
-      `the store has answered with more than ${ELEMENTS_MAX} elements ${name}`,
-    );
-  return rests.map((rest) => rest.split(`</${name}>`, 1).join(''));
-}
-
-/** As `elementsOf`, without XML's escapes. */
-export function textsOf(xml: string, name: string): readonly string[] {
-  return elementsOf(xml, name).map((text) =>
-    text.replace(
-      /&(?:([a-z]{2,4})|#(\d{1,7}|x[\da-fA-F]{1,6}));/g,
-      (all, word?: string, digits?: string) => {
-        if (word !== undefined) return ENTITIES[word] ?? all;
-        const code = Number(`0${digits ?? ''}`);
-        return code <= 0x10_ffff ? String.fromCodePoint(code) : all;
-      },
-    ),
-  );
-}
 
 export function bucketUrl(config: Config['s3'], bucket: string): string {
   const { endpoint, region, addressingStyle } = config;

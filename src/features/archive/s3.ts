@@ -4,14 +4,8 @@
 import type { Config } from '../../server/config/index.ts';
 import type { Egress } from '../../server/egress/index.ts';
 import { type Destination, DestinationError, PROBE_NAME, type StoredFile } from './destination.ts';
-import {
-  elementsOf,
-  NOT_IMPLEMENTED,
-  type S3Request,
-  type SendS3,
-  s3Requests,
-  textsOf,
-} from './s3-requests.ts';
+import { NOT_IMPLEMENTED, type S3Request, type SendS3, s3Requests } from './s3-requests.ts';
+import { elementsOf, textsOf } from './s3-xml.ts';
 
 /** S3 takes 10,000 parts, so a file can have 156 GiB. */
 const PART_BYTES = 16 * 1_024 * 1_024;
@@ -87,11 +81,13 @@ export class Bucket implements Destination {
     for (let page = 0; page < LIST_PAGES_MAX && length < LIST_LENGTH_MAX; page += 1) {
       const { xml } = await this.#send({ method: 'GET', key: '', query, result }, this.#signal);
       length += xml.length;
-      for (const item of elementsOf(xml, 'Contents')) {
+      const [listing = xml] = elementsOf(xml, result);
+      for (const item of elementsOf(listing, 'Contents')) {
         const name = textsOf(item, 'Key').join('').slice(this.#prefix.length);
-        found.push({ name, bytes: Number(/<Size>(\d{1,15})</.exec(item)?.[1] ?? 0) });
+        const [size = ''] = textsOf(item, 'Size');
+        found.push({ name, bytes: /^\d{1,15}$/.test(size) ? Number(size) : 0 });
       }
-      const [token = ''] = textsOf(xml, 'NextContinuationToken');
+      const [token = ''] = textsOf(listing, 'NextContinuationToken');
       if (token === '') return found;
       query['continuation-token'] = token;
     }

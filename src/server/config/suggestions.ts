@@ -1,23 +1,6 @@
 // "Did you mean …" for unknown names. Letter case is ignored.
 
-function editDistance(left: string, right: string): number {
-  let previous = Array.from({ length: right.length + 1 }, (_, column) => column);
-  for (let row = 1; row <= left.length; row += 1) {
-    const current = [row];
-    for (let column = 1; column <= right.length; column += 1) {
-      const same = left[row - 1] === right[column - 1];
-      current.push(
-        Math.min(
-          (previous[column] ?? 0) + 1,
-          (current[column - 1] ?? 0) + 1,
-          (previous[column - 1] ?? 0) + (same ? 0 : 1),
-        ),
-      );
-    }
-    previous = current;
-  }
-  return previous[right.length] ?? 0;
-}
+import { distance as editDistance } from 'fastest-levenshtein';
 
 /** The known name with the smallest edit distance, if that is at most `editsMax`. */
 export function nearest(

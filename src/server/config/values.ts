@@ -1,5 +1,7 @@
 // The types of settings: how one is declared in sections/, and how its values are parsed.
 
+import { UNITS_MS } from '../../shared/durations.ts';
+
 export const KIB = 1024;
 export const MIB = 1024 * KIB;
 export const GIB = 1024 * MIB;
@@ -129,13 +131,7 @@ export type Parsed<T> =
   | { readonly ok: false; readonly problem: string };
 
 const UNITS = {
-  ms: new Map([
-    ['ms', 1],
-    ['s', 1_000],
-    ['m', 60_000],
-    ['h', 3_600_000],
-    ['d', 86_400_000],
-  ]),
+  ms: UNITS_MS,
   bytes: new Map([
     ['B', 1],
     ['KiB', 1_024],

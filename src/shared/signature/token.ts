@@ -9,8 +9,15 @@
 //        must be an allowed caller.
 //   TK4. An HS256 key is valid only for calls to its own audience.
 
-import { createHmac, hash, type KeyObject, sign, timingSafeEqual, verify } from 'node:crypto';
-import { hmacSigner } from './hmac.ts';
+import {
+  createHmac,
+  createSecretKey,
+  hash,
+  type KeyObject,
+  sign,
+  timingSafeEqual,
+  verify,
+} from 'node:crypto';
 import { audienceOf, derivedKey, isOrigin, type Key } from './keys.ts';
 import { isSameTarget } from './same-target.ts';
 
@@ -113,7 +120,9 @@ function audienceFor(key: Key, signing: KeyObject, origin: string): Audience {
   const aud = audienceOf(origin);
   if (key.alg === 'HS256') {
     const { alg, kid, k } = derivedKey(key, aud);
-    const signatureOf = hmacSigner(Buffer.from(k, 'base64url'));
+    const secret = createSecretKey(k, 'base64url');
+    const signatureOf = (input: string): string =>
+      createHmac('sha256', secret).update(input).digest('base64url');
     return { aud, header: encode({ alg, kid, typ: TYPE }), signatureOf };
   }
   return {

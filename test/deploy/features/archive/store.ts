@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { AwsClient } from 'aws4fetch';
-import { elementsOf } from '../../../../src/features/archive/s3-requests.ts';
+import { textsOf } from '../../../../src/features/archive/s3-xml.ts';
 import { freePorts } from '../../../support/free-ports.ts';
 import { until } from '../../../support/local-cluster.ts';
 import { tool } from '../../tools.ts';
@@ -44,7 +44,7 @@ export async function startStore() {
   const ask = (path: string, method = 'GET') =>
     client.fetch(`http://127.0.0.1:${port}/bucket${path}`, { method });
   const found = async (query: string, name: string) =>
-    elementsOf(await (await ask(query)).text(), name);
+    textsOf(await (await ask(query)).text(), name);
   let rule: { pattern: RegExp; harm: Harm; done: (key: string) => void } | undefined;
   const proxy = createServer((request, response) => {
     const { method = '', url: path = '', headers } = request;

@@ -23,7 +23,9 @@ it('an answer of S3 that comes byte by byte is given up, and asked for again', a
 });
 
 it('a page of a list with far more files than S3 sends is refused', async () => {
-  await expect(listed(listOf('<Contents>'.repeat(10_001)))).rejects.toThrow('more than 10000');
+  await expect(listed(listOf('<Contents/>'.repeat(100_001)))).rejects.toThrow('more than 100000');
+  for (const broken of ['<Contents>', '<a>'.repeat(49_000) + '</a>'.repeat(49_000)])
+    await expect(listed(listOf(broken))).rejects.toThrow('XML that cannot be read');
 });
 
 it('the size of a listed file is a whole number, whatever the store says', async () => {
