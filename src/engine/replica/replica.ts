@@ -200,7 +200,6 @@ export class LocalReplica {
     this.targets = targetsOf(this, deps, () => this.#execution.state);
     this.alerts = alertManagerOf(this, deps, config, this.#loggerOf('alerts'));
     this.scheduler = this.#makeScheduler(source, forward);
-    serveGrantedCalls(this.rpc, this.scheduler);
     this.queues = queuesOf(this, deps);
     const released = (): void => this.tasks.startWaiting();
     const isPending = (): boolean => this.#copies.isPending;
@@ -217,6 +216,7 @@ export class LocalReplica {
   }
 
   start(): void {
+    serveGrantedCalls(this.rpc, this.scheduler);
     this.quarantine.refresh();
     this.raft.onInstalled(() => this.quarantine.refresh());
     manageDiskSpace(

@@ -11,7 +11,7 @@ import { SETTINGS_HISTORY } from '../../engine/admin/index.ts';
 import { Recovery } from '../../engine/backup/index.ts';
 import { type Identity, identityOf, LogError, NodeFiles } from '../../engine/log/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
-import { LocalReplica, type ReplicaSelf } from '../../engine/replica/index.ts';
+import { LocalReplica, type ReplicaConfig, type ReplicaSelf } from '../../engine/replica/index.ts';
 import { LevelKvOpener } from '../../engine/store/index.ts';
 import type { ParticipantCaller } from '../../engine/targets/index.ts';
 import {
@@ -132,20 +132,9 @@ class ProcessReplica implements Replica {
   }
 
   async open(): Promise<Coordinator> {
-    const { config, logger, fatal, metrics, version, skipper } = this.#deps;
+    const { config, logger, fatal, metrics } = this.#deps;
     const clock = engineClock(this.#deps);
-    const addresses = addressesOf(config);
-    const callsMax = callsMaxOf(config, processLimits());
-    // With time skipping (tests only), a new leader gets no grace period: it would delay the
-    // timeouts that the first skip waits for.
-    const fixed = { callsMax, ...(skipper && { dueHorizonMs: SKIPPED_MS_MAX, timeoutGraceMs: 0 }) };
-    const memoryBytes = Math.min(process.constrainedMemory() || totalmem(), totalmem());
-    const extension = this.#deps.settings.track(({ retention }) => ({
-      finishedMs: retention.finishedMs || undefined,
-      memoryBytes,
-    }));
-    const live = liveReplicaConfig(this.#deps.settings, fixed);
-    const settings = { ...live, addresses, version, extension };
+    const settings = replicaSettingsOf(this.#deps);
     if (this.#joining !== undefined) await this.#join(this.#joining);
     await deleteBootstrapFile(config, logger);
     this.status.phase('auditingLog');
@@ -419,6 +408,21 @@ function checkPeersSetting(
       'cluster.peers has another address for a member than the cluster, so both are tried; the cluster is told of a new one by POST /v1/members/ID/address',
     );
   }
+}
+
+function replicaSettingsOf(deps: ProcessReplicaDeps): ReplicaConfig {
+  const { config, settings, version, skipper } = deps;
+  const callsMax = callsMaxOf(config, processLimits());
+  // With time skipping (tests only), a new leader gets no grace period: it would delay the
+  // timeouts that the first skip waits for.
+  const fixed = { callsMax, ...(skipper && { dueHorizonMs: SKIPPED_MS_MAX, timeoutGraceMs: 0 }) };
+  const memoryBytes = Math.min(process.constrainedMemory() || totalmem(), totalmem());
+  const extension = settings.track(({ retention }) => ({
+    finishedMs: retention.finishedMs || undefined,
+    memoryBytes,
+  }));
+  const addresses = addressesOf(config);
+  return { ...liveReplicaConfig(settings, fixed), addresses, version, extension };
 }
 
 function engineClock({ skipper }: Pick<ProcessReplicaDeps, 'skipper'>): Clock {

@@ -104,16 +104,23 @@ export function changeTypedWorkflow(
   context: OperationContext,
   request: ChangeWorkflow,
 ): OperationResult {
-  const { gid, change, rowsMax = REGISTERED_ROWS_MAX } = request;
+  const { gid, change } = request;
   // A run is bound to its gid, so only a signal goes on to a successor, and takes no lease there.
   const stored = 'checkpoint' in change ? load(context, gid) : loadLatest(context, gid);
   if (stored === undefined) return resultIfAbsent(context, request);
-  if ('signal' in change && stored.state.gid !== gid) {
-    const signal = { ...change.signal, run: undefined };
-    return changeTypedWorkflow(context, { ...request, gid: stored.state.gid, change: { signal } });
-  }
   if (stored.definition.kind !== 'typedWorkflow') return failure(NOT_TYPED_WORKFLOW);
   if (isHeld(stored)) return HELD_ERROR;
+  if ('checkpoint' in change || stored.state.gid === gid)
+    return changeStored(context, stored, request);
+  const signal = { ...change.signal, run: undefined };
+  return changeStored(context, stored, { ...request, change: { signal } });
+}
+
+function changeStored(
+  context: OperationContext,
+  stored: Transaction,
+  { change, rowsMax = REGISTERED_ROWS_MAX }: ChangeWorkflow,
+): OperationResult {
   const at = logTimeOf(context, rowsMax);
   let outcome =
     'checkpoint' in change

@@ -42,6 +42,7 @@ const workflow = ({ id, data, url }: Sample): Body => ({
 });
 const started = (sample: Sample): Request =>
   post('startWorkflow', { ...workflow(sample), run: 'run-1', events: [] });
+const REFUSED_RUN = [{ type: 'fail', reason: 'refused: no' }, { type: 'suspend' }];
 const approval = { name: 'approval', data: 'true' };
 
 const registration =
@@ -183,6 +184,12 @@ export const OTHER_WRITES: readonly Scene[] = [
     started(sample),
     v1('POST /v1/transactions/{gid}/signal', { gid: sample.id, name: 'approval' }),
   ],
+  (sample) => [
+    post('startWorkflow', { ...workflow(sample), run: 'run-1', events: REFUSED_RUN }),
+    v1('POST /v1/transactions/{gid}/restart', { gid: sample.id, reason }),
+  ],
+  ({ id }) => [v1('POST /v1/pauses', { gid: id })],
+  ({ id }) => [v1('POST /v1/pauses', { gid: id }), v1('POST /v1/pauses/resume', { gid: id })],
   ({ id }) => [v1('POST /v1/settings', { values: { 'archive.keptHeaders': id } })],
   ({ id }) => [
     v1('POST /v1/settings', { values: { 'archive.keptHeaders': id } }),
