@@ -49,7 +49,10 @@ function rateSparklines({ history, perSecond }: Frame['overview'], { colors }: V
   });
 }
 
-function historyText({ oldestMs, minMs, maxMs }: Frame['overview']['retention']): string {
+/** A node of the previous release sends no `retention`. */
+function historyText({ retention }: Partial<Frame['overview']>): string | undefined {
+  if (retention === undefined) return undefined;
+  const { oldestMs, minMs, maxMs } = retention;
   const reach = oldestMs === null ? 'empty' : `back to ${timeText(oldestMs)}`;
   const extension = maxMs > minMs ? `, and up to ${durationText(maxMs)} while there is room` : '';
   return `${reach}, kept for ${durationText(minMs)}${extension}`;
@@ -102,7 +105,7 @@ export const TOP_COMMAND = command({
             ? 0
             : `${bound}${numberText(count)} (${statuses}), the oldest ${durationText(oldestAgeMs)}`,
         stuck: `${bound}${numberText(stuck.count)}`,
-        history: historyText(overview.retention),
+        history: historyText(overview),
       }),
       '',
       rateSparklines(overview, view),

@@ -36,6 +36,8 @@ const PAGES = [
   'operations/certificates.md',
   'operations/stuck-transactions.md#Repair a transaction',
   'operations/stuck-transactions.md#Settle an unknown outcome',
+  'operations/stuck-transactions.md#Tell support what happened',
+  'operations/pause.md',
   "security.md#Erase a customer's data",
   'reference/tracing.md',
   'reference/archive.md',

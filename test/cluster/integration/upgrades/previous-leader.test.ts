@@ -23,7 +23,9 @@ it('no wait ends, and no parked call is sent again', { timeout: HANGS_AFTER_MS }
     const response = await fetch(`${url}/api/dtmsvr/submit`, { method: 'POST', body });
     expect(await response.text()).toContain('SUCCESS');
   };
-  const statusOf = async (gid: string) => (await v1('GET /v1/transactions/{gid}', { gid })).status;
+  // The previous release's response lacks fields of today's contract.
+  const statusOf = async (gid: string) =>
+    ((await (await fetch(`${url}/v1/transactions/${gid}`)).json()) as { status: string }).status;
   const waits = () =>
     Promise.all(
       ['unproven', 'unmarked', 'unresolved', 'waiter'].map(async (gid) => {
