@@ -46,6 +46,7 @@ import {
   withKeyChanges,
 } from './keyed-calls.ts';
 import { pauseCommandOf, withoutPausedCalls } from './paused-calls.ts';
+import { batchedUntilMs } from './payment-calls.ts';
 import type { ProposeOutcome, SchedulerDeps } from './ports.ts';
 import { nextActionsOf } from './queue-calls.ts';
 import { type LeaderCommand, needsNoRecording, type PendingCommand, type Run } from './run.ts';
@@ -263,8 +264,7 @@ export class Driver {
     // Check the inputs before logging that a call with an idempotency key may be sent. If it threw
     // afterwards, a call that was never made would count as possibly sent.
     for (const row of gate?.sendIntents ?? NO_ROWS) checkInputs(run.transaction, row);
-    const changesKeys = gate !== undefined && gate.sendIntents.length + gate.unsent.length > 0;
-    const record = actions.record ?? (changesKeys ? recordOfUncommitted(run) : undefined);
+    const record = actions.record ?? (hasKeyChanges(gate) ? recordOfUncommitted(run) : undefined);
     const recordMs = record === undefined ? undefined : this.#record(run, record, nowMs, gate);
     if (run.isDeciding) return earliest(actions.waitUntilMs, recordMs);
     this.#calls.start(run, pattern, (gate ?? actions).call, nowMs);
@@ -347,6 +347,8 @@ export class Driver {
     if (timeDecided && record.decision.to !== 'succeed' && isEarly) {
       return this.#graceEndsMs;
     }
+    const batchMs = batchedUntilMs(run.transaction, record.results);
+    if (nowMs < batchMs && record.decision === undefined && !hasKeyChanges(keys)) return batchMs;
     const expectStatus = run.transaction.state.status;
     const fitsInOneCommand = record.results.length <= RESULTS_PER_COMMAND_MAX;
     const command: AdvanceCommand = {
@@ -475,4 +477,8 @@ function earliest(...times: readonly (number | undefined)[]): number | undefined
     }
   }
   return first;
+}
+
+function hasKeyChanges(keys: KeyChanges | undefined): boolean {
+  return keys !== undefined && keys.sendIntents.length + keys.unsent.length > 0;
 }

@@ -20,6 +20,25 @@ import { emptyUrlResult, progressOf } from './branch-call.ts';
 const PENDING = 'pending at the provider';
 const RESOLVE = 'ask the provider, and record what happened with "assent txn resolve"';
 
+const BATCH_INTERVAL_MS = 1_000;
+/** Most payments settle sooner, and the application waits for those. */
+const BATCHED_AGE_MS_MIN = 60_000;
+
+/**
+ * When to propose results that only say "still pending". They change nothing but the time of the next
+ * lookup, so those of one second share a log entry. 0: something else is among them.
+ */
+export function batchedUntilMs(transaction: Transaction, results: readonly BranchResult[]): number {
+  let untilMs = 0;
+  for (const { row, outcome, detail, atMs, provider } of results) {
+    const { payment } = progressOf(transaction, row).key ?? {};
+    const isQuiet = outcome === 'ongoing' && detail === PENDING && !provider?.isCancellation;
+    if (!isQuiet || atMs - (payment?.sinceMs ?? atMs) < BATCHED_AGE_MS_MIN) return 0;
+    untilMs = BATCH_INTERVAL_MS * Math.ceil(atMs / BATCH_INTERVAL_MS);
+  }
+  return untilMs;
+}
+
 /** Undefined for most calls, which neither follow a payment nor have parts. */
 export function providerResultAtStart(
   transaction: Transaction,
