@@ -110,6 +110,11 @@ const ID = /^\d|^[\da-f-]{16,}$|\d{3}|(?:\d[a-z_-]+){2}\d|[^\w.~:-]|^.{65}/i;
 const CHILDREN_MAX = 32;
 const DEPTH_MAX = 6;
 
+/** The path with `*` for each segment that looks like an id. */
+export function withoutIds(path: string): string {
+  return /\d/.test(path) ? path.replace(/[^/]+/g, (one) => (ID.test(one) ? ANY : one)) : path;
+}
+
 /** Whether a path of the route can have the prefix. A route has lost its ids, and its deepest segments. */
 export function mayHavePrefix(route: string, prefix: string): boolean {
   const names = split(route);

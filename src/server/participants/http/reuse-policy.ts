@@ -10,13 +10,15 @@
 // once a target has closed one earlier than expected, its idle connections are kept for only half
 // as long as that one was idle.
 
+import { withoutIds } from '../../../engine/transaction/index.ts';
+
 /**
  * The bounds on how many connections are watched for each route (path and status). Within them, all
  * are watched until the route's first watch ends.
  */
 const WATCHED_PER_ROUTE_MIN = 3;
 const WATCHED_PER_ROUTE_MAX = 16;
-/** Bounds the extra connections, because each path with an id in it looks like a new route. */
+/** Bounds the extra connections, because an id that looks like a word makes a new route. */
 const CONCURRENT_WATCHES_MAX = 32;
 const ROUTES_MAX = 256;
 const ROUTE_LENGTH_MAX = 200;
@@ -64,7 +66,7 @@ export class ReusePolicy {
     if (this.#watchMs === 0) return 0;
     const queryAt = path.indexOf('?');
     const bare = path.slice(0, Math.min(queryAt === -1 ? path.length : queryAt, ROUTE_LENGTH_MAX));
-    const route = status === 200 ? bare : `${status}${bare}`;
+    const route = status === 200 ? withoutIds(bare) : `${status}${withoutIds(bare)}`;
     const watched = this.#routes.get(route) ?? { count: 0, untilMs: nowMs + this.#watchMs };
     const countMax = nowMs < watched.untilMs ? WATCHED_PER_ROUTE_MAX : WATCHED_PER_ROUTE_MIN;
     if (watched.count >= countMax) return 0;

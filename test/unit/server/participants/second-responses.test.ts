@@ -65,11 +65,21 @@ describe.each(SCHEMES)('over %s', (scheme) => {
 
 it('paths that are all different cost a bounded number of connections', () => {
   const policy = new ReusePolicy(2000, () => undefined);
+  const wordOf = (count: number) =>
+    String(count).replace(/\d/g, (digit) => 'klmnopqrst'[Number(digit)]!);
   const watched = (nowMs: number) =>
     Array.from({ length: 1000 }, (_, id) =>
-      policy.watchMsAfter(`/${nowMs}/${id}`, 200, nowMs),
+      policy.watchMsAfter(`/${wordOf(nowMs)}/${wordOf(id)}`, 200, nowMs),
     ).filter(Boolean).length;
   expect([watched(0), watched(1999), watched(2000)]).toEqual([32, 0, 32]);
+});
+
+it('the lookups of payments share one route, so they reuse their connections', () => {
+  const policy = new ReusePolicy(1, () => undefined);
+  const watches = [0, 1, 2, 3, 4].map((at) =>
+    policy.watchMsAfter(`/v1/payment_intents/pi_3MtwBwLkdIwHu7ix2${at}a`, 200, at),
+  );
+  expect(watches).toEqual([1, 1, 1, 0, 0]);
 });
 
 it('each status of a path is watched by itself, and distrust ends after an hour', () => {
