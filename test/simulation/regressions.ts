@@ -178,6 +178,11 @@ export const REGRESSIONS: readonly Regression[] = [
       "a failure left out the old cluster's fallback for a child, once a later step was checked",
   },
   {
+    seed: 991_000_671,
+    level: 'combined',
+    found: 'the oracle of payouts blamed the cluster for a release that a restore had lost',
+  },
+  {
     seed: 16,
     level: 'operators',
     found: 'a step that was paused during its attempt was not retried after an unknown outcome',

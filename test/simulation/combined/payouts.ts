@@ -157,7 +157,9 @@ export class Payouts {
       const ended = await this.#ended(one.gid);
       const sentMs = one.calls.get('/pay');
       if (sentMs === undefined || ended === null) continue;
-      if (sentMs.some((atMs) => observations.isLost(atMs))) {
+      // No cluster can know of a payout or a release that a restore has lost.
+      const callsMs = [...sentMs, ...(one.calls.get('/release') ?? [])];
+      if (callsMs.some((atMs) => observations.isLost(atMs))) {
         world.count('exempt.lostPayout');
         continue;
       }
