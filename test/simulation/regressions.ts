@@ -183,6 +183,12 @@ export const REGRESSIONS: readonly Regression[] = [
     found: 'the oracle of payouts blamed the cluster for a release that a restore had lost',
   },
   {
+    seed: 992_000_213,
+    level: 'combined',
+    found:
+      'a workflow that was ended while it closed a signal reported none of its queue as untaken',
+  },
+  {
     seed: 16,
     level: 'operators',
     found: 'a step that was paused during its attempt was not retried after an unknown outcome',

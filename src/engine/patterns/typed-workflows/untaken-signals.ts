@@ -27,12 +27,36 @@ export function untakenSignals(
   };
   for (const [name, count] of rejectedSignals) add(name, count, true);
   for (const [name, count] of unreadSignals) add(name, count, false);
+  const collected = slotsBeingCollected(transaction);
   for (const [row, { op, branchId }] of definition.branches.entries()) {
     const progress = state.branches[row];
     // A rejection is recorded as an attempt.
     const isRejected = op === 'signal' && progress?.attemptCount !== 0;
-    if (isRejected || pending.has(row) || progress?.details?.isUnread === true)
-      add(branchId.split(SIGNAL_NUMBER_SEPARATOR, 1)[0] ?? '', 1, isRejected);
+    const isUnread = op === 'signal' && (progress?.details?.isUnread ?? collected.has(branchId));
+    if (isRejected || pending.has(row) || isUnread) add(nameOfSlot(branchId), 1, isRejected);
   }
   return [...byName.values()];
+}
+
+function nameOfSlot(slot: string): string {
+  return slot.split(SIGNAL_NUMBER_SEPARATOR, 1)[0] ?? '';
+}
+
+/**
+ * Closing a signal takes its queue wait by wait, and the function gets the values only when a wait
+ * finds its slot empty. These are the slots of a closing that has not got so far.
+ */
+function slotsBeingCollected({ definition, state }: Transaction): ReadonlySet<string> {
+  const slots = new Set<string>();
+  const signalled = new Set<string>();
+  for (const { op, branchId } of definition.branches) if (op === 'signal') signalled.add(branchId);
+  for (const [row, { branchId: slot }] of definition.branches.entries()) {
+    const { status, details } = state.branches[row] ?? {};
+    if (details?.isClosing !== true) continue;
+    if (status === 'succeed') slots.add(slot);
+    if (status !== 'failed' || signalled.has(slot)) continue;
+    for (const earlier of slots)
+      if (nameOfSlot(earlier) === nameOfSlot(slot)) slots.delete(earlier);
+  }
+  return slots;
 }

@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { createWorkflow, repeatable } from '../../../../src/client/index.ts';
+import { createWorkflow, FailureError, repeatable } from '../../../../src/client/index.ts';
 import { operatorOf } from './operator.ts';
 import { world } from './world.ts';
 
@@ -32,6 +32,27 @@ it('closing a signal returns the queue, refuses later senders, and still accepts
   await send(3);
   expect(await cluster.run(handle.result())).toEqual([1, 2, 3]);
   expect(await cluster.run(handle.status())).not.toHaveProperty('untakenSignals');
+});
+
+it('a workflow that ends while it closes a signal reports the queue that it never got', async () => {
+  const at = await world();
+  const workflow = createWorkflow({
+    name: 'w',
+    signals: { item: repeatable(z.int()) },
+    async run(flow) {
+      await flow.sleep('collect', '1m');
+      void flow.closeSignal('item');
+      await flow.step('check', () => Promise.reject(new FailureError('no')), {
+        compensate: () => undefined,
+      });
+    },
+  });
+  const handle = await at.cluster.run(at.deploy(workflow).start(workflow, undefined, { gid: 'g' }));
+  await at.cluster.run(handle.signal('item', 1));
+  await at.cluster.ended('g');
+  expect(await at.cluster.run(handle.status())).toMatchObject({
+    untakenSignals: [{ name: 'item', count: 1 }],
+  });
 });
 
 it('closing a signal also returns those without data', async () => {
