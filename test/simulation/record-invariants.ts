@@ -63,6 +63,12 @@ function isInDoubt(row: Row): boolean {
   return row.details?.pivot === 'open' && row.details.isInherited !== true;
 }
 
+/** The open pivot of a child that was stopped by force counts as passed: it never gets a result. */
+function hasChildPassed({ status, details }: Row): boolean {
+  if (details?.pivot === undefined || details.isInherited === true) return false;
+  return details.pivot === 'passed' || status !== 'prepared';
+}
+
 function isCompensation({ op }: Row): boolean {
   return op === 'compensate' || op === 'rollback';
 }
@@ -111,9 +117,7 @@ function* sagaGoesForward({ state }: Transaction, rows: readonly Row[]): Generat
 function* cancellationWaits({ state }: Transaction, rows: readonly Row[]): Generator<string, void> {
   const hasPassed =
     state.lineage?.isPastPivot === true ||
-    rows.some(
-      (row) => hasSucceeded(row) || (row.details?.pivot === 'passed' && !row.details.isInherited),
-    );
+    rows.some((row) => hasSucceeded(row) || hasChildPassed(row));
   // A child's ending also waits for its relatives, and a restored workflow's for a lost pivot.
   const {
     pendingCause = 'tryCancel',

@@ -189,6 +189,11 @@ export const REGRESSIONS: readonly Regression[] = [
       'a workflow that was ended while it closed a signal reported none of its queue as untaken',
   },
   {
+    seed: 992_004_331,
+    level: 'combined',
+    found: 'the oracle of pending endings ignored the open pivot of a child that was force-stopped',
+  },
+  {
     seed: 16,
     level: 'operators',
     found: 'a step that was paused during its attempt was not retried after an unknown outcome',
