@@ -15,7 +15,7 @@ import { openReplica, runSagas } from './lib/lone-replica.ts';
 const { values } = parseArgs({
   options: {
     rules: { type: 'string', default: '1000' },
-    rounds: { type: 'string', default: '61' },
+    rounds: { type: 'string', default: '301' },
   },
 });
 const WARM_UP_ROUNDS = 10;
