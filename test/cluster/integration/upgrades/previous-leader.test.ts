@@ -2,10 +2,13 @@
 // wait that today's leader has stored.
 
 import { expect, it, onTestFinished } from 'vitest';
+import type { ResponseOf } from '../../../../src/contract/index.ts';
 import { previousRelease } from '../../../support/releases.ts';
 import { v1At } from '../../../support/v1.ts';
 import { Participant } from '../lib/participant.ts';
 import { HANGS_AFTER_MS, ScriptCluster } from '../lib/script-cluster.ts';
+
+type Explained = Pick<ResponseOf<'GET /v1/transactions/{gid}'>, 'status' | 'obstacle'>;
 
 it('no wait ends, and no parked call is sent again', { timeout: HANGS_AFTER_MS }, async () => {
   const cluster = await ScriptCluster.create({ ASSENT_RAFT__ELECTION_TIMEOUT_MS: '3000' });
@@ -23,13 +26,14 @@ it('no wait ends, and no parked call is sent again', { timeout: HANGS_AFTER_MS }
     const response = await fetch(`${url}/api/dtmsvr/submit`, { method: 'POST', body });
     expect(await response.text()).toContain('SUCCESS');
   };
-  // The previous release's response lacks fields of today's contract.
-  const statusOf = async (gid: string) =>
-    ((await (await fetch(`${url}/v1/transactions/${gid}`)).json()) as { status: string }).status;
+  // Without the check of `v1`, because the previous release's responses lack fields of today's contract.
+  const read = async (path: string) =>
+    (await (await fetch(`${url}/v1/transactions/${path}`)).json()) as Explained;
+  const statusOf = async (gid: string) => (await read(gid)).status;
   const waits = () =>
     Promise.all(
       ['unproven', 'unmarked', 'unresolved', 'waiter'].map(async (gid) => {
-        const { obstacle } = await v1('GET /v1/transactions/{gid}/explanation', { gid });
+        const { obstacle } = await read(`${gid}/explanation`);
         return [await statusOf(gid), obstacle?.errorKind, obstacle?.nextTryMs];
       }),
     );
