@@ -29,6 +29,13 @@ function viewsOf(name: string, target: string): Record<(typeof PATHS)[number], V
   const [gid, gidPrefix] = [`${name}order-1`, `${name}order-1`];
   const job = () => v1('GET /v1/jobs/{id}', { id: name });
   const word = (text: string): unknown => expect.stringMatching(new RegExp(`^${text}`, 'i'));
+  const standing = ({
+    status,
+    failure,
+  }: {
+    status: string;
+    failure?: { kind: string } | undefined;
+  }) => word(failure?.kind === 'stopped' ? 'force-stopped' : status);
   return {
     '/': {
       selector: `${stat('Unfinished')}, ${stat('Stuck')}`,
@@ -41,14 +48,14 @@ function viewsOf(name: string, target: string): Record<(typeof PATHS)[number], V
       query: `gidPrefix=${gidPrefix}`,
       selector: 'tr[data-gid] td:nth-child(2)',
       truth: async () =>
-        (await v1('GET /v1/transactions', { gidPrefix })).transactions.map(({ obstacle, status }) =>
-          word(obstacle === null ? status : 'stuck'),
+        (await v1('GET /v1/transactions', { gidPrefix })).transactions.map((one) =>
+          one.obstacle === null ? standing(one) : word('stuck'),
         ),
     },
     '/transaction': {
       query: `gid=${gid}`,
       selector: '.badge >> nth=0',
-      truth: async () => [word((await v1('GET /v1/transactions/{gid}', { gid })).status)],
+      truth: async () => [standing(await v1('GET /v1/transactions/{gid}', { gid }))],
     },
     '/stuck': {
       selector: '.stuck-count strong',

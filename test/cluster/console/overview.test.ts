@@ -128,7 +128,7 @@ it('the charts have an incident that began while nobody looked, and nothing from
   await asked;
   expect(page.url()).toContain('range=6h');
   await page.getByRole('button', { name: 'Show as table' }).first().click();
-  await shows(page.getByRole('table', { name: 'Stuck transactions' }), /\d\d:\d\d:00\s+3/);
+  await shows(page.getByRole('table', { name: 'Stuck transactions' }), /\d\d:\d\d:00 UTC\S*\s+3/);
 });
 
 it('a viewer learns why a button is disabled, and a page outlives its node', async () => {

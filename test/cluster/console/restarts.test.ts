@@ -62,15 +62,15 @@ it('restarts the failures of a filter as a job', async () => {
 it('pauses a saga from its page, and the overview leads to the rule', async () => {
   const bank = await stage.service();
   bank.fail({ status: 503 }, '/pay');
-  await stage.seed.saga('held-1', [`${bank.url}/pay`]);
+  await stage.seed.saga('fraud-saga', [`${bank.url}/pay`]);
   onTestFinished(async () => {
     bank.heal();
-    await stage.v1('POST /v1/pauses/resume', { gid: 'held-1' });
+    await stage.v1('POST /v1/pauses/resume', { gid: 'fraud-saga' });
   });
-  const page = await open('/transaction?gid=held-1', { as: 'operator' });
+  const page = await open('/transaction?gid=fraud-saga', { as: 'operator' });
   await button(page, 'Pause').click();
   await page.getByRole('dialog').getByLabel('Reason').fill('fraud');
-  expect((await confirm(page, 'Pause')).join(' ')).toBe('txn pause held-1 --reason fraud');
+  expect((await confirm(page, 'Pause')).join(' ')).toBe('txn pause fraud-saga --reason fraud');
   const overview = await open('/', { as: 'operator' });
   const notice = overview.locator('.notice', { hasText: 'Transactions are paused.' });
   expect(await notice.getByRole('link', { name: 'See all' }).getAttribute('href')).toMatch(
