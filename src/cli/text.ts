@@ -2,8 +2,6 @@
 //
 // Gids and error texts are untrusted, and may contain escape sequences or injections.
 
-import { stringify } from 'csv-stringify/sync';
-
 /** Control, invisible and bidirectional formatting characters. */
 const UNSAFE = /[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]/gu;
 
@@ -51,9 +49,14 @@ export function operand(text: string): string {
 
 /** RFC 4180. Text that starts like a formula gets an apostrophe, against CSV injection. */
 export function csvLine(cells: readonly (string | number | null | undefined)[]): string {
-  // In many locales, spreadsheets also start a cell after a semicolon, which `escape_formulas` ignores.
-  const string = (text: string): string => text.replace(/(^|;)(?=[\s"]*[=+\-@＝＋－＠])/g, "$1'");
-  return stringify([[...cells]], { cast: { string }, quoted_match: /[;\r]/, eof: false });
+  return cells
+    .map((cell) => {
+      if (typeof cell !== 'string') return String(cell ?? '');
+      // In many locales, spreadsheets also start a cell after a semicolon.
+      const text = cell.replace(/(^|;)(?=[\s"]*[=+\-@＝＋－＠])/g, "$1'");
+      return /[",;\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+    })
+    .join();
 }
 
 export function sentenceOf(clause: string): string {

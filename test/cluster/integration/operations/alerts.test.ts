@@ -65,7 +65,7 @@ it("many failing calls make one alert with dtm's fields, which one leader opens 
     {
       branch: action,
       error:
-        'your http/grpc result should be specified as in:\nhttps://dtm.pub/summary/arch.html#http\nunkown result will be retried: POST /act answered 500; only 200 means done: out of order',
+        'your http/grpc result should be specified as in:\nhttps://dtm.pub/summary/arch.html#http\nunkown result will be retried: http_500',
       gid: expect.stringMatching(/^pay-/) as unknown,
       retry_count: 1,
       status: 'submitted',

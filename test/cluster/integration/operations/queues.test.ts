@@ -157,7 +157,7 @@ it('bad input is rejected with the name of its field', async () => {
     ['pollQueue', 'seq', [-1, 0.5, 1e300, '1']],
     ['pollQueue', 'room', [-1, 0.5, 1e300, '1']],
     ['pollQueue', 'workflows', ['order', [''], [null], ['w'.repeat(129)], many(1_001, 'w')]],
-    ['pollQueue', 'barriers', [{}, ['a b'], [1], many(101, 'b')]],
+    ['pollQueue', 'barriers', [{}, ['a b'], [1], many(201, 'b')]],
     ['pollQueue', 'leaving', ['true']],
     ['answerQueue', 'answers', [{}, [null], many(257, answer), [{ ...answer, outcome: 'ok' }]]],
   ] as const)
