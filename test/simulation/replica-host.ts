@@ -79,6 +79,8 @@ export class ReplicaHost {
   isBeforeHistory = false;
   /** Its settings, which may change while it runs. */
   readonly zones = { zone: '', preferredZone: '' };
+  /** It applies from the next start. */
+  extension: ReplicaConfig['extension'];
   #isRetired = false;
   readonly #deathListeners: (() => void)[] = [];
   readonly #world: ReplicaWorld;
@@ -341,6 +343,7 @@ export class ReplicaHost {
       trailingEntries: options.trailingEntries,
       outageConfirmationMs: options.outageConfirmationMs ?? 3_000,
       zones: this.zones,
+      ...(this.extension && { extension: this.extension }),
       ...(options.candidateEligibleMsMin !== undefined && {
         candidateEligibleMsMin: options.candidateEligibleMsMin,
       }),

@@ -7,15 +7,19 @@ import {
   countErasures,
   decodeTombstone,
   expiryOfValue,
+  gidOfBytes,
   isTombstoneKey,
   type Key,
   type MutableState,
   markerIn,
   markerKey,
   type ReadableState,
+  rememberedIn,
   TOMBSTONE_SWEEP,
+  tombstoneIn,
   watermarkOf,
 } from '../state/index.ts';
+import { successorGidOf } from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 
 /** A `reusable` tombstone stops only keys, so a cluster without any does not keep it for years. */
@@ -52,6 +56,22 @@ function releaseMarker(state: MutableState, encodedGid: string): boolean {
   return true;
 }
 
+/** A restarted gid is remembered while its successor runs or is remembered itself (restart.ts RN2). */
+function leadsToSuccessor(
+  context: AdminContext,
+  gid: string,
+  hasExpired: (bytes: Uint8Array) => boolean,
+): boolean {
+  const { state, table } = context;
+  if (rememberedIn(tombstoneIn(state, gid))?.isRestarted !== true) return false;
+  const successor = successorGidOf(gid);
+  if (table.readState(successor) !== undefined) return true;
+  const bytes = tombstoneIn(state, successor);
+  if (bytes === undefined) return false;
+  const isGone = hasExpired(bytes) && hasExpired(afterExpiry(bytes) ?? bytes);
+  return !isGone || leadsToSuccessor(context, successor, hasExpired);
+}
+
 interface SweepBatch {
   /** They are checked again, because a gid may have been reused since the leader read them. */
   readonly expired: readonly Key[];
@@ -70,6 +90,7 @@ export const sweepTombstones = adminCommand({
     for (const key of expired.filter(isTombstoneKey)) {
       const bytes = state.get(key);
       if (bytes === undefined || !hasExpired(bytes)) continue;
+      if (leadsToSuccessor(context, gidOfBytes(key.slice(1)), hasExpired)) continue;
       if (!releaseMarker(state, key.slice(1))) continue;
       const rest = afterExpiry(bytes);
       if (rest === undefined || hasExpired(rest)) state.delete(key);

@@ -11,6 +11,8 @@
 //   OQ5. A run is a request of the schedule's owner, and none starts once its token is revoked.
 //   OQ10. A schedule from a backup starts no occurrence until it is resumed.
 //   OQ17. Occurrences and queued runs take turns, so that neither can starve the other.
+//   OQ19. A backfill's repeat starts only if the run before it still counts as rolled back. A restart
+//        is rejected once the repeat has started, so an occurrence gets only one of the two.
 
 import { adminCommand } from '../../engine/admin/index.ts';
 import type { AdminOutcome } from '../../engine/commands/index.ts';
@@ -21,6 +23,7 @@ import { assertThat } from '../../raft/index.ts';
 import { stateAt, withSpan } from './gaps.ts';
 import { withDropped, withMissed } from './losses.ts';
 import { revocationOf } from './owner.ts';
+import { isOutdatedRepeat } from './repeats.ts';
 import { cancelRun, createRun, isTaken } from './runs.ts';
 import {
   gidOfOccurrence,
@@ -60,6 +63,7 @@ const TAKEN = 'its gid belongs to another transaction';
 const OVERLAPS = 'an earlier run had not ended';
 const BACKLOG = 'several were due at once after an outage, and only the oldest has started';
 const KEY_IS_HELD = 'another transaction held its concurrency key';
+const NOT_ROLLED_BACK = 'the run that it repeats has since been restarted or forgotten';
 const TOO_SOON = 'the times changed, and the last run may have covered its period';
 
 /** `count` occurrences lie after `fromMs` and up to `throughMs`, and `nextMs` follows them. */
@@ -233,6 +237,10 @@ function dequeued(turn: Turn, schedule: Schedule, queued: QueuedRun): Schedule {
   if (queued.index <= turn.restoreIndex) return drop('in_doubt', RESTORED);
   if (queued.gid === undefined && stateAt(schedule.gaps, scheduledMs, 0) === 'ran')
     return settled(turn, rest);
+  if (isOutdatedRepeat(context, gid)) {
+    const event = { scheduledMs, outcome: 'skipped', count: 1, reason: NOT_ROLLED_BACK } as const;
+    return settled(turn, withEvent(rest, event));
+  }
   const revocation = revocationOf(context.state, schedule.owner, nowMs);
   if (revocation !== undefined) return drop('missed', revocation);
   if (isBusy(turn, schedule)) return waiting(turn, schedule, schedule.nextMs ?? nowMs);

@@ -1,8 +1,15 @@
 // Finds the occurrences that can run again, because every run that they had was rolled back whole.
 
+import { type AdminContext, load } from '../../engine/execution/index.ts';
 import { outcomeOf } from '../../engine/patterns/index.ts';
-import { readRemembered } from '../../engine/state/index.ts';
+import {
+  type RememberedGid,
+  readRemembered,
+  rememberedIn,
+  tombstoneIn,
+} from '../../engine/state/index.ts';
 import { readTransaction, type Store } from '../../engine/store/index.ts';
+import type { Transaction } from '../../engine/transaction/index.ts';
 import { gidOfOccurrence } from './schedule.ts';
 
 const REPEATS_MAX = 9;
@@ -12,23 +19,41 @@ const REPEATS_MAX = 9;
  */
 export const REPEAT_RETENTION_MS = 3_650 * 86_400_000;
 
+const REPEAT_GID = /^(.+Z)-t0(\d)$/;
+
 export function isRepeat(gid: string): boolean {
-  return /Z-t0\d$/.test(gid);
+  return REPEAT_GID.test(gid);
+}
+
+/** The zero sets a repeat apart from a trigger. */
+function gidOfRun(first: string, repeatCount: number): string {
+  return repeatCount === 0 ? first : `${first}-t0${repeatCount}`;
 }
 
 /** Undefined: neither a record nor a remembered outcome has the gid. */
-async function isRolledBack({ reader }: Store, gid: string): Promise<boolean | undefined> {
-  const run = await readTransaction(reader, gid, 'withoutPayloads');
+function isRolledBack(
+  run: Transaction | undefined,
+  remembered: RememberedGid | undefined,
+): boolean | undefined {
   if (run !== undefined) return run.state.status === 'failed' && outcomeOf(run) === 'none';
-  const remembered = await readRemembered(reader, gid);
   return remembered && remembered.ending === 'rolled-back';
 }
 
-/** A gid of its own, because barriers block the first. The zero sets it apart from a trigger's. */
-async function gidOfRepeat(store: Store, first: string): Promise<string | undefined> {
+/** Whether it is a repeat whose earlier run no longer counts as rolled back, as after a restart. */
+export function isOutdatedRepeat(context: AdminContext, gid: string): boolean {
+  const [, first, count] = REPEAT_GID.exec(gid) ?? [];
+  if (first === undefined) return false;
+  const earlier = gidOfRun(first, Number(count) - 1);
+  const remembered = rememberedIn(tombstoneIn(context.state, earlier));
+  return isRolledBack(load(context, earlier), remembered) !== true;
+}
+
+/** A gid of its own, because barriers block the first. */
+async function gidOfRepeat({ reader }: Store, first: string): Promise<string | undefined> {
   for (let count = 0; count <= REPEATS_MAX; count += 1) {
-    const gid = count === 0 ? first : `${first}-t0${count}`;
-    const wasRolledBack = await isRolledBack(store, gid);
+    const gid = gidOfRun(first, count);
+    const run = await readTransaction(reader, gid, 'withoutPayloads');
+    const wasRolledBack = isRolledBack(run, await readRemembered(reader, gid));
     // If the first run is forgotten, nothing proves its rollback.
     if (wasRolledBack === undefined) return count === 0 ? undefined : gid;
     if (!wasRolledBack) return undefined;

@@ -7,11 +7,14 @@
 //   WD2. A receiver that keeps failing gets one request at a time. The events that wait meanwhile
 //        use up no attempts.
 //   WD3. Nothing is sent while the hook is paused, or before the time given by Retry-After.
+//   WD4. No event of a restarted workflow is sent with the outcome `none`, however old the event is.
 
 import { backoffMs } from '../../base/backoff.ts';
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { CLUSTER_ACTOR } from '../../engine/commands/index.ts';
 import type { Admin } from '../../engine/operations/index.ts';
+import { type ReadableState, rememberedIn, tombstoneIn } from '../../engine/state/index.ts';
+import { successorGidOf } from '../../engine/transaction/index.ts';
 import type { Rejection } from '../../server/egress/signed-poster.ts';
 import {
   type DeliveryResult,
@@ -60,6 +63,14 @@ const PROBE_MS_MAX = 10_000;
 const SLEEP_MS_MAX = 60_000;
 const WARN_EVERY_MS = 60_000;
 const GONE = 410;
+
+/** The command that restarts a workflow notes that in its tombstone (WD4). */
+function withRestart(state: ReadableState, event: StatusEvent): StatusEvent {
+  const { gid, outcome } = event;
+  return outcome === 'none' && rememberedIn(tombstoneIn(state, gid))?.isRestarted
+    ? { ...event, outcome: 'unknown', restartedAs: successorGidOf(gid) }
+    : event;
+}
 
 /** The leader's delivery loop for one webhook. */
 export class Delivery {
@@ -185,18 +196,22 @@ export class Delivery {
     this.#inflightCount += 1;
     this.#retryingCount += retryCount;
     if (this.#isFailing) this.#probeCount += 1;
-    this.#receiver.send(this.hook, event, (reason, rejection) => {
-      if (this.#isStopped) return;
-      this.#inflightCount -= 1;
-      this.#retryingCount -= retryCount;
-      const result: DeliveryResult =
-        reason === undefined ? [queue, number] : [queue, number, reason];
-      this.#results.push(result);
-      if (rejection !== undefined) this.#applyRejection(rejection, result);
-      this.#trackReceiverHealth(reason);
-      this.#recordSoon();
-      this.wake();
-    });
+    this.#receiver.send(
+      this.hook,
+      withRestart(this.#deps.admin.state, event),
+      (reason, rejection) => {
+        if (this.#isStopped) return;
+        this.#inflightCount -= 1;
+        this.#retryingCount -= retryCount;
+        const result: DeliveryResult =
+          reason === undefined ? [queue, number] : [queue, number, reason];
+        this.#results.push(result);
+        if (rejection !== undefined) this.#applyRejection(rejection, result);
+        this.#trackReceiverHealth(reason);
+        this.#recordSoon();
+        this.wake();
+      },
+    );
   }
 
   #applyRejection({ status, retryAfterMs }: Rejection, result: DeliveryResult): void {

@@ -63,7 +63,19 @@ export function receiverOf(
       const { gid, name, labels, type, status, previousStatus, forced, createdMs, timeMs } = event;
       const createdAt = new Date(createdMs).toISOString();
       const outcome = isRollback(status) ? (event.outcome ?? 'unknown') : undefined;
-      const data = { gid, type, status, previousStatus, forced, outcome, createdAt, name, labels };
+      const { restartedAs } = event;
+      const data = {
+        gid,
+        type,
+        status,
+        previousStatus,
+        forced,
+        outcome,
+        restartedAs,
+        createdAt,
+        name,
+        labels,
+      };
       poster.post(
         messageOf(hook, eventIdOf(event), `transaction.${status}`, timeMs, data),
         (reason, rejection) => {

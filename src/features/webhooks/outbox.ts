@@ -74,6 +74,8 @@ export interface StatusEvent {
   readonly forced: boolean;
   /** Set for a rollback, except by leaders before 1.0.0-rc.3. */
   readonly outcome?: 'none' | 'unknown' | undefined;
+  /** The successor, if the workflow was restarted before the event was sent. It is never stored. */
+  readonly restartedAs?: string | undefined;
   readonly createdMs: number;
   readonly timeMs: number;
 }

@@ -105,13 +105,15 @@ export function changeTypedWorkflow(
   request: ChangeWorkflow,
 ): OperationResult {
   const { gid, change } = request;
-  // A run is bound to its gid, so only a signal goes on to a successor, and takes no lease there.
-  const stored = 'checkpoint' in change ? load(context, gid) : loadLatest(context, gid);
+  // A run is bound to its gid, so what goes on to a successor takes no lease there.
+  const isOfRun = 'checkpoint' in change && change.checkpoint.isReplayOnly !== true;
+  const stored = isOfRun ? load(context, gid) : loadLatest(context, gid);
   if (stored === undefined) return resultIfAbsent(context, request);
   if (stored.definition.kind !== 'typedWorkflow') return failure(NOT_TYPED_WORKFLOW);
   if (isHeld(stored)) return HELD_ERROR;
-  if ('checkpoint' in change || stored.state.gid === gid)
-    return changeStored(context, stored, request);
+  if (stored.state.gid === gid) return changeStored(context, stored, request);
+  // A worker asks for the lease before it cancels. It gets none, and its cancellation goes on.
+  if ('checkpoint' in change) return success(stored);
   const signal = { ...change.signal, run: undefined };
   return changeStored(context, stored, { ...request, change: { signal } });
 }

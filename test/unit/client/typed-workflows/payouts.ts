@@ -24,8 +24,8 @@ export function named<Result>(
 }
 
 /** The bank's gateway responds with 504 until a test says otherwise. */
-export async function bank() {
-  const at = await world();
+export async function bank(settings?: Parameters<typeof world>[0]) {
+  const at = await world(settings);
   const respond = (status: number, path = '/payout', receipt?: string) =>
     at.answers.set(path, () =>
       Response.json({}, { status, headers: receipt ? { 'assent-barrier': receipt } : {} }),

@@ -1,7 +1,7 @@
 // An operator's restart of a workflow that was rolled back.
 
 import assert from 'node:assert/strict';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { TimeSlice } from '../../../../src/base/time-slice.ts';
 import {
   createWorkflow,
@@ -47,8 +47,8 @@ const approved = booking(async (flow) => {
   );
 }, true);
 
-async function failed(run = buggy, options = {}) {
-  const at = await bank();
+async function failed(run = buggy, options = {}, settings = {}) {
+  const at = await bank(settings);
   at.respond(200);
   const workflow = booking(run);
   const start = () =>
@@ -113,9 +113,13 @@ describe.each([
     expect(at.to('/charge').map(({ gid }) => gid)).toHaveLength(2);
   });
 
-  it('passes a cancellation on', async () => {
+  it('passes a cancellation on, without a warning', async () => {
     const at = await restarted();
-    await at.cluster.run(at.worker.handle(approved, 'g').cancel());
+    const onHiddenError = vi.fn();
+    const options = { callback: 'http://program/assent', workflows: [approved] };
+    const worker = at.cluster.newClient({ onHiddenError }).worker(options);
+    await at.cluster.run(worker.handle(approved, 'g').cancel());
+    expect(onHiddenError.mock.calls).toEqual([]);
     await at.cluster.skip('1m');
     expect([await at.status(NEXT), at.count('/undo-charge')]).toEqual(['failed', 2]);
     await expect(at.restart(NEXT)).rejects.toThrow('has cancelled it');
@@ -178,6 +182,21 @@ describe('RN2: despite a short gid retention, the original gid', () => {
     await expect(start()).rejects.toMatchObject({ ending: 'succeeded' });
     expect(at.count('/debit')).toBe(1);
   });
+});
+
+it('RN2: with the shortest retention.gidMs, the original gid is free only after its successor', async () => {
+  const at = await failed(buggy, {}, { 'retention.gidMs': DAY_MS });
+  const worker = at.deploy(approved);
+  const start = () => at.cluster.run(worker.start(approved, { seats: 2 }, { gid: 'g' }));
+  await at.restart();
+  await at.cluster.skip('100d');
+  await start();
+  await at.cluster.run(worker.handle(approved, 'g').signal('approval', 'yes'));
+  await at.cluster.skip('1m');
+  expect([at.count('/charge'), await at.status(NEXT)]).toEqual([2, 'succeed']);
+  await at.cluster.skip('100d');
+  await start();
+  expect(await at.status('g')).toBe('prepared');
 });
 
 it.each(['1s', '3d'] as const)(
@@ -340,4 +359,29 @@ it('a restarted workflow is not listed among the failures whose steps remain', a
   const original = await at.operator.read();
   const outcomes = ['none', 'unknown'] as const;
   expect(outcomes.filter((outcome) => matches({ outcome }, original, 0))).toEqual([]);
+});
+
+it("OQ19: a backfill's queued repeat does not start once its occurrence has been restarted", async () => {
+  const at = await bank();
+  at.respond(200);
+  const slow = booking(async (flow, input) => {
+    await flow.sleep('review', '1h');
+    return await buggy(flow, input);
+  });
+  const options = { id: 'pay', every: '1d', overlap: 'skip', paused: true } as const;
+  const schedule = await at.cluster.run(at.deploy(slow).schedule(slow, null, options));
+  const backfill = async (day: number) => {
+    const time = new Date(day * DAY_MS);
+    const period = { from: time, to: time, includeInDoubt: true, includeRolledBack: true };
+    return (await at.cluster.run(schedule.backfill(period)))[0]!;
+  };
+  const first = await backfill(1);
+  await at.cluster.skip('2h');
+  await backfill(2);
+  const repeat = await backfill(1);
+  expect(repeat).toMatchObject({ gid: `${first.gid}-t01`, state: 'queued' });
+  await at.operator.repair(first.gid, 'restart');
+  await at.cluster.skip('5h');
+  await expect(at.operator.read(repeat.gid)).rejects.toThrow(`no ${repeat.gid}`);
+  expect((await backfill(1)).state).toBe('ran');
 });

@@ -1,6 +1,6 @@
 // How long finished transactions are kept beyond their expiry, and what ends that early.
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { recordTimeJump } from '../../../../src/engine/execution/time-jumps.ts';
 import { DiskQuorum } from '../../../../src/engine/members/disk-quorum.ts';
 import { extensionOf } from '../../../../src/engine/replica/extended-retention.ts';
@@ -8,6 +8,7 @@ import { firstExpiredMs, historyHorizonMs } from '../../../../src/engine/replica
 import { encodeHistoryRecord, historyKey } from '../../../../src/engine/state/index.ts';
 import type { Transaction } from '../../../../src/engine/transaction/index.ts';
 import { StoreFixture } from '../store/harness.ts';
+import { Cluster } from './simulated-cluster.ts';
 
 const DAY = 86_400_000;
 const SAGA = { state: { status: 'succeed', type: 'saga', createTimeMs: 1 } } as Transaction;
@@ -108,6 +109,18 @@ describe('the extension', () => {
 
   it('XR2: yields to the member that has the least room', () => {
     expect(extension({ freeBytes: 350, reportedMs: 3 * DAY }).earlyUntilMs).toBe(3 * DAY);
+  });
+
+  it('XR2: a follower reports what it has no room for', async () => {
+    const cluster = new Cluster(3);
+    for (const host of cluster.hosts)
+      host.extension = { finishedMs: undefined, memoryBytes: 8 * 25 };
+    await cluster.start();
+    expect(cluster.replica(0).extension()).toEqual(MONTH);
+    vi.spyOn(cluster.replica(2).store, 'historyFileSizes').mockReturnValue(files);
+    cluster.replica(0).members.diskQuorum.watch();
+    await cluster.run(1_000);
+    expect(cluster.replica(0).extension().earlyUntilMs).toBe(2 * DAY);
   });
 
   it('XR2: the leader learns that from its poll, and forgets it with its term', async () => {

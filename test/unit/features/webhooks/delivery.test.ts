@@ -1,7 +1,11 @@
 // Outboxes and their delivery, on the real machine and a clock that the test moves.
 
 import { describe, expect, it } from 'vitest';
-import { type AdminCommand, decodeAdminResult } from '../../../../src/engine/admin/index.ts';
+import {
+  type AdminCommand,
+  decodeAdminResult,
+  repairTransaction,
+} from '../../../../src/engine/admin/index.ts';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import { Machine } from '../../../../src/engine/machine/index.ts';
 import { LeaderTasks } from '../../../../src/engine/replica/leader-tasks.ts';
@@ -28,7 +32,13 @@ import { WEBHOOK_PROBLEMS } from '../../../../src/features/webhooks/problems.ts'
 import type { Rejection } from '../../../../src/server/egress/signed-poster.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { SILENT } from '../../../support/raft-memory.ts';
-import { Replica, START_MS, sagaInput } from '../../engine/machine/fixtures.ts';
+import {
+  bareInput,
+  DEFAULTS,
+  Replica,
+  START_MS,
+  sagaInput,
+} from '../../engine/machine/fixtures.ts';
 import { WEBHOOK } from './webhook.ts';
 
 const NAMED = { id: WEBHOOK.id, name: WEBHOOK.name };
@@ -377,4 +387,26 @@ it('a receiver that has left an event waiting for an hour is a problem', async (
   expect(await listedAfter(700_000)).toEqual(['problem webhook_failing']);
   leader.respond = () => 'takes';
   expect(await listedAfter(86_400_000)).toEqual([]);
+});
+
+it('WD4: an event that is sent after a restart does not say that nothing remains', async () => {
+  const leader = new Leader({ statuses: ['failed'] });
+  leader.propose(pauseWebhook, NAMED);
+  for (const gid of ['restarted', 'left']) {
+    const workflow = { type: 'workflow', queryPrepared: 'http://app/' } as const;
+    const events = [
+      { type: 'fail', reason: 'wrong fee' },
+      { type: 'suspend', force: false, retries: [] },
+    ] as const;
+    const transaction = bareInput(gid, workflow);
+    leader.operate({ kind: 'startWorkflow', transaction, defaults: DEFAULTS, run: '0', events });
+    leader.advance(gid, 'aborting', [], { to: 'failed', reason: 'wrong fee' });
+  }
+  leader.propose(repairTransaction, { gid: 'restarted', action: 'restart' });
+  leader.propose(resumeWebhook, NAMED);
+  await leader.after(1_000);
+  expect(leader.sent.map(({ gid, outcome, restartedAs }) => [gid, outcome, restartedAs])).toEqual([
+    ['restarted', 'unknown', 'restarted~restart-1'],
+    ['left', 'none', undefined],
+  ]);
 });
