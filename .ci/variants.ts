@@ -6,7 +6,6 @@ import { LIKE_UNIT_TESTS, LONG_TIMEOUTS, project, REAL_NODES } from './projects.
 export const WITH_THREADS = project(
   'threads',
   [
-    'test/unit/server/http/{fast-path,raw-targets,one-connection,refused-bodies,sockets}.adapter.test.ts',
     'test/unit/server/participants/{noisy-services,raw-responses,second-responses}.test.ts',
     'test/unit/server/participants/http/{caller,plain-calls,http1-pool,targets}.test.ts',
     'test/unit/server/participants/credentials/{caller,signing}.test.ts',

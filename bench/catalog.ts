@@ -37,7 +37,6 @@ export const BENCHMARKS: readonly Benchmark[] = [
   benchmark('distance', PROGRAMS, 'The latency between distant nodes, in round trips'),
   benchmark('engine', NOTHING, 'Whole sagas in one process, without sockets or disk waits'),
   benchmark('failover', PROGRAMS, 'The downtime when the leader is killed, paused or stopped'),
-  benchmark('fast-path', PROGRAMS, 'The CPU time that the HTTP fast path saves'),
   benchmark('full', EVERYTHING, 'A cluster with a million transactions against an empty one'),
   benchmark('intake', PROGRAMS, 'A checkout behind a batch, and what a worker takes of a backlog'),
   inFolder('libraries', NOTHING, 'The CPU time that each replacement of a library saves'),

@@ -1,7 +1,7 @@
 // The CPU time that each hand-written replacement of a library saves.
 //
 //   npm run bench -- libraries                    a few minutes
-//   npm run bench -- libraries --filter Fastify   only the rows that contain a word
+//   npm run bench -- libraries --filter undici    only the rows that contain a word
 //
 // Both sides run in one process in alternating order, so changes in the machine's speed hit both.
 // The other end of the connection is a separate process on loopback, and is not counted.
@@ -10,7 +10,6 @@ import { parseArgs } from 'node:util';
 import { conditions, conditionsLine } from '../lib/conditions.ts';
 import { grpcClients, httpClients } from './clients.ts';
 import type { Pair, Request } from './pair.ts';
-import { routers } from './routers.ts';
 
 const { values } = parseArgs({
   options: {
@@ -23,7 +22,6 @@ const { values } = parseArgs({
 const PAIRS = {
   'HTTP/1.1 client, undici': httpClients,
   'gRPC client, grpc-js': grpcClients,
-  'Direct routes, Fastify': routers,
 };
 const CLIENTS = 64;
 const WARMUP_ROUNDS = 5;

@@ -7,7 +7,6 @@ import { type AddressInfo, createServer, type Server as NetServer, type Socket }
 import { systemClock, systemRandom } from '../../base/system.ts';
 import { NO_ROUTE, ruleOf } from '../access/index.ts';
 import { Http2Stream } from '../http2/index.ts';
-import { acceptInBatches } from '../listener/accept-batch.ts';
 import type { RouteRule } from '../listener/access-control.ts';
 import type { AdmissionLimits } from '../listener/admission.ts';
 import { ERROR_CODES } from '../listener/errors.ts';
@@ -65,7 +64,6 @@ export class GrpcServer {
   readonly #library: LibraryServices;
   readonly #listener: NetServer;
   readonly #connections: Connections<CallStream>;
-  readonly #connectionsMax: number;
   readonly #floodGuard: FloodGuard;
   readonly #portDeps: PortDeps;
   /** The value is undefined until the socket's HTTP/2 session begins. */
@@ -78,7 +76,6 @@ export class GrpcServer {
     this.#pipeline = new RequestPipeline(limits, deps, grpcProtocol(deps.logger));
     const { admission } = this.#pipeline;
     this.#connections = new Connections(limits);
-    this.#connectionsMax = limits.connectionsMax;
     this.#floodGuard = new FloodGuard(limits.headerBytesMax);
     this.#dtm = new DtmService(limits, deps, this.#pipeline);
     const others = deps.others.flatMap(({ service }) => Object.values(service.definition));
@@ -130,7 +127,6 @@ export class GrpcServer {
   async listen(address: { readonly host: string; readonly port: number }): Promise<AddressInfo> {
     this.#listener.listen(address.port, address.host, BACKLOG);
     await once(this.#listener, 'listening');
-    acceptInBatches(this.#listener, this.#connectionsMax);
     const bound = this.#listener.address();
     if (bound === null || typeof bound === 'string') throw new Error('not bound to a port');
     return bound;

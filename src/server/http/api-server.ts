@@ -1,16 +1,11 @@
-// A node's HTTP server. Node parses requests, and Fastify routes and replies. Fastify's body
-// parser, schemas and log are unused: they cost CPU, and ignore our limits. Unless `api.stack` is
-// `libraries`, a POST to an exact path, such as a submit, bypasses Fastify (docs/internals/benchmarks.md,
-// "Own code against libraries"), and on dtm's routes mostly Node's parser too (fast-path.ts).
+// A node's HTTP server, on Fastify. Its body parser, schemas and log are unused: they cost CPU, and
+// ignore our limits.
 
-import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
+import { type IncomingMessage, type RequestListener, Server } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
-import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
-import { systemClock } from '../../base/system.ts';
-import { TimeSlicedQueue } from '../../base/time-sliced-queue.ts';
+import Fastify, { type FastifyInstance } from 'fastify';
 import { HEADERS_MAX, hasBranchCallQuery, NO_ROUTE, ruleOf } from '../access/index.ts';
-import { acceptInBatches } from '../listener/accept-batch.ts';
 import type { Permit } from '../listener/access-control.ts';
 import {
   Admission,
@@ -23,16 +18,13 @@ import { BACKLOG, Connections } from '../listener/listening.ts';
 import { type PipelineDeps, RequestPipeline, TOO_MANY_BYTES } from '../listener/pipeline.ts';
 import { TOO_MANY_REQUESTS, UNLIMITED } from '../listener/ticket.ts';
 import { isCallLoop } from '../participants/index.ts';
-import type { IoThreads } from '../threads/index.ts';
 import type { PortTls } from '../tls/index.ts';
-import { paceDisconnect, skipStackTracesOnClose } from './connection-ends.ts';
-import { DirectExchange, type Exchange, type Incoming, RoutedExchange } from './exchange.ts';
-import { FastPath } from './fast-path.ts';
-import { type Https, serveHttps } from './https.ts';
+import { Exchange } from './exchange.ts';
+import { HttpsServer } from './https.ts';
 import { clientErrorCode, registerUnknownRoutes, respondToClientError } from './not-served.ts';
 import { type OperatorRoutesOptions, registerOperatorRoutes } from './operator-routes.ts';
-import { TrackedMessage, takeParser } from './parser-feed.ts';
 import { type HttpRequest, httpProtocol } from './protocol.ts';
+import { readRequestBody } from './request-body.ts';
 import {
   type ApiResponse,
   bodyFor,
@@ -45,7 +37,6 @@ import { sendStream } from './stream.ts';
 import { bodyBytesOf, Uploads } from './uploads.ts';
 
 export interface ApiServerLimits extends AdmissionLimits {
-  readonly stack: 'builtin' | 'libraries';
   readonly bodyBytesMax: number;
   readonly headerBytesMax: number;
   readonly connectionsMax: number;
@@ -59,17 +50,11 @@ export interface ApiServerDeps extends PipelineDeps {
   readonly routes: readonly Route[];
   /** Undefined: plaintext. */
   readonly tls: PortTls | undefined;
-  /** I/O threads serve the port only without TLS, which needs the socket itself. */
-  readonly ioThreads?: IoThreads | undefined;
   readonly operator: OperatorRoutesOptions;
 }
 
 /** How often Node checks for request timeouts, and so how late it may notice one. */
 const CONNECTIONS_CHECK_MS_MAX = 2_000;
-/**
- * Connections beyond the limit that an I/O thread may hold before the main thread knows of them.
- */
-const UNREPORTED_MAX = 1_024;
 /** Idle connections are closed at once. The last responses have this long to be sent. */
 const CLOSE_GRACE_MS = 200;
 const JSON_TYPE = 'application/json; charset=utf-8';
@@ -89,12 +74,19 @@ const PIPELINED_MAX = 32;
 /** Enough for the request that completes a login. */
 const UNAUTHENTICATED_BODY_BYTES_MAX = 16 * 1_024;
 
+/** The decorator in which the `onRequest` hook leaves its result for the route's handler. */
+const AUTHORIZED = 'authorized';
+
+interface Authorized {
+  readonly exchange: Exchange;
+  readonly permit: Permit;
+}
+
 export class ApiServer {
   readonly #limits: ApiServerLimits;
   readonly #deps: ApiServerDeps;
   readonly #pipeline: RequestPipeline<Exchange, HttpRequest, ApiResponse>;
   readonly #admission: Admission;
-  readonly #permits = new WeakMap<FastifyRequest, Permit>();
   readonly #uploads: Uploads;
   /**
    * A separate admission limit. Anyone can start a login and withhold its body, which must not
@@ -102,17 +94,7 @@ export class ApiServer {
    */
   readonly #unauthenticatedUploads: Uploads;
   readonly #app: FastifyInstance;
-  readonly #connections: Connections<Incoming>;
-  readonly #https: Https | undefined;
-  readonly #ioThreads: IoThreads | undefined;
-  /** The routes that need no router, by path. */
-  readonly #direct: ReadonlyMap<string, (exchange: Exchange) => void>;
-  /**
-   * Spreads disconnects over event loop iterations. It is separate, so that requests do not wait
-   * behind them.
-   */
-  readonly #disconnectQueue = new TimeSlicedQueue(systemClock);
-  #isTrackingConnections = false;
+  readonly #connections: Connections<IncomingMessage>;
 
   constructor(limits: ApiServerLimits, deps: ApiServerDeps) {
     this.#limits = limits;
@@ -128,16 +110,7 @@ export class ApiServer {
     this.#uploads = new Uploads(this.#admission);
     this.#unauthenticatedUploads = new Uploads(new Admission(limits));
     this.#connections = new Connections(limits);
-    this.#direct = new Map(
-      (limits.stack === 'libraries' ? [] : deps.routes)
-        .filter(({ method, path }) => method === 'POST' && !path.includes(':'))
-        .map((route) => [route.path, this.#handlerOf(route)]),
-    );
-    this.#ioThreads = deps.tls === undefined ? deps.ioThreads : undefined;
     this.#app = this.#createApp();
-    this.#https =
-      deps.tls &&
-      serveHttps(this.#app.server, deps.tls, this.#connections, limits.headersTimeoutMs);
     deps.metrics.observeApi({
       requests: () => this.#admission.requests,
       waiting: () => this.#admission.waiting,
@@ -154,30 +127,10 @@ export class ApiServer {
   async listen(address: { readonly host: string; readonly port: number }): Promise<AddressInfo> {
     // For `localhost`, Fastify would also listen on ::1, without TLS or our limits.
     const host = address.host === 'localhost' ? '127.0.0.1' : address.host;
-    if (this.#ioThreads !== undefined) return this.#listenIn(this.#ioThreads, host, address.port);
     await this.#app.listen({ host, port: address.port, backlog: BACKLOG });
-    acceptInBatches(this.#app.server, this.#limits.connectionsMax);
     const bound = this.#app.server.address();
     if (bound === null || typeof bound === 'string') throw new Error('not bound to a port');
     return bound;
-  }
-
-  async #listenIn(threads: IoThreads, host: string, port: number): Promise<AddressInfo> {
-    const { server } = this.#app;
-    const { connectionsMax, sendTimeoutMs } = this.#limits;
-    await this.#app.ready();
-    // Node begins to track connections and their timeouts on this event.
-    if (!this.#isTrackingConnections) server.emit('listening');
-    this.#isTrackingConnections = true;
-    return threads.listen({
-      host,
-      port,
-      backlog: BACKLOG,
-      // The main thread chooses which connections to evict, but must learn of the new ones first.
-      connectionsMax: connectionsMax + UNREPORTED_MAX,
-      sendTimeoutMs,
-      accepted: (socket) => server.emit('connection', socket),
-    });
   }
 
   closeIdleConnections(): void {
@@ -190,81 +143,77 @@ export class ApiServer {
   }
 
   async close(): Promise<void> {
-    const timer = setTimeout(() => {
-      this.#https?.close();
-      this.#app.server.closeAllConnections();
-    }, CLOSE_GRACE_MS);
-    // Fastify closes only a server that it has bound itself.
-    if (this.#isTrackingConnections) this.#app.server.close();
-    await Promise.all([this.#ioThreads?.stopListening(), this.#app.close()]);
+    const timer = setTimeout(() => this.#app.server.closeAllConnections(), CLOSE_GRACE_MS);
+    await this.#app.close();
     clearTimeout(timer);
   }
 
-  #createApp(): FastifyInstance {
+  #createServer(route: RequestListener): Server {
     const { headerBytesMax, receiveTimeoutMs, headersTimeoutMs, keepAliveTimeoutMs } = this.#limits;
+    const { tls } = this.#deps;
+    const connections = this.#connections;
+    const options = {
+      maxHeaderSize: headerBytesMax,
+      requestTimeout: receiveTimeoutMs,
+      headersTimeout: headersTimeoutMs,
+      keepAliveTimeout: keepAliveTimeoutMs,
+      connectionsCheckingInterval: Math.min(
+        CONNECTIONS_CHECK_MS_MAX,
+        Math.ceil(headersTimeoutMs / 4),
+      ),
+      requireHostHeader: true,
+    };
+    const serve: RequestListener = (request, response) => {
+      const { socket, url = '' } = request;
+      // A client can pipeline a thousand requests. Once the connection is closing, they are
+      // dropped, and reading stops, or they would pile up until the last response is sent.
+      if (connections.isEnding(socket)) {
+        connections.pause(socket);
+        return;
+      }
+      connections.requestBegan(socket, request);
+      response.on('close', () => connections.requestEnded(socket, request));
+      if (!isDtmPath(url)) response.setHeaders(BROWSER_HEADERS);
+      route(request, response);
+    };
+    const server =
+      tls === undefined
+        ? new Server(options, serve)
+        : new HttpsServer(options, tls, connections, serve);
+    server.maxHeadersCount = HEADERS_MAX;
+    server.on('connection', (socket: Socket) => connections.accept(socket));
+    return server;
+  }
+
+  #createApp(): FastifyInstance {
     const app = Fastify({
       logger: false,
       exposeHeadRoutes: false,
       return503OnClosing: false,
       forceCloseConnections: false,
       routerOptions: { maxParamLength: SEGMENT_LENGTH_MAX },
-      requestTimeout: receiveTimeoutMs,
-      keepAliveTimeout: keepAliveTimeoutMs,
-      http: {
-        IncomingMessage: TrackedMessage,
-        maxHeaderSize: headerBytesMax,
-        // Also set here, because Node checks `headersTimeout` against it before Fastify sets it.
-        requestTimeout: receiveTimeoutMs,
-        headersTimeout: headersTimeoutMs,
-        connectionsCheckingInterval: Math.min(
-          CONNECTIONS_CHECK_MS_MAX,
-          Math.ceil(headersTimeoutMs / 4),
-        ),
-        requireHostHeader: true,
-      },
+      serverFactory: (route) => this.#createServer(route),
       clientErrorHandler: (error, socket) => this.#rejectBytes(error, socket),
       frameworkErrors: (_error, request, reply) => {
-        this.#send(
-          new RoutedExchange(request, reply),
-          errorResponse('MALFORMED_HTTP', 'the path is malformed'),
-        );
+        const exchange = new Exchange(request, reply);
+        if (this.#rejectEarly(exchange)) return;
+        this.#send(exchange, errorResponse('MALFORMED_HTTP', 'the path is malformed'));
       },
     });
     // Routes read their bodies themselves, whatever the content type.
     for (const method of ['POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS'] as const) {
       app.addHttpMethod(method, { hasBody: false, overrideExisting: true });
     }
-    app.server.maxHeadersCount = HEADERS_MAX;
-    const fastPath = this.#fastPathOf(app);
-    app.server.on('connection', (socket: Socket) => {
-      const parse = takeParser(socket);
-      socket.on('data', fastPath?.readerOf(socket, parse) ?? parse);
-      skipStackTracesOnClose(socket);
-      paceDisconnect(socket, this.#disconnectQueue);
-      this.#connections.accept(socket);
-    });
+    app.decorateRequest(AUTHORIZED, null);
     this.#authorizeAll(app);
-    this.#serveDirectly(app);
     for (const route of this.#deps.routes) this.#register(app, route);
     registerOperatorRoutes(app, this.#deps.operator);
     registerUnknownRoutes(app, this.#deps.metrics);
     app.setErrorHandler((error, request, reply) => {
       this.#deps.logger.error({ err: error }, 'an error occurred in the HTTP framework');
-      this.#send(new RoutedExchange(request, reply), errorResponse('INTERNAL', 'internal error'));
+      this.#send(new Exchange(request, reply), errorResponse('INTERNAL', 'internal error'));
     });
     return app;
-  }
-
-  #fastPathOf({ server }: FastifyInstance): FastPath | undefined {
-    if (this.#limits.stack === 'libraries') return undefined;
-    return new FastPath({
-      server,
-      connections: this.#connections,
-      handlerOf: (url, socket) =>
-        isDtmPath(url) && this.#https?.isRetired(socket) !== true
-          ? this.#direct.get(url)
-          : undefined,
-    });
   }
 
   /**
@@ -294,11 +243,13 @@ export class ApiServer {
    */
   #authorizeAll(app: FastifyInstance): void {
     app.addHook('onRequest', (request, reply, next) => {
+      const exchange = new Exchange(request, reply);
+      if (this.#rejectEarly(exchange)) return;
       const { url } = request.routeOptions;
       const rule = url === undefined ? NO_ROUTE : ruleOf(request.method, url);
       const authorize = (): void =>
-        this.#pipeline.authorize(rule, new RoutedExchange(request, reply), (permit) => {
-          this.#permits.set(request, permit);
+        this.#pipeline.authorize(rule, exchange, (permit) => {
+          request.setDecorator<Authorized>(AUTHORIZED, { exchange, permit });
           next();
         });
       if (rule === NO_ROUTE || rule.needs === 'probe') authorize();
@@ -310,10 +261,8 @@ export class ApiServer {
     app.route({
       method: route.method,
       url: route.path,
-      handler: (request, reply) => {
-        const exchange = new RoutedExchange(request, reply);
-        const permit = this.#permits.get(request);
-        if (permit === undefined) throw new Error('a request was not authorized');
+      handler: (request) => {
+        const { exchange, permit } = request.getDecorator<Authorized>(AUTHORIZED);
         if (route.isProbe === true) this.#probe(route, exchange, permit);
         else this.#serve(route, exchange, permit);
       },
@@ -335,53 +284,19 @@ export class ApiServer {
       .then((apiResponse) => this.#send(exchange, apiResponse));
   }
 
-  /** Sees every request first. Serves exact-path routes, and leaves the rest to Fastify. */
-  #serveDirectly(app: FastifyInstance): void {
-    const framework = app.server.listeners('request') as RequestListener[];
-    app.server.removeAllListeners('request');
-    app.server.on('request', (request: IncomingMessage, response: ServerResponse) => {
-      const { socket } = request;
-      // A client can pipeline a thousand requests. Once the connection is closing, they are
-      // dropped.
-      if (this.#connections.isEnding(socket)) {
-        // Stops reading, or the requests would pile up until the last response is sent.
-        this.#connections.pause(socket);
-        return;
-      }
-      this.#connections.requestBegan(socket, request);
-      response.on('close', () => this.#connections.requestEnded(socket, request));
-      const { method, url = '' } = request;
-      const serve = method === 'POST' ? this.#direct.get(url) : undefined;
-      if (!isDtmPath(url)) response.setHeaders(BROWSER_HEADERS);
-      if (this.#connections.countOf(socket) > PIPELINED_MAX) {
-        this.#connections.closeAfter(socket, request);
-        const apiResponse = overloadedResponse('too many requests at once on this connection');
-        this.#send(new DirectExchange(request, response), apiResponse, true);
-        this.#deps.metrics.requestRejected('OVERLOADED');
-      } else if (serve !== undefined) {
-        const exchange = new DirectExchange(request, response);
-        this.#connections.afterEarlierResponses(socket, request, () => serve(exchange));
-      } else if (isLoopedCall(request)) {
-        this.#refuseLoopedCall(new DirectExchange(request, response));
-      } else {
-        for (const listener of framework) listener(request, response);
-      }
-    });
-  }
-
-  /** The handler of a direct route, shared by the fast path and Node's parser. */
-  #handlerOf(route: Route): (exchange: Exchange) => void {
-    const rule = ruleOf(route.method, route.path);
-    return (exchange) => {
-      if (isLoopedCall(exchange.request)) this.#refuseLoopedCall(exchange);
-      else
-        this.#pipeline.authorize(rule, exchange, (permit) => this.#serve(route, exchange, permit));
-    };
-  }
-
-  #refuseLoopedCall(exchange: Exchange): void {
+  /** Rejects what no route may serve: too many pipelined requests, or a call that has looped back. */
+  #rejectEarly(exchange: Exchange): boolean {
+    const { request } = exchange;
+    if (this.#connections.countOf(request.socket) > PIPELINED_MAX) {
+      const apiResponse = overloadedResponse('too many requests at once on this connection');
+      this.#send(exchange, apiResponse, true);
+      this.#deps.metrics.requestRejected('OVERLOADED');
+      return true;
+    }
+    if (!isLoopedCall(request)) return false;
     this.#send(exchange, errorResponse('OWN_CALL', ERROR_CODES.OWN_CALL.meaning));
     this.#deps.metrics.requestRejected('OWN_CALL');
+    return true;
   }
 
   #serve(route: Route, exchange: Exchange, permit: Permit): void {
@@ -424,7 +339,7 @@ export class ApiServer {
       return;
     }
     const bytesMax = isUnauthenticated ? UNAUTHENTICATED_BODY_BYTES_MAX : this.#limits.bodyBytesMax;
-    exchange.readBody({
+    readRequestBody(exchange.request, {
       bytesMax,
       priority: priorityOfBody(route, bodyBytesOf(exchange.request)),
       admission,
@@ -519,6 +434,6 @@ function isDtmPath(url: string): boolean {
 }
 
 /** Whether the request is a node's call of a branch that has looped back to the cluster. */
-function isLoopedCall({ headers, url = '' }: Incoming): boolean {
+function isLoopedCall({ headers, url = '' }: IncomingMessage): boolean {
   return isCallLoop(headers, url) || hasBranchCallQuery(url);
 }

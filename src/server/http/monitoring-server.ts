@@ -7,7 +7,6 @@
 
 import type { Socket } from 'node:net';
 import Fastify, { type FastifyInstance } from 'fastify';
-import { acceptInBatches } from '../listener/accept-batch.ts';
 import { Connections } from '../listener/listening.ts';
 import { type OperatorRoutesOptions, registerMonitoringRoutes } from './operator-routes.ts';
 
@@ -27,7 +26,6 @@ export function createMonitoringServer(options: OperatorRoutesOptions): Monitori
     sendTimeoutMs: TIMEOUT_MS,
   });
   app.server.on('connection', (socket: Socket) => connections.accept(socket));
-  app.server.on('listening', () => acceptInBatches(app.server, CONNECTIONS_MAX));
   // Enforces one request per connection. Node's maxRequestsPerSocket ignores HTTP/1.0, where a
   // packet can hold 1,000 pipelined scrapes.
   const used = new WeakSet<Socket>();

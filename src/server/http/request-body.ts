@@ -2,6 +2,7 @@
 // parser refuses bodies by content type, and does not bound the bytes of all requests together.
 
 import type { IncomingMessage } from 'node:http';
+import { finished } from 'node:stream';
 import { addChunk } from '../../base/pieces.ts';
 import type { Priority } from '../../base/priority.ts';
 import type { Admission } from '../listener/admission.ts';
@@ -33,24 +34,13 @@ export interface BodyReader {
   readonly bytesMax: number;
   readonly priority: Priority;
   readonly admission: Admission;
-  /** Runs once. Synchronous if Content-Length is too large, and in `takeWholeBody`. */
+  /** Runs once. Synchronous if Content-Length is too large. */
   readonly done: (outcome: BodyOutcome) => void;
 }
 
 export interface DiscardLimits {
   readonly bodyBytesMax: number;
   readonly sendTimeoutMs: number;
-}
-
-/** For a body that has arrived together with the headers. */
-export function takeWholeBody(
-  bytes: Buffer,
-  { bytesMax, priority, admission, done }: BodyReader,
-): void {
-  if (bytes.length > bytesMax) done({ kind: 'tooLarge' });
-  else if (bytes.length > 0 && !admission.tryReserveBytes(bytes.length, priority))
-    done({ kind: 'overloaded' });
-  else done({ kind: 'body', bytes });
 }
 
 export function readRequestBody(
@@ -100,18 +90,12 @@ export function readRequestBody(
 }
 
 /**
- * To be called before the last response of a connection is sent, if the body of its request may
- * still arrive. The kernel resets a connection that is closed with unread bytes, and the client
- * then loses the response (RFC 9112, section 9.6). So only the sending side is closed at first, and
- * the rest of the body is discarded, within bounds.
+ * Discards the rest of a rejected request's body, within bounds, and then closes the connection.
+ * The kernel resets a connection that is closed with unread bytes, and the client then loses the
+ * response (RFC 9112, section 9.6).
  */
-export function discardBeforeClosing(request: IncomingMessage, limits: DiscardLimits): void {
+export function discardAndClose(request: IncomingMessage, limits: DiscardLimits): void {
   const { socket } = request;
-  // A request from Fastify's `inject` has no real connection.
-  if (request.complete || !Reflect.has(socket, 'destroySoon') || socket.destroyed) return;
-  const closeAfterResponse = socket.destroySoon.bind(socket);
-  // Node calls this after a response with "Connection: close", and has no setting for it.
-  socket.destroySoon = () => (request.complete ? closeAfterResponse() : void socket.end());
   const timeoutMs = Math.min(DISCARDING_MS_MAX, limits.sendTimeoutMs);
   const timer = setTimeout(() => socket.destroy(), timeoutMs);
   socket.once('close', () => clearTimeout(timer));
@@ -125,9 +109,8 @@ export function discardBeforeClosing(request: IncomingMessage, limits: DiscardLi
       pauseAndQueue(request);
     }
   });
-  request.on('end', () => {
-    if (socket.writableEnded) closeAfterResponse();
-  });
+  // The sending side is closed after the response.
+  request.on('end', () => finished(socket, { readable: false }, () => socket.destroy()));
 }
 
 // ------------------------------------------------------------------------------------------------

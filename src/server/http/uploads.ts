@@ -3,11 +3,11 @@
 // more than the requester. So one address cannot hold all slots with bodies that never arrive
 // (Slowloris).
 
+import type { IncomingMessage } from 'node:http';
 import { networkOf } from '../../base/ip.ts';
 import type { Admission } from '../listener/admission.ts';
 import { FairShare } from '../listener/fair-share.ts';
 import { AdmissionTicket } from '../listener/ticket.ts';
-import type { Incoming } from './exchange.ts';
 import type { Route } from './route.ts';
 
 /** Admission control for HTTP requests, which evicts unfinished uploads when no slot is free. */
@@ -17,7 +17,7 @@ export class Uploads {
    * Uploads in progress. They are tracked only while at least half of the slots are in use, which
    * keeps the usual case cheap.
    */
-  readonly #arriving = new FairShare<Incoming>();
+  readonly #arriving = new FairShare<IncomingMessage>();
 
   constructor(admission: Admission) {
     this.admission = admission;
@@ -28,7 +28,7 @@ export class Uploads {
    * call `arrived` and the ticket's `leave`. A request whose body decides its priority
    * can get an overflow slot instead of a regular one (listener/admission.ts).
    */
-  enter(route: Route, request: Incoming, address: string): AdmissionTicket | undefined {
+  enter(route: Route, request: IncomingMessage, address: string): AdmissionTicket | undefined {
     const { admission } = this;
     if (!admission.enter(route.priority)) {
       const [evicted] = this.#arriving.evictableFor(networkOf(address));
@@ -48,13 +48,13 @@ export class Uploads {
   }
 
   /** The request's body is complete, or never will be. */
-  arrived(request: Incoming): void {
+  arrived(request: IncomingMessage): void {
     if (this.#arriving.size > 0) this.#arriving.delete(request);
   }
 }
 
 /** NaN if the request does not declare its length. */
-export function bodyBytesOf({ headers }: Incoming): number {
+export function bodyBytesOf({ headers }: IncomingMessage): number {
   return headers['transfer-encoding'] === undefined
     ? Number(headers['content-length'] ?? 0)
     : Number.NaN;

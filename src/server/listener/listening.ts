@@ -166,7 +166,6 @@ interface Connection<Request> {
   unreadSinceMs: number | undefined;
   /** The socket is paused at the end of this tick. */
   isPausing: boolean;
-  hasServed: boolean;
 }
 
 /** `Request`: the object that identifies one request throughout its life. */
@@ -204,7 +203,6 @@ export class Connections<Request> {
       last: undefined,
       unreadSinceMs: undefined,
       isPausing: false,
-      hasServed: false,
     });
     this.#idle.add(socket);
     socket.once('close', () => this.forget(socket));
@@ -233,7 +231,6 @@ export class Connections<Request> {
     const at = requests.findIndex((open) => open.request === request);
     if (at >= 0) requests.splice(at, 1)[0]?.done?.();
     connection.unreadSinceMs = undefined;
-    connection.hasServed = true;
     if (requests.length === 0) this.#idle.add(socket);
     if (request === last) {
       socket.destroySoon();
@@ -284,23 +281,6 @@ export class Connections<Request> {
   /** How many of the connection's requests wait for their responses to be sent. */
   countOf(socket: Socket): number {
     return this.#all.get(socket)?.requests.length ?? 0;
-  }
-
-  /** Whether the connection has no open request, and may take another. */
-  isIdle(socket: Socket): boolean {
-    const connection = this.#all.get(socket);
-    return connection?.requests.length === 0 && connection.last === undefined;
-  }
-
-  /**
-   * Closes connections that are between requests. A new connection stays open, because it is about
-   * to send its first.
-   */
-  closeIdle(): void {
-    for (const socket of this.#idle) {
-      // A half-closed socket waits for its client to read the last response.
-      if (this.#all.get(socket)?.hasServed === true && socket.writable) socket.destroy();
-    }
   }
 
   /** Whether the connection's last request is chosen, so that no later one is served. */

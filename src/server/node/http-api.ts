@@ -14,7 +14,6 @@ import { ApiServer } from '../http/api-server.ts';
 import { CONSOLE_DIRECTORY, registerConsole } from '../http/console.ts';
 import type { RequestWrapper } from '../listener/request-wrapper.ts';
 import type { Metrics } from '../metrics/index.ts';
-import type { IoThreads } from '../threads/index.ts';
 import { REMOVED_PATHS } from './features.ts';
 import { timeRoutes } from './time-skipping/routes.ts';
 import type { TimeSkipper } from './time-skipping/skipper.ts';
@@ -23,7 +22,6 @@ export interface HttpApiDeps extends V1Deps {
   readonly coordinator: () => Coordinator | undefined;
   readonly metrics: Metrics;
   readonly features: readonly Feature[];
-  readonly ioThreads?: IoThreads | undefined;
   /** Set if the node lets tests skip its clock forward. */
   readonly skipper?: TimeSkipper | undefined;
   readonly wrapRequest?: RequestWrapper | undefined;
@@ -58,7 +56,6 @@ export function createApiServer(config: Config, deps: HttpApiDeps): ApiServer {
     authorizer: deps.authorizer,
     wrapRequest: deps.wrapRequest,
     tls: deps.certificates.http,
-    ioThreads: deps.ioThreads,
     coordinator: deps.coordinator,
     operator: { health, metrics, status },
     health,

@@ -132,7 +132,6 @@ export class Node {
     this.#api = createApiServer(config, {
       ...shared,
       skipper,
-      ioThreads,
       certificates,
       signingKeys: secrets.signingKeys,
       cluster: () => this.#replica.cluster,

@@ -28,7 +28,6 @@ import type {
   Transport,
   TransportReceiver,
 } from '../../raft/index.ts';
-import { acceptInBatches } from '../listener/accept-batch.ts';
 import { clientOf, FairShare } from '../listener/fair-share.ts';
 import type { MemberAddresses } from '../network/members.ts';
 import { Bindings } from './binding.ts';
@@ -147,7 +146,6 @@ export class PeerNetwork implements Transport, ForwardTransport {
         server.on('error', (error) => {
           this.#deps.logger.error({ error: error.message }, 'the port for the other nodes failed');
         });
-        acceptInBatches(server, this.#limits.unauthenticatedMax);
         resolve((server.address() as AddressInfo).port);
       });
     });

@@ -40,6 +40,7 @@ export interface HandshakesOptions {
 
 interface Pending {
   readonly address: string | undefined;
+  readonly key: string;
   readonly cancel: Cancel;
   /** The client has sent data, unlike a TCP health check, and was not yet counted as rejected. */
   isCountable: boolean;
@@ -56,10 +57,17 @@ const SERVER_OPTIONS: TlsOptions = {
   rejectUnauthorized: false,
 };
 
+/** What identifies a connection among those of one port. */
+function keyOf({ remoteAddress, remotePort, localAddress }: Socket): string {
+  return [remoteAddress, remotePort, localAddress].join(' ');
+}
+
 export class Handshakes {
   readonly #tls: PortTls;
   readonly #options: HandshakesOptions;
   readonly #pending = new Map<Socket, Pending>();
+  /** The pending connections by `keyOf`, because a TLS socket does not name the one below it. */
+  readonly #wires = new Map<string, Socket>();
   readonly #shares = new FairShare<Socket>();
   /** A handshake costs a millisecond or more, and thousands of clients may connect at once. */
   readonly #pacer: HandshakePacer<Socket>;
@@ -83,7 +91,9 @@ export class Handshakes {
     if (oldest !== undefined) this.#drop(oldest, 'crowded');
     this.#shares.add(clientOf(wire), wire);
     const cancel = this.#tls.clock.after(timeoutMs, () => this.#drop(wire, 'timeout'));
-    this.#pending.set(wire, { address: wire.remoteAddress, cancel, isCountable: false });
+    const key = keyOf(wire);
+    this.#wires.set(key, wire);
+    this.#pending.set(wire, { address: wire.remoteAddress, key, cancel, isCountable: false });
     for (const event of ['error', 'end', 'close']) {
       wire.on(event, () => this.#drop(wire, 'handshake'));
     }
@@ -137,10 +147,13 @@ export class Handshakes {
   }
 
   #onSecureConnection(socket: TLSSocket, material: Material): void {
-    // Node has no public API for this. Every TLS test fails if a new version drops it.
-    const { _parent: wire } = socket as unknown as { readonly _parent: Socket };
     // On a TLS record that was tampered with, Node emits an error but does not close the socket.
     socket.on('error', () => socket.destroy());
+    const wire = this.#wires.get(keyOf(socket));
+    if (wire === undefined) {
+      socket.destroy();
+      return;
+    }
     const presented = peerCertificateOf(socket);
     const reason = rejectionOf(socket, presented, this.#tls);
     if (reason !== undefined) {
@@ -173,7 +186,9 @@ export class Handshakes {
   }
 
   #release(wire: Socket): boolean {
-    this.#pending.get(wire)?.cancel();
+    const pending = this.#pending.get(wire);
+    pending?.cancel();
+    if (pending && this.#wires.get(pending.key) === wire) this.#wires.delete(pending.key);
     this.#shares.delete(wire);
     this.#pacer.delete(wire);
     return this.#pending.delete(wire);

@@ -33,7 +33,6 @@ import { createFeatures } from '../../../src/server/node/features.ts';
 import { createApiServer } from '../../../src/server/node/http-api.ts';
 import { Certificates } from '../../../src/server/tls/index.ts';
 import { STACK_ENVIRONMENT } from '../../support/chosen-stack.ts';
-import { threadsOfServer } from '../../support/chosen-threads.ts';
 import { REAL_CLOCK } from '../../support/real-clock.ts';
 
 type TopicFilter = Parameters<Coordinator['topics']>[0];
@@ -328,7 +327,6 @@ export function testApi(
   const api = createApiServer(config, {
     ...services,
     features,
-    ioThreads: threadsOfServer(),
     cluster: () => undefined,
     authorizer: testAuthorizer(options.flags),
     coordinator: () => (options.open === false ? undefined : coordinator),

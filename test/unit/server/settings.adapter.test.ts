@@ -59,7 +59,6 @@ import {
   speaksHttp2,
   stopped,
 } from './setting-trials.ts';
-import { librariesThatServe } from './stack-trial.ts';
 
 const PROOFS: Proofs = {
   'node.id': { shows: () => expect(real.nodes.map(({ id }) => id)).toEqual([7, 8]) },
@@ -321,12 +320,6 @@ const PROOFS: Proofs = {
   'peerTls.allowedNames': refusesAsPeer('a, b', 'but peerTls.allowedNames is "a,b"'),
   // What each stage does is tried in test/cluster/integration/access/peer-tls.test.ts.
   'peerTls.stage': refusesAsPeer('dial', 'peers speak plain text'),
-  'api.stack': {
-    shows: async (path) => {
-      expect(await librariesThatServe({})).toEqual([]);
-      expect(await librariesThatServe({ [path]: 'libraries' })).toEqual(['Fastify', 'grpc-js']);
-    },
-  },
   'api.grpcReflection': {
     shows: async () => {
       expect(await reflectionStatus({})).toBe('0');

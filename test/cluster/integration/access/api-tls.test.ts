@@ -257,7 +257,7 @@ it('the connections of a client whose certificate expires end, each in its own t
   expect(await endless.heard).toBe('');
 });
 
-it('a retired connection ends after a request that the fast path would take', async () => {
+it('a retired connection ends after a submit', async () => {
   const watch = vi.spyOn(Keyring.prototype, 'watch');
   onTestFinished(() => watch.mockRestore());
   const { httpPort } = await started();
