@@ -20,7 +20,7 @@ import {
 } from './projects.ts';
 import { JAVA, PYTHON, REQUIRED, UNDER_LOAD } from './required.ts';
 import { conformance, deploy, inFolder, integration, type More, type Suite } from './suite.ts';
-import { INTEGRATION_WITH_LIBRARIES, WITH_LIBRARIES, WITH_THREADS } from './variants.ts';
+import { INTEGRATION_WITH_LIBRARIES, WITH_LIBRARIES } from './variants.ts';
 
 export const SIMULATED = { load: 'busy', network: 'noPorts', coveredBy: 'sample-seeds' } as const;
 
@@ -165,14 +165,6 @@ export const SUITES: readonly Suite[] = [
   integration('runtime', 90, 'runtime/', {
     load: 'alone',
   }),
-  {
-    name: 'threads',
-    lane: 'quick',
-    seconds: 60,
-    projects: [WITH_THREADS],
-    needs: ['build'],
-    coveredBy: 'smoke-runtime',
-  },
   integration('changes-under-load', 200, 'upgrades/changes-under-load', {
     ...UNDER_LOAD,
     coveredBy: 'rolling-upgrade',

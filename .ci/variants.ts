@@ -2,17 +2,6 @@
 
 import { LIKE_UNIT_TESTS, LONG_TIMEOUTS, project, REAL_NODES } from './projects.ts';
 
-/** See test/support/chosen-threads.ts. */
-export const WITH_THREADS = project(
-  'threads',
-  [
-    'test/unit/server/participants/{noisy-services,raw-responses,second-responses}.test.ts',
-    'test/unit/server/participants/http/{caller,plain-calls,http1-pool,targets}.test.ts',
-    'test/unit/server/participants/credentials/{caller,signing}.test.ts',
-  ],
-  { ...LIKE_UNIT_TESTS, env: { ASSENT_NODE__IO_THREADS: '2' } },
-);
-
 /** See test/support/chosen-stack.ts. */
 const LIBRARIES = { ASSENT_API__STACK: 'libraries' };
 

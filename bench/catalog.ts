@@ -39,7 +39,6 @@ export const BENCHMARKS: readonly Benchmark[] = [
   benchmark('failover', PROGRAMS, 'The downtime when the leader is killed, paused or stopped'),
   benchmark('full', EVERYTHING, 'A cluster with a million transactions against an empty one'),
   benchmark('intake', PROGRAMS, 'A checkout behind a batch, and what a worker takes of a backlog'),
-  inFolder('libraries', NOTHING, 'The CPU time that each replacement of a library saves'),
   inFolder('micro', NOTHING, 'Encoding, the log, consensus and command execution (the default)'),
   benchmark('new-gid', NOTHING, 'The time to find that a gid is in no history file'),
   inFolder('open-loop', PROGRAMS, 'Goodput, latency and CPU from light load to overload'),

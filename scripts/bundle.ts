@@ -63,24 +63,25 @@ const levelBinding: Plugin = {
 };
 
 /**
- * Every node needs undici's error classes, and few need its clients, which take a tenth of a start
- * to load. So those are loaded at their first use.
+ * All of undici takes a tenth of a start to load, so it is loaded at its first use. A node gets the
+ * few classes for its calls at once, or a new leader would load them before its first call.
  */
-const lazyUndici: Plugin = {
+const lazyUndici = (atOnce: Readonly<Record<string, string>>): Plugin => ({
   name: 'lazy-undici',
   setup(bundler) {
     bundler.onResolve({ filter: /^undici$/ }, () => ({ path: 'undici', namespace: 'lazy' }));
     bundler.onLoad({ filter: /^undici$/, namespace: 'lazy' }, async () => {
       const names = Object.keys((await import('undici')).default);
       const members = names.map((name) =>
-        name === 'errors'
-          ? `errors: require('undici/lib/core/errors.js')`
+        name in atOnce
+          ? `${name}: require('undici/lib/${atOnce[name]}')`
           : `get ${name}() { return require('undici/index.js').${name}; }`,
       );
       return { contents: `module.exports = { ${members.join(',\n')} };`, resolveDir: ROOT };
     });
   },
-};
+});
+const UNDICI_FOR_CALLS = { errors: 'core/errors.js', Client: 'dispatcher/client.js' };
 
 /** zod has its messages in fifty languages, of which only English is used. */
 const englishZod: Plugin = {
@@ -131,7 +132,7 @@ async function bundleProgram(source: string, entry: string): Promise<readonly st
       ownPlaces(bundle),
       ...(source === MERGE_THREAD ? [withoutSideEffects] : []),
       levelBinding,
-      lazyUndici,
+      lazyUndici(source === 'server/main.ts' ? UNDICI_FOR_CALLS : {}),
       englishZod,
       unmappedLibraries,
     ],

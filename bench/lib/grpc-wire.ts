@@ -1,15 +1,12 @@
-// dtm's gRPC API for load, on the nodes' own HTTP/2: node:http2 or the gRPC library would cost the load
-// several times as much CPU, on the cores that the system under test needs.
+// dtm's gRPC API for load, on node:http2: the gRPC library would cost the load twice as much CPU, on
+// the cores that the system under test needs.
 //
 // A message is encoded once without its gid and sent behind it: in protobuf, the fields of two encoded
 // messages one after the other are one message with all of them.
 
-import { connect } from 'node:net';
-import { connect as connectTls } from 'node:tls';
+import { type ClientHttp2Session, connect, constants, type OutgoingHttpHeaders } from 'node:http2';
 import { fileURLToPath } from 'node:url';
 import { loadSync } from '@grpc/proto-loader';
-import { ClientSession, type Headers } from '../../src/server/http2/index.ts';
-import { SESSION_PARTS } from './grpc-session.ts';
 import type { Body, BranchCall, Expected, Route, Send, Wire } from './wire.ts';
 
 const PROTO = fileURLToPath(new URL('../../proto/dtmgimp.proto', import.meta.url));
@@ -29,7 +26,6 @@ const GID_BYTES_MAX = 127;
 const PAYLOAD = Buffer.from('{"amount":30,"account":"a1"}');
 const HEADERS = {
   ':method': 'POST',
-  ':scheme': 'http',
   'content-type': 'application/grpc',
   te: 'trailers',
 };
@@ -44,17 +40,15 @@ const SERVICE = loadSync(PROTO, { keepCase: true })['dtmgimp.Dtm'] as unknown as
 
 export class GrpcWire implements Wire {
   refusalCount = 0;
-  readonly #common: Headers;
-  readonly #sessions: ClientSession[];
-  /** Calls that wait for a stream, as in every gRPC library. */
-  readonly #waiting = new Map<ClientSession, (() => void)[]>();
+  readonly #origin: string;
+  readonly #common: OutgoingHttpHeaders;
+  readonly #sessions: ClientHttp2Session[];
   #turn = 0;
 
   /** A token is sent over TLS. */
   constructor(address: string, connections: number, token?: string) {
-    const secure =
-      token === undefined ? {} : { ':scheme': 'https', authorization: `Bearer ${token}` };
-    this.#common = { ':authority': address, ...HEADERS, ...secure };
+    this.#origin = `${token === undefined ? 'http' : 'https'}://${address}`;
+    this.#common = token === undefined ? HEADERS : { ...HEADERS, authorization: `Bearer ${token}` };
     this.#sessions = Array.from({ length: connections }, () => this.#connect());
   }
 
@@ -64,7 +58,7 @@ export class GrpcWire implements Wire {
     const rest = method.requestSerialize(
       route === 'registerBranch' ? branchRequest(body) : transactionRequest(body),
     );
-    const headers = [this.#common, { ':path': method.path }];
+    const headers = { ':path': method.path, ...this.#common };
     return (gid) => this.#call(headers, framed(gid, rest), expected);
   }
 
@@ -74,83 +68,46 @@ export class GrpcWire implements Wire {
       'dtm-trans_type': type,
       'dtm-branch_id': branchId,
       'dtm-op': op,
+      ...this.#common,
     };
     const message = Buffer.concat([prefix(PAYLOAD.length), PAYLOAD]);
-    return (gid) => this.#call([this.#common, headers, { 'dtm-gid': gid }], message);
+    return (gid) => this.#call({ 'dtm-gid': gid, ...headers }, message);
   }
 
   async close(): Promise<void> {
-    for (const session of this.#sessions) session.close();
+    for (const session of this.#sessions) session.destroy();
   }
 
-  #connect(): ClientSession {
-    const { hostname, port } = new URL(`http://${this.#common[':authority']}`);
-    const host = hostname.replace(/^\[|\]$/g, '');
-    const options = { host, port: Number(port), ALPNProtocols: ['h2'] };
-    const socket = this.#common[':scheme'] === 'https' ? connectTls(options) : connect(options);
-    const goOn = (): void => this.#goOn(session);
-    const session = new ClientSession(socket.setNoDelay(), {
-      ...SESSION_PARTS,
-      settingsReceived: goOn,
-      ending: goOn,
-      streamClosed: goOn,
-      closed: goOn,
-    });
-    return session;
+  #connect(): ClientHttp2Session {
+    // Its calls report an error.
+    return connect(this.#origin, { maxSessionMemory: 1_024 }).on('error', () => undefined);
   }
 
-  #goOn(session: ClientSession): void {
-    const waiting = this.#waiting.get(session);
-    if (waiting === undefined) return;
-    // Each takes its stream before the next one is looked at.
-    while (waiting.length > 0 && (session.hasEnded || session.streamCount < session.streamsMax))
-      waiting.shift()?.();
-    if (waiting.length === 0) this.#waiting.delete(session);
-  }
-
-  #call(headers: readonly Headers[], message: Buffer, expected?: Expected): Promise<boolean> {
+  /** Calls beyond the server's limit of streams wait in the session, as in every gRPC library. */
+  #call(headers: OutgoingHttpHeaders, message: Buffer, expected?: Expected): Promise<boolean> {
     this.#turn = (this.#turn + 1) % this.#sessions.length;
     const known = this.#sessions[this.#turn];
-    const session = known?.hasEnded === false ? known : this.#connect();
+    const session =
+      known === undefined || known.closed || known.destroyed ? this.#connect() : known;
     this.#sessions[this.#turn] = session;
-    const send = (): Promise<boolean> => this.#send(session, headers, message, expected);
-    if (session.streamCount < session.streamsMax) return send();
-    return new Promise((resolve) => {
-      const waiting = this.#waiting.get(session) ?? [];
-      this.#waiting.set(session, waiting);
-      waiting.push(() => {
-        if (session.isClosed) resolve(false);
-        else resolve(session.hasEnded ? this.#call(headers, message, expected) : send());
-      });
-    });
-  }
-
-  #send(
-    session: ClientSession,
-    headers: readonly Headers[],
-    message: Buffer,
-    expected?: Expected,
-  ): Promise<boolean> {
     return new Promise((resolve) => {
       let answerBytes = 0;
-      let isOk = false;
-      const stream = session.request(headers, {
-        data: (bytes) => {
-          answerBytes += bytes.length;
-        },
-        end: (trailers) => {
-          const status = trailers?.['grpc-status'];
-          if (status === UNAVAILABLE) this.refusalCount += 1;
-          isOk =
-            expected === 'failure'
-              ? status === ABORTED
-              : status === '0' && answerBytes >= PREFIX_BYTES;
-        },
+      let status: unknown;
+      const readStatus = (last: OutgoingHttpHeaders): void => {
+        status = last['grpc-status'];
+      };
+      const stream = session.request(headers).on('response', readStatus).on('trailers', readStatus);
+      stream.on('data', (bytes: Buffer) => {
+        answerBytes += bytes.length;
+      });
+      stream.on('error', () => undefined);
+      stream.on('close', () => {
+        if (status === UNAVAILABLE) this.refusalCount += 1;
         // A server that renews its connections refuses the calls that cross its goodbye.
-        closed: () =>
-          resolve(
-            stream.isRefused && session.hasEnded ? this.#call(headers, message, expected) : isOk,
-          ),
+        if (stream.rstCode === constants.NGHTTP2_REFUSED_STREAM && session.closed)
+          resolve(this.#call(headers, message, expected));
+        else if (expected === 'failure') resolve(status === ABORTED);
+        else resolve(status === '0' && answerBytes >= PREFIX_BYTES);
       });
       stream.end(message);
     });

@@ -1,9 +1,13 @@
 // A service over HTTP, HTTPS or gRPC, as cheap as Node can. It reads no payloads.
 
+import {
+  createServer as createHttp2Server,
+  type IncomingHttpHeaders,
+  type OutgoingHttpHeaders,
+  type ServerHttp2Stream,
+} from 'node:http2';
 import { createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, type TlsOptions } from 'node:tls';
-import { type Headers, type Http2Stream, ServerSession } from '../../src/server/http2/index.ts';
-import { SESSION_PARTS } from './grpc-session.ts';
 import { HttpMessages } from './http-messages.ts';
 
 export type Result = 'success' | 'failure' | 'unavailable' | 'rateLimited';
@@ -45,34 +49,34 @@ function serveHttp(socket: Socket, handle: Handler): void {
 
 const HEAD = { ':status': '200', 'content-type': 'application/grpc' };
 const EMPTY_MESSAGE = Buffer.alloc(5);
-const TRAILERS: Readonly<Record<Result, Headers>> = {
+const TRAILERS: Readonly<Record<Result, OutgoingHttpHeaders>> = {
   success: { 'grpc-status': '0' },
   failure: { 'grpc-status': '10', 'grpc-message': 'FAILURE' },
   unavailable: { 'grpc-status': '14' },
   rateLimited: { 'grpc-status': '8' },
 };
 
-function serveGrpc(stream: Http2Stream, headers: Headers, handle: Handler): void {
-  let left: (() => void) | undefined;
+function serveGrpc(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, handle: Handler): void {
   const respond = (result: Result): void => {
-    if (stream.isClosed) return;
-    stream.respond(HEAD);
-    stream.end(result === 'success' ? EMPTY_MESSAGE : Buffer.alloc(0), TRAILERS[result]);
+    if (stream.closed || stream.destroyed) return;
+    stream.respond(HEAD, { waitForTrailers: true });
+    stream.once('wantTrailers', () => stream.sendTrailers(TRAILERS[result]));
+    stream.end(result === 'success' ? EMPTY_MESSAGE : Buffer.alloc(0));
   };
-  const field = (name: string): string => headers[`dtm-${name}`] ?? '';
-  const end = (): void => {
-    left = handle({ path: headers[':path'] ?? '', field, respond });
-  };
-  if (!stream.isClosed) stream.read({ data: ignore, end, closed: () => left?.() });
+  const field = (name: string): string => String(headers[`dtm-${name}`] ?? '');
+  stream.on('error', ignore).resume();
+  stream.once('end', () => {
+    const left = handle({ path: headers[':path'] ?? '', field, respond });
+    if (left !== undefined) stream.once('close', left);
+  });
 }
 
 /** Not listening yet. `tls`: for the protocol `https`. */
 export function serviceServer(protocol: string, tls: TlsOptions, handle: Handler): Server {
   if (protocol === 'http') return createServer((socket) => serveHttp(socket, handle));
   if (protocol === 'https') return createTlsServer(tls, (socket) => serveHttp(socket, handle));
-  const opened = (stream: Http2Stream, headers: Headers): void =>
-    serveGrpc(stream, headers, handle);
   // grpc-go's servers have no limit of streams by default.
-  const parts = { ...SESSION_PARTS, streamsMax: 100_000, opened, streamClosed: ignore };
-  return createServer({ noDelay: true }, (socket) => new ServerSession(socket, parts));
+  return createHttp2Server({ maxSessionMemory: 1_024 }).on('stream', (stream, headers) =>
+    serveGrpc(stream, headers, handle),
+  );
 }

@@ -32,7 +32,6 @@ export interface RunningSystem {
 }
 
 /** For four cores or more. With fewer, only the CPU of the main thread means anything. */
-const IO_THREADS = { 'node.ioThreads': '2' };
 const FLOOR = join(import.meta.dirname, 'floor.ts');
 
 export interface AssentOptions {
@@ -155,7 +154,6 @@ export const SYSTEMS: ReadonlyMap<string, System> = new Map([
   ['dtm-redis', { start: () => startDtmOn('redis'), isOptional: true }],
   ['dtm-redis-always', { start: () => startDtmOn('redis-always'), isOptional: true }],
   ['assent-spread', { start: () => startAssent({ isSpread: true }), isOptional: false }],
-  ['assent-workers', { start: () => startAssent({ settings: IO_THREADS }), isOptional: false }],
   ['assent-single', { start: () => startAssent({ nodes: 1 }), isOptional: false }],
   ['floor-single', { start: () => startFloor(1), isOptional: false }],
 ]);

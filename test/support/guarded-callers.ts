@@ -16,7 +16,6 @@ import {
   ProtocolCaller,
 } from '../../src/server/participants/index.ts';
 import { configWith, RecordingLog } from '../unit/server/fakes.ts';
-import { THREADS_OF_CALLERS } from './chosen-threads.ts';
 import { SeededRandom } from './raft-memory.ts';
 import { REAL_CLOCK } from './real-clock.ts';
 
@@ -90,7 +89,7 @@ export async function guardedCallers(flags: Flags = {}, dockerHost = false) {
     egress.trustedCas === undefined
       ? await trustingThread()
       : (await import('./socket-thread.ts')).SOCKET_THREAD;
-  const http = new HttpCaller({ ...ports, tlsThreadFile, ioThreads: THREADS_OF_CALLERS }, config);
+  const http = new HttpCaller({ ...ports, tlsThreadFile }, config);
   const grpc = new GrpcCaller({ ...ports, tlsThreadFile }, config);
   const caller = new ProtocolCaller({ http, grpc, 'json-rpc': new JsonRpcCaller(http, random) });
   onTestFinished(() => caller.close());

@@ -121,12 +121,37 @@ const FORMS: readonly Form[] = [
   ['lines without CR', (h, b) => sized(h, b).replaceAll('\r', '')],
   ['a header of 2 MB', (h, b) => sized(`${h}Set-Cookie: ${'c'.repeat(2_000_000)}\r\n`, b)],
   ['many headers', (h, b) => sized(h + 'Set-Cookie: a=b\r\n'.repeat(5000), b)],
-  [
-    'responses that are not final',
-    (h, b) => `HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Hints\r\nLink: </a>\r\n\r\n${sized(h, b)}`,
-  ],
+  ['100 Continue', (h, b) => `HTTP/1.1 100 Continue\r\n\r\n${sized(h, b)}`],
+  ['early hints', (h, b) => `HTTP/1.1 103 Hints\r\nLink: </a>\r\n\r\n${sized(h, b)}`],
   ['no length', (h, b) => `${h}\r\n${NOISE}${b}`, 'ends'],
 ];
+
+/** The forms that undici rejects. They have an unknown outcome. */
+const MALFORMED: ReadonlySet<string> = new Set([
+  'the same length twice',
+  'a list of equal lengths',
+  'an empty length',
+  'a length beside chunks',
+  'chunked, said twice',
+  'blanks after a chunk size',
+  'a blank before a chunk extension',
+  'chunks without CR',
+  'a folded trailer',
+  'no empty line after the last chunk',
+  'gzip as a transfer coding',
+  'identity as a transfer coding',
+  'HTTP/1.0 that claims chunks',
+  'blanks before the status',
+  'a blank before a colon',
+  'a blank before the colon of the length',
+  'a wrong length with a blank beside the right one',
+  'a blank in a name',
+  'a name that is not ASCII',
+  'a folded header',
+  'lines without CR',
+  'a header of 2 MB',
+  '100 Continue',
+]);
 
 const OK = 'HTTP/1.1 200 X\r\n';
 const CONFLICT = 'HTTP/1.1 409 X\r\n';
@@ -161,7 +186,8 @@ export const RAW_ANSWERS: readonly RawAnswer[] = [
     const row = (what: string, text: string, kind: Kind, blind = kind): RawAnswer => {
       const read = notes.includes('blind') ? blind : kind;
       const inDtm = notes.includes('refused') ? 'unknown' : read;
-      return { name: `${name}: ${what}`, text, kind, inDtm, ends: notes.includes('ends') };
+      const here = MALFORMED.has(name) ? 'unknown' : kind;
+      return { name: `${name}: ${what}`, text, kind: here, inDtm, ends: notes.includes('ends') };
     };
     return [
       row('200', write(OK, '{"code":0}'), 'success'),

@@ -11,7 +11,6 @@ import {
   JsonRpcCaller,
   type ParticipantsConfig,
 } from '../../src/server/participants/index.ts';
-import { THREADS_OF_CALLERS } from './chosen-threads.ts';
 import { pemOf, served, trustingThread } from './guarded-callers.ts';
 import { OPEN_EGRESS } from './open-egress.ts';
 import { realClock, seededRandom } from './scheduler-clock.ts';
@@ -31,7 +30,6 @@ export async function secureCallers(over: Partial<ParticipantsConfig> = {}, prel
     egress: OPEN_EGRESS,
     lookup,
     tlsThreadFile: await trustingThread(prelude),
-    ioThreads: THREADS_OF_CALLERS,
     onDuplicateResponse: (target: string, gid: string | undefined) =>
       void caught.push({ target, gid }),
   };

@@ -131,7 +131,7 @@ function alertsConfig({ alerts, transactions }: Config): AlertsConfig {
  */
 const SEND_DELAY_FRACTION = 0.15;
 
-export function sendDelayMsMaxOf({ raft }: Config): number {
+function sendDelayMsMaxOf({ raft }: Config): number {
   return Math.ceil(SEND_DELAY_FRACTION * raft.electionTimeoutMs);
 }
 

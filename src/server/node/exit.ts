@@ -53,7 +53,7 @@ const BY_CODE: ReadonlyMap<unknown, ExitCode> = new Map<unknown, ExitCode>([
   ['STATE_NO_SPACE', EXIT.temporary],
   ['KV_NO_RESOURCES', EXIT.temporary],
   ['REBUILD', EXIT.temporary],
-  // An I/O thread holds no state, so a restart is safe.
+  // A TLS thread holds no state, so a restart is safe.
   ['THREAD_ENDED', EXIT.temporary],
   // The next start fetches the missing entries from the other nodes.
   ['LOG_DAMAGED', EXIT.temporary],

@@ -22,10 +22,10 @@ import type { NodeLog } from '../logging/logger.ts';
 import { Health } from '../metrics/health.ts';
 import { Metrics } from '../metrics/index.ts';
 import { NameLookups } from '../network/name-lookups.ts';
-import { availableCores, IoThreads, ioThreadsFor, WriteGate } from '../threads/index.ts';
+import { WriteGate } from '../threads/index.ts';
 import { Certificates } from '../tls/index.ts';
 import { openCallSecrets } from './call-secrets.ts';
-import { isDocker, sendDelayMsMaxOf } from './engine-config.ts';
+import { isDocker } from './engine-config.ts';
 import { createFeatures, requestWrapperOf } from './features.ts';
 import { createGrpcServer } from './grpc-api.ts';
 import { createApiServer } from './http-api.ts';
@@ -53,8 +53,6 @@ export interface NodeDeps {
   readonly skipsTime?: boolean;
   readonly replicas: ReplicaFactory;
   readonly version: string;
-  /** Overrides the built script of the I/O threads. */
-  readonly threadFile?: URL;
 }
 
 export class Node {
@@ -68,7 +66,6 @@ export class Node {
   readonly #metrics: Metrics;
   readonly #features: readonly Feature[];
   readonly #authorizer: Authorizer;
-  readonly #ioThreads: IoThreads | undefined;
   readonly #api: ApiServer;
   readonly #grpc: GrpcServer;
   #monitoring: MonitoringServer | undefined;
@@ -91,8 +88,6 @@ export class Node {
     const settings = new LiveSettings(config);
     this.settings = settings;
     const gate = new WriteGate();
-    const ioThreads = ioThreadsOf(deps, gate);
-    this.#ioThreads = ioThreads;
     const egress = this.#makeEgress(gate);
     const features = this.#makeFeatures(egress);
     this.#features = features;
@@ -104,7 +99,6 @@ export class Node {
       features,
       egress,
       gate,
-      ioThreads,
       certificates,
       config,
       settings,
@@ -168,7 +162,6 @@ export class Node {
     this.certificates.start();
     await this.#replica.lockDataDirectory();
     logger.debug({ directory: config.node.dataDir }, 'this node has claimed its data directory');
-    this.#startThreads();
     await this.#listenForMonitoring();
     const http = { host, port: httpPort, keys: API_KEYS.http };
     const bound = await listenWithRetry(http, (address) => this.#api.listen(address), logger);
@@ -183,16 +176,6 @@ export class Node {
     if (this.#replica.engine !== undefined) this.#opened(this.#replica.engine);
     logger.info({}, 'the replica is open');
     for (const feature of this.#features) await feature.opened?.();
-  }
-
-  #startThreads(): void {
-    if (this.#ioThreads === undefined) return;
-    this.#ioThreads.start();
-    const { count } = this.#ioThreads;
-    this.#deps.logger.info(
-      { count },
-      'worker threads read and write the plaintext HTTP connections',
-    );
   }
 
   #makeEgress(gate: WriteGate): Egress {
@@ -307,20 +290,7 @@ export class Node {
     logger.debug({}, 'the APIs are closed, and the replica stops');
     await this.#replica.stop(drainTimeoutMs);
     for (const feature of this.#features) await feature.close?.();
-    await this.#ioThreads?.close();
     await this.#monitoring?.close();
     logger.info({}, 'stopped');
   }
-}
-
-function ioThreadsOf(deps: NodeDeps, gate: WriteGate): IoThreads | undefined {
-  const { config, threadFile, fatal } = deps;
-  const { ioThreads } = config.node;
-  const count = ioThreads === 'auto' ? ioThreadsFor(availableCores()) : Number(ioThreads);
-  if (count === 0) return undefined;
-  const options = { gate, threadFile, sendDelayMsMax: sendDelayMsMaxOf(config) };
-  return new IoThreads(count, options, (cause) => {
-    const error = new Error('an I/O thread has ended, or is stuck', { cause });
-    fatal(Object.assign(error, { code: 'THREAD_ENDED' }), {});
-  });
 }

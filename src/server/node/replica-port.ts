@@ -12,7 +12,7 @@ import type { Egress } from '../egress/index.ts';
 import type { NodeLog } from '../logging/logger.ts';
 import type { Metrics } from '../metrics/index.ts';
 import type { NodeStatusSource } from '../metrics/status-source.ts';
-import type { IoThreads, WriteGate } from '../threads/index.ts';
+import type { WriteGate } from '../threads/index.ts';
 import type { Certificates } from '../tls/index.ts';
 import type { CallSecrets } from './call-secrets.ts';
 import type { TimeSkipper } from './time-skipping/skipper.ts';
@@ -32,11 +32,10 @@ export interface ProcessReplicaDeps extends CallSecrets {
   readonly metrics: Metrics;
   readonly egress: Egress;
   /**
-   * Tells the I/O threads whether they may call services. The replica updates it when the leader's
+   * Says whether requests to services may still be written. The replica updates it when the leader's
    * lease for such calls (the dispatch lease) changes.
    */
   readonly gate: WriteGate;
-  readonly ioThreads: IoThreads | undefined;
   readonly features: readonly Feature[];
   readonly version: string;
   readonly fatal: Fatal;

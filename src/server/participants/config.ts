@@ -22,7 +22,7 @@ export interface ParticipantsConfig {
   readonly detailBytesMax: number;
   readonly redirectsMax: number;
   readonly connectTimeoutMs: number;
-  /** A request that an I/O thread delays for longer is not sent: another node may lead by then. */
+  /** A request that a TLS thread delays for longer is not sent: another node may lead by then. */
   readonly sendDelayMsMax: number;
   /** The idle timeout, unless the service announces a shorter one. 0: no connection reuse. */
   readonly keepAliveMs: number;

@@ -1,9 +1,6 @@
-// The messages between the main thread and a socket thread (a worker thread that does network I/O
-// and TLS). Each connection has an id: positive if it is dialled, negative if it is accepted.
+// The messages between the main thread and a socket thread, which does TLS with services.
 
-import type { AddressInfo } from 'node:net';
 import type { HttpProxy } from '../../base/addresses.ts';
-import type { Codec } from './channel.ts';
 
 /** Keep-alive probes detect a vanished peer, and stop firewalls from dropping the connection. */
 export const TCP_KEEP_ALIVE_MS = 60_000;
@@ -20,22 +17,6 @@ export interface Credentials {
   readonly key?: string;
 }
 
-export interface ListenOptions {
-  readonly host: string;
-  readonly port: number;
-  readonly backlog: number;
-  /** Further connections are closed at once. */
-  readonly connectionsMax: number;
-}
-
-/** The addresses of a connection. They are undefined if it was reset before it was accepted. */
-export interface SocketAddresses {
-  readonly remoteAddress: string | undefined;
-  readonly remotePort: number | undefined;
-  readonly localAddress: string | undefined;
-  readonly localPort: number | undefined;
-}
-
 export type ToThread =
   | {
       readonly kind: 'open';
@@ -48,8 +29,6 @@ export type ToThread =
       readonly addresses: readonly Address[];
       /** The connection is tunnelled, and `addresses` are those of this proxy. */
       readonly proxy?: HttpProxy | undefined;
-      /** Without TLS. */
-      readonly isPlain?: boolean;
       /** For HTTP/2, with these certificates. The service may then send at any time. */
       readonly http2?: Credentials;
       /** For HTTP/1.1, with a client certificate. */
@@ -66,15 +45,9 @@ export type ToThread =
     }
   /** Flow control: the main thread has consumed this many bytes, so more may be read. */
   | { readonly kind: 'taken'; readonly id: number; readonly byteCount: number }
-  /** Ends the sending side. The thread responds with `written`. */
-  | { readonly kind: 'end'; readonly id: number }
   | { readonly kind: 'close'; readonly id: number }
-  /**
-   * The thread responds with `caughtUp`, after all data that has arrived on any connection by now.
-   */
-  | { readonly kind: 'catchUp' }
-  | ({ readonly kind: 'listen' } & ListenOptions)
-  | { readonly kind: 'stopListening' };
+  /** The thread responds with `alive`. */
+  | { readonly kind: 'probe' };
 
 /**
  * The conditions under which the main thread wrote a request. The socket thread checks that they
@@ -115,15 +88,7 @@ export type ConnectionMessage =
       readonly error?: SerializedError | undefined;
     };
 
-type ListenerMessage =
-  | { readonly kind: 'listening'; readonly address: AddressInfo }
-  | { readonly kind: 'accepted'; readonly id: number; readonly addresses: SocketAddresses }
-  /**
-   * With an error, listening failed. Without, it has stopped and all its connections are closed.
-   */
-  | { readonly kind: 'notListening'; readonly error?: SerializedError };
-
-export type FromThread = ConnectionMessage | ListenerMessage | { readonly kind: 'caughtUp' };
+export type FromThread = ConnectionMessage | { readonly kind: 'alive' };
 
 export interface SerializedError {
   readonly message: string;
@@ -137,9 +102,6 @@ export function errorOf({ message, code }: SerializedError): Error {
 export interface ThreadData {
   /** The thread stores its kernel id here, or -1. */
   readonly taskId: Int32Array;
-  /** The shared-memory ring buffers, one for each direction (channel.ts). */
-  readonly toThread: SharedArrayBuffer;
-  readonly fromThread: SharedArrayBuffer;
   /** Shared memory that says whether requests may still be sent (write-gate.ts), if needed. */
   readonly gate: SharedArrayBuffer | undefined;
   /** The trusted CAs in PEM. Defaults to those of Node. */
@@ -162,39 +124,23 @@ export const LONG_WRITE_BYTES = 16 * 1024;
 /** A longer pause of the event loop counts as a stall. */
 export const STALL_MS = 100;
 
-/** Encodes `write` messages as ring buffer records (channel.ts). */
-export const WRITES: Codec<ToThread> = {
-  pack(message, numbers) {
-    if (message.kind !== 'write' || message.needsAck) return undefined;
-    const { id, requestStart } = message;
-    numbers[1] = id;
-    numbers[2] = requestStart?.atMs ?? 0;
-    numbers[3] = requestStart?.receivedBytes ?? -1;
-    numbers[4] = requestStart?.policyVersion ?? 0;
-    return message.bytes;
-  },
-  unpack(numbers, bytes) {
-    const receivedBytes = numbers[3] ?? -1;
-    const requestStart =
-      receivedBytes < 0
-        ? undefined
-        : { atMs: numbers[2] ?? 0, receivedBytes, policyVersion: numbers[4] ?? 0 };
-    return { kind: 'write', id: numbers[1] ?? 0, bytes, requestStart, needsAck: false };
-  },
-};
-
-/** Encodes `read` messages as ring buffer records (channel.ts). */
-export const READS: Codec<FromThread> = {
-  pack(message, numbers) {
-    if (message.kind !== 'read') return undefined;
-    numbers[1] = message.id;
-    numbers[2] = message.requestsSent;
-    return message.bytes;
-  },
-  unpack: (numbers, bytes) => ({
-    kind: 'read',
-    id: numbers[1] ?? 0,
-    bytes,
-    requestsSent: numbers[2] ?? 0,
-  }),
-};
+/**
+ * Posts messages in order, and those that carry bytes in batches. `later` runs its argument when
+ * this thread has sent all that it has for now.
+ */
+export function batchingSender<Message extends ToThread | FromThread>(
+  port: { postMessage(messages: readonly Message[]): void },
+  later: (flush: () => void) => unknown,
+): (message: Message) => void {
+  const batch: Message[] = [];
+  const flush = (): void => {
+    if (batch.length > 0) port.postMessage(batch.splice(0));
+  };
+  return (message) => {
+    const hasBytes = 'bytes' in message;
+    // A view would be posted with all of its buffer, such as Node's pool.
+    batch.push(hasBytes ? { ...message, bytes: new Uint8Array(message.bytes) } : message);
+    if (!hasBytes) flush();
+    else if (batch.length === 1) later(flush);
+  };
+}

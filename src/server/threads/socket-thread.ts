@@ -1,17 +1,9 @@
-// The entry point of a worker thread that reads and writes sockets for the main thread. TLS with
-// services always runs in such threads: a malicious certificate chain can take over a second to
-// verify, which on the main thread would cost the leadership. Plaintext runs in them with
-// `node.ioThreads` (io-threads.ts).
+// The entry point of a worker thread that does TLS with services for the main thread. A malicious
+// certificate chain can take over a second to verify, which on the main thread would cost the
+// leadership.
 
 import { readlinkSync } from 'node:fs';
-import {
-  type AddressInfo,
-  connect,
-  createServer,
-  type LookupFunction,
-  type Server,
-  type Socket,
-} from 'node:net';
+import type { LookupFunction, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import {
   connect as connectTls,
@@ -21,15 +13,12 @@ import {
 } from 'node:tls';
 import { parentPort, workerData } from 'node:worker_threads';
 import { addressText } from '../../base/addresses.ts';
-import { isSelfConnect } from '../../base/ip.ts';
 import { serviceTrustOf } from '../../shared/service-trust.ts';
-import { Receiver, Sender } from './channel.ts';
 import { DialQueue } from './dial-queue.ts';
 import {
+  batchingSender,
   type Credentials,
   type FromThread,
-  type ListenOptions,
-  READS,
   type RequestStart,
   type SerializedError,
   STALL_MS,
@@ -37,7 +26,6 @@ import {
   type ThreadData,
   type ToThread,
   UNCONSUMED_BYTES_MAX,
-  WRITES,
 } from './messages.ts';
 import { Tunnel } from './tunnel.ts';
 import { sharedNowMs, WriteGate } from './write-gate.ts';
@@ -71,12 +59,13 @@ const dials = new DialQueue<Message<'open'>>({
 const sessions = new Map<string, Buffer>();
 /** TLS contexts by their credentials. */
 const contexts = new Map<string, SecureContext>();
-const { toThread, fromThread, trustedCas, sendDelayMsMax, heartbeat, isShared, ...data } =
-  workerData as ThreadData;
+const { trustedCas, sendDelayMsMax, heartbeat, isShared, ...data } = workerData as ThreadData;
 const gate = data.gate && new WriteGate(data.gate);
 if (parentPort === null) throw new Error('this is the program of a worker thread');
-const sender = new Sender(parentPort, fromThread, READS, setImmediate);
-new Receiver(parentPort, toThread, WRITES, onMessage);
+const send = batchingSender<FromThread>(parentPort, setImmediate);
+parentPort.on('message', (messages: readonly ToThread[]) => {
+  for (const message of messages) onMessage(message);
+});
 Atomics.store(data.taskId, 0, ownTaskId());
 
 function ownTaskId(): number {
@@ -85,10 +74,6 @@ function ownTaskId(): number {
   } catch {
     return -1;
   }
-}
-
-function send(message: FromThread): void {
-  sender.send(message);
 }
 
 function serializeError(cause: unknown): SerializedError {
@@ -143,7 +128,7 @@ function timeHandshake(id: number, socket: TLSSocket, target: string, rawSocket:
 }
 
 function open(message: Message<'open'>): void {
-  const { id, hostname, port, addresses, proxy, isPlain = false, http2 } = message;
+  const { id, hostname, port, addresses, proxy, http2 } = message;
   const lookup: LookupFunction = (_name, options, done) => {
     const [first] = addresses;
     // Call back asynchronously. Otherwise `connect` would throw if there is no route to the host,
@@ -152,28 +137,12 @@ function open(message: Message<'open'>): void {
     else process.nextTick(done, null, first?.address ?? '', first?.family);
   };
   const tunnel = proxy && new Tunnel(proxy, addressText({ host: hostname, port }), lookup);
-  const socket = isPlain
-    ? (tunnel?.on('connect', () => send({ kind: 'opened', id })) ?? dial(message, lookup))
-    : dialTls(message, lookup, tunnel);
-  if (tunnel === undefined)
-    (socket as Socket).setNoDelay(true).setKeepAlive(true, TCP_KEEP_ALIVE_MS);
+  const socket = dialTls(message, lookup, tunnel);
+  if (tunnel === undefined) socket.setNoDelay(true).setKeepAlive(true, TCP_KEEP_ALIVE_MS);
   serve(id, socket, http2 !== undefined);
   socket.on('end', () => {
     // Destroy the socket if a request is still corked. Node would end this side too, and flush it.
     if (socket.writableCorked > 0) socket.destroy();
-  });
-}
-
-function dial({ id, hostname, port }: Message<'open'>, lookup: LookupFunction): Socket {
-  const socket = connect({ host: hostname, port, lookup });
-  return socket.on('connect', () => {
-    if (isSelfConnect(socket)) {
-      socket.emit(
-        'error',
-        Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' }),
-      );
-      socket.resetAndDestroy();
-    } else send({ kind: 'opened', id });
   });
 }
 
@@ -243,38 +212,6 @@ function serve(id: number, socket: Duplex, isMultiplexed: boolean): void {
     connections.delete(id);
     send({ kind: 'closed', id, requestsSent: connection.requestsSent, error });
   });
-}
-
-let server: Server | undefined;
-let lastAcceptedId = 0;
-/**
- * The accepted connections that the main thread has not closed. Even one that the client has reset
- * counts towards the limit, because its data may still be queued for the main thread, and must not
- * pile up (architecture.md P8).
- */
-const acceptedIds = new Set<number>();
-
-function listen({ host, port, backlog, connectionsMax }: ListenOptions): void {
-  const created = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
-    if (acceptedIds.size >= connectionsMax) {
-      socket.destroy();
-      return;
-    }
-    lastAcceptedId -= 1;
-    acceptedIds.add(lastAcceptedId);
-    const { remoteAddress, remotePort, localAddress, localPort } = socket;
-    const addresses = { remoteAddress, remotePort, localAddress, localPort };
-    send({ kind: 'accepted', id: lastAcceptedId, addresses });
-    serve(lastAcceptedId, socket, false);
-  });
-  created.on('error', (cause) => {
-    // While listening, an error only means that one connection could not be accepted.
-    if (!created.listening) send({ kind: 'notListening', error: serializeError(cause) });
-  });
-  created.listen({ host, port, backlog }, () => {
-    send({ kind: 'listening', address: created.address() as AddressInfo });
-  });
-  server = created;
 }
 
 /**
@@ -351,27 +288,20 @@ function tryToOpen(message: Message<'open'>): void {
 }
 
 function onMessage(message: ToThread): void {
-  if (message.kind === 'listen') listen(message);
-  else if (message.kind === 'catchUp') afterReading(() => send({ kind: 'caughtUp' }));
-  else if (message.kind === 'stopListening') server?.close(() => send({ kind: 'notListening' }));
+  if (message.kind === 'probe') send({ kind: 'alive' });
   else if (message.kind === 'open') {
-    // Only TLS handshakes are queued, and not HTTP/2's: it needs few connections, and writes before
-    // they are open.
-    if (message.isPlain === true || message.http2 !== undefined) tryToOpen(message);
+    // HTTP/2 needs few connections, and limits how many it opens at once.
+    if (message.http2 !== undefined) tryToOpen(message);
     else dials.add(message);
   } else {
     const { id } = message;
-    if (message.kind === 'close') {
-      acceptedIds.delete(id);
-      dials.delete(id);
-    }
+    if (message.kind === 'close') dials.delete(id);
     const connection = connections.get(id);
     // The connection may have closed while the message was on its way.
     if (connection === undefined || connection.socket.destroyed) return;
     const { socket } = connection;
     if (message.kind === 'write') write(connection, message);
     else if (message.kind === 'close') socket.destroy();
-    else if (message.kind === 'end') socket.end(() => send({ kind: 'written', id }));
     else {
       connection.unconsumedBytes -= message.byteCount;
       if (connection.unconsumedBytes < UNCONSUMED_BYTES_MAX) socket.resume();

@@ -1,20 +1,17 @@
-// The main thread's handle on a worker thread that does socket I/O and TLS (socket-thread.ts).
+// The main thread's handle on a worker thread that does TLS with services (socket-thread.ts).
 //
 // Invariants: if the thread ends, all its connections break. A stuck thread is treated as ended.
 
 import { Worker } from 'node:worker_threads';
 import { asError } from '../../base/errors.ts';
 import { withHangTimeout } from '../../base/hung-calls.ts';
-import { Receiver, Sender } from './channel.ts';
 import {
+  batchingSender,
   type ConnectionMessage,
   type FromThread,
-  READS,
   type ThreadData,
   type ToThread,
-  WRITES,
 } from './messages.ts';
-import { ringMemory } from './ring.ts';
 import { CHECK_MS, STUCK_MS, stateOf, Watchdog } from './watchdog.ts';
 import type { WriteGate } from './write-gate.ts';
 
@@ -32,13 +29,10 @@ export interface ThreadOptions {
 }
 
 export interface ThreadOwner {
-  readonly name: string;
   /** Whether this is the thread shared by all target services whose TLS handshakes are quick. */
   readonly isShared: boolean;
-  /** Gets every message except `read` and `caughtUp`, before the connection does. */
-  readonly onMessage: (message: FromThread) => void;
-  /** The thread has exited, or was stuck. The next `start` or connection starts another. */
-  readonly died: (cause: Error) => void;
+  /** Gets every message of a connection except `read`, before the connection does. */
+  readonly onMessage: (message: ConnectionMessage) => void;
 }
 
 /** The main thread's end of a connection. */
@@ -50,10 +44,7 @@ export interface ThreadEnd {
 
 interface RunningThread {
   readonly worker: Worker;
-  readonly sender: Sender<ToThread>;
-  readonly receiver: Receiver<FromThread>;
-  /** One callback for each `catchUp` message (see `afterReading`) that awaits its response. */
-  readonly waiting: (() => void)[];
+  readonly send: (message: ToThread) => void;
   /** The kernel's id of the thread, which it sets when it has started. */
   readonly taskId: Int32Array;
   readonly watchdog: Watchdog;
@@ -88,12 +79,7 @@ export class SocketThread {
     return this.#options.gate?.policyVersion ?? 0;
   }
 
-  /** True if the thread has sent more messages than the main thread has had time to handle. */
-  get isBehind(): boolean {
-    return this.#running?.receiver.isBehind === true;
-  }
-
-  /** The id for a new outgoing connection. */
+  /** The id for a new connection. */
   nextId(): number {
     this.#lastId += 1;
     return this.#lastId;
@@ -104,30 +90,13 @@ export class SocketThread {
     end.once('close', () => this.#ends.delete(id));
   }
 
-  /** @throws where the system allows no further thread */
-  start(): void {
-    this.#running ??= this.#run();
-  }
-
-  /** Sets whether the thread keeps the process alive. At first it does not. */
-  setReferenced(isReferenced: boolean): void {
-    if (isReferenced) this.#running?.worker.ref();
-    else this.#running?.worker.unref();
-  }
-
+  /**
+   * A new connection starts the thread, also after the thread has ended.
+   * @throws where the system allows no further thread
+   */
   send(message: ToThread): void {
-    if (message.kind === 'open') this.start();
-    this.#running?.sender.send(message);
-  }
-
-  /** Calls `run` when all that has arrived by now was handled; never if the thread ends before. */
-  afterReading(run: () => void): void {
-    if (this.#running === undefined) {
-      run();
-      return;
-    }
-    this.#running.waiting.push(run);
-    this.send({ kind: 'catchUp' });
+    if (message.kind === 'open') this.#running ??= this.#run();
+    this.#running?.send(message);
   }
 
   async close(): Promise<void> {
@@ -139,44 +108,38 @@ export class SocketThread {
 
   #run(): RunningThread {
     const { threadFile = THREAD_FILE, trustedCas, sendDelayMsMax, gate } = this.#options;
-    const { name, isShared } = this.#owner;
-    const [toThread, fromThread] = [ringMemory(), ringMemory()];
     const taskId = new Int32Array(new SharedArrayBuffer(4));
     const workerData: ThreadData = {
       taskId,
-      toThread,
-      fromThread,
       gate: gate?.memory,
       trustedCas,
       sendDelayMsMax,
       heartbeat: this.heartbeat,
-      isShared,
+      isShared: this.#owner.isShared,
     };
-    const worker = new Worker(threadFile, { workerData, name });
+    const worker = new Worker(threadFile, { workerData, name: 'TLS' });
     const running: RunningThread = {
       worker,
-      waiting: [],
       taskId,
       watchdog: new Watchdog(),
       checks: setInterval(() => this.#check(running), CHECK_MS).unref(),
       isProbed: false,
-      sender: new Sender(worker, toThread, WRITES, (wake) => process.nextTick(wake)),
-      receiver: new Receiver(worker, fromThread, READS, (message) => {
-        if (this.#running !== running) return;
-        running.watchdog.reset();
-        if (message.kind === 'caughtUp') running.waiting.shift()?.();
-        else this.#onMessage(message);
-      }),
+      send: batchingSender(worker, (flush) => process.nextTick(flush)),
     };
+    worker.on('message', (messages: readonly FromThread[]) => {
+      running.watchdog.reset();
+      for (const message of messages) {
+        if (message.kind === 'alive') running.isProbed = false;
+        else if (this.#running === running) this.#onMessage(message);
+      }
+    });
     worker.unref();
-    let cause = new Error(`the thread for ${name} has ended`);
+    let cause = new Error('the thread for TLS has ended');
     worker.on('error', (error: unknown) => {
       cause = asError(error);
     });
     worker.on('exit', () => {
-      if (this.#running !== running) return;
-      this.#forget(running, cause);
-      this.#owner.died(cause);
+      if (this.#running === running) this.#forget(running, cause);
     });
     return running;
   }
@@ -184,18 +147,13 @@ export class SocketThread {
   #check(running: RunningThread): void {
     if (!running.isProbed) {
       running.isProbed = true;
-      this.afterReading(() => {
-        running.isProbed = false;
-      });
+      running.send({ kind: 'probe' });
     } else if (running.watchdog.isStuck(stateOf(Atomics.load(running.taskId, 0)))) {
-      const cause = new Error(`the thread for ${this.#owner.name} was stuck for ${STUCK_MS} ms`);
+      const cause = new Error(`the thread for TLS was stuck for ${STUCK_MS} ms`);
       const terminated = terminate(running);
       this.#forget(running, cause);
-      // Report only after `terminate`, which finds out whether the thread hangs in a system call,
-      // and so would block the process's exit.
       void terminated.then(() => {
         if (hungCount > HUNG_MAX) throw Object.assign(cause, { code: 'THREAD_ENDED' });
-        this.#owner.died(cause);
       });
     }
   }
@@ -207,10 +165,9 @@ export class SocketThread {
     this.#destroyConnections(cause);
   }
 
-  #onMessage(message: FromThread): void {
+  #onMessage(message: ConnectionMessage): void {
     if (message.kind !== 'read') this.#owner.onMessage(message);
-    if ('id' in message && message.kind !== 'accepted')
-      this.#ends.get(message.id)?.onMessage(message);
+    this.#ends.get(message.id)?.onMessage(message);
   }
 
   #destroyConnections(error: Error): void {

@@ -1,4 +1,4 @@
-// Tells the socket threads, through shared memory, whether a request to a service may still be
+// Tells the TLS threads, through shared memory, and the sockets of HTTP/2 whether a request to a service may still be
 // written. Two things must hold: the leader's dispatch lease (docs/reference/glossary.md) has not expired,
 // and the egress policy is still the one that allowed the request.
 

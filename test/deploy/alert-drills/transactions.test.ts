@@ -44,9 +44,8 @@ it('a wrong token, a leader without room for more work, a defect and a restore r
   ]);
 
   const { main } = site.cluster.node(1);
-  // A bundle exports nothing that could be patched, so this start runs the source, which has no built thread.
+  // A bundle exports nothing that could be patched, so this start runs the source.
   site.cluster.node(1).main = join(ROOT, 'src/server/main.ts');
-  site.cluster.node(1).settings['node.ioThreads'] = '0';
   await site.restart(1, ['--import=tsx', DEFECT]);
   await site.cluster.whole();
   await site.raises(['AssentTransactionParked'], () =>

@@ -87,7 +87,6 @@ function nodeOf(flags: Readonly<Record<string, string>> = {}) {
     localReplicas.create({
       features: [],
       gate: new WriteGate(),
-      ioThreads: undefined,
       version: '1.2.3',
       egress: testEgress(),
       certificates: certificatesWith({}),

@@ -9,7 +9,6 @@ import { Node } from '../../../src/server/node/node.ts';
 import { localReplicas } from '../../../src/server/node/replica.ts';
 import { CHOSEN_TIMEOUTS } from '../../support/chosen-timeouts.ts';
 import { freePorts } from '../../support/free-ports.ts';
-import { SOCKET_THREAD } from '../../support/socket-thread.ts';
 import { type V1, v1At } from '../../support/v1.ts';
 import { configWith, RecordingLog } from './fakes.ts';
 
@@ -82,7 +81,6 @@ function realNode(flags: Flags): RealNode {
     removed,
     replicas: localReplicas,
     version: 'v0',
-    threadFile: SOCKET_THREAD,
   });
   return {
     get id() {

@@ -18,7 +18,6 @@ import { createGrpcServer } from '../../../src/server/node/grpc-api.ts';
 import { Node } from '../../../src/server/node/node.ts';
 import { ALERT } from '../../support/alert.ts';
 import { freePort } from '../../support/free-ports.ts';
-import { SOCKET_THREAD } from '../../support/socket-thread.ts';
 import type { Flags } from './composition.ts';
 import {
   applied,
@@ -228,7 +227,6 @@ export function logged(flags: Flags): readonly string[] {
 export async function stopped(flags: Flags) {
   const told = { handOverMs: 0, stopMs: 0 };
   const node = new Node({
-    threadFile: SOCKET_THREAD,
     removed: () => undefined,
     config: configWith({
       'listen.host': '127.0.0.1',

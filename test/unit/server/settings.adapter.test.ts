@@ -62,20 +62,6 @@ import {
 
 const PROOFS: Proofs = {
   'node.id': { shows: () => expect(real.nodes.map(({ id }) => id)).toEqual([7, 8]) },
-  'node.ioThreads': {
-    shows: async (path) => {
-      const counts = [];
-      for (const flags of [{}, { [path]: '3' }]) {
-        const cluster = await startCluster([1], flags);
-        await cluster.close();
-        const lines = cluster.nodes[0]?.logger.records ?? [];
-        counts.push(
-          lines.find(({ message }) => message.startsWith('worker threads'))?.fields['count'],
-        );
-      }
-      expect(counts).toEqual([undefined, 3]);
-    },
-  },
   'node.dataDir': {
     shows: () => {
       for (const { config } of real.nodes) expect(existsSync(config.node.dataDir)).toBe(true);

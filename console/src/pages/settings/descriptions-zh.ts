@@ -7,8 +7,6 @@ export const DESCRIPTIONS_ZH: Readonly<Record<string, string>> = {
     '本节点的数据目录。请先用 `--format` 初始化一次，或保持为空并设置 `cluster.join` 或 `cluster.expect`。',
   'node.zone':
     '本节点所在的位置，例如可用区或地域。它只是一个名称，用于 `cluster.preferredLeaderZone` 和成员列表。',
-  'node.ioThreads':
-    '读写明文 HTTP 连接（来自客户端及发往服务）的工作线程数，在有空闲核心的机器上可能有帮助。`auto` 表示少于 3 核时为 0，3 核时为 1，更多时为 2。容器的 CPU 限额视为其核心数。',
   'cluster.peers':
     '供 `--format` 使用的初始成员，包括本节点：`{id, host, port}` 列表，或 `1=host:port,2=host:port`。为空表示单节点集群。此后地址由集群自行保存。0.3 或 0.4 版的集群在升级最终确认前仍需要此列表。',
   'cluster.join': '数据目录为空时，等待某个集群接纳本节点为新成员。对已有数据的节点无效。',

@@ -2,7 +2,6 @@
 
 import {
   bytes,
-  choice,
   count,
   flag,
   GIB,
@@ -31,11 +30,6 @@ export const CLUSTER_SECTIONS = {
     zone: text(
       '',
       'Where this node runs, such as an availability zone or a region. It is only a name, for `cluster.preferredLeaderZone` and the list of members.',
-    ),
-    ioThreads: choice(
-      ['auto', '0', '1', '2', '3', '4'],
-      '0',
-      "Worker threads that read and write plaintext HTTP connections, of clients and to services. They can help on a machine with spare cores. `auto` means none with fewer than 3 cores, 1 with 3, and 2 with more. A container's CPU limit counts as its cores.",
     ),
   },
   cluster: {

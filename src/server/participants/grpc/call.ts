@@ -13,7 +13,6 @@ import {
   NOT_SENT,
 } from '../../../engine/targets/index.ts';
 import { SIGNATURE_HEADER } from '../../../shared/signature/token.ts';
-import type { Headers } from '../../http2/index.ts';
 import {
   networkFailure,
   noResponseWithin,
@@ -31,7 +30,7 @@ import type { NotSent, Reachability } from '../target-table.ts';
 import type { ChannelCall, GrpcChannel } from './channel.ts';
 import type { GrpcConnection } from './connection.ts';
 import type { GrpcExchange, GrpcResult } from './exchange.ts';
-import type { GrpcRequest } from './request.ts';
+import type { GrpcRequest, Headers } from './request.ts';
 
 export type GrpcTarget = Target<GrpcChannel, GrpcCall>;
 

@@ -1,6 +1,6 @@
-// Calls branches over gRPC: sends the stored payload, and returns only the status. It does not use
-// the gRPC library, which would take more than twice the CPU time, and decides by itself when to
-// write and resend. Invariant: `done` runs once per call and never inside `call`.
+// Calls branches over gRPC: sends the stored payload, and returns only the status. It uses
+// node:http2, because grpc-js would queue calls after the check of the lease, and decide by itself
+// when to write and resend them. Invariant: `done` runs once per call and never inside `call`.
 //
 // Source: docs/internals/protocol.md §3.4, §3.5, §4.4, §12.31, §12.33.
 

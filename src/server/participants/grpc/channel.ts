@@ -5,7 +5,7 @@
 import { isIP } from 'node:net';
 import type { Cancel } from '../../../base/ports.ts';
 import { NOT_SENT } from '../../../engine/targets/index.ts';
-import type { Credentials } from '../../threads/index.ts';
+import type { Credentials, WriteGate } from '../../threads/index.ts';
 import { choose, type Endpoint, FALLBACK_DELAY_MS } from '../discovery/endpoint.ts';
 import { type EndpointDeps, Endpoints } from '../discovery/endpoints.ts';
 import type { ThreadConnections } from '../http/thread-connections.ts';
@@ -13,6 +13,7 @@ import type { Connections } from '../target.ts';
 import { FLOODED, GrpcConnection } from './connection.ts';
 import { ConnectionPool } from './connection-pool.ts';
 import type { FrameBudget } from './frame-budget.ts';
+import { GatedSocket } from './gated-socket.ts';
 
 /**
  * Bounds the connections: a host name may have any number of addresses, and a connection to each
@@ -36,6 +37,7 @@ export interface GrpcChannelDeps extends EndpointDeps {
   /** The same object until the certificates are replaced. Undefined: plaintext. */
   readonly tls: () => Credentials | undefined;
   readonly secure: ThreadConnections;
+  readonly gate?: WriteGate | undefined;
   readonly budget: FrameBudget;
   readonly responseBytesMax: number;
   readonly connectTimeoutMs: number;
@@ -210,25 +212,21 @@ export class GrpcChannel implements Connections {
   }
 
   #dial(endpoint: Endpoint): GrpcConnection {
-    const { clock, responseBytesMax, budget, secure, lookup } = this.#deps;
+    const { clock, responseBytesMax, budget, secure, lookup, gate } = this.#deps;
     const { address, port, name } = endpoint.resolved;
     const http2 = this.#tls;
     // The certificate is verified for the name, but the connection only knows the address.
     const servername = isIP(name) === 0 ? name : undefined;
     const proxy = this.#deps.proxyFor?.(endpoint.url);
     const hostname = proxy === undefined ? address : name;
-    const isPlain = http2 === undefined;
-    const to = { hostname, port: String(port), servername, target: this.#target, proxy, isPlain };
+    const to = { hostname, port: String(port), servername, target: this.#target, proxy };
     return new GrpcConnection({
       clock,
-      host: address,
-      port,
-      authority: endpoint.url.host,
-      // The error callback is empty, because the HTTP/2 session receives the stream's errors.
-      dialInThread:
-        (http2 ?? proxy) &&
-        (() => secure.connect({ ...to, http2: http2 ?? {} }, lookup, () => undefined)),
-      isPlain,
+      origin: `${http2 === undefined ? 'http' : 'https'}://${endpoint.url.host}`,
+      dial: (connected) =>
+        http2 === undefined
+          ? new GatedSocket({ host: hostname, port, proxy, lookup, gate }, connected)
+          : secure.connect({ ...to, http2 }, lookup, connected),
       budget,
       responseBytesMax,
       free: () => {

@@ -1,6 +1,7 @@
 // One gRPC call on one HTTP/2 stream. Only the status matters: messages are counted, not decoded.
 // Invariant: `ended` is called once, or never after `cancel`. The stream is closed in either case.
 
+import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from 'node:http2';
 import { percentDecoded } from '../../../base/parse.ts';
 import {
   deniesSuccess,
@@ -8,15 +9,6 @@ import {
   receiptIn,
   VERDICT_HEADER,
 } from '../../../engine/transaction/index.ts';
-import {
-  type ClientSession,
-  ERROR,
-  type Headers,
-  type Http2Stream,
-  MESSAGE_PREFIX_BYTES,
-  type StreamReader,
-  sendMessage,
-} from '../../http2/index.ts';
 import { answered } from '../call-error.ts';
 
 export type GrpcResult =
@@ -31,50 +23,77 @@ export type GrpcResult =
 
 export interface ExchangeOwner {
   readonly responseBytesMax: number;
+  /** Why the connection broke, if it did. */
+  readonly problem: string | undefined;
   headArrived(): void;
   contentArrived(bytes: number): void;
+  /** Whether the service guarantees that it has not processed the request of a closed stream. */
+  hasRefused(stream: ClientHttp2Stream): boolean;
+  streamClosed(): void;
 }
 
+/** Before each message: whether it is compressed, and its length in four bytes. */
+const MESSAGE_PREFIX_BYTES = 5;
 const OK = 0;
 /** The code for a non-numeric status. */
 const UNKNOWN = 2;
 const HTTP_OK = 200;
 const GATEWAY_STATUSES = [502, 503, 504];
 
-export class GrpcExchange implements StreamReader {
+export class GrpcExchange {
   /** The barrier calls that the service says it has recorded. */
   receipt: string | undefined;
   isSuccessDenied = false;
-  readonly #stream: Http2Stream;
+  readonly #stream: ClientHttp2Stream;
   readonly #owner: ExchangeOwner;
   #ended: ((result: GrpcResult) => void) | undefined;
   #httpStatus = 0;
   #receivedBytes = 0;
   /** The length in the response's message prefix. */
   #messageBytes = 0;
-  #result: GrpcResult | undefined;
+  /** The headers or trailers that end the response. A gRPC status counts only there. */
+  #last: IncomingHttpHeaders | undefined;
+  #error: Error | undefined;
 
-  /** @throws if the headers are too long. */
   constructor(
-    session: ClientSession,
-    headers: readonly Headers[],
+    stream: ClientHttp2Stream,
     message: Uint8Array,
     owner: ExchangeOwner,
     ended: (result: GrpcResult) => void,
   ) {
+    this.#stream = stream;
     this.#owner = owner;
     this.#ended = ended;
-    this.#stream = session.request(headers, this);
-    sendMessage(this.#stream, message);
+    stream.on('response', (headers, flags) => this.#head(headers, flags));
+    stream.on('data', (chunk: Buffer) => this.#data(chunk));
+    stream.on('trailers', (trailers: IncomingHttpHeaders) => {
+      this.#last = trailers;
+    });
+    stream.on('error', (error: Error) => {
+      this.#error = error;
+    });
+    // A service may respond before it has read the whole request, which keeps the stream open.
+    stream.on('end', () => {
+      if (!stream.closed && !stream.destroyed) this.#finish();
+    });
+    stream.on('close', () => this.#finish());
+    const bytes = Buffer.allocUnsafe(MESSAGE_PREFIX_BYTES + message.length);
+    bytes.writeUInt32BE(message.length, bytes.writeUInt8(0));
+    bytes.set(message, MESSAGE_PREFIX_BYTES);
+    stream.end(bytes);
   }
 
   /** Resets the stream without calling `ended`. */
   cancel(): void {
+    if (this.#ended === undefined) return;
     this.#ended = undefined;
-    this.#stream.reset(ERROR.CANCEL);
+    if (!this.#stream.closed && !this.#stream.destroyed)
+      this.#stream.close(constants.NGHTTP2_CANCEL);
+    this.#owner.streamClosed();
   }
 
-  head(headers: Headers): void {
+  #head(headers: IncomingHttpHeaders, flags: number): void {
+    if ((flags & constants.NGHTTP2_FLAG_END_STREAM) !== 0) this.#last = headers;
     this.#owner.headArrived();
     this.#httpStatus = Number(headers[':status']);
     this.receipt = receiptIn(headers[RECEIPT_HEADER]);
@@ -82,11 +101,11 @@ export class GrpcExchange implements StreamReader {
     const type = headers['content-type'];
     // Abort if this is not gRPC, such as a gateway's error page: it says nothing about the outcome.
     if (type === undefined ? this.#httpStatus !== HTTP_OK : !/^application\/grpc/i.test(type)) {
-      this.#abort(this.#noGrpc());
-    }
+      this.#finish(this.#noGrpc());
+    } else this.#checkSize();
   }
 
-  data(chunk: Buffer): void {
+  #data(chunk: Buffer): void {
     this.#owner.contentArrived(chunk.length);
     const count = Math.min(chunk.length, MESSAGE_PREFIX_BYTES - this.#receivedBytes);
     for (let at = 0; at < count; at += 1) {
@@ -94,35 +113,30 @@ export class GrpcExchange implements StreamReader {
       if (isLength) this.#messageBytes = this.#messageBytes * 256 + (chunk[at] ?? 0);
     }
     this.#receivedBytes += chunk.length;
+    // Node may report the first data before the headers.
+    if (this.#httpStatus !== 0) this.#checkSize();
+  }
+
+  #checkSize(): void {
     const { responseBytesMax } = this.#owner;
     const bytes = Math.max(this.#receivedBytes - MESSAGE_PREFIX_BYTES, this.#messageBytes);
     if (bytes <= responseBytesMax) return;
-    this.#abort({ kind: 'unusable', how: `answered more than ${responseBytesMax} bytes` });
+    this.#finish({ kind: 'unusable', how: `answered more than ${responseBytesMax} bytes` });
   }
 
-  /** Reads the gRPC status, which counts only in the headers or trailers that end the response. */
-  end(last: Headers | undefined): void {
-    this.#result = last && this.#statusOf(last);
-    // A service may respond before it has read the whole request.
-    if (this.#stream.hasData) this.#stream.reset(ERROR.CANCEL);
-  }
-
-  closed(): void {
+  #finish(problem?: GrpcResult): void {
     const ended = this.#ended;
-    this.#ended = undefined;
-    ended?.(this.#result ?? this.#withoutStatus());
+    if (ended === undefined) return;
+    const result = problem ?? (this.#last && this.#statusOf(this.#last)) ?? this.#withoutStatus();
+    this.cancel();
+    ended(result);
   }
 
-  #abort(result: GrpcResult): void {
-    this.#result = result;
-    this.#stream.reset(ERROR.CANCEL);
-  }
-
-  #statusOf(headers: Headers): GrpcResult | undefined {
-    const { 'grpc-status': text, 'grpc-message': message } = headers;
-    if (text === undefined) return undefined;
+  #statusOf(headers: IncomingHttpHeaders): GrpcResult | undefined {
+    const { 'grpc-status': text, 'grpc-message': message = '' } = headers;
+    if (typeof text !== 'string') return undefined;
     const code = /^\d{1,9}$/.test(text) ? Number(text) : UNKNOWN;
-    if (code !== OK) return { kind: 'status', code, message: percentDecoded(message ?? '') };
+    if (code !== OK) return { kind: 'status', code, message: percentDecoded(String(message)) };
     const isComplete = this.#receivedBytes >= MESSAGE_PREFIX_BYTES + this.#messageBytes;
     return isComplete && this.#httpStatus === HTTP_OK
       ? { kind: 'status', code, message: '' }
@@ -131,9 +145,8 @@ export class GrpcExchange implements StreamReader {
 
   #withoutStatus(): GrpcResult {
     if (this.#httpStatus !== 0 && this.#httpStatus !== HTTP_OK) return this.#noGrpc();
-    const { isRefused, hasReceivedEnd, problem } = this.#stream;
-    if (isRefused) return { kind: 'refused' };
-    const why = hasReceivedEnd ? undefined : problem;
+    if (this.#httpStatus === 0 && this.#owner.hasRefused(this.#stream)) return { kind: 'refused' };
+    const why = this.#owner.problem ?? this.#error?.message;
     return { kind: 'interrupted', why: why ?? 'the service ended the call without a status' };
   }
 

@@ -7,7 +7,6 @@ import {
   type ServiceUrl,
   withoutPlainScheme,
 } from '../../../engine/transaction/index.ts';
-import type { Headers } from '../../http2/index.ts';
 import { srvServiceOf } from '../discovery/dns.ts';
 import type { CallCredentials, CallWithCredentials } from '../grant.ts';
 import { CLUSTER_ID_KEY } from '../http/call-headers.ts';
@@ -18,6 +17,8 @@ import {
   ParseCache,
 } from '../http/call-url.ts';
 import type { DaprInvocation } from './messages.ts';
+
+export type Headers = Readonly<Record<string, string | undefined>>;
 
 export interface GrpcUrl {
   /** The target service to dial. Call limits, circuit breaker and channel are per target. */

@@ -44,8 +44,7 @@ import { type NotSent, QUEUE_FULL, type Reachability } from '../target-table.ts'
 import { virtualHostIn, withHeaders, withSignature } from './call-headers.ts';
 import { DISCOVERY_PROTOCOL } from './call-url.ts';
 import { type HttpBody, type HttpCallFormat, type HttpRequest, readByRule } from './form.ts';
-import type { RequestController } from './http1-connection.ts';
-import type { Route, RoutedCall, Routes } from './ports.ts';
+import type { RequestController, ResponseHeaders, Route, RoutedCall, Routes } from './ports.ts';
 import type { ResponseDecoder } from './response-coding.ts';
 import { type ResponseBody, type ResponseMemory, ResponseText } from './response-text.ts';
 
@@ -316,17 +315,13 @@ export class HttpCall implements RoutedCall, QueuedCall {
     this.#owner.connected(this);
   }
 
-  onResponseStart(
-    _controller: RequestController,
-    status: number,
-    headers: Readonly<Record<string, string | string[] | undefined>>,
-  ): void {
+  onResponseStart(_controller: RequestController, status: number, headers: ResponseHeaders): void {
     this.#status = status;
     if (status === 401) this.credentials?.rejected();
     else if (status === 403)
       this.credentials?.forbidden?.(String(headers['www-authenticate'] ?? ''));
-    const location = headers['location'];
-    this.#location = Array.isArray(location) ? location[0] : location;
+    const location = firstOf(headers['location']);
+    this.#location = location;
     // A redirect is relative to the instance that sends it.
     if (
       location !== undefined &&
@@ -334,11 +329,12 @@ export class HttpCall implements RoutedCall, QueuedCall {
       this.route !== undefined
     )
       this.url = new URL(this.route.endpoint.url.origin + this.path);
-    this.#encoding = String(headers['content-encoding'] ?? '');
-    this.#receipt = receiptIn(headers[RECEIPT_HEADER]);
-    this.#isSuccessDenied = deniesSuccess(headers[VERDICT_HEADER]);
-    const retryAfter = headers['retry-after'];
-    this.#retryAfter = Array.isArray(retryAfter) ? retryAfter[0] : retryAfter;
+    this.#encoding = String(headers['content-encoding'] ?? '')
+      .trim()
+      .toLowerCase();
+    this.#receipt = receiptIn(firstOf(headers[RECEIPT_HEADER]));
+    this.#isSuccessDenied = deniesSuccess(firstOf(headers[VERDICT_HEADER]));
+    this.#retryAfter = firstOf(headers['retry-after']);
   }
 
   /** The connection may reuse the buffer of `chunk` afterwards. */
@@ -528,6 +524,10 @@ export function isLocalAbort(error: Error): boolean {
     error.message.startsWith(EGRESS_REFUSAL) ||
     codeOf(error) === 'UND_ERR_INVALID_ARG'
   );
+}
+
+function firstOf(header: ResponseHeaders[string]): string | undefined {
+  return (Array.isArray(header) ? header[0] : header)?.trim();
 }
 
 function isMalformed(error: Error): boolean {

@@ -12,7 +12,7 @@ import type {
   TargetAddresses,
   TargetStatus,
 } from '../../../engine/targets/index.ts';
-import type { IoThreads, WriteGate } from '../../threads/index.ts';
+import type { WriteGate } from '../../threads/index.ts';
 import { answered, rejectedCall } from '../call-error.ts';
 import type { ParticipantsConfig } from '../config.ts';
 import { Deadlines } from '../deadlines.ts';
@@ -20,6 +20,7 @@ import type { EndpointDeps } from '../discovery/endpoints.ts';
 import { FairScheduler } from '../fair-scheduler.ts';
 import type { CallCredentials, CallWithCredentials, ClientIdentity, Sign } from '../grant.ts';
 import { markedForRedirect } from '../own-calls.ts';
+import { PacedReading } from '../paced-reading.ts';
 import { type Done, OutcomeReporter } from '../report-once.ts';
 import { QUEUE_FULL, TargetTable } from '../target-table.ts';
 import { HttpBalancer } from './balancer.ts';
@@ -54,7 +55,6 @@ export interface HttpCallerDeps extends EndpointDeps {
   readonly gate?: WriteGate;
   /** PEM text. Undefined: Node's default CAs. */
   readonly trustedCas?: string | undefined;
-  readonly ioThreads?: IoThreads | undefined;
   /** Replaces all sockets, for the test kit. */
   readonly connectionsTo?: (origin: string) => HttpConnections;
 }
@@ -101,15 +101,22 @@ export class HttpCaller implements ParticipantCaller {
       threadFile: deps.tlsThreadFile,
       gate: deps.gate,
       trustedCas: deps.trustedCas,
-      ioThreads: deps.ioThreads,
     });
     const scheduler = new FairScheduler(deps.clock);
+    const reading = new PacedReading(deps.clock);
     const budget = new ConnectionBudget(config.inflightTotalMax);
     const connect = (target: string, identity?: ClientIdentity): Routes => {
       const reuse = new ReusePolicy(config.watchMs, (gid) =>
         deps.onDuplicateResponse?.(target, gid),
       );
-      const shared = { clock: deps.clock, scheduler, reuse, budget, threads: this.#threads };
+      const shared = {
+        clock: deps.clock,
+        scheduler,
+        reading,
+        reuse,
+        budget,
+        threads: this.#threads,
+      };
       const pool = (origin: string, pinned: LookupFunction) => {
         const proxy = deps.proxyFor?.(new URL(origin));
         const lookup = proxy === undefined ? pinned : deps.lookup;
@@ -139,7 +146,7 @@ export class HttpCaller implements ParticipantCaller {
       sign: deps.sign,
       nowMs: () => this.#clock.monotonicMs(),
       started: (call) => {
-        call.deadline = this.#deadlines.add(call.call.timeoutMs, () => this.#deadlineReached(call));
+        call.deadline = this.#deadlines.add(call.call.timeoutMs, () => this.#timedOut(call));
       },
       connected: (call) => this.#targets.connected(call.target, call),
       slotFreed: (call, reachability) => this.#targets.slotFreed(call.target, call, reachability),
@@ -250,18 +257,6 @@ export class HttpCaller implements ParticipantCaller {
     const headers = markedForRedirect(withAuthorization(kept, authorization, isNew), url);
     call.follow({ target, url, headers, keepBody, credentials });
     this.#targets.enqueue(target, call);
-  }
-
-  /**
-   * Lets the I/O threads read what has arrived before the call times out: if this process was
-   * frozen, so were they.
-   */
-  #deadlineReached(call: HttpCall): void {
-    const threads = this.#threads.ioThreadsOf(call.target.name);
-    if (threads === undefined) this.#timedOut(call);
-    threads?.afterReading(() => {
-      if (!call.isSettled) call.deadline = this.#deadlines.add(0, () => this.#timedOut(call));
-    });
   }
 
   /**

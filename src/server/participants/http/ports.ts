@@ -6,7 +6,25 @@ import type { Endpoint, HealthObservation } from '../discovery/endpoint.ts';
 import type { Endpoints } from '../discovery/endpoints.ts';
 import type { Connections } from '../target.ts';
 import type { HttpBody } from './form.ts';
-import type { ResponseHandler } from './http1-connection.ts';
+
+/** Aborts the current request. Valid from `onRequestStart` until the request ends. */
+export interface RequestController {
+  abort(reason: Error): void;
+  /** Part of the response has arrived, and waits for its turn (../fair-scheduler.ts). */
+  readonly hasUnread?: boolean;
+}
+
+/** The names are in lower case. */
+export type ResponseHeaders = Readonly<Record<string, string | string[] | undefined>>;
+
+/** What a connection reports. */
+interface ResponseHandler {
+  onRequestStart(controller: RequestController): void;
+  onResponseStart(controller: RequestController, status: number, headers: ResponseHeaders): void;
+  onResponseData(controller: RequestController, chunk: Buffer): void;
+  onResponseEnd(): void;
+  onResponseError(controller: RequestController | undefined, error: Error): void;
+}
 
 /** One connection per call in flight, so a request never waits behind another. */
 export interface HttpConnections extends Connections {

@@ -5,7 +5,7 @@
 
 import type { Clock } from '../../../base/ports.ts';
 import {
-  type FromThread,
+  type ConnectionMessage,
   SocketThread,
   STALL_MS,
   type ThreadEnd,
@@ -112,14 +112,8 @@ class TlsThread {
     this.#deps = deps;
     this.#isShared = isShared;
     this.#classify = classify;
-    const onMessage = (message: FromThread): void => this.#onMessage(message);
-    // If the thread dies, its connections break, and the next one restarts it.
-    this.thread = new SocketThread(deps, {
-      name: 'TLS',
-      isShared,
-      onMessage,
-      died: () => undefined,
-    });
+    const onMessage = (message: ConnectionMessage): void => this.#onMessage(message);
+    this.thread = new SocketThread(deps, { isShared, onMessage });
   }
 
   watch(id: number, target: string, stream: ThreadEnd): void {
@@ -165,7 +159,6 @@ class TlsThread {
 
   isDelayedLocally(target: string): boolean {
     if (!this.#counts.has(target)) return false;
-    if (this.thread.isBehind) return true;
     if (this.#isStalled() && (this.#hasOtherOpening(target) || !this.#opening.has(target)))
       return true;
     const stall = this.#lastStall;
@@ -188,8 +181,8 @@ class TlsThread {
     if (opening?.size === 0) this.#opening.delete(tracked.target);
   }
 
-  #onMessage(message: FromThread): void {
-    const tracked = 'id' in message ? this.#tracked.get(message.id) : undefined;
+  #onMessage(message: ConnectionMessage): void {
+    const tracked = this.#tracked.get(message.id);
     if (message.kind === 'opened' && tracked !== undefined) this.#opened(tracked);
     if (message.kind === 'handshakeEnded') {
       const { target, wasSlow } = message;

@@ -13,49 +13,7 @@ import (
 	"os"
 
 	"golang.org/x/net/http/httpproxy"
-	"golang.org/x/net/http2/hpack"
 )
-
-// A name and a value. JSON has bytes in base64.
-type field [2][]byte
-
-// The header blocks of one connection.
-func encode(lists [][]field) [][]byte {
-	var out bytes.Buffer
-	encoder := hpack.NewEncoder(&out)
-	blocks := [][]byte{}
-	for at, fields := range lists {
-		if at == 3 {
-			encoder.SetMaxDynamicTableSize(200)
-		}
-		for _, one := range fields {
-			if err := encoder.WriteField(hpack.HeaderField{Name: string(one[0]), Value: string(one[1])}); err != nil {
-				log.Fatal(err)
-			}
-		}
-		blocks = append(blocks, bytes.Clone(out.Bytes()))
-		out.Reset()
-	}
-	return blocks
-}
-
-// The fields of each block before the first that is refused.
-func decode(blocks [][]byte) [][]field {
-	decoder := hpack.NewDecoder(4096, nil)
-	lists := [][]field{}
-	for _, block := range blocks {
-		decoded, err := decoder.DecodeFull(block)
-		if err != nil {
-			break
-		}
-		fields := []field{}
-		for _, one := range decoded {
-			fields = append(fields, field{[]byte(one.Name), []byte(one.Value)})
-		}
-		lists = append(lists, fields)
-	}
-	return lists
-}
 
 type response struct {
 	Status int    `json:"status"`
@@ -108,10 +66,6 @@ func each[In, Out any](operation func(In) Out) {
 
 func main() {
 	switch os.Args[1] {
-	case "encode":
-		each(encode)
-	case "decode":
-		each(decode)
 	case "response":
 		each(readResponse)
 	case "proxy":

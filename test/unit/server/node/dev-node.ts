@@ -13,7 +13,6 @@ import { devDefaults, prepareDevData } from '../../../../src/server/node/dev.ts'
 import { Node } from '../../../../src/server/node/node.ts';
 import { localReplicas } from '../../../../src/server/node/replica.ts';
 import { freePorts } from '../../../support/free-ports.ts';
-import { SOCKET_THREAD } from '../../../support/socket-thread.ts';
 import { RecordingLog } from '../fakes.ts';
 
 export function nodeWith(config: Config, skipsTime: boolean): Node {
@@ -26,7 +25,6 @@ export function nodeWith(config: Config, skipsTime: boolean): Node {
     removed: () => undefined,
     replicas: localReplicas,
     version: 'v0',
-    threadFile: SOCKET_THREAD,
   });
   onTestFinished(async () => {
     await node.stop();

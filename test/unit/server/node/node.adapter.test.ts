@@ -6,7 +6,6 @@ import type { Coordinator } from '../../../../src/engine/operations/index.ts';
 import { EXIT, exitCodeOf } from '../../../../src/server/node/exit.ts';
 import { Node } from '../../../../src/server/node/node.ts';
 import type { Replica } from '../../../../src/server/node/replica-port.ts';
-import { SOCKET_THREAD } from '../../../support/socket-thread.ts';
 import { configWith, FakeCoordinator, RecordingLog, saga, statusSource } from '../fakes.ts';
 
 function fixture() {
@@ -37,7 +36,6 @@ function fixture() {
     'shutdown.drainTimeoutMs': '2000',
   });
   const node = new Node({
-    threadFile: SOCKET_THREAD,
     config,
     removed: () => undefined,
     logger,

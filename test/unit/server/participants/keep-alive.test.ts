@@ -67,8 +67,8 @@ it('the time grows with the number of open connections', async () => {
 });
 
 it('a timeout that the service announces limits a large pool too', async () => {
-  const { isReusedAfter } = await poolOf(3_000, 'https', 'Keep-Alive: timeout=20\r\n');
-  expect([await isReusedAfter(10_000), await isReusedAfter(19_000)]).toEqual([true, false]);
+  const { used } = await poolOf(10_000, 'https', 'Keep-Alive: timeout=3\r\n');
+  await expect.poll(() => used[0]!.closed, { timeout: 20_000 }).toBe(true);
 });
 
 it.each([

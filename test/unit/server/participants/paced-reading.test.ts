@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
-import { PacedReading } from '../../../../src/server/participants/fair-scheduler.ts';
+import { PacedReading } from '../../../../src/server/participants/paced-reading.ts';
 import { realClock } from '../../../support/scheduler-clock.ts';
 import { until } from '../../../support/scheduler-http.ts';
 

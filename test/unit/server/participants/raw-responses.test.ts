@@ -1,4 +1,4 @@
-// Whatever dtm reads is read, over HTTP and HTTPS (docs/internals/protocol.md §4.4).
+// Every response has its outcome, over HTTP and HTTPS (docs/internals/protocol.md §4.4).
 
 import { describe, expect, it } from 'vitest';
 import { sendHttp } from '../../../../src/client/coordinator/http-request.ts';
@@ -28,17 +28,24 @@ describe.each(SCHEMES)('over %s', (scheme) => {
   });
 
   it.each([
-    ['a clean answer', response(200), 1],
-    ['a length twice', response(200, '', 'Content-Length: 0\r\n'), 2],
-    ['a length beside chunks', response(200, '0\r\n\r\n', 'Transfer-Encoding: chunked\r\n'), 2],
-    ['a folded header', response(200, '', 'X: a\r\n b\r\n'), 2],
-    ['lines without CR', response(200).replaceAll('\r', ''), 2],
-  ])('two calls with %s take as many connections as is safe', async (_name, text, count) => {
+    ['a length twice', response(200, '', 'Content-Length: 0\r\n'), 'Duplicate Content-Length'],
+    ['lines without CR', response(200).replaceAll('\r', ''), 'CR'],
+    ['100 Continue', `HTTP/1.1 100 Continue\r\n\r\n${response(200)}`, '100 Continue'],
+    [
+      'a packed transfer',
+      response(200, '').replace(/Content.*/, 'Transfer-Encoding: gzip'),
+      'coding',
+    ],
+  ])('%s gives an unknown outcome that says why, and ends the connection', async (_, text, why) => {
     const { origin, connections } = await rawService(scheme, (socket) => socket.write(text));
     const { http } = await secureCallers({ watchMs: 0, keepAliveMs: 60_000 });
     await callOnce(http, branchCall(origin));
-    expect((await callOnce(http, branchCall(origin))).kind).toBe('success');
-    expect(connections).toHaveLength(count);
+    expect(await callOnce(http, branchCall(origin))).toMatchObject({
+      kind: 'unknown',
+      error: { delivery: 'sent' },
+      detail: expect.stringMatching(`cannot be read: .*${why}`),
+    });
+    expect(connections).toHaveLength(2);
   });
 });
 

@@ -17,7 +17,6 @@ import {
   ProtocolCaller,
   SigningKeys,
 } from '../../../../../src/server/participants/index.ts';
-import { THREADS_OF_CALLERS } from '../../../../support/chosen-threads.ts';
 import { policyWith, served, trustingThread } from '../../../../support/guarded-callers.ts';
 import { SeededRandom } from '../../../../support/raft-memory.ts';
 import { REAL_CLOCK } from '../../../../support/real-clock.ts';
@@ -72,7 +71,7 @@ export async function callerWith(targets: readonly object[], contents: Contents 
   };
   const longTimeouts = { connectTimeoutMs: 30_000, sendDelayMsMax: 30_000, watchMs: 0 };
   const config = { ...DEFAULT_PARTICIPANTS_CONFIG, ...longTimeouts };
-  const http = new HttpCaller({ ...ports, ioThreads: THREADS_OF_CALLERS }, config);
+  const http = new HttpCaller({ ...ports }, config);
   const grpc = new GrpcCaller(ports, config);
   const inner = new ProtocolCaller({
     http,

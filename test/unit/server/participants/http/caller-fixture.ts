@@ -9,7 +9,6 @@ import {
   HttpCaller,
   type ParticipantsConfig,
 } from '../../../../../src/server/participants/index.ts';
-import { THREADS_OF_CALLERS } from '../../../../support/chosen-threads.ts';
 import { OPEN_EGRESS } from '../../../../support/open-egress.ts';
 import { seededRandom } from '../../../../support/scheduler-clock.ts';
 import { type Answer, startService, type TestService } from '../../../../support/scheduler-http.ts';
@@ -46,7 +45,6 @@ export function caller(
       egress,
       lookup,
       tlsThreadFile: SOCKET_THREAD,
-      ioThreads: THREADS_OF_CALLERS,
     },
     { ...DEFAULT_PARTICIPANTS_CONFIG, userAgent: 'assent/test', ...over },
   );

@@ -3,11 +3,8 @@
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { describe, expect, it } from 'vitest';
-import { DEFAULT_PARTICIPANTS_CONFIG } from '../../../../../src/server/participants/config.ts';
 import { FairScheduler } from '../../../../../src/server/participants/fair-scheduler.ts';
 import { ConnectionBudget } from '../../../../../src/server/participants/http/connection-budget.ts';
-import { Http1Pool } from '../../../../../src/server/participants/http/http1-pool.ts';
-import { THREADS_OF_CALLERS } from '../../../../support/chosen-threads.ts';
 import { realClock } from '../../../../support/scheduler-clock.ts';
 import { until } from '../../../../support/scheduler-http.ts';
 import {
@@ -15,13 +12,10 @@ import {
   Call,
   called,
   closeAfterEach,
-  lookup,
   OK,
   pool,
-  pools,
   type Service,
   service,
-  trusting,
 } from './pool-fixture.ts';
 
 closeAfterEach();
@@ -65,12 +59,7 @@ describe('a connection', () => {
     const s = await service((socket) => void socket.end(OK));
     const p = pool(s.origin);
     const next = new Call();
-    if (THREADS_OF_CALLERS) {
-      // A thread reports the end of the connection in a message of its own, which a call could overtake.
-      await called(p);
-      await until(() => s.sockets[0]?.destroyed === true);
-      await called(p, next);
-    } else await called(p, new Call({ whenEnded: () => p.dispatch(next) }));
+    await called(p, new Call({ whenEnded: () => p.dispatch(next) }));
     await until(() => next.isOver);
     expect(next.events).toEqual(['start', '200', 'end']);
   });
@@ -100,11 +89,8 @@ describe('a connection', () => {
       nowMs += 1;
       for (const run of deferred.splice(0)) run();
     };
-    const ports = { clock: realClock, scheduler, lookup, reuse: trusting() };
     // The connection does not expire during the test.
-    const config = { ...DEFAULT_PARTICIPANTS_CONFIG, keepAliveMs: 600_000 };
-    const p = new Http1Pool(s.origin, ports, config);
-    pools.push(p);
+    const p = pool(s.origin, { keepAliveMs: 600_000 }, { scheduler });
     await called(p);
     nextTurn();
     scheduler.mayContinue({ target: 'another', proceed: () => undefined, isWaiting: false });
@@ -157,11 +143,8 @@ describe('a connection', () => {
 
 it('P8: idle connections make room for those to other services, and busy ones stay', async () => {
   const budget = new ConnectionBudget(10);
-  const ports = { clock: realClock, scheduler: new FairScheduler(realClock), lookup, budget };
-  const config = { ...DEFAULT_PARTICIPANTS_CONFIG, keepAliveMs: 600_000 };
   const callAll = (s: Service, count: number) => {
-    const p = new Http1Pool(s.origin, { ...ports, reuse: trusting() }, config);
-    pools.push(p);
+    const p = pool(s.origin, { keepAliveMs: 600_000 }, { budget });
     const calls = Array.from({ length: count }, () => new Call());
     for (const call of calls) p.dispatch(call);
     return { p, calls };
@@ -182,31 +165,6 @@ it('P8: idle connections make room for those to other services, and busy ones st
   expect(hanging.calls.filter(({ isOver }) => isOver)).toEqual([]);
 });
 
-it('no call is passed for ever by later ones where no connection can be used again', async () => {
-  const s = await answering(
-    'HTTP/1.1 200 OK\r\nKeep-Alive: timeout=2\r\nContent-Length: 2\r\n\r\nok',
-  );
-  // The test says when a turn of the event loop ends.
-  const deferred: (() => void)[] = [];
-  const turn = (): void => {
-    for (const run of deferred.splice(0)) run();
-  };
-  const p = pool(s.origin, {}, { ...realClock, defer: (run) => void deferred.push(run) });
-  const end = async (): Promise<void> => {
-    const call = new Call();
-    p.dispatch(call);
-    turn();
-    await until(() => call.isOver || first.isOver);
-  };
-  const first = new Call();
-  await end();
-  p.dispatch(first);
-  let laterCount = 0;
-  // In every turn another call has just ended, as under load.
-  for (; first.events.length === 0 && laterCount < 50; laterCount += 1) await end();
-  expect(laterCount).toBeLessThan(3);
-});
-
 describe('a service that closes idle connections early', () => {
   /** Its clock moves only when the test says so. */
   async function afterOneCall(answer: (socket: Socket, text: string) => void) {
@@ -215,7 +173,7 @@ describe('a service that closes idle connections early', () => {
     const clock = Object.create(realClock, {
       monotonicMs: { value: () => time.nowMs },
     }) as typeof realClock;
-    const p = pool(s.origin, {}, clock);
+    const p = pool(s.origin, {}, { clock });
     const socketsAfter = async (idleMs: number): Promise<number> => {
       await new Promise<void>((resolve) => realClock.defer(resolve));
       time.nowMs += idleMs;

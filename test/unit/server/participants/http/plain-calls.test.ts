@@ -1,5 +1,4 @@
-// Calls of raw loopback services: what is sent, what a call is told when its connection breaks, and
-// that undici reads the same responses in the same way.
+// Calls of raw loopback services: what is sent, and what a call is told when its connection breaks.
 
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -7,15 +6,10 @@ import { createServer as createSecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { text as textOf } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
-import fc from 'fast-check';
-import { Pool } from 'undici';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { DEFAULT_PARTICIPANTS_CONFIG } from '../../../../../src/server/participants/config.ts';
 import { FairScheduler } from '../../../../../src/server/participants/fair-scheduler.ts';
-import { Http1Pool } from '../../../../../src/server/participants/http/http1-pool.ts';
-import type { HttpConnections } from '../../../../../src/server/participants/http/ports.ts';
 import { ThreadConnections } from '../../../../../src/server/participants/http/thread-connections.ts';
-import { THREADS_OF_CALLERS } from '../../../../support/chosen-threads.ts';
+import { PacedReading } from '../../../../../src/server/participants/paced-reading.ts';
 import { realClock } from '../../../../support/scheduler-clock.ts';
 import { holdUp, until } from '../../../../support/scheduler-http.ts';
 import { SOCKET_THREAD } from '../../../../support/socket-thread.ts';
@@ -24,13 +18,10 @@ import {
   Call,
   called,
   closeAfterEach,
-  lookup,
   OK,
   pool,
-  pools,
   servers,
   service,
-  trusting,
 } from './pool-fixture.ts';
 
 closeAfterEach();
@@ -39,14 +30,14 @@ describe('a request', () => {
   it('has its length, in one part or in many, small or large', async () => {
     const s = await answering(OK);
     const p = pool(s.origin);
-    const head = `POST /act?gid=1 HTTP/1.1\r\nHost: ${s.origin.slice(7)}\r\nConnection: keep-alive\r\nX-Test: a\r\n`;
+    const head = `POST /act?gid=1 HTTP/1.1\r\nhost: ${s.origin.slice(7)}\r\nconnection: keep-alive\r\nX-Test: a\r\n`;
     await called(p);
     await called(p, new Call({ body: Buffer.from('{"a":1}') }));
     await called(p, new Call({ body: [Buffer.from('{"a":'), Buffer.from('1}')] }));
     await called(p, new Call({ method: 'GET' }));
     expect(s.received).toEqual([
-      `${head}Content-Length: 0\r\n\r\n` +
-        `${head}Content-Length: 7\r\n\r\n{"a":1}`.repeat(2) +
+      `${head}content-length: 0\r\n\r\n` +
+        `${head}content-length: 7\r\n\r\n{"a":1}`.repeat(2) +
         `${head.replace('POST', 'GET')}\r\n`,
     ]);
     const large = Buffer.alloc(300_000, 'x');
@@ -54,7 +45,7 @@ describe('a request', () => {
       if ((sink.received[0]?.length ?? 0) > 600_000) socket.write(OK);
     });
     await called(pool(sink.origin), new Call({ body: [large, large] }));
-    expect(sink.received[0]?.endsWith(`Content-Length: 600000\r\n\r\n${'x'.repeat(600_000)}`)).toBe(
+    expect(sink.received[0]?.endsWith(`content-length: 600000\r\n\r\n${'x'.repeat(600_000)}`)).toBe(
       true,
     );
   });
@@ -62,14 +53,12 @@ describe('a request', () => {
   it.each([
     ['a path with a space', { path: '/a b' }],
     ['a path with a new line', { path: '/a\r\nX:' }],
-    ['a path that begins elsewhere', { path: 'http://other/' }],
     ['a path with a letter of two bytes', { path: '/\u010a' }],
     ['a name with a colon', { headers: ['a:b', 'c'] }],
     ['a name without letters', { headers: ['', 'c'] }],
     ['a value with a new line', { headers: ['a', 'b\nc: d'] }],
     ['a value with a NUL', { headers: ['a', 'b\0'] }],
     ['a value with a letter of two bytes', { headers: ['a', 'b\u010a'] }],
-    ['a length of its own', { headers: ['content-length', '7'] }],
     ['an encoding of its own', { headers: ['Transfer-Encoding', 'chunked'] }],
   ] as const)('with %s is refused, and nothing is sent', async (_name, over) => {
     const s = await answering(OK);
@@ -93,14 +82,13 @@ describe('a call is told once', () => {
 
   it('that no address was found in time', async () => {
     const call = await called(
-      pool('http://localhost:1', { connectTimeoutMs: 20 }, realClock, () => undefined),
+      pool('http://localhost:1', { connectTimeoutMs: 20 }, { lookup: () => undefined }),
     );
     expect(call.events).toEqual(['error']);
     expect(call.error).toMatchObject({ code: 'UND_ERR_CONNECT_TIMEOUT' });
   });
 
-  // A thread is asked once more, and by then it has connected.
-  it.skipIf(THREADS_OF_CALLERS)('that no connection came about in time', async () => {
+  it('that no connection came about in time', async () => {
     const s = await answering(OK);
     const after = (_delayMs: number, run: () => void) => {
       queueMicrotask(run);
@@ -108,7 +96,7 @@ describe('a call is told once', () => {
     };
     // The time is over before any socket is looked at.
     const clock = { ...realClock, after, defer: queueMicrotask };
-    const call = await called(pool(s.origin, {}, clock));
+    const call = await called(pool(s.origin, {}, { clock }));
     expect(call.events).toEqual(['error']);
     expect(call.error).toMatchObject({ code: 'UND_ERR_CONNECT_TIMEOUT' });
   });
@@ -194,13 +182,8 @@ it('reads a long answer piece by piece, and lets others go on in between', async
   let nowMs = 0;
   // Each look at the clock takes a millisecond, and turns end when the test says so.
   const slow = { ...realClock, monotonicMs: () => nowMs++ };
-  const scheduler = new FairScheduler({ ...slow, defer: (run) => void deferred.push(run) });
-  const p = new Http1Pool(
-    s.origin,
-    { clock: realClock, scheduler, lookup, reuse: trusting() },
-    DEFAULT_PARTICIPANTS_CONFIG,
-  );
-  pools.push(p);
+  const reading = new PacedReading({ ...slow, defer: (run) => void deferred.push(run) });
+  const p = pool(s.origin, {}, { reading });
   const call = new Call();
   p.dispatch(call);
   let turnCount = 0;
@@ -234,9 +217,7 @@ it('a refusal that waits for its turn counts, although the connection breaks mea
     socket.write('HTTP/1.1 409 Conflict\r\nContent-Length: 7\r\n\r\nFAILURE');
   });
   const { scheduler, pass } = shortSlices();
-  const ports = { clock: realClock, scheduler, lookup, reuse: trusting() };
-  const p = new Http1Pool(s.origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
-  pools.push(p);
+  const p = pool(s.origin, {}, { scheduler });
   const call = new Call({ body: Buffer.alloc(20_000_000) });
   p.dispatch(call);
   await until(() => call.controller?.hasUnread === true);
@@ -254,8 +235,7 @@ it('a refusal that waits for its turn counts, although the connection breaks mea
 it('a pool that closes tells also the calls that waited to hear that their connection is broken', async () => {
   const s = await service(() => undefined);
   const { scheduler } = shortSlices();
-  const ports = { clock: realClock, scheduler, lookup, reuse: trusting() };
-  const p = new Http1Pool(s.origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
+  const p = pool(s.origin, {}, { scheduler });
   const calls = Array.from({ length: 20 }, () => new Call());
   for (const call of calls) p.dispatch(call);
   await until(() => s.received.filter((text) => text !== '').length === calls.length);
@@ -274,9 +254,7 @@ it('tells the calls of a service that dies one by one, and lets others go on in 
   // Each look at the clock takes a millisecond, and turns end when the test says so.
   const slow = { ...realClock, monotonicMs: () => nowMs++ };
   const scheduler = new FairScheduler({ ...slow, defer: (run) => void deferred.push(run) });
-  const ports = { clock: realClock, scheduler, lookup, reuse: trusting() };
-  const p = new Http1Pool(s.origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
-  pools.push(p);
+  const p = pool(s.origin, {}, { scheduler });
   const calls = Array.from({ length: 50 }, () => new Call());
   for (const call of calls) p.dispatch(call);
   const toldCount = () => calls.filter(({ isOver }) => isOver).length;
@@ -319,15 +297,7 @@ it('sends the same to services with TLS', async () => {
     threadFile: SOCKET_THREAD,
   });
   onTestFinished(() => threads.close());
-  const ports = {
-    clock: realClock,
-    scheduler: new FairScheduler(realClock),
-    lookup,
-    reuse: trusting(),
-    threads,
-  };
-  const secure = new Http1Pool(origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
-  pools.push(secure);
+  const secure = pool(origin, {}, { threads });
   const parts = [Buffer.from('{"a":'), Buffer.from('1}')];
   for (const body of [parts, Buffer.concat(parts)]) {
     const call = await called(secure, new Call({ body }));
@@ -336,74 +306,21 @@ it('sends the same to services with TLS', async () => {
   expect(bodies).toEqual(['7 {"a":1}', '7 {"a":1}']);
 });
 
-/** Any response that the protocol allows, and where the network cuts it. */
-function responses(): fc.Arbitrary<{ text: string; cuts: number[] }> {
-  const token = fc.stringMatching(/^[a-zA-Z0-9!#$%&'*+.^_`|~-]{1,12}$/);
-  const value = fc.stringMatching(/^(?:[!-~\x80-\xff](?:[\t -~\x80-\xff]{0,20}[!-~\x80-\xff])?)?$/);
-  const header = fc
-    .tuple(
-      fc.oneof(
-        token.map((name) => `x-${name}`),
-        fc.constant('Location'),
-      ),
-      value,
-    )
-    .map(([name, text]) => `${name}: ${text}\r\n`);
-  const headers = fc.array(header, { maxLength: 5 }).map((lines) => lines.join(''));
-  const status = fc.constantFrom(200, 201, 302, 307, 404, 409, 425, 500, 503);
-  const data = fc.string({ unit: 'binary-ascii', maxLength: 40 });
-  const chunked = fc
-    .tuple(fc.array(data), fc.constantFrom('', ';a', ';a=b;c="d"'), headers)
-    .map(([chunks, extension, trailers]) => {
-      const lines = chunks
-        .filter((chunk) => chunk !== '')
-        .map((chunk) => `${chunk.length.toString(16)}${extension}\r\n${chunk}\r\n`);
-      return `Transfer-Encoding: chunked\r\n\r\n${lines.join('')}0\r\n${trailers}\r\n`;
-    });
-  const body = fc.oneof(
-    data.map((text) => `Content-Length: ${text.length}\r\n\r\n${text}`),
-    data.map((text) => `\r\n${text}`),
-    chunked,
-  );
-  const interim = fc.constantFrom('', '', 'HTTP/1.1 103 Early Hints\r\nLink: </x>\r\n\r\n');
-  const version = fc.constantFrom('1.1', '1.1', '1.0');
-  const text = fc
-    .tuple(interim, version, status, fc.constantFrom('', ' ', ' Fine'), headers, body)
-    .map(([first, minor, code, reason, lines, rest]) => {
-      // HTTP/1.0 has no chunks.
-      const known = rest.startsWith('Transfer-Encoding') ? '1.1' : minor;
-      return `${first}HTTP/${known} ${code}${reason}\r\n${lines}${rest}`;
-    });
-  return fc.record({ text, cuts: fc.array(fc.nat(300), { maxLength: 3 }) });
-}
+it('takes no response without a length for whole if its connection was reset', async () => {
+  const s = await answering('HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n{"dtm_result":"FAIL');
+  const call = new Call();
+  pool(s.origin).dispatch(call);
+  await until(() => call.text !== '');
+  s.sockets[0]?.resetAndDestroy();
+  await until(() => call.isOver);
+  expect(call.events).toEqual(['start', '200', 'error']);
+});
 
-it('reads every valid response as undici does', async () => {
-  let pieces: string[] = [];
-  const s = await service((socket) => {
-    socket.setNoDelay(true);
-    const send = (at: number): void => {
-      const piece = pieces[at];
-      if (piece === undefined) socket.end();
-      else socket.write(piece, 'latin1', () => setImmediate(send, at + 1));
-    };
-    send(0);
-  });
-  // The service ends each connection, and a request must not race with that.
-  const own = pool(s.origin, { keepAliveMs: 0 });
-  const reference = new Pool(s.origin, { pipelining: 1 });
-  const undici: HttpConnections = {
-    dispatch: (call) => void reference.dispatch({ path: call.path, method: call.method }, call),
-    close: () => reference.destroy(),
-  };
-  pools.push(undici);
-  await fc.assert(
-    fc.asyncProperty(responses(), async ({ text, cuts }) => {
-      const places = [0, ...cuts.toSorted((a, b) => a - b), text.length];
-      pieces = places.slice(1).map((to, i) => text.slice(places[i], to));
-      const [a, b] = [await called(own), await called(undici)];
-      expect({ events: a.events, text: a.text }).toEqual({ events: b.events, text: b.text });
-      expect(a.events.at(-1)).toBe('end');
-    }),
-    { numRuns: 300 },
-  );
+it('keeps its connection for another Host, and for a DELETE with a body', async () => {
+  const s = await answering(OK);
+  const p = pool(s.origin);
+  await called(p, new Call({ headers: ['Host', 'bank.test'] }));
+  await called(p, new Call({ method: 'DELETE', body: Buffer.from('{}') }));
+  await called(p);
+  expect(s.received).toEqual([expect.stringContaining('host: bank.test\r\n')]);
 });

@@ -9,27 +9,27 @@ import {
   type ParticipantsConfig,
 } from '../../../../../src/server/participants/config.ts';
 import { FairScheduler } from '../../../../../src/server/participants/fair-scheduler.ts';
-import type { RequestController } from '../../../../../src/server/participants/http/http1-connection.ts';
 import { Http1Pool } from '../../../../../src/server/participants/http/http1-pool.ts';
 import type {
   DispatchedCall,
   HttpConnections,
+  RequestController,
 } from '../../../../../src/server/participants/http/ports.ts';
 import { ReusePolicy } from '../../../../../src/server/participants/http/reuse-policy.ts';
 import { ThreadConnections } from '../../../../../src/server/participants/http/thread-connections.ts';
-import { THREADS_OF_CALLERS } from '../../../../support/chosen-threads.ts';
+import { PacedReading } from '../../../../../src/server/participants/paced-reading.ts';
 import { realClock } from '../../../../support/scheduler-clock.ts';
 import { until } from '../../../../support/scheduler-http.ts';
 
 export const OK = 'HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok';
 
-export const { lookup } = new NameLookups();
+const { lookup } = new NameLookups();
 
 /** No connection is set aside to be watched. */
-export const trusting = () => new ReusePolicy(0, () => undefined);
+const trusting = () => new ReusePolicy(0, () => undefined);
 
 export const servers: Server[] = [];
-export const pools: HttpConnections[] = [];
+const pools: HttpConnections[] = [];
 
 /** Each test file calls this, because a worker loads a module only once. */
 export function closeAfterEach(): void {
@@ -72,19 +72,18 @@ export const answering = (text: string) => service((socket) => void socket.write
 export function pool(
   origin: string,
   over: Partial<ParticipantsConfig> = {},
-  clock = realClock,
-  find = lookup,
+  ports: Partial<ConstructorParameters<typeof Http1Pool>[1]> = {},
 ) {
   const config = { ...DEFAULT_PARTICIPANTS_CONFIG, ...over };
-  const threads = new ThreadConnections({ ...config, clock, ioThreads: THREADS_OF_CALLERS });
-  const ports = {
-    clock,
+  const usual = {
+    clock: realClock,
     scheduler: new FairScheduler(realClock),
-    lookup: find,
+    reading: new PacedReading(realClock),
+    threads: new ThreadConnections({ ...config, clock: realClock }),
+    lookup,
     reuse: trusting(),
-    threads,
   };
-  const made = new Http1Pool(origin, ports, config);
+  const made = new Http1Pool(origin, { ...usual, ...ports }, config);
   pools.push(made);
   return made;
 }
@@ -122,8 +121,6 @@ export class Call implements DispatchedCall {
     status: number,
     headers: Readonly<Record<string, string | string[] | undefined>>,
   ): void {
-    // undici also reports responses that are not final.
-    if (status < 200) return;
     this.events.push(`${status}`);
     const location = [headers['location']].flat()[0];
     if (location !== undefined) this.events.push(`to ${location}`);

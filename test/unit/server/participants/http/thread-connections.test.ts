@@ -41,11 +41,7 @@ it('keeps its other connections when the system refuses an address at once', asy
   // TCP cannot connect to a multicast address, and this one never leaves the machine.
   const noRoute: LookupFunction = (_name, _options, done) =>
     done(null, [{ address: 'ff01::1', family: 6 }]);
-  const error = await new Promise<Error | null>((resolve) => {
-    tls.connect({ hostname: 'localhost', port, protocol: 'https:' }, noRoute, (...result) =>
-      resolve(result[0]),
-    );
-  });
+  const error = await connectedTo(port, tls, noRoute).catch((cause) => cause);
   expect([error?.message, other.destroyed]).toEqual([expect.stringContaining('ff01::1'), false]);
 });
 

@@ -63,7 +63,11 @@ export async function service(
 
 export function poolTo(origin: string, tls = connections(fixture('authority.pem'))): Pool {
   const pool = new Pool(origin, {
-    connect: (options, done) => tls.connect(options, lookup, done),
+    connect: (options, done) => {
+      const stream = tls.connect(options, lookup, () => done(null, stream.off('error', failed)));
+      const failed = (error: Error) => done(error, null);
+      stream.once('error', failed);
+    },
     connections: 1,
     pipelining: 1,
   });
@@ -71,12 +75,10 @@ export function poolTo(origin: string, tls = connections(fixture('authority.pem'
   return pool;
 }
 
-export function connectedTo(port: string, tls: ThreadConnections): Promise<Socket> {
+export function connectedTo(port: string, tls: ThreadConnections, find = lookup): Promise<Socket> {
   return new Promise((resolve, reject) => {
-    tls.connect({ hostname: 'localhost', port, protocol: 'https:' }, lookup, (error, socket) => {
-      if (error === null) resolve(socket);
-      else reject(error);
-    });
+    const stream = tls.connect({ hostname: 'localhost', port }, find, () => resolve(stream));
+    stream.on('error', reject);
   });
 }
 

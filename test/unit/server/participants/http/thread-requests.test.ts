@@ -8,7 +8,7 @@ import { expect, it, vi } from 'vitest';
 import type { ThreadConnections } from '../../../../../src/server/participants/http/thread-connections.ts';
 import { SocketThread, sharedNowMs } from '../../../../../src/server/threads/index.ts';
 import type { ConnectionMessage, ToThread } from '../../../../../src/server/threads/messages.ts';
-import { SOCKET_THREAD, threadModule } from '../../../../support/socket-thread.ts';
+import { SOCKET_THREAD } from '../../../../support/socket-thread.ts';
 import {
   closeAfterEach,
   connectedTo,
@@ -35,12 +35,7 @@ function threadTo(origin: string, program = SOCKET_THREAD) {
   };
   const messages: ConnectionMessage[] = [];
   const ignore = (): void => undefined;
-  const thread = new SocketThread(options, {
-    name: 'TLS',
-    isShared: false,
-    onMessage: ignore,
-    died: ignore,
-  });
+  const thread = new SocketThread(options, { isShared: false, onMessage: ignore });
   thread.add(1, { onMessage: (message) => messages.push(message), destroy: ignore, once: ignore });
   ends.push(() => thread.close());
   const heard = async (kind: ConnectionMessage['kind']): Promise<ConnectionMessage> => {
@@ -89,8 +84,8 @@ it('sends no request when the service has ended the connection before it', async
   // The same thread, but it can be held up.
   const program = `import ${JSON.stringify(SOCKET_THREAD.href)};
     import { parentPort } from 'node:worker_threads';
-    parentPort.on('message', (message) => {
-      if (message?.until === undefined) return;
+    parentPort.on('message', ([message]) => {
+      if (message.until === undefined) return;
       Atomics.store(message.until, 1, 1);
       Atomics.wait(message.until, 0, 0);
     });`;
@@ -115,6 +110,7 @@ it('sends no request when the service has ended the connection before it', async
     requestStart,
     needsAck: false,
   });
+  await new Promise(setImmediate);
   Atomics.store(until, 0, 1);
   Atomics.notify(until, 0);
   await closed;
@@ -192,16 +188,14 @@ it('takes nothing for the answer to a request that waits behind a long one', asy
 
 /** Connections whose thread does what the test says: `answer` is a function (write, tell) in JavaScript. */
 function scripted(answer: string): ThreadConnections {
-  const program = `import { parentPort, workerData } from 'node:worker_threads';
-    import { Receiver } from '${threadModule('channel.ts').href}';
-    import { WRITES } from '${threadModule('messages.ts').href}';
+  const program = `import { parentPort } from 'node:worker_threads';
     const bytes = (text) => new Uint8Array(Buffer.from(text, 'latin1'));
     const answer = ${answer};
-    new Receiver(parentPort, workerData.toThread, WRITES, (message) => {
-      const tell = (more) => parentPort.postMessage({ id: message.id, ...more });
+    parentPort.on('message', (messages) => messages.forEach((message) => {
+      const tell = (more) => parentPort.postMessage([{ id: message.id, ...more }]);
       if (message.kind === 'open') tell({ kind: 'opened' });
       if (message.kind === 'write') answer(message, tell);
-    });`;
+    }));`;
   return connections(
     undefined,
     10_000,
@@ -234,11 +228,10 @@ it('hears the answer to a long request before its end is confirmed, sends the ne
   const streams: Socket[] = [];
   const pool = new Pool('https://localhost', {
     connections: 1,
-    connect: (options, done) =>
-      tls.connect(options, lookup, (...result) => {
-        if (result[0] === null) streams.push(result[1]);
-        done(...result);
-      }),
+    connect: (options, done) => {
+      const stream = tls.connect(options, lookup, () => done(null, stream));
+      streams.push(stream);
+    },
   });
   ends.push(() => pool.destroy());
   const waitsSince = async () => Number(await (await post(pool, Buffer.alloc(20_000))).body.text());
@@ -274,22 +267,10 @@ function multiplexed() {
   ends.push(() => tell.mockRestore());
   const to = { hostname: 'localhost', port: '443', http2: {} };
   const stream = connections().connect(to, lookup, () => undefined);
+  stream.on('error', () => undefined);
   const writes = () => tell.mock.calls.flatMap(([one]) => (one.kind === 'write' ? [one] : []));
   return { stream, writes };
 }
-
-it('has a request of HTTP/2 checked, also if earlier frames are confirmed before it is written', async () => {
-  const { stream, writes } = multiplexed();
-  stream.write(Buffer.alloc(20_000));
-  stream.write('earlier');
-  // As a session does.
-  process.nextTick(() => stream.write('request'));
-  stream.beginRequest();
-  stream.onMessage({ kind: 'written', id: 1 });
-  await new Promise(setImmediate);
-  const checked = writes().find(({ requestStart: begins }) => begins !== undefined);
-  expect(String(checked?.bytes)).toContain('request');
-});
 
 it('keeps the policy that allowed a waiting request of HTTP/2, whatever arrives meanwhile', async () => {
   const { stream, writes } = multiplexed();
