@@ -215,7 +215,7 @@ module.exports = {
       name: 'contract-stands-alone',
       severity: 'error',
       from: { path: '^src/contract/' },
-      to: { path: '^src/', pathNot: '^src/contract/' },
+      to: { path: '^src/', pathNot: ['^src/contract/', SHARED_PURE] },
     },
     {
       name: 'console-talks-over-the-wire',

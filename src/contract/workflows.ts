@@ -1,6 +1,5 @@
-// The routes of typed workflows, for the OpenAPI file (docs/workflow-protocol.md). A
-// node validates their requests in server/dtm/typed-workflows/input.ts, and a test validates real
-// traffic against these schemas.
+// The routes of typed workflows (docs/workflow-protocol.md). A node validates requests with these
+// schemas, and the OpenAPI file is generated from them.
 //
 // A run is one execution of the workflow function by a worker (the application's process). It holds
 // the workflow's lease, and reports its progress as events in checkpoint requests. The journal is
@@ -8,65 +7,35 @@
 
 import { z } from 'zod';
 import { effects, untakenSignals } from './effects.ts';
-import {
-  fieldValues,
-  idempotency,
-  idempotentCallFields,
-  outcome,
-  refusedBy,
-  refusedBy5xx,
-  unlistedErrors,
-} from './provider-calls.ts';
+import { providerOutcome, refusals, unlistedErrors } from './outcome-rules.ts';
+import { dateMs, events, name, nameOrSlot, signalName, unread } from './workflow-events.ts';
 import {
   count,
-  durationMs,
+  fields,
+  flag,
+  gid,
+  integer,
   json,
+  list,
   named,
   object,
+  runId,
+  string,
   stringMap,
+  stringOfBytes,
   trueOrAbsent,
 } from './workflow-fields.ts';
 
-const gid = z.string().min(1);
-const run = z
-  .string()
-  .regex(/^[\w-]{1,64}$/)
-  .describe('A random id, new for each run.');
-const name = z.string().regex(/^[A-Za-z][\w.:-]{0,99}$/);
-/** A step or signal name. `name#3`, a "slot", is the third occurrence of a repeatable signal. */
-const nameOrSlot = z.string().regex(/^[A-Za-z][\w.:-]{0,99}(?:#[1-9]\d{0,5})?$/);
+const run = runId.describe('A random id, new for each run.');
 const names = z.array(name);
-const unread = z
-  .array(nameOrSlot)
-  .describe('The waits whose signals the function has not read.')
-  .optional();
-const dateMs = count.describe('Milliseconds since 1970.');
-const generation = z.int().min(2).describe('The number of the generation. Absent in the first.');
-const fingerprint = z.string().max(128).optional();
-const flag = z.boolean().optional();
-
-const url = z.string().optional().describe('Empty or absent: it is code.');
+const generation = integer(2).describe('The number of the generation. Absent in the first.');
 const defaults = z
   .literal('1.0')
   .optional()
   .describe('The defaults with which the workflow began.');
-const knowsDefaults = z.string().optional().describe('The newest defaults that the client knows.');
-const ownReceiptRule = flag.describe("It replaces the event's `require_receipt`.");
-const compensation = named(
-  'Compensation',
-  object({
-    url,
-    require_receipt: ownReceiptRule,
-    ...idempotentCallFields,
-    idempotency: idempotency.optional(),
-    inputs: stringMap.optional().describe("JSON Pointers into the action's result, by name."),
-    undone_if: object({
-      url: z.string(),
-      field: object({ path: z.string(), success: fieldValues, ongoing: fieldValues.optional() }),
-    }).optional(),
-  }).describe('All but `url`, `payload` and `require_receipt` need `idempotency`.'),
-);
+const knowsDefaults = string.optional().describe('The newest defaults that the client knows.');
 
+/** These are dtm's fields, so a node decodes them by Go's rules (server/dtm/json-body.ts). */
 const creation = {
   gid,
   trans_type: z.literal('workflow'),
@@ -84,154 +53,7 @@ const creation = {
   labels: stringMap.optional(),
 };
 
-function event<Type extends string, Shape extends z.ZodRawShape>(
-  type: Type,
-  summary: string,
-  shape: Shape,
-) {
-  const id = `_${type}_event`.replace(/_(\w)/g, (_all, first: string) => first.toUpperCase());
-  return named(id, object({ type: z.literal(type), ...shape }).describe(summary));
-}
-
-const timeoutMs = durationMs.min(1).optional().describe("For the cluster's calls of this step.");
-const step = {
-  name,
-  url,
-  fingerprint,
-  compensation: compensation.optional(),
-  service: z.string().optional().describe('The URL that code calls.'),
-  read_only: flag.describe('It has no effect, so it never makes an outcome unknown.'),
-  require_receipt: flag.describe("The cluster's calls for this step count only with a receipt."),
-  timeout_ms: timeoutMs,
-};
-const receipt = z.string().optional().describe('The recorded barrier calls: `01.02`, or `none`.');
-const result = {
-  receipt,
-  name: nameOrSlot,
-  status: z.enum(['succeed', 'failed']),
-  data: z.string().optional(),
-};
-const until = { until_ms: dateMs, duration_ms: durationMs.optional().describe('Ignored.') };
-const trace = { stack: z.string().optional(), thrown_at: z.string().optional() };
-const detail = z.string().optional();
-const errorKind = z.string().optional().describe('Such as `timeout` or `http_503`.');
-
-const events = z
-  .array(
-    named(
-      'WorkflowEvent',
-      z.discriminatedUnion('type', [
-        event('step', 'The step is about to run.', step),
-        event('keyed_step', 'A step with an idempotency key is about to run.', {
-          ...step,
-          ...idempotentCallFields,
-          idempotency,
-          refused_by: refusedBy.max(32).optional(),
-          refused_by_5xx: refusedBy5xx.optional(),
-          unlisted_errors: unlistedErrors.optional(),
-        }),
-        event('pivot_step', 'A step that cannot be undone is about to run.', {
-          name,
-          url,
-          fingerprint,
-          service: step.service,
-          require_receipt: step.require_receipt,
-          timeout_ms: timeoutMs,
-          ...idempotentCallFields,
-          idempotency: idempotency.optional(),
-          refused_by: z.union([refusedBy, z.array(z.int().min(400).max(599))]).optional(),
-          refused_by_5xx: refusedBy5xx.optional(),
-          unlisted_errors: unlistedErrors.optional(),
-          barrier: flag.describe('A step without a key has a barrier, so it may be repeated.'),
-        }),
-        event('closing_wait', 'Closes a repeatable signal, and takes one that has arrived.', {
-          name: nameOrSlot,
-        }),
-        event('compensation', 'Adds one to a recorded step.', {
-          name,
-          compensation,
-          require_receipt: step.require_receipt,
-          timeout_ms: timeoutMs,
-        }),
-        event('cleanup', 'A rollback runs it last.', {
-          name,
-          compensation: object({ url, payload: json.optional(), require_receipt: ownReceiptRule }),
-          require_receipt: step.require_receipt,
-        }),
-        event('child', 'Starts a child workflow.', {
-          name,
-          fingerprint,
-          start: object(creation).partial({ gid: true, query_prepared: true }),
-          concurrency: z.int().min(1).max(200).optional(),
-          slices: z
-            .int()
-            .min(1)
-            .optional()
-            .describe('In the first slice of a fan-out: how many it has.'),
-          knows_effects: flag.describe("The SDK reads `catchable` in the child's failure."),
-        }),
-        event('sleep', 'Starts a timer.', { name, duration_ms: durationMs.min(1) }),
-        event('wait', 'Waits for a signal. Without a duration there is no timeout.', {
-          name: nameOrSlot,
-          duration_ms: durationMs.optional(),
-        }),
-        event('sleep_until', 'Starts a timer that ends at a date.', { name, ...until }),
-        event('wait_until', 'Waits for a signal until a date.', { name: nameOrSlot, ...until }),
-        event('result', 'Ends a step, or a wait whose signal the run takes.', result),
-        event('timed_result', 'A result, with the time that the function has seen after it.', {
-          ...result,
-          now_ms: dateMs,
-        }),
-        event('attempt', 'An attempt has given no result.', {
-          name,
-          op: z.enum(['action', 'rollback']),
-          outcome: z.enum(['unknown', 'ongoing']),
-          response: z
-            .string()
-            .optional()
-            .describe('The body, if it is `ongoing` and the call `follows`.'),
-          detail,
-          duration_ms: durationMs.optional(),
-          retry_in_ms: durationMs.min(1),
-          not_sent: flag,
-          receipt,
-          error_kind: errorKind,
-          delivery: z.enum(['unsent', 'sent', 'indirect']).optional(),
-          ...trace,
-        }),
-        event('compensated', 'A compensation in code has succeeded.', { name, receipt }),
-        event('exhausted', 'Gives up an optional step.', { name, data: json.optional() }),
-        event('reject', 'The signal is invalid.', { name: nameOrSlot, detail }),
-        event('commit', 'Makes these steps final.', { steps: names }),
-        event('progress', 'Replaces the published value. It takes no row.', {
-          data: z.string().describe('JSON text, at most 16 KiB.'),
-        }),
-        event('started', 'The time that the function has seen at first.', { now_ms: dateMs }),
-        event('complete', 'The function has returned.', { result: json.optional(), unread }),
-        event('continue', 'Starts the next generation.', {
-          input: json.optional(),
-          unread,
-          all_or_nothing: flag.describe(
-            'The rule of the next generation, which then has the defaults too.',
-          ),
-        }),
-        event('fail', 'Starts the rollback.', { reason: z.string() }),
-        event('error', 'The program is broken. Releases the lease.', {
-          detail,
-          error_kind: errorKind,
-          ...trace,
-        }),
-        event('suspend', 'Releases the lease until something is due.', {
-          retries: names.optional(),
-          // Suspend even if a worker-run compensation or a replay is due.
-          force: flag,
-          // The run has not checked whether a deploy added compensations, so a replay stays due.
-          unchecked: flag,
-        }),
-      ]),
-    ),
-  )
-  .max(1_000);
+named('ChildStart', object(creation).partial({ gid: true, query_prepared: true }));
 
 const journal = z.array(
   named(
@@ -273,9 +95,9 @@ const openStep = named(
       key: z.string(),
       expires_in_ms: count,
       header: z.string().optional(),
-      refused_by: refusedBy.optional(),
+      refused_by: refusals.optional(),
       unlisted_errors: unlistedErrors.optional(),
-      outcome: outcome.optional(),
+      outcome: providerOutcome.optional(),
       follows: trueOrAbsent.describe('The call has `follow`, so its response is always reported.'),
       request: object({
         url: z.string(),
@@ -393,34 +215,43 @@ export const WORKFLOW_VIEW = named(
 
 interface WorkflowRoute {
   readonly summary: string;
-  readonly input: z.ZodObject;
+  readonly input: z.ZodType;
 }
 
-const workflow = z.string().optional().describe('It must be the name of the workflow.');
+const workflow = stringOfBytes(1_024).optional().describe('It must be the name of the workflow.');
 
 const signal = {
-  name: z
-    .string()
-    .regex(/^[A-Za-z][\w.:-]{0,99}#?$/)
-    .describe('That of a repeatable signal ends in #.'),
+  name: signalName.describe('That of a repeatable signal ends in #.'),
   data: json.optional(),
-  id: z.string().max(1_024).optional().describe('Identifies a repeatable signal.'),
+  id: stringOfBytes(1_024).optional().describe('Identifies a repeatable signal.'),
 };
+
+export const SIGNAL = fields(signal);
+
+/** What the routes that create a workflow take besides `creation`. */
+const firstRun = { run: run.optional(), events: events.optional() };
+export const FIRST_RUN = fields({
+  ...firstRun,
+  signal: z
+    .never('is not for this route; send a start with a signal to signalWithStartWorkflow')
+    .optional(),
+}).refine((body) => body.run !== undefined || body.events === undefined, {
+  path: ['run'],
+  error: 'must be given with events',
+});
+export const FIRST_SIGNAL = fields({ signal: SIGNAL });
 
 /** Every route responds with `WORKFLOW_VIEW`. */
 export const WORKFLOW_ROUTES = {
   'POST /api/dtmsvr/startWorkflow': {
     summary: 'Create a workflow. Without `run` and `events`, a worker is called back at once.',
-    input: named(
-      'StartWorkflow',
-      object({ ...creation, run: run.optional(), events: events.optional() }),
-    ),
+    input: named('StartWorkflow', z.object({ ...creation, ...firstRun })),
   },
   'POST /api/dtmsvr/checkpointWorkflow': {
     summary: 'Ask for the lease of a workflow, or renew it and record events.',
     input: named(
       'CheckpointWorkflow',
-      object({
+      fields({
         gid,
         run,
         seq: count.optional().describe('0 asks for the lease. Each further one counts up.'),
@@ -437,7 +268,7 @@ export const WORKFLOW_ROUTES = {
         knows_defaults: knowsDefaults,
         workflow,
         // The callback URLs that this worker serves. One must be the workflow's.
-        callbacks: z.array(z.string().max(8_192)).max(16).optional(),
+        callbacks: list(string.max(8_192), 16).optional(),
       }),
     ),
   },
@@ -445,7 +276,7 @@ export const WORKFLOW_ROUTES = {
     summary: 'Send a signal to a workflow.',
     input: named(
       'SignalWorkflow',
-      object({
+      fields({
         gid,
         ...signal,
         workflow,
@@ -461,7 +292,7 @@ export const WORKFLOW_ROUTES = {
       'SignalWithStartWorkflow',
       object({
         ...creation,
-        signal: object(signal),
+        signal: SIGNAL,
         run: run.optional().describe('Ignored.'),
         events: events.optional().describe('Ignored.'),
       }),
@@ -483,3 +314,9 @@ export const WORKFLOW_ROUTES = {
     }),
   },
 } as const satisfies Readonly<Record<string, WorkflowRoute>>;
+
+type InputOf<Route extends keyof typeof WORKFLOW_ROUTES> = z.output<
+  (typeof WORKFLOW_ROUTES)[Route]['input']
+>;
+export type CheckpointInput = InputOf<'POST /api/dtmsvr/checkpointWorkflow'>;
+export type SignalInput = InputOf<'POST /api/dtmsvr/signalWorkflow'>;

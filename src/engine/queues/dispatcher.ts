@@ -18,6 +18,7 @@
 //   QU7. During its backoff, a rejected workflow goes once to each worker that has not rejected it.
 
 import type { Cancel, Clock, Random } from '../../base/ports.ts';
+import { WORK_PER_POLL_MAX } from '../../contract/queue-protocol.ts';
 import { rejectedUntilMs } from '../patterns/index.ts';
 import type { CallOutcome } from '../targets/index.ts';
 import type { Transaction } from '../transaction/index.ts';
@@ -29,7 +30,6 @@ import {
   DELIVERY_TIMEOUT_MS,
   type Poll,
   type Poller,
-  WORK_PER_POLL_MAX,
   type WorkItem,
 } from './types.ts';
 import { type Audience, isSameAudience, type Waiter } from './wait-list.ts';

@@ -1,6 +1,8 @@
 // What workers and the leader tell each other about a queue (docs/workflow-protocol.md), and the
 // limits of queues.
 
+import type { AnswerOutcome } from '../../contract/queue-protocol.ts';
+
 /**
  * The longest that a poll stays open. It is short, so that a worker soon notices a lost response, and
  * the poll of a dead worker has ended before its work is delivered again.
@@ -8,10 +10,6 @@
 export const POLL_WAIT_MS = 3_000;
 /** A workflow that no run has taken by then is delivered again. */
 export const DELIVERY_TIMEOUT_MS = 3_000;
-export const WORK_PER_POLL_MAX = 256;
-export const WORKFLOWS_PER_WORKER_MAX = 1_000;
-/** An SDK has up to 100 barriers, each with a database id and a name. */
-export const BARRIERS_PER_WORKER_MAX = 200;
 
 export interface Poll {
   readonly queue: string;
@@ -50,12 +48,10 @@ export interface WorkItem extends WorkType {
   readonly barrierAgeSeconds?: number | undefined;
 }
 
-export const ANSWER_OUTCOMES = ['committed', 'not_committed', 'busy', 'error'] as const;
-
 export interface Answer {
   readonly id: string;
   readonly gid: string;
-  readonly outcome: (typeof ANSWER_OUTCOMES)[number];
+  readonly outcome: AnswerOutcome;
   readonly detail: string;
 }
 

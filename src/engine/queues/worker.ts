@@ -1,7 +1,8 @@
 // What the leader knows of one worker: what it can take, how much room it has, and its open poll.
 
+import { WORK_PER_POLL_MAX } from '../../contract/queue-protocol.ts';
 import type { BranchCall, CallOutcome } from '../targets/index.ts';
-import { type Poll, type Poller, WORK_PER_POLL_MAX, type WorkItem } from './types.ts';
+import type { Poll, Poller, WorkItem } from './types.ts';
 import type { Audience } from './wait-list.ts';
 import type { WorkerLoad } from './worker-load.ts';
 

@@ -9,7 +9,6 @@ const SCHEME = 'queue:';
 const NAME = '[A-Za-z0-9][\\w.:@-]{0,99}';
 /** A name of digits alone would be the port of a gRPC service on the host `queue`. */
 const ADDRESS = new RegExp(`^${SCHEME}(?!\\d+(?:\\?|$))(${NAME})(?:\\?barrier=(${NAME}))?$`);
-const WHOLE_NAME = new RegExp(`^${NAME}$`);
 
 export const QUEUE_NAME_RULE = 'a letter or digit, then at most 99 letters, digits and _ . : @ -';
 
@@ -32,12 +31,4 @@ export function isMeantAsQueue(url: string): boolean {
 /** The queue's name among the targets, under which operators pause and limit it. */
 export function targetOfQueue(queue: string): string {
   return SCHEME + queue;
-}
-
-export function isQueueName(name: string): boolean {
-  return queueAddressOf(targetOfQueue(name))?.queue === name;
-}
-
-export function isBarrierName(name: string): boolean {
-  return WHOLE_NAME.test(name);
 }

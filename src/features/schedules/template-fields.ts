@@ -1,7 +1,8 @@
 // The fields of a schedule's transaction. A submit ignores unknown ones, as dtm does. Here a
 // misspelled one would go unnoticed in every run. Pure.
 
-import { STEP_FIELDS, TRANSACTION_FIELDS } from '../../server/dtm/json-body.ts';
+import { STEP_FIELDS } from '../../contract/transaction-options.ts';
+import { TRANSACTION_FIELDS } from '../../server/dtm/json-body.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 

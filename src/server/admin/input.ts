@@ -5,6 +5,7 @@ import { z } from 'zod';
 import type { Endpoint } from '../../contract/index.ts';
 import { shownValue } from '../dtm/index.ts';
 import { parseJson } from '../dtm/json-body.ts';
+import { requirementOf } from '../dtm/schema-input.ts';
 import type { ApiRequest } from '../http/route.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 import { ApiError } from './call.ts';
@@ -102,31 +103,4 @@ function validationError(issue: z.core.$ZodIssue, input: z.ZodObject): string {
   if (field === '') return issue.message;
   if (issue.input === undefined) return `${field} is missing, and ${requirementOf(issue)}`;
   return `${field} ${requirementOf(issue)}, got ${shownValue(issue.input)}`;
-}
-
-const UNITS: Readonly<Record<string, string>> = {
-  string: ' characters long',
-  array: ' items long',
-};
-const TYPES: Readonly<Record<string, string>> = {
-  int: 'an integer',
-  boolean: 'true or false',
-  array: 'an array',
-  object: 'an object',
-  record: 'an object',
-};
-
-/** A refinement has its own message, which begins with "must". */
-function requirementOf(issue: z.core.$ZodIssue): string {
-  if (issue.message.startsWith('must')) return issue.message;
-  if (issue.code === 'invalid_type')
-    return `must be ${TYPES[issue.expected] ?? `a ${issue.expected}`}`;
-  if (issue.code === 'invalid_value') return `must be one of ${issue.values.join(', ')}`;
-  if (issue.code === 'too_big')
-    return `must be at most ${issue.maximum}${UNITS[issue.origin] ?? ''}`;
-  if (issue.code === 'too_small') {
-    if (issue.origin in UNITS && issue.minimum === 1) return 'must not be empty';
-    return `must be ${issue.inclusive === false ? 'more than' : 'at least'} ${issue.minimum}${UNITS[issue.origin] ?? ''}`;
-  }
-  return 'must have the form that /v1/openapi.json describes';
 }

@@ -161,7 +161,7 @@ function plainOperation(
 
 function workflowOperation(
   name: string,
-  { summary, input }: Pick<Endpoint, 'summary' | 'input'>,
+  { summary, input }: { readonly summary: string; readonly input: z.ZodType },
 ): Json {
   const contentOf = (type: z.ZodType): Json => ({
     [JSON_TYPE]: { schema: { $ref: referenceTo(WORKFLOW_SCHEMAS.get(type)?.id ?? '') } },
@@ -198,7 +198,7 @@ function workflowSchemas(): Json {
   return schemas;
 }
 
-function inputOf(endpoint: string, input: z.ZodObject): Json {
+function inputOf(endpoint: string, input: z.ZodType): Json {
   const { properties = {}, required = [], ...rest } = schemaOf(input, 'input');
   const isInPath = (name: string): boolean => endpoint.includes(`{${name}}`);
   const isInBody = (name: string): boolean => endpoint.startsWith('POST') && !isInPath(name);

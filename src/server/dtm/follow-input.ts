@@ -1,50 +1,34 @@
-// Validates how a call follows its payment, and the further rules of a compensation
-// (docs/reference/extensions.md §15.4).
+// Converts how a call follows its payment, and the further rules of a compensation, to the engine's
+// types, and checks them against their call (docs/reference/extensions.md §15.4).
 
+import type { FallbackInput, IdempotencyInput } from '../../contract/provider-calls.ts';
 import {
   type Fallback,
   type Follow,
-  isProviderName,
   type OutcomeRule,
   PAYMENT_PLACEHOLDER,
   type ProviderCall,
-  type StepValues,
 } from '../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
-import { type JsonObject, objectOf, wrongType } from './json-body.ts';
-import { pointerOf } from './outcome-input.ts';
-import { durationOf, fieldRuleOf, type Sibling, siblingUrlOf } from './provider-checks.ts';
-import { refusalsOf, responseListOf } from './refusal-input.ts';
+import { fieldRuleOf } from './outcome-input.ts';
+import { type Sibling, siblingUrlOf } from './provider-checks.ts';
 
-const FOLLOW_FIELDS = ['id', 'url', 'cancel_url', 'webhooks', 'overdue_ms'];
-const FALLBACK_FIELDS = ['when', 'url', 'inputs', 'outcome', 'already_undone', 'follow', 'implied'];
-export const PROVIDER_NAME_RULE = 'at most 128 letters, digits and _ . : = + @ -';
-
-/** @throws InvalidRequestError */
-export function followOf(holder: JsonObject, call: Sibling, path: string): Follow | undefined {
-  const [raw, field] = [holder['follow'] ?? undefined, `${path}.follow`];
-  if (raw === undefined) return undefined;
-  const follow = objectOf(raw, field, FOLLOW_FIELDS);
+/** `path` is that of the object that has `follow`. @throws InvalidRequestError */
+export function followOf(
+  follow: IdempotencyInput['follow'],
+  call: Sibling,
+  path: string,
+): Follow | undefined {
+  if (follow === undefined) return undefined;
   const sibling = { ...call, inputs: [...call.inputs, PAYMENT_PLACEHOLDER] };
-  const urlOf = (name: string): string | undefined =>
-    (follow[name] ?? undefined) === undefined
+  const urlOf = (name: 'url' | 'cancel_url'): string | undefined =>
+    follow[name] === undefined
       ? undefined
-      : siblingUrlOf(follow[name], sibling, `${field}.${name}`);
-  const [url, cancelUrl, webhooks] = [
-    urlOf('url'),
-    urlOf('cancel_url'),
-    follow['webhooks'] ?? undefined,
-  ];
-  if (webhooks !== undefined && !isProviderName(webhooks))
-    throw wrongType(`${field}.webhooks`, PROVIDER_NAME_RULE, webhooks);
-  if (url === undefined && webhooks === undefined)
-    throw new InvalidRequestError(
-      `${field} needs url or webhooks, or nothing could tell the result`,
-    );
+      : siblingUrlOf(follow[name], sibling, `${path}.follow.${name}`);
+  const [url, cancelUrl] = [urlOf('url'), urlOf('cancel_url')];
   if (cancelUrl !== undefined && call.name !== 'action')
-    throw new InvalidRequestError(`${field}.cancel_url is only for an action`);
-  const overdueMs = durationOf(follow['overdue_ms'], `${field}.overdue_ms`);
-  return { id: pointerOf(follow['id'], `${field}.id`), url, cancelUrl, webhooks, overdueMs };
+    throw new InvalidRequestError(`${path}.follow.cancel_url is only for an action`);
+  return { id: follow.id, url, cancelUrl, webhooks: follow.webhooks, overdueMs: follow.overdue_ms };
 }
 
 /** Checks that some response or webhook can be the call's success. @throws InvalidRequestError */
@@ -59,61 +43,49 @@ export function checkFollowedOutcome(
     throw new InvalidRequestError(`${field}.field.success must list the values that mean success`);
 }
 
-/** Reads `idempotency.compensation`. @throws InvalidRequestError */
+/** @throws InvalidRequestError */
 export function compensationRulesOf(
-  idempotency: JsonObject,
+  { follow, implied, fallback }: IdempotencyInput['compensation'] = {},
   call: Sibling,
   path: string,
 ): Pick<ProviderCall, 'follow' | 'implied' | 'fallback'> {
-  const field = `${path}.compensation`;
-  const rules = objectOf(idempotency['compensation'] ?? {}, field, [
-    'follow',
-    'implied',
-    'fallback',
-  ]);
-  const fallback = rules['fallback'] ?? undefined;
   return {
-    follow: followOf(rules, call, field),
-    implied: impliedOf(rules, field),
-    fallback: fallback === undefined ? undefined : fallbackOf(fallback, call, `${field}.fallback`),
+    follow: followOf(follow, call, path),
+    implied: impliedOf(implied),
+    fallback: fallback && fallbackOf(fallback, call, `${path}.fallback`),
   };
 }
 
-function impliedOf(holder: JsonObject, path: string): ProviderCall['implied'] {
-  const field = `${path}.implied`;
-  const causes = Object.entries(objectOf(holder['implied'] ?? {}, field)).map(
-    ([pointer, fields]): [string, StepValues] => [
-      pointerOf(pointer, `a key of ${field}`),
-      mapValues(objectOf(fields, `a value of ${field}`), (value) => JSON.stringify(value)),
-    ],
-  );
-  return causes.length === 0 ? undefined : Object.fromEntries(causes);
+function impliedOf(implied: FallbackInput['implied'] = {}): ProviderCall['implied'] {
+  if (Object.keys(implied).length === 0) return undefined;
+  return mapValues(implied, (fields) => mapValues(fields, (value) => JSON.stringify(value)));
 }
 
-function fallbackOf(raw: unknown, call: Sibling, field: string): Fallback {
-  const fallback = objectOf(raw, field, FALLBACK_FIELDS);
-  const listed = refusalsOf(fallback['when'], `${field}.when`);
-  const when = listed.filter((one) => typeof one !== 'number' && 'path' in one);
-  if (when.length === 0 || when.length < listed.length)
-    throw new InvalidRequestError(`${field}.when must list responses, each with a path`);
-  const inputs = mapValues(objectOf(fallback['inputs'] ?? {}, `${field}.inputs`), (pointer) =>
-    pointerOf(pointer, `a value of ${field}.inputs`),
+function fallbackOf(fallback: FallbackInput, call: Sibling, field: string): Fallback {
+  const when = fallback.when.filter(
+    (one): one is typeof one & Fallback['when'][number] => typeof one !== 'number' && 'path' in one,
   );
+  if (when.length === 0 || when.length < fallback.when.length)
+    throw new InvalidRequestError(`${field}.when must list responses, each with a path`);
+  const { inputs = {} } = fallback;
   const sibling = { ...call, inputs: Object.keys(inputs) };
   const rules = {
     when,
-    url: siblingUrlOf(fallback['url'], sibling, `${field}.url`),
+    url: siblingUrlOf(fallback.url, sibling, `${field}.url`),
     inputs,
-    field: fieldRuleOf(fallback, field, true),
-    follow: followOf(fallback, sibling, field),
-    implied: impliedOf(fallback, field),
-    alreadyUndone: responseListOf(fallback, 'already_undone', field),
+    field: fieldRuleOf(fallback.outcome, `${field}.outcome`, true),
+    follow: followOf(fallback.follow, sibling, field),
+    implied: impliedOf(fallback.implied),
+    alreadyUndone: fallback.already_undone,
   };
   if (rules.field === undefined) throw new InvalidRequestError(`${field}.outcome needs a field`);
   checkFollowedOutcome(rules, rules.field, `${field}.outcome`);
   return rules;
 }
 
-function mapValues(object: JsonObject, textOf: (value: unknown) => string): StepValues {
-  return Object.fromEntries(Object.entries(object).map(([name, value]) => [name, textOf(value)]));
+function mapValues<From, To>(
+  object: Readonly<Record<string, From>>,
+  convert: (value: From) => To,
+): Readonly<Record<string, To>> {
+  return Object.fromEntries(Object.entries(object).map(([name, value]) => [name, convert(value)]));
 }

@@ -28,6 +28,18 @@ export function checkBytes(field: string, bytes: number, bytesMax: number): void
   throw new InvalidRequestError(`${field} must be at most ${bytesMax} bytes, got ${bytes}`);
 }
 
+/** Bounds the field `key` of the object at `path`, which a transaction stores. Absent, it is empty. */
+export function storedText(
+  text: string | undefined,
+  path: string,
+  key: string,
+  { transactionBytesMax }: InputLimits,
+): string {
+  if (text !== undefined && 3 * text.length > transactionBytesMax)
+    checkBytes(`${path}.${key}`, Buffer.byteLength(text), transactionBytesMax);
+  return text ?? '';
+}
+
 /** Bounds a text that is parsed when the transaction runs. Syntax is checked elsewhere. */
 export function checkJsonBounds(field: string, text: string, limits: JsonLimits): void {
   const excess = scanJson(text, limits);

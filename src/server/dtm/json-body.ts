@@ -7,6 +7,7 @@
 // Source: docs/internals/protocol.md §1.1.
 
 import { messageOf } from '../../base/errors.ts';
+import { STEP_FIELDS } from '../../contract/transaction-options.ts';
 import { type JsonLimits, scanJson, topLevelMembers } from '../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 import { wellFormed } from '../listener/text.ts';
@@ -164,22 +165,6 @@ export interface RawStep {
   readonly options?: JsonObject;
 }
 
-/**
- * The step options for calling a provider, such as a payment API. They require `idempotency`
- * (docs/reference/extensions.md §15).
- */
-export const PROVIDER_FIELDS: readonly string[] = [
-  'refused_by',
-  'refused_by_5xx',
-  'unlisted_errors',
-  'method',
-  'encoding',
-  'compensate_method',
-  'compensate_encoding',
-  'compensate_payload',
-  'compensate_undone_if',
-];
-
 /** The fields that a request's transaction and a schedule's template share. */
 export const TRANSACTION_FIELDS = [
   'trans_type',
@@ -202,22 +187,6 @@ export const TRANSACTION_FIELDS = [
   'labels',
   'outcome',
 ] as const;
-
-/** The options of a step, which dtm lacks (docs/reference/extensions.md §13). */
-export const STEP_FIELDS: readonly string[] = [
-  'name',
-  'headers',
-  'outcome',
-  'compensate_outcome',
-  'inputs',
-  'compensate_inputs',
-  'idempotency',
-  'pivot',
-  'barrier',
-  'read_only',
-  'require_receipt',
-  ...PROVIDER_FIELDS,
-];
 
 /** @throws InvalidRequestError */
 export function rawSteps(list: readonly unknown[]): readonly RawStep[] {

@@ -1,5 +1,7 @@
 // The checks that all options of a call to a provider share (provider-input.ts, follow-input.ts).
 
+import { isConclusive } from '../../contract/outcome-rules.ts';
+import { firstOnlyRefusalsOf } from '../../engine/patterns/index.ts';
 import {
   isHttpUrl,
   type OutcomeRule,
@@ -7,12 +9,7 @@ import {
   placeholdersIn,
 } from '../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
-import { type JsonObject, objectOf, wrongType } from './json-body.ts';
-import { outcomeRuleOf } from './outcome-input.ts';
 import { checkBranchUrl } from './validation.ts';
-
-const DURATION_MS_MIN = 1_000;
-const DURATION_MS_MAX = 3_650 * 86_400_000;
 
 /**
  * Rejects an outcome rule that lists statuses: it may only name a field of the response body.
@@ -25,22 +22,23 @@ export function checkRuleHasNoStatuses(rule: OutcomeRule | undefined, field: str
   );
 }
 
-export function fieldRuleOf(
-  holder: JsonObject,
-  path: string,
-  isFollowed = false,
-): OutcomeRule['field'] {
-  const [raw, field] = [holder['outcome'] ?? {}, `${path}.outcome`];
-  const rule = outcomeRuleOf(objectOf(raw, field), field, isFollowed);
-  checkRuleHasNoStatuses(rule, field);
-  return rule.field;
-}
-
-export function durationOf(value: unknown, field: string): number | undefined {
-  if (value === undefined || value === null) return undefined;
-  const isInteger = typeof value === 'number' && Number.isInteger(value);
-  if (isInteger && value >= DURATION_MS_MIN && value <= DURATION_MS_MAX) return value;
-  throw wrongType(field, `an integer from ${DURATION_MS_MIN} to ${DURATION_MS_MAX}`, value);
+/**
+ * The statuses that refuse a pivot with a barrier count on every attempt, so a gateway must not be
+ * likely to send them for the repeat of a success.
+ * @throws InvalidRequestError
+ */
+export function checkUnkeyedPivotRefusals(
+  statuses: readonly (number | string)[],
+  field: string,
+): void {
+  const isProof = (status: number): boolean =>
+    status === 409 ||
+    (isConclusive(status) && firstOnlyRefusalsOf({ refusedBy: [status] }).length === 0);
+  const weak = statuses.find((status) => typeof status === 'string' || !isProof(status));
+  if (weak !== undefined)
+    throw new InvalidRequestError(
+      `${field}: a pivot without an idempotency key cannot be refused by ${weak}, which says nothing about an earlier attempt. Let its service answer 409 or 402`,
+    );
 }
 
 /** `inputs`: the names that its placeholders can have. @throws InvalidRequestError */
@@ -69,8 +67,7 @@ export interface Sibling {
  * A further request shares its call's rate and concurrency limits, pauses and egress check, so it
  * must have the same origin. @throws InvalidRequestError
  */
-export function siblingUrlOf(url: unknown, sibling: Sibling, field: string): string {
-  if (typeof url !== 'string') throw wrongType(field, 'a URL', url);
+export function siblingUrlOf(url: string, sibling: Sibling, field: string): string {
   checkBranchUrl(url, 'http', field);
   checkProviderUrl(url, sibling.inputs, field);
   if (new URL(url).origin === new URL(sibling.url).origin) return url;

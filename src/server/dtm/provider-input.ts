@@ -1,7 +1,23 @@
-// Validates the options of a step with an idempotency key (docs/reference/extensions.md §15). Such a step calls
-// a provider: an external API, such as a payment service, that has no branch barrier.
+// Converts the options of a step with an idempotency key to the engine's types, and checks how they
+// fit together (docs/reference/extensions.md §15). Such a step calls a provider: an external API, such as a
+// payment service, that has no branch barrier.
 
 import { randomUUID } from 'node:crypto';
+import type { z } from 'zod';
+import {
+  refusals,
+  undoneIf,
+  unkeyedRefusals,
+  unlistedErrors,
+} from '../../contract/outcome-rules.ts';
+import {
+  codeIdempotency,
+  type IdempotencyInput,
+  type LookupInput,
+  type RefusalsInput,
+} from '../../contract/provider-calls.ts';
+import { PROVIDER_FIELDS, type StepOptionsInput } from '../../contract/transaction-options.ts';
+import type { CompensationInput, EventInput } from '../../contract/workflow-events.ts';
 import {
   type Extensions,
   hasKeyPlaceholder,
@@ -14,180 +30,110 @@ import {
 import { InvalidRequestError } from '../listener/errors.ts';
 import { checkFollowedOutcome, compensationRulesOf, followOf } from './follow-input.ts';
 import { checkBytes } from './input-limits.ts';
-import {
-  type JsonObject,
-  objectOf,
-  PROVIDER_FIELDS,
-  readStringMap,
-  wrongType,
-} from './json-body.ts';
-import { outcomeRuleOf, pointerOf } from './outcome-input.ts';
+import { wrongType } from './json-body.ts';
+import { fieldRuleOf } from './outcome-input.ts';
 import {
   checkProviderUrl,
   checkRuleHasNoStatuses,
-  durationOf,
-  fieldRuleOf,
+  checkUnkeyedPivotRefusals,
+  type Sibling,
   siblingUrlOf,
 } from './provider-checks.ts';
-import {
-  checkUnkeyedPivotRefusals,
-  refusalsOf,
-  responseListOf,
-  unlistedErrorsOf,
-} from './refusal-input.ts';
+import { validated } from './schema-input.ts';
 import { checkBranchHeaders } from './validation.ts';
 
-const METHODS = ['POST', 'PUT', 'PATCH', 'DELETE'] as const;
-/** Options that no node may ignore are members of `idempotency`, where an older node rejects what it does not know. */
-const KEY_FIELDS = [
-  'header',
-  'lifetime_ms',
-  'lookup',
-  'in_body',
-  'already_undone',
-  'follow',
-  'compensation',
-];
-const LOOKUP_FIELDS = ['url', 'settle_ms', 'found', 'not_found', 'result', 'outcome'];
 const CALL_BYTES_MAX = 8 * 1024;
 const PLACEHOLDER_BYTES = Buffer.from(`{${KEY_PLACEHOLDER}}`);
 /** Only members that name a key count, so that no customer's free text can block a step. */
 const PLACEHOLDER_AS_KEY =
   /(?:key|id|token|nonce|ref|reference|number|no)"\s*:\s*"[^"]*\{idempotency_key\}/i;
-const HEADER_NAME = /^[A-Za-z][\w-]{0,63}$/;
-const RESERVED_HEADER =
-  /^(?:assent-.*|accept.*|content-.*|proxy-.*|authorization|connection|expect|host|keep-alive|te|trailer|transfer-encoding|upgrade|user-agent)$/i;
 
 /** The random seed from which a transaction's idempotency keys are derived. */
 export function newKeySeed(): string {
   return randomUUID();
 }
 
-interface RawProviderOptions {
-  readonly idempotency: JsonObject;
-  /** The object with the fields `method` and `encoding`, whose names begin with `prefix`. */
-  readonly holder: JsonObject;
-  readonly path: string;
-  readonly prefix?: string;
-}
+type CallInput = Pick<CompensationInput, 'method' | 'encoding'> & {
+  readonly idempotency: IdempotencyInput;
+};
 
-/** Reads the options that actions and compensations share. @throws InvalidRequestError */
-function providerCallOf({
-  idempotency,
-  holder,
-  path,
-  prefix = '',
-}: RawProviderOptions): ProviderCall {
-  const field = `${path}.idempotency`;
-  const raw = objectOf(idempotency, field, KEY_FIELDS);
-  const inBody = raw['in_body'] ?? undefined;
-  if (inBody !== undefined && inBody !== true) throw wrongType(`${field}.in_body`, 'true', inBody);
-  const header = raw['header'] ?? undefined;
-  if (header !== undefined && !isKeyHeader(header))
-    throw wrongType(`${field}.header`, 'the name of a header that has no other meaning', header);
-  const oneOf = <Choice extends string>(
-    name: string,
-    choices: readonly Choice[],
-  ): Choice | undefined => {
-    const value = holder[prefix + name] ?? undefined;
-    const known = choices.find((one) => one === value);
-    if (known === value) return known;
-    throw wrongType(`${path}.${prefix}${name}`, `one of ${choices.join(', ')}`, value);
-  };
+/** The options that actions and compensations share. */
+function providerCallOf({ idempotency, method, encoding }: CallInput): ProviderCall {
   return {
-    header,
-    lifetimeMs: durationOf(raw['lifetime_ms'], `${field}.lifetime_ms`),
-    method: oneOf('method', METHODS),
-    encoding: oneOf('encoding', ['json', 'form']) === 'form' ? 'form' : undefined,
-    isKeyInBody: inBody,
+    header: idempotency.header,
+    lifetimeMs: idempotency.lifetime_ms,
+    method,
+    encoding: encoding === 'form' ? 'form' : undefined,
+    isKeyInBody: idempotency.in_body,
   };
 }
 
-/** `url`: that of the action. @throws InvalidRequestError */
 function providerActionOf(
-  raw: RawProviderOptions,
-  url: string,
-  inputs: readonly string[] = [],
+  input: CallInput & RefusalsInput,
+  action: Sibling,
+  path: string,
 ): ProviderCall {
-  const { idempotency, holder, path } = raw;
-  const lists = [
-    ['refused_by', holder['refused_by'] ?? undefined],
-    ['refused_by_5xx', ruleIn(raw, 'refused_by_5xx')],
-  ] as const;
-  const refusals = lists.flatMap(([name, list]) =>
-    list === undefined ? [] : [refusalsOf(list, `${path}.${name}`)],
-  );
-  const lookup = idempotency['lookup'] ?? undefined;
+  const { lookup, follow } = input.idempotency;
+  const more = ruleOf(refusals, input.refused_by_5xx, `${path}.refused_by_5xx`);
   return {
-    ...providerCallOf(raw),
-    refusedBy: refusals.length === 0 ? undefined : refusals.flat(),
-    unlistedErrors: unlistedErrorsOf(ruleIn(raw, 'unlisted_errors'), `${path}.unlisted_errors`),
-    lookup: lookup === undefined ? undefined : lookupOf(lookup, url, `${path}.idempotency.lookup`),
-    follow: followOf(idempotency, { url, name: 'action', inputs }, `${path}.idempotency`),
+    ...providerCallOf(input),
+    refusedBy: more === undefined ? input.refused_by : [...(input.refused_by ?? []), ...more],
+    unlistedErrors: ruleOf(unlistedErrors, input.unlisted_errors, `${path}.unlisted_errors`),
+    lookup: lookup && lookupOf(lookup, action.url, `${path}.idempotency.lookup`),
+    follow: followOf(follow, action, `${path}.idempotency`),
   };
 }
 
-/** @throws InvalidRequestError */
+/** `prefix`: that of the name `undone_if` in the request. */
 function providerCompensationOf(
-  raw: RawProviderOptions,
-  url: string,
-  inputs: readonly string[],
+  input: CallInput & Pick<CompensationInput, 'undone_if'>,
+  call: Sibling,
+  path: string,
+  prefix = '',
 ): ProviderCall {
-  const alreadyUndone = responseListOf(
-    raw.idempotency,
-    'already_undone',
-    `${raw.path}.idempotency`,
-  );
-  const rules = compensationRulesOf(
-    raw.idempotency,
-    { url, name: 'compensation', inputs },
-    `${raw.path}.idempotency`,
-  );
+  const { already_undone: alreadyUndone, compensation } = input.idempotency;
   return {
-    ...providerCallOf(raw),
+    ...providerCallOf(input),
     alreadyUndone,
-    undoneIf: undoneIfOf(raw, url, inputs),
-    ...rules,
+    undoneIf: undoneIfOf(input.undone_if, call, `${path}.${prefix}undone_if`),
+    ...compensationRulesOf(compensation, call, `${path}.idempotency.compensation`),
   };
 }
 
-/** A saga's step has these rules as JSON text, which an older node ignores. */
-function ruleIn({ holder, path, prefix = '' }: RawProviderOptions, name: string): unknown {
-  const [value, field] = [holder[prefix + name] ?? undefined, `${path}.${prefix}${name}`];
-  if (typeof value !== 'string') return value;
-  checkBytes(field, Buffer.byteLength(value), CALL_BYTES_MAX);
+/** Reads a rule that has come as JSON text. */
+function ruleOf<Schema extends z.ZodType>(
+  schema: Schema,
+  rule: z.output<Schema> | string | undefined,
+  field: string,
+): z.output<Schema> | undefined {
+  if (typeof rule !== 'string') return rule;
+  checkBytes(field, Buffer.byteLength(rule), CALL_BYTES_MAX);
+  let value: unknown;
   try {
-    return JSON.parse(value);
+    value = JSON.parse(rule);
   } catch {
-    throw wrongType(field, 'an object, or its JSON text', value);
+    throw wrongType(field, 'an object, or its JSON text', rule);
   }
+  return value === null ? undefined : validated(schema, value, field);
 }
 
 function undoneIfOf(
-  options: RawProviderOptions,
-  compensationUrl: string,
-  inputs: readonly string[],
+  given: CompensationInput['undone_if'],
+  call: Sibling,
+  name: string,
 ): ProviderCall['undoneIf'] {
-  const [raw, name] = [
-    ruleIn(options, 'undone_if'),
-    `${options.path}.${options.prefix ?? ''}undone_if`,
-  ];
-  if (raw === undefined) return undefined;
-  const { url: given, ...rule } = objectOf(raw, name, ['url', 'field']);
-  const url = siblingUrlOf(
-    given,
-    { url: compensationUrl, name: 'compensation', inputs },
-    `${name}.url`,
-  );
-  const { field } = outcomeRuleOf(rule, name);
+  const rule = ruleOf(undoneIf, given, name);
+  if (rule === undefined) return undefined;
+  const url = siblingUrlOf(rule.url, call, `${name}.url`);
+  const field = fieldRuleOf(rule, name);
   if (field === undefined || field.failure !== undefined)
     throw new InvalidRequestError(`${name} needs a field, which can list only success and ongoing`);
   return { url, field };
 }
 
-function checkHasNoUndoRule({ idempotency, path }: RawProviderOptions): void {
-  const name = ['already_undone', 'compensation'].find(
-    (one) => (idempotency[one] ?? null) !== null,
+function checkHasNoUndoRule(idempotency: IdempotencyInput, path: string): void {
+  const name = (['already_undone', 'compensation'] as const).find(
+    (one) => idempotency[one] !== undefined,
   );
   if (name !== undefined)
     throw new InvalidRequestError(`${path}.idempotency.${name} is only for a compensation`);
@@ -211,26 +157,17 @@ export function checkNeedsNoKey(payload: Uint8Array, field: string): void {
     );
 }
 
-function isKeyHeader(name: unknown): name is string {
-  return typeof name === 'string' && HEADER_NAME.test(name) && !RESERVED_HEADER.test(name);
-}
-
-function lookupOf(raw: unknown, actionUrl: string, field: string): ProviderCall['lookup'] {
-  const lookup = objectOf(raw, field, LOOKUP_FIELDS);
-  const { settle_ms: settleMs, result = null } = lookup;
-  const url = siblingUrlOf(
-    lookup['url'],
-    { url: actionUrl, name: 'action', inputs: [KEY_PLACEHOLDER] },
-    `${field}.url`,
-  );
+function lookupOf(lookup: LookupInput, actionUrl: string, field: string): ProviderCall['lookup'] {
+  const action = { url: actionUrl, name: 'action', inputs: [KEY_PLACEHOLDER] } as const;
+  const url = siblingUrlOf(lookup.url, action, `${field}.url`);
   const rule = {
-    found: responseListOf(lookup, 'found', field),
-    notFound: responseListOf(lookup, 'not_found', field),
-    result: result === null ? undefined : pointerOf(result, `${field}.result`),
-    field: fieldRuleOf(lookup, field),
+    found: lookup.found,
+    notFound: lookup.not_found,
+    result: lookup.result,
+    field: fieldRuleOf(lookup.outcome, `${field}.outcome`),
   };
   const hasRule = Object.values(rule).some((one) => one !== undefined);
-  return { url, settleMs: durationOf(settleMs, `${field}.settle_ms`), ...(hasRule && { rule }) };
+  return { url, settleMs: lookup.settle_ms, ...(hasRule && { rule }) };
 }
 
 /** Form encoding and inputs both need a JSON object. @throws InvalidRequestError */
@@ -249,8 +186,7 @@ export function checkObjectPayload(json: string, field: string): void {
 interface RawProviderStep {
   readonly action: string;
   readonly compensate: string;
-  /** The step's fields, with objects and arrays parsed. */
-  readonly fields: JsonObject;
+  readonly fields: StepOptionsInput;
   readonly options: StepOptions;
   readonly isSagaStep: boolean;
 }
@@ -258,8 +194,9 @@ interface RawProviderStep {
 /** @throws InvalidRequestError */
 export function providerOptionsOf(step: RawProviderStep, path: string): StepOptions {
   const { action, compensate, fields, options, isSagaStep } = step;
-  const has = (name: string): boolean => fields[name] !== undefined;
-  if (!has('idempotency')) {
+  const { idempotency, compensate_payload: compensatePayload } = fields;
+  const has = (name: keyof StepOptionsInput): boolean => fields[name] !== undefined;
+  if (idempotency === undefined) {
     const misplaced = PROVIDER_FIELDS.find(has);
     if (misplaced === undefined) return {};
     const hint =
@@ -282,16 +219,15 @@ export function providerOptionsOf(step: RawProviderStep, path: string): StepOpti
   checkRuleHasNoStatuses(outcome, `${path}.outcome`);
   checkRuleHasNoStatuses(compensateOutcome, `${path}.compensate_outcome`);
   checkProviderUrl(action, Object.keys(inputs), `${path}.action`);
-  const idempotency = objectOf(fields['idempotency'], `${path}.idempotency`);
-  const raw = { idempotency, holder: fields, path };
-  const provider = bounded(providerActionOf(raw, action, Object.keys(inputs)), path);
+  const call = { url: action, name: 'action', inputs: Object.keys(inputs) } as const;
+  const provider = bounded(providerActionOf({ ...fields, idempotency }, call, path), path);
   checkFollowedOutcome(provider, outcome?.field, `${path}.outcome`);
   if (!isSagaStep && provider.follow !== undefined)
     throw new InvalidRequestError(
       `${path}.idempotency.follow is not for a message, which cannot be refused`,
     );
   if (!hasCompensation) {
-    checkHasNoUndoRule(raw);
+    checkHasNoUndoRule(idempotency, path);
     return { provider };
   }
   const inputNames = Object.keys({ ...inputs, ...compensateInputs });
@@ -299,20 +235,19 @@ export function providerOptionsOf(step: RawProviderStep, path: string): StepOpti
   const compensateProvider = bounded(
     providerCompensationOf(
       {
-        ...raw,
-        holder: { compensate_encoding: fields['encoding'], ...fields },
-        prefix: 'compensate_',
+        idempotency,
+        method: fields.compensate_method,
+        encoding: fields.compensate_encoding ?? fields.encoding,
+        undone_if: fields.compensate_undone_if,
       },
-      compensate,
-      inputNames,
+      { url: compensate, name: 'compensation', inputs: inputNames },
+      path,
+      'compensate_',
     ),
     path,
   );
   checkFollowedOutcome(compensateProvider, compensateOutcome?.field, `${path}.compensate_outcome`);
-  const compensatePayload = fields['compensate_payload'];
   if (compensatePayload === undefined) return { provider, compensateProvider };
-  if (typeof compensatePayload !== 'string')
-    throw wrongType(`${path}.compensate_payload`, 'JSON text', compensatePayload);
   checkObjectPayload(compensatePayload, `${path}.compensate_payload`);
   return { provider, compensateProvider, compensatePayload };
 }
@@ -355,75 +290,76 @@ function checkFormPayloads(steps: readonly StepOptions[], payloads: readonly Uin
 // ------------------------------------------------------------------------------------------------
 // The steps of typed workflows.
 
+type EventOf<Type> = Extract<EventInput, { type: Type }>;
+
 /** @throws InvalidRequestError */
-export function workflowActionOf(event: JsonObject, path: string, url: string): ProviderCall {
-  const raw = {
-    idempotency: objectOf(event['idempotency'], `${path}.idempotency`),
-    holder: event,
-    path,
-  };
-  if (url === '') return codeCallOf(raw);
+export function workflowActionOf(
+  event: Omit<EventOf<'keyed_step'>, 'type'>,
+  path: string,
+): ProviderCall {
+  const { url = '', idempotency } = event;
+  if (url === '') return codeCallOf(idempotency, path);
   checkProviderUrl(url, [], `${path}.url`);
-  checkHasNoUndoRule(raw);
-  const own = { headers: headersOf(event, path), field: fieldRuleOf(event, path, true) };
-  const call = { ...providerActionOf(raw, url), ...own };
+  checkHasNoUndoRule(idempotency, path);
+  const call = {
+    ...providerActionOf(event, { url, name: 'action', inputs: [] }, path),
+    headers: headersOf(event.headers, path),
+    field: fieldRuleOf(event.outcome, `${path}.outcome`, true),
+  };
   checkFollowedOutcome(call, call.field, `${path}.outcome`);
   return bounded(call, path);
 }
 
 /** @throws InvalidRequestError */
-export function workflowCompensationOf(undo: JsonObject, path: string, url: string): ProviderCall {
-  const raw = {
-    idempotency: objectOf(undo['idempotency'], `${path}.idempotency`),
-    holder: undo,
-    path,
-  };
-  if (url === '') return codeCallOf(raw);
-  const inputs = textsOf(undo, 'inputs', path);
-  for (const [name, pointer] of inputs) {
+export function workflowCompensationOf(
+  undo: CompensationInput & CallInput,
+  path: string,
+): ProviderCall {
+  const { url = '', inputs = {} } = undo;
+  if (url === '') return codeCallOf(undo.idempotency, path);
+  for (const [name, pointer] of Object.entries(inputs)) {
     if (!isJsonPointer(pointer))
       throw wrongType(`${path}.inputs.${name}`, 'a JSON Pointer such as "/id"', pointer);
   }
-  checkProviderUrl(url, [...inputs.keys()], `${path}.url`);
+  const names = Object.keys(inputs);
+  checkProviderUrl(url, names, `${path}.url`);
   const call = {
-    ...providerCompensationOf(raw, url, [...inputs.keys()]),
-    headers: headersOf(undo, path),
-    field: fieldRuleOf(undo, path, true),
-    inputs: inputs.size === 0 ? undefined : Object.fromEntries(inputs),
+    ...providerCompensationOf(undo, { url, name: 'compensation', inputs: names }, path),
+    headers: headersOf(undo.headers, path),
+    field: fieldRuleOf(undo.outcome, `${path}.outcome`, true),
+    inputs: names.length === 0 ? undefined : inputs,
   };
   checkFollowedOutcome(call, call.field, `${path}.outcome`);
   return bounded(call, path);
 }
 
-/** A pivot without a key. The cluster stores its request, to repeat it. @throws InvalidRequestError */
-export function unkeyedPivotOf(event: JsonObject, path: string, url: string): ProviderCall {
-  const hasBarrier = event['barrier'] === true;
-  const call = unkeyedCall(hasBarrier);
+/** Without a key too, the cluster stores the request, to repeat it. @throws InvalidRequestError */
+export function workflowPivotOf(event: EventOf<'pivot_step'>, path: string): ProviderCall {
+  const { url = '', idempotency, barrier = false, method } = event;
+  const field = `${path}.refused_by`;
+  if (idempotency !== undefined) {
+    const listed = event.refused_by && validated(refusals, event.refused_by, field);
+    return workflowActionOf({ ...event, idempotency, refused_by: listed }, path);
+  }
+  const call = unkeyedCall(barrier);
   if (url === '') return { ...call, isCode: true };
-  const { method } = providerCallOf({ idempotency: {}, holder: event, path });
-  const refusedBy: unknown = event['refused_by'] ?? [];
-  const isStatus = (one: unknown): one is number =>
-    typeof one === 'number' && one >= 400 && one < 600;
-  if (!Array.isArray(refusedBy) || !refusedBy.every(isStatus))
-    throw wrongType(`${path}.refused_by`, 'a list of statuses from 400 to 599', refusedBy);
-  if (hasBarrier) checkUnkeyedPivotRefusals(refusedBy, `${path}.refused_by`);
-  return bounded({ ...call, method, refusedBy, headers: headersOf(event, path) }, path);
+  const refusedBy = validated(unkeyedRefusals, event.refused_by, field) ?? [];
+  if (barrier) checkUnkeyedPivotRefusals(refusedBy, field);
+  return bounded({ ...call, method, refusedBy, headers: headersOf(event.headers, path) }, path);
 }
 
 /** For a step without a URL, which the worker runs as its own code. */
-function codeCallOf({ idempotency, path }: RawProviderOptions): ProviderCall {
-  const field = `${path}.idempotency`;
-  const { lifetime_ms: lifetimeMs } = objectOf(idempotency, field, ['lifetime_ms']);
-  return { isCode: true, lifetimeMs: durationOf(lifetimeMs, `${field}.lifetime_ms`) };
+function codeCallOf(idempotency: IdempotencyInput, path: string): ProviderCall {
+  const { lifetime_ms: lifetimeMs } = validated(
+    codeIdempotency,
+    idempotency,
+    `${path}.idempotency`,
+  );
+  return { isCode: true, lifetimeMs };
 }
 
-function textsOf(holder: JsonObject, name: string, path: string): ReadonlyMap<string, string> {
-  const field = `${path}.${name}`;
-  return readStringMap(new Map([[field, holder[name] ?? undefined]]), field);
-}
-
-function headersOf(holder: JsonObject, path: string): ProviderCall['headers'] {
-  const raw = textsOf(holder, 'headers', path);
+function headersOf(headers: CompensationInput['headers'], path: string): ProviderCall['headers'] {
+  const raw = new Map(Object.entries(headers ?? {}));
   return raw.size === 0 ? undefined : checkBranchHeaders(raw, 'http', `${path}.headers`);
 }
 

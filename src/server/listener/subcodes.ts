@@ -31,6 +31,7 @@ export type Subcode = (typeof SUBCODES)[number];
 export type SubcodeOf = (reply: FailureReply | ErrorReply) => Subcode | undefined;
 
 const WORKFLOW_SUBCODES: readonly (readonly [RegExp, Subcode])[] = [
+  // A leader of 1.0.0-rc.5 says "durable".
   [
     /^this (?:workflow is |is not a workflow named |transaction is not a durable)/,
     'OTHER_WORKFLOW',

@@ -143,6 +143,12 @@ type Expected =
   // The cluster finds the key's placeholder itself.
   | `${'keyed_step' | 'pivot_step'}.idempotency.in_body is never written`
   | `${'compensation' | 'step' | 'keyed_step'}.compensation.idempotency.in_body is never written`
+  // The cluster rejects these two, and has no use for the other two.
+  | 'pivot_step.compensation is never written'
+  | `${'compensation' | 'step' | 'keyed_step'}.compensation.undone_if.field.failure is never written`
+  | `${'pivot_step.read_only' | 'error.delivery'} is never written`
+  // The cluster returns the rule that this client has sent, which always has the list.
+  | `Workflow.run.${'open[]' | 'compensation'}.idempotency.outcome.field.success is optional, but its reader requires it`
   // This client derives the branch id from the step's name and the generation.
   | `Workflow.run.${'open[]' | 'compensation'}.branch_id is unknown to its reader`;
 

@@ -175,7 +175,7 @@ describe.each([
 
   it.each<[unknown, RegExp]>([
     [{ refusedBy: [{ ...DECLINED, status: 409 }] }, /except 401/],
-    [{ refusedBy: [null] }, /refused(_b|B)y must be a list/],
+    [{ refusedBy: [null] }, /\[0\] must be a status/],
     [{ refusedBy: [{ status: 422, path: '/code' }] }, /\[0\] must have either values or except/],
     [{ refusedBy: [{ ...DECLINED, except: [1] }] }, /must have either values or except/],
     [{ refusedBy: [{ status: 422, values: [1] }] }, /\[0\].path must be a JSON Pointer/],

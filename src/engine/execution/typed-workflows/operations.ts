@@ -44,7 +44,9 @@ import { signalWithStart } from './signal-with-start.ts';
 import { withTargetRulesApplied } from './target-rules.ts';
 
 /** Clients match this text, which has the protocol's name for a typed workflow. */
-export const NOT_TYPED_WORKFLOW = 'this transaction is not a durable workflow';
+/** Nodes derive the subcode OTHER_WORKFLOW from its first words, also those of an earlier release. */
+export const NOT_TYPED_WORKFLOW =
+  'this workflow is unknown: its gid belongs to a transaction that is not a typed workflow';
 
 /** Nodes recognize the result by this text, also from a leader of another release. */
 export const RUN_NOT_STARTED =

@@ -4,8 +4,6 @@
 // It is part of the definition, like the results of steps. So it costs other transactions nothing,
 // outlasts continue-as-new, and a large value is written only when it changes (state/parts-codec.ts).
 
-export const PROGRESS_BYTES_MAX = 16 * 1024;
-
 /** Stored as JSON. */
 export interface WorkflowProgress {
   /** JSON text. */

@@ -1,10 +1,11 @@
 // Parses the body of prepareStart: a message without steps, and the request that it starts
 // (docs/reference/extensions.md §16).
 
+import { PREPARED_START } from '../../../contract/transaction-options.ts';
 import { type TransactionInput, topLevelMembers } from '../../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../../listener/errors.ts';
-import { objectOf, parseJson, wrongType } from '../json-body.ts';
-import { JsonFields } from '../typed-workflows/input.ts';
+import { parseJson, wrongType } from '../json-body.ts';
+import { validated } from '../schema-input.ts';
 import type { TransactionBodyReader } from './transaction-body.ts';
 
 const TYPE_BY_ROUTE = { submit: 'saga', startWorkflow: 'workflow' } as const;
@@ -16,16 +17,13 @@ export function readPreparedStart(
 ): { readonly message: TransactionInput; readonly start: TransactionInput } {
   const message = reader.readTransaction(text, 'msg');
   checkMessage(message);
-  const fields = new JsonFields(parseJson(text, reader.limits)).nested('start');
-  fields.read((object, path) => objectOf(object, path, ['route', 'body']));
-  const route = fields.oneOf('route', 'submit', 'startWorkflow');
-  const body = fields.nested('body');
+  const { route, body } = validated(PREPARED_START, parseJson(text, reader.limits)).start;
   try {
     // The text, and not the parsed object, says which of two spellings of a key came last.
     const start = reader.readTransaction(memberOf(memberOf(text, 'start'), 'body'));
     const type = TYPE_BY_ROUTE[route];
     if (start.type !== type) throw wrongType('trans_type', `${type} for ${route}`, start.type);
-    const ofRun = ['run', 'events', 'signal'].find((key) => body.has(key));
+    const ofRun = ['run', 'events', 'signal'].find((key) => (body[key] ?? null) !== null);
     if (ofRun !== undefined) throw notForStart(ofRun);
     checkStart(start, message);
     return { message, start };

@@ -1,4 +1,4 @@
-// Handles client requests for typed workflows, which the protocol calls durable. Each responds with
+// Handles client requests for typed workflows. Each responds with
 // the workflow's resulting state (docs/workflow-protocol.md). A checkpoint is a worker's request
 // that records its last results and next steps. A `Ticket` is a request's place in admission
 // control.
@@ -52,7 +52,7 @@ export function workflowProblemOf(workflow: TransactionInput): ErrorReply | unde
   const { type, protocol = 'http', queryPrepared } = workflow;
   if (type === 'workflow' && protocol === 'http' && queryPrepared !== undefined) return undefined;
   return invalidReply(
-    'a durable workflow needs the trans_type workflow, the protocol http, and its callback URL as query_prepared',
+    'a typed workflow needs the trans_type workflow, the protocol http, and its callback URL as query_prepared',
   );
 }
 

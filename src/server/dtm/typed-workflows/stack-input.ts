@@ -7,7 +7,7 @@ import { type StackTrace, truncateText } from '../../../engine/transaction/index
 const STACK_BYTES_MAX = 4_096;
 const FRAME_BYTES_MAX = 256;
 
-export function traceOf(stack: string, thrownAt: string): { readonly trace?: StackTrace } {
+export function traceOf(stack = '', thrownAt = ''): { readonly trace?: StackTrace } {
   if (stack === '') return {};
   const truncated = truncateText(stack, STACK_BYTES_MAX);
   const wholeLines = truncated === stack ? truncated : truncated.replace(/\n[^\n]*$/, '');

@@ -200,7 +200,7 @@ it.each(['people', 'scripts'])(
     await step('txn abort a-3 --reason cancelled --yes', /Done/);
     await becomes('a-3', 'failed');
     await step('txn force-stop a-4 --reason refunded --yes', /Done/);
-    await step('txn signal a-4 approval', /not a durable workflow/, 7);
+    await step('txn signal a-4 approval', /not a typed workflow/, 7);
     const waits = [{ type: 'wait', name: 'approval' }, { type: 'suspend' }];
     const workflow = {
       gid: 'w-1',

@@ -3,24 +3,25 @@
 // checkpoints.
 
 import { randomUUID } from 'node:crypto';
+import { FIRST_RUN, FIRST_SIGNAL, WORKFLOW_ROUTES } from '../../../../contract/workflows.ts';
 import { cancellationResultOf } from '../../../../engine/execution/index.ts';
 import { priorityOfGid } from '../../../../engine/operations/index.ts';
-import type { Checkpoint, Signal, Transaction } from '../../../../engine/transaction/index.ts';
+import type { Checkpoint, Transaction } from '../../../../engine/transaction/index.ts';
 import { type ApiResponse, replyResponse, valueResponse } from '../../../http/response.ts';
 import { type ApiRequest, overflowRoute, type Route, route } from '../../../http/route.ts';
-import { InvalidRequestError } from '../../../listener/errors.ts';
 import type { Reply } from '../../../listener/reply.ts';
 import { subcodeOfWorkflow } from '../../../listener/subcodes.ts';
-import type { InputLimits } from '../../input-limits.ts';
 import { parseJson, wrongType } from '../../json-body.ts';
-import { checkpointOf, JsonFields, knowsDefaults, signalOf } from '../../typed-workflows/input.ts';
+import { validated } from '../../schema-input.ts';
+import { checkpointOf, signalOf } from '../../typed-workflows/input.ts';
 import type { WorkflowRequests } from '../../typed-workflows/requests.ts';
-import { checkGid, checkRunId } from '../../validation.ts';
+import { checkGid } from '../../validation.ts';
 import type { TransactionBodyReader } from '../transaction-body.ts';
 import { estimatedMemoryBytes } from '../transaction-text.ts';
 import { historyView, progressView, runView } from './workflow-view.ts';
 
-const SIGNAL_HAS_OWN_ROUTE = 'send a start with a signal to signalWithStartWorkflow';
+const CHECKPOINT = WORKFLOW_ROUTES['POST /api/dtmsvr/checkpointWorkflow'].input;
+const SIGNAL = WORKFLOW_ROUTES['POST /api/dtmsvr/signalWorkflow'].input;
 
 export function workflowRoutes(
   reader: TransactionBodyReader,
@@ -28,7 +29,7 @@ export function workflowRoutes(
   hasSkippedTime = (): boolean => false,
 ): readonly Route[] {
   const { limits } = reader;
-  const bodyOf = ({ text }: ApiRequest): JsonFields => new JsonFields(parseJson(text(), limits));
+  const bodyOf = ({ text }: ApiRequest): unknown => parseJson(text(), limits);
   const viewFor =
     ({ coordinator }: ApiRequest, run: string | undefined, known: number) =>
     (workflow: Transaction) =>
@@ -39,12 +40,9 @@ export function workflowRoutes(
 
   async function start(request: ApiRequest): Promise<ApiResponse> {
     const transaction = reader.readTransaction(request.text());
-    const body = bodyOf(request);
-    if (body.has('signal')) throw new InvalidRequestError(SIGNAL_HAS_OWN_ROUTE);
+    const { run, events } = validated(FIRST_RUN, bodyOf(request));
     const raw =
-      body.has('run') || body.has('events')
-        ? checkpointOf(body, reader, transaction.gid)
-        : undefined;
+      run === undefined ? undefined : checkpointOf({ gid: transaction.gid, run, events }, reader);
     // Once a test has skipped time on this node, a function that has read its worker's clock would
     // compute dates in the past. None of its steps has run yet, so its checkpoint is dropped, and
     // it starts again with the node's time.
@@ -59,24 +57,24 @@ export function workflowRoutes(
   async function signalWithStart(request: ApiRequest): Promise<ApiResponse> {
     const transaction = reader.readTransaction(request.text());
     request.ticket.work(priorityOfGid(transaction.gid, request.coordinator));
-    const raw = signalIn(bodyOf(request).nested('signal'), limits);
+    const raw = signalOf(validated(FIRST_SIGNAL, bodyOf(request)).signal, limits);
     const first = leaseReleasingCheckpoint();
     const reply = await requests.start(request.coordinator, transaction, first, raw);
     return responseOf(request, reply, viewFor(request, undefined, 0));
   }
 
   async function checkpoint(request: ApiRequest): Promise<ApiResponse> {
-    const body = bodyOf(request);
-    const gid = checkGid(body.text('gid'));
-    const raw = checkpointOf(body, reader, gid);
+    const body = validated(CHECKPOINT, bodyOf(request));
+    const gid = checkGid(body.gid);
+    const raw = checkpointOf(body, reader);
     const reply = await requests.checkpoint(request.coordinator, gid, raw);
     return responseOf(request, reply, viewFor(request, raw.run, raw.known));
   }
 
   async function signal(request: ApiRequest): Promise<ApiResponse> {
-    const body = bodyOf(request);
-    const raw = signalRequestOf(body, limits);
-    const gid = checkGid(body.text('gid'));
+    const body = validated(SIGNAL, bodyOf(request));
+    const raw = signalOf(body, limits);
+    const gid = checkGid(body.gid);
     const reply = await requests.signal(request.coordinator, gid, raw);
     return responseOf(request, reply, viewFor(request, raw.run, 0));
   }
@@ -91,19 +89,6 @@ export function workflowRoutes(
     ),
     overflowRoute('GET', 'queryWorkflow', (request) => query(requests, request)),
   ];
-}
-
-function signalRequestOf(body: JsonFields, limits: InputLimits): Signal {
-  const { name, data, id } = signalIn(body, limits);
-  return {
-    name,
-    data,
-    id,
-    run: body.has('run') ? checkRunId(body.text('run'), 'run') : undefined,
-    workflow: body.has('workflow') ? body.text('workflow', 1_024) : undefined,
-    knowsGenerations: body.isTrue('knows_generations') || undefined,
-    knowsDefaults: knowsDefaults(body),
-  };
 }
 
 /** It has its own route, because an older node would ignore an option of `abort`. */
@@ -144,11 +129,6 @@ async function query(requests: WorkflowRequests, request: ApiRequest): Promise<A
 function progressAfterOf(text: string): number | undefined {
   if (/^\d{0,15}$/.test(text)) return text === '' ? undefined : Number(text);
   throw wrongType('progress_after', 'an integer from 0', text);
-}
-
-function signalIn(fields: JsonFields, limits: InputLimits): Signal {
-  const { name, data } = signalOf(fields.text('name'), fields.text('data'), limits);
-  return { name, data, id: fields.has('id') ? fields.text('id', 1_024) : undefined };
 }
 
 /**

@@ -18,6 +18,7 @@ import { callStep } from '../../../../../src/client/typed-workflows/steps/steps.
 import { canonical } from '../../../../../src/client/typed-workflows/wire.ts';
 import { stepKeyOf } from '../../../../../src/client/typed-workflows/worker/step-key.ts';
 import { WORKFLOW_ROUTES, WORKFLOW_VIEW } from '../../../../../src/contract/index.ts';
+import { workflowEvent } from '../../../../../src/contract/workflow-events.ts';
 import { ANY_2XX } from '../../../../support/outcomes.ts';
 import { serve, startDevNode, startWorker } from '../../node/dev-node.ts';
 
@@ -35,7 +36,7 @@ interface Exchange {
   readonly response: unknown;
 }
 
-/** The schemas are strict, so a field that they lack is a problem too. */
+/** A field that the schemas lack is a problem too: they would drop it from a request. */
 function problemsOf({ method, path, request, status, response }: Exchange): readonly unknown[] {
   const { pathname, searchParams } = new URL(path, 'http://node');
   const [, route] =
@@ -45,7 +46,9 @@ function problemsOf({ method, path, request, status, response }: Exchange): read
     key,
     key === 'gid' ? value : (JSON.parse(value) as unknown),
   ]);
-  const input = route.input.safeParse(request ?? Object.fromEntries(query));
+  const given: unknown = request ?? Object.fromEntries(query);
+  const input = route.input.safeParse(given);
+  if (input.success) expect.soft(input.data).toEqual(given);
   const output = status === 200 ? WORKFLOW_VIEW.safeParse(response) : undefined;
   return [...(input.error?.issues ?? []), ...(output?.error?.issues ?? [])];
 }
@@ -226,8 +229,7 @@ it('the schemas cover the exchanges of a worker that sends every event', async (
   const sent = exchanges.flatMap(
     ({ request }) => (request as { events?: { type: string }[] } | undefined)?.events ?? [],
   );
-  const { events } = WORKFLOW_ROUTES['POST /api/dtmsvr/checkpointWorkflow'].input.shape;
-  const described = events.unwrap().element.options.map(({ shape }) => shape.type.value);
+  const described = workflowEvent.options.map(({ shape }) => shape.type.value);
   expect(new Set(sent.map(({ type }) => type))).toEqual(new Set(described));
   // The node names every type that it takes.
   const unknown = { gid: 'g', run: 'r', events: [{ type: 'unknown' }] };
