@@ -16,6 +16,7 @@ interface Contents {
   readonly missing: { readonly part: string; readonly problem: string }[];
 }
 
+const TAR_RECORD_BYTES = 10_240;
 const ALL = { limit: 1_000 };
 
 /** @throws Failure if it is interrupted */
@@ -45,7 +46,10 @@ export async function bundleOf(cluster: Cluster, reports: Reports) {
     data,
   }));
   const attrs = { mode: '600', uid: 0, gid: 0, mtime: now.getTime() };
-  const archive = gzipSync(createTar(entries, { attrs }));
+  // nanotar only pads to a whole record, which can leave out the zero blocks that end an archive.
+  const archive = gzipSync(
+    Buffer.concat([createTar(entries, { attrs }), Buffer.alloc(TAR_RECORD_BYTES)]),
+  );
   return { archive, nodeIds: nodes.map(({ nodeId }) => nodeId), missing };
 }
 

@@ -1,6 +1,6 @@
 // Reads the XML of an object store's responses.
 
-import { parseXml, type XmlDocument, XmlElement } from '@rgrove/parse-xml';
+import { parseXml, type XmlDocument, XmlElement, type XmlNode } from '@rgrove/parse-xml';
 import { DestinationError } from './destination.ts';
 
 /** Bounds the time of parsing. A page of a listing has 1,000 files, each with up to 30 tags. */
@@ -8,11 +8,15 @@ const TAGS_MAX = 100_000;
 
 /** The elements of this name, at any depth. @throws DestinationError */
 export function elementsOf(xml: string | XmlElement, name: string): readonly XmlElement[] {
-  const { children } = typeof xml === 'string' ? documentOf(xml) : xml;
-  return children.flatMap((child) => {
-    if (!(child instanceof XmlElement)) return [];
-    return child.name === name ? [child] : elementsOf(child, name);
-  });
+  const found: XmlElement[] = [];
+  // It uses no recursion, because a store chooses the depth.
+  const rest: XmlNode[] = (typeof xml === 'string' ? documentOf(xml) : xml).children.toReversed();
+  for (let node = rest.pop(); node !== undefined; node = rest.pop()) {
+    if (!(node instanceof XmlElement)) continue;
+    if (node.name === name) found.push(node);
+    else for (const child of node.children.toReversed()) rest.push(child);
+  }
+  return found;
 }
 
 /** @throws DestinationError */
