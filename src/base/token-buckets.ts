@@ -1,5 +1,7 @@
 // Token-bucket rate limits for many clients, in bounded memory.
 
+import { TokenBucket } from '../shared/token-bucket.ts';
+
 /** An approximate LRU cache, which keeps at least `countMin` values and at most twice as many. */
 export class RecentCache<T> {
   readonly #countMin: number;
@@ -35,30 +37,25 @@ const CLIENTS_MIN = 10_000;
  */
 export class TokenBuckets {
   readonly #count: number;
-  readonly #refillMs: number;
-  readonly #used = new RecentCache<{ readonly count: number; readonly atMs: number }>(CLIENTS_MIN);
+  readonly #perMs: number;
+  readonly #buckets = new RecentCache<TokenBucket>(CLIENTS_MIN);
 
   constructor(count: number, periodMs: number) {
     this.#count = count;
-    this.#refillMs = periodMs / count;
+    this.#perMs = count / periodMs;
   }
 
   /** How long until the key has a token; 0 if it has one now. */
   waitMs(key: string, nowMs: number): number {
-    if (this.#count === 0) return 0;
-    return Math.max(0, this.#usedBy(key, nowMs) + 1 - this.#count) * this.#refillMs;
+    return this.#buckets.get(key)?.waitMs(1, this.#perMs, this.#count, nowMs) ?? 0;
   }
 
   /** Takes a token and returns 0, or returns how long the key has to wait. */
   take(key: string, nowMs: number): number {
+    if (this.#count === 0) return 0;
+    if (this.#buckets.get(key) === undefined) this.#buckets.set(key, new TokenBucket());
     const waitMs = this.waitMs(key, nowMs);
-    if (waitMs === 0 && this.#count > 0)
-      this.#used.set(key, { count: this.#usedBy(key, nowMs) + 1, atMs: nowMs });
+    if (waitMs === 0) this.#buckets.get(key)?.take();
     return waitMs;
-  }
-
-  #usedBy(key: string, nowMs: number): number {
-    const used = this.#used.get(key);
-    return used === undefined ? 0 : Math.max(0, used.count - (nowMs - used.atMs) / this.#refillMs);
   }
 }

@@ -1,6 +1,7 @@
 // An operator's pause, rate limit and concurrency limit for a target service or for one of its path
 // prefixes, with the counters that enforce them. Pure: the time is passed in.
 
+import { TokenBucket } from '../../shared/token-bucket.ts';
 import type { CallRules } from '../execution/index.ts';
 import { BURST_MS } from '../transaction/index.ts';
 
@@ -14,9 +15,9 @@ export class Gate {
   inflight = 0;
   /** The capacity reserved for queued calls that were woken, and have not started yet. */
   reservedCount = 0;
-  readonly rate = new TokenBucket();
+  readonly rate = new Pace();
   /** Paces the backlog after a pause or an outage, so that it does not flood the service. */
-  readonly release = new TokenBucket();
+  readonly release = new Pace();
   /** The theoretical arrival time after the last call, counting steps too (shared-budget.ts). */
   arrivalMs = 0;
   /** The same for the cluster's calls alone, at the half of the rate that they can claim. */
@@ -55,20 +56,16 @@ export class Gate {
   }
 }
 
-/** A token bucket whose rate may change at any time. */
-class TokenBucket {
-  #tokens = NEVER;
-  #filledMs = 0;
+/** Spaces calls at a rate, with a short burst. */
+class Pace {
+  readonly #bucket = new TokenBucket();
 
   waitMs(count: number, perSecond: number, nowMs: number): number {
     const perMs = perSecond / 1_000;
-    const capacity = 1 + BURST_MS * perMs;
-    this.#tokens = Math.min(capacity, this.#tokens + Math.max(0, nowMs - this.#filledMs) * perMs);
-    this.#filledMs = nowMs;
-    return count > capacity ? NEVER : Math.max(0, count - this.#tokens) / perMs;
+    return this.#bucket.waitMs(count, perMs, 1 + BURST_MS * perMs, nowMs);
   }
 
   take(): void {
-    this.#tokens -= 1;
+    this.#bucket.take();
   }
 }
