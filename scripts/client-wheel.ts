@@ -1,5 +1,5 @@
-// The wheel `assent-client`, from the pyproject.toml of the Python SDK. A test compares it with the
-// wheel that the SDK's build backend makes.
+// The wheel `assent-client`, from the pyproject.toml of the Python SDK. A release needs no Python, so
+// it does not run hatchling, and a test compares the wheels of both.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,5 @@
-// A wheel's platform tag (PEP 600), from the symbol versions that its binaries need.
+// A wheel's platform tag (PEP 600), from the symbol versions that its binaries need. It does not
+// ask auditwheel, because a release needs no Python (wheel.ts).
 
 import { execFileSync } from 'node:child_process';
 

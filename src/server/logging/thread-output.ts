@@ -1,6 +1,7 @@
 // Writes a log file from a worker thread, because the log's file system may hang while that of the
 // data is healthy. Invariants, as in direct-output.ts: no write throws or blocks, and each line is
-// written or counted as dropped.
+// written or counted as dropped. pino's transport has no such bound: while its output hangs, it keeps
+// every line in memory.
 
 import { Worker } from 'node:worker_threads';
 import { BACKLOG_BYTES_MAX, EXIT_WAIT_MS_MAX, type LogOutput } from './direct-output.ts';
