@@ -29,29 +29,39 @@ const CHUNKED = 'Transfer-Encoding: chunked\r\n';
 /** It can hardly be compressed. */
 const NOISE = createHash('shake256', { outputLength: 200_000 }).digest('hex');
 
-/** `refused`: Go's client gives an error. `blind`: it does not unpack the body. `ends`: it ends with its connection. */
-type Note = 'refused' | 'blind' | 'ends';
+/**
+ * `refused`: Go's client gives an error. `blind`: it does not unpack the body. `ends`: it ends with
+ * its connection. `mislabelled`: the body is not what its header says.
+ */
+type Note = 'refused' | 'blind' | 'ends' | 'mislabelled';
 type Form = readonly [string, (head: string, body: string) => string, ...Note[]];
 
 const FORMS: readonly Form[] = [
-  ...[
-    'none',
-    'GBK',
-    'binary',
-    'UTF-8',
-    'identity, identity',
-    '8bit',
-    '',
-    'deflate',
-    'br',
-    'zstd',
-  ].map((label): Form => [`plain text labelled "${label}"`, (h, b) => coded(h, label, b)]),
+  ...['none', 'GBK', 'binary', 'UTF-8', 'identity, identity', '8bit', ''].map(
+    (label): Form => [`plain text labelled "${label}"`, (h, b) => coded(h, label, b)],
+  ),
+  ...['deflate', 'br', 'zstd'].map(
+    (label): Form => [
+      `plain text labelled "${label}"`,
+      (h, b) => coded(h, label, b),
+      'mislabelled',
+    ],
+  ),
   ['gzip', (h, b) => coded(h, 'GZip', gzipSync(b))],
   ['large gzip', (h, b) => coded(h, 'gzip', gzipSync(NOISE + b))],
-  ['gzip, labelled twice', (h, b) => coded(`${h}Content-Encoding: gzip\r\n`, 'gzip', gzipSync(b))],
-  ['gzip with another label', (h, b) => coded(h, 'binary', gzipSync(b.repeat(9))), 'blind'],
+  [
+    'gzip, labelled twice',
+    (h, b) => coded(`${h}Content-Encoding: gzip\r\n`, 'gzip', gzipSync(b)),
+    'mislabelled',
+  ],
+  [
+    'gzip with another label',
+    (h, b) => coded(h, 'binary', gzipSync(b.repeat(9))),
+    'blind',
+    'mislabelled',
+  ],
   ['deflate', (h, b) => coded(h, 'deflate', deflateSync(b)), 'blind'],
-  ['raw deflate', (h, b) => coded(h, 'deflate', deflateRawSync(b)), 'blind'],
+  ['raw deflate', (h, b) => coded(h, 'deflate', deflateRawSync(b)), 'blind', 'mislabelled'],
   ['large br', (h, b) => coded(h, 'br', brotliCompressSync(NOISE.slice(0, 50_000) + b)), 'blind'],
   ['the same length twice', (h, b) => sized(`${h}Content-Length: ${b.length}\r\n`, b)],
   [
@@ -164,8 +174,8 @@ const SINGLES: readonly (readonly [string, string, Kind, Kind])[] = [
   ['409 that is too long, and ongoing', sized(CONFLICT, `ONGOING${LONG}`), 'ongoing', 'ongoing'],
   ['425 that is too long', sized(TOO_EARLY, LONG), 'ongoing', 'ongoing'],
   ['200 that is too long', sized(OK, LONG), 'unknown', 'success'],
-  ['409 that unpacks to too much', coded(CONFLICT, 'gzip', gzipSync(LONG)), 'failure', 'failure'],
-  ['409 in damaged gzip', coded(CONFLICT, 'gzip', 'no gzip at all'), 'failure', 'unknown'],
+  ['409 that unpacks to too much', coded(CONFLICT, 'gzip', gzipSync(LONG)), 'unknown', 'failure'],
+  ['409 in damaged gzip', coded(CONFLICT, 'gzip', 'no gzip at all'), 'unknown', 'unknown'],
   ['200 in damaged gzip', coded(OK, 'gzip', gzipSync(NO).subarray(0, 20)), 'unknown', 'unknown'],
   ['425 in zstd', coded(TOO_EARLY, 'zstd', ZSTD), 'ongoing', 'ongoing'],
   ['200 in zstd', coded(OK, 'zstd', ZSTD), 'unknown', 'success'],
@@ -186,7 +196,7 @@ export const RAW_ANSWERS: readonly RawAnswer[] = [
     const row = (what: string, text: string, kind: Kind, blind = kind): RawAnswer => {
       const read = notes.includes('blind') ? blind : kind;
       const inDtm = notes.includes('refused') ? 'unknown' : read;
-      const here = MALFORMED.has(name) ? 'unknown' : kind;
+      const here = MALFORMED.has(name) || notes.includes('mislabelled') ? 'unknown' : kind;
       return { name: `${name}: ${what}`, text, kind: here, inDtm, ends: notes.includes('ends') };
     };
     return [

@@ -3,11 +3,12 @@
 
 import { type ClientRequest, request as requestHttp } from 'node:http';
 import { type Agent, type RequestOptions, request as requestHttps } from 'node:https';
+import { codingsIn, isStillCompressed } from '../../shared/compression/decompressor.ts';
 import { messageOf, type Outcome } from '../core/errors.ts';
 import { isAggregateError, isError } from '../core/realms.ts';
 import { AttemptError } from './failover.ts';
 import { type HttpResponse, rawPartsOf } from './http-response.ts';
-import { type PrivateCa, privateCa } from './private-ca.ts';
+import { privateCaAgent } from './private-ca.ts';
 
 export interface HttpRequest {
   readonly method: string;
@@ -58,14 +59,6 @@ const LENIENT_PARSING = { insecureHTTPParser: true, maxHeaderSize: 10 * 1024 * 1
  */
 export type Transport = (request: HttpRequest) => Promise<HttpResponse>;
 
-const UNKNOWN_CA: readonly string[] = [
-  'DEPTH_ZERO_SELF_SIGNED_CERT',
-  'SELF_SIGNED_CERT_IN_CHAIN',
-  'UNABLE_TO_GET_ISSUER_CERT',
-  'UNABLE_TO_GET_ISSUER_CERT_LOCALLY',
-  'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
-];
-
 /** Errors that prove the request was never sent. */
 const NOT_SENT = new Set([
   'ECONNREFUSED',
@@ -81,7 +74,11 @@ const NOT_SENT = new Set([
   'CERT_HAS_EXPIRED',
   'CERT_NOT_YET_VALID',
   'ERR_TLS_CERT_ALTNAME_INVALID',
-  ...UNKNOWN_CA,
+  'DEPTH_ZERO_SELF_SIGNED_CERT',
+  'SELF_SIGNED_CERT_IN_CHAIN',
+  'UNABLE_TO_GET_ISSUER_CERT',
+  'UNABLE_TO_GET_ISSUER_CERT_LOCALLY',
+  'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
 ]);
 
 /** Hints for errors whose own message is unhelpful. */
@@ -189,10 +186,9 @@ function sendWithNodeHttp({
           resolveRaw(bytes, false);
           return;
         }
-        const coding = `${response.headers['content-encoding'] ?? ''}${response.headers['transfer-encoding'] ?? ''}`;
+        const coding = `${response.headers['content-encoding'] ?? ''},${response.headers['transfer-encoding'] ?? ''}`;
         // Rejects a compressed body: none was requested, and it could hide dtm's FAILURE result.
-        if (isCompressed(coding))
-          fail(new Error(`answered in a form that cannot be read: ${coding}`));
+        if (isEncoded(coding, bytes)) fail(unreadable(coding));
         const assentCode = response.headers['assent-code']?.toString();
         const outcome = response.headers['assent-outcome']?.toString();
         resolve({
@@ -221,9 +217,20 @@ function sendWithNodeHttp({
   });
 }
 
-function isCompressed(coding: string): boolean {
-  return coding !== '' && coding.replaceAll(/chunked|identity|[\s,]/gi, '') !== '';
+/** `header` lists the codings that nobody has undone, apart from the framing in chunks. */
+function isEncoded(header: string, bytes: Buffer): boolean {
+  const hasCoding = codingsIn(header).some((coding) => coding !== 'chunked');
+  return bytes.length > 0 && (hasCoding || isStillCompressed(bytes));
 }
+
+function unreadable(header: string): Error {
+  return new Error(
+    `answered in a form that cannot be read: ${codingsIn(header).join(', ') || 'gzip'}`,
+  );
+}
+
+/** fetch undoes these content codings, if the header has no other. */
+const UNDONE_BY_FETCH = /^(?:(?:x-)?gzip|deflate|br)(?:\s*,\s*(?:(?:x-)?gzip|deflate|br))*$/i;
 
 /**
  * Turns off the cache that Next.js adds to fetch, even for POSTs. `cache: 'no-store'` would add
@@ -234,28 +241,8 @@ const NOT_CACHED = { next: { revalidate: 0 } };
 export function sendOverNetwork(request: HttpRequest): Promise<HttpResponse> {
   const { branch, agent, url } = request;
   const isToService = branch !== undefined && agent === undefined && url.startsWith('https:');
-  const ca = isToService ? privateCa() : undefined;
-  return ca === undefined ? sendOnce(request) : sendWithPrivateCa(request, ca);
-}
-
-/** A rejected certificate ends the handshake, so the second attempt repeats no request. */
-async function sendWithPrivateCa(request: HttpRequest, ca: PrivateCa): Promise<HttpResponse> {
-  const { url } = request;
-  const isUnknownCa = (error: unknown): boolean =>
-    outcomeOf(error) === 'none' && codesOf(error).some((code) => UNKNOWN_CA.includes(code));
-  try {
-    if (!ca.hasVerified(url)) return await sendOnce(request);
-  } catch (error) {
-    if (!isUnknownCa(error)) throw error;
-  }
-  try {
-    const response = await sendOnce({ ...request, agent: ca.agent });
-    ca.note(url, true);
-    return response;
-  } catch (error) {
-    if (isUnknownCa(error)) ca.note(url, false);
-    throw error;
-  }
+  const trusting = isToService ? privateCaAgent() : undefined;
+  return sendOnce(trusting === undefined ? request : { ...request, agent: trusting });
 }
 
 async function sendOnce(request: HttpRequest): Promise<HttpResponse> {
@@ -273,11 +260,10 @@ async function sendOnce(request: HttpRequest): Promise<HttpResponse> {
     ...(signal === undefined ? {} : { signal }),
   });
   const bytes = Buffer.from(await response.arrayBuffer());
-  const coding = response.headers.get('transfer-encoding') ?? '';
-  // fetch does not decode a transfer coding, so the body could hide dtm's FAILURE result.
-  if (response.status === 200 && isCompressed(coding)) {
-    throw new Error(`answered 200 in a form that cannot be read: Transfer-Encoding: ${coding}`);
-  }
+  const content = (response.headers.get('content-encoding') ?? '').replace(UNDONE_BY_FETCH, '');
+  const coding = `${content},${response.headers.get('transfer-encoding') ?? ''}`;
+  // fetch leaves every other coding as it is, and the body could then hide dtm's FAILURE result.
+  if (isEncoded(coding, bytes)) throw unreadable(coding);
   const assentCode = response.headers.get('assent-code') ?? undefined;
   const outcome = response.headers.get('assent-outcome') ?? undefined;
   const receipt = response.headers.get('assent-barrier') ?? undefined;

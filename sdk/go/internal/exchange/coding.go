@@ -2,38 +2,37 @@ package exchange
 
 import (
 	"bytes"
-	"compress/flate"
 	"compress/gzip"
 	"compress/zlib"
 	"io"
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 )
 
 const codingsMax = 4
 
-// foreign matches the compressions and ciphers that the standard library cannot undo.
-var foreign = regexp.MustCompile(`^br$|zstd|compress|lz|snappy|xz|zip|zlib|brotli|sdch|^dc[bz]$|^aes|^exi$`)
+// noCoding matches what services put into Content-Encoding although it changes no byte of ASCII.
+var noCoding = regexp.MustCompile(`^(identity|none|binary|[78]bit|utf-?8|(us-)?ascii|latin-?1|iso-?8859-\d+|(windows-|cp)125\d|gbk|gb2312|gb18030|big5|shift_jis|euc-(jp|kr))$`)
 
-// decode decompresses a body. No compression is requested, but some services compress anyway, and
-// many put other values into Content-Encoding. Bytes that may hide a refusal are never returned.
-func decode(body []byte, codings string, bytesMax int64) ([]byte, bool) {
-	labels := strings.Fields(strings.ReplaceAll(strings.ToLower(codings), ",", " "))
-	ok := len(labels) <= codingsMax
-	previous := ""
-	for _, label := range slices.Backward(labels) {
-		// A proxy may repeat the header without compressing again.
-		if ok && len(body) > 0 && (label != previous || isGzip(body)) {
-			body, ok = undo(body, label, bytesMax)
-		}
-		previous = label
+// decode decompresses a body as its header says. No compression is requested, but some services
+// compress anyway. Bytes that may still be compressed are never returned.
+func decode(body []byte, header string, bytesMax int64) ([]byte, bool) {
+	if len(body) == 0 {
+		return body, true
 	}
-	return body, ok
+	labels := strings.Fields(strings.ReplaceAll(strings.ToLower(header), ",", " "))
+	codings := slices.DeleteFunc(labels, noCoding.MatchString)
+	ok := len(codings) <= codingsMax
+	for _, coding := range slices.Backward(codings) {
+		if ok {
+			body, ok = undo(body, coding, bytesMax)
+		}
+	}
+	return body, ok && !bytes.HasPrefix(body, []byte{0x1f, 0x8b})
 }
 
-func undo(body []byte, label string, bytesMax int64) ([]byte, bool) {
+func undo(body []byte, coding string, bytesMax int64) ([]byte, bool) {
 	unpack := func(reader io.Reader, err error) ([]byte, bool) {
 		if err != nil {
 			return nil, false
@@ -41,24 +40,11 @@ func undo(body []byte, label string, bytesMax int64) ([]byte, bool) {
 		plain, err := io.ReadAll(io.LimitReader(reader, bytesMax+1))
 		return plain, err == nil && int64(len(plain)) <= bytesMax
 	}
-	switch {
-	case label == "gzip", label == "x-gzip", isGzip(body):
+	switch coding {
+	case "gzip", "x-gzip":
 		return unpack(gzip.NewReader(bytes.NewReader(body)))
-	case label == "deflate":
-		if plain, ok := unpack(zlib.NewReader(bytes.NewReader(body))); ok {
-			return plain, true
-		}
-		if isText(body) {
-			return body, true
-		}
-		return unpack(flate.NewReader(bytes.NewReader(body)), nil)
+	case "deflate":
+		return unpack(zlib.NewReader(bytes.NewReader(body)))
 	}
-	return body, !foreign.MatchString(label) || isText(body)
-}
-
-func isGzip(body []byte) bool { return bytes.HasPrefix(body, []byte{0x1f, 0x8b}) }
-
-// isText tells that a label is wrong.
-func isText(body []byte) bool {
-	return utf8.Valid(body) && !slices.ContainsFunc(body, func(c byte) bool { return c < '\t' || c > '\r' && c < ' ' })
+	return nil, false
 }

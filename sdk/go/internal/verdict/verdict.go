@@ -65,8 +65,8 @@ func OfStep(response Response, rule Rule) core.Verdict {
 		return core.Unknown
 	}
 	refused := status == http.StatusConflict || rule.refuses(status, body)
-	// What cannot be read may hide a refusal.
-	if response.Unreadable && !refused && status != http.StatusTooEarly {
+	// What cannot be read may state another result.
+	if response.Unreadable && (refused || status != http.StatusTooEarly) {
 		return core.Unknown
 	}
 	if response.Redirect != nil && !rule.trustAnyPage && !isOfService(response.Redirect, body) {
@@ -98,11 +98,11 @@ func OfStep(response Response, rule Rule) core.Verdict {
 func ofProvider(response Response, rule Rule) core.Verdict {
 	body := Trim(response.Text)
 	switch {
-	case response.Redirect != nil && response.Redirect.LostBody:
+	case response.Unreadable, response.Redirect != nil && response.Redirect.LostBody:
 		return core.Unknown
 	case rule.refuses(response.Status, body):
 		return core.Failure
-	case !isOK(response.Status) || response.Unreadable || isPage(body):
+	case !isOK(response.Status) || isPage(body):
 		return core.Unknown
 	case rule.field == nil:
 		return core.Success

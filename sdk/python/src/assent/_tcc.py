@@ -14,6 +14,7 @@ from typing_extensions import TypeVar
 
 from . import _checks, _coordinator, _json, _values
 from ._cluster import Cluster, ClusterError, public_errors
+from ._codings import may_be_compressed
 from ._errors import DuplicateTccError, OutcomeUnknownError, Reason, RefusalError, UsageError
 from ._io import Deadline, Exchange, Io, LostError, Reply, pause, run_sync
 from ._options import TccOptions, body_of, requires_receipts
@@ -114,9 +115,7 @@ def _check_receipt(name: str, reply: Reply) -> None:
 
 
 def _verdict_of(reply: Reply) -> Verdict:
-    # Without an optional library, httpx leaves these compressed, which could hide a refusal.
-    coding = reply.headers.get("Content-Encoding", "")
-    is_opaque = bool(re.search("br|zstd|compress|x-gzip", coding, re.I))
+    is_opaque = may_be_compressed(reply.headers.get("Content-Encoding", ""), reply.text)
     return Rule().judge(Response(reply.status, reply.text, is_unreadable=is_opaque))
 
 

@@ -93,8 +93,8 @@ class Rule:
         if (
             # The service has not looked at the call.
             (status == 401 and '"SIGNATURE_REJECTED"' in body)
-            # What cannot be read may hide a refusal.
-            or (response.is_unreadable and not is_refused and status != 425)
+            # What cannot be read may state another result.
+            or (response.is_unreadable and (is_refused or status != 425))
             or (response.redirect and not _is_of_service(response.redirect, body))
         ):
             return Verdict.UNKNOWN
@@ -112,11 +112,11 @@ class Rule:
 
     def _of_provider(self, response: Response) -> Verdict:
         body = response.body
-        if response.redirect and response.redirect.lost_body:
+        if response.is_unreadable or (response.redirect and response.redirect.lost_body):
             return Verdict.UNKNOWN
         if self._refuses(response.status, body):
             return Verdict.REFUSAL
-        if not response.is_ok or response.is_unreadable or _is_page(body):
+        if not response.is_ok or _is_page(body):
             return Verdict.UNKNOWN
         return Verdict.SUCCESS if self.field is None else _by_field(self.field, body)
 

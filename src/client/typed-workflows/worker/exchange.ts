@@ -64,9 +64,8 @@ export async function exchange(
 
 async function textOf({ status, bytes, raw }: HttpResponse): Promise<string | undefined> {
   if (raw?.isCut === true) return undefined;
-  const labels = raw?.coding.toLowerCase().match(/[^\s,]+/g) ?? [];
   const coded = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-  const decoded = await new Decompressor(BODY_BYTES_MAX).decode(coded, labels);
+  const decoded = await new Decompressor(BODY_BYTES_MAX).decode(coded, raw?.coding ?? '');
   return decoded && redacted(decoded.toString(), raw?.echoes ?? [], status < 300);
 }
 

@@ -83,8 +83,8 @@ function verdictOfService(response: ServiceResponse, rule: ResponseRule): Verdic
   const { status, redirection } = response;
   const text = response.text?.trim();
   const isRefusal = status === 409 || rule.refusedBy.includes(status);
-  // An unreadable body might have contained FAILURE.
-  if (text === undefined && !isRefusal && status !== 425) return 'unknown';
+  // An unreadable body might have contained FAILURE or ONGOING.
+  if (text === undefined && (isRefusal || status !== 425)) return 'unknown';
   const body = text ?? '';
   if (redirection !== undefined && !rule.trustAnyPage && !isResponseToCall(redirection, body))
     return 'unknown';
@@ -105,14 +105,14 @@ function verdictOfProvider(
   { refusedBy, unlistedErrors, field }: ResponseRule,
 ): Verdict {
   const { status, text, redirection } = response;
-  if (redirection?.lostBody === true) return 'unknown';
-  const refusals = refusedBy.filter((one) => matchesRefusal(one, status, text ?? ''));
+  if (text === undefined || redirection?.lostBody === true) return 'unknown';
+  const refusals = refusedBy.filter((one) => matchesRefusal(one, status, text));
   if (refusals.some((one) => typeof one !== 'number')) return 'failure';
-  const byCode = verdictByErrorCode(unlistedErrors, status, text?.trim() ?? '');
+  const byCode = verdictByErrorCode(unlistedErrors, status, text.trim());
   if (byCode !== undefined) return byCode;
   if (refusals.length > 0) return 'failure';
   const isOk = status >= 200 && status < 300;
-  if (!isOk || text === undefined || isHtmlPage(text.trim())) return 'unknown';
+  if (!isOk || isHtmlPage(text.trim())) return 'unknown';
   return field === undefined
     ? 'success'
     : (verdictByField(field, text.trim(), Infinity) ?? 'unknown');

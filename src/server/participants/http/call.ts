@@ -22,6 +22,7 @@ import {
   truncateText,
   VERDICT_HEADER,
 } from '../../../engine/transaction/index.ts';
+import type { Decompressor } from '../../../shared/compression/decompressor.ts';
 import { isResponseToCall, type Redirection } from '../../../shared/responses/gateway-pages.ts';
 import { isSameRoute, isSignatureRejection } from '../../../shared/signature/token.ts';
 import {
@@ -45,7 +46,6 @@ import { virtualHostIn, withHeaders, withSignature } from './call-headers.ts';
 import { DISCOVERY_PROTOCOL } from './call-url.ts';
 import { type HttpBody, type HttpCallFormat, type HttpRequest, readByRule } from './form.ts';
 import type { RequestController, ResponseHeaders, Route, RoutedCall, Routes } from './ports.ts';
-import type { ResponseDecoder } from './response-coding.ts';
 import { type ResponseBody, type ResponseMemory, ResponseText } from './response-text.ts';
 
 export type HttpTarget = Target<Routes, HttpCall>;
@@ -55,7 +55,7 @@ export interface HttpCallOwner {
   readonly responseBytesMax: number;
   readonly detailBytesMax: number;
   readonly responseMemory: ResponseMemory;
-  readonly decoder: ResponseDecoder;
+  readonly decoder: Decompressor;
   /** Error pages and pages behind redirects are read like any response, as dtm does. */
   readonly trustAnyPage: boolean;
   readonly sign: Sign | undefined;
@@ -437,12 +437,13 @@ export class HttpCall implements RoutedCall, QueuedCall {
 
   /**
    * The outcome by status alone, for a body that cannot be read in full. The body may contain
-   * FAILURE, so a 200 does not count as a success.
+   * FAILURE, so a 200 is no success. One that is still encoded may say ONGOING, so its 409 is no refusal.
    */
   #byStatus(what: Problem, cause = ''): CallOutcome {
     const status = this.#dtmStatus();
-    if (status !== 409 && status !== 425) return this.unknown(what, cause);
-    return this.#outcomeOf(PLAIN_ENCODING.test(this.#encoding) ? (this.#response ?? '') : '');
+    const isPlain = PLAIN_ENCODING.test(this.#encoding);
+    if (status !== 425 && !(status === 409 && isPlain)) return this.unknown(what, cause);
+    return this.#outcomeOf(isPlain ? (this.#response ?? '') : '');
   }
 
   #outcomeOf(responseBody: ResponseBody): CallOutcome {

@@ -12,6 +12,7 @@ import type {
   TargetAddresses,
   TargetStatus,
 } from '../../../engine/targets/index.ts';
+import { Decompressor } from '../../../shared/compression/decompressor.ts';
 import type { WriteGate } from '../../threads/index.ts';
 import { answered, rejectedCall } from '../call-error.ts';
 import type { ParticipantsConfig } from '../config.ts';
@@ -37,7 +38,6 @@ import { ConnectionBudget } from './connection-budget.ts';
 import { branchCallFormat, type HttpCallFormat } from './form.ts';
 import { Http1Pool } from './http1-pool.ts';
 import type { HttpConnections, Routes } from './ports.ts';
-import { ResponseDecoder } from './response-coding.ts';
 import { ResponseMemory } from './response-text.ts';
 import { ReusePolicy } from './reuse-policy.ts';
 import { ThreadConnections } from './thread-connections.ts';
@@ -141,7 +141,7 @@ export class HttpCaller implements ParticipantCaller {
       responseBytesMax: config.responseBytesMax,
       detailBytesMax: config.detailBytesMax,
       responseMemory: new ResponseMemory(config.responseMemoryBytesMax),
-      decoder: new ResponseDecoder(config.responseBytesMax),
+      decoder: new Decompressor(config.responseBytesMax),
       trustAnyPage: config.trustAnyPage,
       sign: deps.sign,
       nowMs: () => this.#clock.monotonicMs(),

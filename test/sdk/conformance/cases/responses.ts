@@ -73,7 +73,17 @@ const OF_SERVICES: readonly Row[] = [
   [
     '409 that cannot be decompressed',
     { status: 409, headers: GZIP, body: '{"not":"gzip"}' },
-    'is refused',
+    'is repeated',
+  ],
+  [
+    '200 in an unknown coding',
+    { headers: { 'content-encoding': 'squeeze' }, body: '{}' },
+    'is repeated',
+  ],
+  [
+    '200 whose gzip has another label',
+    { headers: { 'content-encoding': 'binary' }, body: gzipSync(JSON.stringify(FAILURE)) },
+    'is repeated',
   ],
   [
     'a rejected signature, with 401 in refusedBy',

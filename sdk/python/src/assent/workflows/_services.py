@@ -15,6 +15,7 @@ import httpx
 
 from .. import _checks
 from .._branch import Branch
+from .._codings import may_be_compressed
 from .._http_clients import USER_AGENT
 from .._io import NEVER_SENT, Deadline
 from .._receipts import covers
@@ -187,9 +188,6 @@ class Services:
 
 def _read(response: httpx.Response, deadline: Deadline) -> str | None:
     """Return None for a body that cannot be read."""
-    # Without an optional library, httpx leaves these compressed, which could hide a refusal.
-    if re.search("br|zstd|compress|x-gzip", response.headers.get("Content-Encoding", ""), re.I):
-        return None
     body = bytearray()
     try:
         for chunk in response.iter_bytes():
@@ -200,7 +198,8 @@ def _read(response: httpx.Response, deadline: Deadline) -> str | None:
                 raise httpx.ReadTimeout("")
     except httpx.DecodingError:
         return None
-    return body.decode("utf-8", "replace")
+    text = body.decode("utf-8", "replace")
+    return None if may_be_compressed(response.headers.get("Content-Encoding", ""), text) else text
 
 
 def _no_reply(error: httpx.RequestError, *, is_direct: bool) -> NoReplyError:

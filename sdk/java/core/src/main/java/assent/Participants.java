@@ -11,12 +11,22 @@ import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.Map;
+import java.util.regex.Pattern;
 
 /** Makes the tries of TCC transactions, as the cluster makes its calls. */
 final class Participants {
   private static final int RESPONSE_BYTES_MAX = 16 << 20;
   private static final int SHOWN_MAX = 1_024;
+
+  /** What services put into Content-Encoding although it changes no byte of ASCII. */
+  private static final Pattern NO_CODING =
+      Pattern.compile(
+          "(?i)|identity|none|binary|[78]bit|utf-?8|(us-)?ascii|latin-?1|iso-?8859-\\d+"
+              + "|(windows-|cp)125\\d|gbk|gb2312|gb18030|big5|shift_jis|euc-(jp|kr)");
+
+  private static final String GZIP_AS_TEXT = "\u001f\ufffd";
   private static final String RECEIPT = "none|\\d\\d(\\.\\d\\d){0,15}";
 
   private final Transport http;
@@ -119,9 +129,12 @@ final class Participants {
   }
 
   private static Verdict verdictOf(HttpResponse<String> response) {
-    boolean isReadable =
+    boolean isPlain =
         response.headers().allValues("Content-Encoding").stream()
-            .noneMatch(coding -> coding.matches("(?i).*(gzip|deflate|br|zstd|compress).*"));
+            .flatMap(header -> Arrays.stream(header.split("[\\s,]+")))
+            .allMatch(NO_CODING.asMatchPredicate());
+    String body = response.body();
+    boolean isReadable = body.isEmpty() || (isPlain && !body.startsWith(GZIP_AS_TEXT));
     return Verdict.of(response.statusCode(), bodyOf(response).strip(), isReadable);
   }
 

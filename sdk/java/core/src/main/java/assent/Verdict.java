@@ -22,8 +22,11 @@ enum Verdict {
       Pattern.compile(
           "(?is)(?:(?:<.*)?<(?:!doctype html|html)|<(?:head|body|meta|script|form))[\\s>]");
 
-  /** A body that is not readable could hide a refusal. */
+  /** A body that is not readable could state another result. */
   static Verdict of(int status, String body, boolean isReadable) {
+    if (!isReadable) {
+      return UNKNOWN;
+    }
     boolean isOk = status >= 200 && status < 300;
     // An error page may be a gateway's.
     String word =
@@ -36,7 +39,7 @@ enum Verdict {
     }
     boolean isPage =
         PAGE.matcher(body).region(0, Math.min(body.length(), SEARCHED_MAX)).lookingAt();
-    return isOk && isReadable && !isPage ? SUCCESS : UNKNOWN;
+    return isOk && !isPage ? SUCCESS : UNKNOWN;
   }
 
   /** A word in the data of a success means nothing. It counts in the forms that state a result. */
