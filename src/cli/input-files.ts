@@ -1,8 +1,13 @@
-// Reads the files that a user names. Each may have CRLF or a BOM, or be in UTF-16, and no error
-// quotes its content, which may be a secret. All of these throw a Failure.
+// Reads the files that a user names. Each may have CRLF or a BOM, or be in UTF-16 with a BOM, and
+// no error quotes its content, which may be a secret. All of these throw a Failure.
 
-import { decodeTextChunks, decodeTextFile, garbledLinesOf } from '../shared/text-file.ts';
-import { fileFailure, messageOf, usageFailure } from './failure.ts';
+import {
+  decodeTextChunks,
+  decodeTextFile,
+  garbledLinesOf,
+  markedEncodingOf,
+} from '../shared/text-file.ts';
+import { fileFailure, usageFailure } from './failure.ts';
 
 function bytesOf(path: string): Buffer {
   try {
@@ -37,14 +42,12 @@ export function readPemFile(path: string): string {
 /** A payload can be binary, so only a BOM shows that it is text. */
 export function readPayloadFile(path: string): Buffer {
   const bytes = bytesOf(path);
-  return /^(?:efbbbf|fffe|feff)/.test(bytes.toString('hex', 0, 3))
-    ? Buffer.from(textOf(path, bytes))
-    : bytes;
+  return markedEncodingOf(bytes) === undefined ? bytes : Buffer.from(textOf(path, bytes));
 }
 
-export function readJsonObject(path: string): Record<string, unknown> {
+export async function readJsonObject(path: string): Promise<Record<string, unknown>> {
   const text = readTextFile(path);
-  const problem = jsonProblemOf(text);
+  const problem = await jsonProblemOf(text);
   if (problem !== undefined) throw usageFailure(`${path} is ${problem}`);
   const value: unknown = JSON.parse(text);
   if (typeof value !== 'object' || value === null || Array.isArray(value))
@@ -53,35 +56,25 @@ export function readJsonObject(path: string): Record<string, unknown> {
 }
 
 /** Undefined for valid JSON. */
-export function jsonProblemOf(text: string): string | undefined {
+export async function jsonProblemOf(text: string): Promise<string | undefined> {
   try {
     JSON.parse(text);
     return undefined;
   } catch {
-    const lines = text.slice(0, validLengthOf(text)).split('\n');
-    const place = `line ${lines.length}, column ${(lines.at(-1)?.length ?? 0) + 1}`;
-    return `not valid JSON at ${place}. JSON needs straight double quotes, and allows no comments or trailing commas`;
+    return `not valid JSON${await placeOfError(text)}. JSON needs straight double quotes, and allows no comments or trailing commas`;
   }
 }
 
-/** Searches for the longest prefix that only lacks its end, because not all of V8's errors have a position. */
-function validLengthOf(text: string): number {
-  let [valid, invalid] = [0, text.length + 1];
-  while (invalid - valid > 1) {
-    const length = Math.floor((valid + invalid) / 2);
-    if (canBeginJson(text.slice(0, length))) valid = length;
-    else invalid = length;
-  }
-  return valid;
-}
-
-function canBeginJson(prefix: string): boolean {
+/** Asks another parser, because many of V8's errors have no position, and quote the text instead. */
+async function placeOfError(text: string): Promise<string> {
+  const { parse } = await import('@humanwhocodes/momoa');
   try {
-    JSON.parse(prefix);
-    return true;
+    parse(text);
   } catch (error) {
-    return new RegExp(`end of JSON input|at position ${prefix.length}\\b`).test(messageOf(error));
+    const { line, column } = error as { readonly line?: number; readonly column?: number };
+    if (line !== undefined) return ` at line ${line}, column ${column}`;
   }
+  return '';
 }
 
 export async function* readLines(path: string): AsyncGenerator<string> {

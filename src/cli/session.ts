@@ -38,11 +38,11 @@ export interface Definition<Input = object, Result = unknown> {
   /** A streaming command yields several results. */
   run(input: Input, session: Session): Promise<Result> | AsyncIterable<Result>;
   /** All strings in `result` are already sanitized. */
-  show(result: Result, view: View, input: Input): Lines;
+  show(result: Result, view: View, input: Input): Lines | Promise<Lines>;
   exit?(result: Result): Exit;
 }
 
-type Show<T> = (value: T, view: View) => Lines;
+type Show<T> = (value: T, view: View) => Lines | Promise<Lines>;
 
 interface ConfirmationFlags {
   readonly dryRun?: boolean;
@@ -126,7 +126,7 @@ export class Session {
     const { stderr } = this.terminal;
     const isConfirmed = this.#input.yes === true;
     const { canAsk } = this;
-    if (canAsk || !this.globals.json) stderr.write(`${this.#text(stderr, preview, show)}\n`);
+    if (canAsk || !this.globals.json) stderr.write(`${await this.#text(stderr, preview, show)}\n`);
     if (isConfirmed) return;
     if (!canAsk) {
       throw new Failure(
@@ -196,7 +196,7 @@ export class Session {
     const footer = textOf(this.#input.dryRun === true && ['', NOTHING_CHANGED]);
     const text = this.globals.json
       ? `${jsonLine(result)}\n`
-      : this.#text(stdout, result, show) + footer;
+      : (await this.#text(stdout, result, show)) + footer;
     const error = await new Promise<NodeJS.ErrnoException | null | undefined>((resolve) =>
       stdout.write(this.#isFullScreen ? asFrame(text, stdout) : text, resolve),
     );
@@ -204,7 +204,7 @@ export class Session {
     return !error;
   }
 
-  #text<T>(output: Output, value: T, show: Show<T>): string {
-    return textOf(show(sanitize(value), new View(this.terminal, output, this.globals.wide)));
+  async #text<T>(output: Output, value: T, show: Show<T>): Promise<string> {
+    return textOf(await show(sanitize(value), new View(this.terminal, output, this.globals.wide)));
   }
 }

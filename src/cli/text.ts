@@ -47,18 +47,6 @@ export function operand(text: string): string {
   return `${text.startsWith('-') ? '-- ' : ''}${shellQuote(text)}`;
 }
 
-/** RFC 4180. Text that starts like a formula gets an apostrophe, against CSV injection. */
-export function csvLine(cells: readonly (string | number | null | undefined)[]): string {
-  return cells
-    .map((cell) => {
-      if (typeof cell !== 'string') return String(cell ?? '');
-      // In many locales, spreadsheets also start a cell after a semicolon.
-      const text = cell.replace(/(^|;)(?=[\s"]*[=+\-@＝＋－＠])/g, "$1'");
-      return /[",;\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
-    })
-    .join();
-}
-
 export function sentenceOf(clause: string): string {
   return `${clause.charAt(0).toUpperCase()}${clause.slice(1)}.`;
 }

@@ -1,27 +1,35 @@
 // Decodes a text file that a person has saved.
 
 /**
- * Accepts UTF-8, and UTF-16 as Windows PowerShell writes it. Drops a BOM, and normalizes line
- * endings to LF.
+ * Accepts UTF-8, and UTF-16 with a byte order mark (BOM), as Windows PowerShell writes it. Drops the
+ * BOM, and normalizes line endings to LF.
  */
 export function decodeTextFile(bytes: Uint8Array): string {
   return new TextDecoder(encodingOf(bytes)).decode(bytes).replace(/\r\n?/g, '\n');
 }
 
-/** The lines, counted from 1, in which `decodeTextFile` replaces bytes, as of a Latin-1 file. */
+/**
+ * The lines, counted from 1, that `decodeTextFile` misreads: those with replaced bytes, as of a
+ * Latin-1 file, or with zero bytes, as of UTF-16 without a BOM.
+ */
 export function garbledLinesOf(
   bytes: Uint8Array,
 ): readonly { readonly number: number; readonly before: string }[] {
+  const garbled = isWellEncoded(bytes) ? /\0/ : /\0|\ufffd/;
+  return decodeTextFile(bytes)
+    .split('\n')
+    .flatMap((line, at) => {
+      const column = line.search(garbled);
+      return column < 0 ? [] : { number: at + 1, before: line.slice(0, column) };
+    });
+}
+
+function isWellEncoded(bytes: Uint8Array): boolean {
   try {
     new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes);
-    return [];
+    return true;
   } catch {
-    return decodeTextFile(bytes)
-      .split('\n')
-      .flatMap((line, at) => {
-        const column = line.indexOf('\ufffd');
-        return column < 0 ? [] : { number: at + 1, before: line.slice(0, column) };
-      });
+    return false;
   }
 }
 
@@ -35,9 +43,13 @@ export async function* decodeTextChunks(chunks: AsyncIterable<Uint8Array>): Asyn
   yield decoder?.decode() ?? '';
 }
 
-/** Without a BOM, UTF-16 is detected by the zero byte in the first character, if that is ASCII. */
-function encodingOf([first, second]: Uint8Array): string {
-  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le';
-  if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0)) return 'utf-16be';
-  return 'utf-8';
+/** The encoding that the BOM names. Undefined: there is none. */
+export function markedEncodingOf([first, second, third]: Uint8Array): string | undefined {
+  if (first === 0xff && second === 0xfe) return 'utf-16le';
+  if (first === 0xfe && second === 0xff) return 'utf-16be';
+  return first === 0xef && second === 0xbb && third === 0xbf ? 'utf-8' : undefined;
+}
+
+function encodingOf(bytes: Uint8Array): string {
+  return markedEncodingOf(bytes) ?? 'utf-8';
 }

@@ -36,7 +36,7 @@ export async function checkReplacement(
   call: Call,
   session: Session,
 ): Promise<void> {
-  const problem = jsonProblemOf(Buffer.from(file.base64, 'base64').toString());
+  const problem = await jsonProblemOf(Buffer.from(file.base64, 'base64').toString());
   if (problem === undefined || !(await hasJsonPayload(call, session))) return;
   throw usageFailure(
     `the call's payload is JSON, but ${file.path} is ${problem}. To send other text, give it as --payload`,
@@ -53,7 +53,7 @@ async function hasJsonPayload(
     const { rows, nextRow } = await read(fromRow);
     const payload = rows.find((row) => row.branchId === branchId && row.op === op)?.payload;
     if (payload !== undefined)
-      return payload?.encoding === 'utf8' && jsonProblemOf(payload.data) === undefined;
+      return payload?.encoding === 'utf8' && (await jsonProblemOf(payload.data)) === undefined;
     fromRow = nextRow;
   }
   return false;

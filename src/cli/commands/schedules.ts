@@ -215,7 +215,7 @@ const set = command({
   prints: ['POST /v1/schedules/{id}'],
   async run({ id, cron, timeZone, overlap, transactionFile, reason, dryRun, ...more }, session) {
     const { cluster } = session;
-    const transaction = readJsonObject(transactionFile);
+    const transaction = await readJsonObject(transactionFile);
     const { every: everyMs, offset: offsetMs, catchupWindow: catchupWindowMs } = more;
     const times = { cron, timeZone, everyMs, offsetMs, version: more.scheduleVersion };
     const input = { id, ...times, overlap, catchupWindowMs, transaction, reason, dryRun };

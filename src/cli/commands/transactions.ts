@@ -5,15 +5,7 @@ import { needsResolution } from '../../shared/responses/error-kinds.ts';
 import { command } from '../definition.ts';
 import { usageFailure } from '../failure.ts';
 import { flag, integer, optional, orElse, REASON, text } from '../parameters.ts';
-import {
-  csvLine,
-  durationText,
-  numberText,
-  operand,
-  pathOption,
-  shellQuote,
-  timeText,
-} from '../text.ts';
+import { durationText, numberText, operand, pathOption, shellQuote, timeText } from '../text.ts';
 import { columnIfUsed, type Lines, type View } from '../view.ts';
 import { FILTER_OPTIONS, filterOf, GID, START_TARGET } from './filter.ts';
 import { recapText, rowStateText, showTimeline } from './timeline.ts';
@@ -42,7 +34,8 @@ function pairsText(
     .join(listSeparator);
 }
 
-function csvOf(transactions: readonly Summary[]): Lines {
+async function csvOf(transactions: readonly Summary[]): Promise<Lines> {
+  const { csvLine } = await import('../csv.ts');
   return [
     'gid,type,status,created,finished,attempts,target,error,name,labels,outcome,failure,reason',
     transactions.map(

@@ -2,6 +2,7 @@
 // or nothing. The migration router sends the request to dtm or Assent accordingly (routing.ts).
 
 import { gunzipSync } from 'node:zlib';
+import protobuf from 'protobufjs/minimal.js';
 import type { Subject } from './routing.ts';
 
 /**
@@ -64,26 +65,17 @@ export function grpcSubject(path: string, frame: Buffer): Subject {
   }
 }
 
-/** Reads protobuf field 1, which is the gid in all requests. @throws if a varint is truncated */
+/** Field 1 with a length, which is the gid in all requests. */
+const GID_TAG = 0x0a;
+
+/** The last occurrence counts. @throws if the message is malformed */
 function protobufGidOf(message: Buffer): string | undefined {
-  let at = 0;
-  const varint = (): number => {
-    for (let value = 0, scale = 1; ; scale *= 128) {
-      const byte = message.readUInt8(at++);
-      value += (byte & 0x7f) * scale;
-      if (byte < 0x80) return value;
-    }
-  };
+  const reader = protobuf.Reader.create(message);
   let gid: string | undefined;
-  while (at < message.length) {
-    const tag = varint();
-    const wireType = tag % 8;
-    if (wireType === 0) varint();
-    else {
-      const length = wireType === 2 ? varint() : wireType === 1 ? 8 : 4;
-      if (tag === 0x0a) gid = message.toString('utf8', at, at + length);
-      at += length;
-    }
+  while (reader.pos < reader.len) {
+    const tag = reader.uint32();
+    if (tag === GID_TAG) gid = reader.string();
+    else reader.skipType(tag % 8);
   }
   return gid;
 }

@@ -175,8 +175,12 @@ async function loadLibrary(): Promise<GrpcLibrary> {
   try {
     return await import('@grpc/grpc-js');
   } catch (error) {
-    throw new UsageError('gRPC needs another package: npm install @grpc/grpc-js', error);
+    throw grpcPackageError(error);
   }
+}
+
+export function grpcPackageError(cause: unknown): UsageError {
+  return new UsageError('gRPC needs two packages: npm install @grpc/grpc-js protobufjs', cause);
 }
 
 function statusOf({ code, details, metadata }: ServiceError): GrpcResponse & { kind: 'status' } {

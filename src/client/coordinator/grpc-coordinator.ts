@@ -35,7 +35,6 @@ import {
 import type { GrpcChannels, GrpcResponse } from './grpc-channels.ts';
 import {
   parseGid,
-  parseWorkflowGid,
   parseWorkflowReply,
   registrationMessage,
   topicMessage,
@@ -147,36 +146,37 @@ export class GrpcCoordinator extends Coordinator {
   }
 
   async newGid(options: CallOptions = {}): Promise<string> {
-    return parseGid((await this.#call('NewGid', EMPTY, options)).message);
+    return await parseGid((await this.#call('NewGid', EMPTY, options)).message);
   }
 
   async registerBranch(
     registration: BranchRegistration,
     options: AttemptOptions = {},
   ): Promise<void> {
-    await this.#call('RegisterBranch', registrationMessage(registration), options);
+    await this.#call('RegisterBranch', await registrationMessage(registration), options);
   }
 
   async prepareWorkflow(
     request: TransactionRequest,
     options: CallOptions = {},
   ): Promise<WorkflowRecord> {
-    const message = transactionMessage(request);
+    const message = await transactionMessage(request);
     const reply = await this.#call('PrepareWorkflow', message, options);
-    checkNamedGid(request.gid, parseWorkflowGid(reply.message));
-    return { ...parseWorkflowReply(reply.message), outcome: statedRemains(reply) };
+    const { gid, record } = await parseWorkflowReply(reply.message);
+    checkNamedGid(request.gid, gid);
+    return { ...record, outcome: statedRemains(reply) };
   }
 
   async subscribe(subscription: Subscription, options: CallOptions = {}): Promise<void> {
-    await this.#call('Subscribe', topicMessage(subscription), options);
+    await this.#call('Subscribe', await topicMessage(subscription), options);
   }
 
   async unsubscribe(subscription: Subscription, options: CallOptions = {}): Promise<void> {
-    await this.#call('Unsubscribe', topicMessage(subscription), options);
+    await this.#call('Unsubscribe', await topicMessage(subscription), options);
   }
 
   async deleteTopic(topic: string, options: CallOptions = {}): Promise<void> {
-    await this.#call('DeleteTopic', topicMessage({ topic, url: '' }), options);
+    await this.#call('DeleteTopic', await topicMessage({ topic, url: '' }), options);
   }
 
   close(): void {
@@ -195,7 +195,7 @@ export class GrpcCoordinator extends Coordinator {
       (provesGidReuse(mutation, transactionType, refusal.details, earlier)
         ? gidUsedBefore(gid, refusal.details)
         : refusedCall(refusal));
-    const message = transactionMessage(request);
+    const message = await transactionMessage(request);
     const reply = await this.#call(METHODS[mutation], message, options, {
       waitsForResult,
       refused,

@@ -1,7 +1,6 @@
-// Encodes and decodes the protobuf messages of dtm's gRPC services, dtmgimp.Dtm and
-// workflow.Workflow. Pure.
+// Converts between the client's requests and records, and the messages of dtm's gRPC services.
 //
-// Source: docs/internals/protocol.md §3.2 (field numbers), §3.5.
+// Source: docs/internals/protocol.md §3.2, §3.5.
 
 import {
   type BranchRegistration,
@@ -10,93 +9,89 @@ import {
   type TransactionRequest,
 } from '../transactions/transaction.ts';
 import type { Subscription, WorkflowProgress, WorkflowRecord } from './coordinator.ts';
-import { ProtoWriter, readFields } from './protobuf.ts';
+import { decode, encode, type Fields } from './protobuf.ts';
+
+type Texts<Name extends string> = Readonly<Record<Name, string>>;
+
+interface ProgressesReply {
+  readonly Transaction: Partial<Texts<keyof Fields<'DtmTransaction'>>> | null;
+  readonly Progresses: readonly (Texts<'Status' | 'BranchID' | 'Op'> & {
+    readonly BinData: Uint8Array;
+  })[];
+}
 
 /** Assent's own options go into a header, because dtm's messages have no fields for them. */
-function transactionOptions({ options, rules }: TransactionRequest): Buffer {
+function transactionOptions({ options, rules }: TransactionRequest): Fields<'DtmTransOptions'> {
   const fields = extensionFields(options);
-  return new ProtoWriter()
-    .flag(1, options.waitResult)
-    .count(2, options.timeoutToFailSeconds)
-    .count(3, options.retryIntervalSeconds)
-    .textMap(5, headersOnWire(options, rules ? { ...fields, ...rules } : fields))
-    .count(6, options.requestTimeoutSeconds)
-    .count(7, options.retryLimit)
-    .finish();
+  return {
+    WaitResult: options.waitResult,
+    TimeoutToFail: options.timeoutToFailSeconds,
+    RetryInterval: options.retryIntervalSeconds,
+    BranchHeaders: headersOnWire(options, rules ? { ...fields, ...rules } : fields),
+    RequestTimeout: options.requestTimeoutSeconds,
+    RetryLimit: options.retryLimit,
+  };
 }
 
-export function transactionMessage(request: TransactionRequest): Buffer {
-  const writer = new ProtoWriter()
-    .text(1, request.gid)
-    .text(2, request.transactionType)
-    .bytes(3, transactionOptions(request))
-    .text(4, request.customData);
-  for (const payload of request.payloads ?? []) writer.bytes(5, payload);
-  return writer
-    .text(6, request.queryPrepared)
-    .text(7, request.steps === undefined ? undefined : JSON.stringify(request.steps))
-    .textMap(8, request.requestExtra)
-    .text(9, request.rollbackReason)
-    .finish();
+export function transactionMessage(request: TransactionRequest): Promise<Uint8Array> {
+  return encode('DtmRequest', {
+    Gid: request.gid,
+    TransType: request.transactionType,
+    TransOptions: transactionOptions(request),
+    CustomedData: request.customData,
+    BinPayloads: request.payloads,
+    QueryPrepared: request.queryPrepared,
+    Steps: request.steps && JSON.stringify(request.steps),
+    ReqExtra: request.requestExtra,
+    RollbackReason: request.rollbackReason,
+  });
 }
 
-export function registrationMessage(registration: BranchRegistration): Buffer {
+export function registrationMessage(registration: BranchRegistration): Promise<Uint8Array> {
   const { gid, transactionType, branchId, fields, payload } = registration;
-  const writer = new ProtoWriter()
-    .text(1, gid)
-    .text(2, transactionType)
-    .text(3, branchId)
-    .textMap(5, fields);
-  if (payload !== undefined && payload.length > 0) writer.bytes(6, payload);
-  return writer.finish();
+  return encode('DtmBranchRequest', {
+    Gid: gid,
+    TransType: transactionType,
+    BranchID: branchId,
+    Data: fields,
+    BusiPayload: payload?.length ? payload : undefined,
+  });
 }
 
-export function topicMessage({ topic, url, remark }: Subscription): Buffer {
-  return new ProtoWriter().text(1, topic).text(2, url).text(3, remark).finish();
+export function topicMessage({ topic, url, remark }: Subscription): Promise<Uint8Array> {
+  return encode('DtmTopicRequest', { Topic: topic, URL: url, Remark: remark });
 }
 
-function textField(message: Uint8Array, wanted: number): string {
-  return Buffer.from(bytesField(message, wanted)).toString();
+export async function parseGid(reply: Uint8Array): Promise<string> {
+  return (await decode<Texts<'Gid'>>('DtmGidReply', reply)).Gid;
 }
 
-/** The last occurrence wins, as protobuf specifies. */
-function bytesField(message: Uint8Array, wanted: number): Uint8Array {
-  return readFields(message).findLast(({ field }) => field === wanted)?.value ?? new Uint8Array();
-}
-
-export function parseGid(reply: Uint8Array): string {
-  return textField(reply, 1);
-}
-
-function parseProgress(message: Uint8Array): WorkflowProgress {
-  return {
-    status: textField(message, 1),
-    data: bytesField(message, 2),
-    branchId: textField(message, 3),
-    op: textField(message, 4),
+export async function parseWorkflowReply(
+  message: Uint8Array,
+): Promise<{ readonly gid: string; readonly record: WorkflowRecord }> {
+  const reply = await decode<ProgressesReply>('DtmProgressesReply', message);
+  const transaction = reply.Transaction ?? {};
+  const durationMs = Number(transaction.LeaseMs);
+  const progresses = reply.Progresses.map(
+    ({ Status, BinData, BranchID, Op }): WorkflowProgress => ({
+      status: Status,
+      data: BinData,
+      branchId: BranchID,
+      op: Op,
+    }),
+  );
+  const record = {
+    status: transaction.Status ?? '',
+    rollbackReason: transaction.RollbackReason ?? '',
+    result: Buffer.from(transaction.Result ?? '', 'base64'),
+    transactionType: transaction.TransType ?? '',
+    customData: transaction.CustomedData ?? '',
+    lease: durationMs > 0 ? { run: transaction.LeaseRun ?? '', durationMs } : undefined,
+    progresses,
   };
+  return { gid: transaction.Gid ?? '', record };
 }
 
-export function parseWorkflowGid(reply: Uint8Array): string {
-  return textField(bytesField(reply, 1), 1);
-}
-
-export function parseWorkflowReply(reply: Uint8Array): WorkflowRecord {
-  const transaction = bytesField(reply, 1);
-  const durationMs = Number(textField(transaction, 103));
-  return {
-    status: textField(transaction, 2),
-    rollbackReason: textField(transaction, 3),
-    result: Buffer.from(textField(transaction, 4), 'base64'),
-    transactionType: textField(transaction, 100),
-    customData: textField(transaction, 101),
-    lease: durationMs > 0 ? { run: textField(transaction, 102), durationMs } : undefined,
-    progresses: readFields(reply)
-      .filter(({ field }) => field === 2)
-      .map(({ value }) => parseProgress(value)),
-  };
-}
-
-export function parseWorkflowData(message: Uint8Array): Uint8Array {
-  return bytesField(message, 1);
+export async function parseWorkflowData(message: Uint8Array): Promise<Uint8Array> {
+  return (await decode<{ readonly Data: Uint8Array }>('WorkflowData', message)).Data;
 }

@@ -1,109 +1,99 @@
-// The subset of protobuf that dtm's messages use: strings, bytes, integers, booleans, messages and
-// string maps. Pure.
-//
-// Source: the protocol buffers encoding, public specification. Unknown fields are skipped.
+// The protobuf messages of dtm's gRPC services, dtmgimp.Dtm and workflow.Workflow. A test compares
+// them with the files in proto/. protobufjs is an optional peer, which is loaded at the first use.
 
-import { UsageError } from '../core/errors.ts';
+import type { Root } from 'protobufjs/light.js';
+import { grpcPackageError } from './grpc-channels.ts';
 
-const VARINT = 0;
-const FIXED64 = 1;
-const LENGTH_DELIMITED = 2;
-const FIXED32 = 5;
+const text = (id: number) => ({ id, type: 'string' });
+const bytes = (id: number) => ({ id, type: 'bytes' });
+const count = (id: number) => ({ id, type: 'int64' });
+const textMap = (id: number) => ({ id, keyType: 'string', type: 'string' });
 
-function varint(value: number): number[] {
-  const bytes: number[] = [];
-  let rest = value;
-  while (rest > 0x7f) {
-    bytes.push((rest % 0x80) | 0x80);
-    rest = Math.floor(rest / 0x80);
+export const MESSAGE_FIELDS = {
+  DtmTransOptions: {
+    WaitResult: { id: 1, type: 'bool' },
+    TimeoutToFail: count(2),
+    RetryInterval: count(3),
+    BranchHeaders: textMap(5),
+    RequestTimeout: count(6),
+    RetryLimit: count(7),
+  },
+  DtmRequest: {
+    Gid: text(1),
+    TransType: text(2),
+    TransOptions: { id: 3, type: 'DtmTransOptions' },
+    CustomedData: text(4),
+    BinPayloads: { id: 5, rule: 'repeated', type: 'bytes' },
+    QueryPrepared: text(6),
+    Steps: text(7),
+    ReqExtra: textMap(8),
+    RollbackReason: text(9),
+  },
+  DtmGidReply: { Gid: text(1) },
+  DtmBranchRequest: {
+    Gid: text(1),
+    TransType: text(2),
+    BranchID: text(3),
+    Data: textMap(5),
+    BusiPayload: bytes(6),
+  },
+  DtmProgressesReply: {
+    Transaction: { id: 1, type: 'DtmTransaction' },
+    Progresses: { id: 2, rule: 'repeated', type: 'DtmProgress' },
+  },
+  DtmTransaction: {
+    Gid: text(1),
+    Status: text(2),
+    RollbackReason: text(3),
+    Result: text(4),
+    TransType: text(100),
+    CustomedData: text(101),
+    LeaseRun: text(102),
+    LeaseMs: text(103),
+  },
+  DtmProgress: { Status: text(1), BinData: bytes(2), BranchID: text(3), Op: text(4) },
+  DtmTopicRequest: { Topic: text(1), URL: text(2), Remark: text(3) },
+  WorkflowData: { Data: bytes(1) },
+};
+
+type Name = keyof typeof MESSAGE_FIELDS;
+export type Fields<N extends Name> = Partial<Record<keyof (typeof MESSAGE_FIELDS)[N], unknown>>;
+
+let loaded: Promise<Root> | undefined;
+
+/** @throws UsageError */
+async function loadMessages(): Promise<Root> {
+  const nested = Object.entries(MESSAGE_FIELDS).map(
+    ([name, fields]) => [name, { fields }] as const,
+  );
+  // Bundlers accept a missing package only in a `try`.
+  try {
+    const { default: protobuf } = await import('protobufjs/light.js');
+    return protobuf.Root.fromJSON({ nested: Object.fromEntries(nested) });
+  } catch (error) {
+    throw grpcPackageError(error);
   }
-  bytes.push(rest);
-  return bytes;
 }
 
-/** Omits default values as proto3 does, except in repeated fields. */
-export class ProtoWriter {
-  readonly #parts: Uint8Array[] = [];
-
-  /** A repeated or message field: written even when it is empty. */
-  bytes(field: number, value: Uint8Array): this {
-    const head = [...varint(field * 8 + LENGTH_DELIMITED), ...varint(value.length)];
-    this.#parts.push(Uint8Array.from(head), value);
-    return this;
-  }
-
-  text(field: number, value: string | undefined): this {
-    if (value === undefined || value === '') return this;
-    return this.bytes(field, Buffer.from(value));
-  }
-
-  /** A non-negative integer, which covers dtm's durations and counts. */
-  count(field: number, value: number | undefined): this {
-    if (value === undefined || value === 0) return this;
-    if (!Number.isSafeInteger(value) || value < 0) {
-      throw new UsageError(`${value} is not a non-negative integer`);
-    }
-    this.#parts.push(Uint8Array.from([...varint(field * 8 + VARINT), ...varint(value)]));
-    return this;
-  }
-
-  flag(field: number, value: boolean | undefined): this {
-    return this.count(field, value === true ? 1 : 0);
-  }
-
-  textMap(field: number, entries: Readonly<Record<string, string>> | undefined): this {
-    for (const [key, value] of Object.entries(entries ?? {})) {
-      this.bytes(field, new ProtoWriter().text(1, key).text(2, value).finish());
-    }
-    return this;
-  }
-
-  finish(): Buffer {
-    return Buffer.concat(this.#parts);
-  }
+export async function encode<N extends Name>(name: N, fields: Fields<N>): Promise<Uint8Array> {
+  loaded ??= loadMessages();
+  return (await loaded)
+    .lookupType(name)
+    .encode(wellFormed(fields) as object)
+    .finish();
 }
 
-export class ProtoSyntaxError extends Error {
-  override readonly name = 'ProtoSyntaxError';
+/** Absent fields have their defaults. */
+export async function decode<Message>(name: Name, message: Uint8Array): Promise<Message> {
+  loaded ??= loadMessages();
+  const type = (await loaded).lookupType(name);
+  return type.toObject(type.decode(message), { defaults: true }) as Message;
 }
 
-/** The length-delimited fields of a message, in order; all others are skipped. */
-export function readFields(message: Uint8Array): { field: number; value: Uint8Array }[] {
-  const fields: { field: number; value: Uint8Array }[] = [];
-  let at = 0;
-  const readVarint = (): number => {
-    let value = 0;
-    for (let scale = 1; ; scale *= 0x80) {
-      const byte = message[at];
-      if (byte === undefined) throw new ProtoSyntaxError('a number is cut off');
-      at += 1;
-      value += (byte & 0x7f) * scale;
-      if (byte < 0x80) return value;
-    }
-  };
-  while (at < message.length) {
-    const key = readVarint();
-    const field = Math.floor(key / 8);
-    switch (key % 8) {
-      case VARINT:
-        readVarint();
-        break;
-      case FIXED64:
-        at += 8;
-        break;
-      case FIXED32:
-        at += 4;
-        break;
-      case LENGTH_DELIMITED: {
-        const length = readVarint();
-        if (at + length > message.length) throw new ProtoSyntaxError(`field ${field} is cut off`);
-        fields.push({ field, value: message.subarray(at, at + length) });
-        at += length;
-        break;
-      }
-      default:
-        throw new ProtoSyntaxError(`field ${field} is of an unknown kind`);
-    }
-  }
-  return fields;
+/** protobufjs would write a lone surrogate, as of a cut text, as invalid UTF-8, which Go rejects. */
+function wellFormed(value: unknown): unknown {
+  if (typeof value === 'string') return value.replace(/\p{Cs}/gu, '\ufffd');
+  const isMessage = typeof value === 'object' && value !== null && !Array.isArray(value);
+  if (!isMessage || ArrayBuffer.isView(value)) return value;
+  return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, wellFormed(one)]));
 }

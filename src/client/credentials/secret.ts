@@ -7,6 +7,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import type { SecretSource } from '../../shared/credentials/entry.ts';
 import { describeVariable } from '../../shared/credentials/rules.ts';
+import { decodeTextFile } from '../../shared/text-file.ts';
 import { messageOf, UsageError } from '../core/errors.ts';
 
 export type { SecretSource };
@@ -86,7 +87,5 @@ function readFile(path: string): string {
   if (!stats.isFile() || stats.size > BYTES_MAX) {
     throw new Error(`it must be a regular file of at most ${BYTES_MAX} bytes`);
   }
-  const bytes = readFileSync(path);
-  // Windows PowerShell redirects output as UTF-16.
-  return bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf16le' : 'utf8');
+  return decodeTextFile(readFileSync(path));
 }

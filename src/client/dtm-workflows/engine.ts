@@ -204,7 +204,7 @@ export class WorkflowEngine {
 
   async #resumeByGrpc(metadata: MetadataSource, message: Uint8Array): Promise<void> {
     const { op, gid } = branchFromMetadata(metadata);
-    const data = parseWorkflowData(message);
+    const data = await parseWorkflowData(message);
     await this.#resume(op, gid, data);
   }
 

@@ -35,7 +35,7 @@ const LOOKALIKES: readonly (readonly [RegExp, string])[] = [
   [/[\u200b-\u200d\u2060\ufeff]/, 'a zero-width character; type the line again'],
   [/\uff1a/, 'a full-width colon (U+FF1A); type ":" and a space'],
   [/[\u2018\u2019\u201c\u201d]/, 'a typographic quotation mark; type a straight one'],
-  [/\ufffd/, 'bytes that are not UTF-8; save the file as UTF-8'],
+  [/\0|\ufffd/, 'bytes that are not UTF-8; save the file as UTF-8'],
 ];
 
 const SECURITY_PATHS = [...SETTINGS.keys()].filter((path) =>

@@ -277,7 +277,9 @@ describe('the package assent-client', () => {
     expect(own.sort()).toEqual(['@types/node', 'assent-client', 'undici-types']);
     await first.says('(kept)');
     const printed = await run(process.execPath, ['program.js', url], consumer);
-    expect(printed).toBe('succeed 30\ngRPC needs another package: npm install @grpc/grpc-js\n');
+    expect(printed).toBe(
+      'succeed 30\ngRPC needs two packages: npm install @grpc/grpc-js protobufjs\n',
+    );
     expect(await first.stop('SIGHUP')).toBe(EXIT.ok);
 
     const anyPort = [...(await freePortFlags()).flags, '--listen.httpPort=0'];

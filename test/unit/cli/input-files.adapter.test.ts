@@ -30,7 +30,7 @@ it.each([TEXT, WINDOWS, Buffer.from(WINDOWS, 'utf16le'), Buffer.from(WINDOWS, 'u
       TEXT,
       TEXT,
     ]);
-    expect(readJsonObject(path)).toEqual({ for: 'Büro' });
+    expect(await readJsonObject(path)).toEqual({ for: 'Büro' });
   },
 );
 
@@ -38,10 +38,12 @@ it.each([
   [Buffer.from(TEXT, 'latin1'), /line 2 .* not in UTF-8/],
   ['{"a": true,\n}', /line 2, column 1/],
   ['{"a": [\n"b",\n ]}', /line 3, column 2/],
+  [Buffer.from('{}', 'utf16le'), /line 1 .* not in UTF-8/],
+  ['{\n  \u201ca\u201d: 1}', /line 2, column 3/],
   ['// why\n{}', /line 1, column 1/],
   ['[]', /a JSON object/],
-])('names what is wrong with a JSON file (%#)', (content, message) => {
-  expect(() => readJsonObject(fileWith(content))).toThrow(message);
+])('names what is wrong with a JSON file (%#)', async (content, message) => {
+  await expect(readJsonObject(fileWith(content))).rejects.toThrow(message);
 });
 
 it('keeps a binary payload, and ignores the encoding of a comment', () => {

@@ -2,8 +2,8 @@
 
 import { execFileSync } from 'node:child_process';
 import { expect, it } from 'vitest';
+import { csvLine } from '../../../src/cli/csv.ts';
 import {
-  csvLine,
   durationText,
   jsonLine,
   numberText,

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { TRANSACTION_COMMANDS } from '../../../src/cli/commands/transactions.ts';
 import type { Terminal } from '../../../src/cli/terminal.ts';
-import { textOf, View } from '../../../src/cli/view.ts';
+import { type Lines, textOf, View } from '../../../src/cli/view.ts';
 import { detailView } from '../../../src/server/admin/transaction-views.ts';
 import { bareInput, DEFAULTS, Replica, START_MS } from '../engine/machine/fixtures.ts';
 
@@ -16,10 +16,14 @@ function workflow() {
   return { ...detailView(node.get('g'), { nowMs: START_MS, ...calm }, shown), repairs: [] };
 }
 
-function printed(commandName: string, response: object, input: object = {}): string {
+function shown(commandName: string, response: object, input: object) {
   const command = TRANSACTION_COMMANDS.find(({ name }) => name === commandName)!;
   const terminal = { environment: {}, nowMs: () => START_MS } as Terminal;
-  return textOf(command.show(response, new View(terminal, process.stdout, true), input));
+  return command.show(response, new View(terminal, process.stdout, true), input);
+}
+
+function printed(commandName: string, response: object, input: object = {}): string {
+  return textOf(shown(commandName, response, input) as Lines);
 }
 
 it('txn show links a restarted workflow and its successor', () => {
@@ -29,10 +33,11 @@ it('txn show links a restarted workflow and its successor', () => {
   expect(printed('txn show', { ...workflow(), restartOf: 'f' })).toMatch(/^restart of +f$/m);
 });
 
-it('txn list --csv tells a restarted workflow from one whose steps remain', () => {
+it('txn list --csv tells a restarted workflow from one whose steps remain', async () => {
   const failed = { ...workflow(), status: 'failed', outcome: 'unknown' };
   const transactions = [failed, { ...failed, restartedAs: 'g~restart-1' }];
-  const lines = printed('txn list', { transactions, next: null }, { csv: true }).trim().split('\n');
+  const csv = await shown('txn list', { transactions, next: null }, { csv: true });
+  const lines = textOf(csv).trim().split('\n');
   const column = lines[0]!.split(',').indexOf('outcome');
   expect(lines.slice(1).map((line) => line.split(',')[column])).toEqual(['unknown', 'restarted']);
 });

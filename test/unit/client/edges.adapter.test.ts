@@ -5,8 +5,9 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
+import protobuf from 'protobufjs';
 import { afterEach, describe, expect, it } from 'vitest';
-import { ProtoWriter, readFields } from '../../../src/client/coordinator/protobuf.ts';
+import { decode, encode, MESSAGE_FIELDS } from '../../../src/client/coordinator/protobuf.ts';
 import { BranchIds, gidOfUuid } from '../../../src/client/core/gid.ts';
 import {
   Branch,
@@ -269,37 +270,34 @@ describe('an attempt of unknown outcome', () => {
 });
 
 describe('protobuf', () => {
-  it('reads back what it wrote, and skips what it does not know', () => {
-    fc.assert(
-      fc.property(
-        fc.uint8Array(),
-        fc.integer({ min: 1, max: 5_000 }),
-        fc.nat(),
-        (bytes, field, count) => {
-          const message = new ProtoWriter()
-            .count(7, count)
-            .bytes(field, bytes)
-            .flag(9, true)
-            .finish();
-          const [found] = readFields(message);
-          expect([found?.field, Buffer.from(found?.value ?? [])]).toEqual([
-            field,
-            Buffer.from(bytes),
-          ]);
-        },
-      ),
-    );
+  const files = ['dtmgimp', 'workflow'].map((name) =>
+    fileURLToPath(new URL(`../../../proto/${name}.proto`, import.meta.url)),
+  );
+  const published = new protobuf.Root().loadSync(files, { keepCase: true });
+
+  it.each(Object.entries(MESSAGE_FIELDS))('%s has the fields of its file', (name, fields) => {
+    expect(published.lookupType(name).toJSON().fields).toMatchObject(fields);
   });
 
-  it('refuses a message that is cut off', () => {
-    const message = new ProtoWriter().text(1, 'abc').finish();
-    expect(() => readFields(message.subarray(0, 4))).toThrow('cut off');
-    expect(() => readFields(message.subarray(0, 1))).toThrow('cut off');
+  it('writes valid UTF-8 for a text that was cut in a character', async () => {
+    const message = await encode('DtmRequest', {
+      RollbackReason: '\ud83d',
+      ReqExtra: { a: '\ud83d' },
+    });
+    expect(await decode('DtmRequest', message)).toMatchObject({
+      RollbackReason: '\ufffd',
+      ReqExtra: { a: '\ufffd' },
+    });
+  });
+
+  it('rejects a message that is cut off', async () => {
+    const message = await encode('WorkflowData', { Data: Buffer.from('abc') });
+    await expect(decode('WorkflowData', message.subarray(0, 4))).rejects.toThrow('out of range');
   });
 });
 
 describe('the module', () => {
-  it('imports nothing but itself, src/shared, the platform, and grpc-js when it is used', () => {
+  it('imports nothing but itself, src/shared, the platform, and the packages of gRPC when it is used', () => {
     const root = resolve(dirname(fileURLToPath(import.meta.url)), '../../../src');
     const isOwn = (path: string) => ['client', 'shared'].some((one) => path.startsWith(one + sep));
     const foreign = readdirSync(root, { recursive: true, encoding: 'utf8' })
@@ -317,6 +315,6 @@ describe('the module', () => {
             return !isOwn(join(dirname(name), source));
           });
       });
-    expect(new Set(foreign)).toEqual(new Set(['@grpc/grpc-js']));
+    expect(new Set(foreign)).toEqual(new Set(['@grpc/grpc-js', 'protobufjs/light.js']));
   });
 });

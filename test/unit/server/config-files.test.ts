@@ -127,10 +127,12 @@ describe('however it was saved', () => {
     ['CR', Buffer.from(text.replaceAll('\n', '\r'))],
     ['UTF-16LE', utf16('\ufeff')],
     ['UTF-16BE', utf16('\ufeff').swap16()],
-    ['UTF-16LE without a BOM', utf16('')],
-    ['UTF-16BE without a BOM', utf16('').swap16()],
   ])('%s', (_, bytes) => {
     expect(load({ yaml: decodeTextFile(bytes) }).config.node.dataDir).toBe('数据');
+  });
+
+  it.each([utf16(''), utf16('').swap16()])('UTF-16 without a BOM is named (%#)', (bytes) => {
+    expect(() => load({ yaml: decodeTextFile(bytes) })).toThrow('save the file as UTF-8');
   });
 
   it.each([

@@ -73,7 +73,8 @@ const savings = fc
     ...saving,
     save(name: string, blocks: readonly string[]): string {
       const text = blocks.map((block, at) => BLOCK_FORMS[saving.forms[at] ?? '']?.(block)).join('');
-      writeFileSync(path(name), text, saving.encoding);
+      const mark = saving.encoding === 'utf16le' ? '\ufeff' : '';
+      writeFileSync(path(name), mark + text, saving.encoding);
       return path(name);
     },
   }));

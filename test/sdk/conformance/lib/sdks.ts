@@ -42,7 +42,7 @@ export async function buildTypeScript(folder: string, edit?: Edit): Promise<Comm
     bundle: true,
     platform: 'node',
     target: 'node20',
-    external: ['@grpc/grpc-js', 'pg-native'],
+    external: ['@grpc/grpc-js', 'protobufjs', 'pg-native'],
     define: { 'import.meta.url': '__filename' },
     plugins: edit === undefined ? [] : [editing],
   });
