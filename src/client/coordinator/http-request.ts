@@ -219,8 +219,8 @@ function sendWithNodeHttp({
 
 /** `header` lists the codings that nobody has undone, apart from the framing in chunks. */
 function isEncoded(header: string, bytes: Buffer): boolean {
-  const hasCoding = codingsIn(header).some((coding) => coding !== 'chunked');
-  return bytes.length > 0 && (hasCoding || isStillCompressed(bytes));
+  const rest = header.replace(/chunked\s*$/i, '');
+  return bytes.length > 0 && (codingsIn(rest).length > 0 || isStillCompressed(bytes, rest));
 }
 
 function unreadable(header: string): Error {
@@ -260,7 +260,10 @@ async function sendOnce(request: HttpRequest): Promise<HttpResponse> {
     ...(signal === undefined ? {} : { signal }),
   });
   const bytes = Buffer.from(await response.arrayBuffer());
-  const content = (response.headers.get('content-encoding') ?? '').replace(UNDONE_BY_FETCH, '');
+  const content = (response.headers.get('content-encoding') ?? '').replace(
+    UNDONE_BY_FETCH,
+    'identity',
+  );
   const coding = `${content},${response.headers.get('transfer-encoding') ?? ''}`;
   // fetch leaves every other coding as it is, and the body could then hide dtm's FAILURE result.
   if (isEncoded(coding, bytes)) throw unreadable(coding);

@@ -42,9 +42,12 @@ export function codingsIn(header: string): readonly string[] {
   return (header.toLowerCase().match(/[^\s,]+/g) ?? []).filter((label) => !NO_CODING.test(label));
 }
 
-/** Whether bytes that their headers call decoded are still in gzip. No text begins like that. */
-export function isStillCompressed(bytes: Uint8Array): boolean {
-  return bytes[0] === 0x1f && bytes[1] === 0x8b;
+/**
+ * Whether a body that its header calls decoded is still in gzip. Without the header, such bytes are
+ * the content itself, such as a file.
+ */
+export function isStillCompressed(bytes: Uint8Array, header: string): boolean {
+  return bytes[0] === 0x1f && bytes[1] === 0x8b && /[^\s,]/.test(header);
 }
 
 export class Decompressor {
@@ -76,7 +79,7 @@ export class Decompressor {
       const codec = COMPRESSIONS.get(coding);
       bytes = bytes && codec && (await this.#decompress(bytes, codec, isWanted));
     }
-    return bytes === undefined || isStillCompressed(bytes) ? undefined : bytes;
+    return bytes === undefined || isStillCompressed(bytes, header) ? undefined : bytes;
   }
 
   async #decompress(

@@ -18,10 +18,10 @@ var noCoding = regexp.MustCompile(`^(identity|none|binary|[78]bit|utf-?8|(us-)?a
 // decode decompresses a body as its header says. No compression is requested, but some services
 // compress anyway. Bytes that may still be compressed are never returned.
 func decode(body []byte, header string, bytesMax int64) ([]byte, bool) {
-	if len(body) == 0 {
+	labels := strings.Fields(strings.ReplaceAll(strings.ToLower(header), ",", " "))
+	if len(body) == 0 || len(labels) == 0 {
 		return body, true
 	}
-	labels := strings.Fields(strings.ReplaceAll(strings.ToLower(header), ",", " "))
 	codings := slices.DeleteFunc(labels, noCoding.MatchString)
 	ok := len(codings) <= codingsMax
 	for _, coding := range slices.Backward(codings) {

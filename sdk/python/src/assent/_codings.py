@@ -17,4 +17,4 @@ def may_be_compressed(content_encoding: str, text: str) -> bool:
     """Such a body could hide the result that it states."""
     codings = content_encoding.replace(",", " ").split()
     is_readable = all(_READABLE.fullmatch(coding) for coding in codings)
-    return text != "" and (not is_readable or text.startswith(_GZIP_AS_TEXT))
+    return bool(codings and text) and (not is_readable or text.startswith(_GZIP_AS_TEXT))

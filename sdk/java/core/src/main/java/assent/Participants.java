@@ -129,12 +129,11 @@ final class Participants {
   }
 
   private static Verdict verdictOf(HttpResponse<String> response) {
-    boolean isPlain =
-        response.headers().allValues("Content-Encoding").stream()
-            .flatMap(header -> Arrays.stream(header.split("[\\s,]+")))
-            .allMatch(NO_CODING.asMatchPredicate());
+    String header = String.join(",", response.headers().allValues("Content-Encoding"));
+    boolean isPlain = Arrays.stream(header.split("[\\s,]+")).allMatch(NO_CODING.asMatchPredicate());
     String body = response.body();
-    boolean isReadable = body.isEmpty() || (isPlain && !body.startsWith(GZIP_AS_TEXT));
+    boolean isReadable =
+        header.isBlank() || body.isEmpty() || (isPlain && !body.startsWith(GZIP_AS_TEXT));
     return Verdict.of(response.statusCode(), bodyOf(response).strip(), isReadable);
   }
 
