@@ -20,7 +20,6 @@ import {
 } from './projects.ts';
 import { JAVA, PYTHON, REQUIRED, UNDER_LOAD } from './required.ts';
 import { conformance, deploy, inFolder, integration, type More, type Suite } from './suite.ts';
-import { INTEGRATION_WITH_LIBRARIES, WITH_LIBRARIES } from './variants.ts';
 
 export const SIMULATED = { load: 'busy', network: 'noPorts', coveredBy: 'sample-seeds' } as const;
 
@@ -224,20 +223,6 @@ export const SUITES: readonly Suite[] = [
     seconds: 30,
     needs: ['debian', 'site-build'],
     coveredBy: 'unit',
-  },
-  {
-    name: 'libraries',
-    lane: 'cluster',
-    seconds: 150,
-    projects: [WITH_LIBRARIES, INTEGRATION_WITH_LIBRARIES],
-    smoke: {
-      files: [
-        'test/cluster/integration/protocol/saga.test.ts',
-        'test/cluster/integration/protocol/grpc.test.ts',
-      ],
-    },
-    needs: ['build'],
-    node: 24,
   },
   {
     ...inFolder('fuzz', 'test/cluster/fuzz/', { ...LIKE_UNIT_TESTS, ...timeouts(10) }),

@@ -1,23 +1,36 @@
-// One client's connection to the gRPC port: its HTTP/2 session, streams, maximum age and keepalive.
-// It reports its activity to the overload and flood protections that all connections share.
+// One client's connection to the gRPC port, from its first frame to its GOAWAY. It reports its
+// activity to the overload and flood protections that all connections share.
+//
+// Each connection has a grpc-js server of its own. That is how an interceptor learns its call's
+// socket, which access control needs, and how one connection can be closed gracefully.
 
+import assert from 'node:assert';
 import type { Socket } from 'node:net';
+import {
+  type ConnectionInjector,
+  type Metadata,
+  Server,
+  ServerCredentials,
+  status as Status,
+} from '@grpc/grpc-js';
 import type { Cancel, Clock, Random } from '../../base/ports.ts';
-import { type Headers, ServerSession } from '../http2/index.ts';
 import type { Admission } from '../listener/admission.ts';
 import type { Connections } from '../listener/listening.ts';
-import type { WaitObserver } from '../listener/ticket.ts';
-import type { CallPacer } from './call-pacer.ts';
+import { type ArrivalHost, type ArrivalLimits, ArrivingRequests } from './arriving-requests.ts';
 import type { FloodGuard } from './flood-guard.ts';
-import type { CallHead } from './protocol.ts';
-import type { TransferHost, TransferLimits } from './transfer.ts';
-import type { CallSession, CallStream, OpenSession } from './transport.ts';
+import type { FrameHead } from './frames.ts';
+import { headersOf, oversizedError } from './metadata.ts';
+import type { ReadPacer } from './read-pacer.ts';
+import { type Observer, Relay } from './relay.ts';
+import { type CallHost, ServedCall, type ServedMethod } from './served-call.ts';
+import type { CallStatus } from './status.ts';
 import type { UnfinishedCalls } from './unfinished-calls.ts';
 
-export interface ClientConnectionLimits extends TransferLimits {
+export interface ClientConnectionLimits extends ArrivalLimits {
   /** 0: no limit. */
   readonly grpcConnectionAgeMs: number;
   readonly headerBytesMax: number;
+  readonly sendTimeoutMs: number;
 }
 
 /** What all connections of the gRPC port share. */
@@ -26,93 +39,110 @@ export interface PortDeps {
   readonly random: Random;
   readonly limits: ClientConnectionLimits;
   readonly admission: Admission;
-  readonly connections: Connections<CallStream>;
-  /** Closes connections that flood the port with frames outside any call. */
+  readonly connections: Connections<ClientConnection>;
   readonly floodGuard: FloodGuard;
-  /** Starts the calls of all connections fairly, a few in each event loop iteration. */
-  readonly callPacer: CallPacer;
+  readonly pacer: ReadPacer;
   readonly unfinished: UnfinishedCalls;
-  readonly openSession: OpenSession;
-  /** Ends a call whose headers are beyond the limits. */
-  readonly oversized: (stream: CallStream) => void;
-  /** Runs when `callPacer` starts the call, if its stream is still open. */
-  readonly arrived: (head: CallHead) => void;
+  /** By path. */
+  readonly methods: ReadonlyMap<string, ServedMethod>;
+  readonly addServices: (server: Server) => void;
+  /** Accepts or rejects the call. A handler later gets the same `metadata`. */
+  readonly authorize: (call: ServedCall, metadata: Metadata) => void;
+  /** Counts a request that reaches no handler. */
+  readonly rejected: (status: CallStatus) => void;
 }
 
-/**
- * The initial limit of concurrent streams. A client queues the calls beyond it, so a burst is paced
- * rather than refused. Calls that wait for their transaction's result would block that queue, so
- * the limit grows with their number, in steps of this size.
- */
+/** A connection may have this many calls more than the port lets wait. Its client queues the rest. */
 const STREAMS_MAX = 500;
-/** The maximum number of headers. With the default `headerBytesMax`, more would not fit anyway. */
-export const HEADERS_MAX = 512;
+const CALLS_PER_BATCH = 32;
+/**
+ * nghttp2 fails a connection at its 1,000th stream reset in a burst. So after this many, the client
+ * is asked to connect again.
+ */
+const RESETS_MAX = 400;
 const KEEPALIVE_MS = 60_000;
 const KEEPALIVE_TIMEOUT_MS = 20_000;
-const AGE_GRACE_MS = 60_000;
-/** How long a client whose certificate is no longer trusted may delay the final GOAWAY. */
-const RETIRE_WAIT_MS_MAX = 1_000;
+const GRACE_MS = 60_000;
+/** How long a client that has to leave may still begin calls. */
+const RETIRE_MS = 1_000;
 /** Jitter in both directions, so that clients that connected together do not reconnect together. */
 const AGE_JITTER = 0.1;
-const REPEATED_HEADERS: ReadonlySet<string> = new Set([
-  ...[':status', 'content-type', 'grpc-accept-encoding', 'grpc-encoding'],
-  ...['grpc-status', 'assent-code'],
-]);
+const CLOSING = {
+  code: Status.UNAVAILABLE,
+  message: 'the connection is closing; nothing was done',
+};
 
-export const openBuiltInSession: OpenSession = (socket, deps) =>
-  new ServerSession(socket, { ...deps, repeatedHeaders: REPEATED_HEADERS });
-
-export class ClientConnection implements TransferHost, WaitObserver {
-  readonly limits: ClientConnectionLimits;
+export class ClientConnection implements Observer, ArrivalHost, CallHost {
+  readonly socket: Socket;
+  readonly clock: Clock;
   readonly admission: Admission;
-  readonly #socket: Socket;
+  readonly sendTimeoutMs: number;
   readonly #deps: PortDeps;
-  readonly #session: CallSession;
-  #addedStreams = 0;
-  #waitingCount = 0;
-  #isClosed = false;
-  #isRetired = false;
-  #cancelKeepalive: Cancel | undefined;
+  readonly #requests: ArrivingRequests;
+  readonly #relay: Relay;
+  readonly #injector: ConnectionInjector;
+  /** The calls whose request is not complete. */
+  readonly #arriving = new Set<ServedCall>();
+  /** Those of them that may have a long request. */
+  readonly #mayBeLong = new Set<ServedCall>();
+  /** Those of them that are authorized to run transactions. */
+  readonly #authorized = new Set<ServedCall>();
   readonly #timers: Cancel[] = [];
+  #callCount = 0;
+  #resetCount = 0;
+  #callsPerBatch = CALLS_PER_BATCH;
+  #longRequest: 'expected' | 'waiting' | 'unexpected' = 'expected';
+  #state: 'open' | 'announced' | 'closing' = 'open';
+  #isRetired = false;
 
   /** `rawSocket`: the socket below TLS. */
   constructor(socket: Socket, rawSocket: Socket, deps: PortDeps) {
-    const { clock, limits, connections, callPacer } = deps;
-    this.limits = limits;
-    this.admission = deps.admission;
-    this.#socket = socket;
+    const { clock, limits, admission } = deps;
+    this.socket = socket;
+    this.clock = clock;
+    this.admission = admission;
+    this.sendTimeoutMs = limits.sendTimeoutMs;
     this.#deps = deps;
-    const session: CallSession = deps.openSession(socket, {
-      clock,
-      streamsMax: STREAMS_MAX,
-      headersMax: HEADERS_MAX,
-      headerBytesMax: limits.headerBytesMax,
-      opened: (stream, headers) => this.#opened(stream, headers),
-      oversized: (stream) => {
-        this.requestAborted();
-        deps.oversized(stream);
-      },
-      streamClosed: (stream) => connections.requestEnded(socket, stream),
-      closed: () => {
-        this.#isClosed = true;
-        deps.unfinished.streamsAdded(-this.#addedStreams);
-        callPacer.forget(session);
-        this.#cancelKeepalive?.();
-        for (const cancel of this.#timers) cancel();
-      },
+    this.#requests = new ArrivingRequests(deps, this);
+    this.#relay = new Relay(socket, this, deps);
+    this.#injector = this.#createServer().createConnectionInjector(
+      ServerCredentials.createInsecure(),
+    );
+    this.#injector.injectConnection(this.#relay);
+    // What waits for its turn is not counted yet.
+    deps.floodGuard.watch(socket, () => rawSocket.bytesRead - socket.readableLength);
+    socket.once('close', () => {
+      this.#requests.closed();
+      for (const cancel of this.#timers) cancel();
     });
-    this.#session = session;
-    deps.floodGuard.watch(socket, rawSocket);
-    callPacer.watch(session);
-    this.#pingLater();
     if (limits.grpcConnectionAgeMs === 0) return;
     const ageMs = limits.grpcConnectionAgeMs * (1 + AGE_JITTER * (2 * deps.random.next() - 1));
-    this.#timers.push(clock.after(ageMs, () => this.goAway(AGE_GRACE_MS)));
+    this.#after(ageMs, () => this.goAway(GRACE_MS));
+  }
+
+  #createServer(): Server {
+    const { limits, admission, methods, addServices } = this.#deps;
+    const server = new Server({
+      'grpc.max_receive_message_length': limits.bodyBytesMax,
+      'grpc.max_concurrent_streams': STREAMS_MAX + admission.waitingMax,
+      'grpc.keepalive_time_ms': KEEPALIVE_MS,
+      'grpc.keepalive_timeout_ms': KEEPALIVE_TIMEOUT_MS,
+      'grpc.enable_channelz': 0,
+      interceptors: [
+        ({ path }, next) => {
+          const method = methods.get(path);
+          assert(method !== undefined, 'a method has no rule of access');
+          return new ServedCall(next, method, this);
+        },
+      ],
+    });
+    addServices(server);
+    return server;
   }
 
   /** Moves the client to a new connection. Its calls complete. Idempotent. */
   retire(): void {
-    if (!this.#isRetired) this.#session.closeGracefully(RETIRE_WAIT_MS_MAX);
+    if (!this.#isRetired) this.#closeGracefully(RETIRE_MS);
     this.#isRetired = true;
   }
 
@@ -121,60 +151,139 @@ export class ClientConnection implements TransferHost, WaitObserver {
    * served, since grpc-go does not resend a long message that was refused.
    */
   goAway(graceMs: number): void {
-    this.#session.closeGracefully(graceMs / 2);
-    this.#destroyAfter(graceMs);
+    this.#closeGracefully(graceMs / 2);
+    this.#after(graceMs, () => this.destroy());
   }
 
-  waitBegan(): void {
-    this.#waitingCount += 1;
-    if (this.#isClosed || this.#waitingCount <= this.#addedStreams + STREAMS_MAX / 2) return;
-    this.#addedStreams += STREAMS_MAX;
-    this.#deps.unfinished.streamsAdded(STREAMS_MAX);
-    this.#session.allowStreams(STREAMS_MAX + this.#addedStreams);
+  destroy(): void {
+    this.#relay.destroy();
   }
 
-  waitEnded(): void {
-    this.#waitingCount -= 1;
+  // What the relay reports.
+
+  callsAllowed(): number {
+    if (!this.#requests.hasLongRequest || this.#mayBeLong.size > 0) this.#longRequest = 'expected';
+    else if (this.#longRequest === 'unexpected') this.#requests.rejectLongRequest();
+    else if (this.#longRequest === 'expected') {
+      // Its call may just have been rejected, which shows when Node has written the status.
+      this.#longRequest = 'waiting';
+      this.clock.defer(() => {
+        this.#longRequest = 'unexpected';
+        this.#relay.wake();
+      });
+    }
+    return this.#longRequest === 'waiting' ? 0 : this.#callsPerBatch;
   }
+
+  received(head: FrameHead, payload: Buffer): boolean {
+    return this.#requests.received(head, payload);
+  }
+
+  batchEnded(): void {
+    this.#requests.batchEnded();
+  }
+
+  sent(head: FrameHead): void {
+    this.#requests.sent(head);
+  }
+
+  // What the arriving requests report.
 
   messageBegan(): () => void {
-    return this.#deps.unfinished.began(this.#session);
+    return this.#deps.unfinished.began(this);
+  }
+
+  callBegan(): void {
+    this.#deps.floodGuard.callBegan(this.socket);
   }
 
   contentArrived(bytes: number): void {
-    this.#deps.floodGuard.contentArrived(this.#socket, bytes);
+    this.#deps.floodGuard.contentArrived(this.socket, bytes);
   }
 
-  /**
-   * Reports a stream that closed mid-request: the client may still send bytes that nobody reads.
-   */
-  requestAborted(): void {
-    this.#deps.floodGuard.callAborted(this.#socket);
+  streamReset(): void {
+    this.#resetCount += 1;
+    if (this.#resetCount === RESETS_MAX) this.retire();
   }
 
-  #opened(stream: CallStream, headers: Headers): void {
-    const { floodGuard, connections, callPacer, arrived } = this.#deps;
-    const socket = this.#socket;
-    floodGuard.callBegan(socket);
-    if (stream.isClosed) return;
-    connections.requestBegan(socket, stream);
-    callPacer.schedule(this.#session, () => {
-      if (!stream.isClosed) arrived({ socket, headers, stream, connection: this });
+  streamingCount(): number {
+    return [...this.#mayBeLong].filter(({ method }) => method.isStreaming).length;
+  }
+
+  stopped(status: CallStatus): void {
+    this.#deps.rejected(status);
+    this.retire();
+    this.#after(GRACE_MS, () => this.destroy());
+    // Deferred, so that the calls of the current batch have begun, and the complete ones have arrived.
+    this.clock.defer(() => {
+      this.#state = 'closing';
+      for (const call of this.#arriving) call.reject(status);
     });
   }
 
-  #destroyAfter(delayMs: number): void {
-    const session = this.#session;
-    if (!session.isClosed)
-      this.#timers.push(this.#deps.clock.after(delayMs, () => session.destroy()));
+  // What the calls report.
+
+  began(call: ServedCall, metadata: Metadata, problem: CallStatus | undefined): void {
+    const { limits, connections, authorize, rejected } = this.#deps;
+    const { path, priority, isStreaming } = call.method;
+    this.#callCount += 1;
+    if (this.#callCount === 1) connections.requestBegan(this.socket, this);
+    const headers = headersOf(metadata, path, limits.headerBytesMax);
+    if (headers === undefined || problem !== undefined) {
+      // A few bytes of HPACK can repeat such metadata, which takes grpc-js milliseconds.
+      this.#callsPerBatch = 1;
+      const status = problem ?? oversizedError(limits.headerBytesMax);
+      rejected(status);
+      call.reject(status);
+    } else if (this.#state === 'closing') call.reject(CLOSING);
+    else {
+      call.headers = headers;
+      this.#arriving.add(call);
+      if (priority !== undefined || isStreaming) this.#mayBeLong.add(call);
+      authorize(call, metadata);
+    }
   }
 
-  #pingLater(): void {
-    const { clock } = this.#deps;
-    this.#cancelKeepalive?.();
-    this.#cancelKeepalive = clock.after(KEEPALIVE_MS, () => {
-      this.#cancelKeepalive = clock.after(KEEPALIVE_TIMEOUT_MS, () => this.#session.destroy());
-      this.#session.ping(() => this.#pingLater());
+  accepted(call: ServedCall): void {
+    if (call.method.priority === undefined) return;
+    this.#authorized.add(call);
+    this.#deps.unfinished.callsAdded(1);
+  }
+
+  arrived(call: ServedCall): void {
+    this.#arriving.delete(call);
+    this.#mayBeLong.delete(call);
+    if (this.#authorized.delete(call)) this.#deps.unfinished.callsAdded(-1);
+  }
+
+  ended(call: ServedCall): void {
+    this.arrived(call);
+    this.#callCount -= 1;
+    if (this.#callCount > 0) return;
+    this.#deps.connections.requestEnded(this.socket, this);
+    if (this.#state === 'closing') this.#close();
+  }
+
+  /** Takes new calls for another `noticeMs`, and closes when the last call has ended. */
+  #closeGracefully(noticeMs: number): void {
+    if (this.#state === 'open') {
+      this.#state = 'announced';
+      this.#relay.announceShutdown();
+    }
+    this.#after(noticeMs, () => {
+      this.#state = 'closing';
+      if (this.#callCount === 0) this.#close();
     });
+  }
+
+  /** Not while calls run: grpc-js would abort them at its next keepalive. */
+  #close(): void {
+    // Deferred, because Node sends the trailers of the last call in the next iteration.
+    this.clock.defer(() => this.#injector.destroy());
+    this.#relay.linger();
+  }
+
+  #after(delayMs: number, run: () => void): void {
+    if (!this.socket.destroyed) this.#timers.push(this.clock.after(delayMs, run));
   }
 }

@@ -3,27 +3,24 @@
 // tracks (listener/ticket.ts).
 
 import assert from 'node:assert';
-import type { MethodDefinition } from '@grpc/grpc-js';
+import type { Metadata, MethodDefinition, ServerUnaryCall, sendUnaryData } from '@grpc/grpc-js';
 import { status as Status } from '@grpc/grpc-js';
 import type { Priority } from '../../base/priority.ts';
 import { systemClock } from '../../base/system.ts';
-import type { Headers, Http2Stream } from '../http2/index.ts';
-import type { Permit } from '../listener/access-control.ts';
 import { priorityOfBody } from '../listener/admission.ts';
 import { ERROR_CODES } from '../listener/errors.ts';
 import { type PipelineDeps, type RequestPipeline, TOO_MANY_BYTES } from '../listener/pipeline.ts';
 import { errorReply, invalidReply, RETRY_LATER, type Reply } from '../listener/reply.ts';
-import { AdmissionTicket, type WaitObserver } from '../listener/ticket.ts';
+import { AdmissionTicket } from '../listener/ticket.ts';
 import { isCallOfNode } from '../participants/http/call-headers.ts';
 import { type FieldLimits, hasTooManyFields } from './message-scan.ts';
 import type { Method, StandaloneMethod } from './method.ts';
-import type { CallHead, GrpcRequest } from './protocol.ts';
+import type { GrpcRequest } from './protocol.ts';
 import type { LoadedService } from './protos.ts';
-import { type CallStatus, errorStatus, successTrailers, type Trailers } from './status.ts';
-import { UnaryCall, type UnaryMethod } from './unary-call.ts';
+import type { ServedCall } from './served-call.ts';
+import { errorStatus, libraryStatus, successTrailers } from './status.ts';
 
 export interface DtmServiceLimits {
-  readonly bodyBytesMax: number;
   readonly jsonValuesMax: number;
 }
 
@@ -33,9 +30,12 @@ export interface DtmServiceDeps extends Pick<PipelineDeps, 'logger' | 'metrics'>
   readonly newGid: StandaloneMethod;
 }
 
-type Pipeline = RequestPipeline<CallHead, GrpcRequest, Reply<object>>;
+type Pipeline = RequestPipeline<ServedCall, GrpcRequest, Reply<object>>;
 
-interface Route extends UnaryMethod {
+interface Route {
+  readonly path: string;
+  /** Undefined for a method that does not use the engine. */
+  readonly priority: Priority | undefined;
   readonly method: Method | StandaloneMethod;
   /** The method's label in metrics. */
   readonly api: string;
@@ -43,19 +43,11 @@ interface Route extends UnaryMethod {
   readonly fieldLimits: FieldLimits;
 }
 
-/** Responds to a client. Both methods do nothing if the call has ended. */
-export interface Responder {
-  /** The client has cancelled the call, or its deadline has passed. */
-  readonly isGone: boolean;
-  succeed(message: Buffer, trailers?: Trailers): void;
-  fail(status: CallStatus): void;
-}
-
 /** A call whose message has arrived. */
 interface ActiveCall {
   readonly route: Route;
-  readonly call: Responder;
-  readonly connection: WaitObserver;
+  readonly call: ServerUnaryCall<Buffer, Buffer>;
+  readonly respond: sendUnaryData<Buffer>;
   readonly startedMs: number;
 }
 
@@ -77,17 +69,15 @@ const TOO_MANY_CALLS = errorReply(
   'this node serves too many calls at the moment (api.inflightRequestsMax)',
   RETRY_LATER,
 );
-const UNDECODABLE = { code: Status.INTERNAL, message: 'Error deserializing request' };
-
-function activeCallOf(route: Route, call: Responder, connection: WaitObserver): ActiveCall {
-  return { route, call, connection, startedMs: systemClock.monotonicMs() };
-}
+const UNDECODABLE = libraryStatus({
+  code: Status.INTERNAL,
+  message: 'Error deserializing request',
+});
 
 export class DtmService {
+  readonly routes: readonly Route[];
   readonly #deps: DtmServiceDeps;
   readonly #pipeline: Pipeline;
-  /** The routes by path. */
-  readonly #routes: ReadonlyMap<string | undefined, Route>;
 
   constructor(limits: DtmServiceLimits, deps: DtmServiceDeps, pipeline: Pipeline) {
     this.#deps = deps;
@@ -102,56 +92,30 @@ export class DtmService {
         path: codec.path,
         priority,
         codec,
-        messageBytesMax: limits.bodyBytesMax,
         fieldLimits: { fieldsMax: limits.jsonValuesMax, messages },
       };
     };
-    // Until its prefix has arrived, a message counts as small. `#admit` checks its limit again.
-    const routes = [
-      routeOf(deps.newGid),
-      ...deps.methods.map((one) => ({
-        ...routeOf(one, priorityOfBody(one, 0)),
-        priorityOfLength: (bytes: number): Priority => priorityOfBody(one, bytes),
-      })),
-    ];
-    this.#routes = new Map(routes.map((route) => [route.path, route]));
+    this.routes = [routeOf(deps.newGid), ...deps.methods.map((one) => routeOf(one, one.priority))];
   }
 
-  get paths(): readonly string[] {
-    return [...this.#routes.values()].map(({ path }) => path);
-  }
-
-  priorityOf(path: string): Priority | undefined {
-    return this.#routes.get(path)?.priority;
-  }
-
-  /** Reads and serves the call from its stream. Returns false if its path is not one of `paths`. */
-  serve({ headers, connection }: CallHead, permit: Permit, stream: Http2Stream): boolean {
-    const route = this.#routes.get(headers[':path']);
-    if (route === undefined) return false;
-    new UnaryCall({ stream, headers }, connection, route, (call, bytes) =>
-      this.#received(activeCallOf(route, call, connection), bytes, headers, permit),
-    ).begin();
-    return true;
-  }
-
-  /** For a call of one of `paths`, whose message the gRPC library has read. */
-  serveMessage(head: CallHead, permit: Permit, bytes: Buffer, call: Responder): void {
-    const { headers, connection } = head;
-    const route = this.#routes.get(headers[':path']);
-    assert(route !== undefined, "it is no method of dtm's service");
-    this.#received(activeCallOf(route, call, connection), bytes, headers, permit);
-  }
-
-  #received(active: ActiveCall, bytes: Buffer, headers: Headers, permit: Permit): void {
-    const { method, codec, fieldLimits } = active.route;
+  /** The message comes as bytes, because its fields are counted before it is decoded. */
+  serve(
+    route: Route,
+    { headers, permit }: ServedCall,
+    call: ActiveCall['call'],
+    respond: ActiveCall['respond'],
+  ): void {
+    assert(permit !== undefined, 'a call was not authorized');
+    const active = { route, call, respond, startedMs: systemClock.monotonicMs() };
+    const { method, codec, fieldLimits } = route;
+    const bytes = call.request;
     const isTooLarge = hasTooManyFields(bytes, fieldLimits);
     let message: never;
     try {
       // Typed `never`, because only the call's method knows the message's type.
       message = codec.requestDeserialize(isTooLarge ? NO_BYTES : bytes) as never;
     } catch {
-      active.call.fail(UNDECODABLE);
+      respond(UNDECODABLE);
       return;
     }
     if ('priority' in method) {
@@ -190,11 +154,7 @@ export class DtmService {
       this.#respond(active, request, TOO_MANY_CALLS);
       return;
     }
-    const ticket = new AdmissionTicket(
-      admission,
-      hasSlot ? 'slot' : { bodyBytes: length },
-      active.connection,
-    );
+    const ticket = new AdmissionTicket(admission, hasSlot ? 'slot' : { bodyBytes: length });
     const hasCapacity = admission.tryReserveBytes(length, priorityOfBody(method, length));
     ticket.received();
     const finish = (reply: Reply<object>): void => {
@@ -216,12 +176,12 @@ export class DtmService {
       return;
     }
     const status = errorStatus(reply, method.invalid(message));
-    active.call.fail(status);
+    active.respond(libraryStatus(status));
     this.#recordResponse(active, status.code, status.errorCode);
   }
 
-  #succeed(active: ActiveCall, value: object, trailers?: Trailers): void {
-    active.call.succeed(active.route.codec.responseSerialize(value), trailers);
+  #succeed(active: ActiveCall, value: object, trailers?: Metadata): void {
+    active.respond(null, active.route.codec.responseSerialize(value), trailers);
     this.#recordResponse(active, Status.OK, undefined);
   }
 

@@ -1,7 +1,7 @@
 // Flood protection: closes connections that send many HTTP/2 frames outside any gRPC call
 // (architecture.md P8).
 //
-// Such frames are not parsed here. They show as overhead: bytes read from the socket that no
+// Such frames show as overhead: bytes read from the socket that no
 // call accounts for. Each connection, each client address and the whole port have a budget of them.
 // An address that exceeded one gets only one new connection per check for a while, because each
 // connection can send at full speed until the next check.
@@ -21,8 +21,6 @@ const OVERHEAD_BYTES_MAX = 256 * 1024;
 const ADDRESS_FACTOR = 8;
 const PORT_FACTOR = 32;
 const THROTTLE_CHECKS = 100;
-/** What a client may have sent of a call before it learns that the call was refused. */
-const WINDOW_BYTES = 64 * 1024;
 
 /** What is needed of a socket. */
 interface WatchedSocket {
@@ -34,8 +32,8 @@ interface WatchedSocket {
 
 interface Traffic {
   readonly client: string;
-  /** The raw socket below TLS. Its bytes are counted, because TLS records can be empty as well. */
-  readonly rawSocket: WatchedSocket;
+  /** The bytes read so far. They are counted below TLS, because TLS records can be empty as well. */
+  readonly bytesRead: () => number;
   /** Bytes read up to the last check. */
   readBytes: number;
   /** Bytes of calls since the last check. */
@@ -73,11 +71,11 @@ export class FloodGuard {
     socket.once('close', () => this.#delayed.delete(begin));
   }
 
-  watch(socket: WatchedSocket, rawSocket = socket): void {
+  watch(socket: WatchedSocket, bytesRead = (): number => socket.bytesRead): void {
     this.#all.set(socket, {
       client: clientOf(socket),
-      rawSocket,
-      readBytes: rawSocket.bytesRead,
+      bytesRead,
+      readBytes: bytesRead(),
       callBytes: 0,
       overheadBytes: 0,
     });
@@ -94,11 +92,6 @@ export class FloodGuard {
     this.contentArrived(socket, this.#headerBytesMax);
   }
 
-  /** Credits the rest of the call's content, which is in flight and arrives without an event. */
-  callAborted(socket: WatchedSocket): void {
-    this.contentArrived(socket, WINDOW_BYTES);
-  }
-
   contentArrived(socket: WatchedSocket, bytes: number): void {
     const traffic = this.#all.get(socket);
     if (traffic !== undefined) traffic.callBytes += bytes;
@@ -109,8 +102,8 @@ export class FloodGuard {
     this.#admitDelayed();
     const groups = new Map<string | undefined, Senders>();
     for (const [socket, traffic] of this.#all) {
-      const { callBytes, client, rawSocket } = traffic;
-      const newBytes = rawSocket.bytesRead - traffic.readBytes;
+      const { callBytes, client, bytesRead } = traffic;
+      const newBytes = bytesRead() - traffic.readBytes;
       traffic.readBytes += newBytes;
       traffic.callBytes = 0;
       traffic.overheadBytes = Math.max(

@@ -1,42 +1,35 @@
-// A node's gRPC port. It accepts the sockets and terminates TLS, and hands each authorized call to
-// our own implementation of dtm's service, or else to the gRPC library. With the setting
-// `api.stack: libraries`, the library gets whole connections and all calls.
+// A node's gRPC port. It accepts the sockets, terminates TLS, and hands the connections to grpc-js.
 
+import assert from 'node:assert';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server as NetServer, type Socket } from 'node:net';
+import type { handleUnaryCall, Metadata, Server } from '@grpc/grpc-js';
 import { systemClock, systemRandom } from '../../base/system.ts';
-import { NO_ROUTE, ruleOf } from '../access/index.ts';
-import { Http2Stream } from '../http2/index.ts';
-import type { RouteRule } from '../listener/access-control.ts';
+import { ruleOf } from '../access/index.ts';
 import type { AdmissionLimits } from '../listener/admission.ts';
-import { ERROR_CODES } from '../listener/errors.ts';
 import { BACKLOG, Connections } from '../listener/listening.ts';
 import { type PipelineDeps, RequestPipeline } from '../listener/pipeline.ts';
 import type { Reply } from '../listener/reply.ts';
 import { Handshakes, type PortTls } from '../tls/index.ts';
-import { CallPacer } from './call-pacer.ts';
 import {
   ClientConnection,
   type ClientConnectionLimits,
-  HEADERS_MAX,
-  openBuiltInSession,
   type PortDeps,
 } from './client-connection.ts';
 import { DtmService, type DtmServiceDeps, type DtmServiceLimits } from './dtm-service.ts';
 import { readFirstBytes } from './first-bytes.ts';
 import { FloodGuard } from './flood-guard.ts';
-import { type LibraryService, LibraryServices } from './library-services.ts';
-import { type CallHead, type GrpcRequest, grpcProtocol } from './protocol.ts';
-import { checkHeaders } from './request-checks.ts';
-import { sendStatus } from './status.ts';
-import type { CallStream } from './transport.ts';
+import { watchDroppedFields } from './metadata.ts';
+import { type GrpcRequest, grpcProtocol } from './protocol.ts';
+import { type OtherService, withShortRequests } from './protos.ts';
+import { ReadPacer } from './read-pacer.ts';
+import type { ServedCall, ServedMethod } from './served-call.ts';
 import { UnfinishedCalls } from './unfinished-calls.ts';
 
 export interface GrpcServerLimits
   extends AdmissionLimits,
     ClientConnectionLimits,
     DtmServiceLimits {
-  readonly stack: 'builtin' | 'libraries';
   readonly connectionsMax: number;
   readonly headersTimeoutMs: number;
 }
@@ -47,7 +40,7 @@ export interface GrpcServerDeps extends PipelineDeps, DtmServiceDeps {
   /** Named in the error for clients that send HTTP/1 to this port. */
   readonly httpPort: number;
   /** The services besides dtm's: health and reflection. */
-  readonly others: readonly LibraryService[];
+  readonly others: readonly OtherService[];
   /** Called on close, to end streams that would keep their connections open forever. */
   readonly closing: () => void;
 }
@@ -55,15 +48,17 @@ export interface GrpcServerDeps extends PipelineDeps, DtmServiceDeps {
 /** For connections that do not close by themselves after their last response. */
 const CLOSE_GRACE_MS = 200;
 
+const asBytes = (bytes: Buffer): Buffer => bytes;
+
 export class GrpcServer {
   readonly #deps: GrpcServerDeps;
-  readonly #pipeline: RequestPipeline<CallHead, GrpcRequest, Reply<object>>;
-  /** The access rules by path. */
-  readonly #rules: ReadonlyMap<string | undefined, RouteRule>;
+  readonly #pipeline: RequestPipeline<ServedCall, GrpcRequest, Reply<object>>;
   readonly #dtm: DtmService;
-  readonly #library: LibraryServices;
+  readonly #others: readonly OtherService[];
+  /** By their metadata, because grpc-js gives a handler nothing else that its interceptor has. */
+  readonly #calls = new WeakMap<Metadata, ServedCall>();
   readonly #listener: NetServer;
-  readonly #connections: Connections<CallStream>;
+  readonly #connections: Connections<ClientConnection>;
   readonly #floodGuard: FloodGuard;
   readonly #portDeps: PortDeps;
   /** The value is undefined until the socket's HTTP/2 session begins. */
@@ -78,10 +73,8 @@ export class GrpcServer {
     this.#connections = new Connections(limits);
     this.#floodGuard = new FloodGuard(limits.headerBytesMax);
     this.#dtm = new DtmService(limits, deps, this.#pipeline);
-    const others = deps.others.flatMap(({ service }) => Object.values(service.definition));
-    const paths = [...this.#dtm.paths, ...others.map(({ path }) => path)];
-    this.#rules = new Map(paths.map((path) => [path, ruleOf('gRPC', path)]));
-    this.#library = new LibraryServices(this.#dtm, deps.others, limits.bodyBytesMax);
+    this.#others = deps.others.map(withShortRequests);
+    watchDroppedFields();
     this.#portDeps = {
       clock: systemClock,
       random: systemRandom,
@@ -89,14 +82,15 @@ export class GrpcServer {
       admission,
       connections: this.#connections,
       floodGuard: this.#floodGuard,
-      callPacer: new CallPacer(systemClock),
+      pacer: new ReadPacer(systemClock),
       unfinished: new UnfinishedCalls(systemClock, admission.waitingMax),
-      openSession:
-        limits.stack === 'libraries'
-          ? (socket, sessionDeps) => this.#library.openSession(socket, sessionDeps)
-          : openBuiltInSession,
-      oversized: (stream) => this.#refuseHeaders(stream, limits.headerBytesMax),
-      arrived: (head) => this.#arrived(head),
+      methods: new Map(this.#methods().map((method) => [method.path, method])),
+      addServices: (server) => this.#addServices(server),
+      authorize: (call, metadata) => {
+        this.#calls.set(metadata, call);
+        this.#pipeline.authorize(call.method.rule, call, (permit) => call.accept(permit));
+      },
+      rejected: ({ errorCode }) => errorCode && deps.metrics.requestRejected(errorCode),
     };
     this.#handshakes =
       deps.tls &&
@@ -148,7 +142,6 @@ export class GrpcServer {
     this.#deps.closing();
     this.#goAway(CLOSE_GRACE_MS);
     await this.#connectionsClosed(CLOSE_GRACE_MS);
-    this.#library.close();
     for (const socket of this.#sockets.keys()) socket.destroy();
     await this.#connectionsClosed(CLOSE_GRACE_MS);
   }
@@ -191,30 +184,30 @@ export class GrpcServer {
       this.#sockets.set(socket, new ClientConnection(socket, rawSocket, this.#portDeps));
   }
 
-  #arrived(head: CallHead): void {
-    const rule = this.#rules.get(head.headers[':path']) ?? NO_ROUTE;
-    this.#pipeline.authorize(rule, head, (permit) => {
-      const { stream, headers, connection } = head;
-      if (stream.isClosed) return;
-      const problem = checkHeaders(headers);
-      if (problem !== undefined) {
-        connection.requestAborted();
-        sendStatus(stream, problem);
-      } else if (!(stream instanceof Http2Stream && this.#dtm.serve(head, permit, stream))) {
-        this.#library.serve(head, permit);
-      }
-    });
+  #methods(): readonly ServedMethod[] {
+    const others = this.#others.flatMap(({ definition }) => Object.values(definition));
+    return [
+      ...this.#dtm.routes.map(({ path, priority }) => ({ path, priority, isStreaming: false })),
+      ...others.map(({ path, requestStream }) => ({
+        path,
+        priority: undefined,
+        isStreaming: requestStream,
+      })),
+    ].map((method) => ({ ...method, rule: ruleOf('gRPC', method.path) }));
   }
 
-  /**
-   * Rejects oversized headers with a gRPC status, because proxies turn a stream reset into an error
-   * that clients retry.
-   */
-  #refuseHeaders(stream: CallStream, bytesMax: number): void {
-    const errorCode = 'HEADERS_TOO_LARGE';
-    const message = `the metadata must be at most ${HEADERS_MAX} fields and ${bytesMax} bytes`;
-    sendStatus(stream, { code: ERROR_CODES[errorCode].grpc, message, errorCode });
-    this.#deps.metrics.requestRejected(errorCode);
+  #addServices(server: Server): void {
+    for (const { definition, implementation } of this.#others) {
+      server.addService(definition, implementation);
+    }
+    for (const route of this.#dtm.routes) {
+      const serve: handleUnaryCall<Buffer, Buffer> = (call, respond) => {
+        const served = this.#calls.get(call.metadata);
+        assert(served !== undefined, 'a call has bypassed its interceptor');
+        this.#dtm.serve(route, served, call, respond);
+      };
+      server.register(route.path, serve, asBytes, asBytes, 'unary');
+    }
   }
 
   async #connectionsClosed(timeoutMs: number): Promise<void> {

@@ -1,5 +1,7 @@
 // grpc.health.v1: the server and `dtmgimp.Dtm` mirror /readyz, `liveness` mirrors /livez. Watchers
 // are served by polling. Their number is bounded, and one client cannot take all slots.
+//
+// grpc-health-check has no bound on watchers, and looks for its proto file outside a bundle.
 
 import {
   type ServerUnaryCall,

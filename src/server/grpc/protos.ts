@@ -4,7 +4,7 @@
 import assert from 'node:assert';
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
-import type { MethodDefinition } from '@grpc/grpc-js';
+import type { MethodDefinition, UntypedServiceImplementation } from '@grpc/grpc-js';
 import type * as Loader from '@grpc/proto-loader';
 import type { AnyDefinition, PackageDefinition, ServiceDefinition } from '@grpc/proto-loader';
 import protobuf from 'protobufjs';
@@ -60,6 +60,26 @@ export function loadService(file: string, name: string): LoadedService {
       return all;
     },
   };
+}
+
+/** A service besides dtm's: health or reflection. */
+export interface OtherService {
+  readonly definition: LoadedService['definition'];
+  readonly implementation: UntypedServiceImplementation;
+}
+
+/** The size limit of their requests, which contain only a name. */
+const SHORT_BYTES_MAX = 4_096;
+
+export function withShortRequests({ definition, implementation }: OtherService): OtherService {
+  const methods = Object.entries(definition).map(([name, method]) => {
+    const requestDeserialize = (bytes: Buffer): object => {
+      if (bytes.length <= SHORT_BYTES_MAX) return method.requestDeserialize(bytes);
+      throw new Error(`a request must be at most ${SHORT_BYTES_MAX} bytes, got ${bytes.length}`);
+    };
+    return [name, { ...method, requestDeserialize }] as const;
+  });
+  return { definition: Object.fromEntries(methods), implementation };
 }
 
 // ------------------------------------------------------------------------------------------------

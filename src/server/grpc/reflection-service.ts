@@ -1,5 +1,8 @@
 // grpc.reflection.v1alpha, for tools without proto files. They look up a file, a service, a method
 // or a message by name, and get the file with its imports.
+//
+// @grpc/reflection buffers responses without a bound for a client that does not read them, and looks
+// for its proto files outside a bundle.
 
 import {
   type ServerDuplexStream,

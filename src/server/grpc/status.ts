@@ -2,7 +2,7 @@
 // outcomes, never for cluster errors (architecture.md P7; docs/internals/protocol.md §3.3).
 
 import { Metadata, status as Status, type StatusObject } from '@grpc/grpc-js';
-import { ERROR_CODES } from '../listener/errors.ts';
+import { ERROR_CODES, type ErrorCode } from '../listener/errors.ts';
 import {
   type ErrorReply,
   type FailureReply,
@@ -15,14 +15,13 @@ import {
 } from '../listener/reply.ts';
 import { subcodeOfTransaction } from '../listener/subcodes.ts';
 import { wellFormed } from '../listener/text.ts';
-import type { CallStream } from './transport.ts';
 
 /**
  * dtm's status for an invalid request: INTERNAL where it panics, UNKNOWN where it returns an error.
  */
 export type InvalidStatus = Status.INTERNAL | Status.UNKNOWN;
 
-/** Compressed requests are refused (request-checks.ts), so no compression is advertised. */
+/** Compressed requests are refused (message-prefixes.ts), so no compression is advertised. */
 export const ACCEPTED_ENCODINGS = 'identity';
 
 /** A percent-encoded message and its trailers must fit into the 8 KiB that some clients allow. */
@@ -50,12 +49,10 @@ export interface CallStatus {
   readonly code: number;
   readonly message: string;
   /** A code from `ERROR_CODES`. */
-  readonly errorCode?: string | undefined;
+  readonly errorCode?: ErrorCode | undefined;
   readonly subcode?: string | undefined;
   readonly outcome?: string | undefined;
   readonly retryAfterMs?: number | undefined;
-  /** Set for a request that is not gRPC. The default is 200. */
-  readonly httpStatus?: number;
 }
 
 export function errorStatus(
@@ -84,15 +81,13 @@ export function errorStatus(
   }
 }
 
-/** Sends a trailers-only response. Does nothing if the call has ended. */
-export function sendStatus(stream: CallStream, status: CallStatus): void {
-  stream.end(undefined, {
-    ':status': String(status.httpStatus ?? 200),
-    'content-type': 'application/grpc+proto',
-    'grpc-status': String(status.code),
-    'grpc-message': encodeURI(shortened(wellFormed(status.message))),
-    ...metadataOf(status),
-  });
+/** For a call that reaches no handler. */
+export function rejectionStatus(
+  errorCode: ErrorCode,
+  message: string = ERROR_CODES[errorCode].meaning,
+  retryAfterMs?: number,
+): CallStatus {
+  return { code: ERROR_CODES[errorCode].grpc, message, errorCode, retryAfterMs };
 }
 
 /** Converts a status for the gRPC library to send. */
@@ -105,16 +100,9 @@ export function libraryStatus(status: CallStatus): StatusObject {
   return { code, details: shortened(wellFormed(status.message)), metadata };
 }
 
-export type Trailers = Readonly<Record<string, string>>;
-
-export function successTrailers({ outcome, remains }: TransactionFacts): Trailers | undefined {
+export function successTrailers({ outcome, remains }: TransactionFacts): Metadata | undefined {
   if (outcome === undefined) return undefined;
-  return { [OUTCOME_HEADER]: outcome, ...(remains && { 'assent-remains': remains }) };
-}
-
-/** The trailers of a success, for the gRPC library to send. */
-export function libraryTrailers(trailers: Trailers | undefined): Metadata | undefined {
-  return trailers && Metadata.fromHttp2Headers(trailers);
+  return Metadata.fromHttp2Headers({ [OUTCOME_HEADER]: outcome, 'assent-remains': remains });
 }
 
 function metadataOf(status: CallStatus): Record<string, string | undefined> {

@@ -29,17 +29,17 @@ export class UnfinishedCalls {
   #extraCount = 0;
   #total = 0;
 
-  /** `extraMax`: by how much `streamsAdded` can raise the bound. */
+  /** `extraMax`: by how much `callsAdded` can raise the bound. */
   constructor(clock: Clock, extraMax = 0) {
     this.#clock = clock;
     this.#extraMax = extraMax;
   }
 
   /**
-   * Raises the bound when a connection is allowed `count` more streams, because its client may send
-   * the headers of all of them before the first message. `count` is negative when it has closed.
+   * Raises the bound by the authorized calls that are arriving, because a client may send the headers
+   * of a whole burst before its first message. `count` is negative when they have arrived.
    */
-  streamsAdded(count: number): void {
+  callsAdded(count: number): void {
     this.#extraCount += count;
   }
 

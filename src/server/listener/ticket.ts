@@ -58,11 +58,6 @@ export const UNLIMITED: Ticket = {
   withSemaphore: (timeoutMs, run) => run(timeoutMs),
 };
 
-export interface WaitObserver {
-  waitBegan(): void;
-  waitEnded(): void;
-}
-
 interface Overflow {
   readonly bodyBytes: number;
 }
@@ -70,17 +65,15 @@ interface Overflow {
 /** The concurrency slot that one admitted request holds (admission.ts). */
 export class AdmissionTicket implements Ticket {
   readonly #admission: Admission;
-  readonly #observer: WaitObserver | undefined;
   readonly #overflowBytes: number;
   #holds: 'slot' | 'overflow' | 'waiting';
   #isInReserve = false;
 
   /** `holds`: the kind of slot that the request was admitted to. */
-  constructor(admission: Admission, holds: 'slot' | Overflow, observer?: WaitObserver) {
+  constructor(admission: Admission, holds: 'slot' | Overflow) {
     this.#admission = admission;
     this.#holds = holds === 'slot' ? holds : 'overflow';
     this.#overflowBytes = holds === 'slot' ? 0 : holds.bodyBytes;
-    this.#observer = observer;
   }
 
   /**
@@ -117,7 +110,6 @@ export class AdmissionTicket implements Ticket {
     if (this.#holds === 'waiting' || !this.#admission.enterWaiting()) return;
     this.#releaseSlot();
     this.#holds = 'waiting';
-    this.#observer?.waitBegan();
   }
 
   async withSemaphore<T>(
@@ -146,9 +138,6 @@ export class AdmissionTicket implements Ticket {
   #releaseSlot(): void {
     if (this.#holds === 'slot') this.#admission.leave();
     else if (this.#holds === 'overflow') this.#admission.leaveOverflow(this.#overflowBytes);
-    else {
-      this.#admission.leaveWaiting();
-      this.#observer?.waitEnded();
-    }
+    else this.#admission.leaveWaiting();
   }
 }

@@ -49,9 +49,9 @@ export function createGrpcServer(config: Config, deps: GrpcApiDeps): GrpcServer 
     { file: 'grpc/reflection/v1alpha/reflection.proto', service: reflectionProto },
   ]);
   const others = [
-    { service: healthProto, implementation: healthService.implementation },
+    { definition: healthProto.definition, implementation: healthService.implementation },
     ...(api.grpcReflection
-      ? [{ service: reflectionProto, implementation: reflection.implementation }]
+      ? [{ definition: reflectionProto.definition, implementation: reflection.implementation }]
       : []),
   ];
   return new GrpcServer(api, {

@@ -1,18 +1,23 @@
-// Damaged HTTP/2, sent to the frame reader, to the gRPC port, and to the client that calls services.
+// Damaged HTTP/2, sent to the gRPC port, and to the client that calls services.
 
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import fc from 'fast-check';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
-import { FrameReader } from '../../../src/server/http2/frame-reader.ts';
-import { ConnectionError, FLAG, FRAME, PREFACE } from '../../../src/server/http2/frames.ts';
-import { HpackDecoder } from '../../../src/server/http2/hpack-decoder.ts';
 import { literalHeaders, startGrpcPort } from '../../support/grpc-port.ts';
+import {
+  FLAG,
+  FRAME,
+  frame,
+  framesIn,
+  numbers,
+  PREFACE,
+  setting,
+} from '../../support/http2-frames.ts';
 import { caller, callTo, closeAll } from '../../support/raw-grpc.ts';
 import { callOnce } from '../../support/scheduler-http.ts';
-import { frame, framesIn, numbers, setting } from '../../unit/server/http2/raw-peer.ts';
-import { cut, cuts, damaged, latin1, runs, sometimesDamaged } from './bytes.ts';
+import { cut, cuts, latin1, runs, sometimesDamaged } from './bytes.ts';
 
 const TOKENS = ['\0', '\x01', '\x08', '\x40', '\x80', '\xff', '\x7f\xff\xff\xff', '\x3f\xe1\x1f'];
 const SETTINGS = frame(FRAME.settings, 0, 0);
@@ -91,62 +96,29 @@ function call(id: number): fc.Arbitrary<Buffer> {
 
 const calls = fc.tuple(call(1), call(3), call(5)).map((all) => joined([SETTINGS, ...all]));
 
-it('the frame reader tells the same however its bytes are cut, and fails only the connection', {
-  tags: 'smoke',
-}, () => {
-  const told = (reads: readonly Buffer[]): unknown[] => {
-    const events: unknown[] = [];
-    const decoder = new HpackDecoder({ headersMax: 16, headerBytesMax: 1_000 });
-    const note = (...event: unknown[]) => void events.push(JSON.stringify(event));
-    const listener = {
-      ...{ data: note, reset: note, ping: note, goaway: note, windowUpdate: note },
-      settings: (settings: ReadonlyMap<number, number>) => note(...settings),
-      headers: (id: number, block: Buffer, isEnd: boolean) =>
-        note(id, decoder.decode(block), isEnd),
-    };
-    const reader = new FrameReader(listener, true, 65_536);
-    try {
-      for (const bytes of reads) reader.read(bytes);
-    } catch (error) {
-      if (!(error instanceof ConnectionError)) throw error;
-      events.push(error.message);
+it('the gRPC port closes each connection, and keeps nothing of it', { tags: 'smoke' }, async () => {
+  const { port, metrics, logger, coordinator } = await startGrpcPort();
+  const turns = fc.nat(30);
+  const input = sometimesDamaged(calls, TOKENS);
+  const property = fc.asyncProperty(input, cuts, turns, async (frames, places, turnCount) => {
+    const socket = connect({ port, host: '127.0.0.1', noDelay: true }).resume();
+    const closed = new Promise((resolve) =>
+      socket.on('error', () => undefined).on('close', resolve),
+    );
+    for (const bytes of [PREFACE, ...cut(frames, places)]) {
+      await new Promise((resolve) => socket.write(bytes, () => setImmediate(resolve)));
     }
-    return events;
-  };
-  const property = fc.property(damaged(calls, TOKENS), cuts, (frames, places) => {
-    const bytes = joined([PREFACE, frames]);
-    expect(told(cut(bytes, places))).toEqual(told([bytes]));
+    // The client leaves at any stage of its calls.
+    for (let turn = 0; turn < turnCount; turn += 1) await nextTurn();
+    socket.end();
+    await closed;
   });
-  fc.assert(property, runs(2_000));
+  await fc.assert(property, runs(600));
+  const gauges = async () => (await metrics.text()).match(/^assent_grpc_(inflight|conn).* \d+$/gm);
+  await expect.poll(gauges).toEqual(Array(3).fill(expect.stringMatching(/ 0$/)));
+  expect(logger.records.filter(({ level }) => level === 'error')).toEqual([]);
+  expect(coordinator.requests.length).toBeGreaterThan(0);
 });
-
-it.each(['builtin', 'libraries'])(
-  'the gRPC port with api.stack %s closes each connection, and keeps nothing of it',
-  async (stack) => {
-    const { port, metrics, logger, coordinator } = await startGrpcPort({ 'api.stack': stack });
-    const turns = fc.nat(30);
-    const input = sometimesDamaged(calls, TOKENS);
-    const property = fc.asyncProperty(input, cuts, turns, async (frames, places, turnCount) => {
-      const socket = connect({ port, host: '127.0.0.1', noDelay: true }).resume();
-      const closed = new Promise((resolve) =>
-        socket.on('error', () => undefined).on('close', resolve),
-      );
-      for (const bytes of [PREFACE, ...cut(frames, places)]) {
-        await new Promise((resolve) => socket.write(bytes, () => setImmediate(resolve)));
-      }
-      // The client leaves at any stage of its calls.
-      for (let turn = 0; turn < turnCount; turn += 1) await nextTurn();
-      socket.end();
-      await closed;
-    });
-    await fc.assert(property, runs(600));
-    const gauges = async () =>
-      (await metrics.text()).match(/^assent_grpc_(inflight|conn).* \d+$/gm);
-    await expect.poll(gauges).toEqual(Array(3).fill(expect.stringMatching(/ 0$/)));
-    expect(logger.records.filter(({ level }) => level === 'error')).toEqual([]);
-    expect(coordinator.requests.length).toBeGreaterThan(0);
-  },
-);
 
 it('a call to a service ends whatever comes back, and succeeds only with a status of 0', async () => {
   let response: Buffer = Buffer.alloc(0);

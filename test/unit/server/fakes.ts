@@ -32,7 +32,6 @@ import type { NodeStatusSource } from '../../../src/server/metrics/status-source
 import { createFeatures } from '../../../src/server/node/features.ts';
 import { createApiServer } from '../../../src/server/node/http-api.ts';
 import { Certificates } from '../../../src/server/tls/index.ts';
-import { STACK_ENVIRONMENT } from '../../support/chosen-stack.ts';
 import { REAL_CLOCK } from '../../support/real-clock.ts';
 
 type TopicFilter = Parameters<Coordinator['topics']>[0];
@@ -259,7 +258,7 @@ export interface Reply {
 export function configWith(flags: Readonly<Record<string, string>> = {}): Config {
   return loadConfig({
     file: undefined,
-    environment: STACK_ENVIRONMENT,
+    environment: {},
     flags: new Map(Object.entries(flags)),
   }).config;
 }

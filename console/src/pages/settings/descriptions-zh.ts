@@ -176,8 +176,6 @@ export const DESCRIPTIONS_ZH: Readonly<Record<string, string>> = {
   'api.keepAliveTimeoutMs': '保活连接的空闲超时。请设得比负载均衡器的更长。',
   'api.grpcConnectionAgeMs':
     'gRPC 连接达到此时长后要求客户端重连，使客户端分散到各节点。0 表示从不。',
-  'api.stack':
-    '由什么处理客户端请求。`builtin` 不经框架处理 dtm 的变更请求，并用 Assent 自己的 HTTP/2 提供 gRPC。`libraries` 用 Fastify 和 grpc-js 处理所有请求，限制相同，但更耗 CPU。',
   'api.grpcReflection': '像 dtm 一样提供 gRPC 服务反射。',
   'api.console': '在 HTTP 端口的 / 下提供 Web 控制台。',
   'api.timeZoneOffset':

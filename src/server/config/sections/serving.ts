@@ -112,11 +112,6 @@ export const SERVING_SECTIONS = {
       DAY_MS,
       'Age at which a gRPC client is asked to connect again, so that clients spread over the nodes. 0 means never.',
     ),
-    stack: choice(
-      ['builtin', 'libraries'],
-      'builtin',
-      "What serves the requests of clients. `builtin` serves dtm's changes without a framework, and gRPC on Assent's own HTTP/2. `libraries` serves all requests with Fastify and grpc-js, with the same limits and more CPU.",
-    ),
     grpcReflection: flag(true, 'Offers gRPC server reflection, as dtm does.'),
     console: flag(true, 'Serves the web console under / on the HTTP port.'),
     timeZoneOffset: text(

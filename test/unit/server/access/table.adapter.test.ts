@@ -1,17 +1,19 @@
 // The table of access has exactly the routes that the servers serve.
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { once } from 'node:events';
+import { connect } from 'node:http2';
 import { Server } from '@grpc/grpc-js';
 import type { FastifyInstance } from 'fastify';
 import { describe, expect, it, vi } from 'vitest';
 import { CONSOLE_PAGES, RULES, ruleOf } from '../../../../src/server/access/index.ts';
 import { type JsonRpcOptions, procedures } from '../../../../src/server/dtm/http/json-rpc.ts';
-import { DtmService } from '../../../../src/server/grpc/dtm-service.ts';
+import { startGrpcPort } from '../../../support/grpc-port.ts';
 import { testApi } from '../fakes.ts';
 import { startCluster } from '../real-nodes.ts';
 import { ADMIN_TOKEN, authorizerWith, bearer, STRICT } from './authorizers.ts';
 
-/** Watches what a whole node registers with the two libraries, and the gRPC methods that it serves itself. */
+/** Watches what a whole node registers with the two libraries. */
 async function served(): Promise<readonly string[]> {
   const rules = [...procedures({} as JsonRpcOptions).keys()].map((name) =>
     ruleOf('JSON-RPC', name),
@@ -22,17 +24,18 @@ async function served(): Promise<readonly string[]> {
     });
   };
   const registered = vi.spyOn(Server.prototype, 'register');
-  const own = vi.spyOn(DtmService.prototype, 'paths', 'get');
   subscribe('fastify.initialization', watch);
   try {
-    await (await startCluster([1], { 'api.grpcReflection': 'true' })).close();
+    await (await startCluster([1])).close();
+    // Each connection gets a gRPC server of its own.
+    const { port } = await startGrpcPort({ 'api.grpcReflection': 'true' });
+    const session = connect(`http://127.0.0.1:${port}`);
+    await once(session, 'remoteSettings');
+    session.destroy();
     rules.push(...registered.mock.calls.map(([path]) => ruleOf('gRPC', path)));
-    const ownPaths = own.mock.results.flatMap(({ value }) => value as readonly string[]);
-    rules.push(...ownPaths.map((path) => ruleOf('gRPC', path)));
   } finally {
     unsubscribe('fastify.initialization', watch);
     registered.mockRestore();
-    own.mockRestore();
   }
   return [...new Set(rules.map(({ name }) => name))];
 }

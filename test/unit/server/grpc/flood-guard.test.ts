@@ -1,7 +1,7 @@
 // Connections that send frames without meaning: closed, while those that make calls never are.
 
 import { EventEmitter } from 'node:events';
-import { type ClientHttp2Stream, connect as connectHttp2 } from 'node:http2';
+import { connect as connectHttp2 } from 'node:http2';
 import { connect } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { LiveSettings } from '../../../../src/server/config/index.ts';
@@ -145,21 +145,6 @@ describe('which connections are closed', () => {
     honest.destroy();
   });
 
-  it('none whose calls are refused while most of their content is on its way', () => {
-    const { frames, connection } = fixture();
-    const honest = connection();
-    for (let looks = 0; looks < 100; looks += 1) {
-      for (let calls = 0; calls < 20; calls += 1) {
-        frames.callBegan(honest);
-        frames.callAborted(honest);
-        honest.bytesRead += 64 * KIB;
-      }
-      frames.check();
-    }
-    expect(honest.isClosed).toBe(false);
-    honest.destroy();
-  });
-
   it('none that reads a hundred megabytes a second and says so after every frame', () => {
     const { frames, connection } = fixture();
     const honest = connection();
@@ -222,35 +207,21 @@ describe('the gRPC port', () => {
   });
 
   it('keeps a connection whose calls are refused while their content arrives', async () => {
-    const port = await listening({
-      'api.bodyBytesMax': '1MiB',
-      'api.transactionBytesMax': '1MiB',
-      'api.inflightBytesMax': '2MiB',
-    });
+    const port = await listening({ 'api.bodyBytesMax': '1MiB', 'api.transactionBytesMax': '1MiB' });
     const session = connectHttp2(`http://127.0.0.1:${port}`);
     const problems: unknown[] = [];
     session.on('error', (error) => problems.push(error));
-    const submit = (bytes: number): ClientHttp2Stream => {
+    const tooLong = Buffer.alloc(MIB);
+    tooLong.writeUInt32BE(2 * MIB, 1);
+    for (let calls = 0; calls < 30 && !session.closed; calls += 1) {
       const stream = session.request({
         ':method': 'POST',
         ':path': '/dtmgimp.Dtm/Submit',
         'content-type': 'application/grpc',
-        te: 'trailers',
       });
       stream.on('error', () => undefined);
-      const message = Buffer.alloc(bytes);
-      message.writeUInt32BE(MIB - 5, 1);
-      stream.resume().write(message);
-      return stream;
-    };
-    const refuse = async (): Promise<void> => {
-      const stream = submit(MIB).end();
-      await new Promise((resolve) => stream.once('close', resolve));
-    };
-    // These two take all the room there is.
-    submit(MIB - 1);
-    submit(MIB - 1);
-    for (let calls = 0; calls < 300 && !session.closed; calls += 1) await refuse();
+      await new Promise((resolve) => stream.resume().end(tooLong).once('close', resolve));
+    }
     expect([session.closed, problems]).toEqual([false, []]);
     session.destroy();
   });

@@ -1,4 +1,4 @@
-// The gRPC port against RFC 9113 and gRPC's specification, with both values of `api.stack`.
+// The gRPC port against RFC 9113 and gRPC's specification.
 
 import { once } from 'node:events';
 import { type ClientHttp2Session, connect, constants, type OutgoingHttpHeaders } from 'node:http2';
@@ -6,11 +6,10 @@ import { connect as connectTcp } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { OperationOutcome } from '../../../../src/engine/operations/index.ts';
-import { ERROR, FLAG, FRAME, PREFACE } from '../../../../src/server/http2/frames.ts';
-import { STACK_ENVIRONMENT } from '../../../support/chosen-stack.ts';
 import { literalHeaders, startGrpcPort } from '../../../support/grpc-port.ts';
+import { holdTimers } from '../../../support/held-timers.ts';
+import { FLAG, FRAME, frame, framesIn, PREFACE } from '../../../support/http2-frames.ts';
 import { applied } from '../fakes.ts';
-import { frame, framesIn } from '../http2/raw-peer.ts';
 
 const ABORT = '/dtmgimp.Dtm/Abort';
 const CHECK = '/grpc.health.v1.Health/Check';
@@ -53,22 +52,10 @@ describe.each([ABORT, CHECK])('a malformed call of %s', (path) => {
   const whole = prefixed(MESSAGE);
 
   it.each<[string, OutgoingHttpHeaders, Buffer, object]>([
-    ['GET', { ':method': 'GET' }, whole, { ':status': 405, ...internal }],
-    ['PUT', { ':method': 'PUT' }, whole, { ':status': 405, ...internal }],
     ['JSON', { 'content-type': 'application/json' }, whole, { ':status': 415 }],
-    ['gRPC-Web', { 'content-type': 'application/grpc-web' }, whole, { ':status': 415 }],
-    ['a timeout within other text', { 'grpc-timeout': '-1Hx' }, whole, internal],
-    ['a timeout of nine digits', { 'grpc-timeout': '123456789S' }, whole, internal],
-    ['the compressed flag alone', {}, prefixed(MESSAGE, 1), internal],
-    ['that flag with identity', { 'grpc-encoding': 'identity' }, prefixed(MESSAGE, 1), internal],
-    ['the flag 7', {}, prefixed(MESSAGE, 7), internal],
-    ['the flag 128', { 'grpc-encoding': 'gzip' }, prefixed(MESSAGE, 128), internal],
-    [
-      'a byte behind the message',
-      {},
-      Buffer.concat([whole, Buffer.of(0)]),
-      { 'grpc-status': '12' },
-    ],
+    ['a timeout that is no time', { 'grpc-timeout': 'soon' }, whole, internal],
+    ['metadata that is not ASCII', { 'x-forwarded-for': 'é' }, whole, { 'grpc-status': '3' }],
+    ['a second message', {}, Buffer.concat([whole, whole]), { 'grpc-status': '12' }],
   ])('is not executed, and ends only itself: %s', async (_what, headers, body, expected) => {
     const { port, coordinator } = await startGrpcPort();
     const session = sessionTo(port);
@@ -77,16 +64,35 @@ describe.each([ABORT, CHECK])('a malformed call of %s', (path) => {
     expect(coordinator.requests).toHaveLength(1);
   });
 
+  it.each<[string, OutgoingHttpHeaders, number, string]>([
+    ['the compressed flag alone', {}, 1, '12'],
+    ['that flag with identity', { 'grpc-encoding': 'identity' }, 1, '12'],
+    ['the flag 7', {}, 7, '13'],
+    ['the flag 128', { 'grpc-encoding': 'gzip' }, 128, '13'],
+  ])('is not executed, and lets earlier calls finish: %s', async (_what, headers, flag, code) => {
+    const { port, coordinator } = await startGrpcPort();
+    const outcome = new Promise<(outcome: OperationOutcome) => void>((began) => {
+      coordinator.outcome = () => new Promise(began);
+    });
+    const session = sessionTo(port);
+    const earlier = call(session);
+    const finish = await outcome;
+    const malformed = call(session, { ':path': path, ...headers }, prefixed(MESSAGE, flag));
+    const [response] = (await once(malformed.stream, 'response')) as [object];
+    expect(response).toMatchObject({ 'grpc-status': code });
+    finish(applied());
+    expect(await earlier.ended).toMatchObject({ 'grpc-status': '0' });
+    expect([session.closed, coordinator.requests.length]).toEqual([true, 1]);
+  });
+
   it.each([1, whole.length + 1, '0xe'])('is not executed with the length %s', async (length) => {
     const { port, coordinator } = await startGrpcPort();
     const session = sessionTo(port);
     const { ended } = call(session, { ':path': path, 'content-length': length }, whole);
     // Some versions of nghttp2 end the whole connection, and 1.71 does so with INTERNAL_ERROR.
-    const isNghttp2 = STACK_ENVIRONMENT.ASSENT_API__STACK === 'libraries';
     const { NGHTTP2_PROTOCOL_ERROR: protocol, NGHTTP2_INTERNAL_ERROR: other } = constants;
-    expect((await ended)['reset']).toBeOneOf(isNghttp2 ? [protocol, other] : [protocol]);
-    const next = isNghttp2 ? sessionTo(port) : session;
-    expect(await call(next).ended).toMatchObject({ 'grpc-status': '0' });
+    expect((await ended)['reset']).toBeOneOf([protocol, other]);
+    expect(await call(sessionTo(port)).ended).toMatchObject({ 'grpc-status': '0' });
     expect(coordinator.requests).toHaveLength(1);
   });
 });
@@ -94,8 +100,7 @@ describe.each([ABORT, CHECK])('a malformed call of %s', (path) => {
 it.each<[string, OutgoingHttpHeaders]>([
   ['a right length', { 'content-length': prefixed(MESSAGE).length }],
   ['a subtype', { 'content-type': 'application/grpc+proto' }],
-  ['the longest timeout', { 'grpc-timeout': '99999999H' }],
-  ['300 fields', Object.fromEntries(Array.from({ length: 300 }, (_, at) => [`x-${at}`, 'a']))],
+  ['100 fields', Object.fromEntries(Array.from({ length: 100 }, (_, at) => [`x-${at}`, 'a']))],
 ])('a call with %s is served', async (_what, headers) => {
   const { port } = await startGrpcPort();
   expect(await call(sessionTo(port), headers).ended).toMatchObject({ 'grpc-status': '0' });
@@ -131,17 +136,34 @@ it.each(['drainConnections', 'drain'] as const)(
     const { socket, framesOf } = await rawClientOf(port);
     const stopping =
       how === 'drainConnections' ? server.drainConnections(600_000, 0) : server.drain(600_000);
-    await expect.poll(() => framesOf(FRAME.ping)).toHaveLength(1);
+    await expect.poll(() => framesOf(FRAME.goaway)).toHaveLength(1);
     const headers = literalHeaders({ ':scheme': 'http', ':authority': 'localhost', ...HEAD });
     socket.write(frame(FRAME.headers, FLAG.endHeaders, 1, headers));
     socket.write(frame(FRAME.data, FLAG.endStream, 1, prefixed(MESSAGE)));
-    socket.write(frame(FRAME.ping, FLAG.ack, 0, framesOf(FRAME.ping)[0]!.payload));
-    await Promise.all([once(socket, 'close'), stopping]);
-    const lastIds = framesOf(FRAME.goaway).map(({ payload }) => payload.readUInt32BE(0));
-    expect([...new Set(lastIds)]).toEqual([2 ** 31 - 1, 1]);
+    await expect.poll(() => framesOf(FRAME.headers)).toHaveLength(2);
+    socket.end();
+    await stopping;
+    expect(framesOf(FRAME.goaway)[0]?.payload.readUInt32BE(0)).toBe(2 ** 31 - 1);
     expect([framesOf(FRAME.data).length, coordinator.requests.length]).toEqual([1, 1]);
   },
 );
+
+it('a connection at its age is sent away, and its call finishes', async () => {
+  const { port, coordinator } = await startGrpcPort({ 'api.grpcConnectionAgeMs': '500' });
+  const session = sessionTo(port);
+  const sentAway = once(session, 'goaway');
+  coordinator.outcome = () => sentAway.then(() => applied());
+  expect(await call(session).ended).toMatchObject({ 'grpc-status': '0' });
+});
+
+it('a connection is closed if its client does not acknowledge a ping', async () => {
+  const expire = holdTimers((delayMs) => delayMs === 60_000 || delayMs === 20_000);
+  const { socket, framesOf } = await rawClientOf((await startGrpcPort()).port);
+  expire();
+  await expect.poll(() => framesOf(FRAME.ping)).toHaveLength(1);
+  expire();
+  await expect.poll(() => socket.destroyed).toBe(true);
+});
 
 it('a call is served after its connection has had 1,600 others cancelled', async () => {
   const { port, coordinator } = await startGrpcPort();
@@ -181,12 +203,12 @@ it('a connection does not fail for content that arrives after its calls were ref
     for (const id of ids) socket.write(frame(FRAME.data, FLAG.endStream, id, prefixed(MESSAGE)));
   }
   const codes = framesOf(FRAME.goaway).map(({ payload }) => payload.readUInt32BE(4));
-  expect(codes.filter((code) => code !== ERROR.NO_ERROR)).toEqual([]);
+  expect(codes.filter((code) => code !== constants.NGHTTP2_NO_ERROR)).toEqual([]);
 });
 
 it('a connection is closed after a GOAWAY with an error', async () => {
   const { socket, framesOf } = await rawClientOf((await startGrpcPort()).port);
   socket.write(frame(FRAME.data, 0, 0, MESSAGE));
   await once(socket, 'close');
-  expect(framesOf(FRAME.goaway)[0]?.payload.readUInt32BE(4)).toBe(ERROR.PROTOCOL_ERROR);
+  expect(framesOf(FRAME.goaway)[0]?.payload.readUInt32BE(4)).toBe(constants.NGHTTP2_PROTOCOL_ERROR);
 });

@@ -5,22 +5,22 @@ import {
   type ClientHttp2Session,
   type ClientHttp2Stream,
   connect,
-  constants,
   type IncomingHttpHeaders,
   type OutgoingHttpHeaders,
 } from 'node:http2';
 import { gzipSync } from 'node:zlib';
-import { Client, credentials, Metadata, status as Status } from '@grpc/grpc-js';
+import { Client, credentials, status as Status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { Priority } from '../../../../src/base/priority.ts';
 import { LiveSettings } from '../../../../src/server/config/index.ts';
+import { ArrivingRequests } from '../../../../src/server/grpc/arriving-requests.ts';
 import type { GrpcServer } from '../../../../src/server/grpc/grpc-server.ts';
-import { Transfer } from '../../../../src/server/grpc/transfer.ts';
+import { UnreadResponse } from '../../../../src/server/grpc/unread-responses.ts';
 import { Admission } from '../../../../src/server/listener/admission.ts';
 import { Health } from '../../../../src/server/metrics/health.ts';
 import { Metrics } from '../../../../src/server/metrics/index.ts';
 import { createGrpcServer } from '../../../../src/server/node/grpc-api.ts';
 import { holdTimers } from '../../../support/held-timers.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 import {
   configWith,
   FakeCoordinator,
@@ -59,7 +59,7 @@ async function fixture(flags: Record<string, string>) {
   servers.push(server);
   const { port } = await server.listen({ host: '127.0.0.1', port: 0 });
   const session = connect(`http://127.0.0.1:${port}`);
-  sessions.push(session);
+  sessions.push(session.on('error', () => undefined));
   const bytesInFlight = async (): Promise<number> =>
     Number(/assent_grpc_inflight_bytes (\d+)/.exec(await metrics.text())?.[1]);
   return { coordinator, health, port, session, bytesInFlight };
@@ -90,8 +90,14 @@ function begin(session: ClientHttp2Session, length: number): ClientHttp2Stream {
   return stream;
 }
 
-const closed = (stream: ClientHttp2Stream): Promise<number> =>
-  new Promise((resolve) => stream.once('close', () => resolve(stream.rstCode)));
+/** The code of a call that is rejected. */
+async function codeOf(stream: ClientHttp2Stream): Promise<unknown> {
+  const [headers] = (await once(stream, 'response')) as [IncomingHttpHeaders];
+  return headers['assent-code'];
+}
+
+const closed = (session: ClientHttp2Session): Promise<void> =>
+  new Promise((resolve) => session.on('error', () => undefined).once('close', resolve));
 
 function newGid(port: number): Promise<Error | undefined> {
   return callWithoutFields(port, '/dtmgimp.Dtm/NewGid');
@@ -114,40 +120,53 @@ function callWithoutFields(port: number, path: string): Promise<Error | undefine
 }
 
 describe('gRPC messages that are still arriving', () => {
-  it('count against inflightBytesMax, and are reset beyond it', async () => {
+  it('count against inflightBytesMax, and are rejected beyond it', async () => {
     const { session, port, bytesInFlight } = await fixture({
       'api.bodyBytesMax': '1MiB',
       'api.transactionBytesMax': '1MiB',
       'api.inflightBytesMax': '2MiB',
     });
     const streams = Array.from({ length: 4 }, () => begin(session, MIB));
-    const codes: number[] = [];
-    const ends = streams.map((stream) => closed(stream).then((code) => codes.push(code)));
+    const codes = Promise.all(streams.map(codeOf));
     for (const stream of streams) stream.write(Buffer.alloc(MIB - 1));
-    // Two of nearly a mebibyte fit.
-    await expect.poll(() => codes.length).toBeGreaterThanOrEqual(2);
-    expect(new Set(codes)).toEqual(new Set([constants.NGHTTP2_ENHANCE_YOUR_CALM]));
+    expect(new Set(await codes)).toEqual(new Set(['OVERLOADED']));
     expect(await bytesInFlight()).toBeLessThanOrEqual(2 * MIB);
-    for (const stream of streams) stream.close(constants.NGHTTP2_CANCEL);
-    await Promise.all(ends);
     await expect.poll(bytesInFlight).toBe(0);
     expect(await newGid(port)).toBeUndefined();
   });
 
-  it('are reset early in a health check, which needs no credentials', async () => {
+  it.each([
+    [1_000, false],
+    [MIB / 2, true],
+  ])('of %i bytes are rejected by a full node at their first frame: %s', (length, isRejected) => {
+    const admission = new Admission({ inflightRequestsMax: 1, inflightBytesMax: MIB });
+    admission.tryReserveBytes(MIB, 'admission');
+    const limits = { bodyBytesMax: MIB, receiveTimeoutMs: 5_000 };
+    const host = { callBegan: vi.fn(), contentArrived: vi.fn(), stopped: vi.fn() };
+    const deps = { clock: new ManualClock(), limits, admission };
+    const requests = new ArrivingRequests(deps, host as never);
+    const content = Buffer.alloc(100);
+    content.writeUInt32BE(length, 1);
+    requests.received({ type: 1, flags: 4, streamId: 1, length: 0 }, Buffer.alloc(0));
+    expect(requests.received({ type: 0, flags: 0, streamId: 1, length: 100 }, content)).toBe(
+      !isRejected,
+    );
+  });
+
+  it('are rejected early in a health check, which needs no credentials', async () => {
     const { session } = await fixture({});
     const stream = open(session, '', { ':path': '/grpc.health.v1.Health/Check' });
     const part = Buffer.alloc(10_000);
     part.writeUInt32BE(MIB, 1);
     stream.write(part);
-    expect(await closed(stream)).toBe(constants.NGHTTP2_ENHANCE_YOUR_CALM);
+    expect(await codeOf(stream)).toBe('BODY_TOO_LARGE');
   });
 
   it('end when they take longer than receiveTimeoutMs, whether begun or not', async () => {
     const { session, port, bytesInFlight } = await fixture(SHORT_TIMEOUT);
     const streams = [begin(session, 1_000), open(session, 'Submit')];
-    const codes = await Promise.all(streams.map(closed));
-    expect(codes).toEqual([constants.NGHTTP2_CANCEL, constants.NGHTTP2_CANCEL]);
+    const codes = await Promise.all(streams.map(codeOf));
+    expect(codes).toEqual(['RECEIVE_TIMEOUT', 'RECEIVE_TIMEOUT']);
     await expect.poll(bytesInFlight).toBe(0);
     holdShortTimeout();
     expect(await newGid(port)).toBeUndefined();
@@ -158,7 +177,7 @@ describe('gRPC messages that are still arriving', () => {
     const stream = open(session, 'Abort');
     // A whole message, but the client never says that it is the last.
     stream.write(Buffer.from('\0\0\0\0\x09\x0a\x01g\x12\x04saga', 'latin1'));
-    expect(await closed(stream)).toBe(constants.NGHTTP2_CANCEL);
+    expect(await codeOf(stream)).toBe('RECEIVE_TIMEOUT');
     holdShortTimeout();
     expect(await newGid(port)).toBeUndefined();
     expect(coordinator.requests).toEqual([]);
@@ -202,19 +221,22 @@ describe('a short gRPC answer', () => {
   it.each([
     ['the first', 0],
     ['a later one', 7],
-  ])('that nobody reads ends its call after sendTimeoutMs: %s', async (_which, windowBytes) => {
-    const { health, port } = await fixture({ 'api.sendTimeoutMs': '300' });
-    const settings = { initialWindowSize: windowBytes };
-    const session = connect(`http://127.0.0.1:${port}`, { settings });
-    sessions.push(session);
-    const stream = watch(session);
-    const code = closed(stream);
-    await once(stream, 'response');
-    // Those who watch hear of it after half a second.
-    health.drain();
-    expect(await code).toBe(constants.NGHTTP2_CANCEL);
-    expect(await newGid(port)).toBeUndefined();
-  });
+  ])(
+    'that nobody reads ends its connection after sendTimeoutMs: %s',
+    async (_which, windowBytes) => {
+      const { health, port } = await fixture({ 'api.sendTimeoutMs': '300' });
+      const settings = { initialWindowSize: windowBytes };
+      const session = connect(`http://127.0.0.1:${port}`, { settings });
+      sessions.push(session);
+      const stream = watch(session);
+      const end = closed(session);
+      await once(stream, 'response');
+      // Those who watch hear of it after half a second.
+      health.drain();
+      await end;
+      expect(await newGid(port)).toBeUndefined();
+    },
+  );
 
   it('that nobody reads counts as unfinished, so their number is bounded', async () => {
     const { port } = await fixture({});
@@ -254,63 +276,51 @@ describe('a short gRPC answer', () => {
   });
 });
 
-/** A call whose request has arrived, on fake timers. Its response stays until `hasData` is cleared. */
-function answeredCall(priority: Priority | undefined) {
-  vi.useFakeTimers();
-  onTestFinished(() => void vi.useRealTimers());
-  const stream = {
-    hasReceivedEnd: true,
-    isClosed: false,
-    hasData: true,
-    end: vi.fn(),
-    reset: vi.fn(),
-  };
+function unreadResponse(priority: 'admission' | undefined) {
   const places = new Set<object>();
   const host = {
-    limits: { receiveTimeoutMs: 5_000, sendTimeoutMs: 5_000 },
+    clock: new ManualClock(),
+    sendTimeoutMs: 5_000,
     admission: new Admission({ inflightRequestsMax: 1, inflightBytesMax: MIB }),
     messageBegan: () => {
       const place = {};
       places.add(place);
       return () => void places.delete(place);
     },
-    contentArrived: vi.fn(),
-    requestAborted: vi.fn(),
+    destroy: vi.fn(),
   };
-  const transfer = new Transfer(stream, host, priority, priority === undefined);
-  transfer.arrived();
-  transfer.responded(1);
-  return { stream, places, transfer };
+  const response = new UnreadResponse(host, priority);
+  response.began(1);
+  return { ...host, places, response };
 }
 
 describe('the grace of a gRPC answer', () => {
-  it('delays when an answer of the engine counts as unfinished', () => {
-    const { places, transfer } = answeredCall('admission');
-    vi.advanceTimersByTime(900);
+  it('delays when an answer of the engine counts as unfinished', async () => {
+    const { clock, places, response } = unreadResponse('admission');
+    await clock.advance(900);
     expect(places.size).toBe(0);
-    vi.advanceTimersByTime(200);
+    await clock.advance(200);
     expect(places.size).toBe(1);
-    transfer.closed();
-    expect([places.size, vi.getTimerCount()]).toEqual([0, 0]);
+    response.ended();
+    expect(places.size).toBe(0);
   });
 
-  it('frees the place of one that was taken, and the next one counts again', () => {
-    const { stream, places, transfer } = answeredCall(undefined);
+  it('ends when it is read, and the next one counts again', async () => {
+    const { clock, destroy, places, response } = unreadResponse(undefined);
     expect(places.size).toBe(1);
-    stream.hasData = false;
-    vi.advanceTimersByTime(1_100);
-    expect([places.size, vi.getTimerCount()]).toEqual([0, 0]);
-    stream.hasData = true;
-    transfer.responded(1);
+    response.ended();
+    await clock.advance(10_000);
+    expect([places.size, destroy.mock.calls]).toEqual([0, []]);
+    response.began(1);
     expect(places.size).toBe(1);
   });
 
-  it('is part of sendTimeoutMs, which a slow client may use in full', () => {
-    const { stream } = answeredCall('admission');
-    vi.advanceTimersByTime(4_900);
-    expect(stream.reset).not.toHaveBeenCalled();
-    vi.advanceTimersByTime(200);
-    expect(stream.reset.mock.calls).toEqual([[constants.NGHTTP2_CANCEL]]);
+  it('is part of sendTimeoutMs, which a slow client may use in full', async () => {
+    const { clock, destroy } = unreadResponse('admission');
+    await clock.advance(4_900);
+    expect(destroy).not.toHaveBeenCalled();
+    await clock.advance(200);
+    expect(destroy).toHaveBeenCalledOnce();
   });
 });
 
@@ -336,7 +346,10 @@ describe('what the gRPC library would do with it', () => {
 
   it('is bounded: beyond 4,096 calls without a message, one client with many of them is disconnected', async () => {
     // On a busy machine, the innocent call must not run out of time meanwhile.
-    const { port, session } = await fixture({ 'api.receiveTimeoutMs': '600000' });
+    const { port, session } = await fixture({
+      'api.receiveTimeoutMs': '600000',
+      'api.waitingRequestsMax': '1',
+    });
     const few = begin(session, 10);
     await once(session, 'localSettings');
     const ended: number[] = [];
@@ -359,7 +372,7 @@ describe('what the gRPC library would do with it', () => {
   it.each([
     ['too long', { 'x-long': 'x'.repeat(17_000) }],
     ['too long together', { 'x-parts-bin': Array.from({ length: 20 }, () => ','.repeat(900)) }],
-    ['too many', Object.fromEntries(Array.from({ length: 600 }, (_, i) => [`x-${i}`, 'a']))],
+    ['too many', { 'x-parts-bin': ','.repeat(600) }],
   ])('is not done with headers that are %s', async (_what, headers) => {
     const { session, port } = await fixture({});
     await once(session, 'localSettings');
@@ -368,16 +381,11 @@ describe('what the gRPC library would do with it', () => {
     expect(await newGid(port)).toBeUndefined();
   });
 
-  it('is not done with metadata, which it would split and print', async () => {
+  it('is not done with invalid metadata, which it would print', async () => {
     const { session } = await fixture({});
-    const read = vi.spyOn(Metadata, 'fromHttp2Headers');
-    onTestFinished(() => read.mockRestore());
-    const metadata = { authorization: 'Bearer é', 'x-bin': ','.repeat(9_000) };
-    const stream = open(session, '', { ':path': '/grpc.health.v1.Health/Check', ...metadata });
-    const [trailers] = (await once(stream.end(Buffer.alloc(5)).resume(), 'trailers')) as [object];
-    expect(trailers).toMatchObject({ 'grpc-status': '0' });
-    expect(read.mock.calls.map(([headers]) => Object.keys(headers))).toEqual([
-      [':path', 'content-type'],
-    ]);
+    const printed = vi.spyOn(console, 'error');
+    onTestFinished(() => printed.mockRestore());
+    const stream = open(session, 'NewGid', { authorization: 'Bearer é' });
+    expect([await codeOf(stream), printed.mock.calls]).toEqual(['MALFORMED_HTTP', []]);
   });
 });

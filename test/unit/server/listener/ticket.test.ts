@@ -13,27 +13,24 @@ it('in any order of requests, the bounds hold and nothing leaks (P8)', () => {
     fc.property(fc.array(fc.tuple(action, fc.nat()), { minLength: 20, maxLength: 40 }), (steps) => {
       const admission = new Admission(LIMITS);
       const tickets: AdmissionTicket[] = [];
-      let observed = 0;
-      const observer = { waitBegan: () => (observed += 1), waitEnded: () => (observed -= 1) };
       for (const [name, number] of steps) {
         const at = number % tickets.length;
         try {
           if (name === 'leave') tickets.splice(at, 1)[0]?.leave(0);
           else if (name !== 'enter') tickets[at]?.[name]('admission');
           else if (admission.enter('admission'))
-            tickets.push(new AdmissionTicket(admission, 'slot', observer));
+            tickets.push(new AdmissionTicket(admission, 'slot'));
           else if (admission.enterOverflow(0))
-            tickets.push(new AdmissionTicket(admission, { bodyBytes: 0 }, observer));
+            tickets.push(new AdmissionTicket(admission, { bodyBytes: 0 }));
         } catch (error) {
           expect(error).toBeInstanceOf(OverloadedError);
         }
         expect(admission.requests + admission.waiting).toBe(tickets.length);
         // Two slots, and an overflow of the three waiting slots and its reserve.
         expect([admission.waiting <= 3, admission.requests <= 6]).toEqual([true, true]);
-        expect(observed).toBe(admission.waiting);
       }
       for (const ticket of tickets) ticket.leave(0);
-      expect([admission.requests, admission.waiting, observed]).toEqual([0, 0, 0]);
+      expect([admission.requests, admission.waiting]).toEqual([0, 0]);
       expect([1, 2, 3].map(() => admission.enter('admission'))).toEqual([true, true, false]);
     }),
   );

@@ -1,4 +1,4 @@
-// dtm's methods are served without the gRPC library. The same requests go to both, and get the same answers.
+// The port's guards change no response: the same requests go to it and to a plain grpc-js server.
 
 import { once } from 'node:events';
 import { connect, type IncomingHttpHeaders, type OutgoingHttpHeaders } from 'node:http2';
