@@ -56,12 +56,16 @@ export async function startGrpcService(
   options: {
     readonly paths?: readonly string[];
     readonly credentials?: ServerCredentials;
+    readonly host?: string;
     readonly port?: number;
+    /** False: `seen` stays empty, as a long run needs. */
+    readonly records?: boolean;
     /** For each connection. */
     readonly streamsMax?: number;
   } = {},
 ): Promise<GrpcTestService> {
   const { paths = ['/busi.Busi/TransIn'], credentials, port = 0, streamsMax } = options;
+  const { host = '127.0.0.1', records = true } = options;
   const seen: SeenCall[] = [];
   const server = new Server(
     streamsMax === undefined ? {} : { 'grpc.max_concurrent_streams': streamsMax },
@@ -77,18 +81,18 @@ export async function startGrpcService(
       cancelled: () => call.cancelled,
       sendMetadata: (metadata: Metadata) => call.sendMetadata(metadata),
     };
-    seen.push(one);
+    if (records) seen.push(one);
     answer(one, done);
   };
   server.addService(serviceOf(paths), Object.fromEntries(paths.map((path) => [path, handler])));
   const bound = await new Promise<number>((resolve, reject) => {
     server.bindAsync(
-      `127.0.0.1:${port}`,
+      `${host}:${port}`,
       credentials ?? ServerCredentials.createInsecure(),
       (error, at) => (error === null ? resolve(at) : reject(error)),
     );
   });
-  return { address: `127.0.0.1:${bound}`, seen, close: () => server.forceShutdown() };
+  return { address: `${host}:${bound}`, seen, close: () => server.forceShutdown() };
 }
 
 export const answerOk: GrpcAnswer = (_call, answer) => answer(null, Buffer.alloc(0));

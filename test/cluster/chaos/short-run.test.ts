@@ -25,5 +25,6 @@ it('a short run of chaos leaves linearizable histories and the right money', asy
   for (const name of FAULTS)
     expect(printed).toMatch(new RegExp(`\`${name}\` \\| 1 |SKIPPED ${name}:`));
   expect(printed).toMatch(/gids: .* failed, .* succeed/);
+  expect(printed).toMatch(/over gRPC: [1-9].* failed, .* succeed/);
   expect(printed).toMatch(/operations: .* conflict, .* ok, .* seen/);
 }, 600_000);

@@ -1,5 +1,6 @@
-// What an answer over HTTP, or its absence, tells a client about its request (docs/reference/errors.md).
+// What an answer over HTTP or gRPC, or its absence, tells a client about its request (docs/reference/errors.md).
 
+import { status as Code, type ServiceError } from '@grpc/grpc-js';
 import type { Answer } from '../lib/storage-cluster.ts';
 import type { Outcome, Request, Status } from './model.ts';
 
@@ -22,6 +23,18 @@ export function outcomeOfAnswer(request: Request, { status, text }: Answer): Out
   // On a very slow machine, a node gives up waiting for a request (408).
   if (status === 503 || status === 408) return { kind: 'nothingDone', why };
   return { kind: status === 504 ? 'unknown' : 'wrong', why };
+}
+
+export function outcomeOfStatus(request: Request, error: ServiceError | null): Outcome {
+  if (error === null) return { kind: 'ok' };
+  const { code, details: text, metadata } = error;
+  const as = (status: number): Outcome => outcomeOfAnswer(request, { status, text });
+  if (code === Code.ABORTED) return as(409);
+  if (code === Code.FAILED_PRECONDITION) return as(425);
+  // The client's own statuses, as for a broken connection, have none of the node's metadata.
+  if (metadata.get('grpc-accept-encoding').length === 0) return { kind: 'unknown', why: text };
+  if (code === Code.UNAVAILABLE) return as(503);
+  return as(code === Code.DEADLINE_EXCEEDED ? 504 : 500);
 }
 
 /** Only a connection that was refused has certainly carried nothing. */

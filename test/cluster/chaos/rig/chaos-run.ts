@@ -164,6 +164,9 @@ export class ChaosRun {
       if (ended % 5000 === 0) this.#say(`${ended} of ${histories.length} have ended`);
     });
     this.#say(`gids: ${tally([...ends.values()].map(({ status }) => status))}`);
+    const { gids, confirmedCount } = this.#clients.grpc;
+    const grpcEnds = tally([...gids].map((gid) => ends.get(gid)?.status ?? 'open'));
+    this.#say(`over gRPC: ${confirmedCount} writes were confirmed, for gids ${grpcEnds}`);
     for (const problem of books.audit(ends)) this.#fail(problem);
     // Fails if a client has given up meanwhile.
     await this.waiter.pause(0);

@@ -1,4 +1,5 @@
 // The clients of a run, and the service that their transactions call. Every attempt goes into a history.
+// Some transactions use gRPC, for their writes and their branches.
 //
 // New transactions begin by the clock, and not when the last one was answered. So requests that hang at
 // one node do not hide that the others work.
@@ -8,12 +9,15 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { Agent } from 'undici';
 import type { Prng } from '../../../simulation/prng.ts';
+import type { GrpcTestService } from '../../../support/grpc-service.ts';
 import { ACCOUNTS, Books } from '../history/books.ts';
 import type { History, Outcome, Plan, Request, State } from '../history/model.ts';
 import { isAtRest } from '../history/model.ts';
-import { outcomeOfAnswer, outcomeOfError } from '../history/outcomes.ts';
+import { outcomeOfAnswer, outcomeOfError, outcomeOfStatus } from '../history/outcomes.ts';
 import { ROUTER_ADDRESS } from '../kernel/network.ts';
 import type { Fleet } from './fleet.ts';
+import { BANK_PATH, GrpcClients, startGrpcBank } from './grpc.ts';
+import type { Machine } from './machine.ts';
 import type { Waiter } from './timeouts.ts';
 import { hangTimeoutMs, together } from './timeouts.ts';
 
@@ -22,6 +26,7 @@ export const PACE_MS = { dense: 20, light: 100, resting: 250 };
 const OPEN_TRANSACTIONS_MAX = 200;
 /** Longer than a node takes to give up by itself. */
 const ANSWER_MS_MAX = 15_000;
+const GRPC_SHARE = 1 / 3;
 const TIMEOUT_NEVER_S = 86_400;
 
 const CONTENDED: readonly Plan[] = [
@@ -37,6 +42,8 @@ export class Clients {
   readonly books = new Books();
   /** When writes were confirmed. */
   readonly confirmedMs: number[] = [];
+  /** What went over gRPC. */
+  readonly grpc = { gids: new Set<string>(), confirmedCount: 0 };
   /** When the newest of the confirmed writes was sent. */
   newestSentMs = 0;
   paceMs = PACE_MS.light;
@@ -51,6 +58,8 @@ export class Clients {
     const { status, body } = this.books.call(part('gid'), part('branch_id'), part('op'));
     response.writeHead(status).end(JSON.stringify(body));
   });
+  readonly #grpcClients = new GrpcClients();
+  #grpcService: GrpcTestService | undefined;
   #serviceUrl = '';
   #timer: NodeJS.Timeout | undefined;
   #turn = 0;
@@ -65,6 +74,7 @@ export class Clients {
     const address = this.#fleet.means.network === undefined ? '127.0.0.1' : ROUTER_ADDRESS;
     await once(this.#service.listen(0, address), 'listening');
     this.#serviceUrl = `http://${address}:${(this.#service.address() as AddressInfo).port}/bank`;
+    this.#grpcService = await startGrpcBank(address, this.books);
     const tick = (): void => {
       this.#timer = setTimeout(tick, this.paceMs);
       if (this.#open.size >= OPEN_TRANSACTIONS_MAX) return;
@@ -101,6 +111,8 @@ export class Clients {
     await this.#agent.destroy();
     await Promise.all(this.#open);
     this.#service.close().closeAllConnections();
+    this.#grpcClients.close();
+    this.#grpcService?.close();
   }
 
   async #transaction(): Promise<void> {
@@ -111,6 +123,7 @@ export class Clients {
       : { type: 'saga', isRefused: random.chance(0.15) };
     const history: History = { gid, plan, operations: [] };
     this.histories.push(history);
+    if (random.chance(GRPC_SHARE)) this.grpc.gids.add(gid);
     const account = () => `a${1 + random.int(ACCOUNTS)}`;
     this.books.announce(gid, { plan, from: account(), to: account(), amount: 1 + random.int(300) });
     if (plan.type !== 'saga') return this.#contend(history, plan.atTimeout !== 'never', random);
@@ -162,12 +175,10 @@ export class Clients {
 
   async #attempt(history: History, request: Request, turn = this.#turn++): Promise<Outcome> {
     const { members } = this.#fleet;
-    const { name: machine, url: origin } = members[turn % members.length]!;
+    const member = members[turn % members.length]!;
+    const machine = member.name;
     const sentMs = performance.now();
-    const outcome = await this.#agent
-      .request({ origin, ...httpOf(history, request, this.#serviceUrl) })
-      .then(async ({ statusCode, body }) => ({ status: statusCode, text: await body.text() }))
-      .then((answer) => outcomeOfAnswer(request, answer), outcomeOfError);
+    const outcome = await this.#send(member, history, request);
     const answeredMs = performance.now();
     history.operations.push({ request, outcome, machine, sentMs, answeredMs });
     if (outcome.kind === 'ok') {
@@ -176,13 +187,32 @@ export class Clients {
     }
     return outcome;
   }
+
+  async #send(machine: Machine, history: History, request: Request): Promise<Outcome> {
+    const overHttp = (options: { method: string; path: string; body?: string }) =>
+      this.#agent
+        .request({ origin: machine.url, ...options })
+        .then(async ({ statusCode, body }) => ({ status: statusCode, text: await body.text() }))
+        .then((answer) => outcomeOfAnswer(request, answer), outcomeOfError);
+    // dtm's gRPC API has no query.
+    if (request.kind === 'query') {
+      return overHttp({ method: 'GET', path: `/api/dtmsvr/query?gid=${history.gid}` });
+    }
+    if (!this.grpc.gids.has(history.gid)) {
+      const { route, body } = writeOf(history, request, this.#serviceUrl);
+      return overHttp({ method: 'POST', path: `/api/dtmsvr/${route}`, body: JSON.stringify(body) });
+    }
+    const { route, body } = writeOf(history, request, `${this.#grpcService!.address}${BANK_PATH}`);
+    const error = await this.#grpcClients.call(machine.grpcAddress, route, body, ANSWER_MS_MAX);
+    if (error === null) this.grpc.confirmedCount += 1;
+    return outcomeOfStatus(request, error);
+  }
 }
 
-function httpOf({ gid, plan }: History, request: Request, url: string) {
-  const post = (name: string, fields: object) => ({
-    method: 'POST',
-    path: `/api/dtmsvr/${name}`,
-    body: JSON.stringify({ gid, trans_type: plan.type, ...fields }),
+function writeOf({ gid, plan }: History, request: Request, url: string) {
+  const post = (route: string, fields: object) => ({
+    route,
+    body: { gid, trans_type: plan.type, ...fields },
   });
   const step = plan.type === 'saga' ? { action: url, compensate: url } : { action: url };
   const transaction = {
@@ -195,7 +225,7 @@ function httpOf({ gid, plan }: History, request: Request, url: string) {
   };
   switch (request.kind) {
     case 'query':
-      return { method: 'GET', path: `/api/dtmsvr/query?gid=${gid}` };
+      throw new Error('a query is no write');
     case 'prepare':
     case 'submit':
       return post(request.kind, transaction);

@@ -38,6 +38,7 @@ export class Machine {
   readonly disk: Disk | undefined;
   readonly data: string;
   readonly url: string;
+  readonly grpcAddress: string;
   readonly peerPort: number;
   readonly peerAddress: string;
   /** The id of the node that is here, or was here last. */
@@ -57,6 +58,7 @@ export class Machine {
     this.#grpcPort = ports[1]!;
     this.peerPort = ports[2]!;
     this.url = `http://${this.host.address}:${this.#httpPort}`;
+    this.grpcAddress = `${this.host.address}:${this.#grpcPort}`;
     this.peerAddress = `${this.host.address}:${this.peerPort}`;
   }
 
