@@ -4,9 +4,6 @@
 //
 // Invariant: bytes reserved from admission control are released, at the latest when the connection
 // closes.
-//
-// grpc-js does not say which stream a call has. So a request that breaks a limit stops all requests
-// that are arriving on its connection, and no further content is passed on.
 
 import { status as Status } from '@grpc/grpc-js';
 import type { Cancel, Clock } from '../../base/ports.ts';
@@ -14,7 +11,9 @@ import { type Admission, priorityOfBody } from '../listener/admission.ts';
 import { TOO_MANY_BYTES } from '../listener/pipeline.ts';
 import { contentOf, endsStream, FRAME, type FrameHead } from './frames.ts';
 import { MessagePrefixes } from './message-prefixes.ts';
-import { type CallStatus, errorStatus, rejectionStatus } from './status.ts';
+import type { Observer } from './relay.ts';
+import type { ServedCall } from './served-call.ts';
+import { errorStatus, rejectionStatus } from './status.ts';
 
 export interface ArrivalLimits {
   readonly bodyBytesMax: number;
@@ -30,20 +29,18 @@ export interface ArrivalHost {
   contentArrived(bytes: number): void;
   /** A stream was reset, by either side. */
   streamReset(): void;
-  /** How many client-streaming calls are open. */
-  streamingCount(): number;
-  /** Called once, when a request has broken a limit. */
-  stopped(status: CallStatus): void;
+  /** A request has not ended in time. grpc-js cannot reset its stream, which keeps its bytes. */
+  overdue(): void;
 }
 
 /**
- * A longer request needs a call that may have one. Anyone may call the health check, and could
- * otherwise use up the bytes of all other calls.
+ * The size limit of a unary method without a priority, such as the health check. Anyone may call it,
+ * and could otherwise use up the bytes of all other calls.
  */
-const SHORT_BYTES_MAX = 8 * 1024;
+const UNPRIORITIZED_BYTES_MAX = 8 * 1024;
 /** What a client may have sent of a call before it learns that the stream was reset. */
 const WINDOW_BYTES = 64 * 1024;
-const ANY_METHOD = { priority: 'admission', mayOverflow: true } as const;
+const UNPRIORITIZED = { priority: 'admission' } as const;
 const OVERLOADED = errorStatus(TOO_MANY_BYTES, Status.INTERNAL);
 const TIMED_OUT = rejectionStatus('RECEIVE_TIMEOUT');
 const TOO_LONG = rejectionStatus('BODY_TOO_LARGE', 'the request is too long for its method');
@@ -52,9 +49,9 @@ class ArrivingRequest {
   readonly prefixes = new MessagePrefixes();
   bytes = 0;
   reservedBytes = 0;
-  /** The call has ended, so grpc-js discards the rest. */
-  isAnswered = false;
-  /** These two are set only for a request that outlasts its batch, which few do. */
+  /** Undefined if grpc-js has rejected the request itself, as for an unknown method. */
+  call: ServedCall | undefined;
+  /** These two are set only for a request that is still incomplete when the relay pauses. */
   finished: (() => void) | undefined;
   cancelTimeout: Cancel | undefined;
 }
@@ -65,69 +62,51 @@ interface ArrivalDeps {
   readonly admission: Admission;
 }
 
-export class ArrivingRequests {
+export class ArrivingRequests implements Observer {
   readonly #deps: ArrivalDeps;
   readonly #host: ArrivalHost;
   /** By stream id. */
   readonly #requests = new Map<number, ArrivingRequest>();
-  /** Those that began in the current batch. */
-  readonly #new = new Set<ArrivingRequest>();
-  readonly #long = new Set<ArrivingRequest>();
-  readonly #overdue = new Set<ArrivingRequest>();
+  /** The request whose headers have passed last, until its call has begun. */
+  #newest: ArrivingRequest | undefined;
+  /** That request too, while it is incomplete and not watched. Most never are. */
+  #unwatched: ArrivingRequest | undefined;
   #lastStreamId = 0;
-  #isStopped = false;
 
   constructor(deps: ArrivalDeps, host: ArrivalHost) {
     this.#deps = deps;
     this.#host = host;
   }
 
-  /** Whether grpc-js buffers a request that is not short. */
-  get hasLongRequest(): boolean {
-    return this.#long.size > 0 && !this.#isStopped;
+  /** grpc-js does not name a call's stream, but it is the newest (relay.ts RX2). False: there is none. */
+  claim(call: ServedCall): boolean {
+    const request = this.#newest;
+    this.#newest = undefined;
+    if (request !== undefined) request.call = call;
+    return request !== undefined;
   }
 
-  /** For a long request on a connection that has no call which may have one. */
-  rejectLongRequest(): void {
-    this.#stop(TOO_LONG);
-  }
-
-  /** False: the frame must not reach grpc-js. */
-  received(head: FrameHead, payload: Buffer): boolean {
+  received(head: FrameHead, payload: Buffer): void {
     const { type, streamId } = head;
     if (type === FRAME.headers && streamId > this.#lastStreamId) this.#begin(streamId);
-    if (type === FRAME.data) {
-      this.#count(head, payload);
-      if (this.#isStopped) return false;
-    }
+    if (type === FRAME.data) this.#count(head, contentOf(head, payload));
     if (type === FRAME.reset) this.#host.streamReset();
     if (type === FRAME.reset || endsStream(head)) this.#finish(streamId);
-    return true;
   }
 
-  sent(head: FrameHead): void {
-    const request = this.#requests.get(head.streamId);
+  sent({ type, streamId }: FrameHead): void {
+    if (type !== FRAME.reset || !this.#requests.has(streamId)) return;
+    this.#host.streamReset();
+    this.#host.contentArrived(WINDOW_BYTES);
+    this.#finish(streamId);
+  }
+
+  paused(): void {
+    const request = this.#unwatched;
     if (request === undefined) return;
-    if (head.type === FRAME.reset) {
-      this.#host.streamReset();
-      this.#host.contentArrived(WINDOW_BYTES);
-      this.#finish(head.streamId);
-    } else if (endsStream(head)) {
-      request.isAnswered = true;
-      this.#long.delete(request);
-    }
-  }
-
-  batchEnded(): void {
-    const { clock, limits } = this.#deps;
-    for (const request of this.#new) {
-      request.finished = this.#host.messageBegan();
-      request.cancelTimeout = clock.after(limits.receiveTimeoutMs, () => {
-        this.#overdue.add(request);
-        if (this.#overdue.size > this.#host.streamingCount()) this.#stop(TIMED_OUT);
-      });
-    }
-    this.#new.clear();
+    this.#unwatched = undefined;
+    request.finished = this.#host.messageBegan();
+    this.#timeOutLater(request);
   }
 
   closed(): void {
@@ -135,47 +114,56 @@ export class ArrivingRequests {
   }
 
   #begin(streamId: number): void {
+    this.paused();
     const request = new ArrivingRequest();
     this.#lastStreamId = streamId;
     this.#requests.set(streamId, request);
-    this.#new.add(request);
+    this.#newest = request;
+    this.#unwatched = request;
     this.#host.callBegan();
   }
 
-  #count(head: FrameHead, payload: Buffer): void {
+  #timeOutLater(request: ArrivingRequest): void {
+    const { clock, limits } = this.#deps;
+    request.cancelTimeout = clock.after(limits.receiveTimeoutMs, () => {
+      const { call } = request;
+      if (call?.method.isStreaming === true && !call.hasEnded) this.#timeOutLater(request);
+      else {
+        call?.reject(TIMED_OUT);
+        this.#host.overdue();
+      }
+    });
+  }
+
+  #count(head: FrameHead, content: Buffer): void {
     const request = this.#requests.get(head.streamId);
-    if (request === undefined || this.#isStopped) return;
+    if (request === undefined) return;
     const { admission, limits } = this.#deps;
-    const content = contentOf(head, payload);
+    const { call, prefixes } = request;
     if (request.bytes <= limits.bodyBytesMax) this.#host.contentArrived(content.length);
     request.bytes += content.length;
-    if (request.isAnswered) return;
-    const problem = request.prefixes.read(content);
-    if (problem !== undefined) this.#stop(problem);
+    // grpc-js discards the rest of a call that has ended.
+    if (call === undefined || call.hasEnded) return;
+    const { admissionRule = UNPRIORITIZED, isStreaming } = call.method;
+    const isTooLong =
+      admissionRule === UNPRIORITIZED && !isStreaming && request.bytes > UNPRIORITIZED_BYTES_MAX;
+    const problem = isTooLong ? TOO_LONG : prefixes.read(content);
+    if (problem !== undefined) call.reject(problem);
     // A whole message is counted when its call is admitted.
     if (problem !== undefined || endsStream(head)) return;
-    const priority = priorityOfBody(ANY_METHOD, request.prefixes.messageBytes);
+    const priority = priorityOfBody(admissionRule, prefixes.messageBytes);
     if (admission.tryReserveBytes(content.length, priority, request.reservedBytes)) {
       request.reservedBytes += content.length;
-      if (request.bytes > SHORT_BYTES_MAX) this.#long.add(request);
-    } else this.#stop(OVERLOADED);
+    } else call.reject(OVERLOADED);
   }
 
   #finish(streamId: number): void {
     const request = this.#requests.get(streamId);
     if (request === undefined) return;
     this.#requests.delete(streamId);
-    this.#new.delete(request);
-    this.#long.delete(request);
-    this.#overdue.delete(request);
+    if (this.#unwatched === request) this.#unwatched = undefined;
     request.finished?.();
     request.cancelTimeout?.();
     this.#deps.admission.releaseBytes(request.reservedBytes);
-  }
-
-  #stop(status: CallStatus): void {
-    if (this.#isStopped) return;
-    this.#isStopped = true;
-    this.#host.stopped(status);
   }
 }

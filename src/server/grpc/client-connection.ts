@@ -18,10 +18,9 @@ import type { Admission } from '../listener/admission.ts';
 import type { Connections } from '../listener/listening.ts';
 import { type ArrivalHost, type ArrivalLimits, ArrivingRequests } from './arriving-requests.ts';
 import type { FloodGuard } from './flood-guard.ts';
-import type { FrameHead } from './frames.ts';
 import { headersOf, oversizedError } from './metadata.ts';
 import type { ReadPacer } from './read-pacer.ts';
-import { type Observer, Relay } from './relay.ts';
+import { Relay } from './relay.ts';
 import { type CallHost, ServedCall, type ServedMethod } from './served-call.ts';
 import type { CallStatus } from './status.ts';
 import type { UnfinishedCalls } from './unfinished-calls.ts';
@@ -54,7 +53,6 @@ export interface PortDeps {
 
 /** A connection may have this many calls more than the port lets wait. Its client queues the rest. */
 const STREAMS_MAX = 500;
-const CALLS_PER_BATCH = 32;
 /**
  * nghttp2 fails a connection at its 1,000th stream reset in a burst. So after this many, the client
  * is asked to connect again.
@@ -72,7 +70,7 @@ const CLOSING = {
   message: 'the connection is closing; nothing was done',
 };
 
-export class ClientConnection implements Observer, ArrivalHost, CallHost {
+export class ClientConnection implements ArrivalHost, CallHost {
   readonly socket: Socket;
   readonly clock: Clock;
   readonly admission: Admission;
@@ -81,19 +79,14 @@ export class ClientConnection implements Observer, ArrivalHost, CallHost {
   readonly #requests: ArrivingRequests;
   readonly #relay: Relay;
   readonly #injector: ConnectionInjector;
-  /** The calls whose request is not complete. */
-  readonly #arriving = new Set<ServedCall>();
-  /** Those of them that may have a long request. */
-  readonly #mayBeLong = new Set<ServedCall>();
-  /** Those of them that are authorized to run transactions. */
+  /** The calls that are authorized to run transactions, and whose request is not complete. */
   readonly #authorized = new Set<ServedCall>();
   readonly #timers: Cancel[] = [];
   #callCount = 0;
   #resetCount = 0;
-  #callsPerBatch = CALLS_PER_BATCH;
-  #longRequest: 'expected' | 'waiting' | 'unexpected' = 'expected';
   #state: 'open' | 'announced' | 'closing' = 'open';
   #isRetired = false;
+  #isOverdue = false;
 
   /** `rawSocket`: the socket below TLS. */
   constructor(socket: Socket, rawSocket: Socket, deps: PortDeps) {
@@ -104,7 +97,7 @@ export class ClientConnection implements Observer, ArrivalHost, CallHost {
     this.sendTimeoutMs = limits.sendTimeoutMs;
     this.#deps = deps;
     this.#requests = new ArrivingRequests(deps, this);
-    this.#relay = new Relay(socket, this, deps);
+    this.#relay = new Relay(socket, this.#requests, deps);
     this.#injector = this.#createServer().createConnectionInjector(
       ServerCredentials.createInsecure(),
     );
@@ -150,41 +143,13 @@ export class ClientConnection implements Observer, ArrivalHost, CallHost {
    * Like `retire`, but aborts the calls after `graceMs`. A call that races with the GOAWAY is
    * served, since grpc-go does not resend a long message that was refused.
    */
-  goAway(graceMs: number): void {
-    this.#closeGracefully(graceMs / 2);
+  goAway(graceMs: number, noticeMs = graceMs / 2): void {
+    this.#closeGracefully(noticeMs);
     this.#after(graceMs, () => this.destroy());
   }
 
   destroy(): void {
     this.#relay.destroy();
-  }
-
-  // What the relay reports.
-
-  callsAllowed(): number {
-    if (!this.#requests.hasLongRequest || this.#mayBeLong.size > 0) this.#longRequest = 'expected';
-    else if (this.#longRequest === 'unexpected') this.#requests.rejectLongRequest();
-    else if (this.#longRequest === 'expected') {
-      // Its call may just have been rejected, which shows when Node has written the status.
-      this.#longRequest = 'waiting';
-      this.clock.defer(() => {
-        this.#longRequest = 'unexpected';
-        this.#relay.wake();
-      });
-    }
-    return this.#longRequest === 'waiting' ? 0 : this.#callsPerBatch;
-  }
-
-  received(head: FrameHead, payload: Buffer): boolean {
-    return this.#requests.received(head, payload);
-  }
-
-  batchEnded(): void {
-    this.#requests.batchEnded();
-  }
-
-  sent(head: FrameHead): void {
-    this.#requests.sent(head);
   }
 
   // What the arriving requests report.
@@ -206,53 +171,39 @@ export class ClientConnection implements Observer, ArrivalHost, CallHost {
     if (this.#resetCount === RESETS_MAX) this.retire();
   }
 
-  streamingCount(): number {
-    return [...this.#mayBeLong].filter(({ method }) => method.isStreaming).length;
-  }
-
-  stopped(status: CallStatus): void {
-    this.#deps.rejected(status);
-    this.retire();
-    this.#after(GRACE_MS, () => this.destroy());
-    // Deferred, so that the calls of the current batch have begun, and the complete ones have arrived.
-    this.clock.defer(() => {
-      this.#state = 'closing';
-      for (const call of this.#arriving) call.reject(status);
-    });
+  overdue(): void {
+    if (!this.#isOverdue) this.goAway(GRACE_MS, RETIRE_MS);
+    this.#isOverdue = true;
   }
 
   // What the calls report.
 
   began(call: ServedCall, metadata: Metadata, problem: CallStatus | undefined): void {
-    const { limits, connections, authorize, rejected } = this.#deps;
-    const { path, priority, isStreaming } = call.method;
+    const { limits, connections, authorize } = this.#deps;
     this.#callCount += 1;
     if (this.#callCount === 1) connections.requestBegan(this.socket, this);
-    const headers = headersOf(metadata, path, limits.headerBytesMax);
-    if (headers === undefined || problem !== undefined) {
-      // A few bytes of HPACK can repeat such metadata, which takes grpc-js milliseconds.
-      this.#callsPerBatch = 1;
-      const status = problem ?? oversizedError(limits.headerBytesMax);
-      rejected(status);
-      call.reject(status);
-    } else if (this.#state === 'closing') call.reject(CLOSING);
+    const isClaimed = this.#requests.claim(call);
+    const headers = headersOf(metadata, call.method.path, limits.headerBytesMax);
+    if (problem !== undefined) call.reject(problem);
+    else if (headers === undefined) call.reject(oversizedError(limits.headerBytesMax));
+    else if (this.#state === 'closing' || !isClaimed) call.reject(CLOSING);
     else {
       call.headers = headers;
-      this.#arriving.add(call);
-      if (priority !== undefined || isStreaming) this.#mayBeLong.add(call);
       authorize(call, metadata);
     }
   }
 
+  rejected(status: CallStatus): void {
+    this.#deps.rejected(status);
+  }
+
   accepted(call: ServedCall): void {
-    if (call.method.priority === undefined) return;
+    if (call.method.admissionRule === undefined) return;
     this.#authorized.add(call);
     this.#deps.unfinished.callsAdded(1);
   }
 
   arrived(call: ServedCall): void {
-    this.#arriving.delete(call);
-    this.#mayBeLong.delete(call);
     if (this.#authorized.delete(call)) this.#deps.unfinished.callsAdded(-1);
   }
 

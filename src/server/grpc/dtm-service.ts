@@ -5,7 +5,6 @@
 import assert from 'node:assert';
 import type { Metadata, MethodDefinition, ServerUnaryCall, sendUnaryData } from '@grpc/grpc-js';
 import { status as Status } from '@grpc/grpc-js';
-import type { Priority } from '../../base/priority.ts';
 import { systemClock } from '../../base/system.ts';
 import { priorityOfBody } from '../listener/admission.ts';
 import { ERROR_CODES } from '../listener/errors.ts';
@@ -34,8 +33,6 @@ type Pipeline = RequestPipeline<ServedCall, GrpcRequest, Reply<object>>;
 
 interface Route {
   readonly path: string;
-  /** Undefined for a method that does not use the engine. */
-  readonly priority: Priority | undefined;
   readonly method: Method | StandaloneMethod;
   /** The method's label in metrics. */
   readonly api: string;
@@ -82,7 +79,7 @@ export class DtmService {
   constructor(limits: DtmServiceLimits, deps: DtmServiceDeps, pipeline: Pipeline) {
     this.#deps = deps;
     this.#pipeline = pipeline;
-    const routeOf = (method: Method | StandaloneMethod, priority?: Priority): Route => {
+    const routeOf = (method: Method | StandaloneMethod): Route => {
       const codec = deps.service.definition[method.name];
       assert(codec !== undefined, `dtm's service has no method ${method.name}`);
       const messages = TRANSACTION_METHODS.has(method.name) ? OPTIONS_FIELDS : NO_FIELDS;
@@ -90,12 +87,11 @@ export class DtmService {
         method,
         api: method.name.toLowerCase(),
         path: codec.path,
-        priority,
         codec,
         fieldLimits: { fieldsMax: limits.jsonValuesMax, messages },
       };
     };
-    this.routes = [routeOf(deps.newGid), ...deps.methods.map((one) => routeOf(one, one.priority))];
+    this.routes = [deps.newGid, ...deps.methods].map(routeOf);
   }
 
   /** The message comes as bytes, because its fields are counted before it is decoded. */

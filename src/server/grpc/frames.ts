@@ -5,8 +5,9 @@ export const HEAD_BYTES = 9;
 /** The protocol's default, which grpc-js does not raise. */
 export const PAYLOAD_BYTES_MAX = 16_384;
 
-export const FRAME = { data: 0, headers: 1, reset: 3, goaway: 7 } as const;
+export const FRAME = { data: 0, headers: 1, reset: 3, goaway: 7, continuation: 9 } as const;
 const END_STREAM = 1;
+const END_HEADERS = 4;
 const PADDED = 8;
 
 /**
@@ -33,6 +34,10 @@ export function headOf(bytes: Buffer, at = 0): FrameHead {
 
 export function endsStream({ type, flags }: FrameHead): boolean {
   return (type === FRAME.data || type === FRAME.headers) && (flags & END_STREAM) !== 0;
+}
+
+export function endsHeaders({ type, flags }: FrameHead): boolean {
+  return (type === FRAME.headers || type === FRAME.continuation) && (flags & END_HEADERS) !== 0;
 }
 
 /** The payload of a DATA frame without its padding. */

@@ -187,10 +187,14 @@ export class GrpcServer {
   #methods(): readonly ServedMethod[] {
     const others = this.#others.flatMap(({ definition }) => Object.values(definition));
     return [
-      ...this.#dtm.routes.map(({ path, priority }) => ({ path, priority, isStreaming: false })),
+      ...this.#dtm.routes.map(({ path, method }) => ({
+        path,
+        admissionRule: 'priority' in method ? method : undefined,
+        isStreaming: false,
+      })),
       ...others.map(({ path, requestStream }) => ({
         path,
-        priority: undefined,
+        admissionRule: undefined,
         isStreaming: requestStream,
       })),
     ].map((method) => ({ ...method, rule: ruleOf('gRPC', method.path) }));

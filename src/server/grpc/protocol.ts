@@ -23,7 +23,7 @@ export function grpcProtocol(logger: Logger): Protocol<ServedCall, GrpcRequest, 
     // Never drops a call here: one that has ended is skipped later, and a denial must still count.
     isAbandoned: () => false,
     refuse: (call, { code, message, retryAfterMs }) =>
-      call.reject(rejectionStatus(code, message, retryAfterMs)),
+      call.end(rejectionStatus(code, message, retryAfterMs)),
     isStandalone: () => false,
     isGone: ({ call }) => call.cancelled,
     header: ({ headers }, name) => headers[name] ?? '',

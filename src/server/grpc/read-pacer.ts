@@ -41,7 +41,7 @@ export class ReadPacer {
     const startedAtMs = this.#clock.monotonicMs();
     this.#ready.delete(next);
     if (next.readBatch()) this.#ready.add(next);
-    // Node starts the calls of the batch in ticks, which run before this one.
+    // Node starts the batch's call in a tick, which runs before this one (relay.ts RX2).
     process.nextTick(() => {
       // The iteration's other work does not count. On a busy node it would leave no time for calls.
       this.#spentMs = (this.#spentMs ?? 0) + this.#clock.monotonicMs() - startedAtMs;

@@ -11,8 +11,8 @@ import {
   type ServerInterceptingCallInterface,
   status as Status,
 } from '@grpc/grpc-js';
-import type { Priority } from '../../base/priority.ts';
 import type { Permit, RouteRule } from '../listener/access-control.ts';
+import type { AdmissionRule } from '../listener/admission.ts';
 import { type Headers, takeDroppedFieldError } from './metadata.ts';
 import { ACCEPTED_ENCODINGS, type CallStatus, libraryStatus } from './status.ts';
 import { type ResponseHost, UnreadResponse } from './unread-responses.ts';
@@ -20,20 +20,22 @@ import { type ResponseHost, UnreadResponse } from './unread-responses.ts';
 export interface ServedMethod {
   readonly path: string;
   readonly rule: RouteRule;
-  /** The priority in admission control. Defined only for dtm's methods that use the engine. */
-  readonly priority: Priority | undefined;
+  /** Defined only for dtm's methods that use the engine. */
+  readonly admissionRule: AdmissionRule | undefined;
   /** The client sends a stream of messages. */
   readonly isStreaming: boolean;
 }
 
 export interface CallHost extends ResponseHost {
   readonly socket: Socket;
-  /** Must lead to the call's `accept` or `reject`. */
+  /** Must lead to the call's `accept`, `reject` or `end`. */
   began(call: ServedCall, metadata: Metadata, problem: CallStatus | undefined): void;
   accepted(call: ServedCall): void;
   /** The request is complete, or never will be. It can be called twice. */
   arrived(call: ServedCall): void;
   ended(call: ServedCall): void;
+  /** Counts a call that a limit has kept from its handler. */
+  rejected(status: CallStatus): void;
 }
 
 type Listener = Parameters<ServerInterceptingCallInterface['start']>[0];
@@ -60,7 +62,11 @@ export class ServedCall extends ServerInterceptingCall {
     this.socket = host.socket;
     this.#next = next;
     this.#host = host;
-    this.#response = new UnreadResponse(host, method.priority);
+    this.#response = new UnreadResponse(host, method.admissionRule?.priority);
+  }
+
+  get hasEnded(): boolean {
+    return this.#hasEnded;
   }
 
   override start(listener: Listener): void {
@@ -95,6 +101,12 @@ export class ServedCall extends ServerInterceptingCall {
   }
 
   reject(status: CallStatus): void {
+    if (!this.#hasEnded) this.#host.rejected(status);
+    this.end(status);
+  }
+
+  /** Like `reject`, without counting the call. */
+  end(status: CallStatus): void {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
     this.#host.arrived(this);
@@ -105,7 +117,7 @@ export class ServedCall extends ServerInterceptingCall {
     if (this.#hasEnded) return;
     // The messages of health and reflection are short, and not encoded yet.
     if (!this.#response.began(Buffer.isBuffer(message) ? message.length : 0)) {
-      this.reject(NO_ROOM);
+      this.end(NO_ROOM);
       return;
     }
     this.#next.sendMetadata(RESPONSE_METADATA);

@@ -2,12 +2,12 @@
 
 import { once } from 'node:events';
 import { chmodSync, rmSync } from 'node:fs';
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type AddressInfo, connect as connectPlain } from 'node:net';
 import { type ConnectionOptions, connect } from 'node:tls';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createClient } from '../../../../src/client/index.ts';
-import { serveHttps } from '../../../../src/server/http/https.ts';
+import { HttpsServer } from '../../../../src/server/http/https.ts';
 import { Connections } from '../../../../src/server/listener/listening.ts';
 import { Metrics } from '../../../../src/server/metrics/index.ts';
 import { Certificates } from '../../../../src/server/tls/index.ts';
@@ -214,9 +214,10 @@ async function served(sendTimeoutMs: number) {
     connectionsMax: 9,
     sendTimeoutMs,
   });
-  const server = createServer((request) => connections.requestBegan(request.socket, request));
+  const server = new HttpsServer({}, certificates.http!, connections, (request) =>
+    connections.requestBegan(request.socket, request),
+  );
   server.on('connection', (socket) => connections.accept(socket));
-  serveHttps(server, certificates.http!, connections, DAY_MS);
   await once(server.listen(0, host), 'listening');
   onTestFinished(() => void server.close());
   const open = async () => {
@@ -278,8 +279,8 @@ it('a retired connection ends after a submit', async () => {
 describe('a start is refused', () => {
   const strict = { 'security.profile': 'strict', 'listen.host': '0.0.0.0' };
 
-  it('with a certificate under its deprecated name, and no key', () => {
-    expect(() => configWith({ 'api.grpcTlsCertificatesFile': 'a.pem' })).toThrow(
+  it('with a certificate and no key', () => {
+    expect(() => configWith({ 'tls.certificatesFile': 'a.pem' })).toThrow(
       'tls.certificatesFile ("a.pem") and tls.privateKeyFile ("") must be set together',
     );
   });

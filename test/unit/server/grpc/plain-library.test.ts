@@ -123,7 +123,7 @@ it.each<[string, Status, Request]>([
     { headers: { ':path': '/dtmgimp.Dtm/Nothing' }, pieces: [] },
   ],
 ])(
-  '%s is answered as the library does, and executed only if it succeeds',
+  'RX1: %s is answered as the library does, and executed only if it succeeds',
   async (_what, code, request) => {
     libraryCount = 0;
     coordinator.requests.length = 0;

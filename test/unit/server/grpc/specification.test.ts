@@ -8,7 +8,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import type { OperationOutcome } from '../../../../src/engine/operations/index.ts';
 import { literalHeaders, startGrpcPort } from '../../../support/grpc-port.ts';
 import { holdTimers } from '../../../support/held-timers.ts';
-import { FLAG, FRAME, frame, framesIn, PREFACE } from '../../../support/http2-frames.ts';
+import { FLAG, FRAME, frame, framesIn, numbers, PREFACE } from '../../../support/http2-frames.ts';
 import { applied } from '../fakes.ts';
 
 const ABORT = '/dtmgimp.Dtm/Abort';
@@ -55,6 +55,9 @@ describe.each([ABORT, CHECK])('a malformed call of %s', (path) => {
     ['JSON', { 'content-type': 'application/json' }, whole, { ':status': 415 }],
     ['a timeout that is no time', { 'grpc-timeout': 'soon' }, whole, internal],
     ['metadata that is not ASCII', { 'x-forwarded-for': 'é' }, whole, { 'grpc-status': '3' }],
+    ['the compressed flag alone', {}, prefixed(MESSAGE, 1), { 'grpc-status': '12' }],
+    ['the flag 7', {}, prefixed(MESSAGE, 7), internal],
+    ['the flag 128', { 'grpc-encoding': 'gzip' }, prefixed(MESSAGE, 128), internal],
     ['a second message', {}, Buffer.concat([whole, whole]), { 'grpc-status': '12' }],
   ])('is not executed, and ends only itself: %s', async (_what, headers, body, expected) => {
     const { port, coordinator } = await startGrpcPort();
@@ -62,27 +65,6 @@ describe.each([ABORT, CHECK])('a malformed call of %s', (path) => {
     expect(await call(session, { ':path': path, ...headers }, body).ended).toMatchObject(expected);
     expect(await call(session).ended).toMatchObject({ 'grpc-status': '0' });
     expect(coordinator.requests).toHaveLength(1);
-  });
-
-  it.each<[string, OutgoingHttpHeaders, number, string]>([
-    ['the compressed flag alone', {}, 1, '12'],
-    ['that flag with identity', { 'grpc-encoding': 'identity' }, 1, '12'],
-    ['the flag 7', {}, 7, '13'],
-    ['the flag 128', { 'grpc-encoding': 'gzip' }, 128, '13'],
-  ])('is not executed, and lets earlier calls finish: %s', async (_what, headers, flag, code) => {
-    const { port, coordinator } = await startGrpcPort();
-    const outcome = new Promise<(outcome: OperationOutcome) => void>((began) => {
-      coordinator.outcome = () => new Promise(began);
-    });
-    const session = sessionTo(port);
-    const earlier = call(session);
-    const finish = await outcome;
-    const malformed = call(session, { ':path': path, ...headers }, prefixed(MESSAGE, flag));
-    const [response] = (await once(malformed.stream, 'response')) as [object];
-    expect(response).toMatchObject({ 'grpc-status': code });
-    finish(applied());
-    expect(await earlier.ended).toMatchObject({ 'grpc-status': '0' });
-    expect([session.closed, coordinator.requests.length]).toEqual([true, 1]);
   });
 
   it.each([1, whole.length + 1, '0xe'])('is not executed with the length %s', async (length) => {
@@ -147,6 +129,18 @@ it.each(['drainConnections', 'drain'] as const)(
     expect([framesOf(FRAME.data).length, coordinator.requests.length]).toEqual([1, 1]);
   },
 );
+
+it.each([
+  ['is reset', frame(FRAME.reset, 0, 1, numbers(constants.NGHTTP2_CANCEL))],
+  ['loses its connection', frame(FRAME.headers, FLAG.endHeaders, 3, Buffer.of(0xff, 0x7f))],
+])('RX2: the node lives if a call of an unknown method %s in the same read', async (_how, next) => {
+  const { port } = await startGrpcPort();
+  const { socket } = await rawClientOf(port);
+  const head = { ':scheme': 'http', ':authority': 'localhost', ...HEAD, ':path': '/no/Method' };
+  socket.end(Buffer.concat([frame(FRAME.headers, FLAG.endHeaders, 1, literalHeaders(head)), next]));
+  await once(socket, 'close');
+  expect(await call(sessionTo(port)).ended).toMatchObject({ 'grpc-status': '0' });
+});
 
 it('a connection at its age is sent away, and its call finishes', async () => {
   const { port, coordinator } = await startGrpcPort({ 'api.grpcConnectionAgeMs': '500' });

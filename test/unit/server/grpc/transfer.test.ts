@@ -5,6 +5,7 @@ import {
   type ClientHttp2Session,
   type ClientHttp2Stream,
   connect,
+  constants,
   type IncomingHttpHeaders,
   type OutgoingHttpHeaders,
 } from 'node:http2';
@@ -92,7 +93,7 @@ function begin(session: ClientHttp2Session, length: number): ClientHttp2Stream {
 
 /** The code of a call that is rejected. */
 async function codeOf(stream: ClientHttp2Stream): Promise<unknown> {
-  const [headers] = (await once(stream, 'response')) as [IncomingHttpHeaders];
+  const headers = await new Promise<IncomingHttpHeaders>((done) => stream.once('response', done));
   return headers['assent-code'];
 }
 
@@ -127,10 +128,16 @@ describe('gRPC messages that are still arriving', () => {
       'api.inflightBytesMax': '2MiB',
     });
     const streams = Array.from({ length: 4 }, () => begin(session, MIB));
-    const codes = Promise.all(streams.map(codeOf));
-    for (const stream of streams) stream.write(Buffer.alloc(MIB - 1));
-    expect(new Set(await codes)).toEqual(new Set(['OVERLOADED']));
+    const codes: unknown[] = [];
+    for (const stream of streams) {
+      void codeOf(stream).then((code) => codes.push(code));
+      stream.write(Buffer.alloc(MIB - 1));
+    }
+    // Two of nearly a mebibyte fit.
+    await expect.poll(() => codes.length).toBeGreaterThanOrEqual(2);
+    expect(new Set(codes)).toEqual(new Set(['OVERLOADED']));
     expect(await bytesInFlight()).toBeLessThanOrEqual(2 * MIB);
+    for (const stream of streams) stream.close(constants.NGHTTP2_CANCEL);
     await expect.poll(bytesInFlight).toBe(0);
     expect(await newGid(port)).toBeUndefined();
   });
@@ -142,15 +149,17 @@ describe('gRPC messages that are still arriving', () => {
     const admission = new Admission({ inflightRequestsMax: 1, inflightBytesMax: MIB });
     admission.tryReserveBytes(MIB, 'admission');
     const limits = { bodyBytesMax: MIB, receiveTimeoutMs: 5_000 };
-    const host = { callBegan: vi.fn(), contentArrived: vi.fn(), stopped: vi.fn() };
+    const host = { callBegan: vi.fn(), contentArrived: vi.fn() };
     const deps = { clock: new ManualClock(), limits, admission };
     const requests = new ArrivingRequests(deps, host as never);
     const content = Buffer.alloc(100);
     content.writeUInt32BE(length, 1);
     requests.received({ type: 1, flags: 4, streamId: 1, length: 0 }, Buffer.alloc(0));
-    expect(requests.received({ type: 0, flags: 0, streamId: 1, length: 100 }, content)).toBe(
-      !isRejected,
-    );
+    const admissionRule = { priority: 'admission', mayOverflow: true };
+    const call = { method: { admissionRule }, hasEnded: false, reject: vi.fn() };
+    requests.claim(call as never);
+    requests.received({ type: 0, flags: 0, streamId: 1, length: 100 }, content);
+    expect(call.reject).toHaveBeenCalledTimes(Number(isRejected));
   });
 
   it('are rejected early in a health check, which needs no credentials', async () => {
