@@ -33,7 +33,6 @@ export function memoryCaller(config: Config, deps: CallerDeps): ParticipantCalle
   const http = new HttpCaller(
     {
       clock,
-      random,
       lookup: NO_LOOKUP,
       egress: { refusal: allow, refusalToDial: allow },
       connectionsTo: (origin) => ({

@@ -15,7 +15,6 @@ import {
   type ParticipantsConfig,
 } from '../../src/server/participants/index.ts';
 import { OPEN_EGRESS } from './open-egress.ts';
-import { seededRandom } from './scheduler-clock.ts';
 import { branchCall } from './scheduler-http.ts';
 import { turnClock } from './turn-clock.ts';
 
@@ -79,7 +78,7 @@ export function caller(
       ),
     );
   const made = new GrpcCaller(
-    { clock: turnClock, random: seededRandom(1), egress: OPEN_EGRESS, lookup },
+    { clock: turnClock, egress: OPEN_EGRESS, lookup },
     { ...DEFAULT_PARTICIPANTS_CONFIG, ...config },
   );
   closing.push(() => made.close());

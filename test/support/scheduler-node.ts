@@ -34,6 +34,7 @@ import {
 import {
   type BranchCall,
   type CallOutcome,
+  type MayWrite,
   type ParticipantCaller,
   Targets,
 } from '../../src/engine/targets/index.ts';
@@ -59,7 +60,13 @@ export interface AnswerPlan {
   readonly queueMs?: number;
 }
 type NotSent = Extract<CallOutcome, { kind: 'notSent' }>;
-export type Plan = AnswerPlan | NotSent;
+/** No connection comes about. */
+interface Unreachable {
+  readonly kind: 'unreachable';
+  readonly queueMs?: number;
+  readonly delivery?: 'indirect';
+}
+export type Plan = AnswerPlan | NotSent | Unreachable;
 
 export interface SeenCall {
   readonly atMs: number;
@@ -80,7 +87,7 @@ export class ScriptedCaller implements ParticipantCaller {
     this.#clock = clock;
   }
 
-  call(call: BranchCall, mayWrite: () => boolean, done: (outcome: CallOutcome) => void): void {
+  call(call: BranchCall, mayWrite: MayWrite, done: (outcome: CallOutcome) => void): void {
     this.askedCount += 1;
     const plan = this.answer(call);
     if (plan.kind === 'notSent') {
@@ -88,8 +95,18 @@ export class ScriptedCaller implements ParticipantCaller {
       return;
     }
     this.#clock.after(plan.queueMs ?? 0, () => {
-      if (!mayWrite()) {
+      if (!mayWrite(plan.kind !== 'unreachable')) {
         done({ kind: 'notSent', reason: 'lease' });
+        return;
+      }
+      if (plan.kind === 'unreachable') {
+        const error = { kind: 'connection_refused', delivery: plan.delivery ?? 'unsent' } as const;
+        done({
+          kind: 'unknown',
+          detail: 'got no answer: connection refused',
+          error,
+          durationMs: 0,
+        });
         return;
       }
       this.written.push({ atMs: this.#clock.nowMs, call });

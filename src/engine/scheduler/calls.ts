@@ -8,7 +8,7 @@
 //       acknowledged it as leader), the transaction has the same status as then, and no later time
 //       for the call has been committed. (A workflow that reports progress postpones its callback
 //       in this way.) Nor is a call written after an operator's repair of its row, the retry limit,
-//       continue-as-new, or a change of its target's pauses or limits, or with an idempotency key
+//       continue-as-new, a change of its target's pauses or limits, or the opening of its circuit, or with an idempotency key
 //       that may have expired.
 //   CL2. A transaction has at most `callsPerTransactionMax` calls in progress. It may start a
 //       further call to a target only while it has fewer calls there than remain of that limit.
@@ -302,9 +302,11 @@ export class Calls {
       if (transport.hasQueued && route.unsent.size > 0) route.unsent.delete(run.gid);
       transport.hasQueued = false;
     };
-    const mayWrite = (): boolean => {
+    const mayWrite = (isConnected = true): boolean => {
       leaveQueue();
-      return this.#events.guard(run, isWanted) === true;
+      const isAllowed = this.#events.guard(run, isWanted) === true;
+      if (isAllowed && isConnected) this.#throttle.connected(route);
+      return isAllowed;
     };
     run.started.add(row);
     run.inflight.add(row);
@@ -459,15 +461,13 @@ export class Calls {
   }
 
   /** Nothing was sent. The call is tried again, and does not count as an attempt. */
-  #notSent(run: Run, target: string, { reason, retryAfterMs }: NotSent): undefined {
-    // The target is down, so its throttle queues the call from now on, and no delay is needed.
-    if (reason === 'circuitOpen' && this.#throttle.queues.get(target)?.isDown === true) return;
+  #notSent(run: Run, target: string, { reason }: NotSent): undefined {
     // `lease` means that the check of CL1 failed, so the transaction is evaluated again. All other
     // reasons are about the target, so they defer the transaction's other calls to it as well.
-    if (reason !== 'lease') this.#defer(run, target, retryAfterMs ?? 0);
+    if (reason !== 'lease') this.#defer(run, target, 0);
   }
 
-  #defer(run: Run, target: string, retryAfterMs: number): void {
+  #defer(run: Run, target: string, delayMsMin: number): void {
     const nowMs = this.#deps.logTimeNowMs();
     run.deferred ??= new Map();
     this.#slots.wait(target, run.gid);
@@ -479,7 +479,7 @@ export class Calls {
     const { updateTimeMs } = run.transaction.state;
     const longerMs = this.#events.isDueWindowNearlyFull() ? (nowMs - updateTimeMs) / 2 : 0;
     const leastMs = Math.max(
-      retryAfterMs,
+      delayMsMin,
       refusedCallDelayMsMin,
       paceMs,
       Math.min(longerMs, this.#config.retryIntervalMsMax),

@@ -36,7 +36,7 @@ export type Explanation =
       readonly inflight: readonly number[];
       /** Branch rows whose results are not yet committed to the Raft log. */
       readonly uncommittedResults: readonly number[];
-      /** Services whose queue or circuit breaker refused a call, and when to try them again. */
+      /** Services for which this node had no room for a call, and when to try them again. */
       readonly deferred: readonly { readonly target: string; readonly untilMs: number }[];
       readonly proposing: boolean;
     };

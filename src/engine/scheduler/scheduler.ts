@@ -103,6 +103,7 @@ export class Scheduler {
     this.throttle = new TargetThrottle(
       {
         clock: deps.clock,
+        random: deps.random,
         nowMs: deps.logTimeNowMs,
         records: () => deps.targets.records(),
         steps: (target) => deps.targets.stepsOf(target),

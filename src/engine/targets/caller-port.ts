@@ -66,21 +66,19 @@ export type CallOutcome =
       readonly retryAfter?: string;
     }
   /** Nothing was sent. `lease`: `mayWrite` returned false, for whatever reason. */
-  | {
-      readonly kind: 'notSent';
-      readonly reason: 'lease' | 'queueFull' | 'circuitOpen' | 'stopped';
-      /** A call before this delay would be refused again. It is absent if unknown. */
-      readonly retryAfterMs?: number;
-    };
+  | { readonly kind: 'notSent'; readonly reason: 'lease' | 'queueFull' | 'stopped' };
+
+/**
+ * Says whether a call is still wanted, and this node may still call services (src/raft/DESIGN.md
+ * §The dispatch lease). A transport asks right before it writes the request. It may also ask before
+ * it connects, with `isConnected` false.
+ */
+export type MayWrite = (isConnected?: boolean) => boolean;
 
 export interface ParticipantCaller {
-  /**
-   * Queues a call for its target. `mayWrite` is called just before the request is written. It says
-   * whether the call is still wanted, and this node may still call services (src/raft/DESIGN.md
-   * §The dispatch lease). `done` runs once, and never inside this call.
-   */
-  call(call: BranchCall, mayWrite: () => boolean, done: (outcome: CallOutcome) => void): void;
-  /** What each busy or broken target is doing, for metrics and operators. */
+  /** Sends a call as soon as it has a connection. `done` runs once, and never inside this call. */
+  call(call: BranchCall, mayWrite: MayWrite, done: (outcome: CallOutcome) => void): void;
+  /** What each busy target is doing, for metrics and operators. */
   targets(): readonly TargetStatus[];
   /**
    * Takes a name from `targetNameOf`, and returns undefined if that target was not called recently.
@@ -113,10 +111,8 @@ export type DiscoveryEvent = 'unreachable' | 'failing' | 'stale';
 export interface TargetStatus {
   readonly target: string;
   readonly inflight: number;
+  /** The calls that wait for a connection. */
   readonly queued: number;
-  readonly circuit: 'closed' | 'open' | 'halfOpen';
-  /** When an open circuit lets a probe through, in the local clock's monotonic time. */
-  readonly retryAtMs: number | undefined;
 }
 
 // ------------------------------------------------------------------------------------------------

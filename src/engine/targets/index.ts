@@ -5,6 +5,6 @@ export { EGRESS_REFUSAL, NOT_SENT } from './caller-port.ts';
 export { type CallWait, type LiveTarget, type TransactionWait, waitsAt } from './live.ts';
 export { PermitTask } from './permit-task.ts';
 export type { Route } from './queue.ts';
-export { type TargetStats, Targets } from './targets.ts';
+export { type OpenCircuit, type TargetStats, Targets } from './targets.ts';
 export { TargetThrottle, type ThrottleConfig } from './throttle.ts';
 export { findTarget, HEALTH_STATES, limitText, viewOfTarget } from './view.ts';

@@ -47,11 +47,10 @@ export interface TransactionWait {
 }
 
 export function liveTargetOf(queue: TargetQueue, nowMs: number): LiveTarget {
-  const open = queue.inflight > 0 ? 'halfOpen' : 'open';
   const isReleasing = ({ backlog, gates, isProbing }: Route): boolean =>
     !isProbing && backlog.size > 0 && gates.every(({ pausedUntilMs }) => pausedUntilMs <= nowMs);
   return {
-    circuit: queue.isDown ? open : 'closed',
+    circuit: queue.circuit.state,
     inflight: queue.inflight,
     waiting: queue.waitingCount,
     isReleasing: !queue.isDown && queue.routes.all.some(isReleasing),

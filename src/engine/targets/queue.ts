@@ -18,6 +18,7 @@ import {
   type StepUsage,
   type TransactionDefinition,
 } from '../transaction/index.ts';
+import { Circuit, type CircuitLimits } from './circuit.ts';
 import type { Gate } from './gate.ts';
 import { Health } from './health.ts';
 import type { RouteQueue, WaitLimit } from './route-queue.ts';
@@ -28,11 +29,6 @@ const NEVER = Number.POSITIVE_INFINITY;
 const UNLIMITED = Number.POSITIVE_INFINITY;
 /** The most reservations. Woken transactions of all targets share one queue of state reads. */
 const RESERVATIONS_MAX = 64;
-/**
- * The delay before a change of a target's reachability is replicated. A target that goes down again
- * within this time of coming up keeps the start time of its earlier outage.
- */
-export const DEBOUNCE_MS = 1_000;
 /**
  * A target gets this share of the node's concurrent calls. Its routes that have few calls in
  * flight may take it up to the larger share.
@@ -46,7 +42,7 @@ const PACED_RETRIES_SECONDS_MAX = 20;
 /** The queue of calls to one URL path or gRPC method of a target service. */
 export type Route = RouteQueue<TargetQueue>;
 
-export interface QueueLimits {
+export interface QueueLimits extends CircuitLimits {
   /** How fast the backlog of a target is released, unless the target has a rate of its own. */
   readonly releasePerSecond: number;
   /** Concurrent calls to one target, and to all. */
@@ -67,7 +63,8 @@ export class TargetQueue {
   readonly health = new Health();
   readonly routes: RouteTable<TargetQueue>;
   readonly budget: SharedBudget;
-  /** `rulesVersion` of ./throttle.ts when this target's pause or limits last changed. */
+  readonly circuit: Circuit;
+  /** `rulesVersion` of ./throttle.ts when the pause or limits last changed, or the circuit opened. */
   rulesVersion = 0;
   /** Whether the replicated state has the target as down. */
   isRecordedDown: boolean;
@@ -78,10 +75,6 @@ export class TargetQueue {
   readonly #overflowRoutes = new Set<Route>();
   #record: TargetRecord;
   #waitingCount = 0;
-  #isDown: boolean;
-  #downMs: number;
-  #upMs = 0;
-  #probeAtMs = 0;
   /** The limit that caused the last result of `#waitMs`. */
   #limit: WaitLimit = 'node';
 
@@ -90,9 +83,8 @@ export class TargetQueue {
     this.#config = config;
     this.routes = new RouteTable<TargetQueue>(this, record, config.routeNamesMax);
     this.budget = new SharedBudget(this.routes, () => config.steps?.());
-    this.#isDown = record.downSinceMs !== null;
-    this.#downMs = record.downSinceMs ?? 0;
-    this.isRecordedDown = this.#isDown;
+    this.circuit = new Circuit(config.limits, config.probeIntervalMs, record.downSinceMs);
+    this.isRecordedDown = this.isDown;
   }
 
   get record(): TargetRecord {
@@ -108,12 +100,12 @@ export class TargetQueue {
   }
 
   get isDown(): boolean {
-    return this.#isDown;
+    return this.circuit.isOpen;
   }
 
   get reachability(): ReachabilityChange {
-    const sinceMs = Math.round(this.#isDown ? this.#downMs : this.#upMs);
-    return { target: this.record.target, isDown: this.#isDown, sinceMs };
+    const sinceMs = Math.round(this.circuit.sinceMs);
+    return { target: this.record.target, isDown: this.isDown, sinceMs };
   }
 
   setRecord(record: TargetRecord, nowMs: number): void {
@@ -160,7 +152,7 @@ export class TargetQueue {
     for (const gate of route.gates) if (gate.rules.limits.callsPerSecond !== null) gate.rate.take();
     this.budget.take(route, nowMs);
     if (isPaced) route.releasingGate?.release.take();
-    if (this.#isDown) this.#probeAtMs = nowMs + this.#config.probeIntervalMs();
+    this.circuit.callStarted(nowMs);
     return true;
   }
 
@@ -221,26 +213,19 @@ export class TargetQueue {
   }
 
   /**
-   * Marks the target as down, because a circuit breaker has refused a call. Each spelling of a host
-   * has its own breaker, and `bank.` may fail where `bank` works. Only the spelling that responded
-   * last counts, or one bad URL would block everyone's calls.
+   * `bank.` may fail where `bank` works. Only the spelling of the host that responded last counts
+   * towards opening the circuit, or one bad URL would block everyone's calls.
    */
-  circuitRefused(url: string, retryAfterMs: number, nowMs: number): void {
-    if (!this.#isDown && !this.matchesLastRespondingAuthority(url)) return;
-    if (!this.#isDown && nowMs - this.#upMs >= DEBOUNCE_MS) this.#downMs = nowMs;
-    if (!this.#isDown) for (const route of this.#overflowRoutes) route.moveLimitQueueToBacklog();
-    this.#isDown = true;
-    this.#probeAtMs = nowMs + Math.max(retryAfterMs, this.#config.probeIntervalMs());
+  failedToConnect(url: string, nowMs: number, random: number): void {
+    const wasDown = this.isDown;
+    if (wasDown || this.matchesLastRespondingAuthority(url))
+      this.circuit.failedToConnect(nowMs, random);
+    if (wasDown || !this.isDown) return;
+    for (const route of this.#overflowRoutes) route.moveLimitQueueToBacklog();
   }
 
   matchesLastRespondingAuthority(url: string): boolean {
     return authorityOf(url) === authorityOf(this.lastRespondingUrl ?? url);
-  }
-
-  /** A call has reached the target, so it is up again. */
-  reached(nowMs: number): void {
-    this.#isDown = false;
-    this.#upMs = nowMs;
   }
 
   /** Whether the routes may soon compete for the calls that the node allows this target. */
@@ -254,7 +239,7 @@ export class TargetQueue {
   /** Whether nothing but a rate or concurrency limit holds back the route's next call. */
   #needsOnlyBudget(route: Route, nowMs: number): boolean {
     if (route.gates.some(({ pausedUntilMs }) => pausedUntilMs > nowMs)) return false;
-    if (this.#isDown && this.#probeAtMs > nowMs) return false;
+    if (this.circuit.waitMs(nowMs) > 0) return false;
     if (this.#config.limits.adaptiveConcurrency && route.adaptiveHeadroom(true) < 1) return false;
     const gate = route.limitQueue.size > 0 ? undefined : route.releasingGate;
     return gate === undefined || this.#releaseWaitMs(gate, 1, nowMs) === 0;
@@ -266,7 +251,7 @@ export class TargetQueue {
   }
 
   #isBacklog(route: Route, sinceMs: number, nowMs: number): boolean {
-    if (this.#isDown || sinceMs <= this.#upMs) return true;
+    if (this.isDown || sinceMs <= this.circuit.sinceMs) return true;
     for (const gate of route.gates) if (gate.isBacklog(sinceMs, nowMs)) return true;
     return false;
   }
@@ -324,8 +309,8 @@ export class TargetQueue {
     for (const gate of route.gates)
       if (gate.pausedUntilMs > nowMs) return this.#heldBy('pause', gate.pausedUntilMs - nowMs);
     const count = countAt(this.routes.gate);
-    if (this.#isDown && (count > 1 || this.#probeAtMs > nowMs))
-      return this.#heldBy('circuit', count > 1 ? NEVER : this.#probeAtMs - nowMs);
+    const circuitMs = this.isDown && count > 1 ? NEVER : this.circuit.waitMs(nowMs);
+    if (circuitMs > 0) return this.#heldBy('circuit', circuitMs);
     if (!this.budget.hasSlot(route, isNew, nowMs)) return this.#heldBy('concurrency', NEVER);
     let waitMs = this.budget.rateWaitMs(route, isNew, nowMs);
     for (const gate of route.gates) {

@@ -18,6 +18,7 @@ import type { Admin, PeerRpc } from '../operations/index.ts';
 import type { ReadableState } from '../state/index.ts';
 import type { StepUsage } from '../transaction/index.ts';
 import type { ParticipantCaller, TargetAddresses } from './caller-port.ts';
+import { DEBOUNCE_MS } from './circuit.ts';
 import {
   type CallWait,
   type LiveTarget,
@@ -26,7 +27,6 @@ import {
   type TransactionWait,
   waitsAt,
 } from './live.ts';
-import { DEBOUNCE_MS } from './queue.ts';
 import type { TargetThrottle } from './throttle.ts';
 
 const CHANGES_PER_COMMAND_MAX = 16;
@@ -41,6 +41,15 @@ interface TargetsDeps {
   readonly throttle: () => TargetThrottle;
   /** The leader's state, including what it has executed and not applied yet. */
   readonly executedState?: () => ReadableState;
+}
+
+export interface OpenCircuit {
+  readonly target: string;
+  readonly inflight: number;
+  readonly queued: number;
+  readonly circuit: 'open' | 'halfOpen';
+  /** When the next probe may start, in this node's monotonic time. */
+  readonly retryAtMs: number | undefined;
 }
 
 export interface TargetStats {
@@ -127,6 +136,18 @@ export class Targets {
     return [...throttle().queues].flatMap(([target, queue]) =>
       waitsAt(queue, nowMs()).map((wait) => ({ target, ...wait })),
     );
+  }
+
+  /** The targets whose circuit breaker is not closed on this node. A follower has none. */
+  openCircuits(): readonly OpenCircuit[] {
+    const { throttle, nowMs, clock } = this.#deps;
+    return [...throttle().queues].flatMap(([target, { circuit, inflight, waitingCount }]) => {
+      const { state } = circuit;
+      if (state === 'closed') return [];
+      const retryAtMs =
+        state === 'open' ? clock.monotonicMs() + circuit.waitMs(nowMs()) : undefined;
+      return [{ target, inflight, queued: waitingCount, circuit: state, retryAtMs }];
+    });
   }
 
   /** What workflow steps use of the target's limits. Undefined: nothing, or this is no leader. */

@@ -3,8 +3,8 @@
 // target's record is its replicated pause and limits. A route is one of its paths.
 //
 // Invariants
-//   TH1. Once the leader has applied a pause or new limits, no call that was admitted earlier is
-//        sent. Such a call passes through the throttle again.
+//   TH1. Once the leader has applied a pause or new limits, or opened a circuit, no call that was
+//        admitted earlier is sent to that target. Such a call passes through the throttle again.
 //   TH2. A transaction that is held back costs neither a command nor a read. It is woken when its
 //        turn has come.
 //   TH3. A target may queue another transaction only while its queue is shorter than the unused
@@ -12,10 +12,15 @@
 //   TH4. A target with a record always has a queue. Other targets get none beyond `QUEUES_MAX`:
 //        they then have no statistics, and nothing is held back for them.
 
-import type { Cancel, Clock } from '../../base/ports.ts';
+import type { Cancel, Clock, Random } from '../../base/ports.ts';
 import { errorKindOf, isConnectFailure } from '../descriptions/index.ts';
 import { defaultTargetRecord, type TargetRecord } from '../execution/index.ts';
-import type { OwnCalls, StepUsage, TransactionDefinition } from '../transaction/index.ts';
+import type {
+  AttemptError,
+  OwnCalls,
+  StepUsage,
+  TransactionDefinition,
+} from '../transaction/index.ts';
 import type { CallOutcome } from './caller-port.ts';
 import { type TransactionWait, transactionWaitAt } from './live.ts';
 import { type QueueLimits, type Route, TargetQueue } from './queue.ts';
@@ -51,6 +56,7 @@ export interface ThrottleConfig extends QueueLimits {
 
 interface ThrottleDeps {
   readonly clock: Clock;
+  readonly random: Random;
   readonly nowMs: () => number;
   readonly records: () => ReadonlyMap<string, TargetRecord>;
   /** Makes the scheduler evaluate the transaction. A call of `evaluated` must follow. */
@@ -200,16 +206,23 @@ export class TargetThrottle {
     return (this.#queues.get(target)?.rulesVersion ?? 0) <= rulesVersion;
   }
 
+  /** A call has its connection, which proves the target reachable, however slow its response. */
+  connected({ target: queue }: Route): void {
+    const wasDown = queue.isDown;
+    queue.circuit.reached(this.#deps.nowMs());
+    if (!wasDown) return;
+    this.#deps.reachabilityChanged();
+    this.#arm(queue);
+  }
+
   /** Call once for each call of `route.began`. */
   ended(route: Route, permits: Permits, url: string, outcome: CallOutcome | undefined): void {
     const queue = route.target;
     const nowMs = this.#deps.nowMs();
     const wasDown = queue.isDown;
     let end: Parameters<Route['ended']>[1];
-    if (outcome?.kind === 'notSent') {
-      if (outcome.reason === 'circuitOpen')
-        queue.circuitRefused(url, outcome.retryAfterMs ?? 0, nowMs);
-    } else if (outcome !== undefined) {
+    if (outcome === undefined || outcome.kind === 'notSent') queue.circuit.callWithdrawn();
+    else {
       const { kind, detail, error, durationMs } = outcome;
       const errorKind =
         kind === 'unknown' ? errorKindOf({ outcome: kind, detail, error }) : undefined;
@@ -217,9 +230,15 @@ export class TargetThrottle {
       if (errorKind === undefined) queue.lastRespondingUrl = url;
       if (!isConnectFailure(errorKind) || queue.matchesLastRespondingAuthority(url))
         end = { errorKind, durationMs };
-      if (wasDown && !isConnectFailure(errorKind)) queue.reached(nowMs);
+      if (foundNoConnection(error)) queue.failedToConnect(url, nowMs, this.#deps.random.next());
+      else if (isConnectFailure(errorKind)) queue.circuit.callWithdrawn();
+      else queue.circuit.reached(nowMs);
     }
     route.ended(permits, end, nowMs, queue.pacedRetriesMax(route));
+    if (queue.isDown && !wasDown) {
+      this.#rulesVersion += 1;
+      queue.rulesVersion = this.#rulesVersion;
+    }
     if (queue.isDown !== wasDown) this.#deps.reachabilityChanged();
     this.#callsChanged(queue);
   }
@@ -291,6 +310,12 @@ export class TargetThrottle {
     });
     this.#timers.set(queue, { atMs, cancel });
   }
+}
+
+/** A failure behind a redirect is another target's, and a denied call says nothing of its own. */
+function foundNoConnection(error: AttemptError | undefined): boolean {
+  if (error?.delivery !== 'unsent') return false;
+  return isConnectFailure(error.kind) || error.kind === 'connection_lost';
 }
 
 function rulesOf({ pause, limits, paths }: TargetRecord): string {

@@ -99,7 +99,7 @@ function nodeView({ status, version }: V1Deps): ResponseOf<'GET /v1/node'> {
     recovering: status.log()?.recovering,
     admissionOpen: status.log()?.admissionOpen,
     quarantined: status.store()?.isQuarantined,
-    targets: status.targets().filter(({ circuit }) => circuit !== 'closed'),
+    targets: status.openCircuits(),
   };
 }
 

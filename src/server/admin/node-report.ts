@@ -73,6 +73,7 @@ function statusReport({ status, logger }: ReportDeps) {
     operations: status.operations(),
     scheduler: status.scheduler(),
     targets: status.targets(),
+    openCircuits: status.openCircuits(),
     logLevels: logger.levels.describe(),
   };
 }

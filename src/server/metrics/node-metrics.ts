@@ -413,7 +413,7 @@ function targetMetrics(registry: Registry, source: NodeStatusSource): void {
   };
   total('assent_scheduler_targets', 'Recently called targets.', () => source.targets().length);
   total('assent_scheduler_targets_broken', 'Targets whose circuit breaker is open.', () => {
-    return source.targets().filter((target) => target.circuit !== 'closed').length;
+    return source.openCircuits().length;
   });
   total('assent_scheduler_calls_queued', 'Calls waiting for a connection.', () =>
     source.targets().reduce((sum, target) => sum + target.queued, 0),

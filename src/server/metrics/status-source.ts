@@ -4,7 +4,12 @@
 
 import type { AlertStats } from '../../engine/alerts/index.ts';
 import type { AdmissionStatus } from '../../engine/operations/index.ts';
-import type { CallWait, TargetStats, TargetStatus } from '../../engine/targets/index.ts';
+import type {
+  CallWait,
+  OpenCircuit,
+  TargetStats,
+  TargetStatus,
+} from '../../engine/targets/index.ts';
 import type { RaftStatus, RecoveringInfo } from '../../raft/index.ts';
 
 export type StartupPhase =
@@ -122,4 +127,5 @@ export interface NodeStatusSource {
   operations(): OperationsStatus | undefined;
   peers(): readonly PeerLinkStatus[];
   targets(): readonly TargetStatus[];
+  openCircuits(): readonly OpenCircuit[];
 }

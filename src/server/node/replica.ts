@@ -449,7 +449,6 @@ function participantCaller(
 ): ParticipantCaller {
   const deps = {
     clock: engineClock({ skipper }),
-    random: systemRandom,
     egress,
     gate,
     sign: signingKeys?.signAs(clusterId),

@@ -3,7 +3,12 @@
 import type { Clock } from '../../base/ports.ts';
 import type { AlertStats } from '../../engine/alerts/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
-import type { ParticipantCaller, TargetStats, TargetStatus } from '../../engine/targets/index.ts';
+import type {
+  OpenCircuit,
+  ParticipantCaller,
+  TargetStats,
+  TargetStatus,
+} from '../../engine/targets/index.ts';
 import { type RaftStatus, toleranceOf } from '../../raft/index.ts';
 import type {
   LogStatus,
@@ -141,6 +146,10 @@ export class ReplicaStatus implements NodeStatusSource {
 
   targetWaits(): ReturnType<NodeStatusSource['targetWaits']> {
     return this.#opened?.replica.targets.waits() ?? [];
+  }
+
+  openCircuits(): readonly OpenCircuit[] {
+    return this.#opened?.replica.targets.openCircuits() ?? [];
   }
 
   alerts(): AlertStats | undefined {

@@ -3,6 +3,7 @@
 import type {
   BranchCall,
   CallOutcome,
+  MayWrite,
   ParticipantCaller,
   TargetAddresses,
   TargetStatus,
@@ -18,7 +19,7 @@ export class ProtocolCaller implements ParticipantCaller {
     this.#transports = transports;
   }
 
-  call(call: BranchCall, mayWrite: () => boolean, done: (outcome: CallOutcome) => void): void {
+  call(call: BranchCall, mayWrite: MayWrite, done: (outcome: CallOutcome) => void): void {
     this.#transports[transportOf(call.protocol, call.url)].call(call, mayWrite, done);
   }
 

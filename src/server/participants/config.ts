@@ -2,10 +2,6 @@
 // docs/reference/glossary.md.
 
 export interface ParticipantsConfig {
-  /** Requests in flight to one target, and so HTTP connections. */
-  readonly connectionsPerTargetMax: number;
-  /** Calls waiting for a free connection to one target. */
-  readonly queuePerTargetMax: number;
   /** Calls waiting for a free connection to any target, HTTP and gRPC each. */
   readonly queueTotalMax: number;
   /** The most targets, HTTP and gRPC each. Beyond it, an idle or unresponsive one is evicted. */
@@ -38,10 +34,6 @@ export interface ParticipantsConfig {
   readonly watchMs: number;
   /** As in dtm, a gateway's error page or a page behind a redirect can decide a call's outcome. */
   readonly trustAnyPage: boolean;
-  /** Consecutive failures to connect that open a target's circuit. */
-  readonly circuitFailuresMax: number;
-  readonly circuitDelayMsMin: number;
-  readonly circuitDelayMsMax: number;
   /** After this time, a name is resolved again and an ejected address is retried. */
   readonly addressRefreshMs: number;
   readonly userAgent: string;
@@ -62,8 +54,6 @@ export interface ParticipantsConfig {
 }
 
 export const DEFAULT_PARTICIPANTS_CONFIG: ParticipantsConfig = {
-  connectionsPerTargetMax: 10_000,
-  queuePerTargetMax: 4096,
   queueTotalMax: 65_536,
   targetsMax: 1024,
   inflightTotalMax: 16_384,
@@ -78,9 +68,6 @@ export const DEFAULT_PARTICIPANTS_CONFIG: ParticipantsConfig = {
   keepAliveMsPerTlsConnection: 10,
   watchMs: 2000,
   trustAnyPage: false,
-  circuitFailuresMax: 5,
-  circuitDelayMsMin: 250,
-  circuitDelayMsMax: 10_000,
   addressRefreshMs: 5000,
   userAgent: 'assent',
   grpcIdleMs: 300_000,

@@ -1,15 +1,13 @@
-// The target services (scheme, host and port) of one transport, with their concurrency limits,
-// queues and circuit breakers. Decides which call may be written now, and which idle target is
-// evicted.
+// Shares this node's sockets among the target services (scheme, host and port) of one transport. The
+// throttle (engine/targets/throttle.ts) has decided that a call may start, and here it only waits
+// for a connection. The throttle cannot do that too: it does not see which connections are idle,
+// or where a redirect leads, and a call that it holds back must be read from the state again.
 //
-// Invariants: a call is dispatched only when the target has a free connection for it. So it is
-// written as soon as the connection is established, and the leader's dispatch lease
-// (docs/reference/glossary.md) can be checked at that moment (src/raft/DESIGN.md). When a
-// circuit opens, the queue of its target is emptied at once. A target that is slow or down cannot
-// take another target's guaranteed calls (see below).
+// Invariant: a target that is slow or down cannot take another target's guaranteed calls (see
+// below).
 //
-// A burst opens connections a few at a time. The other calls stay queued, where their timeouts do
-// not run, and take the connections that become free meanwhile.
+// A burst opens connections a few at a time. The other calls wait, while their timeouts do not run,
+// and take the connections that become free meanwhile.
 //
 // Unresponsive services must not exhaust this node's connections. Each target is guaranteed a few
 // calls in flight. More are granted round-robin while all targets together have fewer than
@@ -17,7 +15,7 @@
 // guaranteed calls has waited too long for more, a silent (unresponsive) target is evicted: its
 // calls end without a result, and are retried later like all such calls.
 
-import type { Cancel, Clock, Random } from '../../base/ports.ts';
+import type { Cancel, Clock } from '../../base/ports.ts';
 import type { CallOutcome, TargetStatus } from '../../engine/targets/index.ts';
 import { targetNameOf } from '../../engine/transaction/index.ts';
 import type { ParticipantsConfig } from './config.ts';
@@ -48,10 +46,7 @@ const EVICTION_REASON = 'silent for too long';
 
 export interface TargetTableDeps<T extends Connections> {
   readonly clock: Clock;
-  readonly random: Random;
   readonly config: ParticipantsConfig;
-  /** How many concurrent calls one target's connections can carry. */
-  readonly inflightPerTargetMax: number;
   readonly connect: (name: string, identity?: ClientIdentity) => T;
 }
 
@@ -74,7 +69,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
     this.#scheduler = new FairScheduler(deps.clock);
   }
 
-  /** Finds or creates a target. Undefined: the table is full, and none can be evicted. */
+  /** Finds or creates a target. Undefined: too many calls wait, or no target can be evicted. */
   find(name: string, identity?: ClientIdentity): Target<T, C> | undefined {
     const key = identity === undefined ? name : `${name} ${identity.id}`;
     let target = this.#targets.get(key);
@@ -83,7 +78,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
       if (this.#targets.size >= config.targetsMax && !this.#evictOne()) {
         return undefined;
       }
-      const created: Target<T, C> = new Target(name, config, connect(name, identity), () =>
+      const created: Target<T, C> = new Target(name, connect(name, identity), () =>
         this.#pump(created),
       );
       target = created;
@@ -92,24 +87,8 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
     }
     this.#useCount += 1;
     target.lastUse = this.#useCount;
-    return target;
-  }
-
-  /** Why a call would be refused at once. */
-  refusal(target: Target<T, C>): NotSent | undefined {
-    const waitMs = target.circuit.waitMs(this.#deps.clock.monotonicMs());
-    if (waitMs > 0) {
-      return { kind: 'notSent', reason: 'circuitOpen', retryAfterMs: waitMs };
-    }
-    const { config, inflightPerTargetMax } = this.#deps;
-    const hasCapacity = target.inflightCount < inflightPerTargetMax && this.#hasCapacityFor(target);
-    // Calls that only wait for their turn to connect do not fill the target's queue.
-    const connectingCount = hasCapacity ? inflightPerTargetMax - target.inflightCount : 0;
-    const full =
-      (!hasCapacity || !target.mayConnect) &&
-      (target.queuedCount - connectingCount >= config.queuePerTargetMax ||
-        this.#queuedCount >= config.queueTotalMax);
-    return full ? QUEUE_FULL : undefined;
+    const isFull = target.queuedCount > 0 && this.#queuedCount >= this.#deps.config.queueTotalMax;
+    return isFull ? undefined : target;
   }
 
   enqueue(target: Target<T, C>, call: C): void {
@@ -121,10 +100,8 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
     this.#pump(target);
   }
 
-  /** A call has connected, which proves the target reachable, however slow its response. */
+  /** A call has its connection, so another may connect. */
   connected(target: Target<T, C>, call: C): void {
-    target.circuit.reached();
-    call.probe = false;
     target.endConnecting(call);
     if (target.queuedCount === 0 || target.isPumpDue) return;
     target.isPumpDue = true;
@@ -140,27 +117,11 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
     target.inflightCount -= 1;
     this.#inflightCount -= 1;
     target.hasConnectionErrors = reachability !== 'answered' && reachability !== 'silent';
-    const nowMs = this.#deps.clock.monotonicMs();
     target.endConnecting(call);
-    switch (reachability) {
-      case 'answered':
-        target.lastResponseAtMs = nowMs;
-        target.hasResponded = true;
-        target.circuit.reached();
-        break;
-      case 'silent':
-        target.circuit.reached();
-        break;
-      case 'notConnected':
-        target.circuit.failedToConnect(nowMs, call.probe, this.#deps.random.next());
-        break;
-      case 'nothing':
-        if (call.probe) {
-          target.circuit.probeCancelled(nowMs);
-        }
-        break;
+    if (reachability === 'answered') {
+      target.lastResponseAtMs = this.#deps.clock.monotonicMs();
+      target.hasResponded = true;
     }
-    call.probe = false;
     if (this.#waitingForCapacity.length > 0) {
       this.#pumpWaiting();
     }
@@ -186,15 +147,9 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
       .map((target) => target.connections);
   }
 
-  /** The targets that are busy, or whose circuit is not closed. */
+  /** The targets that are busy. */
   statuses(): readonly TargetStatus[] {
-    const busy: TargetStatus[] = [];
-    for (const target of this.#targets.values()) {
-      if (!target.isIdle || target.circuit.kind !== 'closed') {
-        busy.push(target.status());
-      }
-    }
-    return busy;
+    return [...this.#targets.values()].filter(({ isIdle }) => !isIdle).map((one) => one.status());
   }
 
   async close(): Promise<void> {
@@ -326,12 +281,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
   }
 
   #pump(target: Target<T, C>): void {
-    while (target.queuedCount > 0 && target.inflightCount < this.#deps.inflightPerTargetMax) {
-      const waitMs = target.circuit.waitMs(this.#deps.clock.monotonicMs());
-      if (waitMs > 0) {
-        this.#emptyQueue(target, { kind: 'notSent', reason: 'circuitOpen', retryAfterMs: waitMs });
-        return;
-      }
+    while (target.queuedCount > 0) {
       if (!this.#hasCapacityFor(target)) {
         this.#waitForCapacity(target);
         return;
@@ -352,8 +302,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
       if (call.isSettled) {
         continue;
       }
-      if (call.mayWrite()) {
-        call.probe = target.circuit.sending();
+      if (call.mayWrite(false)) {
         if (target.inflightCount === 0) {
           target.lastResponseAtMs = this.#deps.clock.monotonicMs();
         }

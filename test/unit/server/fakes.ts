@@ -183,6 +183,7 @@ export function statusSource(changes: Partial<NodeStatusSource> = {}): NodeStatu
       memoryBytes: 1,
     }),
     targetStats: () => ({ pausedCount: 1, limitedCount: 0, heldBackCount: 7 }),
+    openCircuits: () => [],
     targetWaits: () => [
       { target: 'http://bank:80', limit: 'adaptive', count: 7, longestMs: 1_500 },
     ],

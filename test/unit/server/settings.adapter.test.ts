@@ -193,7 +193,6 @@ const PROOFS: Proofs = {
   'participants.connectionsPerTargetMax': {
     value: '129',
     reaches: {
-      'participants.connectionsPerTargetMax': 129,
       'replica.scheduler.callsPerTargetMax': 129,
     },
   },
@@ -205,12 +204,10 @@ const PROOFS: Proofs = {
     value: 'false',
     reaches: { 'replica.scheduler.adaptiveConcurrency': false },
   },
-  'participants.queuePerTargetMax': number(4_097, 'participants.queuePerTargetMax'),
-  'participants.queueTotalMax': number(65_537, 'participants.queueTotalMax'),
   'participants.answerBytesMax': number(1_000_005, 'participants.responseBytesMax'),
-  'participants.circuitFailuresMax': number(6, 'participants.circuitFailuresMax'),
-  'participants.circuitDelayMsMin': number(251, 'participants.circuitDelayMsMin'),
-  'participants.circuitDelayMsMax': number(10_003, 'participants.circuitDelayMsMax'),
+  'participants.circuitFailuresMax': number(6, 'replica.scheduler.circuitFailuresMax'),
+  'participants.circuitDelayMsMin': number(251, 'replica.scheduler.circuitDelayMsMin'),
+  'participants.circuitDelayMsMax': number(10_003, 'replica.scheduler.circuitDelayMsMax'),
   'participants.addressRefreshMs': number(5_003, 'participants.addressRefreshMs'),
   'participants.nameServers': {
     shows: async (path: string) => {

@@ -78,8 +78,6 @@ export const DESCRIPTIONS_ZH: Readonly<Record<string, string>> = {
   'participants.callsMax':
     '对所有服务的最大并发调用数，HTTP 和 gRPC 分别计算。单个服务可占一半，其负载较轻的路由可再多一点。可打开文件数的上限较低时，此值会随之降低。',
   'participants.connectionsPerTargetMax': '对单个服务的最大并发调用数。',
-  'participants.queuePerTargetMax': '单个服务的最大排队调用数。',
-  'participants.queueTotalMax': '所有服务的最大排队调用数。HTTP 和 gRPC 分别计算。',
   'participants.answerBytesMax':
     '服务响应的最大大小。超过时结果视为未知，除非状态码为 409 或 425。',
   'participants.keepAliveMs':

@@ -90,13 +90,6 @@ export const TRANSACTION_SECTIONS = {
       1_000_000,
       'Maximum concurrent calls to one service.',
     ),
-    queuePerTargetMax: count(4_096, 1, 1_000_000, 'Maximum queued calls for one service.'),
-    queueTotalMax: count(
-      65_536,
-      1,
-      10_000_000,
-      'Maximum queued calls for all services. HTTP and gRPC are counted separately.',
-    ),
     answerBytesMax: bytes(
       1 * MIB,
       1 * KIB,

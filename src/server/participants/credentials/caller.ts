@@ -9,6 +9,7 @@ import type { Clock } from '../../../base/ports.ts';
 import type {
   BranchCall,
   CallOutcome,
+  MayWrite,
   ParticipantCaller,
   TargetAddresses,
   TargetStatus,
@@ -56,7 +57,7 @@ export class CredentialCaller implements ParticipantCaller {
     this.#grpcUrls = new GrpcUrlCache(parsedUrlsMax, false);
   }
 
-  call(call: BranchCall, mayWrite: () => boolean, done: Done): void {
+  call(call: BranchCall, mayWrite: MayWrite, done: Done): void {
     const choice = this.#choiceFor(call);
     if (choice === undefined) this.#inner.call(call, mayWrite, done);
     else if ('withheldReason' in choice)
@@ -100,7 +101,7 @@ export class CredentialCaller implements ParticipantCaller {
   }
 
   /** Makes the call without the target's credentials, because the transaction may have its own. */
-  #callWithout(why: string, call: BranchCall, mayWrite: () => boolean, done: Done): void {
+  #callWithout(why: string, call: BranchCall, mayWrite: MayWrite, done: Done): void {
     let isRejected = false;
     const rejected = (): void => {
       isRejected = true;
@@ -125,7 +126,7 @@ export class CredentialCaller implements ParticipantCaller {
       call,
       mayWrite,
       done,
-    }: { readonly call: BranchCall; readonly mayWrite: () => boolean; readonly done: Done },
+    }: { readonly call: BranchCall; readonly mayWrite: MayWrite; readonly done: Done },
   ): void {
     if (access !== undefined && 'problem' in access) {
       const outcome: CallOutcome = this.#isClosed

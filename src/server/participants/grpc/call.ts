@@ -1,5 +1,5 @@
-// One gRPC call of a service. The dispatch lease (docs/reference/glossary.md) is checked when the call leaves
-// its queue, and again after waiting for a connection, always right before the write.
+// One gRPC call of a service. The dispatch lease (docs/reference/glossary.md) is checked right before the
+// write.
 //
 // Invariants: `done` runs once. After each `dispatch`, `slotFreed` releases the call's concurrency
 // slot exactly once. The outcome is `notSent` only if nothing was written.
@@ -10,6 +10,7 @@ import {
   type CallOutcome,
   EGRESS_REFUSAL,
   type EgressPolicy,
+  type MayWrite,
   NOT_SENT,
 } from '../../../engine/targets/index.ts';
 import { SIGNATURE_HEADER } from '../../../shared/signature/token.ts';
@@ -52,21 +53,17 @@ export interface GrpcCallOwner {
 const REFUSALS_MAX = 3;
 
 export class GrpcCall implements QueuedCall, ChannelCall {
-  readonly mayWrite: () => boolean;
+  readonly mayWrite: MayWrite;
   readonly done: Done;
   readonly target: GrpcTarget;
   readonly #owner: GrpcCallOwner;
   readonly #request: GrpcRequest;
   #headers: Headers;
-  /** True for the one call that a half-open circuit breaker lets through. */
-  probe = false;
   isConnecting = false;
   /** Identifies this call among the owner's calls in flight. */
   dispatchNumber = 0;
   isSettled = false;
   #startedAtMs = 0;
-  /** True during `dispatch`, when the lease has just been checked. */
-  #isLeaseChecked = false;
   #refusalCount = 0;
   #extensionCount = 0;
   #deadline: Deadline | undefined;
@@ -77,7 +74,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
   #responsesBefore = 0;
 
   constructor(
-    callbacks: { readonly mayWrite: () => boolean; readonly done: Done },
+    callbacks: { readonly mayWrite: MayWrite; readonly done: Done },
     owner: GrpcCallOwner,
     target: GrpcTarget,
     request: GrpcRequest,
@@ -100,13 +97,11 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     const { signature, headers } = this.#request;
     if (signature !== undefined)
       this.#headers = Object.assign({}, headers, { [SIGNATURE_HEADER]: signature() });
-    this.#isLeaseChecked = true;
     this.#findConnection();
-    this.#isLeaseChecked = false;
   }
 
   write(connection: GrpcConnection, endpoint: Endpoint): void {
-    if (!this.#isLeaseChecked && !this.mayWrite()) {
+    if (!this.mayWrite()) {
       this.#neverWritten('lease');
       return;
     }

@@ -4,11 +4,12 @@
 //
 // Source: docs/internals/protocol.md §3.4, §3.5, §4.4, §12.31, §12.33.
 
-import type { Cancel, Clock, Random } from '../../../base/ports.ts';
+import type { Cancel, Clock } from '../../../base/ports.ts';
 import { SlotMap } from '../../../base/slot-map.ts';
 import type {
   BranchCall,
   EgressPolicy,
+  MayWrite,
   ParticipantCaller,
   TargetAddresses,
   TargetStatus,
@@ -30,7 +31,6 @@ import { encodeWorkflowData, withInvocation } from './messages.ts';
 import { CallMetadata, type GrpcRequest, type GrpcUrl, GrpcUrlCache } from './request.ts';
 
 export interface GrpcCallerDeps extends EndpointDeps {
-  readonly random: Random;
   /** Absent: calls are not signed. */
   readonly sign?: Sign | undefined;
   /** Overrides the built worker script. */
@@ -94,9 +94,7 @@ export class GrpcCaller implements ParticipantCaller {
     };
     this.#targets = new TargetTable({
       clock,
-      random: deps.random,
       config,
-      inflightPerTargetMax: config.connectionsPerTargetMax,
       connect: (target, identity) =>
         new GrpcChannel(
           target,
@@ -125,7 +123,7 @@ export class GrpcCaller implements ParticipantCaller {
     };
   }
 
-  call(call: BranchCall, mayWrite: () => boolean, done: Done): void {
+  call(call: BranchCall, mayWrite: MayWrite, done: Done): void {
     this.#reporter.duringCall(() => this.#start(call, mayWrite, done));
   }
 
@@ -183,7 +181,7 @@ export class GrpcCaller implements ParticipantCaller {
     if (open) this.#checkIdleLater();
   }
 
-  #start(call: CallWithCredentials, mayWrite: () => boolean, done: Done): void {
+  #start(call: CallWithCredentials, mayWrite: MayWrite, done: Done): void {
     if (this.#closed) {
       this.#reporter.report(done, { kind: 'notSent', reason: 'stopped' });
       return;
@@ -196,9 +194,8 @@ export class GrpcCaller implements ParticipantCaller {
       return;
     }
     const target = this.#targets.find(url.target, call.credentials?.identity);
-    const refusal = target === undefined ? QUEUE_FULL : this.#targets.refusal(target);
-    if (target === undefined || refusal !== undefined) {
-      this.#reporter.report(done, refusal ?? QUEUE_FULL);
+    if (target === undefined) {
+      this.#reporter.report(done, QUEUE_FULL);
       return;
     }
     const made = new GrpcCall({ mayWrite, done }, this.#owner, target, request);

@@ -8,6 +8,7 @@ import {
   type CallOutcome,
   EGRESS_REFUSAL,
   type EgressPolicy,
+  type MayWrite,
   NOT_SENT,
 } from '../../../engine/targets/index.ts';
 import {
@@ -80,7 +81,7 @@ const PLAIN_ENCODING = /^(?:identity|none|utf-?8)?$/;
 
 export class HttpCall implements RoutedCall, QueuedCall {
   readonly call: CallWithCredentials;
-  readonly mayWrite: () => boolean;
+  readonly mayWrite: MayWrite;
   readonly done: (outcome: CallOutcome) => void;
   readonly #owner: HttpCallOwner;
   readonly #format: HttpCallFormat;
@@ -99,7 +100,6 @@ export class HttpCall implements RoutedCall, QueuedCall {
   route: Route | undefined;
   redirectCount = 0;
 
-  probe = false;
   isConnecting = false;
   deadline: Deadline | undefined;
   isSettled = false;
@@ -128,7 +128,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
   constructor(
     callbacks: {
       readonly call: CallWithCredentials;
-      readonly mayWrite: () => boolean;
+      readonly mayWrite: MayWrite;
       readonly done: (outcome: CallOutcome) => void;
       readonly format: HttpCallFormat;
     },
@@ -250,8 +250,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
       this.settle(outcome);
       return;
     }
-    const why = outcome.reason === 'circuitOpen' ? 'nobody answers there' : 'this node is busy';
-    const text = `is where a redirect leads, and was not called: ${why}`;
+    const text = 'is where a redirect leads, and was not called: this node is busy';
     this.settle(this.unknown({ kind: 'other', text }));
   }
 
@@ -392,6 +391,8 @@ export class HttpCall implements RoutedCall, QueuedCall {
       this.refuseWrite();
     } else if (isUnsent) {
       this.refuse(QUEUE_FULL);
+    } else if (codeOf(error) === 'UND_ERR_INVALID_ARG') {
+      this.settle(this.unknown({ kind: 'invalid_call', text: 'cannot be sent' }, error.message));
     } else if (isMalformed(error)) {
       this.settle(this.unknown(unreadableResponse(this.#status), error.message));
     } else if (error.message.startsWith(EGRESS_REFUSAL)) {

@@ -3,11 +3,12 @@
 // Invariant: `done` runs once per call and never inside `call`.
 
 import type { LookupFunction } from 'node:net';
-import type { Clock, Random } from '../../../base/ports.ts';
+import type { Clock } from '../../../base/ports.ts';
 import type {
   BranchCall,
   CallOutcome,
   EgressPolicy,
+  MayWrite,
   ParticipantCaller,
   TargetAddresses,
   TargetStatus,
@@ -44,7 +45,6 @@ import { ThreadConnections } from './thread-connections.ts';
 import { EXTENSION_MS, EXTENSIONS_MAX } from './tls-threads.ts';
 
 export interface HttpCallerDeps extends EndpointDeps {
-  readonly random: Random;
   /** Absent: calls are not signed. */
   readonly sign?: Sign | undefined;
   /** A target has sent an unsolicited response after the call of this transaction. */
@@ -131,9 +131,7 @@ export class HttpCaller implements ParticipantCaller {
     };
     this.#targets = new TargetTable({
       clock: deps.clock,
-      random: deps.random,
       config,
-      inflightPerTargetMax: config.connectionsPerTargetMax,
       connect,
     });
     this.#owner = {
@@ -156,12 +154,12 @@ export class HttpCaller implements ParticipantCaller {
   }
 
   /** `mayWrite` is asked just before the request is sent: may this node still call services? */
-  call(call: BranchCall, mayWrite: () => boolean, done: Done): void {
+  call(call: BranchCall, mayWrite: MayWrite, done: Done): void {
     this.callAs(branchCallFormat, call, mayWrite, done);
   }
 
   /** Like `call`, with another format of request and response. The targets are shared. */
-  callAs(format: HttpCallFormat, call: BranchCall, mayWrite: () => boolean, done: Done): void {
+  callAs(format: HttpCallFormat, call: BranchCall, mayWrite: MayWrite, done: Done): void {
     this.#reporter.duringCall(() => this.#start(format, call, mayWrite, done));
   }
 
@@ -181,12 +179,7 @@ export class HttpCaller implements ParticipantCaller {
     this.#failoverDeadlines.close();
   }
 
-  #start(
-    format: HttpCallFormat,
-    call: CallWithCredentials,
-    mayWrite: () => boolean,
-    done: Done,
-  ): void {
+  #start(format: HttpCallFormat, call: CallWithCredentials, mayWrite: MayWrite, done: Done): void {
     if (this.#closed) {
       this.#reporter.report(done, { kind: 'notSent', reason: 'stopped' });
       return;
@@ -204,9 +197,8 @@ export class HttpCaller implements ParticipantCaller {
       return;
     }
     const target = this.#targets.find(url.origin, call.credentials?.identity);
-    const refusal = target === undefined ? QUEUE_FULL : this.#targets.refusal(target);
-    if (target === undefined || refusal !== undefined) {
-      this.#reporter.report(done, refusal ?? QUEUE_FULL);
+    if (target === undefined) {
+      this.#reporter.report(done, QUEUE_FULL);
       return;
     }
     const { method, path, body } = request;
@@ -240,7 +232,7 @@ export class HttpCaller implements ParticipantCaller {
     }
     const credentials = call.credentials?.covers(url) === true ? call.credentials : undefined;
     const target = this.#targets.find(url.origin, credentials?.identity);
-    if (target === undefined || this.#targets.refusal(target) !== undefined) {
+    if (target === undefined) {
       const problem = { kind: `http_${status}`, text: notFollowed(status) };
       call.settle(call.unknown(problem, `${url.origin} cannot be called now`));
       return;

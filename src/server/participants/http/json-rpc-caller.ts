@@ -3,7 +3,12 @@
 
 import { isObject, jsonOrUndefined } from '../../../base/parse.ts';
 import type { Random } from '../../../base/ports.ts';
-import type { BranchCall, ParticipantCaller, TargetStatus } from '../../../engine/targets/index.ts';
+import type {
+  BranchCall,
+  MayWrite,
+  ParticipantCaller,
+  TargetStatus,
+} from '../../../engine/targets/index.ts';
 import type { Done } from '../report-once.ts';
 import type { HttpCaller } from './caller.ts';
 import { classifyHttpResponse, type HttpCallFormat, type OutcomeKind } from './form.ts';
@@ -23,7 +28,7 @@ export class JsonRpcCaller implements ParticipantCaller {
     this.#format = jsonRpcFormat(() => newId(random));
   }
 
-  call(call: BranchCall, mayWrite: () => boolean, done: Done): void {
+  call(call: BranchCall, mayWrite: MayWrite, done: Done): void {
     this.#http.callAs(this.#format, call, mayWrite, done);
   }
 

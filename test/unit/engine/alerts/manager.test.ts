@@ -259,7 +259,7 @@ describe('alerts of the leader', () => {
     caller.answer = () =>
       caller.askedCount === 1
         ? { kind: 'unknown', detail: 'POST /act got no answer: connection refused' }
-        : { kind: 'notSent', reason: 'circuitOpen', retryAfterMs: 7_000 };
+        : { kind: 'unreachable' };
     watched.sagas(10);
     await watched.minutes(1.1);
     expect(watched.alerts).toMatchObject([{ errorKind: 'connection_refused', count: 10 }]);

@@ -63,10 +63,10 @@ it.each<[string, (node: KeyedLeader) => unknown]>([
   ['a pause', (node) => node.changeTarget(TARGET, PAUSE)],
   ['the loss of the lease', (node) => (node.lease = false)],
   [
-    'an open circuit',
+    'a refused connection',
     (node) =>
       (node.plans = {
-        'action 01': { kind: 'notSent', reason: 'circuitOpen', retryAfterMs: 9_000 },
+        'action 01': { kind: 'unreachable' },
       }),
   ],
   ['an abort', (node) => node.repair({ action: 'abort' })],

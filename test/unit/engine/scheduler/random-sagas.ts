@@ -28,7 +28,7 @@ function randomPlan(random: () => number): Plan {
   if (draw < 0.75) return { kind: 'ongoing', ...times };
   if (draw < 0.87) return { kind: 'unknown', ...times };
   if (draw < 0.92) return { kind: 'hang', queueMs: times.queueMs };
-  return { kind: 'notSent', reason: draw < 0.96 ? 'circuitOpen' : 'queueFull' };
+  return { kind: 'notSent', reason: draw < 0.96 ? 'stopped' : 'queueFull' };
 }
 
 interface Ran {

@@ -264,27 +264,25 @@ describe('back-off', () => {
 });
 
 describe('calls that are not sent', () => {
-  it('are tried again after the hint without counting as attempts', async () => {
+  it('are tried again after a delay without counting as attempts', async () => {
     const node = leading();
     let refusals = 3;
     node.caller.answer = () => {
       refusals -= 1;
-      return refusals >= 0
-        ? { kind: 'notSent', reason: 'circuitOpen', retryAfterMs: 200 }
-        : { kind: 'success' };
+      return refusals >= 0 ? { kind: 'notSent', reason: 'queueFull' } : { kind: 'success' };
     };
     await node.submit(saga('g', 1));
     const startMs = node.clock.nowMs;
     await node.clock.advance(2000);
     expect(node.caller.askedCount).toBe(4);
-    expect(node.caller.written[0]?.atMs).toBeGreaterThanOrEqual(startMs + 600);
+    expect(node.caller.written[0]?.atMs).toBeGreaterThanOrEqual(startMs + 60);
     expect((await node.transaction('g'))?.state.branches[1]?.attemptCount).toBe(1);
     expect((await node.statuses('g'))[0]).toBe('succeed');
   });
 
   it('are postponed by the log when memory has no room for their times, and never count', async () => {
     const node = leading({ config: { dueEntriesMax: 2, heldBackMax: 0 } });
-    node.caller.answer = () => ({ kind: 'notSent', reason: 'circuitOpen', retryAfterMs: 30_000 });
+    node.caller.answer = () => ({ kind: 'notSent', reason: 'queueFull' });
     const gids = Array.from({ length: 6 }, (_, i) => `g${i}`);
     // dtm's rule allows one more call than the limit: with attempts that never were, none would be left.
     for (const gid of gids) await node.submit(saga(gid, 1, { options: { retryLimit: 1 } }));

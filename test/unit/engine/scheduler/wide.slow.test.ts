@@ -60,7 +60,7 @@ describe('wide transactions', () => {
     ['never answers', { kind: 'hang' }],
     ['fails at once', { kind: 'unknown', detail: 'connection reset' }],
     ['has a full queue', { kind: 'notSent', reason: 'queueFull' }],
-    ['cannot be reached', { kind: 'notSent', reason: 'circuitOpen', retryAfterMs: 250 }],
+    ['cannot be reached', { kind: 'unreachable' }],
   ] as const)(
     'examine a bounded number of rows a second when their service %s',
     async (_name, plan) => {

@@ -126,7 +126,7 @@ class World {
   #answer(): Plan {
     const draw = this.#calm ? 0 : this.#random();
     const times = { afterMs: Math.floor(this.#random() * 60) };
-    if (draw > 0.95) return { kind: 'notSent', reason: 'circuitOpen' };
+    if (draw > 0.95) return { kind: 'notSent', reason: 'queueFull' };
     if (draw > 0.85) return { kind: 'hang' };
     if (draw > 0.7) return { kind: 'failure', ...times };
     if (draw > 0.5) return { kind: 'unknown', ...times };

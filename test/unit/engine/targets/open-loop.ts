@@ -201,7 +201,14 @@ export function simulate(scenario: Scenario, seed: number, adaptiveConcurrency =
   const serve = serviceOf(scenario, clock);
   const [send, receive] = [linkOf(scenario, clock, 7 * seed), linkOf(scenario, clock, 11 * seed)];
   const throttle = new TargetThrottle(
-    { clock, nowMs, records: () => new Map(), wake: attempt, reachabilityChanged: () => undefined },
+    {
+      clock,
+      random: { next: () => 0 },
+      nowMs,
+      records: () => new Map(),
+      wake: attempt,
+      reachabilityChanged: () => undefined,
+    },
     { ...DEFAULT_SCHEDULER_CONFIG, adaptiveConcurrency },
   );
   const paths = ['/a', '/b', '/c'];

@@ -290,10 +290,10 @@ describe('a call that waits', () => {
 describe('a call that its transport refuses', () => {
   it('is no longer shown as waiting for a connection', async () => {
     const node = new Leader();
-    node.caller.answer = () => ({ kind: 'notSent', reason: 'circuitOpen', retryAfterMs: 5_000 });
+    node.caller.answer = () => ({ kind: 'notSent', reason: 'queueFull' });
     node.sagas('g', 1);
-    await node.clock.advance(2_000);
-    expect(node.caller.askedCount).toBe(1);
+    await node.clock.advance(5);
+    expect(node.caller.askedCount).toBeGreaterThan(0);
     expect(node.targets.waits().map(({ limit }) => limit)).not.toContain('connections');
   });
 });

@@ -131,15 +131,16 @@ describe('a backlog', () => {
 
   it('of a target that is down waits under the next leader too, and is released when a probe gets through', async () => {
     const node = new Leader();
-    node.caller.answer = () => ({ kind: 'notSent', reason: 'circuitOpen', retryAfterMs: 500 });
+    node.caller.answer = () => ({ kind: 'unreachable' });
     node.sagas('g', 60);
     await node.clock.advance(1_200);
     node.caller.askedCount = 0;
     node.leadAgain();
-    await node.clock.advance(400);
+    await node.clock.advance(200);
     expect(node.caller.askedCount).toBe(1);
     node.caller.answer = () => ({ kind: 'success' });
-    await node.clock.advance(3_200);
+    // Those that failed to connect wait for their retry.
+    await node.clock.advance(21_000);
     expect([node.called.length, node.history]).toEqual([60, ['up', 'down']]);
     expect(node.peak).toBeLessThanOrEqual(22);
   });
@@ -147,20 +148,17 @@ describe('a backlog', () => {
 
 describe('a target that answers', () => {
   it('is not held back because another spelling of its host cannot be reached', async () => {
-    const node = new Leader();
+    const node = new Leader({ circuitFailuresMax: 1 });
     node.caller.answer = ({ url }) =>
-      url.includes('s1.')
-        ? { kind: 'notSent', reason: 'circuitOpen', retryAfterMs: 10_000 }
-        : { kind: 'success' };
+      url.includes('s1.') ? { kind: 'unreachable' } : { kind: 'success' };
     node.sagas('before', 1);
     await node.clock.advance(10);
     node.sagas('odd', 1, { steps: [{ action: 'http://s1./act', compensate: '' }] });
     await node.clock.advance(10);
     node.sagas('after', 1);
     await node.clock.advance(2_000);
-    // The odd one asks a second time, because a call of its target has ended.
-    expect([node.called, node.caller.askedCount]).toEqual([['before0', 'after0'], 4]);
-    node.caller.answer = () => ({ kind: 'notSent', reason: 'circuitOpen', retryAfterMs: 500 });
+    expect([node.called, node.caller.askedCount]).toEqual([['before0', 'after0'], 3]);
+    node.caller.answer = () => ({ kind: 'unreachable' });
     node.sagas('late', 1, { steps: [{ action: 'http://ada@s1/other', compensate: '' }] });
     await node.clock.advance(2_000);
     expect(node.history).toEqual(['down']);

@@ -13,7 +13,6 @@ import {
 import { CONNECTING_MAX } from '../../../../src/server/participants/target.ts';
 import { freePort } from '../../../support/free-ports.ts';
 import { OPEN_EGRESS } from '../../../support/open-egress.ts';
-import { seededRandom } from '../../../support/scheduler-clock.ts';
 import { branchCall, callOnce, until } from '../../../support/scheduler-http.ts';
 import { turnClock } from '../../../support/turn-clock.ts';
 
@@ -23,10 +22,10 @@ const HOUR_MS = 3_600_000;
 function bursting(port: number, config: Partial<ParticipantsConfig> = {}) {
   const { lookup } = new NameLookups();
   const caller = new HttpCaller(
-    { clock: turnClock, random: seededRandom(1), egress: OPEN_EGRESS, lookup },
+    { clock: turnClock, egress: OPEN_EGRESS, lookup },
     {
       ...DEFAULT_PARTICIPANTS_CONFIG,
-      connectionsPerTargetMax: COUNT,
+      inflightTotalMax: COUNT,
       keepAliveMs: HOUR_MS,
       watchMs: 0,
       ...config,
@@ -59,7 +58,7 @@ async function holdingService() {
 
 it('all get in flight, each once, and calls that find an idle connection are not held back', async () => {
   const { port, responses, respond } = await holdingService();
-  const { caller, burst } = bursting(port, { queuePerTargetMax: 1 });
+  const { caller, burst } = bursting(port);
   const first = burst();
   expect(caller.targets()).toMatchObject([
     { inflight: CONNECTING_MAX, queued: COUNT - CONNECTING_MAX },
@@ -91,15 +90,18 @@ it('none is sent once the lease has ended, and none keeps its place (P2)', async
 
 it('the queue is bounded all the same (P8)', async () => {
   const { port } = await holdingService();
-  const calls = bursting(port, { queuePerTargetMax: 1 }).burst(COUNT + 2);
+  const calls = bursting(port, { queueTotalMax: 1 }).burst(CONNECTING_MAX + 2);
   expect(await Promise.race(calls.slice(-2))).toEqual({ kind: 'notSent', reason: 'queueFull' });
 });
 
-it('a service that is down is not dialled for all of them', async () => {
-  const outcomes = await Promise.all(bursting(await freePort()).burst());
+it('a service that is down is not dialled for those that the throttle withdraws', async () => {
+  let isDown = false;
+  const calls = bursting(await freePort()).burst(COUNT, () => !isDown);
+  await Promise.race(calls);
+  isDown = true;
+  const outcomes = await Promise.all(calls);
   const dialledCount = outcomes.filter(({ kind }) => kind === 'unknown').length;
-  const { circuitFailuresMax } = DEFAULT_PARTICIPANTS_CONFIG;
-  expect(dialledCount).toBeLessThanOrEqual(CONNECTING_MAX + circuitFailuresMax);
+  expect(dialledCount).toBeLessThanOrEqual(CONNECTING_MAX + 1);
 });
 
 it('a call on another route does not wait for the burst', async () => {

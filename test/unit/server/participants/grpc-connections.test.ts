@@ -29,7 +29,6 @@ import {
   ok,
   service,
 } from '../../../support/raw-grpc.ts';
-import { seededRandom } from '../../../support/scheduler-clock.ts';
 import { callOnce, until } from '../../../support/scheduler-http.ts';
 import { turnClock } from '../../../support/turn-clock.ts';
 
@@ -94,12 +93,8 @@ describe('the connections of a gRPC target', () => {
   it('get no more calls than the service allows, and the others ask again before they are sent', async () => {
     const { port, streams } = await service(() => undefined, { maxConcurrentStreams: 2 });
     const c = caller();
-    const asked = [0, 0, 0];
-    const calls = asked.map((_none, number) =>
-      callOnce(c, callTo(port), () => {
-        asked[number] = (asked[number] ?? 0) + 1;
-        return number < 2 || asked[number] === 1;
-      }),
+    const calls = [0, 1, 2].map((number) =>
+      callOnce(c, callTo(port), (isConnected = true) => number < 2 || !isConnected),
     );
     await until(() => streams.length === 2);
     for (const stream of streams) ok(stream);
@@ -123,7 +118,7 @@ describe('the connections of a gRPC target', () => {
 
   it('that take no calls for a while still stand', async () => {
     const { port, sessions } = await service((stream) => ok(stream));
-    const c = caller({ connectTimeoutMs: 50, circuitFailuresMax: 1 });
+    const c = caller({ connectTimeoutMs: 50 });
     expect((await callOnce(c, callTo(port))).kind).toBe('success');
     const settled = new Promise((resolve) => {
       sessions[0]?.settings({ maxConcurrentStreams: 0 }, resolve);
@@ -136,10 +131,10 @@ describe('the connections of a gRPC target', () => {
   it('that have no room for more do not make the service look broken', async () => {
     const { port, server } = await service(() => undefined, { maxConcurrentStreams: 1 });
     server.maxConnections = 1;
-    const c = caller({ connectTimeoutMs: 30, circuitFailuresMax: 1 });
+    const c = caller({ connectTimeoutMs: 30 });
     const running = callOnce(c, callTo(port));
     expect(await callOnce(c, callTo(port))).toEqual({ kind: 'notSent', reason: 'queueFull' });
-    expect(c.targets()).toMatchObject([{ circuit: 'closed', inflight: 1 }]);
+    expect(c.targets()).toMatchObject([{ inflight: 1 }]);
     await c.close();
     await running;
   });
@@ -169,9 +164,9 @@ describe('the connections of a gRPC target', () => {
 
   it('of a service that is silent for a while do not count as broken', async () => {
     const { port } = await service(() => undefined);
-    const c = caller({ circuitFailuresMax: 1 });
-    expect((await callOnce(c, callTo(port, { timeoutMs: 30 }))).kind).toBe('unknown');
-    expect(c.targets()).toEqual([]);
+    const c = caller();
+    const outcome = await callOnce(c, callTo(port, { timeoutMs: 30 }));
+    expect(outcome).toMatchObject({ kind: 'unknown', error: { delivery: 'sent' } });
   });
 
   it('go to at most sixteen addresses, however many a name has', async () => {
@@ -245,7 +240,7 @@ describe('the connections of a gRPC target', () => {
     const lookup: LookupFunction = (_name, _options, done) =>
       turnClock.after(100, () => done(null, [{ address: '127.0.0.1', family: 4 }]));
     const c = new GrpcCaller(
-      { clock: turnClock, random: seededRandom(1), egress: OPEN_EGRESS, lookup },
+      { clock: turnClock, egress: OPEN_EGRESS, lookup },
       { ...DEFAULT_PARTICIPANTS_CONFIG, connectTimeoutMs: 30 },
     );
     closing.push(() => c.close());

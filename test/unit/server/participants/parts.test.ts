@@ -1,4 +1,4 @@
-// The pure and the timed parts: URLs, the transport rule, the deadline wheel, the circuit.
+// The pure and the timed parts: URLs, the transport rule, the deadline wheel.
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -12,7 +12,6 @@ import {
   parseCallUrl,
 } from '../../../../src/server/participants/http/call-url.ts';
 import { ProtocolCaller } from '../../../../src/server/participants/index.ts';
-import { Circuit } from '../../../../src/server/participants/target.ts';
 import { ManualClock } from '../../../support/scheduler-clock.ts';
 import { branchCall, callOnce } from '../../../support/scheduler-http.ts';
 
@@ -174,55 +173,5 @@ describe('deadlines', () => {
     expect(lateMs.filter((ms) => ms < 2000).length).toBeLessThanOrEqual(400);
     expect(lateMs).toHaveLength(1000);
     expect(lateMs.at(-1)).toBeLessThan(3300);
-  });
-});
-
-describe('a circuit', () => {
-  const limits = { circuitFailuresMax: 3, circuitDelayMsMin: 100, circuitDelayMsMax: 1000 };
-
-  it('opens at the limit, and a success in between starts the count anew', () => {
-    const circuit = new Circuit(limits);
-    circuit.failedToConnect(0, false, 0);
-    circuit.failedToConnect(0, false, 0);
-    circuit.reached();
-    circuit.failedToConnect(0, false, 0);
-    circuit.failedToConnect(0, false, 0);
-    expect(circuit.kind).toBe('closed');
-    expect(circuit.failedToConnect(0, false, 0)).toBe(true);
-    expect(circuit.kind).toBe('open');
-  });
-
-  it('lets one probe through, and doubles the jittered delay up to the cap', () => {
-    const circuit = new Circuit({ ...limits, circuitFailuresMax: 1 });
-    let nowMs = 0;
-    circuit.failedToConnect(nowMs, false, 1);
-    const waits: number[] = [];
-    for (let i = 0; i < 6; i += 1) {
-      const waitMs = circuit.waitMs(nowMs);
-      waits.push(waitMs);
-      nowMs += waitMs;
-      expect(circuit.sending()).toBe(true);
-      expect(circuit.waitMs(nowMs)).toBeGreaterThan(0);
-      expect(circuit.sending()).toBe(false);
-      circuit.failedToConnect(nowMs, true, 1);
-    }
-    expect(waits).toEqual([100, 200, 400, 800, 1000, 1000]);
-  });
-
-  it('waits at least half of the delay, whatever the jitter', () => {
-    const circuit = new Circuit({ ...limits, circuitFailuresMax: 1 });
-    circuit.failedToConnect(0, false, 0);
-    expect(circuit.waitMs(0)).toBe(50);
-  });
-
-  it('probes again when a probe was given up', () => {
-    const circuit = new Circuit({ ...limits, circuitFailuresMax: 1 });
-    circuit.failedToConnect(0, false, 0);
-    circuit.sending();
-    circuit.probeCancelled(60);
-    expect(circuit.waitMs(60)).toBe(0);
-    expect(circuit.sending()).toBe(true);
-    circuit.reached();
-    expect(circuit.kind).toBe('closed');
   });
 });

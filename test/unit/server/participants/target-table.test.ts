@@ -17,15 +17,12 @@ function table() {
   const calls: QueuedCall[] = [];
   const targets = new TargetTable({
     clock,
-    random: { next: () => 0 },
     config: DEFAULT_PARTICIPANTS_CONFIG,
-    inflightPerTargetMax: 128,
     connect: () => ({ close: () => Promise.resolve() }),
   });
   const send = (name: string): void => {
     const call: QueuedCall = {
       isSettled: false,
-      probe: false,
       mayWrite: () => true,
       dispatch: () => {
         clock.nowMs += 1;
@@ -74,9 +71,7 @@ function crowd(limits: Partial<ParticipantsConfig>) {
   const ended: string[] = [];
   const targets: TargetTable<Connections, QueuedCall> = new TargetTable({
     clock,
-    random: { next: () => 0 },
     config: { ...DEFAULT_PARTICIPANTS_CONFIG, ...limits },
-    inflightPerTargetMax: 128,
     connect: (name) => ({
       close: (why) => {
         for (const run of running.get(name)?.splice(0) ?? []) run.ends(why ?? 'closed');
@@ -90,10 +85,9 @@ function crowd(limits: Partial<ParticipantsConfig>) {
   >();
   const send = (name: string): boolean => {
     const target = targets.find(name);
-    if (target === undefined || targets.refusal(target) !== undefined) return false;
+    if (target === undefined) return false;
     const call: QueuedCall = {
       isSettled: false,
-      probe: false,
       mayWrite: () => true,
       dispatch: () => {
         sent.push(name);

@@ -17,7 +17,7 @@ import { WriteGate } from '../../../../src/server/threads/index.ts';
 import { STUCK_MS } from '../../../../src/server/threads/watchdog.ts';
 import { served, trustingThread } from '../../../support/guarded-callers.ts';
 import { OPEN_EGRESS } from '../../../support/open-egress.ts';
-import { realClock, seededRandom } from '../../../support/scheduler-clock.ts';
+import { realClock } from '../../../support/scheduler-clock.ts';
 import { branchCall, callOnce } from '../../../support/scheduler-http.ts';
 import { IDENTITY, rawService, response } from '../../../support/secure-callers.ts';
 
@@ -32,7 +32,7 @@ const HOLDABLE = `import { Socket } from 'node:net';
 
 const lookup: LookupFunction = (_name, _options, done) =>
   setImmediate(done, null, [{ address: '127.0.0.1', family: 4 }]);
-const PORTS = { clock: realClock, random: seededRandom(1), egress: OPEN_EGRESS, lookup };
+const PORTS = { clock: realClock, egress: OPEN_EGRESS, lookup };
 const LONG_TIMEOUTS = {
   ...DEFAULT_PARTICIPANTS_CONFIG,
   connectTimeoutMs: 30_000,

@@ -16,7 +16,6 @@ import {
   startGrpcService,
 } from '../../../../support/grpc-service.ts';
 import { OPEN_EGRESS } from '../../../../support/open-egress.ts';
-import { seededRandom } from '../../../../support/scheduler-clock.ts';
 import { branchCall } from '../../../../support/scheduler-http.ts';
 import { SOCKET_THREAD } from '../../../../support/socket-thread.ts';
 import { turnClock } from '../../../../support/turn-clock.ts';
@@ -55,7 +54,7 @@ export function caller(
   clock = turnClock,
 ) {
   const made = new GrpcCaller(
-    { tlsThreadFile: SOCKET_THREAD, clock, random: seededRandom(1), egress, lookup },
+    { tlsThreadFile: SOCKET_THREAD, clock, egress, lookup },
     { ...DEFAULT_PARTICIPANTS_CONFIG, userAgent: 'assent/test', ...over },
   );
   callers.push(made);

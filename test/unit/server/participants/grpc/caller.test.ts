@@ -194,10 +194,11 @@ describe('the answer (docs/internals/protocol.md §4.4)', () => {
 
   it('a method that the service does not know is unknown, and no reason to call it broken', async () => {
     const s = await service(answerOk, { paths: ['/a.B/C'] });
-    const c = caller({ circuitFailuresMax: 1 });
+    const c = caller();
     expect(await callOnce(c, grpcCall(s.address))).toMatchObject({
       kind: 'unknown',
       detail: like(/answered UNIMPLEMENTED/),
+      error: { delivery: 'sent' },
     });
     expect(c.targets()).toEqual([]);
   });

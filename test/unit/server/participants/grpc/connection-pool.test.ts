@@ -15,7 +15,6 @@ import { startGrpcService } from '../../../../support/grpc-service.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 import { OPEN_EGRESS } from '../../../../support/open-egress.ts';
 import { callTo, closeAll, closing, ok, service } from '../../../../support/raw-grpc.ts';
-import { seededRandom } from '../../../../support/scheduler-clock.ts';
 import { callOnce, until } from '../../../../support/scheduler-http.ts';
 import { SOCKET_THREAD } from '../../../../support/socket-thread.ts';
 
@@ -37,10 +36,9 @@ function poolCaller(config: Partial<ParticipantsConfig> = {}, addresses = ['127.
   const found = addresses.map((address) => ({ address, family: 4 }));
   const lookup: LookupFunction = (_name, _options, done) => setImmediate(() => done(null, found));
   const caller = new GrpcCaller(
-    { tlsThreadFile: SOCKET_THREAD, clock, random: seededRandom(1), egress: OPEN_EGRESS, lookup },
+    { tlsThreadFile: SOCKET_THREAD, clock, egress: OPEN_EGRESS, lookup },
     {
       ...DEFAULT_PARTICIPANTS_CONFIG,
-      connectionsPerTargetMax: 1_000,
       sendDelayMsMax: HOUR_MS,
       ...config,
     },

@@ -63,43 +63,17 @@ function namesAt(...addresses: string[]) {
 }
 
 describe('targets', () => {
-  it('opens the circuit of one that refuses connections, and finds it when it is back', async () => {
+  it('one that refuses connections gets nothing, and is found when it is back', async () => {
     const first = await startGrpcService(answerOk, { port: await freePort() });
     const port = Number(first.address.split(':')[1]);
-    const c = caller({ circuitFailuresMax: 2, circuitDelayMsMin: 50, circuitDelayMsMax: 50 });
+    const c = caller();
     expect((await callOnce(c, grpcCall(first.address))).kind).toBe('success');
     first.close();
-    await until(() => c.targets().length === 0);
-    const outcomes: string[] = [];
-    while (c.targets()[0]?.circuit !== 'open') {
-      const outcome = await callOnce(c, grpcCall(first.address));
-      outcomes.push(outcome.kind === 'unknown' ? outcome.detail : outcome.kind);
-    }
-    expect(outcomes.at(-1)).toMatch(/ got no answer: connection refused: /);
-    expect(await callOnce(c, grpcCall(first.address))).toMatchObject({
-      kind: 'notSent',
-      reason: 'circuitOpen',
-    });
+    await expect
+      .poll(() => callOnce(c, grpcCall(first.address)))
+      .toMatchObject({ error: { kind: 'connection_refused', delivery: 'unsent' } });
     const again = await service(answerOk, { port });
-    await until(() => (c.targets()[0]?.retryAtMs ?? 0) <= turnClock.monotonicMs());
     expect((await callOnce(c, grpcCall(again.address))).kind).toBe('success');
-  });
-
-  it('closes the circuit as soon as a connection stands, however long the answer takes', async () => {
-    const first = await startGrpcService(answerOk, { port: await freePort() });
-    const port = Number(first.address.split(':')[1]);
-    first.close();
-    const c = caller({ circuitFailuresMax: 1, circuitDelayMsMin: 20, circuitDelayMsMax: 20 });
-    while (c.targets()[0]?.circuit !== 'open') await callOnce(c, grpcCall(first.address));
-    const back = await service(() => undefined, { port });
-    await until(() => (c.targets()[0]?.retryAtMs ?? 0) <= turnClock.monotonicMs());
-    const probe = callOnce(c, grpcCall(back.address, { timeoutMs: 600_000 }));
-    await until(() => back.seen.length === 1);
-    const beside = callOnce(c, grpcCall(back.address, { timeoutMs: 600_000 }));
-    await until(() => back.seen.length === 2);
-    expect(c.targets()).toMatchObject([{ circuit: 'closed', inflight: 2 }]);
-    await c.close();
-    await Promise.all([probe, beside]);
   });
 
   it('one that takes connections and never speaks is given up long before a long deadline', async () => {
@@ -109,36 +83,36 @@ describe('targets', () => {
     servers.push(mute);
     await new Promise<void>((resolve) => mute.listen(0, '127.0.0.1', resolve));
     const address = `127.0.0.1:${(mute.address() as AddressInfo).port}`;
-    const c = caller({ circuitFailuresMax: 1, connectTimeoutMs: 50 });
+    const c = caller({ connectTimeoutMs: 50 });
     expect(await callOnce(c, grpcCall(address, { timeoutMs: 600_000 }))).toMatchObject({
       kind: 'unknown',
       detail: 'busi.Busi/TransIn found no connection within 50 ms',
+      error: { kind: 'connect_timeout', delivery: 'unsent' },
     });
-    expect(c.targets()).toMatchObject([{ circuit: 'open' }]);
   });
 
-  it('one that takes connections and never speaks ends by the deadline and opens its circuit', async () => {
+  it('one that takes connections and never speaks ends by the deadline', async () => {
     const mute = createTcpServer((socket) => {
       sockets.add(socket);
     });
     servers.push(mute);
     await new Promise<void>((resolve) => mute.listen(0, '127.0.0.1', resolve));
     const address = `127.0.0.1:${(mute.address() as AddressInfo).port}`;
-    const c = caller({ circuitFailuresMax: 1 });
+    const c = caller();
     expect(await callOnce(c, grpcCall(address, { timeoutMs: 100 }))).toMatchObject({
       kind: 'unknown',
       detail: 'busi.Busi/TransIn found no connection within 100 ms',
+      error: { kind: 'connect_timeout', delivery: 'unsent' },
     });
-    expect(c.targets()).toMatchObject([{ circuit: 'open' }]);
   });
 
-  it('queues above the streams of a connection, refuses above the queue, delays no other', async () => {
+  it('calls wait at the total limit, are bounded, and delay no other target', async () => {
     const answers: (() => void)[] = [];
     const hung = await service((_call, answer) => {
       answers.push(() => answer(null, Buffer.alloc(0)));
     });
     const quick = await service(answerOk);
-    const c = caller({ connectionsPerTargetMax: 2, queuePerTargetMax: 1 });
+    const c = caller({ inflightTotalMax: 2, queueTotalMax: 1 });
     const calls = [1, 2, 3].map(() => callOnce(c, grpcCall(hung.address)));
     await until(() => hung.seen.length === 2);
     expect(c.targets()).toMatchObject([{ inflight: 2, queued: 1 }]);
@@ -197,10 +171,9 @@ describe('targets', () => {
 
   it('closing breaks running calls off and refuses those that wait', async () => {
     const s = await service(() => undefined);
-    const c = caller({ connectionsPerTargetMax: 1 });
-    const running = callOnce(c, grpcCall(s.address));
-    const waiting = callOnce(c, grpcCall(s.address));
-    await until(() => s.seen.length === 1);
+    const c = caller({ inflightTotalMax: 2 });
+    const [running, , waiting] = [1, 2, 3].map(() => callOnce(c, grpcCall(s.address)));
+    await until(() => s.seen.length === 2);
     await c.close();
     expect((await running).kind).toBe('unknown');
     expect(await waiting).toEqual({ kind: 'notSent', reason: 'stopped' });

@@ -10,7 +10,6 @@ import {
   type ParticipantsConfig,
 } from '../../../../../src/server/participants/index.ts';
 import { OPEN_EGRESS } from '../../../../support/open-egress.ts';
-import { seededRandom } from '../../../../support/scheduler-clock.ts';
 import { type Answer, startService, type TestService } from '../../../../support/scheduler-http.ts';
 import { SOCKET_THREAD } from '../../../../support/socket-thread.ts';
 import { turnClock } from '../../../../support/turn-clock.ts';
@@ -41,7 +40,6 @@ export function caller(
   const made = new HttpCaller(
     {
       clock,
-      random: seededRandom(1),
       egress,
       lookup,
       tlsThreadFile: SOCKET_THREAD,

@@ -53,14 +53,13 @@ describe('limits', () => {
   it('a call ends unknown at its deadline, and its connection is freed', async () => {
     const { answer, held } = holding();
     const s = await service(answer);
-    const c = caller({ connectionsPerTargetMax: 1 });
+    const c = caller();
     const startMs = turnClock.monotonicMs();
     const outcome = await callOnce(c, branchCall(s.origin, { timeoutMs: 60 }));
     expect(outcome).toMatchObject({ kind: 'unknown', detail: 'GET / did not answer within 60 ms' });
     expect(turnClock.monotonicMs() - startMs).toBeGreaterThanOrEqual(59);
     await until(() => held[0]?.destroyed === true);
     expect(c.targets()).toEqual([]);
-    // The only connection serves the next call.
     const next = await callOnce(c, branchCall(s.origin, { timeoutMs: 60 }));
     expect(next.kind).toBe('unknown');
     expect(s.seen).toHaveLength(2);
@@ -99,7 +98,7 @@ describe('limits', () => {
       );
       const [port] = (await once(thread, 'message')) as [number];
       const clock = new SkippingClock();
-      const http = caller({ connectionsPerTargetMax: count }, OPEN_EGRESS, dns.lookup, clock);
+      const http = caller({}, OPEN_EGRESS, dns.lookup, clock);
       const callAll = (path: string, timeoutMs: number, mayWrite = () => true) => {
         const call = branchCall(`http://127.0.0.1:${port}${path}`, { timeoutMs });
         return Promise.all(Array.from({ length: count }, () => callOnce(http, call, mayWrite)));
@@ -127,7 +126,7 @@ describe('limits', () => {
   it('a hung target delays no other target', async () => {
     const hung = await service(holding().answer);
     const quick = await service(ok);
-    const c = caller({ connectionsPerTargetMax: 2 });
+    const c = caller({ inflightTotalMax: 2 });
     const waiting = Array.from({ length: 10 }, () =>
       callOnce(c, branchCall(hung.origin, { timeoutMs: 60_000 })),
     );
@@ -144,7 +143,7 @@ describe('limits', () => {
   it('never has more requests in flight than connections, and serves its queue in order', async () => {
     const { answer, held } = holding();
     const s = await service(answer);
-    const c = caller({ connectionsPerTargetMax: 3 });
+    const c = caller({ inflightTotalMax: 3 });
     const calls = Array.from({ length: 9 }, (_, i) => callOnce(c, branchCall(`${s.origin}/${i}`)));
     for (let ended = 0; ended < 9; ended += 1) {
       await until(() => held.length >= Math.min(9, ended + 3));
@@ -165,7 +164,7 @@ describe('limits', () => {
   it('refuses what its bounded queue cannot hold, and sends nothing for it', async () => {
     const { answer, held } = holding();
     const s = await service(answer);
-    const c = caller({ connectionsPerTargetMax: 1, queuePerTargetMax: 2 });
+    const c = caller({ inflightTotalMax: 2, queueTotalMax: 1 });
     const calls = Array.from({ length: 4 }, () => callOnce(c, branchCall(s.origin)));
     expect(await calls[3]).toEqual({ kind: 'notSent', reason: 'queueFull' });
     for (let i = 0; i < 3; i += 1) {
@@ -179,8 +178,10 @@ describe('limits', () => {
   it('bounds the sum of all queues', async () => {
     const a = await service(holding().answer);
     const b = await service(holding().answer);
-    const c = caller({ connectionsPerTargetMax: 1, queueTotalMax: 2 });
-    const calls = [a, a, b, b].map((s) => callOnce(c, branchCall(s.origin, { timeoutMs: 100 })));
+    const c = caller({ inflightTotalMax: 2, queueTotalMax: 2 });
+    const calls = [a, a, a, b, b, b].map((s) =>
+      callOnce(c, branchCall(s.origin, { timeoutMs: 100 })),
+    );
     expect(await callOnce(c, branchCall(b.origin))).toMatchObject({ reason: 'queueFull' });
     await Promise.all(calls);
   });
@@ -188,16 +189,15 @@ describe('limits', () => {
   it('asks the lease when a request leaves the queue, and sends nothing without it', async () => {
     const { answer, held } = holding();
     const s = await service(answer);
-    const c = caller({ connectionsPerTargetMax: 1 });
+    const c = caller({ inflightTotalMax: 2 });
     let lease = true;
-    const first = callOnce(c, branchCall(s.origin), () => lease);
-    const second = callOnce(c, branchCall(s.origin), () => lease);
-    await until(() => held.length === 1);
+    const [first, , last] = [1, 2, 3].map(() => callOnce(c, branchCall(s.origin), () => lease));
+    await until(() => held.length === 2);
     lease = false;
-    held[0]?.end('ok');
-    expect((await first).kind).toBe('success');
-    expect(await second).toEqual({ kind: 'notSent', reason: 'lease' });
-    expect(s.seen).toHaveLength(1);
+    for (const response of held) response.end('ok');
+    expect((await first)?.kind).toBe('success');
+    expect(await last).toEqual({ kind: 'notSent', reason: 'lease' });
+    expect(s.seen).toHaveLength(2);
   });
 
   it('asks the lease again when the connection stands', async () => {
@@ -244,80 +244,16 @@ describe('limits', () => {
   });
 });
 
-describe('the circuit of a target', () => {
-  it('opens after consecutive failures to connect, probes, and closes when the service is back', async () => {
-    const gone = await startService(ok, await freePort());
-    await gone.close();
-    const limits = { circuitFailuresMax: 3, circuitDelayMsMin: 60, circuitDelayMsMax: 100 };
-    const c = caller(limits);
-    for (let i = 0; i < 3; i += 1) {
-      expect((await callOnce(c, branchCall(gone.origin))).kind).toBe('unknown');
-    }
-    const refused = await callOnce(c, branchCall(gone.origin));
-    expect(refused).toMatchObject({ kind: 'notSent', reason: 'circuitOpen' });
-    expect(c.targets()).toMatchObject([{ target: gone.origin, circuit: 'open' }]);
-
-    const retryAtMs = c.targets()[0]?.retryAtMs ?? 0;
-    await until(() => turnClock.monotonicMs() >= retryAtMs);
-    const [probe, beside] = await Promise.all([
-      callOnce(c, branchCall(gone.origin)),
-      callOnce(c, branchCall(gone.origin)),
-    ]);
-    expect(probe.kind).toBe('unknown');
-    expect(beside).toMatchObject({ kind: 'notSent', reason: 'circuitOpen' });
-
-    const back = await service(ok, gone.port);
-    const againMs = c.targets()[0]?.retryAtMs ?? 0;
-    await until(() => turnClock.monotonicMs() >= againMs);
-    expect((await callOnce(c, branchCall(back.origin))).kind).toBe('success');
-    expect(c.targets()).toEqual([]);
+it('a service that refuses connections gets nothing, and is found when it is back', async () => {
+  const gone = await startService(ok, await freePort());
+  await gone.close();
+  const c = caller();
+  const asked: unknown[] = [];
+  const mayWrite = (isConnected = true) => asked.push(isConnected) > 0;
+  expect(await callOnce(c, branchCall(gone.origin), mayWrite)).toMatchObject({
+    error: { kind: 'connection_refused', delivery: 'unsent' },
   });
-
-  it('closes as soon as a connection stands, however long the answer takes', async () => {
-    const gone = await startService(ok, await freePort());
-    await gone.close();
-    const c = caller({ circuitFailuresMax: 1, circuitDelayMsMin: 20, circuitDelayMsMax: 20 });
-    await callOnce(c, branchCall(gone.origin));
-    await until(() => (c.targets()[0]?.retryAtMs ?? 0) <= turnClock.monotonicMs());
-    const slow = holding();
-    const back = await service(slow.answer, gone.port);
-    const probe = callOnce(c, branchCall(back.origin, { timeoutMs: 600_000 }));
-    await until(() => back.seen.length === 1);
-    const beside = callOnce(c, branchCall(back.origin, { timeoutMs: 600_000 }));
-    await until(() => back.seen.length === 2);
-    expect(c.targets()).toMatchObject([{ circuit: 'closed', inflight: 2 }]);
-    await c.close();
-    await Promise.all([probe, beside]);
-  });
-
-  it('stays closed for a service that answers badly or not at all', async () => {
-    const bad = await service((_request, response) => {
-      response.statusCode = 500;
-      response.end();
-    });
-    const hung = await service(holding().answer);
-    const c = caller({ circuitFailuresMax: 2 });
-    for (let i = 0; i < 4; i += 1) {
-      await callOnce(c, branchCall(bad.origin));
-      await callOnce(c, branchCall(hung.origin, { timeoutMs: 20 }));
-    }
-    expect(bad.seen).toHaveLength(4);
-    expect(hung.seen).toHaveLength(4);
-  });
-
-  it('empties the queue when it opens', async () => {
-    const gone = await startService(ok, await freePort());
-    await gone.close();
-    const c = caller({ connectionsPerTargetMax: 1, circuitFailuresMax: 2 });
-    const outcomes = await Promise.all(
-      Array.from({ length: 5 }, () => callOnce(c, branchCall(gone.origin))),
-    );
-    expect(outcomes.map((outcome) => outcome.kind)).toEqual([
-      'unknown',
-      'unknown',
-      'notSent',
-      'notSent',
-      'notSent',
-    ]);
-  });
+  const back = await service(ok, gone.port);
+  expect((await callOnce(c, branchCall(back.origin), mayWrite)).kind).toBe('success');
+  expect(asked).toEqual([false, false, true]);
 });

@@ -1,0 +1,85 @@
+// The circuit breaker, alone and in the real scheduler on a manual clock.
+
+import { expect, it } from 'vitest';
+import { Circuit } from '../../../../src/engine/targets/circuit.ts';
+import { Leader } from './leader.ts';
+
+const LIMITS = { circuitFailuresMax: 3, circuitDelayMsMin: 100, circuitDelayMsMax: 1_000 };
+const closed = (over = {}) => new Circuit({ ...LIMITS, ...over }, () => 0, null);
+
+it('opens at the limit, and a success in between starts the count anew', () => {
+  const circuit = closed();
+  circuit.failedToConnect(0, 1);
+  circuit.failedToConnect(0, 1);
+  circuit.reached(0);
+  circuit.failedToConnect(0, 1);
+  circuit.failedToConnect(0, 1);
+  expect(circuit.state).toBe('closed');
+  circuit.failedToConnect(0, 1);
+  expect(circuit.state).toBe('open');
+});
+
+it('lets one probe through, and doubles the delay only for probes, up to the cap', () => {
+  const circuit = closed({ circuitFailuresMax: 1 });
+  const waitsMs = [];
+  for (let count = 0; count < 6; count += 1) {
+    circuit.failedToConnect(0, 1);
+    circuit.failedToConnect(0, 1);
+    waitsMs.push(circuit.waitMs(0));
+    circuit.callStarted(0);
+    expect([circuit.state, circuit.waitMs(1e9)]).toEqual(['halfOpen', Infinity]);
+  }
+  expect(waitsMs).toEqual([100, 200, 400, 800, 1_000, 1_000]);
+});
+
+it('waits at least half of the delay, whatever the jitter', () => {
+  const circuit = closed({ circuitFailuresMax: 1 });
+  circuit.failedToConnect(0, 0);
+  expect(circuit.waitMs(0)).toBe(50);
+});
+
+it('probes again when a probe was withdrawn', () => {
+  const circuit = closed({ circuitFailuresMax: 1 });
+  circuit.failedToConnect(0, 1);
+  circuit.callStarted(100);
+  circuit.callWithdrawn();
+  expect(circuit.waitMs(100)).toBe(0);
+});
+
+it('TH1: costs no attempt of the calls that wait for a connection when it opens', async () => {
+  const node = new Leader();
+  node.caller.answer = () => ({ kind: 'unreachable', queueMs: node.caller.askedCount });
+  node.sagas('g', 40);
+  await node.clock.advance(200);
+  const attemptsOf = (at: number) => node.committedNow(`g${at}`)?.state.branches[1]?.attemptCount;
+  expect(Array.from({ length: 40 }, (_, at) => attemptsOf(at)).filter(Boolean)).toHaveLength(5);
+  expect(node.targets.openCircuits()).toMatchObject([{ circuit: 'open', inflight: 0, queued: 35 }]);
+  node.caller.answer = () => ({ kind: 'success' });
+  await node.clock.advance(30_000);
+  expect([node.called.length, node.targets.openCircuits()]).toEqual([40, []]);
+});
+
+it('closes as soon as a probe has its connection, however long the response takes', async () => {
+  const node = new Leader({ circuitFailuresMax: 1 });
+  node.caller.answer = () => ({ kind: 'unreachable' });
+  node.sagas('first', 1);
+  await node.clock.advance(10);
+  node.caller.answer = () => ({ kind: 'success', afterMs: 2_900 });
+  node.sagas('g', 5);
+  await node.clock.advance(100);
+  expect(node.called).toEqual([]);
+  await node.clock.advance(1_000);
+  expect([node.caller.inflightCount, node.targets.openCircuits()]).toEqual([5, []]);
+});
+
+it.each([
+  ['responds badly', { kind: 'unknown', detail: 'POST /x answered 500; only 200' }],
+  ['never responds', { kind: 'hang' }],
+  ['redirects to one that is down', { kind: 'unreachable', delivery: 'indirect' }],
+] as const)('stays closed for a service that %s', async (_what, plan) => {
+  const node = new Leader({ circuitFailuresMax: 1 });
+  node.caller.answer = () => plan;
+  node.sagas('g', 5);
+  await node.clock.advance(4_000);
+  expect([node.caller.askedCount, node.targets.openCircuits()]).toEqual([5, []]);
+});
