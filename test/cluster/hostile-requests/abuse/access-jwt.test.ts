@@ -85,7 +85,7 @@ it('a new key is fetched at most every 30 seconds (IP2), and the one that it rep
   expect(await ask(ROUTE, fresh)).toBe('UNAUTHENTICATED');
   pass(MINUTE_MS);
   expect([await ask(ROUTE, fresh), await ask(ROUTE, old)]).toEqual(['ada', 'UNAUTHENTICATED']);
-  expect(await ask('POST /api/dtmsvr/submit', old)).toBe('anonymous');
+  expect(await ask('POST /api/dtmsvr/submit', old)).toBe('UNAUTHENTICATED');
   expect(provider.asked.filter((path) => path === '/keys')).toHaveLength(2);
 });
 

@@ -179,6 +179,6 @@ it('X-Forwarded-For of a stranger is ignored, and that of a proxy makes nobody l
   });
   const claim = { 'x-forwarded-for': '127.0.0.1' };
   expect(await ask('POST /api/dtmsvr/submit', claim, '10.6.6.6')).toBe('FORBIDDEN');
-  expect(await ask('POST /api/dtmsvr/submit', claim, '10.0.0.1')).toBe('anonymous');
+  expect(await ask('POST /api/dtmsvr/submit', claim, '10.0.0.1')).toBe('UNAUTHENTICATED');
   expect(await ask('GET /v1/tokens', claim, '10.0.0.1')).toBe('UNAUTHENTICATED');
 });

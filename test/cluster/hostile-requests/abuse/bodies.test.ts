@@ -131,7 +131,7 @@ it('a timeout must be an integer that is not negative', async () => {
 
 it('a saga with too many steps, or with an order that cannot be kept, is refused', async () => {
   expectInvalid(
-    await victim.submit(sagaOf('', { steps: list(10_000, () => null) })),
+    await victim.submit(sagaOf('', { steps: list(1_001, () => ({ action: '' })) })),
     'steps must be at most',
   );
   const ordered = (orders: object) =>

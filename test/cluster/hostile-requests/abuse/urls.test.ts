@@ -43,7 +43,7 @@ describe('with the defaults', () => {
     const branch = { gid, branch_id: '01' };
     for (const [route, field, body] of [
       ['submit', 'steps[0].action', saga],
-      ['prepare', 'steps[0].compensate', { ...saga, steps: [{ compensate: url }] }],
+      ['prepare', 'steps[0].compensate', { ...saga, steps: [{ action: '', compensate: url }] }],
       ['prepare', 'query_prepared', sagaOf('', { gid, trans_type: 'msg', query_prepared: url })],
       ['prepareWorkflow', 'query_prepared', { gid, trans_type: 'workflow', query_prepared: url }],
       ['registerBranch', 'confirm', { ...branch, trans_type: 'tcc', confirm: url }],

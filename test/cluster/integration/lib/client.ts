@@ -31,8 +31,7 @@ export interface QueryView {
 
 export const SUCCESS_TEXT = '{"dtm_result":"SUCCESS"}';
 export const JSON_TYPE = 'application/json; charset=utf-8';
-const NOT_FINISHED =
-  '{"dtm_result":"ONGOING","message":"ONGOING","code":"STATUS_SUBMITTED","outcome":"unknown"';
+const NOT_FINISHED = '{"dtm_result":"ONGOING","message":"ONGOING","outcome":"unknown"';
 const NEXT_CALL = /; the next call is made by [-\d]+T[:.\d]+Z(?="\}$)/;
 /**
  * The whole answer for a transaction that goes on, for `toEqual`. `cause`: what it says of the last call;

@@ -24,7 +24,7 @@ const HEALTH = grpcMethods('health.proto', 'grpc.health.v1.Health');
 
 function holdToP7(code: Status, message: string): void {
   if (code === Status.ABORTED) expect(message).toMatch(/FAILURE( \(.*\))?$/);
-  else if (code === Status.FAILED_PRECONDITION) expect(message).toBe('ONGOING');
+  else if (code === Status.FAILED_PRECONDITION) expect(message).toMatch(/^((?!FAILURE).)*ONGOING$/);
   else expect(message).not.toMatch(/FAILURE|ONGOING/);
 }
 

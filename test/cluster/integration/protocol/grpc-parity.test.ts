@@ -60,8 +60,8 @@ function byGrpc(nodeId: number): Ask {
   return async (route, body) => {
     const { method, message: request } = grpcCallOf(route, body);
     const { code, message: text, reply } = await grpc.call(method, request, { nodeId });
-    // HTTP has a key of its own for the reason that gRPC puts behind dtm's words.
-    const message = text.replace(/(?<=FAILURE) \(.*\)$/, '');
+    // HTTP has a key of its own for the reason that gRPC puts beside dtm's words.
+    const message = text.replace(/(?<=FAILURE) \(.*\)$|^.* (?=ONGOING$)/, '');
     const kind = GRPC_KINDS.get(code) ?? `code ${code}`;
     return route === 'prepareWorkflow' ? [kind, message, workflowOf(reply)] : [kind, message];
   };

@@ -103,7 +103,7 @@ describe('what a participant sees', () => {
       saga(stuck, nobody, { RetryInterval: 1, TimeoutToFail: 1 }),
     );
     expect((await grpc.call('Submit', saga(quick, twoSteps()))).code).toBe(Status.OK);
-    expect((await waiting).code).toBe(Status.ABORTED);
+    expect((await waiting).code).toBe(Status.FAILED_PRECONDITION);
     const ended = await on.client.ended(stuck, 'failed');
     expect(ended.rollback_reason).toBe('Timeout after 1 seconds');
   });

@@ -91,7 +91,7 @@ describe.concurrent('what a participant receives', () => {
 
   it('5.7.12, 11.3: empty URLs succeed without a call', async () => {
     const gid = freshGid();
-    const body = saga(gid, [NO_CALLS, {}, { action: '' }], { wait_result: true });
+    const body = saga(gid, [NO_CALLS, NO_CALLS, { action: '' }], { wait_result: true });
     expect((await on.client.post('submit', body)).text).toBe(SUCCESS_TEXT);
     expect(await on.client.branches(gid)).toEqual(
       Array.from({ length: 3 }, () => ['prepared', 'succeed']).flat(),
