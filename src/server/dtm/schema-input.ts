@@ -74,7 +74,7 @@ export function requirementOf(issue: z.core.$ZodIssue): string {
     return `must be ${TYPES[issue.expected] ?? `a ${issue.expected}`}`;
   if (issue.code === 'invalid_value') return `must be one of ${issue.values.join(', ')}`;
   if (issue.code === 'invalid_union' && 'options' in issue)
-    return `must be one of ${issue.options?.join(', ')}`;
+    return `must be one of ${issue.options.join(', ')}`;
   if (issue.code === 'too_big')
     return `must be at most ${issue.maximum}${UNITS[issue.origin] ?? ''}`;
   if (issue.code === 'too_small') {

@@ -24,12 +24,23 @@ import { traceOf } from './stack-input.ts';
 import { cleanupOf, compensationOf, stepOf } from './step-input.ts';
 
 const SIGNAL_BYTES_MAX = 64 * 1024;
-const ENDING_TYPES: ReadonlySet<string> = new Set(['complete', 'continue', 'error', 'suspend']);
+const STEP_TYPES = ['step', 'keyed_step', 'pivot_step'] as const;
+const TIMER_TYPES = ['sleep', 'wait', 'sleep_until', 'wait_until', 'closing_wait'] as const;
+/** After these, the run has ended. After `fail`, it goes on with the rollback. */
+const LAST_TYPES = ['complete', 'continue', 'error', 'suspend'] as const;
+const END_TYPES = [...LAST_TYPES, 'fail'] as const;
 
 type EventOf<Type> = Extract<EventInput, { type: Type }>;
-type Timer = EventOf<'sleep' | 'wait' | 'sleep_until' | 'wait_until' | 'closing_wait'>;
-type Start = EventOf<'step' | 'keyed_step' | 'pivot_step' | 'compensation' | 'cleanup' | 'child'>;
-type End = EventOf<'complete' | 'continue' | 'fail' | 'error' | 'suspend'>;
+type Timer = EventOf<(typeof TIMER_TYPES)[number]>;
+type Start = EventOf<(typeof STEP_TYPES)[number] | 'compensation' | 'cleanup' | 'child'>;
+type End = EventOf<(typeof END_TYPES)[number]>;
+
+function isOneOf<Type extends string>(
+  types: readonly Type[],
+  event: EventInput,
+): event is EventOf<Type> {
+  return (types as readonly string[]).includes(event.type);
+}
 
 export interface WorkflowReader {
   readonly limits: InputLimits;
@@ -42,7 +53,7 @@ export function checkpointOf(body: CheckpointInput, reader: WorkflowReader): Che
   const parent = { gid, generation };
   if (events.filter(({ type }) => type === 'child').length > CHILDREN_MAX)
     throw new InvalidRequestError(`a checkpoint starts at most ${CHILDREN_MAX} children`);
-  const firstEndingAt = events.findIndex(({ type }) => ENDING_TYPES.has(type));
+  const firstEndingAt = events.findIndex((event) => isOneOf(LAST_TYPES, event));
   if (firstEndingAt >= 0 && firstEndingAt < events.length - 1)
     throw new InvalidRequestError(
       `events[${firstEndingAt}] must be the last event, as it ends the run`,
@@ -75,34 +86,15 @@ function eventOf(
   parent: ParentRun,
 ): WorkflowEvent {
   const { limits } = reader;
-  switch (event.type) {
-    case 'step':
-    case 'keyed_step':
-    case 'pivot_step':
-      return stepOf(event, path, limits);
-    case 'compensation': {
-      const compensation = compensationOf(event.compensation, event, path, limits);
-      return { type: event.type, name: event.name, compensation };
-    }
-    case 'cleanup':
-      return { type: event.type, name: event.name, compensation: cleanupOf(event, path, limits) };
-    case 'child':
-      return childOf(event, path, reader, parent);
-    case 'sleep':
-    case 'wait':
-    case 'sleep_until':
-    case 'wait_until':
-    case 'closing_wait':
-      return timerOf(event);
-    case 'complete':
-    case 'continue':
-    case 'fail':
-    case 'error':
-    case 'suspend':
-      return endOf(event, path, limits);
-    default:
-      return reportOf(event, path, limits);
-  }
+  if (isOneOf(STEP_TYPES, event)) return stepOf(event, path, limits);
+  if (isOneOf(TIMER_TYPES, event)) return timerOf(event);
+  if (isOneOf(END_TYPES, event)) return endOf(event, path, limits);
+  if (event.type === 'child') return childOf(event, path, reader, parent);
+  if (event.type === 'cleanup')
+    return { type: event.type, name: event.name, compensation: cleanupOf(event, path, limits) };
+  if (event.type !== 'compensation') return reportOf(event, path, limits);
+  const compensation = compensationOf(event.compensation, event, path, limits);
+  return { type: event.type, name: event.name, compensation };
 }
 
 function timerOf(event: Timer): WorkflowEvent {
