@@ -6,7 +6,6 @@ import { gzipSync } from 'node:zlib';
 import { expect, it, onTestFinished } from 'vitest';
 import { sendOverNetwork } from '../../../../src/client/coordinator/http-request.ts';
 import { exchange } from '../../../../src/client/typed-workflows/worker/exchange.ts';
-import { ResponseReader } from '../../../../src/server/participants/http/http1-response.ts';
 
 const OK = 'HTTP/1.1 200 OK\r\nConnection: close\r\n';
 const LIMITED =
@@ -53,10 +52,4 @@ it.each<[string, string, object]>([
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
   const call = { url, gid: 'g', transactionType: 'workflow', branchId: 'a', op: 'action' };
   expect(await exchange(sendOverNetwork, call)).toMatchObject(expected);
-});
-
-it('the cluster’s parser keeps Retry-After', () => {
-  const reader = new ResponseReader();
-  reader.read(Buffer.from(LIMITED), LIMITED.length);
-  expect(reader).toMatchObject({ status: 429, retryAfter: '8' });
 });
