@@ -4,6 +4,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import {
   createRouter,
   createWorkflow,
+  FailureError,
   type ScheduleOptions,
   scheduledTimeOf,
   typed,
@@ -17,7 +18,7 @@ const HOUR_MS = 3_600_000;
 const SCHEDULE_COUNT = Number(process.env['SCHEDULE_COUNT'] ?? 500);
 
 async function started(): Promise<TestCluster> {
-  const cluster = await startCluster();
+  const cluster = await startCluster({ withoutReceipts: ['http://bank'] });
   onTestFinished(() => cluster.close());
   return cluster;
 }
@@ -50,12 +51,12 @@ it('a tombstone that expires holds up no other schedule, and frees the id', asyn
   const gids = bankOf(cluster);
   await fullHour(cluster);
   const message = cluster.client.msg().add({ action: 'http://bank/bill', payload: {} });
-  for (const id of ['a', 'b']) await message.schedule({ id, every: '1h' });
+  for (const id of ['a', 'b']) await message.schedule({ id, every: '1h', overlap: 'skip' });
   await cluster.skip('1h');
   await cluster.client.schedule('a').delete();
   await cluster.skip('2h');
   expect(gids.map((gid) => gid[0]).sort()).toEqual(['a', 'b', 'b', 'b']);
-  await message.schedule({ id: 'a', every: '1h' });
+  await message.schedule({ id: 'a', every: '1h', overlap: 'skip' });
   expect(await cluster.client.schedule('a').describe()).toMatchObject({
     timesChangedMs: null,
   });
@@ -112,7 +113,7 @@ it('a nightly payout runs once a day for a year, through daylight saving and an 
   const first = new Date(nextMs);
   expect(
     await cluster.client.query(`payouts@${first.toISOString().replace('.000', '')}`),
-  ).toBeUndefined();
+  ).toMatchObject({ status: 'succeed', branches: [] });
   expect(await schedule.backfill({ from: first, to: first, includeInDoubt: true })).toMatchObject([
     { state: 'ran' },
   ]);
@@ -127,7 +128,7 @@ it(
     const message = cluster.client.msg().add({ action: 'http://bank/bill', payload: {} });
     for (let from = 0; from < SCHEDULE_COUNT; from += 500) {
       const ids = Array.from({ length: 500 }, (_, at) => `customer-${from + at}`);
-      await Promise.all(ids.map((id) => message.schedule({ id, every: '1h' })));
+      await Promise.all(ids.map((id) => message.schedule({ id, every: '1h', overlap: 'skip' })));
     }
     await cluster.skip(hourMs + HOUR_MS - 5 - cluster.now().getTime());
     const calledAtCrashes: number[] = [];
@@ -191,7 +192,7 @@ it('a scheduled workflow waits for its concurrency key, and an old worker does n
   await worker.start(slow, undefined, { gid: 'holder', concurrencyKey: 'k' });
   const options = { id: 's', every: '1h', overlap: 'allow_all', concurrencyKey: 'k' } as const;
   const schedule = await worker.schedule(slow, undefined, { ...options, version: 1 });
-  await worker.schedule(slow, undefined, { id: 's', every: '1m' });
+  await worker.schedule(slow, undefined, { id: 's', every: '1m', overlap: 'skip' });
   await cluster.skip('130m');
   expect(await schedule.describe()).toMatchObject({
     state: 'stalled',
@@ -211,7 +212,7 @@ it('goes on after a failed run, and is paused, backfilled, triggered and deleted
     cluster.client
       .saga()
       .add({ action, compensate: '', payload: {} })
-      .schedule({ id: 'a/b', every: '1h' });
+      .schedule({ id: 'a/b', every: '1h', overlap: 'skip' });
   const schedule = await declare('http://bank/first');
   await cluster.skip('2h');
   await declare('http://bank/second?key=secret');
@@ -249,11 +250,11 @@ describe('a declaration is refused with the cause', () => {
   ])('%j', async (options, message) => {
     const { client } = await started();
     const msg = client.msg().add({ action: 'http://bank/bill', payload: {} });
-    await expect(msg.schedule({ id: 's', ...options })).rejects.toThrow(message);
+    await expect(msg.schedule({ id: 's', overlap: 'skip', ...options })).rejects.toThrow(message);
   });
 });
 
-async function payouts(options: Partial<ScheduleOptions>) {
+async function payouts(options: Partial<ScheduleOptions>, isBooked = true) {
   const cluster = await started();
   const gids = bankOf(cluster);
   const payout = createWorkflow({
@@ -262,6 +263,7 @@ async function payouts(options: Partial<ScheduleOptions>) {
     async run(flow) {
       await flow.call('pay', { url: 'http://bank/pay', pivot: true, barrier: true });
       await flow.sleep('settlement', '70s');
+      if (!isBooked) throw new FailureError('the ledger has refused it');
       return 'booked';
     },
   });
@@ -269,6 +271,7 @@ async function payouts(options: Partial<ScheduleOptions>) {
   const schedule = await worker.schedule(payout, undefined, {
     id: 'pay',
     every: '1m',
+    overlap: 'skip',
     ...options,
   });
   return {
@@ -316,7 +319,7 @@ describe('OQ13: a queued run', () => {
       signals: { approval: typed<string>() },
       run: (flow) => flow.waitFor('approval'),
     });
-    const options = { id: 'review', every: '1h', paused: true } as const;
+    const options = { id: 'review', every: '1h', overlap: 'skip', paused: true } as const;
     const schedule = await workerOf(cluster, review).schedule(review, undefined, options);
     await schedule.trigger();
     const run = cluster.client.workflow(review, await schedule.trigger());
@@ -333,7 +336,7 @@ describe('OQ13: a queued run', () => {
       signals: { approval: typed<string>() },
       run: (flow) => flow.waitFor('approval', { timeout: '10s' }),
     });
-    const options = { id: 'review', every: '1h', paused: true } as const;
+    const options = { id: 'review', every: '1h', overlap: 'skip', paused: true } as const;
     const schedule = await workerOf(cluster, review).schedule(review, undefined, options);
     await schedule.trigger();
     const run = cluster.client.workflow(review, await schedule.trigger());
@@ -377,7 +380,7 @@ it('a backfill repeats an occurrence that was rolled back, until one run stands'
   const schedule = await cluster.client
     .saga()
     .add({ action: 'http://bank/pay', compensate: 'http://bank/undo', payload: {} })
-    .schedule({ id: 'pay', every: '1h', paused: true });
+    .schedule({ id: 'pay', every: '1h', paused: true, overlap: 'skip' });
   const time = new Date(HOUR_MS);
   const states = [];
   for (const includeRolledBack of [false, false, true, true, true]) {
@@ -395,11 +398,9 @@ it('a backfill repeats an occurrence that was rolled back, until one run stands'
 });
 
 it('a backfill does not repeat a run that has failed after its pivot, even once its record is gone', async () => {
-  const { cluster, schedule, runOf } = await payouts({ every: '1d', paused: true });
+  const { cluster, schedule, runOf } = await payouts({ every: '1d', paused: true }, false);
   const period = { from: new Date(0), to: new Date(0), includeInDoubt: true };
   const run = runOf((await schedule.backfill(period))[0]!.gid);
-  await cluster.skip('10s');
-  await cluster.run(run.cancel());
   await expect(cluster.run(run.result())).rejects.toMatchObject({ outcome: 'unknown' });
   const repeat = () => schedule.backfill({ ...period, includeRolledBack: true });
   expect(await repeat()).toMatchObject([{ state: 'ran' }]);
@@ -425,7 +426,11 @@ it('a run whose gid has no time, and its child, read the time of their trigger',
     workflows: [parent, child],
   });
   cluster.serve('http://app', createRouter({ '/resume': worker }, { signature: false }).fetch);
-  const schedule = await worker.schedule(parent, undefined, { id: 'pay', cron: '0 0 29 2 *' });
+  const schedule = await worker.schedule(parent, undefined, {
+    id: 'pay',
+    cron: '0 0 29 2 *',
+    overlap: 'skip',
+  });
   const gid = await schedule.trigger({ id: 'b' });
   const times = await cluster.run(cluster.client.workflow(parent, gid).result());
   const { scheduledMs } = (await schedule.describe())!.events[0]!;
