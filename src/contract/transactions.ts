@@ -65,7 +65,9 @@ const activity = {
   waitingOn: z
     .enum(['signal', 'child', 'parent', 'key', 'provider', 'pause'])
     .optional()
-    .describe('Present while it is waiting. A child that has returned waits for its parent.'),
+    .describe(
+      'Present while a typed workflow is waiting, or a rule has paused any transaction. A child that has returned waits for its parent.',
+    ),
   cancelled: z
     .literal(true)
     .optional()

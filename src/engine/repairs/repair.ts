@@ -31,6 +31,7 @@ import {
   lastingEndingOf,
   plannerOf,
   retryNow,
+  twoPhaseOf,
 } from '../patterns/index.ts';
 import { restorePointOf } from '../state/index.ts';
 import {
@@ -48,7 +49,7 @@ import { planAbort, planForceStop } from './giving-up.ts';
 import { planHeaders } from './headers.ts';
 import { hashedWarnings } from './kept-key.ts';
 import { planBeforeStart } from './planned.ts';
-import { planAddBranch, planRelease, planReverse } from './restored.ts';
+import { isBeforeRelease, planAddBranch, planRelease, planReverse } from './restored.ts';
 import { editableRows, planEdit, planResolve, resolvableRows } from './rows.ts';
 import { withFamily, withPassedPivot } from './typed-workflows/family.ts';
 import { replaceableRows } from './typed-workflows/replaced-results.ts';
@@ -311,9 +312,11 @@ export function repairReport(
 
 /** For each repair, whether it would change the transaction now. */
 export function possibleRepairs(stored: Transaction, context: RepairContext) {
-  const restoreActions = isUncertain(restorePointOf(context.state), stored)
-    ? (['release', 'reverse'] as const)
-    : [];
+  const isRestored = isBeforeRelease(stored, context);
+  const restoreActions =
+    isRestored || isUncertain(restorePointOf(context.state), stored)
+      ? (['release', 'reverse'] as const)
+      : [];
   const restart = stored.definition.kind === 'typedWorkflow' ? (['restart'] as const) : [];
   const transactionRepairs = (
     ['retry', 'abort', 'force-stop', ...restoreActions, ...restart] as const
@@ -334,8 +337,10 @@ export function possibleRepairs(stored: Transaction, context: RepairContext) {
       .map(({ branchId, op }) => ({ branchId, op })),
   });
   const ended = isFinal(stored.state.status) ? refuseAsEnded(stored).message : null;
+  const addBranch = { action: 'add-branch' as const, possible: true, whyNot: null, branches: [] };
   return [
     ...transactionRepairs,
+    ...(isRestored && twoPhaseOf(stored.state.type) !== undefined ? [addBranch] : []),
     { action: 'edit-headers' as const, possible: ended === null, whyNot: ended, branches: [] },
     rowRepairs('edit-branch', editableRows(stored), 'no call is to be made in its present status'),
     rowRepairs(

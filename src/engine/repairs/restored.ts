@@ -94,6 +94,11 @@ function refusalUnlessRestored(
     : impossible('this is only for a transaction from restored data, before its release');
 }
 
+/** Whether a branch can still be added to it, or its decision reversed, if its type has those. */
+export function isBeforeRelease(stored: Transaction, context: RepairContext): boolean {
+  return refusalUnlessRestored(stored, context) === undefined;
+}
+
 export function planAddBranch(stored: Transaction, lost: LostBranch, context: RepairContext): Plan {
   const refused = refusalUnlessRestored(stored, context);
   if (refused !== undefined) return refused;

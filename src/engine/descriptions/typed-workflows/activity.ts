@@ -16,14 +16,12 @@ interface Activity {
 
 const RUNNING: Activity = { activity: 'running' };
 
-/** Empty for other transactions, in a rollback, and after the end. */
+/** Empty in a rollback and after the end. Other transactions have no activity, but can be paused. */
 export function activityOf(transaction: Transaction, nowMs: number): Activity {
   const { status, lineage, lease } = transaction.state;
-  if (
-    transaction.definition.kind !== 'typedWorkflow' ||
-    (status !== 'prepared' && status !== 'submitted')
-  )
-    return {};
+  if (status !== 'prepared' && status !== 'submitted') return {};
+  if (transaction.definition.kind !== 'typedWorkflow')
+    return lineage?.pause === undefined ? {} : { waitingOn: 'pause' };
   if (status === 'submitted') return RUNNING;
   if (isQueued(transaction)) return { activity: 'waiting', waitingOn: 'key' };
   if (lineage?.hasReturned) return { activity: 'waiting', waitingOn: 'parent' };

@@ -113,7 +113,7 @@ function repairAsPreviewed(node: KeyedLeader, request: RepairRequest): Repaired 
   // The console has a button for whatever works.
   if ('op' in request)
     expect(offer?.branches).toContainEqual({ branchId: request.branchId, op: request.op });
-  else if (request.action !== 'add-branch') expect(offer?.possible).toBe(true);
+  else expect(offer?.possible).toBe(true);
   return { request, preview, callCount };
 }
 
