@@ -2,6 +2,7 @@ import { ChartLine, Table2 } from 'lucide-react';
 import { useEffect, useRef, useState } from 'react';
 import UPlot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
+import { useNow } from '../data/index.ts';
 import { useStore } from '../store.ts';
 import { shownTheme } from '../theme.ts';
 import { useFormat } from '../words/index.ts';
@@ -60,7 +61,7 @@ function optionsFor(
         ),
         grid: { show: false },
         values: (_plot, times, _axis, _space, stepMs) =>
-          times.map((ms) => (stepMs < 60_000 ? clock(ms) : clock(ms).slice(0, 5))),
+          times.map((ms) => clock(ms).slice(0, stepMs < 60_000 ? 8 : 5)),
       },
       { ...axis, size: 44, grid: { stroke: colour('border'), width: 1 } },
     ],
@@ -112,6 +113,7 @@ function Plot({
 export function Chart(props: ChartProps) {
   const { label, timesMs, series } = props;
   const [words, format, theme] = [useWords(), useFormat(), useStore(shownTheme)];
+  const nowMs = useNow();
   const [isTable, setTable] = useState(false);
   const [point, setPoint] = useState<number | null>(null);
   const number = (value: number | null | undefined) =>
@@ -147,7 +149,9 @@ export function Chart(props: ChartProps) {
             {one.label} {point !== null && <strong>{number(one.values[point])}</strong>}
           </span>
         ))}
-        {point !== null && <span className="muted">{format.clock(timeOf(point))}</span>}
+        <span className="muted">
+          {point === null ? format.offset(nowMs) : format.clock(timeOf(point))}
+        </span>
         <Button
           variant="quiet"
           small

@@ -11,7 +11,7 @@ export { Modal } from './modal.tsx';
 export { type Period, PeriodSelect, periodMs } from './period-select.tsx';
 export { ErrorNotice, Loading, QueryState } from './query-state.tsx';
 export { useShortcut } from './shortcuts.ts';
-export { Badge, ErrorKind, Status, shownStatus, type Tone, TransactionStatus } from './status.tsx';
+export { Badge, ErrorKind, Status, type Tone } from './status.tsx';
 export { type Column, Table, useStableOrder } from './table.tsx';
 export {
   Duration,
@@ -22,5 +22,6 @@ export {
   UntrustedText,
   ZonedTime,
 } from './text.tsx';
+export { TimeField } from './time-field.tsx';
 export { Toast, toast } from './toast.tsx';
 export { Warnings } from './warnings.tsx';

@@ -99,23 +99,6 @@ export function Status({ value }: { value: string }) {
   );
 }
 
-interface Summary {
-  status: string;
-  activity?: string;
-  runOf?: string;
-  cancelled?: true;
-}
-
-/** A typed workflow is `prepared` all its life, so it says what it is doing instead. */
-export function shownStatus({ status, activity, runOf, cancelled }: Summary): string {
-  if (runOf !== undefined) return 'continued';
-  return cancelled && status === 'failed' ? 'cancelled' : (activity ?? status);
-}
-
-export function TransactionStatus({ of }: { of: Summary }) {
-  return <Status value={shownStatus(of)} />;
-}
-
 export function ErrorKind({ kind }: { kind: string }) {
   const terms = useTerms();
   const isWaiting = kind === 'not_called' || kind === 'ongoing';

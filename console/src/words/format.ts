@@ -75,6 +75,16 @@ function formats(language: Language, chosenZone: 'UTC' | undefined) {
     duration: (ms: number) => duration(ms, language),
     time: (ms: number, timeZone: string | undefined = chosenZone) => stamp(ms, timeZone, true),
     clock: (ms: number) => stamp(ms, chosenZone, false),
+    offset: (ms: number) => stamp(ms, chosenZone, false).replace(/^\S+ /, ''),
+    /** These two convert the value of a `datetime-local` field, which has no zone. */
+    toField: (ms: number) => {
+      const offsetMs = chosenZone ? 0 : new Date(ms).getTimezoneOffset() * 60_000;
+      return new Date(ms - offsetMs).toISOString().slice(0, 16);
+    },
+    fromField: (text: string) => {
+      const ms = Date.parse(chosenZone ? `${text}Z` : text);
+      return Number.isNaN(ms) ? undefined : ms;
+    },
   };
 }
 

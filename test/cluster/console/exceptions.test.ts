@@ -1,8 +1,9 @@
 // Exceptions in typed workflows: their stack traces, their groups, and the result that an operator records.
 
 import { expect, it, onTestFinished } from 'vitest';
-import { createWorkflow } from '../../../src/client/index.ts';
-import { button, MARKUP, shows } from './lib/changes.ts';
+import { z } from 'zod';
+import { createClient, createWorkflow } from '../../../src/client/index.ts';
+import { button, confirmAndClose, MARKUP, shows } from './lib/changes.ts';
 import { open, stage } from './lib/harness.ts';
 import { barriers, overflows } from './lib/inspection.ts';
 import { startWorker } from './lib/program.ts';
@@ -73,4 +74,26 @@ it('an operator reads the stack trace of a step, and records its result', async 
   expect(await taxed.result()).toBe(190);
   await page.getByRole('option', { name: /^compute .*Succeeded/ }).waitFor();
   expect(await button(page, 'Record result').count()).toBe(0);
+});
+
+it('an operator rejects a signal that the worker cannot read, and the workflow takes the next', async () => {
+  const paying = (paid: z.ZodType<string, string>) =>
+    createWorkflow({ name: 'paying', signals: { paid }, run: (flow) => flow.waitFor('paid') });
+  const [older, newer] = [paying(z.enum(['card'])), paying(z.enum(['card', 'wallet']))];
+  const { worker, close } = await startWorker(stage, [older]);
+  const client = createClient({ endpoints: [stage.url] });
+  onTestFinished(close);
+  onTestFinished(() => client.close());
+  const handle = await worker.start(older, undefined, { gid: 'paying-1' });
+  await client.workflow(newer, 'paying-1').signal('paid', 'wallet');
+  const page = await open('/transaction?gid=paying-1', { as: 'operator', width: 360 });
+  await button(page, 'Reject the signal').click();
+  await shows(page.locator('.preview'), /signal/);
+  await page.getByRole('dialog').getByLabel('Reason').fill('unknown');
+  expect((await confirmAndClose(page, 'Reject the signal')).join(' ')).toBe(
+    'txn resolve paying-1 paid signal --outcome refused --reason unknown',
+  );
+  await shows(page.getByRole('list', { name: 'Signals' }), /paid\s+Rejected/);
+  await handle.signal('paid', 'card');
+  expect(await handle.result()).toBe('card');
 });

@@ -116,6 +116,23 @@ describe('a failed saga', () => {
     expect(service.calls.map(({ path }) => path)).toEqual(['/charge']);
   });
 
+  it('is announced as needing a check by a force stop, which leaves its last step in doubt', async () => {
+    await order('halted-1', 503);
+    await untilShown('halted-1', { obstacle: { errorKind: 'http_503' } });
+    const page = await open('/transaction?gid=halted-1');
+    await shows(page.locator('.one-attempts'), /next retry scheduled for \d\d:\d\d:\d\d UTC/);
+    const list = await open('/transactions?gidPrefix=halted-');
+    await button(list, 'Force-stop all').click();
+    await shows(list.locator('.preview'), 'You will have to check 1 of them manually');
+    await v1('POST /v1/transactions/{gid}/force-stop', { gid: 'halted-1', reason: 'by hand' });
+    await shows(region(page, 'Explanation'), /Not undone: reserve, charge, ship \(in doubt\)/);
+    const chinese = await open('/transaction?gid=halted-1', { locale: 'zh-CN' });
+    await shows(
+      chinese.locator('.one-recap'),
+      /可能已生效且未撤销：ship；仍有或可能仍有影响未撤销。$/,
+    );
+  });
+
   it('differs in the list by what remains, and is found by its reason and its label', async () => {
     const labels = { area: 'europe-west-1', channel: 'mobile-app', customer: 'ada@example.com' };
     await order('listed-refunded', 409, {}, labels);

@@ -127,6 +127,7 @@ it('the charts have an incident that began while nobody looked, and nothing from
   await page.getByRole('radio', { name: '6 h' }).click();
   await asked;
   expect(page.url()).toContain('range=6h');
+  await shows(page.locator('.chart-legend').first(), /Stuck\s+UTC/);
   await page.getByRole('button', { name: 'Show as table' }).first().click();
   await shows(page.getByRole('table', { name: 'Stuck transactions' }), /\d\d:\d\d:00 UTC\S*\s+3/);
 });

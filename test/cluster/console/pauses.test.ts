@@ -25,6 +25,10 @@ it('an operator on a phone pauses a label with a reason, sees what waits, and re
   const row = page.locator('tbody tr', { hasText: 'seller=42' });
   await shows(row, /Paused\s+3\s+(now|.* ago)\s+operator-\w+\s+fraud/);
   expect(bank.calls).toEqual([]);
+  const list = await open('/transactions?labels=seller%3D42', { width: 390 });
+  await shows(list.locator('[data-gid="seller-42-1"]'), 'Paused');
+  await list.getByRole('link', { name: 'seller-42-1' }).click();
+  await list.getByRole('link', { name: 'See the pause rules' }).waitFor();
 
   await button(row, 'Resume').click();
   await dialog.getByLabel('Transactions per second').fill('20');

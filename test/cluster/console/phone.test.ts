@@ -51,3 +51,17 @@ it('every cell, link and button of the pages about services and the cluster is o
     }
   }
 });
+
+it('the list shows the end of a long gid, in a row of the usual height', async () => {
+  const gid = 'payout-2027-03-seller-4711';
+  await stage.seed.saga(gid, [`${(await stage.service()).url}/pay`]);
+  const row = (await open(`/transactions?gidPrefix=${gid}`, { width: 360 })).locator('[data-gid]');
+  const link = row.getByRole('link', { name: gid });
+  expect(
+    await link.evaluate((one) => [
+      one.scrollWidth - one.clientWidth,
+      one.scrollHeight - one.clientHeight,
+    ]),
+  ).toEqual([0, 0]);
+  expect((await row.boundingBox())?.height).toBe(40);
+});

@@ -10,19 +10,25 @@ const statusOf = async (gid: string) =>
   (await stage.v1('GET /v1/transactions/{gid}', { gid }).catch(() => undefined))?.status;
 
 /** Rolls the workflows back with a bug, which is fixed afterwards. */
-async function rolledBack(name: string, gids: readonly string[]): Promise<void> {
+async function rolledBack(
+  name: string,
+  gids: readonly string[],
+  cleanupUrl?: string,
+): Promise<void> {
   let hasBug = true;
   const booking = createWorkflow({
     name,
     restartable: true,
-    run: (flow) =>
-      flow.step(
+    run(flow) {
+      if (cleanupUrl !== undefined) flow.onRollback('seat', { url: cleanupUrl });
+      return flow.step(
         'check',
         () => {
           if (hasBug) throw new FailureError('wrong fee');
         },
         { compensate: () => undefined },
-      ),
+      );
+    },
   });
   const { worker, close } = await startWorker(stage, [booking]);
   onTestFinished(close);
@@ -43,6 +49,25 @@ it('restarts a workflow, whose page then leads to the successor and back', async
   await expect.poll(() => statusOf('trip-1~restart-1')).toBe('succeed');
   await page.locator('.one-explanation').getByRole('link', { name: 'trip-1~restart-1' }).click();
   await shows(page.locator('.one-explanation'), /A restart of:\s+trip-1/);
+});
+
+it('restarts after a cleanup only with its own consent, bound to the preview, and says so in Chinese', async () => {
+  await rolledBack('seat', ['seat-1'], `${(await stage.service()).url}/free`);
+  const page = await open('/transaction?gid=seat-1', { as: 'operator' });
+  const dialog = page.getByRole('dialog');
+  await button(page, 'Restart').click();
+  await shows(page.locator('.preview'), 'its cleanup has run');
+  await dialog.getByLabel('Reason').fill('fixed');
+  await button(dialog, 'Restart').click();
+  await shows(dialog.getByRole('alert'), 'Redo that first');
+  expect(await statusOf('seat-1~restart-1')).toBeUndefined();
+  await dialog.getByText('Restart it even if its cleanup has run').click();
+  const sent = page.waitForRequest((request) => request.postData()?.includes('"fixed"') === true);
+  expect(await confirmAndClose(page, 'Restart')).toContain('--despite-cleanup');
+  expect((await sent).postData()).toContain('"planHash"');
+  await shows(page.locator('.one-explanation'), /^Restarted\s/);
+  const chinese = await open('/transaction?gid=seat-1', { locale: 'zh-CN' });
+  await shows(chinese.locator('.one-recap'), /随后已重新运行为 seat-1~restart-1。$/);
 });
 
 it('restarts the failures of a filter as a job', async () => {

@@ -270,7 +270,7 @@ describe('one transaction', () => {
     await page.getByLabel('URL', { exact: true }).fill(` ${target}/pay?<b> `);
     await page.getByText('Replace the payload').click();
     await page.getByLabel('New payload').fill('三十');
-    await sees(page.getByRole('dialog'), 'may have taken effect');
+    await sees(page.getByRole('dialog').getByRole('alert'), 'may have taken effect');
     await page.getByText('Force it').click();
     await carryOut(page, 'Edit the call');
     await sees(page, '/pay?<b>');

@@ -40,6 +40,21 @@ it("a schedule's times are in its own zone and in the browser's, and lose their 
   expect(await page.locator('main').getByRole('button').allInnerTexts()).toEqual(['Try again']);
 });
 
+it('a time is entered in the zone in which times are shown', async () => {
+  const page = await open('/transactions', { timeZone: 'America/New_York' });
+  await button(page, 'Language and theme').click();
+  await page.getByRole('menuitemradio', { name: 'UTC' }).click();
+  await page.keyboard.press('Escape');
+  await button(page, 'More filters').click();
+  const dialog = page.getByRole('dialog');
+  await shows(dialog, 'In UTC.');
+  const field = dialog.locator('[type=datetime-local]').first();
+  await field.fill('2024-01-04T12:30');
+  expect(await field.inputValue()).toBe('2024-01-04T12:30');
+  await button(dialog, 'Apply').click();
+  await shows(page.locator('.txn-chips'), '2024-01-04 12:30:00 UTC');
+});
+
 it("an alert's stored text says when it was written, and that age keeps ticking", async () => {
   const page = await open('/jobs');
   const updatedMs = Date.now() - 13 * 60_000;

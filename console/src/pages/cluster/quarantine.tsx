@@ -23,6 +23,7 @@ import {
   UntrustedText,
 } from '../../ui/index.ts';
 import { useFormat } from '../../words/index.ts';
+import { RepairDialog } from '../transaction/actions.tsx';
 import { useWords } from './words.ts';
 
 type Unfinished = ResponseOf<'GET /v1/quarantine'>['unfinished'][number];
@@ -62,7 +63,7 @@ export function Quarantine({ isOn }: { readonly isOn: boolean }) {
       {denial === undefined && <Report isOn={isOn} onSettle={setChange} />}
       {change === 'release' && <ReleaseDialog onClose={close} />}
       {typeof change === 'object' && change.verb === 'release' && (
-        <ReleaseOne gid={change.gid} onClose={close} />
+        <RepairDialog gid={change.gid} intent={{ action: 'release' }} onClose={close} />
       )}
       {typeof change === 'object' && change.verb !== 'release' && (
         <ActionDialog
@@ -79,25 +80,6 @@ export function Quarantine({ isOn }: { readonly isOn: boolean }) {
         </ActionDialog>
       )}
     </>
-  );
-}
-
-function ReleaseOne({ gid, onClose }: { readonly gid: string; readonly onClose: () => void }) {
-  const words = useWords();
-  return (
-    <ActionDialog
-      title={words.releaseOne}
-      endpoint="POST /v1/transactions/{gid}/release"
-      input={{ gid }}
-      pin={({ planHash }) => ({ planHash })}
-      preview={({ summary, warnings }) => <ServerText text={[summary, ...warnings].join(' ')} />}
-      confirmLabel={words.releaseOne}
-      destructive
-      onClose={onClose}
-      command={(reason) => commandLine('txn release', [gid], { reason })}
-    >
-      <UntrustedText text={gid} mono />
-    </ActionDialog>
   );
 }
 

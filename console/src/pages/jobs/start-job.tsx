@@ -25,8 +25,7 @@ import { useLanguage } from '../../words/index.ts';
 import { Chips } from '../transactions/chips.tsx';
 import { createdUntil, type Filter, fieldsOf, inputOf, optionsOf } from '../transactions/filter.ts';
 import { ONCE } from '../transactions/reading.ts';
-import { useDespiteCleanup } from './despite-cleanup.tsx';
-import { useEndAtOnce } from './end-at-once.tsx';
+import { useConsents } from './consents.tsx';
 import { Failures, JobProgress, JobSummary } from './progress.tsx';
 import { useWords } from './words.ts';
 
@@ -58,8 +57,7 @@ export function StartJob({ action, filter, onClose }: JobRequest & { onClose: ()
   const [rate, setRate] = useState<number | null>(DEFAULT_RATE);
   const [started, setStarted] = useState<{ previewCount: number | undefined }>();
   const isFinal = action !== 'retry';
-  const choice = useEndAtOnce(action === 'abort');
-  const cleanup = useDespiteCleanup(action === 'restart');
+  const consents = useConsents({ now: action === 'abort', despiteCleanup: action === 'restart' });
   const clock = useQuery({
     ...ONCE,
     queryKey: ['time of a preview', id],
@@ -79,8 +77,7 @@ export function StartJob({ action, filter, onClose }: JobRequest & { onClose: ()
           ? undefined
           : {
               action,
-              ...choice.input,
-              ...cleanup.input,
+              ...consents.input,
               ...inputOf(bound),
               all: fieldsOf(filter).length === 0,
               id,
@@ -97,8 +94,7 @@ export function StartJob({ action, filter, onClose }: JobRequest & { onClose: ()
       command={(reason) =>
         commandLine(`txn ${action}`, [], {
           ...optionsOf(bound ?? filter),
-          ...choice.flag,
-          ...cleanup.flag,
+          ...consents.flags,
           rate: ratePerSecond === DEFAULT_RATE ? undefined : ratePerSecond,
           'job-id': id,
           reason,
@@ -117,8 +113,7 @@ export function StartJob({ action, filter, onClose }: JobRequest & { onClose: ()
     >
       <p>{words.effects[action]}</p>
       <Chips filter={filter} />
-      {choice.fields}
-      {cleanup.fields}
+      {consents.fields}
       {clock.error !== null && <ErrorNotice error={clock.error} />}
       <NumberField label={words.rate} min={1} max={10_000} value={rate} onChange={setRate} />
     </ActionDialog>

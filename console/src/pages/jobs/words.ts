@@ -7,9 +7,12 @@ export const useWords = defineWords(
     none: 'There are no jobs',
     noneHint: 'Start one for a group on the Stuck page, or for a filter on the Transactions page.',
     showNew: (count: number) => `Show ${count} new`,
-    endAtOnce: 'End it at once, even if it has paid',
+    consents: {
+      now: 'End it at once, even if it has paid',
+      despiteCleanup: 'Restart it even if its cleanup has run. I have redone what that has undone.',
+      rollBackParent: 'Allow this to roll back the parent workflow, with its other children',
+    },
     skipsBooking: 'A workflow that has paid then skips its later steps, such as the booking.',
-    despiteCleanup: 'Restart it even if its cleanup has run. I have redone what that has undone.',
     actions: {
       retry: 'Retry',
       abort: 'Abort',
@@ -90,9 +93,12 @@ export const useWords = defineWords(
     none: '还没有批量任务',
     noneHint: '可以针对一组受阻事务，或事务页的筛选结果发起任务。',
     showNew: (count: number) => `显示 ${count} 个新任务`,
-    endAtOnce: '立即终止，即使已经付款',
+    consents: {
+      now: '立即终止，即使已经付款',
+      despiteCleanup: '即使清理步骤已执行也重新运行（我已补做被清理的工作）',
+      rollBackParent: '允许此操作回滚父工作流及其他子工作流',
+    },
     skipsBooking: '已付款的工作流会跳过其后续步骤（例如记账）。',
-    despiteCleanup: '即使清理步骤已执行也重新运行（我已补做被清理的工作）',
     actions: {
       retry: '重试',
       abort: '回滚',

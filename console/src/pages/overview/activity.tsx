@@ -19,6 +19,7 @@ import { useStableOrder } from '../../ui/table.tsx';
 import { useFormat } from '../../words/index.ts';
 import { JobAction } from '../audit/record.tsx';
 import { JobBar } from '../jobs/progress.tsx';
+import { useWords as useJobWords } from '../jobs/words.ts';
 import { useWords } from './words.ts';
 
 const SHOWN_MAX = 4;
@@ -87,7 +88,7 @@ function Alerts() {
 }
 
 function Jobs() {
-  const [words, format] = [useWords(), useFormat()];
+  const [words, { actions }, format] = [useWords(), useJobWords(), useFormat()];
   return (
     <QueryState query={useRead('GET /v1/jobs', {})}>
       {({ jobs }) => (
@@ -100,7 +101,7 @@ function Jobs() {
             <>
               <div className="overview-line">
                 <Link href={href('/job', { id: job.id })}>
-                  {words.actions[job.action]} <UntrustedText text={job.id} mono />
+                  {actions[job.action]} <UntrustedText text={job.id} mono />
                 </Link>
                 <span className="muted small nowrap">
                   {format.number(job.done + job.skipped + job.failed)} / {format.number(job.total)}

@@ -106,9 +106,10 @@ export function ProblemNotices({ areas, problems, error }: Problems) {
           <ul className="problem-list">
             {problems
               .filter((problem) => problem.area === area)
-              .map((problem) => (
+              .map((problem, at) => (
                 <Entry
-                  key={`${problem.kind} ${problem.subject ?? problem.message}`}
+                  // biome-ignore lint/suspicious/noArrayIndexKey: a subject can have several problems of one kind.
+                  key={`${problem.kind} ${problem.subject} ${at}`}
                   problem={problem}
                   onRelease={setRelease}
                   onAcknowledge={setAcknowledged}

@@ -5,8 +5,6 @@ import { Redirect } from 'wouter';
 import { ApiError, href, type ResponseOf, useParams, useRead } from '../../data/index.ts';
 import {
   Card,
-  CommandLine,
-  commandLine,
   Duration,
   Empty,
   Facts,
@@ -27,6 +25,7 @@ import { useFormat } from '../../words/index.ts';
 import { type Choice, ScheduleButtons, ScheduleDialog } from '../schedules/dialogs.tsx';
 import { Starts, State, startsRuns, Times } from '../schedules/summary.tsx';
 import { useWords } from '../schedules/words.ts';
+import { Backfill } from './backfill.tsx';
 import { Losses } from './losses.tsx';
 
 type Details = ResponseOf<'GET /v1/schedules/{id}'>;
@@ -46,7 +45,13 @@ function OneSchedule({ id }: { id: string }) {
       title={id}
       back={{ href: '/schedules', label: words.title }}
       actions={
-        query.data && !isDeleted && <ScheduleButtons schedule={query.data} onChoose={setChoice} />
+        query.data &&
+        !isDeleted && (
+          <>
+            <ScheduleButtons schedule={query.data} onChoose={setChoice} />
+            <Backfill {...query.data} />
+          </>
+        )
       }
     >
       <QueryState query={query}>
@@ -59,7 +64,6 @@ function OneSchedule({ id }: { id: string }) {
             </div>
             <Counts {...schedule} />
             <History {...schedule} />
-            <Backfill {...schedule} />
           </>
         )}
       </QueryState>
@@ -177,21 +181,6 @@ function History({ id, events, timeZone }: Details) {
           },
         ]}
       />
-    </Card>
-  );
-}
-
-function Backfill({ id, gaps }: Details) {
-  const words = useWords();
-  const gap = gaps.at(-1);
-  if (gap === undefined) return null;
-  const [from, to] = [gap.fromMs, gap.untilMs - 1].map((ms) => new Date(ms).toISOString());
-  return (
-    <Card>
-      <div className="stack">
-        <p>{words.backfill}</p>
-        <CommandLine line={commandLine('schedule backfill', [id], { from, to })} />
-      </div>
     </Card>
   );
 }

@@ -1,6 +1,6 @@
 // The repairs of one transaction: their buttons, and their dialogs.
 
-import { ArrowLeftRight, CheckCheck, Pencil, Play } from 'lucide-react';
+import { ArrowLeftRight, CheckCheck, Pencil, Play, Plus } from 'lucide-react';
 import { useState } from 'react';
 import type { ResponseOf } from '../../data/index.ts';
 import {
@@ -17,20 +17,25 @@ import {
   visible,
 } from '../../ui/index.ts';
 import { useLanguage } from '../../words/index.ts';
-import { useDespiteCleanup } from '../jobs/despite-cleanup.tsx';
-import { useEndAtOnce } from '../jobs/end-at-once.tsx';
+import { useConsents } from '../jobs/consents.tsx';
 import { ICONS, type JobRequest, VARIANTS } from '../jobs/start-job.tsx';
 import { AcknowledgeDialog } from './acknowledge.tsx';
 import { base64Of } from './curl.ts';
+import { DiscardDialog } from './discard.tsx';
 import { useJsonField } from './json-field.ts';
 import type { Detail, Repairs, Row } from './model.ts';
+import { useRestoreWords } from './restore-words.ts';
 import { useWords } from './words.ts';
 
 type Repaired = ResponseOf<'POST /v1/transactions/{gid}/retry'>;
-export type Intent = RepairIntent | { readonly action: 'acknowledge' };
+export type Intent =
+  | RepairIntent
+  | { readonly action: 'acknowledge' }
+  | { readonly action: 'discard' };
 type RepairIntent =
   | { readonly action: JobRequest['action'] | 'release' | 'reverse'; readonly isCancel?: boolean }
   | { readonly action: 'edit-headers' }
+  | { readonly action: 'add-branch' }
   | {
       readonly action: 'edit-branch' | 'resolve-branch';
       readonly row: Row;
@@ -48,6 +53,7 @@ const ALL_ICONS = {
   'edit-branch': Pencil,
   'edit-headers': Pencil,
   'resolve-branch': CheckCheck,
+  'add-branch': Plus,
   release: Play,
   reverse: ArrowLeftRight,
 };
@@ -63,6 +69,7 @@ const PERMISSIONS = {
   'resolve-branch': 'txn:operate',
   'edit-branch': 'payload:read',
   'edit-headers': 'payload:read',
+  'add-branch': 'cluster:admin',
   release: 'cluster:admin',
   reverse: 'cluster:admin',
 } as const;
@@ -161,27 +168,11 @@ interface Props {
   readonly onClose: () => void;
 }
 
-/** The consent that a repair needs if it can fail a child workflow. */
-function useParentConsent(isNeeded: boolean) {
-  const words = useWords();
-  const [isGiven, setIsGiven] = useState(false);
-  const checkbox = isNeeded && (
-    <Checkbox isSelected={isGiven} onChange={setIsGiven}>
-      {words.rollBackParent}
-    </Checkbox>
-  );
-  const given = (isNeeded && isGiven) || undefined;
-  return {
-    checkbox,
-    input: given && { rollBackParent: true },
-    flag: { 'roll-back-parent': given },
-  };
-}
-
 export function RepairDialog({
   intent,
   ...props
-}: Props & { intent: Intent; detail: Detail | undefined }) {
+}: Props & { intent: Intent; detail?: Detail | undefined }) {
+  if (intent.action === 'discard') return <DiscardDialog {...props} />;
   return intent.action === 'acknowledge' ? (
     <AcknowledgeDialog {...props} />
   ) : (
@@ -194,36 +185,29 @@ function Repair({
   intent,
   detail,
   onClose,
-}: Props & { intent: RepairIntent; detail: Detail | undefined }) {
+}: Props & { intent: RepairIntent; detail?: Detail | undefined }) {
   const isChild = detail?.parentGid !== undefined;
-  const choice = useEndAtOnce('isCancel' in intent && intent.isCancel === true);
-  const consent = useParentConsent(
-    isChild && (intent.action === 'abort' || intent.action === 'force-stop'),
-  );
-  const cleanup = useDespiteCleanup(intent.action === 'restart');
+  const consents = useConsents({
+    now: 'isCancel' in intent && intent.isCancel,
+    despiteCleanup: intent.action === 'restart',
+    rollBackParent: isChild && (intent.action === 'abort' || intent.action === 'force-stop'),
+  });
   const common = useCommon(intent, onClose);
   if (intent.action === 'edit-headers') return <EditHeaders gid={gid} onClose={onClose} />;
+  if (intent.action === 'add-branch')
+    return <AddBranch gid={gid} isXa={detail?.type === 'xa'} onClose={onClose} />;
   if (!('row' in intent)) {
     const { action } = intent;
     return (
       <ActionDialog
         {...common}
         endpoint={`POST /v1/transactions/{gid}/${action}`}
-        input={{ gid, ...choice.input, ...consent.input, ...cleanup.input }}
+        input={{ gid, ...consents.input }}
         confirmText={action === 'force-stop' ? gid : undefined}
-        command={(reason) =>
-          commandLine(`txn ${action}`, [gid], {
-            ...choice.flag,
-            ...consent.flag,
-            ...cleanup.flag,
-            reason,
-          })
-        }
+        command={(reason) => commandLine(`txn ${action}`, [gid], { ...consents.flags, reason })}
       >
         <UntrustedText mono text={gid} />
-        {choice.fields}
-        {cleanup.fields}
-        {consent.checkbox}
+        {consents.fields}
       </ActionDialog>
     );
   }
@@ -283,7 +267,7 @@ function Resolve({ gid, row, isStep, isChild, problem, onClose }: ResolveProps) 
   const isReplacement = row.status === 'succeed';
   const hasOutcomes = (isKeyed || isStep) && !isReplacement;
   const outcome = chosen === UNCHOSEN ? undefined : chosen;
-  const consent = useParentConsent(isChild && outcome === 'refused');
+  const consents = useConsents({ rollBackParent: isChild && outcome === 'refused' });
   const needsResponse = row.needsResponse === true && (!hasOutcomes || outcome === 'succeeded');
   const response = needsResponse ? json : undefined;
   const isComplete = needsResponse ? response !== undefined : !hasOutcomes || outcome !== undefined;
@@ -292,12 +276,12 @@ function Resolve({ gid, row, isStep, isChild, problem, onClose }: ResolveProps) 
     <ActionDialog
       {...common}
       endpoint="POST /v1/transactions/{gid}/resolve-branch"
-      input={isComplete ? { gid, branchId, op, outcome, response, ...consent.input } : undefined}
+      input={isComplete ? { gid, branchId, op, outcome, response, ...consents.input } : undefined}
       command={(reason) =>
         commandLine('txn resolve', [gid, branchId, op], {
           outcome,
           response,
-          ...consent.flag,
+          ...consents.flags,
           reason,
         })
       }
@@ -321,7 +305,7 @@ function Resolve({ gid, row, isStep, isChild, problem, onClose }: ResolveProps) 
           onChange={setChosen}
         />
       )}
-      {consent.checkbox}
+      {consents.fields}
       {needsResponse && (
         <TextField
           mono
@@ -331,6 +315,44 @@ function Resolve({ gid, row, isStep, isChild, problem, onClose }: ResolveProps) 
           description={isStep ? words.resultHint : words.responseHint}
           {...field}
         />
+      )}
+    </ActionDialog>
+  );
+}
+
+/** A branch of a TCC or an XA transaction whose registration a restore has lost. */
+function AddBranch({ gid, isXa, onClose }: Props & { isXa: boolean }) {
+  const words = useRestoreWords().lostBranch;
+  const common = useCommon({ action: 'add-branch' }, onClose);
+  const [typed, setTyped] = useState({ branchId: '', confirm: '', cancel: '', url: '' });
+  const [payload, setPayload] = useState('');
+  const names = isXa ? (['url'] as const) : (['confirm', 'cancel'] as const);
+  const branchId = typed.branchId.trim();
+  const urls = Object.fromEntries(names.map((name) => [name, typed[name].trim()]));
+  const isComplete = ![branchId, ...Object.values(urls)].includes('');
+  return (
+    <ActionDialog
+      {...common}
+      endpoint="POST /v1/transactions/{gid}/add-branch"
+      input={isComplete ? { gid, branchId, ...urls, payloadBase64: base64Of(payload) } : undefined}
+      command={(reason) =>
+        commandLine('txn add-branch', [gid, branchId], { ...urls, payload, reason })
+      }
+    >
+      <UntrustedText mono text={gid} />
+      <p>{words.hint}</p>
+      {(['branchId', ...names] as const).map((name) => (
+        <TextField
+          key={name}
+          mono
+          autoFocus={name === 'branchId'}
+          label={words[name]}
+          value={typed[name]}
+          onChange={(text) => setTyped({ ...typed, [name]: text })}
+        />
+      ))}
+      {!isXa && (
+        <TextField mono multiline label={words.payload} value={payload} onChange={setPayload} />
       )}
     </ActionDialog>
   );

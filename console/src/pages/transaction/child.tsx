@@ -10,7 +10,7 @@ import {
   Status,
   visible,
 } from '../../ui/index.ts';
-import { Standing } from '../transactions/standing.tsx';
+import { StatusBadge } from '../transactions/status-badge.tsx';
 import { Payload, Timing } from './call.tsx';
 import { type Detail, nameOfStep, type Row, resultOf } from './model.ts';
 import { useStepWords } from './step-words.ts';
@@ -35,7 +35,7 @@ export function Child({ detail, row, gid }: { detail: Detail; row: Row; gid: str
             {(child) => (
               <>
                 <div className="row">
-                  <Standing of={child} />
+                  <StatusBadge of={child} />
                   {child.waitingOn && <span className="muted">{waitingOn[child.waitingOn]}</span>}
                   {child.obstacle !== null && <Status value="stuck" />}
                   {child.name !== null && <NameLink name={child.name} />}

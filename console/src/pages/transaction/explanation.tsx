@@ -11,14 +11,13 @@ import {
   Link,
   ServerText,
   Status,
-  shownStatus,
   TargetLink,
   Time,
   UntrustedText,
 } from '../../ui/index.ts';
 import { useFormat, useLanguage, useTerms } from '../../words/index.ts';
 import { type Release, ReleaseButton, ReleaseDialog } from '../keys/release.tsx';
-import { Standing } from '../transactions/standing.tsx';
+import { StatusBadge } from '../transactions/status-badge.tsx';
 import { Committed, Lineage, StuckChildren } from './lineage.tsx';
 import { awaitedSignals, type Detail, isTypedWorkflow, stuckChildren } from './model.ts';
 import { useWords } from './words.ts';
@@ -47,7 +46,7 @@ function Chinese({ detail }: { detail: Detail }) {
   const format = useFormat();
   const situation = stuckChildren(detail).length > 0 ? '正在等待受阻的子工作流。' : CAUSES[cause];
   const sentences = [
-    `该 ${type} 事务（${terms.status(shownStatus(detail))}）${forced === null ? situation : '已被强制终止，不会再调用或补偿任何分支。'}`,
+    `该 ${type} 事务（${terms.status(detail.shownStatus)}）${forced === null ? situation : '已被强制终止，不会再调用或补偿任何分支。'}`,
   ];
   if (obstacle !== null && obstacle.row !== null) {
     const { branchId, stepName, op, target, attemptCount, errorKind } = obstacle;
@@ -182,7 +181,7 @@ function Badges({ detail }: { detail: Detail }) {
   const words = useWords();
   return (
     <div className="row">
-      {(obstacle === null || detail.activity !== 'running') && <Standing of={detail} />}
+      {(obstacle === null || detail.activity !== 'running') && <StatusBadge of={detail} />}
       {detail.pendingRollback !== undefined && (
         <Badge tone="warn" icon={Hourglass}>
           {words.pendingRollback[detail.pendingRollback]}

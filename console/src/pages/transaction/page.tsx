@@ -10,6 +10,7 @@ import {
   Card,
   CopyButton,
   Empty,
+  ErrorNotice,
   LabelLinks,
   NameLink,
   Page,
@@ -23,6 +24,7 @@ import { LIVE } from '../transactions/reading.ts';
 import { AcknowledgeButton } from './acknowledge.tsx';
 import { type Intent, RepairButton, RepairDialog, type RepairProps } from './actions.tsx';
 import { WorkflowData } from './call.tsx';
+import { DiscardButton } from './discard.tsx';
 import { EraseButton } from './erase.tsx';
 import { Explanation } from './explanation.tsx';
 import { AuditRecords, RepairList } from './history.tsx';
@@ -38,16 +40,17 @@ import { WorkflowSteps } from './workflow-steps.tsx';
 import './transaction.css';
 
 /** These apply only after a restore, so they are hidden otherwise. */
-const RESTORE_ACTIONS = ['release', 'reverse'] as const;
+const RESTORE_ACTIONS = ['add-branch', 'release', 'reverse'] as const;
 
-/** If there is no such transaction, returns what the cluster says of its gid. */
-async function readAllRows(gid: string, signal: AbortSignal): Promise<Detail | string> {
+/** If there is no such transaction, or it lacks records, returns what the cluster says of its gid. */
+async function readAllRows(gid: string, signal: AbortSignal): Promise<Detail | ApiError> {
   try {
     return await withAllRows((fromRow) =>
       call('GET /v1/transactions/{gid}', { gid, fromRow }, signal),
     );
   } catch (error) {
-    if (error instanceof ApiError && error.code === 'NO_SUCH_THING') return error.message;
+    if (error instanceof ApiError && ['NO_SUCH_THING', 'INTERNAL'].includes(error.code))
+      return error;
     throw error;
   }
 }
@@ -65,7 +68,7 @@ function Transaction({ gid }: { gid: string }) {
     queryKey: ['GET /v1/transactions/{gid}', { gid }, 'whole'],
     queryFn: ({ signal }) => readAllRows(gid, signal),
   });
-  const found = typeof query.data === 'string' ? undefined : query.data;
+  const found = query.data instanceof ApiError ? undefined : query.data;
   const exists = found !== undefined;
   const isTyped = exists && isTypedWorkflow(found);
   const repairs = useRead('GET /v1/transactions/{gid}/repairs', { gid }, { enabled: exists });
@@ -80,8 +83,8 @@ function Transaction({ gid }: { gid: string }) {
     >
       <QueryState query={query}>
         {(detail) =>
-          typeof detail === 'string' ? (
-            <Missing gid={gid} message={detail} />
+          detail instanceof ApiError ? (
+            <Missing gid={gid} error={detail} onDiscard={() => onIntent({ action: 'discard' })} />
           ) : (
             <>
               <Explanation detail={detail} />
@@ -169,8 +172,20 @@ function Naming({ detail: { name, labels } }: { detail: Detail }) {
   );
 }
 
-function Missing({ gid, message }: { gid: string; message: string }) {
+function Missing({
+  gid,
+  error,
+  onDiscard,
+}: {
+  gid: string;
+  error: ApiError;
+  onDiscard: () => void;
+}) {
   const words = useWords();
+  const { code, message } = error;
+  // The preview of a discard says whether missing records are the cause.
+  if (code === 'INTERNAL')
+    return <ErrorNotice error={error} action={<DiscardButton onPress={onDiscard} />} />;
   if (message.startsWith('the transaction with this gid'))
     return (
       <Card>

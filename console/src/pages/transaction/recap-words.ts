@@ -19,6 +19,7 @@ export const useRecapWords = defineWords(
       open: 'No result yet',
       not_run: 'Did not run',
     },
+    restartedAs: (gid: string) => `It was then restarted as ${gid}.`,
     outcomes: { none: 'Nothing remains.', unknown: 'Something remains, or may.' },
   },
   {
@@ -39,6 +40,7 @@ export const useRecapWords = defineWords(
       open: '尚无结果',
       not_run: '未执行',
     },
+    restartedAs: (gid) => `随后已重新运行为 ${gid}。`,
     outcomes: { none: '没有遗留任何影响。', unknown: '仍有或可能仍有影响未撤销。' },
   },
 );

@@ -77,8 +77,8 @@ function Sentence({ detail: { recap, outcome, restartedAs } }: { detail: Detail 
       `${words.groups[kind]}：${names.join('、')}${count > names.length ? ` … (${count})` : ''}`,
   );
   const conclusion =
-    outcome === undefined || restartedAs !== undefined ? [] : [words.outcomes[outcome]];
-  return <UntrustedText text={[...clauses, ...conclusion].join('；')} />;
+    restartedAs === undefined ? outcome && words.outcomes[outcome] : words.restartedAs(restartedAs);
+  return <UntrustedText text={[...clauses, conclusion].filter(Boolean).join('；')} />;
 }
 
 function Entry({ step, result }: { step: Step; result: string | null }) {

@@ -6,6 +6,7 @@ import { Duration, Time, UntrustedText } from '../../ui/index.ts';
 import { useFormat } from '../../words/index.ts';
 import { BADGES } from './badges.ts';
 import { type Detail, isTimer, nameOfStep } from './model.ts';
+import { useRecapWords } from './recap-words.ts';
 import { type Axis, axisOf, committedOf, extentOf, type StepLine } from './step-lines.ts';
 import { useStepWords } from './step-words.ts';
 import { useWords } from './words.ts';
@@ -184,8 +185,8 @@ function Cells({ line, isCommitPoint, axis, nowMs }: CellProps) {
 }
 
 function Note({ line: { row } }: { line: StepLine }) {
-  const words = useStepWords();
-  const { op, awaited, untilMs, attemptCount } = row;
+  const [words, { attempts }] = [useStepWords(), useRecapWords()];
+  const { op, awaited, untilMs, status, step } = row;
   if (awaited && untilMs !== undefined)
     return (
       <>
@@ -197,11 +198,8 @@ function Note({ line: { row } }: { line: StepLine }) {
   if (row.cleanup) return words.cleanup;
   if (row.inherited) return words.inherited;
   if (op === 'child' || op === 'sleep' || op === 'wait') return words.kinds[op];
-  // While a call waits for an operator, its reminders count as attempts, but nothing is sent.
-  if (row.attempts.some(({ errorKind }) => errorKind === 'outcome_unknown'))
-    return awaited && row.attempts.at(-1)?.errorKind === 'outcome_unknown'
-      ? words.outcomeUnknown
-      : null;
-  // The attempt that ends a step is not recorded as one.
-  return op === 'action' && attemptCount > 0 ? words.failedAttempts(attemptCount) : null;
+  if (awaited && row.attempts.at(-1)?.errorKind === 'outcome_unknown') return words.outcomeUnknown;
+  // One attempt is worth a note only if it has not ended the step.
+  const count = step?.attemptCount ?? 0;
+  return op === 'action' && count > (status === 'prepared' ? 0 : 1) ? attempts(count) : null;
 }

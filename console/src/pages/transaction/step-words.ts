@@ -20,8 +20,6 @@ export const useStepWords = defineWords(
     inherited: 'earlier run',
     outcomeUnknown: 'outcome unknown',
     pendingAtProvider: 'pending at the provider',
-    failedAttempts: (count: number) =>
-      `${count.toLocaleString('en')} failed attempt${count === 1 ? '' : 's'}`,
     allSignals: (count: number) => `Show all ${count.toLocaleString('en')} signals`,
     child: (name: string) => `Child ${name}`,
     childDeleted: 'The child has finished, and was deleted when its retention ended.',
@@ -46,7 +44,6 @@ export const useStepWords = defineWords(
     inherited: '较早的轮次',
     outcomeUnknown: '结果未知',
     pendingAtProvider: '支付服务商处理中',
-    failedAttempts: (count) => `${count.toLocaleString('en')} 次尝试未成功`,
     allSignals: (count) => `显示全部 ${count.toLocaleString('en')} 个信号`,
     child: (name) => `子工作流 ${name}`,
     childDeleted: '该子工作流已结束，并已在保留期满后删除。',

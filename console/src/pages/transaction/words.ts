@@ -13,7 +13,6 @@ export const useWords = defineWords(
     rollbackReason: 'Reason:',
     inDoubt: 'in doubt',
     untakenSignals: 'Signals not taken:',
-    rollBackParent: 'Allow this to roll back the parent workflow, with its other children',
     notUndone: 'Not undone:',
     rejectedSignals: 'Signals rejected:',
     pendingRollback: {
@@ -268,7 +267,6 @@ export const useWords = defineWords(
     rollbackReason: '原因：',
     inDoubt: '结果未知',
     untakenSignals: '未处理的信号：',
-    rollBackParent: '允许此操作回滚父工作流及其他子工作流',
     notUndone: '未撤销：',
     rejectedSignals: '已拒绝的信号：',
     pendingRollback: {

@@ -10,6 +10,7 @@ import {
   NumberField,
   Select,
   TextField,
+  TimeField,
   visible,
 } from '../../ui/index.ts';
 import { useFormat, useTerms } from '../../words/index.ts';
@@ -98,11 +99,6 @@ function typedPrefix(text: string, { gidPrefix = '' }: Filter): string {
     : text.trim();
 }
 
-function localText(ms: number | undefined): string {
-  if (ms === undefined) return '';
-  return new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
-}
-
 function Spans({ change }: { change: (patch: Filter) => void }) {
   const words = useWords();
   const format = useFormat();
@@ -167,13 +163,11 @@ function CreationFilter({ draft, change }: { draft: Filter; change: (patch: Filt
   return (
     <>
       {(['createdFromMs', 'createdToMs'] as const).map((field) => (
-        <TextField
+        <TimeField
           key={field}
-          type="datetime-local"
           label={words.fields[field]}
-          description={words.localTime}
-          value={localText(draft[field])}
-          onChange={(text) => change({ [field]: Date.parse(text) || undefined })}
+          value={draft[field]}
+          onChange={(ms) => change({ [field]: ms })}
         />
       ))}
       <Spans change={change} />

@@ -18,7 +18,7 @@ import { useTerms } from '../../words/index.ts';
 import { type Filter, isUnfinished, labelsInOrder } from './filter.ts';
 import type { Summary } from './list-window.ts';
 import { SELECTED_MAX, type Selection } from './selection.tsx';
-import { Standing } from './standing.tsx';
+import { StatusBadge } from './status-badge.tsx';
 import { useWords } from './words.ts';
 
 /** About so many characters of labels fit into their column at 1,280 pixels. */
@@ -93,17 +93,9 @@ export const Line = memo(({ row, filter, isDeleted, position, selection }: LineP
           </Checkbox>
         )}
       </td>
+      <td>{isDeleted ? <Badge tone="neutral">{words.deleted}</Badge> : <RowStatus row={row} />}</td>
       <td>
-        {isDeleted ? (
-          <Badge tone="neutral">{words.deleted}</Badge>
-        ) : obstacle === null ? (
-          <Standing of={row} />
-        ) : (
-          <Status value="stuck" />
-        )}
-      </td>
-      <td>
-        <span className="txn-two-lines">
+        <span className="txn-two-lines txn-gid">
           <GidLink gid={row.gid} />
           {row.failure && (
             <span className="only-sm muted">
@@ -142,6 +134,11 @@ export const Line = memo(({ row, filter, isDeleted, position, selection }: LineP
     </tr>
   );
 });
+
+function RowStatus({ row }: { row: Summary }) {
+  if (row.obstacle !== null) return <Status value="stuck" />;
+  return row.waitingOn === 'pause' ? <Status value="paused" /> : <StatusBadge of={row} />;
+}
 
 function Failure({
   failure: { kind, step, reason },

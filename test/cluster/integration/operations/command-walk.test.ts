@@ -1,22 +1,14 @@
 // Every command of `assent` against real nodes: what it shows people, what it gives scripts, and how it is refused.
 
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Level } from 'level';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { COMMANDS } from '../../../../src/cli/commands/index.ts';
-import { bootstrapCluster, openBackup } from '../../../../src/engine/backup/index.ts';
-import { NodeFiles } from '../../../../src/engine/log/index.ts';
-import { definitionKey } from '../../../../src/engine/state/index.ts';
-import { LevelKvOpener } from '../../../../src/engine/store/index.ts';
-import { appendChecksum, toBytes } from '../../../../src/engine/store/layout.ts';
-import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
-import { replicaConfig } from '../../../../src/server/node/engine-config.ts';
 import { assent, assertFits, definitionOf, exampleOf, launch } from '../../../support/command.ts';
 import { recordedBolt } from '../../../support/dtm-bolt.ts';
 import { freePorts } from '../../../support/free-ports.ts';
-import { configWith } from '../../../unit/server/fakes.ts';
+import { restoreDamaged } from '../../../support/restored-data.ts';
 import { type RealCluster, type RealNode, startCluster } from '../../../unit/server/real-nodes.ts';
 import { Participant } from '../lib/participant.ts';
 
@@ -40,34 +32,13 @@ function temporaryFolder(): string {
 async function restored(cluster: RealCluster, file: string): Promise<RealNode> {
   const [port] = await freePorts(1);
   const directory = `${file}.data`;
-  mkdirSync(directory);
-  const { store } = replicaConfig(configWith({}));
-  const ports = { files: new NodeFiles(), opener: new LevelKvOpener(store), store };
-  const backup = await openBackup(ports.files, file);
-  const survivor = { ...backup, storedIndex: 0, uncertainGids: ['t-2'], problems: [] };
-  const self = { nodeId: 1, birthId: 'restored' };
-  const voters = [{ ...self, address: `127.0.0.1:${String(port)}` }];
-  const identity = {
-    clusterId: 'restored',
-    ...self,
-    voters,
-    version: CLUSTER_VERSION_MAX,
-    isIdAssigned: true,
-  };
-  await bootstrapCluster(ports, survivor, {
+  await restoreDamaged(file, {
     directory,
-    identity,
+    peerAddress: `127.0.0.1:${String(port)}`,
     segmentBytes: cluster.nodes[0]!.config.log.segmentBytes,
+    uncertainGid: 't-2',
+    incompleteGid: 'a-5',
   });
-  await backup.close();
-  const state = readdirSync(directory).find((name) => name.startsWith('state-'))!;
-  const level = new Level<Uint8Array, Uint8Array>(join(directory, state), {
-    keyEncoding: 'view',
-    valueEncoding: 'view',
-  });
-  const key = toBytes(definitionKey('a-5'));
-  await level.put(key, appendChecksum(key, Uint8Array.of(1)));
-  await level.close();
   return cluster.startAnother({ 'node.dataDir': directory, 'listen.peerPort': String(port) });
 }
 

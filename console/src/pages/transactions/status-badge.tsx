@@ -1,15 +1,15 @@
-// Where a transaction stands. A failure is shown by what remains of it, which is what matters for money.
+// The status of a transaction. A failure is shown by what remains of it, which is what matters for money.
 
 import { CircleSlash, Repeat, TriangleAlert, Undo2 } from 'lucide-react';
-import { Badge, Status, TransactionStatus } from '../../ui/index.ts';
+import { Badge, Status } from '../../ui/index.ts';
 import type { Summary } from './list-window.ts';
 import { useWords } from './words.ts';
 
 type Facts = Pick<Summary, 'shownStatus' | 'outcome' | 'failure' | 'restartedAs'>;
 
-export function Standing({ of: { shownStatus, outcome, failure, restartedAs } }: { of: Facts }) {
+export function StatusBadge({ of: { shownStatus, outcome, failure, restartedAs } }: { of: Facts }) {
   const words = useWords();
-  if (outcome === undefined) return <TransactionStatus of={{ status: shownStatus }} />;
+  if (outcome === undefined) return <Status value={shownStatus} />;
   // Its outcome is that of its successor.
   if (restartedAs !== undefined)
     return (
