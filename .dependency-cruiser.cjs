@@ -40,7 +40,6 @@ const ORDER = [
   'server/metrics',
   'server/listener',
   'server/tls',
-  'server/http2',
   'server/threads',
   'server/merging',
   'server/network',
