@@ -12,8 +12,8 @@ export interface AdminCommand<Input = never, Result = unknown> {
   readonly name: string;
   /** The required permission, which the leader checks again. Null: no permission is needed. */
   readonly needs: Permission | null;
-  /** The cluster version that it needs, if the previous release does not know it. */
-  readonly since?: number;
+  /** The cluster version that it needs, if the previous release does not know it or its input. */
+  readonly since?: number | ((input: Input) => number | undefined);
   /**
    * Deterministic and synchronous. If it refuses the command, it must not have written anything.
    */

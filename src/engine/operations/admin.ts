@@ -71,7 +71,8 @@ export class Admin {
     { actor, reason = '' }: { readonly actor: Actor; readonly reason?: string | undefined },
   ): Promise<ProposalOutcome<Result>> {
     const coordinator = this.#deps.coordinator();
-    const { name, since } = command;
+    const { name } = command;
+    const since = typeof command.since === 'function' ? command.since(input) : command.since;
     if (since !== undefined && !this.isAtLeast(since)) {
       const read = await coordinator.readNewest(() => Promise.resolve(this.isAtLeast(since)));
       if (read.kind === 'refused')

@@ -18,5 +18,6 @@ export { PeerRpc } from './peer-rpc.ts';
 export { priorityOf, priorityOfGid } from './priority.ts';
 export type * from './types.ts';
 export type { Consensus } from './types.ts';
+export { versionNeededBy } from './version-gates.ts';
 export { unfinishedReasonOf } from './wait-rule.ts';
 export { RemoteWaits } from './waits.ts';

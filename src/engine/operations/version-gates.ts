@@ -28,17 +28,26 @@ export const VERSION_GATES: readonly VersionGate[] = [
     version: FOLLOWED_PAYMENTS_VERSION,
     feature: 'it follows a payment to its result',
     isUsedBy: (request) =>
-      request.kind === 'reportPayments' ||
-      providerCallsOf(request).some(
-        (call) => (call?.follow ?? call?.implied ?? call?.fallback) !== undefined,
-      ),
+      request.kind === 'reportPayments' || providerCallsOf(request).some(isFollowed),
   },
 ];
 
+/** The cluster version that the runs of a schedule with these options need, if it is a gated one. */
+export function versionNeededBy(options: TransactionInput['options']): number | undefined {
+  return stepCallsOf(options).some(isFollowed) ? FOLLOWED_PAYMENTS_VERSION : undefined;
+}
+
+function isFollowed(call: ProviderCall | undefined): boolean {
+  return (call?.follow ?? call?.implied ?? call?.fallback) !== undefined;
+}
+
+function stepCallsOf({ extensions }: TransactionInput['options']): (ProviderCall | undefined)[] {
+  return (extensions?.steps ?? []).flatMap((step) => [step.provider, step.compensateProvider]);
+}
+
 function providerCallsOf(request: OperationRequest): readonly (ProviderCall | undefined)[] {
-  const steps = inputsOf(request).flatMap(({ options }) => options.extensions?.steps ?? []);
   return [
-    ...steps.flatMap(({ provider, compensateProvider }) => [provider, compensateProvider]),
+    ...inputsOf(request).flatMap(({ options }) => stepCallsOf(options)),
     ...eventsOf(request).flatMap((event) => [
       'provider' in event ? event.provider : undefined,
       'compensation' in event ? event.compensation?.provider : undefined,

@@ -14,6 +14,7 @@ import {
   prefixDenial,
   refuse,
 } from '../../engine/commands/index.ts';
+import { versionNeededBy } from '../../engine/operations/index.ts';
 import {
   type ReadableState,
   scheduleTemplateKey,
@@ -126,6 +127,7 @@ function done<Result>(
 export const declareSchedule: ScheduleCommand<Declaration, Change> = {
   name: 'declareSchedule',
   needs: 'txn:write',
+  since: ({ template }) => versionNeededBy(template.options),
   run(context, declaration) {
     const { state, actor } = context;
     const { id, version, template } = declaration;
