@@ -84,7 +84,8 @@ export class Monitor {
     return this.#throughput.perSecond(untilMs);
   }
 
-  count(): Promise<Count> {
+  /** What is not read within `timeMsMax` is left to the next count. */
+  count(timeMsMax?: number): Promise<Count> {
     const { store, clock } = this.#deps;
     this.#lastUsedMs = clock.monotonicMs();
     this.#counter ??= new UnfinishedCounter({
@@ -93,7 +94,7 @@ export class Monitor {
       workflows: this.#workflows,
       queryContext: () => this.queryContext(),
     });
-    return this.#counter.count();
+    return this.#counter.count(timeMsMax);
   }
 
   /**

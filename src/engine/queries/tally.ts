@@ -76,10 +76,13 @@ export function summaryOf(transaction: Transaction, nowMs: number): Summary | un
   const haveAllFailed = possible.every(({ errorKind }) => errorKind !== 'not_called');
   const seen = new Set<string>();
   const distinct = (all: readonly Blocker[]): readonly Blocker[] => {
-    const kept = all.filter(
-      ({ target, path, errorKind, thrownAt = '' }) =>
-        seen.size < seen.add(`${errorKind} ${target} ${path} ${thrownAt}`).size,
-    );
+    const kept = all.filter(({ target, path, errorKind, thrownAt = '' }) => {
+      const key = `${errorKind} ${target} ${path} ${thrownAt}`;
+      const isNew = !seen.has(key);
+      seen.add(key);
+      return isNew;
+    });
+    // The copy has no spare capacity, which counts with so many summaries.
     return kept.length === 0 ? NONE : kept.slice();
   };
   const blockers = distinct(haveAllFailed ? possible : blockersOf(transaction, nowMs));
@@ -112,11 +115,11 @@ export function tallyOf(
     if (all.length === 0) continue;
     stuckCount += 1;
     oldestStuckMs = Math.min(oldestStuckMs, createdMs);
-    const counted = new Set<StuckGroup>();
+    const counted = all.length === 1 ? undefined : new Set<StuckGroup>();
     for (const blocker of all) {
       const group = groupOf(byTarget, blocker, prefixesOf);
-      if (counted.has(group)) continue;
-      counted.add(group);
+      if (counted?.has(group) === true) continue;
+      counted?.add(group);
       add(group, blocker, gid, createdMs);
       if (name !== undefined) addName(group, name);
     }

@@ -109,16 +109,16 @@ export class UnfinishedCounter {
   }
 
   /** Concurrent callers share one count. It reflects the state at its end, so none is stale. */
-  count(): Promise<Count> {
-    this.#counting ??= this.#count().finally(() => {
+  count(timeMsMax = COUNT_MS_MAX): Promise<Count> {
+    this.#counting ??= this.#count(timeMsMax).finally(() => {
       this.#counting = undefined;
     });
     return this.#counting;
   }
 
-  async #count(): Promise<Count> {
+  async #count(timeMsMax: number): Promise<Count> {
     const { clock, store, workflows, queryContext } = this.#deps;
-    const untilMs = clock.monotonicMs() + COUNT_MS_MAX;
+    const untilMs = clock.monotonicMs() + timeMsMax;
     const { nowMs } = queryContext();
     if (this.#hasDropped && this.#capacity() > this.#weightMax / 10) {
       this.#hasDropped = false;

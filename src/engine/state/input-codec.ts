@@ -3,9 +3,10 @@
 
 import {
   type Extensions,
-  extensionsText,
   PROTOCOLS,
+  parseShared,
   type StepInput,
+  sharedText,
   TRANSACTION_TYPES,
   type TransactionDefaults,
   type TransactionInput,
@@ -125,7 +126,7 @@ function packPartialOptions(options: Partial<TransactionOptions>): readonly unkn
   const { extensions } = options;
   if (extensions !== undefined) {
     const { commitEachResult = false, isImported = false } = options;
-    return [...fields, commitEachResult, isImported, extensionsText(extensions)];
+    return [...fields, commitEachResult, isImported, sharedText(extensions)];
   }
   return fields.some((field) => field !== undefined) ? fields : undefined;
 }
@@ -136,7 +137,7 @@ const PRINCIPALS_AT = 11;
 const SUBSCRIBED_BY_AT = 12;
 
 function unpackExtensions(fields: readonly unknown[]): Extensions {
-  return decodedExtensions(JSON.parse(fields[EXTENSIONS_AT] as string) as StoredExtensions);
+  return decodedExtensions(parseShared(fields[EXTENSIONS_AT] as string));
 }
 
 type StoredExtensions = Extensions & { readonly isTimeoutAllOrNothing?: true };

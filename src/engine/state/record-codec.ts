@@ -14,10 +14,12 @@ import {
   NEVER_MS,
   OUTCOMES,
   PROTOCOLS,
+  parseShared,
   REPAIR_ACTIONS,
   type Repair,
   type RowDetails,
   type StateDetails,
+  sharedText,
   TRANSACTION_STATUSES,
   TRANSACTION_TYPES,
   type Transaction,
@@ -384,7 +386,7 @@ export function packProgress(progress: BranchProgress, baseMs: number): unknown 
     progress.firstAttempts.map((attempt) => packAttempt(attempt, baseMs)),
     progress.lastAttempts.map((attempt) => packAttempt(attempt, baseMs)),
   ];
-  const keyText = key === undefined ? null : sortedJson(key);
+  const keyText = key === undefined ? null : packKey(key);
   const { isCommitted = null, details } = progress;
   const mark = progress.retryAtMs === NEVER_MS ? NEVER_DUE : null;
   if (details !== undefined) return [...fields, mark, keyText, isCommitted, sortedJson(details)];
@@ -422,10 +424,27 @@ type ProgressFields = readonly [
   readonly (readonly unknown[])[],
   // Up to cluster version 2, `true` meant that an alert was delivered.
   (typeof NEVER_DUE | true | null)?,
-  (string | null)?,
+  (PackedKey | null)?,
   (true | null)?,
   string?,
 ];
+
+/** From cluster version 20, a followed payment has its call apart, which many keys share. */
+type PackedKey = string | readonly [call: string, rest: string];
+
+function packKey(key: IdempotencyKey): PackedKey {
+  if (key.call.follow === undefined) return sortedJson(key);
+  const { call, ...rest } = key;
+  return [sharedText(call), sortedJson(rest)];
+}
+
+function unpackKey(packed: PackedKey): IdempotencyKey {
+  if (typeof packed === 'string') return JSON.parse(packed) as IdempotencyKey;
+  return {
+    call: parseShared(packed[0]),
+    ...(JSON.parse(packed[1]) as Omit<IdempotencyKey, 'call'>),
+  };
+}
 
 export function unpackProgress(row: number | readonly unknown[], baseMs: number): BranchProgress {
   const fields = progressFields(row);
@@ -453,7 +472,7 @@ export function unpackProgress(row: number | readonly unknown[], baseMs: number)
     lastAttempts,
   };
   const key = fields[13] ?? null;
-  const withKey = key === null ? progress : { ...progress, key: JSON.parse(key) as IdempotencyKey };
+  const withKey = key === null ? progress : { ...progress, key: unpackKey(key) };
   const committed: BranchProgress =
     fields[14] === true ? { ...withKey, isCommitted: true } : withKey;
   const details = fields[15];

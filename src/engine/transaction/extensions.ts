@@ -2,6 +2,7 @@
 // (docs/reference/extensions.md §13). Most transactions have none, and pay one property read for that.
 
 import { headerOptionsOf } from './header-options.ts';
+import { sharedText } from './shared-json.ts';
 import type { OutcomeRule, StepOptions, StepValues } from './step-types.ts';
 import type {
   Extensions,
@@ -15,19 +16,9 @@ type Headers = Readonly<Record<string, string>>;
 export const NAME_LENGTH_MAX = 128;
 
 const NO_LABELS: Headers = {};
-const CACHED_LENGTH_MIN = 256;
-const texts = new WeakMap<Extensions, string>();
-
-/** The extensions as the JSON text that is stored. */
-export function extensionsText(extensions: Extensions): string {
-  const text = texts.get(extensions) ?? JSON.stringify(extensions);
-  // A weak entry costs more than encoding a short text again.
-  if (text.length > CACHED_LENGTH_MIN) texts.set(extensions, text);
-  return text;
-}
 
 export function extensionsLength({ extensions }: Partial<TransactionOptions>): number {
-  return extensions === undefined ? 0 : extensionsText(extensions).length;
+  return extensions === undefined ? 0 : sharedText(extensions).length;
 }
 
 export function defaultsOf({ definition }: Transaction): Extensions['defaults'] {

@@ -14,13 +14,13 @@ import {
 import {
   CONCURRENCY_KEY_LENGTH_MAX,
   type Extensions,
-  extensionsText,
   headerOptionsOf,
   type JsonLimits,
   NAME_LENGTH_MAX,
   type Protocol,
   type StepOptions,
   type StepValues,
+  sharedText,
   type TransactionType,
   WITHOUT_RECEIPTS_CHARS_MAX,
 } from '../../engine/transaction/index.ts';
@@ -102,7 +102,7 @@ export function extensionsOf(
     ...rulesOf(inHeader, type === 'workflow' && inBody.all_or_nothing === true),
   });
   if (Object.keys(extensions).length === 0) return undefined;
-  const bytes = Buffer.byteLength(extensionsText(extensions));
+  const bytes = Buffer.byteLength(sharedText(extensions));
   checkBytes('the names, labels and options of steps together', bytes, EXTENSIONS_BYTES_MAX);
   return extensions;
 }

@@ -65,11 +65,12 @@ function descriptionOf(group: Count['groups'][number]): Omit<Problem, 'kind' | '
   };
 }
 
-export function transactionProblems(patienceMs: number): ProblemSource {
+export function transactionProblems(patienceMs: number, countMsMax?: number): ProblemSource {
   return {
     area: 'transactions',
     async check({ monitor, raft }) {
-      const { groups, byStatus, stuckCount, oldestStuckMs, isComplete } = await monitor.count();
+      const { groups, byStatus, stuckCount, oldestStuckMs, isComplete } =
+        await monitor.count(countMsMax);
       const ageOf = (sinceMs: number): number => Math.max(0, raft.logTimeNowMs() - sinceMs);
       const { holdOf } = monitor.queryContext();
       const needsOperator = ({

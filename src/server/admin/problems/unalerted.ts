@@ -12,6 +12,8 @@ import type { ProblemSource, Report } from './source.ts';
 const DEGRADED_MS_MIN = 60_000;
 /** Counting reads the unfinished transactions, so it is rarer than the other checks. */
 const COUNT_INTERVAL_MS = 60_000;
+/** Nobody waits for this count, so a large backlog is read over several of them. */
+const COUNT_MS_MAX = 1_500;
 
 function openAlertsOf({ alerts }: LocalReplica): readonly Alert[] {
   return (alerts?.list() ?? []).filter(({ endedMs }) => endedMs === null);
@@ -48,7 +50,7 @@ export function unalertedTransactionProblems(): ProblemSource {
 async function unalertedReport(replica: LocalReplica, nowMs: number): Promise<Report | undefined> {
   // A busy cluster whose transactions end in time pays for no count.
   if (!(await hasUnfinishedBefore(replica.store.reader, nowMs - PATIENCE_MS))) return undefined;
-  const report = await transactionProblems(PATIENCE_MS).check(replica);
+  const report = await transactionProblems(PATIENCE_MS, COUNT_MS_MAX).check(replica);
   const alerts = openAlertsOf(replica).filter(({ area }) => area === undefined);
   const problems = report?.problems.filter(
     ({ subject = '' }) => !alerts.some(({ target }) => target === subject),
