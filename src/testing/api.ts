@@ -13,7 +13,6 @@ import { type ApiResponse, errorResponse, invalidResponse } from '../server/http
 import type { Route } from '../server/http/route.ts';
 import { InvalidRequestError } from '../server/listener/errors.ts';
 import { bodyText } from '../server/listener/text.ts';
-import { UNLIMITED } from '../server/listener/ticket.ts';
 import { type ReceivedResponse, type SentRequest, textResponse } from './messages.ts';
 import { isPoll } from './polls.ts';
 import type { Settings } from './settings.ts';
@@ -88,7 +87,6 @@ export class MemoryApi {
         text: () => bodyText(body),
         actor: TEST,
         head: { socket: UNCONNECTED, headers: Object.fromEntries(headers) },
-        ticket: UNLIMITED,
         shedEarly: () => undefined,
         isGone: () => isPoll(request) && request.sender?.hasCrashed() === true,
         reserveBytes: ignore,

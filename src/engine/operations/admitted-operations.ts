@@ -1,5 +1,8 @@
 // Sends new transactions through the node's admission queue: those of its own clients, and on the leader
-// those that followers forward.
+// those that followers forward. That queue alone decides whether the node is overloaded.
+//
+// A follower needs its queue although the leader has one. Its own event loop can be the bottleneck, as
+// when all clients use one node, and only it knows whether a client has gone.
 //
 // Invariant: a request for a transaction that exists is never queued or shed, such as the submit of a
 // prepared message, or the callback of a workflow.

@@ -13,9 +13,8 @@ export {
   forwardLateResult,
 } from './forwarding.ts';
 export { IS_QUARANTINED } from './open-operations.ts';
-export { OverloadDetector, type Queued } from './overload-detector.ts';
 export { PeerRpc } from './peer-rpc.ts';
-export { priorityOf, priorityOfGid } from './priority.ts';
+export { isWaitingSubmit, priorityOf } from './priority.ts';
 export type * from './types.ts';
 export type { Consensus } from './types.ts';
 export { versionNeededBy } from './version-gates.ts';

@@ -44,7 +44,17 @@ function priorityOfSubmit({ gid, type, steps }: TransactionInput, gids: Gids): P
   return type === 'saga' || type === 'msg' ? priorityOfGid(gid, gids) : 'progress';
 }
 
+/**
+ * Whether the client will wait for the transaction's result. The `wait_result` of the request counts,
+ * and not the stored one. The submit of a workflow never waits (docs/internals/protocol.md §5.4, §11.7).
+ */
+export function isWaitingSubmit(request: OperationRequest): boolean {
+  if (request.kind !== 'submit') return false;
+  const { type, options } = request.transaction;
+  return options.waitResult === true && type !== 'workflow';
+}
+
 /** For a request that creates its transaction, or else advances it. */
-export function priorityOfGid(gid: string, gids: Gids): Priority {
+function priorityOfGid(gid: string, gids: Gids): Priority {
   return gids.isStored?.(gid) === true ? 'progress' : 'admission';
 }

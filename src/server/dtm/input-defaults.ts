@@ -26,7 +26,6 @@ export function requestsOptionsOf(config: Config): RequestsOptions {
   return {
     defaults: transactionDefaults(config),
     operationTimeoutMs: config.api.operationTimeoutMs,
-    shedsLoad: config.api.admissionControl,
   };
 }
 

@@ -7,8 +7,8 @@ import type { OperationRequest } from '../../engine/commands/index.ts';
 import { validateInput } from '../../engine/execution/index.ts';
 import {
   type Coordinator,
+  isWaitingSubmit,
   type OperationOutcome,
-  priorityOf,
 } from '../../engine/operations/index.ts';
 import type {
   Transaction,
@@ -24,7 +24,6 @@ import {
   readReply,
   successReply,
 } from '../listener/reply.ts';
-import type { Ticket } from '../listener/ticket.ts';
 import { forbiddenUrlOf, refusalIfNew, refusalOfBranch } from './allowed-urls.ts';
 import { factsOf, replyTo } from './outcome-reply.ts';
 import type { RegistrationInput } from './registration-input.ts';
@@ -36,7 +35,6 @@ export interface RequestsOptions {
   readonly newKeySeed?: () => string;
   readonly defaults: TransactionDefaults;
   readonly operationTimeoutMs: number;
-  readonly shedsLoad?: boolean;
 }
 
 /**
@@ -59,14 +57,6 @@ function succeeded(outcome: OperationOutcome): boolean {
 function problemOf(transaction: TransactionInput): ErrorReply | undefined {
   const problem = validateInput(transaction);
   return problem?.kind === 'error' ? invalidReply(problem.message) : undefined;
-}
-
-/**
- * The `wait_result` of the request counts, and not the stored one. The submit of a workflow never
- * waits (docs/internals/protocol.md §5.4, §11.7).
- */
-function isWaitingSubmit({ type, options }: TransactionInput): boolean {
-  return options.waitResult === true && type !== 'workflow';
 }
 
 export class TransactionRequests {
@@ -116,21 +106,9 @@ export class TransactionRequests {
     return replyTo(coordinator, message.gid, outcome);
   }
 
-  /** `ticket` is the request's slot in admission control, which it gives up while it waits. */
-  async submit(
-    coordinator: Coordinator,
-    transaction: TransactionInput,
-    ticket: Ticket,
-  ): Promise<Reply> {
+  async submit(coordinator: Coordinator, transaction: TransactionInput): Promise<Reply> {
     const { gid, type, workflowEnd } = transaction;
-    const { defaults, operationTimeoutMs, shedsLoad } = this.#options;
-    const waits = isWaitingSubmit(transaction);
-    const request = { kind: 'submit', transaction, defaults } as const;
-    const priority = priorityOf(request, coordinator);
-    // An accepted transaction commits in the reserve if it can, instead of queueing behind new ones.
-    const isQueued = waits && !(priority === 'progress' && ticket.tryUseReserve());
-    if (isQueued) ticket.wait();
-    else ticket.work(priority);
+    const request = { kind: 'submit', transaction, defaults: this.#options.defaults } as const;
     const isWorkflow = type === 'workflow';
     if (isWorkflow && workflowEnd === undefined) {
       return invalidReply('req_extra.status must be succeed or failed to submit a workflow');
@@ -148,21 +126,13 @@ export class TransactionRequests {
       isWorkflow || transaction.steps === undefined ? undefined : problemOf(transaction);
     if (problem !== undefined) return problem;
     const rollsBack = isWorkflow && workflowEnd?.status === 'failed';
-    const execute = (timeoutMs: number): Promise<OperationOutcome> =>
-      coordinator.execute(request, timeoutMs);
-    const outcome = await (isQueued
-      ? ticket.withSemaphore(operationTimeoutMs, execute, shedsLoad === true && type === 'saga')
-      : execute(operationTimeoutMs));
-    if (!waits || !succeeded(outcome)) return replyTo(coordinator, gid, outcome, rollsBack);
-    ticket.tryWait();
+    const outcome = await this.#execute(coordinator, request);
+    const waits = isWaitingSubmit(request) && succeeded(outcome);
+    if (!waits) return replyTo(coordinator, gid, outcome, rollsBack);
     return waitReply(await coordinator.waitResult(gid), gid, 'submit');
   }
 
-  async abort(
-    coordinator: Coordinator,
-    transactionRef: TransactionRef,
-    ticket: Ticket,
-  ): Promise<Reply> {
+  async abort(coordinator: Coordinator, transactionRef: TransactionRef): Promise<Reply> {
     const { gid, type, rollbackReason } = transactionRef;
     const request = { kind: 'abort', gid, type, rollbackReason, ...this.#strictness() } as const;
     const outcome = await this.#execute(coordinator, request);
@@ -170,7 +140,6 @@ export class TransactionRequests {
     const waits =
       outcome.kind === 'applied' && outcome.result.kind === 'success' && outcome.result.waitResult;
     if (!waits) return replyTo(coordinator, gid, outcome, true);
-    ticket.tryWait();
     return waitReply(await coordinator.waitResult(gid), gid, 'abort');
   }
 
@@ -198,12 +167,10 @@ export class TransactionRequests {
   async prepareWorkflow(
     coordinator: Coordinator,
     transaction: TransactionInput,
-    ticket: Ticket,
   ): Promise<Reply<Transaction>> {
     const { gid, type } = transaction;
     const { defaults } = this.#options;
     const request = { kind: 'prepareWorkflow', transaction, defaults } as const;
-    ticket.work(priorityOf(request, coordinator));
     if (type !== 'workflow') {
       return invalidReply(`trans_type must be workflow to prepare a workflow, got '${type}'`);
     }

@@ -152,7 +152,7 @@ export class DtmService {
     }
     const ticket = new AdmissionTicket(admission, hasSlot ? 'slot' : { bodyBytes: length });
     const hasCapacity = admission.tryReserveBytes(length, priorityOfBody(method, length));
-    ticket.received();
+    ticket.received(method);
     const finish = (reply: Reply<object>): void => {
       this.#pipeline.leave(ticket, hasCapacity ? length : 0);
       this.#respond(active, request, reply);

@@ -4,7 +4,6 @@ import type { Actor } from '../../engine/commands/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { AdmissionRule } from '../listener/admission.ts';
 import type { Reply } from '../listener/reply.ts';
-import type { Ticket } from '../listener/ticket.ts';
 import type { InvalidStatus } from './status.ts';
 
 export interface Method<Message = never> extends AdmissionRule {
@@ -14,11 +13,7 @@ export interface Method<Message = never> extends AdmissionRule {
   /** The gRPC status that dtm returns if this request is invalid. */
   readonly invalid: (message: Message) => InvalidStatus;
   /** Resolves to the message of the response. */
-  readonly handle: (
-    coordinator: Coordinator,
-    message: Message,
-    ticket: Ticket,
-  ) => Promise<Reply<object>>;
+  readonly handle: (coordinator: Coordinator, message: Message) => Promise<Reply<object>>;
 }
 
 /** A method that is served without the engine, and so also during startup. */

@@ -3,7 +3,6 @@
 import type { Logger } from '../../base/ports.ts';
 import type { PermittedRequest, Protocol } from '../listener/pipeline.ts';
 import type { Reply } from '../listener/reply.ts';
-import type { Ticket } from '../listener/ticket.ts';
 import type { Headers } from './metadata.ts';
 import type { Method } from './method.ts';
 import type { ServedCall } from './served-call.ts';
@@ -13,7 +12,6 @@ export interface GrpcRequest extends PermittedRequest {
   readonly method: Method;
   readonly message: never;
   readonly headers: Headers;
-  readonly ticket: Ticket;
   readonly call: { readonly cancelled: boolean };
 }
 
@@ -27,7 +25,7 @@ export function grpcProtocol(logger: Logger): Protocol<ServedCall, GrpcRequest, 
     isStandalone: () => false,
     isGone: ({ call }) => call.cancelled,
     header: ({ headers }, name) => headers[name] ?? '',
-    handle: ({ method, message, ticket }, engine) => method.handle(engine, message, ticket),
+    handle: ({ method, message }, engine) => method.handle(engine, message),
     report: (wrapped, { method }, reply) => wrapped.onGrpcResponse(method.name, reply),
     logFailure: ({ method }, err) =>
       logger.error({ err, type: method.name }, 'an error occurred while a gRPC call was served'),

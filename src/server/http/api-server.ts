@@ -16,7 +16,7 @@ import {
 import { ERROR_CODES } from '../listener/errors.ts';
 import { BACKLOG, Connections } from '../listener/listening.ts';
 import { type PipelineDeps, RequestPipeline, TOO_MANY_BYTES } from '../listener/pipeline.ts';
-import { TOO_MANY_REQUESTS, UNLIMITED } from '../listener/ticket.ts';
+import { TOO_MANY_REQUESTS } from '../listener/ticket.ts';
 import { isCallLoop } from '../participants/index.ts';
 import type { PortTls } from '../tls/index.ts';
 import { Exchange } from './exchange.ts';
@@ -280,7 +280,7 @@ export class ApiServer {
       releaseBytes: reserveBytes,
     };
     void this.#pipeline
-      .execute({ ...request, ticket: UNLIMITED, shedEarly: () => undefined })
+      .execute({ ...request, shedEarly: () => undefined })
       .then((apiResponse) => this.#send(exchange, apiResponse));
   }
 
@@ -328,7 +328,7 @@ export class ApiServer {
     };
     const shedEarly: HttpRequest['shedEarly'] = (gid) => this.#pipeline.shedEarly(permit, gid);
     const enqueue = (body: Buffer | undefined): void => {
-      ticket.received();
+      ticket.received(route);
       this.#pipeline.enqueue(
         { route, exchange, permit, body, ticket, reserveBytes, releaseBytes, shedEarly },
         finish,

@@ -1,6 +1,7 @@
 // HTTP's part of the request pipeline.
 
 import type { Logger } from '../../base/ports.ts';
+import { OverloadedError } from '../listener/admission.ts';
 import type { PermittedRequest, Protocol } from '../listener/pipeline.ts';
 import { bodyText } from '../listener/text.ts';
 import type { Exchange } from './exchange.ts';
@@ -11,7 +12,7 @@ import type { ApiRequest, Route } from './route.ts';
 /** A fully received request, with its admission state (see `ApiRequest`). */
 export interface HttpRequest
   extends PermittedRequest,
-    Pick<ApiRequest, 'ticket' | 'reserveBytes' | 'shedEarly'> {
+    Pick<ApiRequest, 'reserveBytes' | 'shedEarly'> {
   readonly route: Route;
   readonly exchange: Exchange;
   readonly body: Buffer | undefined;
@@ -48,20 +49,23 @@ export function httpProtocol(
       { route, exchange, body, permit, ticket, reserveBytes, shedEarly },
       coordinator,
       writes,
-    ) =>
-      route.handle({
+    ) => {
+      const parameters = new Parameters(exchange.query);
+      const rejection = route.isLongPoll?.(parameters) === true ? ticket?.wait() : undefined;
+      if (rejection !== undefined) throw new OverloadedError(rejection);
+      return route.handle({
         coordinator,
-        parameters: new Parameters(exchange.query),
+        parameters,
         segment: new Parameters(exchange.parameters).text('segment'),
         text: () => bodyText(body),
         actor: permit.actor,
         head: exchange.request,
-        ticket,
         writes,
         isGone: () => exchange.request.socket.destroyed,
         reserveBytes,
         shedEarly,
-      }),
+      });
+    },
     reserve,
     report: (wrapped, { route }, { status }) => wrapped.onHttpResponse(route, status),
     logFailure: ({ route }, err) =>

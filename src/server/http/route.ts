@@ -6,7 +6,6 @@ import type { Coordinator } from '../../engine/operations/index.ts';
 import type { RequestHead } from '../listener/access-control.ts';
 import type { AdmissionRule } from '../listener/admission.ts';
 import type { ErrorReply } from '../listener/reply.ts';
-import type { Ticket } from '../listener/ticket.ts';
 import type { RequestWrites } from '../listener/writes.ts';
 import type { Parameters } from './request-body.ts';
 import type { ApiResponse } from './response.ts';
@@ -22,8 +21,6 @@ export interface ApiRequest {
   readonly actor: Actor;
   /** The request's socket and headers. */
   readonly head: RequestHead;
-  /** Tracks the concurrency slot that the request holds. */
-  readonly ticket: Ticket;
   /** Records a write that bypasses `coordinator`. Absent where no limit can refuse a request. */
   readonly writes?: RequestWrites;
   /** The refusal of a request that would create this transaction, if the node sheds it. */
@@ -49,6 +46,8 @@ export interface Route extends AdmissionRule {
   readonly standalone: boolean;
   /** A health probe is never refused for load, and not counted in the metrics. */
   readonly isProbe?: boolean;
+  /** Whether the request only waits, and so holds a waiting slot while its handler runs. */
+  readonly isLongPoll?: (parameters: Parameters) => boolean;
   readonly handle: Handle;
 }
 

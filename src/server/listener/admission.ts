@@ -1,5 +1,6 @@
-// Admission control: limits the requests and body bytes in flight (architecture.md P8). Each
-// admitted request holds one of `inflightRequestsMax` slots.
+// Bounds the requests and body bytes in flight (architecture.md P8). Each admitted request holds one
+// of `inflightRequestsMax` slots. Nothing queues here, and only the engine's admission queue decides
+// whether the node is overloaded.
 //
 // There are two priorities. New work (`admission`) is refused at the limit. Requests that advance
 // or end running work (`progress`), such as registerBranch, abort and those of /v1, get a reserve
@@ -17,8 +18,6 @@
 // never arrive (Slowloris), and nothing evicts them, so they get only a small share of the bytes.
 
 import type { Priority } from '../../base/priority.ts';
-import { systemClock } from '../../base/system.ts';
-import { EngineSemaphore } from './engine-semaphore.ts';
 
 export interface AdmissionLimits {
   readonly inflightRequestsMax: number;
@@ -41,8 +40,6 @@ export class OverloadedError extends Error {
 
 export class Admission {
   readonly waitingMax: number;
-  /** A semaphore for the commits of waiting requests, which hold no slot. */
-  readonly semaphore: EngineSemaphore;
   readonly #limits: AdmissionLimits;
   #requests = 0;
   #overflow = 0;
@@ -55,8 +52,6 @@ export class Admission {
     this.#limits = limits;
     this.waitingMax =
       waitingRequestsMax > 0 ? waitingRequestsMax : WAITING_PER_SLOT * inflightRequestsMax;
-    // Half, because the engine's `inflightRequestsMax` open operations serve both HTTP and gRPC.
-    this.semaphore = new EngineSemaphore(systemClock, Math.ceil(inflightRequestsMax / 2));
   }
 
   /** The requests in flight, without those that wait for a transaction. */
@@ -150,7 +145,7 @@ export interface AdmissionRule {
   readonly priority: Priority;
   /**
    * Only a request's body says whether it is new work, advances an accepted transaction, or waits.
-   * The handler says so through the request's `Ticket`, before it uses the engine.
+   * That shows when its handler uses the engine (client-coordinator.ts).
    */
   readonly mayOverflow?: boolean;
 }

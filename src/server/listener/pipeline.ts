@@ -42,6 +42,8 @@ export interface PipelineDeps {
 
 export interface PermittedRequest {
   readonly permit: Permit;
+  /** Absent for a probe, which bypasses admission control. */
+  readonly ticket?: AdmissionTicket | undefined;
 }
 
 /**
@@ -122,7 +124,10 @@ export class RequestPipeline<RawRequest, Request extends PermittedRequest, Respo
     return refusal && refusedReply(refusal);
   }
 
-  /** Queues the request for execution, so that a burst does not block the event loop. */
+  /**
+   * Queues the request for execution, so that parsing a burst does not block the event loop. The
+   * admission queue cannot do that, because it sees only parsed requests. This one rejects nothing.
+   */
   enqueue(request: Request, done: (response: Response) => void): void {
     this.#queue.schedule(() => void this.execute(request).then(done));
   }
@@ -137,7 +142,8 @@ export class RequestPipeline<RawRequest, Request extends PermittedRequest, Respo
     const writes = new RequestWrites();
     let response: Response;
     try {
-      const own = new ClientCoordinator(coordinator, () => protocol.isGone(request), writes);
+      const isGone = (): boolean => protocol.isGone(request);
+      const own = new ClientCoordinator(coordinator, isGone, writes, request.ticket);
       const engine = authorizer.engineFor(request.permit, own);
       const wrapped = wrapRequest?.(engine, (name) => protocol.header(request, name));
       response = await protocol.handle(request, wrapped ?? engine, writes);

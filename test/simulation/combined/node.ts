@@ -17,7 +17,6 @@ import { repairHandlers } from '../../../src/server/admin/repairs.ts';
 import { targetHandlers } from '../../../src/server/admin/targets.ts';
 import { LiveSettings } from '../../../src/server/config/index.ts';
 import { Parameters } from '../../../src/server/http/request-body.ts';
-import { UNLIMITED } from '../../../src/server/listener/ticket.ts';
 import { MemoryFiles, MemoryKv } from '../../../src/server/node/in-memory/storage.ts';
 import { MemoryApi } from '../../../src/testing/api.ts';
 import { memoryCaller } from '../../../src/testing/caller.ts';
@@ -212,7 +211,6 @@ export class Node {
       text: () => body?.toString() ?? '',
       actor: { method: 'local', name: 'operator', roles: ['admin'], address: '' },
       head: { socket: new Socket(), headers: {} },
-      ticket: UNLIMITED,
       shedEarly: () => undefined,
       isGone: () => false,
       reserveBytes: () => undefined,

@@ -16,7 +16,6 @@ import { TransactionRequests } from '../../../src/server/dtm/transaction-request
 import type { Egress } from '../../../src/server/egress/index.ts';
 import { Parameters as Query } from '../../../src/server/http/request-body.ts';
 import type { ApiRequest, Route } from '../../../src/server/http/route.ts';
-import { UNLIMITED } from '../../../src/server/listener/ticket.ts';
 import type { Answer } from '../bank.ts';
 import type { Prng } from '../prng.ts';
 import type { ScenarioWorld } from '../scenario.ts';
@@ -211,7 +210,6 @@ export class Program<Input> {
       text: () => body as string,
       reserveBytes: () => undefined,
       shedEarly: () => undefined,
-      ticket: UNLIMITED,
       actor: { method: 'anonymous', name: '', roles: [], address: '' },
       isGone: () => this.isDead,
     };

@@ -1,6 +1,6 @@
 // The nine methods of dtm's gRPC service, dtmgimp.Dtm. Each converts its protobuf message into a
 // protocol-neutral request, and the reply back. Under load, methods of priority `admission` (new
-// work) are refused before those of `progress`. A `ticket` is the request's concurrency slot.
+// work) are refused before those of `progress`.
 //
 // Source: docs/internals/protocol.md §3.1–§3.3. If a caller disconnects or reaches its deadline, no call of a
 // branch is cancelled (docs/internals/protocol.md §12.22).
@@ -65,12 +65,8 @@ function transactionMethods(options: MethodsOptions): readonly Method<DtmMessage
     inputs.transaction(rawTransaction(message, limits));
   return [
     {
-      ...method(
-        'Submit',
-        'admission',
-        asInternal,
-        async (coordinator, message: DtmRequest, ticket) =>
-          empty(await requests.submit(coordinator, transactionOf(message), ticket)),
+      ...method('Submit', 'admission', asInternal, async (coordinator, message: DtmRequest) =>
+        empty(await requests.submit(coordinator, transactionOf(message))),
       ),
       mayOverflow: true,
       newGid: ({ Gid, TransType }) =>
@@ -79,13 +75,9 @@ function transactionMethods(options: MethodsOptions): readonly Method<DtmMessage
     method('Prepare', 'admission', asInternal, async (coordinator, message: DtmRequest) =>
       empty(await requests.prepare(coordinator, transactionOf(message))),
     ),
-    method('Abort', 'progress', asInternal, async (coordinator, message: DtmRequest, ticket) =>
+    method('Abort', 'progress', asInternal, async (coordinator, message: DtmRequest) =>
       empty(
-        await requests.abort(
-          coordinator,
-          inputs.transactionRef(transactionRefOfRequest(message)),
-          ticket,
-        ),
+        await requests.abort(coordinator, inputs.transactionRef(transactionRefOfRequest(message))),
       ),
     ),
     method(
@@ -102,8 +94,8 @@ function transactionMethods(options: MethodsOptions): readonly Method<DtmMessage
         'PrepareWorkflow',
         'admission',
         asInternal,
-        async (coordinator, message: DtmRequest, ticket) => {
-          const reply = await requests.prepareWorkflow(coordinator, transactionOf(message), ticket);
+        async (coordinator, message: DtmRequest) => {
+          const reply = await requests.prepareWorkflow(coordinator, transactionOf(message));
           return reply.kind === 'success'
             ? { ...reply, value: progressesReply(reply.value) }
             : reply;

@@ -49,17 +49,11 @@ const ID_LENGTH_MAX = 1_024;
 /** The JSON text of the id if none could be read, as in dtm. */
 const NO_ID = '""';
 
-/**
- * Under overload these methods keep priority, like the HTTP routes of the same names, because they
- * finish running work.
- */
-const PROGRESS_METHODS: ReadonlySet<string> = new Set(['abort', 'registerBranch']);
-
 /** `params` is JSON text, parsed by the same readers as the bodies of the HTTP routes. */
 type Procedure = (
   coordinator: Coordinator,
   params: string,
-  request: Pick<ApiRequest, 'actor' | 'ticket'>,
+  request: Pick<ApiRequest, 'actor'>,
 ) => Promise<Reply<unknown>>;
 
 interface Call {
@@ -126,13 +120,11 @@ export function procedures({ reader, requests }: JsonRpcOptions): ReadonlyMap<st
     ],
     [
       'submit',
-      async (coordinator, params, { ticket }) =>
-        requests.submit(coordinator, reader.readTransaction(params), ticket),
+      async (coordinator, params) => requests.submit(coordinator, reader.readTransaction(params)),
     ],
     [
       'abort',
-      async (coordinator, params, { ticket }) =>
-        requests.abort(coordinator, reader.readTransactionRef(params), ticket),
+      async (coordinator, params) => requests.abort(coordinator, reader.readTransactionRef(params)),
     ],
     [
       'registerBranch',
@@ -209,15 +201,12 @@ export function jsonRpcRoute(options: JsonRpcOptions): Route {
   const byName = procedures(options);
 
   async function handle(request: ApiRequest): Promise<ApiResponse> {
-    const { coordinator, text, actor, ticket } = request;
+    const { coordinator, text, actor } = request;
     const call = orInvalid(
       () => readCall(text(), options.limits),
       (message) => invalidCall(NO_ID, PARSE_ERROR, message),
     );
     if (call.kind === 'noCall') return invalidCallResponse(call);
-    // A submit takes its concurrency slot later, because the kind depends on its parameters.
-    if (call.method !== 'submit')
-      ticket.work(PROGRESS_METHODS.has(call.method) ? 'progress' : 'admission');
     const procedure = byName.get(call.method);
     if (procedure === undefined) {
       const shown = call.method.slice(0, SHOWN_LENGTH_MAX);

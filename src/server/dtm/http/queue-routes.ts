@@ -23,11 +23,10 @@ export function queueRoutes(queuesOf: QueuesSource, limits: InputLimits): readon
   const bodyOf = ({ text }: ApiRequest): unknown => parseJson(text(), limits);
 
   async function poll(request: ApiRequest): Promise<ApiResponse> {
-    const { actor, ticket, isGone } = request;
+    const { actor, isGone } = request;
     const asked = pollOf(validated(POLL, bodyOf(request)));
     const denial = denialOf(actor, asked.queue, []);
     if (denial !== undefined) return denial;
-    ticket.wait();
     const outcome = (await queuesOf()?.poll(asked, actor, isGone)) ?? NOT_OPEN;
     if (outcome.kind === 'refused') return errorResponse(outcome.code, outcome.message);
     return valueResponse({ work: outcome.work.map(itemView) });
@@ -48,7 +47,7 @@ export function queueRoutes(queuesOf: QueuesSource, limits: InputLimits): readon
   }
 
   return [
-    route('POST', 'pollQueue', 'progress', poll),
+    { ...route('POST', 'pollQueue', 'progress', poll), isLongPoll: () => true },
     route('POST', 'answerQueue', 'progress', answer),
   ];
 }

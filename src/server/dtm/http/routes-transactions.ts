@@ -45,16 +45,15 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
     return replyResponse(await requests.prepare(coordinator, reader.readTransaction(text())));
   }
 
-  /** `ticket` is the request's place under the node's concurrency limits (listener/ticket.ts). */
   async function submit(request: ApiRequest): Promise<ApiResponse> {
-    const { coordinator, text, ticket, shedEarly } = request;
+    const { coordinator, text, shedEarly } = request;
     const read = reader.readSubmit(text(), shedEarly);
-    return replyResponse('kind' in read ? read : await requests.submit(coordinator, read, ticket));
+    return replyResponse('kind' in read ? read : await requests.submit(coordinator, read));
   }
 
-  async function abort({ coordinator, text, ticket }: ApiRequest): Promise<ApiResponse> {
+  async function abort({ coordinator, text }: ApiRequest): Promise<ApiResponse> {
     const transactionRef = reader.readTransactionRef(text());
-    const send = (): Promise<Reply> => requests.abort(coordinator, transactionRef, ticket);
+    const send = (): Promise<Reply> => requests.abort(coordinator, transactionRef);
     if (transactionRef.type !== 'workflow') return replyResponse(await send());
     const reply = await requests.workflows.onceStarted(coordinator, transactionRef.gid, send);
     if (reply.kind !== 'success') return replyResponse(reply);
@@ -81,11 +80,10 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
   async function prepareWorkflow({
     coordinator,
     text,
-    ticket,
     reserveBytes,
   }: ApiRequest): Promise<ApiResponse> {
     const transaction = reader.readTransaction(text());
-    const reply = await requests.prepareWorkflow(coordinator, transaction, ticket);
+    const reply = await requests.prepareWorkflow(coordinator, transaction);
     if (reply.kind !== 'success') return replyResponse(reply);
     // Counts the response's memory against the node's limit while it is built.
     reserveBytes(estimatedMemoryBytes(reply.value));

@@ -1,7 +1,6 @@
 // Handles client requests for typed workflows. Each responds with
 // the workflow's resulting state (docs/workflow-protocol.md). A checkpoint is a worker's request
-// that records its last results and next steps. A `Ticket` is a request's place in admission
-// control.
+// that records its last results and next steps.
 
 import type { OperationRequest } from '../../../engine/commands/index.ts';
 import {
@@ -33,7 +32,6 @@ import {
   successReply,
   unknownReply,
 } from '../../listener/reply.ts';
-import type { Ticket } from '../../listener/ticket.ts';
 import { forbiddenUrlOf, refusalIfNew } from '../allowed-urls.ts';
 import { newKeySeed } from '../provider-input.ts';
 import { despitePendingStart } from './pending-starts.ts';
@@ -140,8 +138,7 @@ export class WorkflowRequests {
     return despitePendingStart(coordinator, { gid, timeoutMs }, request);
   }
 
-  async read(coordinator: Coordinator, gid: string, ticket: Ticket): Promise<Reply<Transaction>> {
-    ticket.work('admission');
+  async read(coordinator: Coordinator, gid: string): Promise<Reply<Transaction>> {
     return await this.onceStarted(coordinator, gid, () => readTypedWorkflow(coordinator, gid));
   }
 
@@ -153,15 +150,10 @@ export class WorkflowRequests {
   async poll(
     coordinator: Coordinator,
     gid: string,
-    ticket: Ticket,
     reserveMemory: (workflow: Transaction) => void,
     progressAfter?: number,
   ): Promise<Reply<Transaction>> {
-    ticket.wait();
-    const { operationTimeoutMs } = this.#options;
-    const found = await this.onceStarted(coordinator, gid, () =>
-      ticket.withSemaphore(operationTimeoutMs, () => readTypedWorkflow(coordinator, gid)),
-    );
+    const found = await this.read(coordinator, gid);
     if (found.kind !== 'success' || isFinal(found.value.state.status)) return found;
     if ((publishedProgressOf(found.value)?.version ?? 0) > (progressAfter ?? Infinity))
       return found;

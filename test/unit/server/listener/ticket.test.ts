@@ -1,30 +1,23 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { Admission, OverloadedError } from '../../../../src/server/listener/admission.ts';
-import { EngineSemaphore } from '../../../../src/server/listener/engine-semaphore.ts';
+import { Admission } from '../../../../src/server/listener/admission.ts';
 import { AdmissionTicket } from '../../../../src/server/listener/ticket.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
 
 const LIMITS = { inflightRequestsMax: 2, inflightBytesMax: 1_000, waitingRequestsMax: 3 };
 
 it('in any order of requests, the bounds hold and nothing leaks (P8)', () => {
-  const action = fc.constantFrom('enter', 'enter', 'work', 'wait', 'tryWait', 'leave');
+  const action = fc.constantFrom('enter', 'enter', 'work', 'wait', 'leave');
   fc.assert(
     fc.property(fc.array(fc.tuple(action, fc.nat()), { minLength: 20, maxLength: 40 }), (steps) => {
       const admission = new Admission(LIMITS);
       const tickets: AdmissionTicket[] = [];
       for (const [name, number] of steps) {
         const at = number % tickets.length;
-        try {
-          if (name === 'leave') tickets.splice(at, 1)[0]?.leave(0);
-          else if (name !== 'enter') tickets[at]?.[name]('admission');
-          else if (admission.enter('admission'))
-            tickets.push(new AdmissionTicket(admission, 'slot'));
-          else if (admission.enterOverflow(0))
-            tickets.push(new AdmissionTicket(admission, { bodyBytes: 0 }));
-        } catch (error) {
-          expect(error).toBeInstanceOf(OverloadedError);
-        }
+        if (name === 'leave') tickets.splice(at, 1)[0]?.leave(0);
+        else if (name !== 'enter') tickets[at]?.[name]('admission');
+        else if (admission.enter('admission')) tickets.push(new AdmissionTicket(admission, 'slot'));
+        else if (admission.enterOverflow(0))
+          tickets.push(new AdmissionTicket(admission, { bodyBytes: 0 }));
         expect(admission.requests + admission.waiting).toBe(tickets.length);
         // Two slots, and an overflow of the three waiting slots and its reserve.
         expect([admission.waiting <= 3, admission.requests <= 6]).toEqual([true, true]);
@@ -57,32 +50,6 @@ it('a waiting request does not get the bytes that are reserved for aborts', () =
 
 it('by default, four requests may wait for each slot', () => {
   expect(new Admission({ ...LIMITS, waitingRequestsMax: 0 }).waitingMax).toBe(8);
-});
-
-it('a turn is given back if the engine throws', async () => {
-  const admission = new Admission(LIMITS);
-  const ticket = new AdmissionTicket(admission, 'slot');
-  await expect(ticket.withSemaphore(1, () => Promise.reject(new Error('bug')))).rejects.toThrow(
-    'bug',
-  );
-  expect([admission.semaphore.tryAcquire(), admission.semaphore.tryAcquire()]).toEqual([
-    true,
-    false,
-  ]);
-});
-
-it('turns go in order, with the time that is left, and not to a request that has timed out', async () => {
-  const clock = new ManualClock();
-  const semaphore = new EngineSemaphore(clock, 1);
-  semaphore.tryAcquire();
-  const queued = [1_000, 5_000, 6_000].map((timeoutMs) => semaphore.acquire(timeoutMs));
-  await clock.advance(800);
-  semaphore.release();
-  expect(semaphore.tryAcquire()).toBe(false);
-  semaphore.release();
-  expect(await Promise.all(queued)).toEqual([undefined, 4_200, 5_200]);
-  semaphore.release();
-  expect([semaphore.tryAcquire(), semaphore.tryAcquire()]).toEqual([true, false]);
 });
 
 it('a request that leaves the overflow for a slot gives its share of the bytes back', () => {

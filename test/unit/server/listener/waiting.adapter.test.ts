@@ -169,7 +169,7 @@ describe.each([
     expect(await countsOf(api)).toEqual([0, 0, 0]);
   });
 
-  it('while all slots are taken, they are queued for their commit, and others are refused', async () => {
+  it('while all slots are taken, they still reach the engine, and others are refused', async () => {
     const api = await start({ ...LIMITS, 'api.operationTimeoutMs': '600000' });
     const { coordinator } = api;
     holdWaits(coordinator)();
@@ -182,7 +182,7 @@ describe.each([
     expect(await api.submit(false)).toBe('OVERLOADED');
     const waiting = times(10, () => api.submit(true));
     await expect.poll(async () => (await countsOf(api)).slice(0, 2)).toEqual([3, 10]);
-    expect(commits).toHaveLength(4);
+    await until(() => commits.length === 13);
     coordinator.outcome = applied();
     for (const commit of commits) commit();
     expect(await Promise.all([...others, ...waiting])).toEqual(times(13, () => 'ok'));
@@ -207,17 +207,15 @@ describe.each([
     expect(api.coordinator.requests).toHaveLength(1);
   });
 
-  it('one that is queued for too long is refused, and never recorded', async () => {
-    const api = await start({ ...LIMITS, 'api.operationTimeoutMs': '100' });
-    holdWaits(api.coordinator)();
-    const commits: (() => void)[] = [];
-    api.coordinator.outcome = () =>
-      new Promise((resolve) => commits.push(() => resolve(applied())));
-    const first = api.submit(true);
-    await until(() => commits.length === 1);
-    expect(await api.submit(true)).toBe('OVERLOADED');
-    commits[0]?.();
-    expect([await first, commits.length, await countsOf(api)]).toEqual(['ok', 1, [0, 0, 0]]);
+  it('RP2: one that the engine rejects gives its waiting slot back', async () => {
+    const api = await start(LIMITS);
+    api.coordinator.outcome = {
+      kind: 'refused',
+      code: 'OVERLOADED',
+      message: '',
+      retryAfterMs: 1_000,
+    };
+    expect([await api.submit(true), await countsOf(api)]).toEqual(['OVERLOADED', [0, 0, 0]]);
   });
 
   it('an abort that waits is never refused for it: without a place it keeps its slot', async () => {

@@ -5,7 +5,6 @@
 import { randomUUID } from 'node:crypto';
 import { FIRST_RUN, FIRST_SIGNAL, WORKFLOW_ROUTES } from '../../../../contract/workflows.ts';
 import { cancellationResultOf } from '../../../../engine/execution/index.ts';
-import { priorityOfGid } from '../../../../engine/operations/index.ts';
 import type { Checkpoint, Transaction } from '../../../../engine/transaction/index.ts';
 import { type ApiResponse, replyResponse, valueResponse } from '../../../http/response.ts';
 import { type ApiRequest, overflowRoute, type Route, route } from '../../../http/route.ts';
@@ -56,7 +55,6 @@ export function workflowRoutes(
   /** A run's events are dropped, because it has made them without seeing the signal. */
   async function signalWithStart(request: ApiRequest): Promise<ApiResponse> {
     const transaction = reader.readTransaction(request.text());
-    request.ticket.work(priorityOfGid(transaction.gid, request.coordinator));
     const raw = signalOf(validated(FIRST_SIGNAL, bodyOf(request)).signal, limits);
     const first = leaseReleasingCheckpoint();
     const reply = await requests.start(request.coordinator, transaction, first, raw);
@@ -87,7 +85,7 @@ export function workflowRoutes(
     route('POST', 'tryCancelWorkflow', 'progress', (request) =>
       tryCancel(reader, requests, request),
     ),
-    overflowRoute('GET', 'queryWorkflow', (request) => query(requests, request)),
+    { ...overflowRoute('GET', 'queryWorkflow', (request) => query(requests, request)), isLongPoll },
   ];
 }
 
@@ -105,20 +103,24 @@ async function tryCancel(
   }));
 }
 
+function isLongPoll(parameters: ApiRequest['parameters']): boolean {
+  return parameters.text('wait') === 'true' && parameters.text('history') !== 'true';
+}
+
 async function query(requests: WorkflowRequests, request: ApiRequest): Promise<ApiResponse> {
-  const { coordinator, parameters, ticket, reserveBytes } = request;
+  const { coordinator, parameters, reserveBytes } = request;
   const gid = checkGid(parameters.text('gid'));
   const progressAfter = progressAfterOf(parameters.text('progress_after'));
   if (parameters.text('history') === 'true')
-    return responseOf(request, await requests.read(coordinator, gid, ticket), historyView);
-  if (parameters.text('wait') !== 'true')
-    return responseOf(request, await requests.read(coordinator, gid, ticket), progressView);
+    return responseOf(request, await requests.read(coordinator, gid), historyView);
+  if (!isLongPoll(parameters))
+    return responseOf(request, await requests.read(coordinator, gid), progressView);
   let reservedBytes = 0;
   const reserve = (workflow: Transaction): void => {
     reservedBytes = estimatedMemoryBytes(workflow);
     reserveBytes(reservedBytes);
   };
-  const reply = await requests.poll(coordinator, gid, ticket, reserve, progressAfter);
+  const reply = await requests.poll(coordinator, gid, reserve, progressAfter);
   return responseOf(
     { reserveBytes: (bytes) => reserveBytes(Math.max(0, bytes - reservedBytes)) },
     reply,

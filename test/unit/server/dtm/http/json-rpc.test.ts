@@ -67,7 +67,7 @@ describe('in an overload', () => {
     coordinator.outcome = () => new Promise((resolve) => held.push(() => resolve(applied())));
     const first = rpc(call('submit', saga()));
     while (held.length < 1) await new Promise(setImmediate);
-    for (const method of ['prepare', 'submit', 'newGid', 'unheardOf']) {
+    for (const method of ['prepare', 'submit']) {
       expect(await rpc(call(method, saga()))).toMatchObject({
         status: 503,
         json: { code: 'OVERLOADED' },
