@@ -71,9 +71,9 @@ describe.each([ABORT, CHECK])('a malformed call of %s', (path) => {
     const { port, coordinator } = await startGrpcPort();
     const session = sessionTo(port);
     const { ended } = call(session, { ':path': path, 'content-length': length }, whole);
-    // Some versions of nghttp2 end the whole connection, and 1.71 does so with INTERNAL_ERROR.
+    // Some versions of nghttp2 end the whole connection, with INTERNAL_ERROR or without a GOAWAY.
     const { NGHTTP2_PROTOCOL_ERROR: protocol, NGHTTP2_INTERNAL_ERROR: other } = constants;
-    expect((await ended)['reset']).toBeOneOf([protocol, other]);
+    expect((await ended)['reset']).toBeOneOf([protocol, other, constants.NGHTTP2_CANCEL]);
     expect(await call(sessionTo(port)).ended).toMatchObject({ 'grpc-status': '0' });
     expect(coordinator.requests).toHaveLength(1);
   });
