@@ -117,10 +117,14 @@ function livePairs(sagas: StoredSagas): AsyncIterable<Pair> {
   return state.over([]);
 }
 
-export async function writeBackupOf(path: string, sagas: StoredSagas): Promise<void> {
+export async function writeBackupOf(
+  path: string,
+  sagas: StoredSagas,
+  version = CLUSTER_VERSION_MAX,
+): Promise<void> {
   const scratch = `${path}.files`;
   mkdirSync(scratch);
-  const configuration = { ...configurationOf([1]), version: CLUSTER_VERSION_MAX };
+  const configuration = { ...configurationOf([1]), version };
   const header = {
     clusterId: 'stored-sagas',
     nodeId: 1,

@@ -5,6 +5,7 @@ import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { CLUSTER_VERSION_MAX } from '../../src/raft/index.ts';
 import { ServerProcess, temporaryFolder } from '../../test/sdk/databases/server-process.ts';
 import { freePorts } from '../../test/support/free-ports.ts';
 import { until } from '../../test/support/local-cluster.ts';
@@ -17,6 +18,7 @@ const READY_MS_MAX = 600_000;
 const DAY_MS = 86_400_000;
 
 interface Node {
+  readonly main: string;
   readonly directory: string;
   readonly httpPort: number;
   readonly url: string;
@@ -25,7 +27,7 @@ interface Node {
   readonly flags: readonly string[];
 }
 
-async function makeNode(stage: Stage, adminToken: string): Promise<Node> {
+async function makeNode(stage: Stage, main: string, adminToken: string): Promise<Node> {
   const directory = await temporaryFolder('node');
   const [httpPort = 0, grpcPort = 0, peerPort = 0] = await freePorts(3);
   const peerAddress = `127.0.0.1:${await stage.distantPortOf(peerPort)}`;
@@ -49,13 +51,18 @@ async function makeNode(stage: Stage, adminToken: string): Promise<Node> {
   ];
   const flags = settings.map((setting) => `--${setting}`);
   const [url, grpcAddress] = [`https://127.0.0.1:${httpPort}`, `127.0.0.1:${grpcPort}`];
-  return { directory, httpPort, url, grpcAddress, peerAddress, flags };
+  return { main, directory, httpPort, url, grpcAddress, peerAddress, flags };
 }
 
-async function restore({ directory, peerAddress, flags }: Node, count: number): Promise<void> {
+async function restore(
+  { main, directory, peerAddress, flags }: Node,
+  count: number,
+): Promise<void> {
   const backup = join(directory, 'backup');
   const firstExpiryMs = Date.now() + DAY_MS;
-  await writeBackupOf(backup, { count, perSecond: 1_000, firstExpiryMs, isLive: false });
+  // A reference is usually the previous release, which does not open the newest format.
+  const version = CLUSTER_VERSION_MAX - (main === MAIN ? 0 : 1);
+  await writeBackupOf(backup, { count, perSecond: 1_000, firstExpiryMs, isLive: false }, version);
   const words = [
     'data',
     'restore',
@@ -64,15 +71,15 @@ async function restore({ directory, peerAddress, flags }: Node, count: number): 
     '--node.id=1',
     `--cluster.peers=1=${peerAddress}`,
   ];
-  await promisify(execFile)(process.execPath, [MAIN, ...words, ...flags]);
+  await promisify(execFile)(process.execPath, [main, ...words, ...flags]);
   rmSync(backup);
 }
 
 /** Resolves to its pid. */
-async function start(stage: Stage, { directory, httpPort, flags }: Node): Promise<number> {
+async function start(stage: Stage, { main, directory, httpPort, flags }: Node): Promise<number> {
   const server = await ServerProcess.start({
     binary: process.execPath,
-    parameters: [MAIN, '--cluster.join=true', ...flags],
+    parameters: [main, '--cluster.join=true', ...flags],
     port: httpPort,
     directory,
     stopSignal: 'SIGKILL',
@@ -81,11 +88,11 @@ async function start(stage: Stage, { directory, httpPort, flags }: Node): Promis
   return server.pid ?? 0;
 }
 
-export async function deployAssent(stage: Stage): Promise<Deployment> {
+export async function deployAssent(stage: Stage, main = MAIN): Promise<Deployment> {
   const adminToken = randomBytes(32).toString('hex');
   const admin = { authorization: `Bearer ${adminToken}` };
-  const first = await makeNode(stage, adminToken);
-  const others = [await makeNode(stage, adminToken), await makeNode(stage, adminToken)];
+  const first = await makeNode(stage, main, adminToken);
+  const others = [await makeNode(stage, main, adminToken), await makeNode(stage, main, adminToken)];
   await restore(first, stage.options.stored);
   const pids = [await start(stage, first)];
   const v1 = v1At(first.url);

@@ -11,6 +11,7 @@ import { type Deployment, Stage } from './stage.ts';
 
 const DEPLOY: Readonly<Record<SystemName, (stage: Stage) => Promise<Deployment>>> = {
   assent: deployAssent,
+  reference: (stage) => deployAssent(stage, stage.options.reference),
   'dtm-redis-always': deployDtmOnRedis,
   'dtm-mariadb': deployDtmOnMariaDb,
 };

@@ -3,10 +3,12 @@
 import { parseArgs } from 'node:util';
 
 const SYSTEM_NAMES = ['assent', 'dtm-redis-always', 'dtm-mariadb'] as const;
-export type SystemName = (typeof SYSTEM_NAMES)[number];
+export type SystemName = (typeof SYSTEM_NAMES)[number] | 'reference';
 
 export interface Options {
   readonly systems: readonly SystemName[];
+  /** Another build's `dist/server/main.js`, which then runs as a further system. */
+  readonly reference: string | undefined;
   /** Finished sagas in each store at the start. */
   readonly stored: number;
   readonly rounds: number;
@@ -34,6 +36,7 @@ export function readOptions(args = process.argv.slice(2)): Options {
     args,
     options: {
       systems: { type: 'string', default: SYSTEM_NAMES.join() },
+      reference: { type: 'string' },
       stored: { type: 'string', default: '1000000' },
       rounds: { type: 'string', default: '3' },
       seconds: { type: 'string', default: '8' },
@@ -44,13 +47,18 @@ export function readOptions(args = process.argv.slice(2)): Options {
       set: { type: 'string', multiple: true, default: [] },
     },
   });
-  const countOf = (option: Exclude<keyof typeof values, 'systems' | 'set'>): number => {
+  const countOf = (
+    option: Exclude<keyof typeof values, 'systems' | 'reference' | 'set'>,
+  ): number => {
     const count = Number(values[option]);
     if (Number.isSafeInteger(count) && count > 0) return count;
     throw new Error(`--${option}: "${values[option]}" is not a whole number above 0`);
   };
+  const { reference } = values;
+  const systems = [...new Set(values.systems.split(',').map(systemOf))];
   return {
-    systems: [...new Set(values.systems.split(',').map(systemOf))],
+    systems: reference === undefined ? systems : [...systems, 'reference'],
+    reference,
     stored: countOf('stored'),
     rounds: countOf('rounds'),
     seconds: countOf('seconds'),
