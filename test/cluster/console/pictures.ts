@@ -86,7 +86,7 @@ try {
   const payout = await payouts.start(gid, { sellers: 1_000, declined: 988, slow: 997 });
   while ((await stage.v1('GET /v1/transactions/{gid}', { gid })).rowCounts.succeeded < 998)
     await sleep(20);
-  await take('workflow', await visit(`/transaction?gid=${gid}`, { width: 1_440, height: 1_000 }));
+  await take('workflow', await visit(`/transaction?gid=${gid}`, { width: 1_440, height: 1_400 }));
   await payout.cancel();
   await payouts.close();
 } finally {
