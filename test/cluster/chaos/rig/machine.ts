@@ -14,12 +14,15 @@ import { MAIN, Supervised } from '../lib/storage-cluster.ts';
 
 export const FLOOR_BYTES = 16 * 1024 * 1024;
 
+const ADMIN_TOKEN = 'the-admin-token-of-the-chaos-rig-0123456789';
+const AUTHORIZATION = `Bearer ${ADMIN_TOKEN}`;
+
 /** Timeouts are the default ones. The log is short, so that a node that was away may need a snapshot. */
 const SETTINGS = {
   log: { segmentBytes: '1MiB', ballastBytes: '1MiB', freeSpaceFloorBytes: FLOOR_BYTES },
   raft: { trailingEntries: 50 },
   api: { transactionBytesMax: '256KiB' },
-  security: { insecurePeers: true },
+  security: { insecurePeers: true, trustedNetworks: '10.77.0.0/16', adminToken: ADMIN_TOKEN },
 };
 
 const SECRET = 'the-secret-of-the-chaos-rig-0123456789';
@@ -109,7 +112,10 @@ export class Machine {
   }
 
   async get(path: string): Promise<Answer> {
-    const response = await request(this.url + path, { signal: AbortSignal.timeout(5000) });
+    const response = await request(this.url + path, {
+      headers: { authorization: AUTHORIZATION },
+      signal: AbortSignal.timeout(5000),
+    });
     return { status: response.statusCode, text: await response.body.text() };
   }
 
@@ -122,6 +128,7 @@ export class Machine {
     const printed = await run(
       ...this.host.launcher,
       ...['curl', '-sS', '--noproxy', '*', '--max-time', '90', '-w', '%{http_code}', '-X', method],
+      ...['-H', `authorization: ${AUTHORIZATION}`],
       ...(body ? ['-H', 'content-type: application/json', '-d', JSON.stringify(body)] : []),
       `http://127.0.0.1:${this.#httpPort}${path}`,
     );
