@@ -89,7 +89,7 @@ export const STEP_OPTIONS = options(stepFields);
 export const STEP_FIELDS: readonly string[] = Object.keys(stepFields);
 export const PROVIDER_FIELDS = z.object(providerFields).keyof().options;
 
-/** What prepareStart takes besides a message (§16). `body` is decoded as dtm's requests are. */
+/** What prepareStart takes besides a message (docs/reference/extensions.md §16). dtm's rules decode `body`. */
 export const PREPARED_START = z.object({
   start: object({
     route: z.enum(['submit', 'startWorkflow']),
