@@ -59,7 +59,7 @@ func (s *service) handle(_ any, stream grpc.ServerStream) error {
 	s.mutex.Unlock()
 	switch method, _ := grpc.MethodFromServerStream(stream); method {
 	case "/bank.Bank/Refuse":
-		return status.Error(codes.Aborted, "Größe: 100% ")
+		return status.Error(codes.Aborted, "Größe: 100%")
 	case "/bank.Bank/Hang":
 		<-stream.Context().Done()
 		return stream.Context().Err()
