@@ -29,7 +29,9 @@ async function runGoodSagas(): Promise<void> {
 }
 
 describe('a slow target', () => {
-  it('P8: while one target hangs, with more calls than connections, the others do not wait', async () => {
+  it('P8: while one target hangs, with more calls than connections, the others do not wait', {
+    tags: 'smoke',
+  }, async () => {
     const url = hung.on('hang', { hang: true });
     const gids = Array.from({ length: HUNG_SAGAS }, () => freshGid('hung'));
     for (const gid of gids) {
