@@ -80,6 +80,7 @@ func TestResponsesOfAService(t *testing.T) {
 			"409 in damaged gzip":     reply(409, "x", "Content-Encoding", "gzip"),
 			"gzip with another label": reply(200, gzipped("{}"), "Content-Encoding", "binary"),
 			"an unknown coding":       reply(200, "{}", "Content-Encoding", "squeeze"),
+			"UTF-16":                  reply(200, "F\x00A\x00I\x00L\x00U\x00R\x00E\x00", "Content-Type", "text/plain; charset=UTF-16"),
 			"damaged gzip":            reply(200, gzipped("{}")[:12], "Content-Encoding", "gzip"),
 			"Brotli":                  reply(200, "\x8b\x00\x80{}\x03", "Content-Encoding", "br"),
 			"too large":               reply(200, strings.Repeat(" ", 16<<20+1)),

@@ -25,6 +25,8 @@ const sized = (head: string, body: string | Buffer) =>
   `${head}Content-Length: ${body.length}\r\n\r\n${latin1(body)}`;
 const coded = (head: string, label: string, body: string | Buffer) =>
   sized(`${head}Content-Encoding: ${label}\r\n`, body);
+const typed = (head: string, charset: string) =>
+  `${head}Content-Type: application/json; charset=${charset}\r\n`;
 const CHUNKED = 'Transfer-Encoding: chunked\r\n';
 /** It can hardly be compressed. */
 const NOISE = createHash('shake256', { outputLength: 200_000 }).digest('hex');
@@ -60,6 +62,17 @@ const FORMS: readonly Form[] = [
     'blind',
     'mislabelled',
   ],
+  ...['identity', 'none', 'UTF-8'].map(
+    (label): Form => [
+      `gzip labelled "${label}"`,
+      (h, b) => coded(h, label, gzipSync(b.repeat(9))),
+      'blind',
+      'mislabelled',
+    ],
+  ),
+  ...['GBK', '"utf-8"', 'utf8mb4'].map(
+    (charset): Form => [`text in ${charset}`, (h, b) => sized(typed(h, charset), b)],
+  ),
   ['deflate', (h, b) => coded(h, 'deflate', deflateSync(b)), 'blind'],
   ['raw deflate', (h, b) => coded(h, 'deflate', deflateRawSync(b)), 'blind', 'mislabelled'],
   ['large br', (h, b) => coded(h, 'br', brotliCompressSync(NOISE.slice(0, 50_000) + b)), 'blind'],
@@ -177,6 +190,20 @@ const SINGLES: readonly (readonly [string, string, Kind, Kind])[] = [
   ['409 that unpacks to too much', coded(CONFLICT, 'gzip', gzipSync(LONG)), 'unknown', 'failure'],
   ['409 in damaged gzip', coded(CONFLICT, 'gzip', 'no gzip at all'), 'unknown', 'unknown'],
   ['200 in damaged gzip', coded(OK, 'gzip', gzipSync(NO).subarray(0, 20)), 'unknown', 'unknown'],
+  ['200 in UTF-16', sized(typed(OK, 'UTF-16'), Buffer.from(NO, 'utf16le')), 'unknown', 'success'],
+  [
+    '409 in gzip and UTF-16',
+    coded(typed(CONFLICT, '"utf-16le"'), 'gzip', gzipSync(Buffer.from('ONGOING', 'utf16le'))),
+    'unknown',
+    'failure',
+  ],
+  ['200 in UTF-16 without a body', sized(typed(OK, 'utf-16'), ''), 'success', 'success'],
+  [
+    '409 that is too long, and still in gzip',
+    coded(CONFLICT, 'identity', `\x1f\x8b${LONG}`),
+    'unknown',
+    'failure',
+  ],
   ['425 in zstd', coded(TOO_EARLY, 'zstd', ZSTD), 'ongoing', 'ongoing'],
   ['200 in zstd', coded(OK, 'zstd', ZSTD), 'unknown', 'success'],
   [

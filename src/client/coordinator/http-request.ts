@@ -3,12 +3,16 @@
 
 import { type ClientRequest, request as requestHttp } from 'node:http';
 import { type Agent, type RequestOptions, request as requestHttps } from 'node:https';
-import { codingsIn, isStillCompressed } from '../../shared/compression/decompressor.ts';
+import {
+  codingHeaderOf,
+  codingsIn,
+  isStillCompressed,
+} from '../../shared/compression/decompressor.ts';
 import { messageOf, type Outcome } from '../core/errors.ts';
 import { isAggregateError, isError } from '../core/realms.ts';
 import { AttemptError } from './failover.ts';
 import { type HttpResponse, rawPartsOf } from './http-response.ts';
-import { privateCaAgent } from './private-ca.ts';
+import { type PrivateCa, privateCa } from './private-ca.ts';
 
 export interface HttpRequest {
   readonly method: string;
@@ -59,6 +63,14 @@ const LENIENT_PARSING = { insecureHTTPParser: true, maxHeaderSize: 10 * 1024 * 1
  */
 export type Transport = (request: HttpRequest) => Promise<HttpResponse>;
 
+const UNKNOWN_CA: readonly string[] = [
+  'DEPTH_ZERO_SELF_SIGNED_CERT',
+  'SELF_SIGNED_CERT_IN_CHAIN',
+  'UNABLE_TO_GET_ISSUER_CERT',
+  'UNABLE_TO_GET_ISSUER_CERT_LOCALLY',
+  'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
+];
+
 /** Errors that prove the request was never sent. */
 const NOT_SENT = new Set([
   'ECONNREFUSED',
@@ -74,11 +86,7 @@ const NOT_SENT = new Set([
   'CERT_HAS_EXPIRED',
   'CERT_NOT_YET_VALID',
   'ERR_TLS_CERT_ALTNAME_INVALID',
-  'DEPTH_ZERO_SELF_SIGNED_CERT',
-  'SELF_SIGNED_CERT_IN_CHAIN',
-  'UNABLE_TO_GET_ISSUER_CERT',
-  'UNABLE_TO_GET_ISSUER_CERT_LOCALLY',
-  'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
+  ...UNKNOWN_CA,
 ]);
 
 /** Hints for errors whose own message is unhelpful. */
@@ -186,7 +194,7 @@ function sendWithNodeHttp({
           resolveRaw(bytes, false);
           return;
         }
-        const coding = `${response.headers['content-encoding'] ?? ''},${response.headers['transfer-encoding'] ?? ''}`;
+        const { coding } = rawPartsOf(response.headers);
         // Rejects a compressed body: none was requested, and it could hide dtm's FAILURE result.
         if (isEncoded(coding, bytes)) fail(unreadable(coding));
         const assentCode = response.headers['assent-code']?.toString();
@@ -241,8 +249,28 @@ const NOT_CACHED = { next: { revalidate: 0 } };
 export function sendOverNetwork(request: HttpRequest): Promise<HttpResponse> {
   const { branch, agent, url } = request;
   const isToService = branch !== undefined && agent === undefined && url.startsWith('https:');
-  const trusting = isToService ? privateCaAgent() : undefined;
-  return sendOnce(trusting === undefined ? request : { ...request, agent: trusting });
+  const ca = isToService ? privateCa() : undefined;
+  return ca === undefined ? sendOnce(request) : sendWithPrivateCa(request, ca);
+}
+
+/** A rejected certificate ends the handshake, so the second attempt repeats no request. */
+async function sendWithPrivateCa(request: HttpRequest, ca: PrivateCa): Promise<HttpResponse> {
+  const { url } = request;
+  const isUnknownCa = (error: unknown): boolean =>
+    outcomeOf(error) === 'none' && codesOf(error).some((code) => UNKNOWN_CA.includes(code));
+  try {
+    if (!ca.hasVerified(url)) return await sendOnce(request);
+  } catch (error) {
+    if (!isUnknownCa(error)) throw error;
+  }
+  try {
+    const response = await sendOnce({ ...request, agent: ca.agent });
+    ca.note(url, true);
+    return response;
+  } catch (error) {
+    if (isUnknownCa(error)) ca.note(url, false);
+    throw error;
+  }
 }
 
 async function sendOnce(request: HttpRequest): Promise<HttpResponse> {
@@ -264,7 +292,10 @@ async function sendOnce(request: HttpRequest): Promise<HttpResponse> {
     UNDONE_BY_FETCH,
     'identity',
   );
-  const coding = `${content},${response.headers.get('transfer-encoding') ?? ''}`;
+  const coding = codingHeaderOf(
+    response.headers.get('content-type') ?? '',
+    `${content},${response.headers.get('transfer-encoding') ?? ''}`,
+  );
   // fetch leaves every other coding as it is, and the body could then hide dtm's FAILURE result.
   if (isEncoded(coding, bytes)) throw unreadable(coding);
   const assentCode = response.headers.get('assent-code') ?? undefined;

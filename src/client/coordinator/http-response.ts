@@ -2,6 +2,7 @@
 //
 // Source: docs/internals/protocol.md §1.2, and docs/reference/errors.md for what is retryable.
 
+import { codingHeaderOf } from '../../shared/compression/decompressor.ts';
 import type { Echo } from '../../shared/credentials/redaction.ts';
 import {
   AlreadyEndedError,
@@ -61,7 +62,10 @@ export function rawPartsOf(
 ): RawParts {
   const header = (name: string): string | undefined => headers[name]?.toString();
   const transfer = header('transfer-encoding')?.replace(/chunked\s*$/i, '') ?? '';
-  const coding = `${header('content-encoding') ?? ''},${transfer}`;
+  const coding = codingHeaderOf(
+    header('content-type') ?? '',
+    `${header('content-encoding') ?? ''},${transfer}`,
+  );
   const [retryAfter, receipt] = [header('retry-after'), header('assent-barrier')];
   return {
     coding,

@@ -37,6 +37,19 @@ const CODINGS_MAX = 4;
 const NO_CODING =
   /^(?:identity|none|binary|[78]bit|utf-?8|(?:us-)?ascii|latin-?1|iso-?8859-\d+|(?:windows-|cp)125\d|gbk|gb2312|gb18030|big5|shift_jis|euc-(?:jp|kr))$/;
 
+/** The character sets in which ASCII has other bytes. */
+const NOT_ASCII_CHARSET =
+  /charset\s*=\s*"?(?:utf-?(?:7|16|32)|ucs-?[24]|unicode|iso-10646|ebcdic|(?:ibm|cp)-?0*(?:37|500|1047|114\d))[\w-]*/i;
+
+/**
+ * Lists what has been applied to a body, in the form of Content-Encoding. A character set that is
+ * not compatible with ASCII counts as a coding that cannot be undone, because it hides the same words.
+ */
+export function codingHeaderOf(contentType: string, codings: string): string {
+  const charset = NOT_ASCII_CHARSET.exec(contentType)?.[0].replaceAll(/[\s"]/g, '');
+  return charset === undefined ? codings : `${charset},${codings}`;
+}
+
 /** The codings that a header names, in lower case, and in the order in which they were applied. */
 export function codingsIn(header: string): readonly string[] {
   return (header.toLowerCase().match(/[^\s,]+/g) ?? []).filter((label) => !NO_CODING.test(label));

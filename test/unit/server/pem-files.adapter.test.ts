@@ -198,6 +198,16 @@ describe('an intermediate CA without its root', () => {
     await expect(sendOverNetwork({ method: 'POST', url: own })).rejects.toThrow('fetch failed');
   });
 
+  it("leaves a call to the application's fetch, if SSL_CERT_FILE is not needed for it", async () => {
+    const branch = { gid: 'g', transactionType: 'tcc', branchId: '01', op: 'try' };
+    const url = await serviceOf('sibling');
+    vi.stubEnv('SSL_CERT_FILE', path('issuing.pem'));
+    vi.stubGlobal('fetch', async () => new Response('through the proxy'));
+    onTestFinished(() => void vi.unstubAllEnvs().unstubAllGlobals());
+    const { text } = await sendOverNetwork({ method: 'POST', url, branch });
+    expect(text).toBe('through the proxy');
+  });
+
   it('admits neither a client nor a peer', async () => {
     writeFileSync(path('chain'), identityOf('issuing').cert);
     const files = { ca: path('issuing.pem'), cert: path('chain'), key: path('issuing-leaf.key') };

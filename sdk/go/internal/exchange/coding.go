@@ -15,9 +15,16 @@ const codingsMax = 4
 // noCoding matches what services put into Content-Encoding although it changes no byte of ASCII.
 var noCoding = regexp.MustCompile(`^(identity|none|binary|[78]bit|utf-?8|(us-)?ascii|latin-?1|iso-?8859-\d+|(windows-|cp)125\d|gbk|gb2312|gb18030|big5|shift_jis|euc-(jp|kr))$`)
 
+// notASCII matches a Content-Type with a character set in which ASCII has other bytes.
+var notASCII = regexp.MustCompile(`(?i)charset\s*=\s*"?(?:utf-?(?:7|16|32)|ucs-?[24]|unicode|iso-10646|ebcdic|(?:ibm|cp)-?0*(?:37|500|1047|114\d))`)
+
 // decode decompresses a body as its header says. No compression is requested, but some services
-// compress anyway. Bytes that may still be compressed are never returned.
-func decode(body []byte, header string, bytesMax int64) ([]byte, bool) {
+// compress anyway. Bytes that may still be compressed are never returned, and neither is text in
+// which the words of a result would not be found.
+func decode(body []byte, header, contentType string, bytesMax int64) ([]byte, bool) {
+	if len(body) > 0 && notASCII.MatchString(contentType) {
+		return nil, false
+	}
 	labels := strings.Fields(strings.ReplaceAll(strings.ToLower(header), ",", " "))
 	if len(body) == 0 || len(labels) == 0 {
 		return body, true

@@ -34,7 +34,7 @@ type Response struct {
 	Header http.Header
 	// Body is decompressed.
 	Body []byte
-	// Unreadable says that the body is missing, because it is too large or cannot be decompressed.
+	// Unreadable says that the body is missing, because it is too large or cannot be decoded.
 	Unreadable bool
 	// Repeated says that the transport wrote the request more than once.
 	Repeated bool
@@ -89,7 +89,7 @@ func Do(ctx context.Context, client *http.Client, request Request) (*Response, *
 	response := &Response{Status: res.StatusCode, Header: res.Header, Unreadable: true, Repeated: writes.Load() > 1}
 	if int64(len(body)) <= request.BytesMax {
 		codings := strings.Join(res.Header.Values("Content-Encoding"), ",")
-		if decoded, ok := decode(body, codings, request.BytesMax); ok {
+		if decoded, ok := decode(body, codings, res.Header.Get("Content-Type"), request.BytesMax); ok {
 			response.Body, response.Unreadable = decoded, false
 		}
 	}

@@ -29,7 +29,7 @@ const (
 type Response struct {
 	Status int
 	Text   string
-	// Unreadable says that the body is too large, or cannot be decompressed.
+	// Unreadable says that the body is too large, or cannot be decoded.
 	Unreadable bool
 	// Redirect is nil if the first address has responded.
 	Redirect *Redirect

@@ -14,7 +14,7 @@ from typing_extensions import TypeVar
 
 from . import _checks, _coordinator, _json, _values
 from ._cluster import Cluster, ClusterError, public_errors
-from ._codings import may_be_compressed
+from ._codings import may_be_encoded
 from ._errors import DuplicateTccError, OutcomeUnknownError, Reason, RefusalError, UsageError
 from ._io import Deadline, Exchange, Io, LostError, Reply, pause, run_sync
 from ._options import TccOptions, body_of, requires_receipts
@@ -115,7 +115,7 @@ def _check_receipt(name: str, reply: Reply) -> None:
 
 
 def _verdict_of(reply: Reply) -> Verdict:
-    is_opaque = may_be_compressed(reply.headers.get("Content-Encoding", ""), reply.text)
+    is_opaque = may_be_encoded(reply.headers, reply.text)
     return Rule().judge(Response(reply.status, reply.text, is_unreadable=is_opaque))
 
 

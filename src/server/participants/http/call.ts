@@ -23,7 +23,12 @@ import {
   truncateText,
   VERDICT_HEADER,
 } from '../../../engine/transaction/index.ts';
-import type { Decompressor } from '../../../shared/compression/decompressor.ts';
+import {
+  codingHeaderOf,
+  codingsIn,
+  type Decompressor,
+  isStillCompressed,
+} from '../../../shared/compression/decompressor.ts';
 import { isResponseToCall, type Redirection } from '../../../shared/responses/gateway-pages.ts';
 import { isSameRoute, isSignatureRejection } from '../../../shared/signature/token.ts';
 import {
@@ -77,7 +82,6 @@ export interface HttpCallOwner {
 
 /** The error with which this node aborts its own request. Unrelated to gRPC's status ABORTED. */
 export const ABORTED = new Error('given up');
-const PLAIN_ENCODING = /^(?:identity|none|utf-?8)?$/;
 
 export class HttpCall implements RoutedCall, QueuedCall {
   readonly call: CallWithCredentials;
@@ -328,9 +332,10 @@ export class HttpCall implements RoutedCall, QueuedCall {
       this.route !== undefined
     )
       this.url = new URL(this.route.endpoint.url.origin + this.path);
-    this.#encoding = String(headers['content-encoding'] ?? '')
-      .trim()
-      .toLowerCase();
+    this.#encoding = codingHeaderOf(
+      String(headers['content-type'] ?? ''),
+      String(headers['content-encoding'] ?? ''),
+    );
     this.#receipt = receiptIn(firstOf(headers[RECEIPT_HEADER]));
     this.#isSuccessDenied = deniesSuccess(firstOf(headers[VERDICT_HEADER]));
     this.#retryAfter = firstOf(headers['retry-after']);
@@ -340,21 +345,20 @@ export class HttpCall implements RoutedCall, QueuedCall {
   onResponseData(controller: RequestController, chunk: Buffer): void {
     const { responseBytesMax, responseMemory, detailBytesMax } = this.#owner;
     this.#responseBytes += chunk.length;
-    if (this.#responseBytes > responseBytesMax) {
-      this.settle(this.#byStatus(badAnswer(`too large to read: over ${responseBytesMax} bytes`)));
-      controller.abort(ABORTED);
-      return;
-    }
     this.#response ??= new ResponseText(
       responseMemory,
       detailBytesMax,
       this.#format.needsWholeBody ||
         this.call.isSource === true ||
         readsBody(this.call.outcomeRule) ||
-        !PLAIN_ENCODING.test(this.#encoding),
+        codingsIn(this.#encoding).length > 0,
     );
-    if (this.#response.add(chunk)) return;
-    this.settle(this.#byStatus(badAnswer('for which this node has no room at the moment')));
+    const isTooLarge = this.#responseBytes > responseBytesMax;
+    if (this.#response.add(chunk) && !isTooLarge) return;
+    const why = isTooLarge
+      ? `too large to read: over ${responseBytesMax} bytes`
+      : 'for which this node has no room at the moment';
+    this.settle(this.#byStatus(badAnswer(why)));
     controller.abort(ABORTED);
   }
 
@@ -368,7 +372,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     const location = this.#location;
     if (location !== undefined && location !== '' && isRedirect(this.#status)) {
       this.#owner.redirected(this, this.#status, location);
-    } else if (this.#response === undefined || PLAIN_ENCODING.test(this.#encoding)) {
+    } else if (this.#response === undefined || this.#isPlain()) {
       this.settle(this.#outcomeOf(this.#response ?? ''));
     } else {
       void this.#readEncoded(this.#response.bytes());
@@ -427,11 +431,21 @@ export class HttpCall implements RoutedCall, QueuedCall {
     return egress.refusal(named) ?? egress.refusal(asDialled, resolved.address);
   }
 
+  #isPlain(): boolean {
+    const encoding = this.#encoding;
+    if (encoding === '') return true;
+    const bytes = this.#response?.bytes();
+    return codingsIn(encoding).length === 0 && !(bytes && isStillCompressed(bytes, encoding));
+  }
+
   async #readEncoded(coded: Buffer): Promise<void> {
     const bytes = await this.#owner.decoder.decode(coded, this.#encoding, () => !this.isSettled);
     this.settle(
       bytes === undefined
-        ? this.#byStatus(unreadableResponse(this.#status), `Content-Encoding: ${this.#encoding}`)
+        ? this.#byStatus(
+            unreadableResponse(this.#status),
+            `encoded as ${codingsIn(this.#encoding).join(', ') || 'gzip'}`,
+          )
         : this.#outcomeOf(bytes.toString('utf8').trim()),
     );
   }
@@ -442,7 +456,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
    */
   #byStatus(what: Problem, cause = ''): CallOutcome {
     const status = this.#dtmStatus();
-    const isPlain = PLAIN_ENCODING.test(this.#encoding);
+    const isPlain = this.#isPlain();
     if (status !== 425 && !(status === 409 && isPlain)) return this.unknown(what, cause);
     return this.#outcomeOf(isPlain ? (this.#response ?? '') : '');
   }

@@ -22,6 +22,10 @@ type Row = readonly [
 const PAGE = '<!DOCTYPE html><html><body>Please log in</body></html>';
 const GZIP = { 'content-encoding': 'gzip' };
 const FAILURE = { dtm_result: 'FAILURE' };
+const FAILURE_IN_UTF16: Reply = {
+  headers: { 'content-type': 'application/json; charset=UTF-16' },
+  body: Buffer.from(JSON.stringify(FAILURE), 'utf16le'),
+};
 
 function text(body: string, status = 200): Reply {
   return { status, body };
@@ -85,6 +89,7 @@ const OF_SERVICES: readonly Row[] = [
     { headers: { 'content-encoding': 'binary' }, body: gzipSync(JSON.stringify(FAILURE)) },
     'is repeated',
   ],
+  ['200 in UTF-16', FAILURE_IN_UTF16, 'is repeated'],
   [
     'a rejected signature, with 401 in refusedBy',
     json({ code: 'SIGNATURE_REJECTED' }, 401),
@@ -148,6 +153,7 @@ const OF_TRIES: readonly (readonly [string, Behaviour, isRefusal: boolean])[] = 
   ['409', text('', 409), true],
   ['200 with the result FAILURE', json(FAILURE), true],
   ['200 with an HTML page', text(PAGE), false],
+  ['200 in UTF-16', FAILURE_IN_UTF16, false],
   ['425', text('', 425), false],
   ['502 with a text that ends in FAILURE', text('upstream FAILURE', 502), false],
   ['a closed connection', RESET, false],

@@ -49,11 +49,15 @@ describe.each(SCHEMES)('over %s', (scheme) => {
   });
 });
 
-it('the client takes no packed refusal for a success', async () => {
-  const { text } = RAW_ANSWERS.find(
-    ({ name }) => name === 'gzip as a transfer coding: 200 that refuses',
-  )!;
+it.each([
+  ['gzip as a transfer coding: 200 that refuses', false],
+  ['gzip labelled "identity": 200 that refuses', false],
+  ['gzip labelled "identity": 200 that refuses', true],
+  ['200 in UTF-16', false],
+  ['200 in UTF-16', true],
+])('the client takes no success from %s (avoidsFetch: %s)', async (form, avoidsFetch) => {
+  const { text } = RAW_ANSWERS.find(({ name }) => name === form)!;
   const { port } = await rawService('http', (socket) => socket.end(text, 'latin1'));
-  const answer = sendHttp({ method: 'GET', url: `http://127.0.0.1:${port}/` });
+  const answer = sendHttp({ method: 'GET', url: `http://127.0.0.1:${port}/`, avoidsFetch });
   await expect(answer).rejects.toThrow('in a form that cannot be read');
 });

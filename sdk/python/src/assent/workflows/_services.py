@@ -15,7 +15,7 @@ import httpx
 
 from .. import _checks
 from .._branch import Branch
-from .._codings import may_be_compressed
+from .._codings import may_be_encoded
 from .._http_clients import USER_AGENT
 from .._io import NEVER_SENT, Deadline
 from .._receipts import covers
@@ -199,7 +199,7 @@ def _read(response: httpx.Response, deadline: Deadline) -> str | None:
     except httpx.DecodingError:
         return None
     text = body.decode("utf-8", "replace")
-    return None if may_be_compressed(response.headers.get("Content-Encoding", ""), text) else text
+    return None if may_be_encoded(response.headers, text) else text
 
 
 def _no_reply(error: httpx.RequestError, *, is_direct: bool) -> NoReplyError:

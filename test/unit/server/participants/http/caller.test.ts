@@ -235,7 +235,7 @@ describe('the answer (docs/internals/protocol.md §4.4)', () => {
     expect(await callOnce(caller(), branchCall(`${s.origin}/act`))).toMatchObject({
       kind: 'unknown',
       reason: 'GET /act answered 200 in a form that cannot be read',
-      detail: like(new RegExp(`: Content-Encoding: ${encoding}$`)),
+      detail: like(new RegExp(`: encoded as ${encoding}$`)),
     });
   });
 

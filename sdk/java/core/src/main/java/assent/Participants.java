@@ -26,6 +26,12 @@ final class Participants {
           "(?i)|identity|none|binary|[78]bit|utf-?8|(us-)?ascii|latin-?1|iso-?8859-\\d+"
               + "|(windows-|cp)125\\d|gbk|gb2312|gb18030|big5|shift_jis|euc-(jp|kr)");
 
+  /** A Content-Type with a character set in which ASCII has other bytes. */
+  private static final Pattern NOT_ASCII =
+      Pattern.compile(
+          "(?i)charset\\s*=\\s*\"?(utf-?(7|16|32)|ucs-?[24]|unicode|iso-10646|ebcdic"
+              + "|(ibm|cp)-?0*(37|500|1047|114\\d))");
+
   private static final String GZIP_AS_TEXT = "\u001f\ufffd";
   private static final String RECEIPT = "none|\\d\\d(\\.\\d\\d){0,15}";
 
@@ -132,8 +138,9 @@ final class Participants {
     String header = String.join(",", response.headers().allValues("Content-Encoding"));
     boolean isPlain = Arrays.stream(header.split("[\\s,]+")).allMatch(NO_CODING.asMatchPredicate());
     String body = response.body();
-    boolean isReadable =
-        header.isBlank() || body.isEmpty() || (isPlain && !body.startsWith(GZIP_AS_TEXT));
+    boolean isDecoded = header.isBlank() || (isPlain && !body.startsWith(GZIP_AS_TEXT));
+    String type = response.headers().firstValue("Content-Type").orElse("");
+    boolean isReadable = body.isEmpty() || (isDecoded && !NOT_ASCII.matcher(type).find());
     return Verdict.of(response.statusCode(), bodyOf(response).strip(), isReadable);
   }
 
