@@ -65,6 +65,7 @@ interface Unreachable {
   readonly kind: 'unreachable';
   readonly queueMs?: number;
   readonly delivery?: 'indirect';
+  readonly errorKind?: string;
 }
 export type Plan = AnswerPlan | NotSent | Unreachable;
 
@@ -100,7 +101,8 @@ export class ScriptedCaller implements ParticipantCaller {
         return;
       }
       if (plan.kind === 'unreachable') {
-        const error = { kind: 'connection_refused', delivery: plan.delivery ?? 'unsent' } as const;
+        const { errorKind = 'connection_refused', delivery = 'unsent' } = plan;
+        const error = { kind: errorKind, delivery } as const;
         done({
           kind: 'unknown',
           detail: 'got no answer: connection refused',

@@ -8,8 +8,8 @@
 //       acknowledged it as leader), the transaction has the same status as then, and no later time
 //       for the call has been committed. (A workflow that reports progress postpones its callback
 //       in this way.) Nor is a call written after an operator's repair of its row, the retry limit,
-//       continue-as-new, a change of its target's pauses or limits, or the opening of its circuit, or with an idempotency key
-//       that may have expired.
+//       continue-as-new, a change of its target's pauses or limits, or the opening of its circuit,
+//       or with an idempotency key that may have expired.
 //   CL2. A transaction has at most `callsPerTransactionMax` calls in progress. It may start a
 //       further call to a target only while it has fewer calls there than remain of that limit.
 //       With a limit of 8, one target gets at most 4.

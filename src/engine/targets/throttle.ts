@@ -231,7 +231,8 @@ export class TargetThrottle {
       if (!isConnectFailure(errorKind) || queue.matchesLastRespondingAuthority(url))
         end = { errorKind, durationMs };
       if (foundNoConnection(error)) queue.failedToConnect(url, nowMs, this.#deps.random.next());
-      else if (isConnectFailure(errorKind)) queue.circuit.callWithdrawn();
+      else if (isConnectFailure(errorKind) || error?.delivery === 'unsent')
+        queue.circuit.callWithdrawn();
       else queue.circuit.reached(nowMs);
     }
     route.ended(permits, end, nowMs, queue.pacedRetriesMax(route));

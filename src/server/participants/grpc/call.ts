@@ -134,8 +134,6 @@ export class GrpcCall implements QueuedCall, ChannelCall {
   }
 
   notConnected(why: string): void {
-    // A refusal by the egress policy does not count against the circuit breaker. It is no fault of
-    // the service, and an open circuit would hide its reason.
     if (why.startsWith(EGRESS_REFUSAL)) this.#end('nothing', this.#failed('egress_denied', why));
     else if (why.startsWith(NOT_SENT)) this.#neverWritten('queueFull');
     else this.#end('notConnected', this.#unknown(networkFailure(why), why));
@@ -230,7 +228,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
         this.#neverWritten('queueFull');
         return;
       case 'interrupted':
-        // Does not count against the circuit breaker: the service may just be restarting.
+        // A broken connection says nothing about the target: it may just be restarting.
         this.#end('nothing', this.#unknown(networkFailure(result.why), result.why));
         return;
       case 'refused':

@@ -72,9 +72,11 @@ export class GrpcExchange {
     stream.on('error', (error: Error) => {
       this.#error = error;
     });
-    // A service may respond before it has read the whole request, which keeps the stream open.
+    // A service may respond before it has read the whole request. That keeps the stream open, and
+    // if the service closes it, Node still waits for the rest of the request to be written.
     stream.on('end', () => {
-      if (!stream.closed && !stream.destroyed) this.#finish();
+      if (stream.closed) stream.destroy();
+      else if (!stream.destroyed) this.#finish();
     });
     stream.on('close', () => this.#finish());
     const bytes = Buffer.allocUnsafe(MESSAGE_PREFIX_BYTES + message.length);

@@ -341,7 +341,6 @@ export class HttpCall implements RoutedCall, QueuedCall {
     this.#retryAfter = firstOf(headers['retry-after']);
   }
 
-  /** The connection may reuse the buffer of `chunk` afterwards. */
   onResponseData(controller: RequestController, chunk: Buffer): void {
     const { responseBytesMax, responseMemory, detailBytesMax } = this.#owner;
     this.#responseBytes += chunk.length;

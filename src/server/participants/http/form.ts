@@ -33,13 +33,6 @@ export interface HttpRequest {
 /** A list of chunks lets several calls share bytes. Null: no body. */
 export type HttpBody = Uint8Array | readonly Uint8Array[] | null;
 
-export function lengthOf(body: HttpBody): number {
-  if (body === null) return 0;
-  return body instanceof Uint8Array
-    ? body.length
-    : body.reduce((sum, part) => sum + part.length, 0);
-}
-
 export interface HttpCallFormat {
   /** Returns the request, or why it cannot be sent. */
   request(call: BranchCall, url: CallUrl): HttpRequest | string;

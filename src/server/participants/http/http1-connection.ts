@@ -135,8 +135,10 @@ export class Http1Connection implements RequestController {
       queueMicrotask(() => this.#checkSurplus());
     },
     onResponseError: (_controller, error) => {
-      if (this.#phase !== 'unwritten' || error !== this.#error) this.#fail(error);
-      else this.#release(error);
+      // An invalid request is not the connection's fault, and would fail on every other one too.
+      const isInvalid = error instanceof errors.InvalidArgumentError && this.#socket !== undefined;
+      if (this.#phase === 'unwritten' && (error === this.#error || isInvalid)) this.#release(error);
+      else this.#fail(error);
     },
   };
 

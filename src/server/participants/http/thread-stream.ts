@@ -52,6 +52,7 @@ export class ThreadStream extends Duplex {
   /** HTTP/2 only: when the first request in the next write was made. */
   #requestedAtMs: number | undefined;
   #hasEnded = false;
+  #waitingEnd: (() => void) | undefined;
   /** Nothing was written since data last arrived, so the next write may start a request. */
   #isBetweenRequests = true;
   #requestsWritten = 0;
@@ -132,16 +133,38 @@ export class ThreadStream extends Duplex {
       case 'ended':
         this.#hasEnded = true;
         if (this.#endedBeforeSend(message.requestsSent)) this.destroy(unsent('other side closed'));
-        else this.push(null);
+        else this.#endWhenRead(() => this.push(null));
         return;
       case 'closed':
-        if (message.error?.code === 'LOCAL_DELAY') this.#requestsSent = message.requestsSent;
-        this.#confirm();
-        // After a clean end, keep the stream, because its buffered data is still to be read.
-        if (message.error !== undefined)
-          this.destroy(this.#errorOf(message.error, message.requestsSent));
-        else if (!this.#hasEnded) this.destroy(new errors.SocketError('closed'));
+        this.#closed(message.error, message.requestsSent);
     }
+  }
+
+  #closed(cause: SerializedError | undefined, requestsSent: number): void {
+    if (cause?.code === 'LOCAL_DELAY') this.#requestsSent = requestsSent;
+    this.#confirm();
+    if (cause === undefined && this.#hasEnded) return;
+    const error = cause ? this.#errorOf(cause, requestsSent) : new errors.SocketError('closed');
+    if (error.message.startsWith(NOT_SENT)) this.destroy(error);
+    else this.#endWhenRead(() => this.destroy(error));
+  }
+
+  /**
+   * Lets undici read the buffered data first, because a service may reset its connection right
+   * after a complete response. An error replaces a clean end that still waits.
+   */
+  #endWhenRead(end: () => void): void {
+    if (this.#isMultiplexed || this.readableLength === 0) {
+      end();
+      return;
+    }
+    if (this.#waitingEnd === undefined) {
+      // The reader parses a chunk after this event.
+      this.on('data', () => {
+        if (this.readableLength === 0) process.nextTick(() => this.#waitingEnd?.());
+      });
+    }
+    this.#waitingEnd = end;
   }
 
   override _read(): void {

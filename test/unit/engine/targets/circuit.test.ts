@@ -72,6 +72,21 @@ it('closes as soon as a probe has its connection, however long the response take
   expect([node.caller.inflightCount, node.targets.openCircuits()]).toEqual([5, []]);
 });
 
+it.each(['egress_denied', 'invalid_call', 'no_access_token'])(
+  'stays open, and probes again, after a probe that never left this node: %s',
+  async (errorKind) => {
+    const node = new Leader({ circuitFailuresMax: 1 });
+    node.caller.answer = () => ({ kind: 'unreachable' });
+    node.sagas('first', 1);
+    await node.clock.advance(10);
+    node.caller.answer = () => ({ kind: 'unreachable', errorKind });
+    node.sagas('g', 5);
+    await node.clock.advance(4_000);
+    expect(node.caller.askedCount).toBeGreaterThan(2);
+    expect(node.targets.openCircuits()).toHaveLength(1);
+  },
+);
+
 it.each([
   ['responds badly', { kind: 'unknown', detail: 'POST /x answered 500; only 200' }],
   ['never responds', { kind: 'hang' }],

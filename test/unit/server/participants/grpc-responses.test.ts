@@ -116,6 +116,15 @@ describe('the answer of a gRPC service', () => {
     await until(() => streams[0]?.destroyed === true);
   });
 
+  it('counts when the service has closed the stream without reading the whole request', async () => {
+    const { port } = await service((stream) => {
+      stream.pause().respond({ ...HEADERS, 'grpc-status': '10' }, { endStream: true });
+      stream.close();
+    });
+    const payload = new Uint8Array(1_000_000);
+    expect((await callOnce(caller(), callTo(port, { payload }))).kind).toBe('failure');
+  });
+
   it('ends a large request that arrives whole', async () => {
     const payload = new Uint8Array(300_000).fill(7);
     let bytes = 0;

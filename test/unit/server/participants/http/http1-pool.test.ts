@@ -32,6 +32,16 @@ describe('a connection', () => {
     expect(s.sockets).toHaveLength(3);
   });
 
+  it('outlasts a request that undici rejects', async () => {
+    const s = await answering(OK);
+    const p = pool(s.origin);
+    await Promise.all([called(p), called(p)]);
+    const invalid = await called(p, new Call({ headers: ['X-Test', '\x01'] }));
+    expect([invalid.events, invalid.error?.code]).toEqual([['error'], 'UND_ERR_INVALID_ARG']);
+    await Promise.all([called(p), called(p)]);
+    expect(s.sockets).toHaveLength(2);
+  });
+
   it('is used again by a call that begins when another ends', async () => {
     const s = await answering(OK);
     const p = pool(s.origin);
