@@ -72,6 +72,33 @@ it('closes as soon as a probe has its connection, however long the response take
   expect([node.caller.inflightCount, node.targets.openCircuits()]).toEqual([5, []]);
 });
 
+it('keeps the start of an outage that was interrupted for less than a second', () => {
+  const circuit = closed({ circuitFailuresMax: 1 });
+  circuit.failedToConnect(5_000, 1);
+  circuit.reached(6_000);
+  circuit.failedToConnect(6_999, 1);
+  expect(circuit.sinceMs).toBe(5_000);
+  circuit.reached(8_000);
+  circuit.failedToConnect(9_000, 1);
+  expect(circuit.sinceMs).toBe(9_000);
+});
+
+it('opens for connections that break before their request, and outlasts an unsent probe', async () => {
+  const node = new Leader({ circuitFailuresMax: 1 });
+  node.caller.answer = () => ({ kind: 'unreachable', errorKind: 'connection_lost' });
+  node.sagas('g', 1);
+  await node.clock.advance(10);
+  expect(node.targets.openCircuits()).toHaveLength(1);
+  node.caller.answer = () =>
+    node.caller.askedCount <= 2 ? { kind: 'notSent', reason: 'queueFull' } : { kind: 'success' };
+  await node.clock.advance(30_000);
+  expect([node.caller.askedCount, node.called, node.targets.openCircuits()]).toEqual([
+    3,
+    ['g0'],
+    [],
+  ]);
+});
+
 it.each(['egress_denied', 'invalid_call', 'no_access_token'])(
   'stays open, and probes again, after a probe that never left this node: %s',
   async (errorKind) => {

@@ -163,6 +163,27 @@ describe('a call that a gRPC service refuses unread', () => {
     expect(streams).toHaveLength(1);
   });
 
+  it.each<[string, Answer]>([
+    [
+      'its response has begun',
+      (stream) => {
+        stream.respond(HEADERS);
+        stream.write(EMPTY, () => stream.close(constants.NGHTTP2_REFUSED_STREAM));
+      },
+    ],
+    [
+      'it is the last one that a GOAWAY admits',
+      ({ session, id }) => {
+        session?.goaway(constants.NGHTTP2_INTERNAL_ERROR, id);
+        session?.destroy();
+      },
+    ],
+  ])('is not sent again when %s', async (_when, answer) => {
+    const { port, streams } = await service(answer);
+    expect((await callOnce(caller(), callTo(port))).kind).toBe('unknown');
+    expect(streams).toHaveLength(1);
+  });
+
   it('is not sent again for ever', async () => {
     const { port, streams } = await service(refuse);
     expect(await callOnce(caller(), callTo(port))).toMatchObject({
