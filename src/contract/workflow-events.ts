@@ -30,6 +30,9 @@ export const CHILDREN_MAX = 200;
 /** The year 9999. */
 const DATE_MS_MAX = 253_402_300_799_999;
 const TIMEOUT_MS_MAX = 7 * 86_400_000;
+/** A schema reports every invalid item, so a list without a bound could keep a node busy. */
+const COMMITTED_STEPS_MAX = 10_000;
+const PIVOT_REFUSALS_MAX = 200;
 const PROGRESS_BYTES_MAX = 16 * 1024;
 
 /** The leading letter keeps a step's name distinct from 00, the branch id of the worker callback. */
@@ -117,8 +120,7 @@ export const workflowEvent = named(
       ...idempotentCallFields,
       idempotency: idempotency.optional(),
       ...refusalFields,
-      refused_by: z
-        .array(response)
+      refused_by: list(response, PIVOT_REFUSALS_MAX)
         .optional()
         .describe('As in `keyed_step`. Without `idempotency`: statuses from 400 to 599.'),
       barrier: flag.describe('A step without a key has a barrier, so it may be repeated.'),
@@ -175,7 +177,9 @@ export const workflowEvent = named(
     event('compensated', 'A compensation in code has succeeded.', { name, receipt }),
     event('exhausted', 'Gives up an optional step.', { name, data: json.optional() }),
     event('reject', 'The signal is invalid.', { name: nameOrSlot, detail }),
-    event('commit', 'Makes these steps final.', { steps: z.array(name).optional() }),
+    event('commit', 'Makes these steps final.', {
+      steps: list(name, COMMITTED_STEPS_MAX).optional(),
+    }),
     event('progress', 'Replaces the published value. It takes no row.', {
       data: stringOfBytes(PROGRESS_BYTES_MAX)
         .min(1, 'must be JSON text')

@@ -44,6 +44,16 @@ const LIMITS: InputLimits = {
 };
 const inputs = new TransactionInputs(LIMITS);
 
+it("13.5: the request's name wins over that of Assent-Options, but its retention does not", () => {
+  const header = JSON.stringify({ name: 'header', gid_retention_ms: 1 });
+  const { options } = inputs.transaction({
+    ...GIVEN,
+    extensions: { name: 'request', gid_retention_ms: 2 },
+    options: { ...NO_OPTIONS, branchHeaders: new Map([['Assent-Options', header]]) },
+  });
+  expect(options.extensions).toMatchObject({ name: 'request', gidRetentionMs: 1 });
+});
+
 describe('a transaction as gRPC gives it', () => {
   it('3.4: payloads pass as they are, bytes and all', () => {
     expect(inputs.transaction(GIVEN)).toMatchObject({

@@ -49,6 +49,19 @@ it.each<[string, unknown, string]>([
     withEvents({ type: 'compensation', name: 'a', compensation: { url: 'http://10.9.9.9/undo' } }),
     'the compensation of step a',
   ],
+  ['checkpointWorkflow', withEvents({ ...STEP, fingerprint: '€'.repeat(43) }), 'at most 128 bytes'],
+  ['checkpointWorkflow', withEvents({ ...STEP, pivot: true }), 'events[0].pivot is no field'],
+  [
+    'checkpointWorkflow',
+    withEvents({ type: 'commit', steps: Array<unknown>(10_001).fill(1) }),
+    'events[0].steps must be an array of at most 10000',
+  ],
+  [
+    'checkpointWorkflow',
+    withEvents({ ...STEP, type: 'pivot_step', refused_by: Array<unknown>(201).fill({}) }),
+    'events[0].refused_by must be an array of at most 200',
+  ],
+  ['pollQueue', { queue: '8080', worker: 'w' }, 'queue must not be digits alone'],
   ['signalWorkflow', { gid: 'g', name: 'a', data: '{' }, 'data is not valid JSON'],
   ['signalWorkflow', { gid: 'g', name: 'a', data: {} }, 'data must be a string'],
   [
@@ -61,4 +74,12 @@ it.each<[string, unknown, string]>([
   const { status, text } = await post(route, body);
   expect([status, text]).toEqual([500, expect.stringContaining(message)]);
   expect(coordinator.requests).toEqual([]);
+});
+
+it('reads a null in an event as an absent field', async () => {
+  const { coordinator, post } = testApi();
+  await post('checkpointWorkflow', withEvents({ ...STEP, url: null, compensation: null }));
+  expect(coordinator.requests).toMatchObject([
+    { change: { checkpoint: { events: [{ ...STEP, url: '', compensation: undefined }] } } },
+  ]);
 });
