@@ -17,6 +17,7 @@
 // Sources: Nichols and Jacobson, "Controlling Queue Delay" (CoDel); CockroachDB's admission control.
 
 import type { Clock } from '../../base/ports.ts';
+import { AcceptBacklog } from './accept-backlog.ts';
 import { OverloadDetector, type Queued } from './overload-detector.ts';
 
 export type AdmissionVerdict = 'admitted' | 'shed';
@@ -67,13 +68,14 @@ export class AdmissionQueue {
   readonly #lengthMax: number;
   readonly #drainMsMax: number;
   readonly #detector: OverloadDetector;
+  readonly #accepts = new AcceptBacklog();
   #queued = 0;
   #shedCount = 0;
   #perTurn = PER_TURN.first;
   #admittedInTurn = 0;
   #shedBeforeTurn = 0;
   #stormTurns = 0;
-  /** Undefined while nothing has been admitted in this turn. */
+  /** Undefined while nothing has been admitted or accepted in this turn. */
   #turnStartMs: number | undefined;
 
   constructor(clock: Pick<Clock, 'monotonicMs' | 'defer'>, lengthMax: number, drainMsMax: number) {
@@ -86,8 +88,14 @@ export class AdmissionQueue {
   /** Admits a request that need not wait. After false, the caller may `enqueue` it. */
   tryAdmit(): boolean {
     if (this.#queued > 0 || this.#admittedInTurn >= this.#perTurn) return false;
+    if (this.#accepts.pausesAdmissions) return false;
     this.#countAdmission();
     return true;
+  }
+
+  connectionAccepted(): void {
+    this.#accepts.accepted();
+    this.#beginTurn();
   }
 
   /** Whether `enqueue` would shed the client's request at once. */
@@ -168,10 +176,13 @@ export class AdmissionQueue {
       ? this.#perTurn * PER_TURN.decrease
       : this.#perTurn + Math.min(1, this.#queued);
     const max = this.#detector.isShedding ? PER_TURN.maxWhileShedding : PER_TURN.max;
-    this.#perTurn = Math.min(max, Math.max(PER_TURN.min, wanted));
+    if (this.#admittedInTurn > 0) this.#perTurn = Math.min(max, Math.max(PER_TURN.min, wanted));
     this.#turnStartMs = undefined;
     this.#admittedInTurn = 0;
     if (this.#detector.isShedding) this.#trim(nowMs);
+    this.#accepts.turnEnded(nowMs);
+    if (this.#accepts.isWatching) this.#beginTurn();
+    if (this.#accepts.pausesAdmissions) return;
     // A client that is put back comes up again in this loop, after the others (AQ2).
     for (const [client, queue] of this.#queues) {
       if (this.#admittedInTurn >= this.#perTurn) break;

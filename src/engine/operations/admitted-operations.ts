@@ -64,6 +64,10 @@ export class AdmittedOperations {
     this.#queue.leaderIsShedding();
   }
 
+  connectionAccepted(): void {
+    this.#queue.connectionAccepted();
+  }
+
   /** The refusal of a request that would create this transaction, if it need not even queue. */
   shedEarly(client: string, gid: string): RefusedOutcome | undefined {
     const isForLeader = this.#backoff.isDue(client);

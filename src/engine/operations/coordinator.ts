@@ -147,6 +147,10 @@ export class LocalCoordinator implements Coordinator {
     return this.#admission?.status();
   }
 
+  connectionAccepted(): void {
+    this.#admission?.connectionAccepted();
+  }
+
   shedEarly(client: string, gid: string): RefusedOutcome | undefined {
     return this.#admission?.shedEarly(client, gid);
   }

@@ -103,6 +103,8 @@ export interface Coordinator {
    * It spares an overloaded node the request's validation. `client` is the token's name, or ''.
    */
   shedEarly?(client: string, gid: string): RefusedOutcome | undefined;
+  /** A client's connection was accepted. Admission makes room for those that queue behind it. */
+  connectionAccepted?(): void;
   /** Whether this node has applied the transaction's creation. It decides a request's priority. */
   isStored?(gid: string): boolean;
   /** The cluster version that this node has applied. */

@@ -181,7 +181,10 @@ export class ApiServer {
         ? new Server(options, serve)
         : new HttpsServer(options, tls, connections, serve);
     server.maxHeadersCount = HEADERS_MAX;
-    server.on('connection', (socket: Socket) => connections.accept(socket));
+    server.on('connection', (socket: Socket) => {
+      connections.accept(socket);
+      this.#deps.coordinator()?.connectionAccepted?.();
+    });
     return server;
   }
 

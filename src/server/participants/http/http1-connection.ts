@@ -170,6 +170,11 @@ export class Http1Connection implements RequestController {
     }
     this.status = status;
     this.#call?.onResponseStart(this, status, headers);
+    // A 204 has no body, but undici would miss the one that some services announce.
+    if (status !== 204 || Number(headers['content-length'] ?? 0) === 0) return;
+    this.#phase = 'ended';
+    this.#disconnect(NOT_REUSABLE);
+    this.#report();
   }
 
   #checkSurplus(): void {

@@ -316,6 +316,13 @@ it('takes no response without a length for whole if its connection was reset', a
   expect(call.events).toEqual(['start', '200', 'error']);
 });
 
+it('reads a 204 that announces a body, and does not reuse its connection', async () => {
+  const s = await answering('HTTP/1.1 204 No Content\r\nContent-Length: 2\r\n\r\n');
+  const p = pool(s.origin);
+  await called(p);
+  expect([(await called(p)).events, s.sockets.length]).toEqual([['start', '204', 'end'], 2]);
+});
+
 it('keeps its connection for another Host, and for a DELETE with a body', async () => {
   const s = await answering(OK);
   const p = pool(s.origin);
