@@ -78,8 +78,13 @@ function formats(language: Language, chosenZone: 'UTC' | undefined) {
     offset: (ms: number) => stamp(ms, chosenZone, false).replace(/^\S+ /, ''),
     /** These two convert the value of a `datetime-local` field, which has no zone. */
     toField: (ms: number) => {
-      const offsetMs = chosenZone ? 0 : new Date(ms).getTimezoneOffset() * 60_000;
-      return new Date(ms - offsetMs).toISOString().slice(0, 16);
+      const [local, shown] = [new Date(ms), new Date(ms)];
+      // Not by the zone's offset, which had seconds in the early years that one passes while typing.
+      if (!chosenZone) {
+        shown.setUTCFullYear(local.getFullYear(), local.getMonth(), local.getDate());
+        shown.setUTCHours(local.getHours(), local.getMinutes());
+      }
+      return shown.toISOString().slice(0, 16);
     },
     fromField: (text: string) => {
       const ms = Date.parse(chosenZone ? `${text}Z` : text);
