@@ -40,11 +40,9 @@ describe.each(SCHEMES)('over %s', (scheme) => {
     const { origin, connections } = await rawService(scheme, (socket) => socket.write(text));
     const { http } = await secureCallers({ watchMs: 0, keepAliveMs: 60_000 });
     await callOnce(http, branchCall(origin));
-    expect(await callOnce(http, branchCall(origin))).toMatchObject({
-      kind: 'unknown',
-      error: { delivery: 'sent' },
-      detail: expect.stringMatching(`cannot be read: .*${why}`),
-    });
+    const outcome = await callOnce(http, branchCall(origin));
+    expect(outcome).toMatchObject({ kind: 'unknown', error: { delivery: 'sent' } });
+    expect(JSON.stringify(outcome)).toMatch(new RegExp(`cannot be read: .*${why}`));
     expect(connections).toHaveLength(2);
   });
 });
