@@ -38,6 +38,8 @@ export interface ArrivalHost {
  * and could otherwise use up the bytes of all other calls.
  */
 const UNPRIORITIZED_BYTES_MAX = 8 * 1024;
+/** grpc-js keeps each frame's content as a Buffer, so a shorter one counts as this many bytes. */
+const PIECE_BYTES_MIN = 256;
 /** What a client may have sent of a call before it learns that the stream was reset. */
 const WINDOW_BYTES = 64 * 1024;
 const UNPRIORITIZED = { priority: 'admission' } as const;
@@ -145,15 +147,18 @@ export class ArrivingRequests implements Observer {
     // grpc-js discards the rest of a call that has ended.
     if (call === undefined || call.hasEnded) return;
     const { admissionRule = UNPRIORITIZED, isStreaming } = call.method;
+    const heldBytes = Math.max(content.length, PIECE_BYTES_MIN);
     const isTooLong =
-      admissionRule === UNPRIORITIZED && !isStreaming && request.bytes > UNPRIORITIZED_BYTES_MAX;
+      admissionRule === UNPRIORITIZED &&
+      !isStreaming &&
+      request.reservedBytes + heldBytes > UNPRIORITIZED_BYTES_MAX;
     const problem = isTooLong ? TOO_LONG : prefixes.read(content);
     if (problem !== undefined) call.reject(problem);
     // A whole message is counted when its call is admitted.
     if (problem !== undefined || endsStream(head)) return;
     const priority = priorityOfBody(admissionRule, prefixes.messageBytes);
-    if (admission.tryReserveBytes(content.length, priority, request.reservedBytes)) {
-      request.reservedBytes += content.length;
+    if (admission.tryReserveBytes(heldBytes, priority, request.reservedBytes)) {
+      request.reservedBytes += heldBytes;
     } else call.reject(OVERLOADED);
   }
 

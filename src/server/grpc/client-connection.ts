@@ -18,7 +18,7 @@ import type { Admission } from '../listener/admission.ts';
 import type { Connections } from '../listener/listening.ts';
 import { type ArrivalHost, type ArrivalLimits, ArrivingRequests } from './arriving-requests.ts';
 import type { FloodGuard } from './flood-guard.ts';
-import { headersOf, oversizedError } from './metadata.ts';
+import { oversizedError, takeMetadata } from './metadata.ts';
 import type { ReadPacer } from './read-pacer.ts';
 import { Relay } from './relay.ts';
 import { type CallHost, ServedCall, type ServedMethod } from './served-call.ts';
@@ -179,11 +179,16 @@ export class ClientConnection implements ArrivalHost, CallHost {
   // What the calls report.
 
   began(call: ServedCall, metadata: Metadata, problem: CallStatus | undefined): void {
-    const { limits, connections, authorize } = this.#deps;
+    const { limits, connections, floodGuard, authorize } = this.#deps;
     this.#callCount += 1;
     if (this.#callCount === 1) connections.requestBegan(this.socket, this);
     const isClaimed = this.#requests.claim(call);
-    const headers = headersOf(metadata, call.method.path, limits.headerBytesMax);
+    const { headers, excessBytes } = takeMetadata(
+      metadata,
+      call.method.path,
+      limits.headerBytesMax,
+    );
+    if (excessBytes > 0) floodGuard.charge(this.socket, excessBytes);
     if (problem !== undefined) call.reject(problem);
     else if (headers === undefined) call.reject(oversizedError(limits.headerBytesMax));
     else if (this.#state === 'closing' || !isClaimed) call.reject(CLOSING);

@@ -97,6 +97,14 @@ export class FloodGuard {
     if (traffic !== undefined) traffic.callBytes += bytes;
   }
 
+  /** Counts work that the bytes read do not show. Too much of it cannot wait for the next check. */
+  charge(socket: WatchedSocket, bytes: number): void {
+    const traffic = this.#all.get(socket);
+    if (traffic === undefined) return;
+    traffic.overheadBytes += bytes;
+    if (traffic.overheadBytes > OVERHEAD_BYTES_MAX) this.#close(socket);
+  }
+
   /** Closes the connections that have exceeded a budget. The timer calls this. */
   check(): void {
     this.#admitDelayed();

@@ -37,18 +37,33 @@ export function takeDroppedFieldError(): CallStatus | undefined {
   return error;
 }
 
-/** Undefined: the metadata is beyond the limits. Binary fields are left out. */
-export function headersOf(metadata: Metadata, path: string, bytesMax: number): Headers | undefined {
+export interface TakenMetadata {
+  /** Undefined: the metadata is beyond the limits. Binary fields are left out. */
+  readonly headers: Headers | undefined;
+  /** The size of the values beyond `VALUES_MAX`, as if each were a field. */
+  readonly excessBytes: number;
+}
+
+/**
+ * Empties `metadata`. grpc-js keeps it until the client closes the stream, also of a rejected call,
+ * and makes 13 MB of Buffers from 64 KiB of commas, which HPACK can repeat in a few bytes.
+ */
+export function takeMetadata(metadata: Metadata, path: string, bytesMax: number): TakenMetadata {
   const headers: Record<string, string> = { ':path': path };
   let count = 0;
   let bytes = 0;
-  for (const [name, values] of Object.entries(metadata.toJSON())) {
+  for (const name of Object.keys(metadata.getMap())) {
+    const values = metadata.get(name);
+    metadata.remove(name);
     count += values.length;
     bytes += FIELD_BYTES + name.length;
     for (const value of values) bytes += value.length;
     if (typeof values[0] === 'string') headers[name] = values[0];
   }
-  return count <= VALUES_MAX && bytes <= bytesMax ? headers : undefined;
+  return {
+    headers: count <= VALUES_MAX && bytes <= bytesMax ? headers : undefined,
+    excessBytes: FIELD_BYTES * Math.max(0, count - VALUES_MAX),
+  };
 }
 
 export function oversizedError(bytesMax: number): CallStatus {

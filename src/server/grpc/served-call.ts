@@ -13,8 +13,9 @@ import {
 } from '@grpc/grpc-js';
 import type { Permit, RouteRule } from '../listener/access-control.ts';
 import type { AdmissionRule } from '../listener/admission.ts';
+import { unknownReply } from '../listener/reply.ts';
 import { type Headers, takeDroppedFieldError } from './metadata.ts';
-import { ACCEPTED_ENCODINGS, type CallStatus, libraryStatus } from './status.ts';
+import { ACCEPTED_ENCODINGS, type CallStatus, errorStatus, libraryStatus } from './status.ts';
 import { type ResponseHost, UnreadResponse } from './unread-responses.ts';
 
 export interface ServedMethod {
@@ -40,7 +41,8 @@ export interface CallHost extends ResponseHost {
 
 type Listener = Parameters<ServerInterceptingCallInterface['start']>[0];
 
-const NO_ROOM = { code: Status.RESOURCE_EXHAUSTED, message: 'too many responses are in flight' };
+/** The call has run, so this is no rejection (listener/writes.ts RW1). */
+const NO_ROOM = errorStatus(unknownReply('', 'too many responses are in flight'), Status.INTERNAL);
 const RESPONSE_METADATA = Metadata.fromHttp2Headers({ 'grpc-accept-encoding': ACCEPTED_ENCODINGS });
 
 /** It overrides the methods of its base class, whose responders cost a dozen closures a call. */

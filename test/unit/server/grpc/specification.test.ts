@@ -88,6 +88,18 @@ it.each<[string, OutgoingHttpHeaders]>([
   expect(await call(sessionTo(port), headers).ended).toMatchObject({ 'grpc-status': '0' });
 });
 
+it.each<[string, OutgoingHttpHeaders]>([
+  ['a preflight', { ':method': 'OPTIONS', 'content-type': undefined }],
+  ['a form', { 'content-type': 'application/x-www-form-urlencoded' }],
+  ['plain text', { 'content-type': 'text/plain; application/grpc' }],
+])('what a page of another origin can send is not executed: %s', async (_what, headers) => {
+  const { port, coordinator } = await startGrpcPort();
+  const response = await call(sessionTo(port), { origin: 'https://a.example', ...headers }).ended;
+  expect(response).toMatchObject({ ':status': 415 });
+  expect(response).not.toHaveProperty('access-control-allow-origin');
+  expect(coordinator.requests).toEqual([]);
+});
+
 it.each([ABORT, CHECK])('%s advertises no compression, also when it refuses one', async (path) => {
   const session = sessionTo((await startGrpcPort()).port);
   const request = prefixed(path === ABORT ? MESSAGE : Buffer.alloc(0));

@@ -193,19 +193,33 @@ describe('gRPC messages that are still arriving', () => {
   });
 });
 
+function prepareLongWorkflow(coordinator: FakeCoordinator, session: ClientHttp2Session) {
+  const { definition, state } = transaction({ gid: 'w', type: 'workflow', status: 'prepared' });
+  const payloads = [Buffer.alloc(2 * MIB, 'x')];
+  const workflow = { type: 'workflow', kind: 'dtmWorkflow' } as const;
+  const found = { definition: { ...definition, ...workflow, payloads }, state };
+  coordinator.stored = { kind: 'value', value: found };
+  // The gid `w` and the type `workflow`; nothing of the answer is read, so its window stays closed.
+  const message = Buffer.from('\0\0\0\0\x0d\x0a\x01w\x12\x08workflow', 'latin1');
+  return open(session, 'PrepareWorkflow').end(message);
+}
+
 describe('long gRPC answers that nobody reads', () => {
+  it('RW1: leave the outcome of a call unknown whose response finds no room', async () => {
+    const { coordinator, session } = await fixture({
+      'api.bodyBytesMax': '1MiB',
+      'api.transactionBytesMax': '1MiB',
+      'api.inflightBytesMax': '2MiB',
+    });
+    expect(await codeOf(prepareLongWorkflow(coordinator, session))).toBe('OUTCOME_UNKNOWN');
+    expect(coordinator.requests).toHaveLength(1);
+  });
+
   it('count against inflightBytesMax, and end after sendTimeoutMs', async () => {
     const { coordinator, session, port, bytesInFlight } = await fixture({
       'api.sendTimeoutMs': '300',
     });
-    const { definition, state } = transaction({ gid: 'w', type: 'workflow', status: 'prepared' });
-    const payloads = [Buffer.alloc(2 * MIB, 'x')];
-    const workflow = { type: 'workflow', kind: 'dtmWorkflow' } as const;
-    const found = { definition: { ...definition, ...workflow, payloads }, state };
-    coordinator.stored = { kind: 'value', value: found };
-    const stream = open(session, 'PrepareWorkflow');
-    // The gid `w` and the type `workflow`; nothing of the answer is read, so its window stays closed.
-    stream.end(Buffer.from('\0\0\0\0\x0d\x0a\x01w\x12\x08workflow', 'latin1'));
+    prepareLongWorkflow(coordinator, session);
     // A look in every turn of the event loop, because the bytes count only until the timeout.
     while ((await bytesInFlight()) <= MIB) await new Promise(setImmediate);
     await expect.poll(bytesInFlight).toBe(0);
@@ -380,7 +394,7 @@ describe('what the gRPC library would do with it', () => {
 
   it.each([
     ['too long', { 'x-long': 'x'.repeat(17_000) }],
-    ['too long together', { 'x-parts-bin': Array.from({ length: 20 }, () => ','.repeat(900)) }],
+    ['too long together', { 'x-parts-bin': Array.from({ length: 20 }, () => 'A'.repeat(1_200)) }],
     ['too many', { 'x-parts-bin': ','.repeat(600) }],
   ])('is not done with headers that are %s', async (_what, headers) => {
     const { session, port } = await fixture({});
