@@ -5,7 +5,10 @@
 import type { AddressInfo } from 'node:net';
 import { serviceServer } from './service-server.ts';
 
-const server = serviceServer('grpc', {}, ({ respond }) => void respond('success'));
+const server = serviceServer('grpc', {}, ({ respond }) => {
+  respond('success');
+  return undefined;
+});
 server.listen(0, '127.0.0.1', () => {
   console.log(`listening ${(server.address() as AddressInfo).port}`);
 });

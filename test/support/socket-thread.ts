@@ -6,7 +6,7 @@ import { buildSync } from 'esbuild';
 const FOLDER = new URL('../../src/server/threads/', import.meta.url);
 
 /** A module and its imports, bundled into a data: URL. `name` is relative to src/server/threads. */
-function threadModule(name: string): URL {
+export function threadModule(name: string): URL {
   const { outputFiles } = buildSync({
     entryPoints: [fileURLToPath(new URL(name, FOLDER))],
     bundle: true,

@@ -220,7 +220,7 @@ export class TargetQueue {
     const wasDown = this.isDown;
     if (wasDown || this.matchesLastRespondingAuthority(url))
       this.circuit.failedToConnect(nowMs, random);
-    if (wasDown || !this.isDown) return;
+    if (wasDown || !this.circuit.isOpen) return;
     for (const route of this.#overflowRoutes) route.moveLimitQueueToBacklog();
   }
 

@@ -7,6 +7,7 @@ import {
   type ClientHttp2Stream,
   connect,
   constants,
+  type Settings,
   sensitiveHeaders,
 } from 'node:http2';
 import type { Clock } from '../../../base/ports.ts';
@@ -182,7 +183,7 @@ export class GrpcConnection implements BudgetedConnection, ExchangeOwner {
     const createConnection = (): GatedStream => this.#socket;
     const session = connect(this.#deps.origin, { ...SESSION_OPTIONS, createConnection });
     this.#session = session;
-    session.on('remoteSettings', ({ maxConcurrentStreams = STREAMS_MAX }) => {
+    session.on('remoteSettings', ({ maxConcurrentStreams = STREAMS_MAX }: Settings) => {
       this.isConnected = true;
       this.streamsMax = Math.min(maxConcurrentStreams, STREAMS_MAX);
       // node:http2 would keep the request until a stream ends, and then send it unchecked.
@@ -190,7 +191,7 @@ export class GrpcConnection implements BudgetedConnection, ExchangeOwner {
         this.#break('the service has lowered its limit of streams');
       else if (this.isFree) this.#deps.free(this);
     });
-    session.on('goaway', (code, lastStreamId) => {
+    session.on('goaway', (code: number, lastStreamId: number) => {
       this.#goaway = { isError: code !== constants.NGHTTP2_NO_ERROR, lastStreamId };
       this.retire();
     });

@@ -194,10 +194,9 @@ it('a request that was sent by a thread that dies has an unknown outcome', async
     socket.write('HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n{"dtm_result":"FAIL', kill);
   });
   const call = await caller(openGate(), MORTAL);
-  expect(await call(`${origin}/act`)).toMatchObject({
-    kind: 'unknown',
-    detail: expect.stringContaining('out of memory'),
-  });
+  const outcome = await call(`${origin}/act`);
+  expect(outcome.kind).toBe('unknown');
+  expect(JSON.stringify(outcome)).toContain('out of memory');
 });
 
 it('a TLS thread that is stuck is replaced, and its calls have an unknown outcome', async () => {

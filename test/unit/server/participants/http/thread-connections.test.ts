@@ -41,8 +41,8 @@ it('keeps its other connections when the system refuses an address at once', asy
   // TCP cannot connect to a multicast address, and this one never leaves the machine.
   const noRoute: LookupFunction = (_name, _options, done) =>
     done(null, [{ address: 'ff01::1', family: 6 }]);
-  const error = await connectedTo(port, tls, noRoute).catch((cause) => cause);
-  expect([error?.message, other.destroyed]).toEqual([expect.stringContaining('ff01::1'), false]);
+  const error = await connectedTo(port, tls, noRoute).then(() => '', String);
+  expect([error, other.destroyed]).toEqual([expect.stringContaining('ff01::1'), false]);
 });
 
 it('carries long bodies in both directions, and changes nothing in them', async () => {

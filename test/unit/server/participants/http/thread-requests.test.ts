@@ -2,6 +2,7 @@
 
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { Worker } from 'node:worker_threads';
 import { Pool } from 'undici';
 import { expect, it, vi } from 'vitest';
@@ -225,7 +226,7 @@ it('hears the answer to a long request before its end is confirmed, sends the ne
     const head = 'HTTP/1.1 200 OK\\r\\nContent-Length: ' + globalThis.said.length + '\\r\\n\\r\\n';
     tell({ kind: 'read', bytes: bytes(head + globalThis.said), requestsSent: globalThis.count });
   }`);
-  const streams: Socket[] = [];
+  const streams: Duplex[] = [];
   const pool = new Pool('https://localhost', {
     connections: 1,
     connect: (options, done) => {
