@@ -4,7 +4,7 @@
 import type { AlertsConfig } from '../../engine/alerts/index.ts';
 import type { Zones } from '../../engine/members/index.ts';
 import type { ReplicaConfig } from '../../engine/replica/index.ts';
-import { DEFAULT_SCHEDULER_CONFIG } from '../../engine/scheduler/index.ts';
+import { DEFAULT_SCHEDULER_CONFIG, type SchedulerConfig } from '../../engine/scheduler/index.ts';
 import { DEFAULT_STORE_CONFIG } from '../../engine/store/index.ts';
 import { raftNodeConfig } from '../../raft/index.ts';
 import type { Config, LiveSettings } from '../config/index.ts';
@@ -87,11 +87,7 @@ export function replicaConfig(config: Config): ReplicaConfig {
       ...DEFAULT_SCHEDULER_CONFIG,
       ...scheduler,
       ...config.targets,
-      callsPerTargetMax: config.participants.connectionsPerTargetMax,
-      callsMax: config.participants.callsMax,
-      circuitFailuresMax: config.participants.circuitFailuresMax,
-      circuitDelayMsMin: config.participants.circuitDelayMsMin,
-      circuitDelayMsMax: config.participants.circuitDelayMsMax,
+      ...callLimitsOf(config),
       commitEachResult: transactions.commitEachResult,
       retryIntervalMsMax: transactions.retryIntervalMsMax,
       purgeIntervalMs: retention.purgeIntervalMs,
@@ -159,4 +155,10 @@ export function participantsConfig(config: Config, certificates: Certificates): 
 /** dtm reads this variable, too. */
 export function isDocker(): boolean {
   return (process.env['IS_DOCKER'] ?? '') !== '';
+}
+
+function callLimitsOf({ participants }: Config): Partial<SchedulerConfig> {
+  const { callsMax, circuitFailuresMax, circuitDelayMsMin, circuitDelayMsMax } = participants;
+  const callsPerTargetMax = participants.connectionsPerTargetMax;
+  return { callsPerTargetMax, callsMax, circuitFailuresMax, circuitDelayMsMin, circuitDelayMsMax };
 }

@@ -61,7 +61,7 @@ export class GrpcConnection implements BudgetedConnection, ExchangeOwner {
   readonly #deps: GrpcConnectionDeps;
   readonly #socket: GatedStream;
   #session: ClientHttp2Session | undefined;
-  #streamCount = 0;
+  readonly #exchanges = new Set<GrpcExchange>();
   /** The limit of concurrent calls. It is 0 until the server's SETTINGS arrive. */
   streamsMax = 0;
   #accountedBytes = 0;
@@ -91,6 +91,10 @@ export class GrpcConnection implements BudgetedConnection, ExchangeOwner {
     this.#socket.on('close', () => {
       deps.budget.forget(this);
       this.#break('closed');
+      // Node does not always close the streams. Deferred, so that it reports what has arrived.
+      deps.clock.defer(() => {
+        for (const exchange of this.#exchanges) exchange.connectionClosed();
+      });
     });
   }
 
@@ -122,11 +126,11 @@ export class GrpcConnection implements BudgetedConnection, ExchangeOwner {
   }
 
   get isFree(): boolean {
-    return this.#streamCount < this.streamsMax && !this.hasEnded;
+    return this.#exchanges.size < this.streamsMax && !this.hasEnded;
   }
 
   isIdleSince(atMs: number): boolean {
-    return this.#streamCount === 0 && this.#idleSinceMs <= atMs;
+    return this.#exchanges.size === 0 && this.#idleSinceMs <= atMs;
   }
 
   /** The connection must be free. @throws if the headers are too long or invalid. */
@@ -135,10 +139,10 @@ export class GrpcConnection implements BudgetedConnection, ExchangeOwner {
     const stream = this.#session.request(requestHeaders(headers));
     const isUnsent = this.#socket.beginRequest();
     this.wasUsed = true;
-    this.#streamCount += 1;
     const exchange = new GrpcExchange(stream, message, this, (result) =>
       ended(result.kind === 'interrupted' && isUnsent() ? { kind: 'unsent' } : result),
     );
+    this.#exchanges.add(exchange);
     if (stream.id === STREAM_ID_MAX) this.retire();
     return exchange;
   }
@@ -165,10 +169,10 @@ export class GrpcConnection implements BudgetedConnection, ExchangeOwner {
     return rstCode === constants.NGHTTP2_REFUSED_STREAM && goaway?.isError !== true;
   }
 
-  streamClosed(): void {
-    this.#streamCount -= 1;
+  streamClosed(exchange: GrpcExchange): void {
+    this.#exchanges.delete(exchange);
     this.#accountedBytes += END_ALLOWANCE_BYTES;
-    if (this.#streamCount === 0) this.#idleSinceMs = this.#deps.clock.monotonicMs();
+    if (this.#exchanges.size === 0) this.#idleSinceMs = this.#deps.clock.monotonicMs();
     this.#closeWhenIdle();
     if (this.#isFreeCheckScheduled) return;
     this.#isFreeCheckScheduled = true;
@@ -187,7 +191,7 @@ export class GrpcConnection implements BudgetedConnection, ExchangeOwner {
       this.isConnected = true;
       this.streamsMax = Math.min(maxConcurrentStreams, STREAMS_MAX);
       // node:http2 would keep the request until a stream ends, and then send it unchecked.
-      if (this.#streamCount > this.streamsMax && this.#socket.hasUnwrittenRequest)
+      if (this.#exchanges.size > this.streamsMax && this.#socket.hasUnwrittenRequest)
         this.#break('the service has lowered its limit of streams');
       else if (this.isFree) this.#deps.free(this);
     });
@@ -200,7 +204,7 @@ export class GrpcConnection implements BudgetedConnection, ExchangeOwner {
   }
 
   #closeWhenIdle(): void {
-    if (!this.#hasEnded || this.#streamCount > 0 || this.#socket.destroyed) return;
+    if (!this.#hasEnded || this.#exchanges.size > 0 || this.#socket.destroyed) return;
     if (!this.isConnected) {
       this.#break('closed');
       return;

@@ -29,7 +29,7 @@ export interface ExchangeOwner {
   contentArrived(bytes: number): void;
   /** Whether the service guarantees that it has not processed the request of a closed stream. */
   hasRefused(stream: ClientHttp2Stream): boolean;
-  streamClosed(): void;
+  streamClosed(exchange: GrpcExchange): void;
 }
 
 /** Before each message: whether it is compressed, and its length in four bytes. */
@@ -91,7 +91,12 @@ export class GrpcExchange {
     this.#ended = undefined;
     if (!this.#stream.closed && !this.#stream.destroyed)
       this.#stream.close(constants.NGHTTP2_CANCEL);
-    this.#owner.streamClosed();
+    this.#owner.streamClosed(this);
+  }
+
+  /** Ends the call with what has arrived. */
+  connectionClosed(): void {
+    this.#finish();
   }
 
   #head(headers: IncomingHttpHeaders, flags: number): void {

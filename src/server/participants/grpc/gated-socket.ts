@@ -49,7 +49,11 @@ export class GatedSocket extends Duplex implements GatedStream {
       this.bytesRead += bytes.length;
       if (!this.push(bytes)) socket.pause();
     });
-    socket.on('end', () => this.push(null));
+    socket.on('end', () => {
+      this.push(null);
+      // After a protocol error, node:http2 stops reading without a word, and would miss the end.
+      this.resume();
+    });
     socket.on('error', (error) => this.destroy(error));
   }
 

@@ -134,6 +134,8 @@ export class ThreadStream extends Duplex {
         this.#hasEnded = true;
         if (this.#endedBeforeSend(message.requestsSent)) this.destroy(unsent('other side closed'));
         else this.#endWhenRead(() => this.push(null));
+        // See ../grpc/gated-socket.ts.
+        if (this.#isMultiplexed) this.resume();
         return;
       case 'closed':
         this.#closed(message.error, message.requestsSent);

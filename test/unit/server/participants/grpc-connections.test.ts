@@ -89,6 +89,20 @@ async function takeAndSayNothing(host: string, port: number): Promise<void> {
   closing.push(() => server.close());
 }
 
+it('a call ends at once if its service closes the connection after a protocol error', async () => {
+  const server = createTcpServer((socket) => {
+    socket.on('error', () => undefined).write(frame({ type: 4, flags: 0, streamId: 0 }));
+    socket.on('data', (bytes) => {
+      if (bytes.includes('please')) socket.end(frame({ type: 0, flags: 0, streamId: 0 }));
+    });
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  closing.push(() => server.close());
+  const { port } = server.address() as AddressInfo;
+  const call = callTo(port, { payload: Buffer.from('please'), timeoutMs: 600_000 });
+  expect((await callOnce(caller(), call)).kind).toBe('unknown');
+});
+
 describe('the connections of a gRPC target', () => {
   it('get no more calls than the service allows, and the others ask again before they are sent', async () => {
     const { port, streams } = await service(() => undefined, { maxConcurrentStreams: 2 });
