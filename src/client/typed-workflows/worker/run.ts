@@ -1,6 +1,7 @@
 // One run of a typed workflow: from taking the lease until the workflow ends or only waits.
 // It executes the steps, and reports to the cluster in checkpoints, which extend the workflow's
 // journal and renew the lease. A step is open from when it is recorded until it has a result.
+// run-end.ts decides when and how the run ends.
 //
 // Invariants
 //   RU1. A step starts only when the cluster's last response shows it as open, and half of the
@@ -21,36 +22,25 @@
 //   RU8. A workflow that began without the mark `defaults` runs only from cluster version 20 on. An
 //        earlier leader would not park its calls that lack a receipt, and would repeat them for ever.
 
-import type { Context } from '../../context.ts';
-import { InvalidRequestError, NondeterminismError, UsageError } from '../../core/errors.ts';
+import { InvalidRequestError, UsageError } from '../../core/errors.ts';
 import type { TransactionRequest } from '../../transactions/transaction.ts';
-import { isAllOrNothing, type Workflow } from '../definition.ts';
 import { WorkflowNotFoundError } from '../errors.ts';
 import { Batch, EVENTS_MAX } from '../replay/batch.ts';
-import { whyNotCompensable } from '../replay/changes.ts';
-import type { Ending } from '../replay/ending.ts';
 import { Execution } from '../replay/execution.ts';
 import type { ExecutionHost } from '../replay/host.ts';
-import { hasEffect, type Step } from '../steps/steps.ts';
 import type { WorkflowWire } from '../wire.ts';
 import type { OpenStep, RunView, WorkflowEvent, WorkflowView } from '../wire-types.ts';
-import { type AttemptEnd, attempt, needsResult, type Task, thrownText } from './attempt.ts';
-import { isDueSoon, OpenSteps } from './open-steps.ts';
+import { type AttemptEnd, attempt, needsResult, type Task } from './attempt.ts';
+import { OpenSteps } from './open-steps.ts';
 import { substituteFor } from './rejected-ends.ts';
-import { traceOf } from './stack-trace.ts';
+import { RunEnd, type RunEndDeps, type RunState } from './run-end.ts';
 import type { SuspendedFunctions } from './suspended.ts';
 import { actionTask, rollbackTask, type StepTask, withCallTimeout } from './tasks.ts';
 
-export interface RunDeps {
-  readonly context: Context;
+export interface RunDeps extends RunEndDeps {
   readonly wire: WorkflowWire;
   readonly suspended: Pick<SuspendedFunctions, 'keep'>;
-  readonly workflow: Workflow;
-  readonly gid: string;
   readonly id: string;
-  /** A serverless run starts no new attempt this long after its first one (serverless.ts). */
-  readonly sliceMs: number | undefined;
-  readonly onError: (error: unknown) => void;
 }
 
 /** The lease duration until the cluster has sent its own. */
@@ -58,13 +48,6 @@ const LEASE_MS = 5_000;
 const HEARTBEATS_PER_LEASE = 6;
 /** A request times out after this fraction of the lease, in time to renew it at another node. */
 const ATTEMPTS_PER_LEASE = 4;
-/** How long a function may wait for something other than a step. */
-const BLOCKED_MS_MAX = 60_000;
-/**
- * After starting a child workflow, a run with a long journal polls for the child's end instead of
- * suspending, because a replay would be expensive.
- */
-const CHILD_POLL = { rowsMin: 100, msMin: 20, forMsPerRow: 10 };
 
 const PARKS_ALL_CALLS_VERSION = 20;
 const NOT_FINALIZED =
@@ -78,6 +61,7 @@ function needsUpgrade({ input, defaults, cluster_version: version = 0 }: RunView
 /** Drives a workflow under one lease: executes its steps, and checkpoints them to the cluster. */
 export class Run {
   readonly #deps: RunDeps;
+  readonly #end: RunEnd;
   #execution: Execution;
   readonly #halted = new AbortController();
   /** The attempts that have started, until their end is added to a checkpoint. */
@@ -99,8 +83,6 @@ export class Run {
   /** `#sentMs` on the wall clock, which also advances while the machine is suspended. */
   #sentWallMs = 0;
   #respondedMs = 0;
-  #blockedSinceMs: number | undefined;
-  #childStartedMs = Number.NEGATIVE_INFINITY;
   #sliceEndMs: number | undefined;
   #isClosing = false;
   #isOnlyReplay = false;
@@ -111,6 +93,7 @@ export class Run {
 
   constructor(deps: RunDeps) {
     this.#deps = deps;
+    this.#end = new RunEnd(deps);
     this.#execution = this.#newExecution();
     this.#open = new OpenSteps(this.#execution, []);
   }
@@ -240,7 +223,7 @@ export class Run {
     const waits = [...this.#open.byName.values(), this.#view?.run?.compensation];
     const retryMs = waits.map((open) => open?.retry_in_ms ?? 0).filter((ms) => ms > 0);
     const dueMs = Math.min(
-      this.#childPollMs() ?? heartbeatMs,
+      this.#end.childPollMs(this.#view) ?? heartbeatMs,
       timerMs ?? heartbeatMs,
       heartbeatMs,
       ...retryMs,
@@ -268,11 +251,13 @@ export class Run {
     }
     await this.#execution.advance(batch);
     if (this.#view?.status === 'prepared') this.#open.giveUpOptionalSteps(batch, this.#running);
-    if (batch.events.some(({ type }) => type === 'child')) this.#childStartedMs = this.#now();
+    if (batch.events.some(({ type }) => type === 'child')) this.#end.noteChildStarted();
     this.#isNotified = this.#ended.length > 0;
     const hasStoppedEarly = batch.isFull || this.#execution.ending?.kind === 'broken';
     const isIdle = this.#running.size === 0 && !batch.isFull;
-    const last = isIdle ? await this.#terminalEvents(hasNewEvents || batch.events.length > 0) : [];
+    const last = isIdle
+      ? await this.#end.events(this.#state(), hasNewEvents || batch.events.length > 0)
+      : [];
     const defersTimers = hasStoppedEarly && this.#execution.hasPendingSignal();
     const { timeoutMs } = this.#deps.context.caller;
     return {
@@ -281,137 +266,21 @@ export class Run {
     };
   }
 
-  /** The events that end this run, if nothing is left to start (RU3). */
-  async #terminalEvents(hasNewEvents: boolean): Promise<readonly WorkflowEvent[]> {
-    if ((this.#view?.status ?? 'prepared') !== 'prepared')
-      return this.#terminalEventsOfCompensation(hasNewEvents);
-    return await this.#terminalEventsOfSteps();
-  }
-
-  async #terminalEventsOfSteps(): Promise<readonly WorkflowEvent[]> {
-    const open = this.#execution.openSteps();
-    const steps = open.filter(({ work }) => work !== undefined);
-    for (const step of steps) this.#open.failIfExhausted(step);
-    const { ending } = this.#execution;
-    if (ending !== undefined && ending.kind !== 'returned')
-      return this.#eventsOf(this.#execution.finalEnding(ending));
-    const compensation = this.#view?.run?.compensation;
-    if (this.#afterReplay !== undefined || steps.some(({ name }) => this.#mustStart(name)))
-      return [];
-    if (!this.#isClosing) {
-      if (steps.some(({ name }) => this.#open.isDue(name)) || this.#pollsFor(open)) return [];
-      if (compensation !== undefined && isDueSoon(compensation))
-        return await this.#stopUnlessCompensable(compensation);
-    }
-    // Do not end the workflow while steps or compensations are open. After continue-as-new the
-    // function would lack a compensation's code, and a child workflow that has returned gets no
-    // callback.
-    const mustWait = open.some(hasEffect) || compensation !== undefined;
-    if (ending !== undefined && !mustWait)
-      return this.#eventsOf(this.#execution.finalEnding(ending));
-    return open.length > 0 || mustWait || this.#isClosing
-      ? [this.#suspension(this.#open.earliestRetries(steps))]
-      : this.#stopIfBlocked();
+  #state(): RunState {
+    return {
+      execution: this.#execution,
+      open: this.#open,
+      view: this.#view,
+      leaseMs: this.#leaseMs,
+      isClosing: this.#isClosing,
+      mustKeepLease: this.#afterReplay !== undefined,
+      mustStart: (name) => this.#mustStart(name),
+    };
   }
 
   /** See RU6. */
   #mustStart(name: string): boolean {
     return !this.#isOnlyReplay && this.#open.isPivotDue(name);
-  }
-
-  #pollsFor(open: readonly Step[]): boolean {
-    return this.#childPollMs() !== undefined && open.some(({ begin }) => begin.type === 'child');
-  }
-
-  #stopIfBlocked(): readonly WorkflowEvent[] {
-    this.#blockedSinceMs ??= this.#now();
-    if (this.#now() - this.#blockedSinceMs < BLOCKED_MS_MAX) return [];
-    const error = new UsageError(
-      'the function awaits something that is not a step. Move that work into flow.step()',
-    );
-    return this.#eventsOf({ kind: 'broken', error });
-  }
-
-  /** The polling interval, or undefined if the run does not poll. */
-  #childPollMs(): number | undefined {
-    const ageMs = this.#now() - this.#childStartedMs;
-    const rows = this.#view?.run?.rows ?? 0;
-    const polls = rows >= CHILD_POLL.rowsMin && ageMs < rows * CHILD_POLL.forMsPerRow;
-    return polls && this.#deps.sliceMs === undefined
-      ? Math.max(CHILD_POLL.msMin, ageMs / 8)
-      : undefined;
-  }
-
-  /**
-   * The events that end this run while the workflow compensates. The cluster declines an unforced
-   * suspension while a compensation that the worker must run is due.
-   */
-  async #terminalEventsOfCompensation(hasNewEvents: boolean): Promise<readonly WorkflowEvent[]> {
-    const due = this.#view?.run?.compensation;
-    if (this.#isClosing) return [{ ...this.#suspension(), force: true }];
-    if (due === undefined && this.#mayStillReachSteps()) return [];
-    if (hasNewEvents || due === undefined || !isDueSoon(due)) {
-      // `checkCompensations` may advance the function, and compensation code must not see that
-      // state. So force the suspension, which leaves any compensation to a new run.
-      const force = this.#execution.mayLackCompensation() ? { force: true as const } : {};
-      const error = await this.#execution.checkCompensations();
-      return error === undefined
-        ? [{ type: 'suspend', retries: [], ...force }]
-        : this.#eventsOf({ kind: 'broken', error });
-    }
-    return await this.#stopUnlessCompensable(due);
-  }
-
-  async #stopUnlessCompensable(due: OpenStep): Promise<readonly WorkflowEvent[]> {
-    const what = whyNotCompensable(due, (await this.#execution.reach(due.name))?.step);
-    if (what === undefined) return [];
-    const { ending } = this.#execution;
-    const difference = `${what}. Deploy the earlier code, or do it by hand and mark it as done`;
-    const error =
-      ending?.kind === 'broken'
-        ? ending.error
-        : new NondeterminismError(this.#deps.gid, difference);
-    return this.#eventsOf({ kind: 'broken', error });
-  }
-
-  /**
-   * Whether the function awaits a promise that is not a step, and may yet reach a step with an
-   * added compensation. Such a replay waits at most half a lease, because its lease is not renewed.
-   */
-  #mayStillReachSteps(): boolean {
-    if (!this.#execution.awaitsNoStep() || !this.#execution.mayLackCompensation()) return false;
-    this.#blockedSinceMs ??= this.#now();
-    return this.#now() - this.#blockedSinceMs < this.#leaseMs / 2;
-  }
-
-  #eventsOf(ending: Ending): readonly WorkflowEvent[] {
-    if (ending.kind === 'returned') {
-      const { result, nextInput: input } = ending;
-      if (input === undefined) return [{ type: 'complete', result }];
-      return [{ type: 'continue', input, all_or_nothing: isAllOrNothing(this.#deps.workflow) }];
-    }
-    if (ending.kind === 'failed')
-      return [{ type: 'fail', reason: ending.reason }, this.#suspension()];
-    const { error } = ending;
-    // If the workflow is not created yet, the caller of `start` gets the error.
-    if (this.#view !== undefined) this.#deps.onError(error);
-    return [
-      {
-        type: 'error',
-        error_kind: error instanceof NondeterminismError ? 'nondeterminism' : 'exception',
-        detail: error instanceof NondeterminismError ? error.message : thrownText(error),
-        ...(error instanceof NondeterminismError ? {} : traceOf(error)),
-      },
-    ];
-  }
-
-  /**
-   * Builds a suspend event. A rollback may have begun meanwhile, so `unchecked` tells the cluster
-   * that this run has not checked for compensations that a deploy has added.
-   */
-  #suspension(retries: readonly string[] = []): WorkflowEvent & { readonly type: 'suspend' } {
-    const unchecked = this.#execution.mayLackCompensation() ? { unchecked: true as const } : {};
-    return { type: 'suspend', retries, ...unchecked };
   }
 
   /** Starts the steps that the last response shows as open (RU1). */
@@ -452,7 +321,7 @@ export class Run {
     if (sliceMs !== undefined) this.#sliceEndMs ??= this.#now() + sliceMs;
     const abort = new AbortController();
     const isCode = task.op === 'action' && typeof task.action === 'function';
-    this.#blockedSinceMs = undefined;
+    this.#end.noteAttemptStarted();
     this.#running.set(task.name, { abort, isCode, needsResult: needsResult(task) });
     const waitedMs = Math.max(
       this.#now() - this.#sentMs,
@@ -501,7 +370,8 @@ export class Run {
     // What the cluster rejects would be rejected again, so it becomes the workflow's error.
     const isStopped = isSingleEvent && !kept.some(({ type }) => type === 'result');
     if (isStopped && this.#running.size === 0 && this.#ended.length === 0) {
-      this.#applyResponse(await this.#send(this.#eventsOf({ kind: 'broken', error }), 0));
+      const last = this.#end.eventsOf(this.#state(), { kind: 'broken', error });
+      this.#applyResponse(await this.#send(last, 0));
       return;
     }
     const view = await this.#send([], 0);
