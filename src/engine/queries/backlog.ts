@@ -25,7 +25,7 @@ import {
   type StatusAndType,
   UNFINISHED_KINDS,
 } from './awake.ts';
-import type { QueryContext } from './explanation.ts';
+import type { QueryContext } from './context.ts';
 import { MANY_WORKFLOWS, type OpenWorkflows } from './open-workflows.ts';
 
 export interface BacklogSource {

@@ -7,7 +7,8 @@ export {
   type UnfinishedSource,
 } from './backlog.ts';
 export { type ContendedKeys, contendedKeys } from './contended-keys.ts';
-export { explain, holdOn, type QueryContext } from './explanation.ts';
+export type { QueryContext } from './context.ts';
+export { explain } from './explanation.ts';
 export { findLeftoverKeys } from './leftover-keys.ts';
 export { StateQueries } from './lists.ts';
 export { Monitor } from './monitor.ts';
@@ -17,3 +18,4 @@ export { rollbackText, spanText } from './phrases.ts';
 export { countTransactions, searchTransactions } from './search.ts';
 export { sampleStuck } from './stuck-sample.ts';
 export type { Count, CountBounds } from './unfinished-counter.ts';
+export { holdOn } from './wait.ts';

@@ -11,8 +11,8 @@ import { allRulesOf, pauseOf, type TargetRecord } from '../execution/index.ts';
 import { gidOfBytes, statusOfIndexes } from '../state/index.ts';
 import { isFinal } from '../transaction/index.ts';
 import { isOnlyDue } from './awake.ts';
+import type { Hold, QueryContext } from './context.ts';
 import { DayStatistics } from './day-statistics.ts';
-import type { Hold, QueryContext } from './explanation.ts';
 import { OpenWorkflows } from './open-workflows.ts';
 import { ThroughputCounter } from './throughput.ts';
 import {

@@ -149,3 +149,7 @@ export function spanText(ms: number): string {
   const [unit, unitMs] = UNITS.find(([, length]) => ms >= 2 * length) ?? ['s', 1_000];
   return `${Math.max(1, Math.round(ms / unitMs))} ${unit}`;
 }
+
+export function quoted(name: string | undefined): string {
+  return name === undefined ? '' : ` ${JSON.stringify(name)}`;
+}

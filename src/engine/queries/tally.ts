@@ -8,7 +8,7 @@ import {
   type Transaction,
   type TransactionStatus,
 } from '../transaction/index.ts';
-import type { QueryContext } from './explanation.ts';
+import type { QueryContext } from './context.ts';
 
 export interface Summary {
   readonly status: TransactionStatus;

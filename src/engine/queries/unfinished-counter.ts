@@ -33,7 +33,7 @@ import {
   maySleep,
   UNFINISHED_KINDS,
 } from './awake.ts';
-import type { QueryContext } from './explanation.ts';
+import type { QueryContext } from './context.ts';
 import { MANY_WORKFLOWS, type OpenWorkflows } from './open-workflows.ts';
 import { type Summary, summaryOf, type Tally, tallyOf } from './tally.ts';
 

@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { blockerOf, errorKindOf } from '../../../../src/engine/descriptions/index.ts';
 import { rowOrderOf } from '../../../../src/engine/patterns/index.ts';
-import { explain, type Hold } from '../../../../src/engine/queries/explanation.ts';
+import type { Hold } from '../../../../src/engine/queries/context.ts';
+import { explain } from '../../../../src/engine/queries/explanation.ts';
 import type { Registration, TransactionInput } from '../../../../src/engine/transaction/index.ts';
 import {
   networkFailure,
