@@ -24,7 +24,7 @@ type ReplayOptions struct {
 // A ReplayReport is the result of [Replay].
 type ReplayReport struct {
 	Replayed int
-	// Findings has the first 1,000 workflows that would stop or take a new step. Omitted counts the others.
+	// Findings has the first 1,000 workflows that would stop or take an inserted step. Omitted counts the others.
 	Findings []Finding
 	Omitted  int
 	// UnreachedPatches has the first 1,000.
@@ -48,7 +48,7 @@ type Finding struct {
 	Workflow string
 	// Err says why it would stop, be rolled back, or lose a field of its input or of a result. It is nil if it would go on.
 	Err error
-	// NewSteps has what it would take at its next wake-up, without a signal or the end of a timer.
+	// NewSteps has the steps that it would take at its next wake-up, and that come before a recorded step.
 	NewSteps []string
 }
 
@@ -132,11 +132,18 @@ func replayOne(def *definition, gid string, v *view) (finding Finding, patches [
 	if !hasBegun && !e.ending.isBroken() {
 		return finding, nil
 	}
+	// A journal can be read between two steps, so what follows its last step may be progress.
+	isPastRecord := !hasBegun
 	for _, s := range e.steps {
+		if isPastRecord = isPastRecord || s.name == j.steps[len(j.steps)-1].Name; isPastRecord {
+			break
+		}
 		if slices.Contains(b.events, s.begin) && s.op != opCleanup && s.begin.Fingerprint != patchFingerprint {
 			finding.NewSteps = append(finding.NewSteps, s.name)
 		}
 	}
+	// The code that wrote the journal may be about to fail too, if no step follows its last result.
+	mayFailNext := isPastRecord && j.passed < len(j.resultOrder)
 	for _, r := range j.steps {
 		// A new step may hold the function up before the patch.
 		if r.isMarker() && e.isMissed(r) && (len(finding.NewSteps) == 0 || !e.wouldReach(r.Name)) {
@@ -148,7 +155,7 @@ func replayOne(def *definition, gid string, v *view) (finding Finding, patches [
 	}
 	if e.ending != nil {
 		end := e.conclusion()
-		if finding.Err = end.err; end.reason != "" {
+		if finding.Err = end.err; end.reason != "" && !mayFailNext {
 			finding.Err = fmt.Errorf("it would be rolled back (%s)", end.reason)
 		}
 	} else if ahead := e.unreached(); len(ahead) > 0 && !e.wouldReach(ahead[0].Name) {

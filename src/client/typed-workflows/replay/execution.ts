@@ -119,6 +119,11 @@ export class Execution {
     if (started !== undefined) batch.add(started);
   }
 
+  /** The names of the steps that the function has requested, in that order. */
+  requestedNames(): readonly string[] {
+    return this.#replayer.steps().map(({ step }) => step.name);
+  }
+
   /** The recorded steps that have no result yet. */
   openSteps(): readonly Step[] {
     return this.#replayer.unfinished().flatMap(({ step, isBegun }) => (isBegun ? [step] : []));

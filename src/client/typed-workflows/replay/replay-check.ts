@@ -1,4 +1,8 @@
 // Replays running workflows against the code that is about to be deployed. It only reads.
+//
+// A journal can be read between two steps: it has a result, and the checkpoint with what follows
+// from that is still to come, or was full. So what the function does after the last recorded step
+// may be ordinary progress, and is a finding only if the journal rules that out.
 
 import type { CallOptions } from '../../coordinator/coordinator.ts';
 import { checkFields, type FieldsOf, invalidOption } from '../../core/arguments.ts';
@@ -23,13 +27,13 @@ export interface ReplayFinding {
   readonly workflow: string;
   /** Why the workflow would stop or be rolled back. Undefined if it would go on. */
   readonly error: string | undefined;
-  /** The steps that it would take at its next wake-up, without a signal or the end of a timer. */
+  /** The steps that it would take at its next wake-up, and that come before a recorded step. */
   readonly newSteps: readonly string[];
 }
 
 export interface ReplayReport {
   readonly replayedCount: number;
-  /** The workflows that would stop, be rolled back or take a new step. At most 1,000. */
+  /** The workflows that would stop, be rolled back or take an inserted step. At most 1,000. */
   readonly findings: readonly ReplayFinding[];
   /** Findings beyond the first 1,000. */
   readonly omittedCount: number;
@@ -115,14 +119,13 @@ async function replay(
       execution.end({ kind: 'broken', error });
     });
     await execution.advance(batch);
-    const newSteps = batch.events.flatMap((event) => (isNewStep(event) ? [event.name] : []));
+    const begun = batch.events.flatMap((event) => (isNewStep(event) ? [event.name] : []));
+    const { newSteps, mayFailNext } = withoutProgress(journal, execution.requestedNames(), begun);
     // If `advance` began a new step, it has already checked for nondeterminism.
-    const isChecked = newSteps.length > 0 && execution.ending === undefined;
+    const isChecked = begun.length > 0 && execution.ending === undefined;
     const ending = isChecked ? undefined : await execution.predictedEnding();
-    const error = execution.awaitsNoStep() ? AWAITS_NON_STEP_ERROR : errorOf(ending);
-    // The first steps of a workflow that has not begun are no change of the code.
-    const takesNewSteps = newSteps.length > 0 && journal.some(({ op }) => op !== 'signal');
-    const isFinding = error !== undefined || takesNewSteps;
+    const error = execution.awaitsNoStep() ? AWAITS_NON_STEP_ERROR : errorOf(ending, mayFailNext);
+    const isFinding = error !== undefined || newSteps.length > 0;
     const { name } = workflow;
     return {
       finding: isFinding ? { gid, workflow: name, error, newSteps } : undefined,
@@ -135,6 +138,21 @@ async function replay(
   }
 }
 
+/** Leaves out the steps after the last recorded one. Steps begin in the order of their requests. */
+function withoutProgress(
+  journal: History['journal'],
+  requested: readonly string[],
+  begun: readonly string[],
+): { readonly newSteps: readonly string[]; readonly mayFailNext: boolean } {
+  const rows = journal.filter(({ op }) => op !== 'signal');
+  const last = rows.findLast(({ op }) => op !== 'result');
+  if (last === undefined) return { newSteps: [], mayFailNext: true };
+  const at = requested.indexOf(last.name);
+  if (at < 0) return { newSteps: begun, mayFailNext: false };
+  const later = new Set(requested.slice(at));
+  return { newSteps: begun.filter((name) => !later.has(name)), mayFailNext: rows.at(-1) !== last };
+}
+
 /** The patches that this code has removed, and whose old path the workflow may be on. */
 function untakenPatches(workflow: Workflow, journal: History['journal']): readonly string[] {
   if (journal.every(({ op }) => op === 'signal')) return [];
@@ -143,9 +161,12 @@ function untakenPatches(workflow: Workflow, journal: History['journal']): readon
     .map((name) => name.slice('patch:'.length));
 }
 
-function errorOf(ending: Ending | undefined): string | undefined {
+/** `mayFailNext`: the code that wrote the journal may be about to fail too. */
+function errorOf(ending: Ending | undefined, mayFailNext: boolean): string | undefined {
   if (ending?.kind === 'broken') return messageOf(ending.error);
-  return ending?.kind === 'failed' ? `it would be rolled back (${ending.reason})` : undefined;
+  return ending?.kind === 'failed' && !mayFailNext
+    ? `it would be rolled back (${ending.reason})`
+    : undefined;
 }
 
 function isNewStep(event: WorkflowEvent): event is BeginEvent {

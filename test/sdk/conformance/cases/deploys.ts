@@ -56,7 +56,39 @@ function stops(change: Body): Case {
   };
 }
 
+/** The check reads a workflow whose sleep has ended, and whose checkpoint with `event` is on its way. */
+function betweenSteps(next: Body, event: string): Case {
+  return async (s) => {
+    const nap: Statement = { do: 'sleep', name: 'nap', ms: 1 };
+    const before = [s.call('reserve'), nap, ...next(s)];
+    let [isHeld, release] = [false, (): void => undefined];
+    const released = new Promise<void>((resolve) => {
+      release = resolve;
+    });
+    s.defer(release);
+    const endpoint = await s.proxy(async ({ target, text }, forward) => {
+      if (target.endsWith('/checkpointWorkflow') && text.includes(`"${event}"`)) {
+        isHeld = true;
+        await released;
+      }
+      return forward();
+    });
+    const run = await s.start(await s.app([workflow(before)], { endpoints: [endpoint] }));
+    await s.until(async () => isHeld || undefined);
+    const check = (body: readonly Statement[]) =>
+      run.app.do('replay', { workflows: [workflow(body)], gids: [s.gid] });
+    expect(await check(before)).toEqual([]);
+    expect(await check([s.call('reserve'), s.call('fee'), nap, ...next(s)])).toEqual([s.gid]);
+    expect(await check([s.call('reserve'), FAIL])).toEqual([s.gid]);
+    release();
+    await s.end();
+  };
+}
+
 export const DEPLOYS: Cases = {
+  'the check takes the next step for no change': betweenSteps((s) => [s.call('ship')], 'ship'),
+  'the check takes the next failure for no change': betweenSteps(() => [FAIL], 'fail'),
+
   async 'code without a patch does not run a workflow that has taken it'(s) {
     const app = await s.app([workflow([{ do: 'patched', id: 'fee' }, GO, s.call('debit')])]);
     const run = await s.start(app);

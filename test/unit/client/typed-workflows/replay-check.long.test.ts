@@ -15,7 +15,8 @@ import {
   type Settings,
   subscribed,
 } from './billing-loop.ts';
-import { undoable } from './world.ts';
+import { operatorOf } from './operator.ts';
+import { keyedUndoable, status, undoable } from './world.ts';
 
 describe('replayWorkflows', () => {
   const failing: Month = () => Promise.reject(new FailureError('no'));
@@ -103,6 +104,36 @@ describe('replayWorkflows', () => {
     expect([replayedCount, new Set(findings.map(({ gid }) => gid)).size]).toEqual([120, 120]);
     expect(await at.replayed(old, ['p7', 'g'])).toMatchObject({ replayedCount: 1, findings: [] });
     await expect(at.replayed(old, ['nobody'])).rejects.toThrow('no workflow with the gid nobody');
+  });
+
+  it.each([{ outcome: 'succeeded', response: '{}' }, { outcome: 'refused' }])(
+    'does not take what follows a result that no run has seen for a change: %j',
+    async (resolution) => {
+      const paying: Month = async (flow, month) =>
+        month === 4 ? await flow.call('pay', keyedUndoable('pay')) : undefined;
+      const at = await subscribed(plan(paying));
+      at.answers.set('/pay', status(503));
+      await at.cluster.skip('2h');
+      at.crash();
+      await at.cluster.skip('1m');
+      const operator = operatorOf(at);
+      await operator.pause();
+      await operator.resolve('pay', resolution);
+      expect(await at.replayed(plan(paying))).toMatchObject({ replayedCount: 1, findings: [] });
+      expect((await at.replayed(plan(both(fee, paying)))).findings).toHaveLength(1);
+    },
+  );
+
+  it('reports a step or a failure beside the last recorded step', async () => {
+    const at = await subscribed();
+    const beside = (change: Month) =>
+      plan(both(charge, async (flow, month) => month === 3 && void change(flow, month)));
+    expect((await at.replayed(beside(fee))).findings).toMatchObject([{ newSteps: ['fee-3'] }]);
+    const racing: Month = (flow, month) =>
+      Promise.all(month === 3 ? [flow.sleep('month-3', '30d'), failing(flow, month)] : []);
+    expect((await at.replayed(plan(both(charge, racing)))).findings).toMatchObject([
+      { error: containing('it would be rolled back') },
+    ]);
   });
 
   it('does not take the steps behind a pending signal for a change', async () => {

@@ -79,14 +79,19 @@ def _finding_of(execution: Execution, view: Object) -> str:
             return f"it has not taken {name}, which is removed, so it may be on the old path"
     if execution.ending:
         ending = execution.conclusion()
-        if not ending.last:
-            return (
-                f"it would get stuck: {ending.error}"
-                if ending.error
-                else f"it would be rolled back ({ending.reason})"
-            )
+        if not ending.last and ending.error:
+            return f"it would get stuck: {ending.error}"
+        if not ending.last and not _may_fail_next(execution):
+            return f"it would be rolled back ({ending.reason})"
     elif (unreached := execution.changes.unreached()) and not execution.changes.would_reach(
         unreached[0].name
     ):
         return f"it would get stuck: step {unreached[0].name} is on record, but is not reached"
     return ""
+
+
+def _may_fail_next(execution: Execution) -> bool:
+    """Whether the journal was read between two steps, where its own code may fail too."""
+    journal = execution.journal
+    has_new_result = any(not row.is_passed for row in journal.results.values())
+    return has_new_result and next(reversed(journal.steps)) in execution.tasks
