@@ -28,6 +28,7 @@ const DAY_MS = 86_400_000;
 const OVERDUE_MS = 7 * DAY_MS;
 const LOOKUP_MS_MIN = 5_000;
 const LOOKUP_MS_MAX = 3_600_000;
+const LOOKUP_REPEAT_MS_MAX = 60_000;
 const LOOKUP_DELAY_PER_AGE = 3;
 const JITTER = 0.2;
 /** Lookups that are this far off are due on a whole second, so that the leader makes them together. */
@@ -63,6 +64,19 @@ export function overdueMsOf(follow: Follow | undefined, { sinceMs }: Payment): n
 }
 
 /**
+ * Whether the last lookup has failed, and the one before it has not. Only that lookup is repeated
+ * early: a single error then keeps no payment stuck for an hour, and an outage costs the provider
+ * one more request for each payment. A provider that limits the rate gets none.
+ */
+export function isFirstFailedLookup(progress: BranchProgress): boolean {
+  const [before, last] = [...progress.firstAttempts, ...progress.lastAttempts].slice(-2);
+  if (!isPendingAtProvider(progress) || last?.outcome !== 'unknown') return false;
+  // A row may not have kept the attempt before its last.
+  const wasPending = before?.outcome === 'ongoing' && before.attempt === last.attempt - 1;
+  return wasPending && last.error?.kind !== 'http_429';
+}
+
+/**
  * When the cluster next attends to the payment. The delay of a lookup grows with the payment's age,
  * so that its first hour has about six. The jitter keeps payments that began together from staying together.
  */
@@ -70,12 +84,14 @@ export function nextFollowUpMs(
   follow: Follow | undefined,
   payment: Payment,
   nowMs: number,
+  isRepeat = false,
 ): number {
   const overdueMs = overdueMsOf(follow, payment);
   if (follow?.url === undefined && payment.rejection === undefined)
     return nowMs < overdueMs ? overdueMs : nowMs + DAY_MS;
   const growingMs = LOOKUP_DELAY_PER_AGE * (nowMs - payment.sinceMs);
-  const delayMs = Math.min(Math.max(growingMs, LOOKUP_MS_MIN), LOOKUP_MS_MAX);
+  const delayMsMax = isRepeat ? LOOKUP_REPEAT_MS_MAX : LOOKUP_MS_MAX;
+  const delayMs = Math.min(Math.max(growingMs, LOOKUP_MS_MIN), delayMsMax);
   const atMs = nowMs + Math.round(delayMs * (1 - JITTER * fractionOf(`${nowMs}${payment.ids[0]}`)));
   return delayMs < ALIGNED.delayMsMin ? atMs : atMs - (atMs % ALIGNED.stepMs);
 }

@@ -3,6 +3,7 @@
 
 import {
   hasNextPart,
+  isFirstFailedLookup,
   isFollowed,
   nextFollowUpMs,
   outcomeFieldOf,
@@ -58,11 +59,12 @@ export function keepFollowing(
   const last = lastAttempt(progress);
   // An attempt has a status if its retry time comes from Retry-After.
   const earliestMs = last?.status === undefined ? 0 : (progress.retryAtMs ?? 0);
-  const retryAtMs = Math.max(earliestMs, nextFollowUpMs(call?.follow, payment, timeMs));
   // Lookups are no attempts that a retry limit counts.
   const ongoingCount = progress.ongoingCount - (last?.outcome === 'ongoing' ? 1 : 0);
   const isOverdue = timeMs >= overdueMsOf(call?.follow, payment);
   const isFailedLookup = wasFollowed && !isOverdue && last?.outcome === 'unknown';
+  const isRepeat = isFailedLookup && isFirstFailedLookup(progress);
+  const retryAtMs = Math.max(earliestMs, nextFollowUpMs(call?.follow, payment, timeMs, isRepeat));
   const unknownCount = progress.unknownCount - (isFailedLookup ? 1 : 0);
   draft.change(row, { retryAtMs, ongoingCount, unknownCount });
   if (isOverdue) changePayment(draft, row, { isOverdue: true });

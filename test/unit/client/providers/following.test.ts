@@ -39,6 +39,28 @@ describe('a bank debit', () => {
     expect(sent(provider.calls, 'GET').length).toBeLessThan(80);
   });
 
+  it.each([
+    [503, {}, 2],
+    [429, {}, 1],
+    [503, { 'retry-after': '600' }, 1],
+  ])('whose lookup gets %i with %j is looked up %i times at first', async (status, headers, count) => {
+    const at = await shop();
+    const { preset } = lateStripe(at.cluster);
+    await at.saga([preset.saga.paymentIntent({ payload: DEBIT })]);
+    await at.cluster.skip('1d');
+    let lookups = 0;
+    at.cluster.serve('http://stripe', () => {
+      lookups += 1;
+      return Response.json({}, { status, headers });
+    });
+    for (let minute = 0; minute <= 60 && (await at.operator.obstacle()) === undefined; minute += 1)
+      await at.cluster.skip('1m');
+    await at.cluster.skip('2m');
+    expect(lookups).toBe(count);
+    await at.cluster.skip('3h');
+    expect(lookups).toBeLessThanOrEqual(6);
+  });
+
   it('gives the same result by a webhook as by a lookup', async () => {
     const at = await shop();
     const { preset, forward } = lateStripe(at.cluster);
