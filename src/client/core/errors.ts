@@ -2,6 +2,9 @@
 //
 // A FailureError comes only from a participant or from application code. The coordinator's
 // rejections are `RefusedError`s, which never roll back a workflow or a message by themselves.
+//
+// Copies of the client recognize an error by its code and fields, never by its `name`. That is the
+// name of its class, except where docs/reference/client.md promises another.
 
 import { refusalOf, type StepRefusal } from '../transactions/step-refusal.ts';
 import type { TransactionRecord } from '../transactions/transaction-record.ts';
@@ -203,7 +206,7 @@ export class OngoingError extends DtmError {
  * rollback. With the outcome `unknown`, the transaction may still succeed, or may leave effects.
  */
 export class RefusedError extends DtmError {
-  override readonly name = 'RefusedError';
+  override readonly name: string = 'RefusedError';
   readonly code = 'REFUSED';
   /** The coordinator's record afterwards. Undefined if it could not be queried, as over gRPC. */
   readonly transaction: TransactionRecord | undefined;
@@ -251,13 +254,13 @@ export class GidTakenError extends DtmError {
 
 /** The coordinator rejected the request as invalid. Not retryable. */
 export class InvalidRequestError extends DtmError {
-  override readonly name = 'InvalidRequestError';
+  override readonly name: string = 'InvalidRequestError';
   readonly code = 'INVALID_REQUEST';
 }
 
 /** Any other error response, or a malformed one. It is not retried at another node. */
 export class CoordinatorError extends DtmError {
-  override readonly name = 'CoordinatorError';
+  override readonly name: string = 'CoordinatorError';
   readonly code = 'COORDINATOR';
   /** The HTTP status, or the gRPC code. */
   readonly status: number;
@@ -287,6 +290,7 @@ export class AlreadyEndedError extends CoordinatorError {
  * this call may still be accepted, so repeat it with the same gid.
  */
 export class KeyHeldError extends CoordinatorError {
+  override readonly name = 'KeyHeldError';
   readonly isKeyHeld = true;
 }
 

@@ -69,6 +69,8 @@ const NOT_FOUND = 'there is no workflow with the gid ';
 
 /** The workflow was never started, or its retention is over. */
 export class WorkflowNotFoundError extends InvalidRequestError {
+  override readonly name = 'WorkflowNotFoundError';
+
   constructor(gid: string, cause: InvalidRequestError) {
     super(NOT_FOUND + gid, cause.outcome, cause);
   }
@@ -76,6 +78,7 @@ export class WorkflowNotFoundError extends InvalidRequestError {
 
 /** The workflow has succeeded, and its last progress is not the one that was waited for. */
 export class ProgressNotReachedError extends RefusedError {
+  override readonly name = 'ProgressNotReachedError';
   readonly isProgressNotReached = true;
 
   constructor(gid: string) {

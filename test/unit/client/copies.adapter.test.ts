@@ -75,6 +75,21 @@ it('has an example of every class', () => {
   expect(['DtmError', ...Object.keys(errorsOf(own))].sort()).toEqual([...CLASSES].sort());
 });
 
+const PROMISED_NAMES: Readonly<Record<string, string>> = {
+  AlreadyEndedError: 'CoordinatorError',
+  CancelledError: 'AbortError',
+  StepExhaustedError: 'FailureError',
+  StepRefusedError: 'FailureError',
+  WorkflowFailedError: 'FailureError',
+};
+
+it.each(Object.entries(errorsOf(other)))(
+  '%s prints as its class, unless the reference gives it another name',
+  (name, error) => {
+    expect(error.name).toBe(PROMISED_NAMES[name] ?? name);
+  },
+);
+
 describe.each([
   ['the other copy', other, own],
   ['this copy', own, other],
