@@ -8,6 +8,7 @@
 import {
   awaitsReplay,
   isCompensation,
+  isFollowedQuietly,
   isPausedStep,
   isRollbackPending,
   isSkipped,
@@ -182,6 +183,8 @@ function openCallStateOf(facts: Facts, row: number, progress: BranchProgress): R
   const { definition, state, awaited } = facts;
   const { isUndoRequired, attemptCount } = progress;
   if (isUndoRequired && state.lineage?.runOf !== undefined) return 'handed_on';
+  // The row stays open for an operator, but the provider has given its result.
+  if (progress.key?.payment?.rejection !== undefined) return 'failed';
   if (isPausedStep(facts, row)) return 'paused';
   // A worker records its step before it runs it.
   const isBegun = definition.kind === 'typedWorkflow' && definition.branches[row]?.op === 'action';
@@ -217,6 +220,7 @@ function openUndoStateOf(facts: Facts, row: number): RowState | undefined {
   if (undo?.isUndoRequired !== true || undo.status !== 'prepared') return undefined;
   if (isFinal(status)) return lineage?.runOf === undefined ? undefined : 'handed_on';
   const child = childOf(facts, row);
+  if (isFollowedQuietly(undo)) return 'compensating';
   if (child?.stuckGid !== undefined || undo.attemptCount > 0) return 'compensation_stuck';
   return facts.awaited.has(row) || child !== undefined ? 'compensating' : 'compensation_due';
 }

@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { createWorkflow, FailureError } from '../../../../src/client/index.ts';
+import { rowStatesOf } from '../../../../src/engine/descriptions/index.ts';
 import { lateAdyen, lateStripe } from '../../../support/late-providers.ts';
 import { operatorOf } from '../typed-workflows/operator.ts';
 import { ADYEN, ADYEN_PAYMENT, CARD, DEBIT, SHIP, SOLD_OUT, shop } from './late-payments.ts';
@@ -43,23 +44,30 @@ describe('a bank debit', () => {
     [503, {}, 2],
     [429, {}, 1],
     [503, { 'retry-after': '600' }, 1],
-  ])('whose lookup gets %i with %j is looked up %i times at first', async (status, headers, count) => {
-    const at = await shop();
-    const { preset } = lateStripe(at.cluster);
-    await at.saga([preset.saga.paymentIntent({ payload: DEBIT })]);
-    await at.cluster.skip('1d');
-    let lookups = 0;
-    at.cluster.serve('http://stripe', () => {
-      lookups += 1;
-      return Response.json({}, { status, headers });
-    });
-    for (let minute = 0; minute <= 60 && (await at.operator.obstacle()) === undefined; minute += 1)
-      await at.cluster.skip('1m');
-    await at.cluster.skip('2m');
-    expect(lookups).toBe(count);
-    await at.cluster.skip('3h');
-    expect(lookups).toBeLessThanOrEqual(6);
-  });
+  ])(
+    'whose lookup gets %i with %j is looked up %i times at first',
+    async (status, headers, count) => {
+      const at = await shop();
+      const { preset } = lateStripe(at.cluster);
+      await at.saga([preset.saga.paymentIntent({ payload: DEBIT })]);
+      await at.cluster.skip('1d');
+      let lookups = 0;
+      at.cluster.serve('http://stripe', () => {
+        lookups += 1;
+        return Response.json({}, { status, headers });
+      });
+      for (
+        let minute = 0;
+        minute <= 60 && (await at.operator.obstacle()) === undefined;
+        minute += 1
+      )
+        await at.cluster.skip('1m');
+      await at.cluster.skip('2m');
+      expect(lookups).toBe(count);
+      await at.cluster.skip('3h');
+      expect(lookups).toBeLessThanOrEqual(6);
+    },
+  );
 
   it('gives the same result by a webhook as by a lookup', async () => {
     const at = await shop();
@@ -182,6 +190,21 @@ describe('a rollback', () => {
     await at.operator.resolve('01', { op: 'compensate', outcome: 'not-done' });
     expect(await at.cluster.ended('g')).toMatchObject({ status: 'failed', outcome: 'none' });
     expect([await at.listed(), refunds().length]).toEqual([[], 2]);
+  });
+
+  it('shows a pending refund as under way, and a rejected one as failed', async () => {
+    const at = await shop();
+    const { preset, behaviour, decide } = lateStripe(at.cluster);
+    behaviour.refundStatus = 'pending';
+    await at.saga([preset.saga.paymentIntent({ payload: CARD }), SOLD_OUT]);
+    const shown = async () => {
+      const { steps, calls } = rowStatesOf(await at.operator.read(), at.cluster.now().getTime());
+      return { step: steps[0]?.state, refund: calls[steps[0]?.undoRow ?? -1] };
+    };
+    expect(await shown()).toMatchObject({ step: 'compensating' });
+    decide('re_2', 'failed');
+    await at.cluster.skip('1h');
+    expect(await shown()).toEqual({ step: 'compensation_stuck', refund: 'failed' });
   });
 
   it('ends if the provider cancels the refund of an accepted debit that has bounced', async () => {
