@@ -271,7 +271,7 @@ export const REPAIR_ENDPOINTS = {
       outcome: outcome
         .optional()
         .describe(
-          'A step of a typed workflow can also be `refused`. So can a call with an idempotency key, which gets a new key after `not-done`. Required for a call with an idempotency key. Otherwise the default is `succeeded`.',
+          'A step of a typed workflow can also be `refused`. So can a call with an idempotency key, which gets a new key after `not-done`. Required for a pivot, and for a call with an idempotency key. Otherwise the default is `succeeded`.',
         ),
       rollBackParent,
       reason: requiredReason,

@@ -414,7 +414,7 @@ const resolve = command({
     outcome: optional(
       choice(
         'outcome',
-        'Required for a step with an idempotency key. For another step of a typed workflow, the default is succeeded.',
+        'Required for a pivot, and for a step with an idempotency key. Otherwise the default is succeeded.',
         ['succeeded', 'refused', 'not-done'],
       ),
     ),

@@ -178,7 +178,9 @@ function repairSuggestions(
   if (blocker.errorKind === 'no_receipt') {
     if (!isParkedForReceipt(blocker)) return {};
     const response = type === 'workflow' && blocker.op === 'action' ? '--response JSON ' : '';
-    return { 'If it has no SDK': `txn resolve ${response}--reason WHY ${step}` };
+    return {
+      'If it has no SDK': `txn resolve --outcome succeeded ${response}--reason WHY ${step}`,
+    };
   }
   const result = {
     'If it has succeeded':
@@ -194,7 +196,8 @@ function repairSuggestions(
     'Fix the call':
       (type !== 'workflow' || blocker.op !== 'action') && `txn edit --url URL --reason WHY ${step}`,
     'If done manually':
-      (type !== 'workflow' || blocker.op === 'compensate') && `txn resolve --reason WHY ${step}`,
+      (type !== 'workflow' || blocker.op === 'compensate') &&
+      `txn resolve --outcome succeeded --reason WHY ${step}`,
   };
 }
 

@@ -152,8 +152,11 @@ function missingOutcomeText(stored: Transaction, row: number): string {
     stored.definition.branches[row]?.op === 'action' && !goesOnlyForward(stored, row);
   if (isRejected)
     return 'was rejected by its provider, so state the outcome (--outcome): not-done sends it again, and succeeded says that you have moved the money by hand';
+  const otherwise = canBeRefused ? 'refused' : 'not-done';
+  if (!isKeySent(progress?.key))
+    return `is a pivot, so state the outcome (--outcome): succeeded if it has taken effect, and ${otherwise} if its service has declined it`;
   const state = isFollowed(progress) ? 'is pending at its provider' : 'has an idempotency key';
-  return `${state}, so state the outcome (--outcome): succeeded if the money has moved, and ${canBeRefused ? 'refused' : 'not-done'} if the provider reports a failure`;
+  return `${state}, so state the outcome (--outcome): succeeded if the money has moved, and ${otherwise} if the provider reports a failure`;
 }
 
 function outcomeRejection(

@@ -41,3 +41,13 @@ it('txn list --csv tells a restarted workflow from one whose steps remain', asyn
   const column = lines[0]!.split(',').indexOf('outcome');
   expect(lines.slice(1).map((line) => line.split(',')[column])).toEqual(['unknown', 'restarted']);
 });
+
+it.each(['http_400', 'no_receipt', 'outcome_unknown'])(
+  'txn explain states an outcome in each resolve for %s, as a pivot or a refund needs one',
+  (errorKind) => {
+    const obstacle = { errorKind, branchId: '01', op: 'compensate', nextTryMs: null, hold: null };
+    const explained = { gid: 'g', type: 'saga', sentence: '', obstacle };
+    const hints = printed('txn explain', explained).match(/txn resolve.*/g);
+    expect(hints).toEqual([expect.stringContaining('--outcome')]);
+  },
+);

@@ -73,6 +73,7 @@ it('beyond its retry limit and a failover, a pivot that was not done leaves noth
   await cluster.skip('1m');
   await cluster.crashLeader();
   await cluster.skip('1m');
+  await expect(operator.resolve('02', {})).rejects.toThrow('is a pivot, so state the outcome');
   await operator.resolve('02', { outcome: 'not-done' });
   expect(await cluster.ended('g')).toMatchObject({ status: 'failed', outcome: 'none' });
   expect([count('/payout'), count('/undo-debit')]).toEqual([1, 1]);
