@@ -73,7 +73,8 @@ export function isFirstFailedLookup(progress: BranchProgress): boolean {
   if (!isPendingAtProvider(progress) || last?.outcome !== 'unknown') return false;
   // A row may not have kept the attempt before its last.
   const wasPending = before?.outcome === 'ongoing' && before.attempt === last.attempt - 1;
-  return wasPending && last.error?.kind !== 'http_429';
+  const kind = last.error?.kind;
+  return wasPending && kind !== 'http_429' && kind !== 'payment_overdue';
 }
 
 /**

@@ -63,7 +63,7 @@ export function keepFollowing(
   const ongoingCount = progress.ongoingCount - (last?.outcome === 'ongoing' ? 1 : 0);
   const isOverdue = timeMs >= overdueMsOf(call?.follow, payment);
   const isFailedLookup = wasFollowed && !isOverdue && last?.outcome === 'unknown';
-  const isRepeat = isFailedLookup && isFirstFailedLookup(progress);
+  const isRepeat = isFirstFailedLookup(progress);
   const retryAtMs = Math.max(earliestMs, nextFollowUpMs(call?.follow, payment, timeMs, isRepeat));
   const unknownCount = progress.unknownCount - (isFailedLookup ? 1 : 0);
   draft.change(row, { retryAtMs, ongoingCount, unknownCount });
