@@ -1,5 +1,6 @@
 // What an unfinished transaction waits for, until when, and what would unblock it. Pure. These are
-// clauses of the sentence in explanation.ts, so its invariant XP1 holds for them.
+// clauses of the sentence in explanation.ts, so they quote no response, and of a URL only the
+// target.
 
 import { needsResolution } from '../../shared/responses/error-kinds.ts';
 import { selectionText } from '../admin/index.ts';

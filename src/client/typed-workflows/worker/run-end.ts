@@ -30,9 +30,9 @@ export interface RunState {
   readonly view: WorkflowView | undefined;
   readonly leaseMs: number;
   readonly isClosing: boolean;
-  /** A cancellation has yet to be sent (RU7). */
+  /** A cancellation has yet to be sent. */
   readonly mustKeepLease: boolean;
-  /** Whether the step starts even if the run is closing (RU6). */
+  /** Whether the step starts even if the run is closing. */
   readonly mustStart: (name: string) => boolean;
 }
 
@@ -61,7 +61,7 @@ export class RunEnd {
     this.#childStartedMs = this.#now();
   }
 
-  /** Returns no events if the run goes on. Call it only while no attempt is running (RU3). */
+  /** Returns no events if the run goes on. Call it only while no attempt is running. */
   async events(run: RunState, hasNewEvents: boolean): Promise<readonly WorkflowEvent[]> {
     if ((run.view?.status ?? 'prepared') !== 'prepared')
       return this.#eventsOfCompensation(run, hasNewEvents);
