@@ -44,6 +44,11 @@ export const UNFINISHED_KINDS: readonly StatusAndType[] = TRANSACTION_STATUSES.f
  * (typed-workflows/pauses.ts).
  */
 const SOON_MS = 5 * 60_000 + 10_000;
+/**
+ * A workflow that waits for a worker is due a retry interval after its change. A parked one is due
+ * a minute later at the earliest (execution/parking.ts).
+ */
+const BACKLOG_DUE_MS_MAX = 30_000;
 const WORKFLOW_LISTING = listingPrefix('prepared', 'workflow');
 const KEYS_PER_PAGE = 1_000;
 /** Bounds the memory for the gids. */
@@ -85,12 +90,13 @@ export function awakeScans(fromMs: number, untilMs: number): readonly IndexScan[
 }
 
 /**
- * Whether a transaction with these index key prefixes (execution/index-keys.ts) is a running
- * workflow that is due, and has no failed call.
+ * Whether a change at `nowMs` that leaves these index key prefixes (execution/index-keys.ts) is of a
+ * running workflow that is due or nearly so, and has no failed or parked call.
  */
 export function isOnlyDue([listing, due, stuck]: readonly string[], nowMs: number): boolean {
   const isWorkflow = listing?.startsWith(WORKFLOW_LISTING) === true;
-  return isWorkflow && due !== undefined && stuck === undefined && dueOfKey(due).dueMs <= nowMs;
+  if (!isWorkflow || due === undefined || stuck !== undefined) return false;
+  return dueOfKey(due).dueMs <= nowMs + BACKLOG_DUE_MS_MAX;
 }
 
 export async function* pagesOf(

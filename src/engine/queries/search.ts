@@ -8,16 +8,10 @@
 //        more follow.
 
 import type { TimeSlice } from '../../base/time-slice.ts';
-import {
-  type IsThrottled,
-  indexedStatusesOf,
-  isStoredStatus,
-  matches,
-  type TransactionFilter,
-} from '../descriptions/index.ts';
-import type { Key, ListEntry, StateReader } from '../state/index.ts';
+import { type IsThrottled, matches, type TransactionFilter } from '../descriptions/index.ts';
+import type { Key, StateReader } from '../state/index.ts';
 import { readListed } from '../store/index.ts';
-import { isFinal, type Transaction } from '../transaction/index.ts';
+import type { Transaction } from '../transaction/index.ts';
 import { candidatesAfter } from './candidates.ts';
 
 export interface Search {
@@ -95,46 +89,4 @@ export async function searchTransactions(
     cursor = last.position;
   }
   return { transactions, cursor, scanned };
-}
-
-const COUNT_BOUNDS = { keysMax: 50_000, scannedMax: 5_000 };
-
-/** Counts the matches. An incomplete count has reached a limit, and is a lower bound. */
-export async function countTransactions(
-  reader: () => StateReader,
-  search: Omit<Search, 'cursor' | 'limit'>,
-  { keysMax, scannedMax } = COUNT_BOUNDS,
-): Promise<{ readonly count: number; readonly isComplete: boolean }> {
-  const needsNoReads = isDecidedByKeys(search.filter);
-  let count = 0;
-  let cursor: string | undefined = '';
-  // Each page does bounded work (SE2), so a limit on pages bounds the whole count.
-  const pagesMax = needsNoReads ? keysMax / CANDIDATES_PER_PAGE : scannedMax / SCANNED_MAX;
-  for (let pages = 0; pages < pagesMax && cursor !== undefined; pages += 1) {
-    await search.timeSlice?.yieldIfOver();
-    if (needsNoReads) {
-      const entries: readonly ListEntry[] =
-        (await candidatesAfter(reader, search.filter, cursor, CANDIDATES_PER_PAGE))?.entries ?? [];
-      count += entries.filter(({ gid }) => gid.startsWith(search.filter.gidPrefix ?? '')).length;
-      cursor = entries.at(-1)?.position;
-    } else {
-      const page = await searchTransactions(reader, { ...search, cursor, limit: SCANNED_MAX });
-      count += page?.transactions.length ?? 0;
-      cursor = page?.cursor;
-    }
-  }
-  return { count, isComplete: cursor === undefined };
-}
-
-/**
- * Whether index keys alone decide the filter, so that no transaction must be read. The keys of the
- * time index have status, type and time. Those of the gid index have only the gid.
- */
-function isDecidedByKeys(filter: TransactionFilter): boolean {
-  const isByGid = filter.gidPrefix !== undefined && indexedStatusesOf(filter).some(isFinal);
-  if (filter.statuses?.every(isStoredStatus) === false) return false;
-  const known = isByGid ? [] : ['statuses', 'type', 'createdFromMs', 'createdToMs'];
-  return Object.entries(filter).every(
-    ([field, value]) => value === undefined || field === 'gidPrefix' || known.includes(field),
-  );
 }

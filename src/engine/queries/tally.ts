@@ -178,7 +178,7 @@ function add(group: StuckGroup, blocker: Blocker, gid: string, createdMs: number
 }
 
 function addName({ names }: StuckGroup, name: string): void {
-  if (names.includes(name)) return;
+  if (name > (names[SAMPLES_MAX - 1] ?? name) || names.includes(name)) return;
   names.push(name);
   names.sort().splice(SAMPLES_MAX);
 }

@@ -6,7 +6,7 @@ import { countRecords } from '../../../../src/engine/backup/record-counts.ts';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import { matches, type TransactionFilter } from '../../../../src/engine/descriptions/index.ts';
 import { byKey, indexPairsOf, type Pair } from '../../../../src/engine/history/index.ts';
-import { searchTransactions } from '../../../../src/engine/queries/index.ts';
+import { countTransactions, searchTransactions } from '../../../../src/engine/queries/index.ts';
 import { findLeftoverKeys } from '../../../../src/engine/queries/leftover-keys.ts';
 import { getUnexpired } from '../../../../src/engine/state/history.ts';
 import {
@@ -139,7 +139,27 @@ it.each([1, 2, 3])(
       };
       const expected = all.filter((one) => matches(filter, one, 0)).map(({ state }) => state.gid);
       expect((await node.search(filter, pick(1, 3, 100))).gids).toEqual(expected);
+      const { name, labels, ...rest } = filter;
+      for (const one of [filter, { ...rest, name }, { ...rest, labels }]) {
+        expect(await countTransactions(() => node.reader, { filter: one, nowMs: 0 })).toEqual({
+          count: all.filter((each) => matches(one, each, 0)).length,
+          isComplete: true,
+        });
+      }
     }
+  },
+);
+
+it.each<TransactionFilter>([{ name: 'buy' }, { labels: ['shop=a'], statuses: ['succeed'] }])(
+  'counts %j without reading a transaction',
+  async (filter) => {
+    const node = upgraded();
+    for (const gid of ['a', 'b', 'c']) node.finish(gid, named('buy', { shop: 'a' }));
+    node.finish('d', named('sell', { shop: 'b' }));
+    const get = (key: string) =>
+      key === SEARCH_START_KEY ? node.reader.get(key) : expect.unreachable();
+    const total = await countTransactions(() => ({ ...node.reader, get }), { filter, nowMs: 0 });
+    expect(total).toEqual({ count: 3, isComplete: true });
   },
 );
 

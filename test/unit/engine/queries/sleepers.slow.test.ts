@@ -1,6 +1,7 @@
 // Sleeping workflows are counted, and not read: open-workflows.ts OW1 and unfinished-counter.ts SU4.
 
 import { expect, it, vi } from 'vitest';
+import { parkedUntilMs } from '../../../../src/engine/execution/index.ts';
 import {
   collectStuckStats,
   countUnfinished,
@@ -200,6 +201,19 @@ it('SU5: a count that reads little of a backlog finds every failed and parked ca
     expect(node.reads.values).toBe(2 * 12);
   }
   expect(await node.monitor.count()).toMatchObject({ stuckCount: 2 * 1_502, isComplete: true });
+});
+
+it('SU5: workflows that are due soon after their change belong to the backlog, but a parked one does not', async () => {
+  const node = new Watched(1_000);
+  await node.monitor.count();
+  for (let at = 0; at < 100; at += 1) node.start(`b${at}`, sleep(10_000));
+  node.apply({ kind: 'park', gid: 's0', reason: 'bug', untilMs: parkedUntilMs(0, node.nowMs) });
+  node.reads.values = 0;
+  expect(await node.monitor.count({ backlogMax: 10 })).toMatchObject({
+    groups: [{ errorKind: 'parked', count: 1 }],
+    isComplete: false,
+  });
+  expect(node.reads.values).toBe(2 * 11);
 });
 
 it('a count of all is not cut short by one that it joins, which reads little of a backlog', async () => {
