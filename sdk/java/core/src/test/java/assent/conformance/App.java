@@ -67,7 +67,7 @@ final class App {
             : Handlers.unverified();
     barrier =
         deployment.has("database")
-            ? Barrier.of(Databases.at(deployment.get("database").asText()))
+            ? Barrier.of(Databases.poolAt(deployment.get("database").asText()))
             : null;
   }
 
