@@ -3,6 +3,7 @@
 
 import { type ClientRequest, request as requestHttp } from 'node:http';
 import { type Agent, type RequestOptions, request as requestHttps } from 'node:https';
+import { scheduler } from 'node:timers/promises';
 import {
   codingHeaderOf,
   codingsIn,
@@ -24,12 +25,13 @@ export interface HttpRequest {
   readonly agent?: Agent | undefined;
   /**
    * Selects node:http, because fetch costs several times as much. The APIs other than typed
-   * workflows keep fetch, because applications may configure it.
+   * workflows keep fetch, because applications may configure it. Such a request is sent at the end
+   * of the event loop's turn.
    */
   readonly avoidsFetch?: boolean | undefined;
   /**
    * Set for a typed workflow's step, and to fetch tokens and keys. The body is returned undecoded,
-   * or dropped if it is longer than this. It implies `avoidsFetch`.
+   * or dropped if it is longer than this. It selects node:http too.
    */
   readonly rawBytesMax?: number | undefined;
   /** A redirect has led to another origin, now or before. */
@@ -273,8 +275,22 @@ async function sendWithPrivateCa(request: HttpRequest, ca: PrivateCa): Promise<H
   }
 }
 
+let turnEnd: Promise<void> | undefined;
+
+/**
+ * Requests that leave together reach the node together, and share its log entry. Unlike
+ * `setImmediate`, `scheduler` is not replaced by the fake timers of test runners.
+ */
+function endOfTurn(): Promise<void> {
+  turnEnd ??= scheduler.yield().then(() => {
+    turnEnd = undefined;
+  });
+  return turnEnd;
+}
+
 async function sendOnce(request: HttpRequest): Promise<HttpResponse> {
   const { agent, avoidsFetch, rawBytesMax } = request;
+  if (avoidsFetch === true) await endOfTurn();
   if (agent !== undefined || avoidsFetch === true || rawBytesMax !== undefined)
     return await sendWithNodeHttp(request);
   const { method, url, body, headers, signal } = request;
