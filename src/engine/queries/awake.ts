@@ -49,6 +49,7 @@ const SOON_MS = 5 * 60_000 + 10_000;
  * a minute later at the earliest (execution/parking.ts).
  */
 const BACKLOG_DUE_MS_MAX = 30_000;
+const STUCK_INDEX = stuckRange().gte;
 const WORKFLOW_LISTING = listingPrefix('prepared', 'workflow');
 const KEYS_PER_PAGE = 1_000;
 /** Bounds the memory for the gids. */
@@ -93,9 +94,10 @@ export function awakeScans(fromMs: number, untilMs: number): readonly IndexScan[
  * Whether a change at `nowMs` that leaves these index key prefixes (execution/index-keys.ts) is of a
  * running workflow that is due or nearly so, and has no failed or parked call.
  */
-export function isOnlyDue([listing, due, stuck]: readonly string[], nowMs: number): boolean {
+export function isOnlyDue([listing, due, next]: readonly string[], nowMs: number): boolean {
   const isWorkflow = listing?.startsWith(WORKFLOW_LISTING) === true;
-  if (!isWorkflow || due === undefined || stuck !== undefined) return false;
+  // The keys of the stuck index come before those of the search index.
+  if (!isWorkflow || due === undefined || next?.startsWith(STUCK_INDEX) === true) return false;
   return dueOfKey(due).dueMs <= nowMs + BACKLOG_DUE_MS_MAX;
 }
 

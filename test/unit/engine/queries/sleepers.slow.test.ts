@@ -8,7 +8,7 @@ import {
   Monitor,
 } from '../../../../src/engine/queries/index.ts';
 import { UnfinishedCounter } from '../../../../src/engine/queries/unfinished-counter.ts';
-import type { StateReader } from '../../../../src/engine/state/index.ts';
+import { type StateReader, startSearchIndex } from '../../../../src/engine/state/index.ts';
 import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import {
   bareInput,
@@ -64,6 +64,8 @@ class Watched extends Replica {
 
   constructor(sleeperCount: number) {
     super();
+    // As in a cluster, each workflow has a key in the search index too.
+    startSearchIndex(this.state, this.nowMs - 1);
     const reindex = this.state.reindex.bind(this.state);
     this.state.reindex = (name, before, after) => {
       reindex(name, before, after);
@@ -79,7 +81,12 @@ class Watched extends Replica {
   }
 
   start(gid: string, events: WorkflowEvent[]): void {
-    const transaction = bareInput(gid, { type: 'workflow', queryPrepared: 'http://ap/' });
+    const customData = '{"name":"order"}';
+    const transaction = bareInput(gid, {
+      type: 'workflow',
+      queryPrepared: 'http://ap/',
+      customData,
+    });
     this.operate({ kind: 'startWorkflow', transaction, defaults: DEFAULTS, run: 'r', events });
     this.nowMs += 1;
   }
