@@ -2,8 +2,11 @@
 
 import { expect } from 'vitest';
 import type { Statement } from '../language.ts';
-import { UNAVAILABLE } from '../lib/participants.ts';
+import { exchange } from '../lib/http.ts';
+import { json, UNAVAILABLE } from '../lib/participants.ts';
 import { type Cases, GO, type Stage, variable, workflow } from '../lib/stage.ts';
+
+const earlySteps = (s: Stage) => Array.from({ length: 20 }, (_, at) => s.call(`early-${at}`));
 
 /** Starts a workflow with a long journal. `leases` tells for each wake-up whether it was resumed. */
 async function long(s: Stage, rest: readonly Statement[]) {
@@ -16,8 +19,7 @@ async function long(s: Stage, rest: readonly Statement[]) {
     if (view.resumption) suspensions += 1;
     return response;
   });
-  const early = Array.from({ length: 20 }, (_, at) => s.call(`early-${at}`));
-  const app = await s.app([workflow([...early, ...rest])], { endpoints: [endpoint] });
+  const app = await s.app([workflow([...earlySteps(s), ...rest])], { endpoints: [endpoint] });
   return {
     run: await s.start(app),
     leases,
@@ -47,6 +49,34 @@ export const SUSPENDED: Cases = {
     await run.signal();
     await run.smoothResult();
     expect(s.services.payloads('book')).toEqual([{ id: 'right' }]);
+  },
+
+  async 'a kept function is replayed unless its lease is resumed'(s) {
+    s.services.on('quote', json({ id: 'lost' }));
+    let token: string | undefined;
+    let recorded = 'lost';
+    // As after a restore: the node knows no such token, and has another result.
+    const endpoint = await s.proxy(async (request, forward) => {
+      if (token !== undefined && request.text.includes(token)) {
+        recorded = 'kept';
+        const text = request.text.replace(token, 'x'.repeat(token.length));
+        const response = await exchange(s.node.origin, { ...request, text });
+        return { ...response, body: response.body.replace('lost', recorded) };
+      }
+      const response = await forward();
+      token ??= (JSON.parse(response.body) as { resumption?: { token: string } }).resumption?.token;
+      return response;
+    });
+    const body = [
+      ...earlySteps(s),
+      s.call('quote', { result: true }),
+      { do: 'sleep', name: 'nap', ms: 1_000 } as const,
+      s.call('book', { payload: variable('quote') }),
+    ];
+    const run = await s.start(await s.app([workflow(body)], { endpoints: [endpoint] }));
+    await run.smoothResult();
+    // Another instance, or one that has not kept the function yet, offers no token.
+    expect(s.services.payloads('book')).toEqual([{ id: recorded }]);
   },
 
   async 'a kept function goes on after timers and signals, and repeats no step'(s) {
