@@ -13,8 +13,8 @@ async function echoingSender() {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => server.close().closeAllConnections());
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  return async (path: string) =>
-    (await sendOverNetwork({ method: 'GET', url: origin + path, avoidsFetch: true })).text;
+  return async (path: string, signal?: AbortSignal) =>
+    (await sendOverNetwork({ method: 'GET', url: origin + path, avoidsFetch: true, signal })).text;
 }
 
 it('the requests of a turn leave at its end, each in the context of its caller', async () => {
@@ -32,6 +32,17 @@ it('the requests of a turn leave at its end, each in the context of its caller',
   expect(opened).not.toHaveBeenCalled();
   expect(await Promise.all(responses)).toEqual(['/a', '/b']);
   expect(started.toSorted()).toEqual(['/a a', '/b b']);
+});
+
+it('a request that is aborted before the end of its turn does not leave', async () => {
+  const send = await echoingSender();
+  const halted = new AbortController();
+  const responses = [send('/a', halted.signal), send('/b')];
+  halted.abort('halted');
+  expect(await Promise.allSettled(responses)).toEqual([
+    { status: 'rejected', reason: 'halted' },
+    { status: 'fulfilled', value: '/b' },
+  ]);
 });
 
 it("a request leaves although the application's test has fake timers", async () => {

@@ -140,7 +140,14 @@ it.each([1, 2, 3])(
       const expected = all.filter((one) => matches(filter, one, 0)).map(({ state }) => state.gid);
       expect((await node.search(filter, pick(1, 3, 100))).gids).toEqual(expected);
       const { name, labels, ...rest } = filter;
-      for (const one of [filter, { ...rest, name }, { ...rest, labels }]) {
+      const counted: TransactionFilter[] = [
+        filter,
+        { ...rest, name },
+        { ...rest, labels },
+        { ...rest, labels: ['shop'] },
+        { ...rest, name, gidPrefix: 'ü' },
+      ];
+      for (const one of counted) {
         expect(await countTransactions(() => node.reader, { filter: one, nowMs: 0 })).toEqual({
           count: all.filter((each) => matches(one, each, 0)).length,
           isComplete: true,

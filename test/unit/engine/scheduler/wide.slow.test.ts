@@ -120,6 +120,17 @@ describe('wide transactions', () => {
     expect(looks).toBeLessThan(10);
   });
 
+  it('that are barely wide are not all evaluated without yielding', async () => {
+    const clock = new ManualClock();
+    let looks = 0;
+    const turns = new WidePacer<{ rowCount: number }>(clock, () => {
+      looks += 1;
+    });
+    for (let i = 0; i < 1_000; i += 1) turns.add({ rowCount: 64 });
+    await clock.advance(0);
+    expect(looks).toBeLessThan(100);
+  });
+
   it('that are barely wide are barely slowed', async () => {
     const { node } = countingNode();
     node.caller.answer = () => ({ kind: 'success', afterMs: 1 });
