@@ -26,6 +26,7 @@ async function long(rest: (flow: StrictFlow) => Promise<unknown>, keepsFunctions
   const { cluster } = at;
   assert(cluster instanceof MemoryCluster);
   const starts: string[] = [];
+  const errors: unknown[] = [];
   let serving = '';
   const workflow = createWorkflow({
     name: 'w',
@@ -37,9 +38,12 @@ async function long(rest: (flow: StrictFlow) => Promise<unknown>, keepsFunctions
     },
   });
   const newWorker = () =>
-    cluster
-      .newClient({}, Object.assign(new VirtualProcess(cluster), { keepsFunctions }))
-      .worker({ callback: 'http://program/assent', workflows: [workflow], verifyCallback: false });
+    cluster.newClient({}, Object.assign(new VirtualProcess(cluster), { keepsFunctions })).worker({
+      callback: 'http://program/assent',
+      workflows: [workflow],
+      verifyCallback: false,
+      onError: (error) => void errors.push(error),
+    });
   const workers = { a: newWorker(), b: newWorker() };
   let next: keyof typeof workers = 'a';
   cluster.serve('http://program', async ({ url }) => {
@@ -53,6 +57,7 @@ async function long(rest: (flow: StrictFlow) => Promise<unknown>, keepsFunctions
   return {
     ...at,
     starts,
+    errors,
     operator: operatorOf(at),
     handle: cluster.client.workflow(workflow, 'g'),
     ownHandle: workers.a.handle(workflow, 'g'),
@@ -135,6 +140,28 @@ describe('KF1: a worker that keeps functions', () => {
     expect([at.starts.length, undone, at.payloads('undo-early').length]).toEqual([2, ['code'], 20]);
   });
 
+  it("still rejects a step in another step's code after a wake-up", async () => {
+    const at = await long(async (flow) => {
+      await flow.waitFor('go');
+      await flow.step('outer', () => void flow.call('inner', undoable('inner')), {
+        readOnly: true,
+      });
+    });
+    await at.cluster.run(at.handle.signal('go', 1));
+    await at.cluster.skip('100ms');
+    expect([at.starts, at.payloads('inner')]).toEqual([['a'], []]);
+    expect(String(at.errors[0])).toContain('the code of a step cannot take steps');
+  });
+
+  it('KF2: counts the time of a function from its last suspension', async () => {
+    const at = await long(async (flow) => {
+      await flow.sleep('first', '20s');
+      await flow.sleep('second', '20s');
+    });
+    await at.cluster.skip('41s');
+    expect(at.starts).toEqual(['a']);
+  });
+
   it('KF2: forgets the function of a long sleeper', async () => {
     const at = await long((flow) => flow.sleep('long', '31s'));
     await at.cluster.skip('32s');
@@ -206,12 +233,16 @@ describe('the token of a suspension', () => {
   it('RK2: counts only for the next lease of an unchanged journal', async () => {
     const { workflow, token } = await suspension();
     expect(rowsKnownBy(token, leased(workflow))).toBe(60);
+    const resultRow = workflow.definition.branches.findIndex(({ op }) => op === 'result');
     const changes: Record<string, Change> = {
       'another lease': leased,
       'a repair': repaired,
       'a cancellation': withState(() => ({ status: 'aborting' })),
       'a reused gid': withState(({ createTimeMs }) => ({ createTimeMs: createTimeMs + 1 })),
       'the next generation': withState(() => ({ lineage: { generation: 2 } })),
+      'a pending cancellation': withState(() => ({ lineage: { pendingCancellation: 'why' } })),
+      'a failing worker': withRow(0, { lastAttempts: [{ outcome: 'unknown' }] }),
+      'another status of a result': withRow(resultRow, { status: 'failed' }),
       'a commit': withRow(2, { isCommitted: true }),
       'a restore that has lost a row': ({ definition, state }) => ({
         definition: { ...definition, branches: definition.branches.slice(0, -1) },
