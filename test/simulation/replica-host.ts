@@ -340,6 +340,7 @@ export class ReplicaHost {
       directory: DIRECTORY,
       addresses: new Map(this.#identity.voters.map(({ nodeId }) => [nodeId, addressOf(nodeId)])),
       isHistoryOff: options.history === undefined || this.isBeforeHistory,
+      clusterVersionMax: this.clusterVersionMax,
       trailingEntries: options.trailingEntries,
       outageConfirmationMs: options.outageConfirmationMs ?? 3_000,
       zones: this.zones,

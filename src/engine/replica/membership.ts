@@ -52,7 +52,7 @@ export function membership(
   const members = new Members({
     ...shared,
     nodeId: identity.nodeId,
-    clusterVersionMax: CLUSTER_VERSION_MAX,
+    clusterVersionMax: config.clusterVersionMax ?? CLUSTER_VERSION_MAX,
     details: () => ({
       version: config.version,
       disk: diskStats(log),

@@ -94,6 +94,8 @@ export interface ReplicaConfig extends StorageConfig {
    * For the simulator: finished transactions do not move to immutable history files.
    */
   readonly isHistoryOff?: boolean;
+  /** For the simulator: the node reports this as the newest cluster version that it knows. */
+  readonly clusterVersionMax?: number;
   /** The release of Assent, which the list of members shows. */
   readonly version?: string;
 }

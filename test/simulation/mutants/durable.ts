@@ -185,9 +185,9 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
   },
   {
     name: 'strictInserts',
-    what: 'a strict workflow runs an inserted step for past iterations',
+    what: 'a workflow runs an inserted step for past iterations',
     testFile: DEPLOYS_TEST,
-    testName: 'stops a strict workflow',
+    testName: 'stops the workflow until it is listed',
     edits: [
       {
         file: 'client/typed-workflows/replay/changes.ts',
