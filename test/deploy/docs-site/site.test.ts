@@ -73,7 +73,7 @@ describe('in a browser', () => {
     const counts = [...PAGES]
       .map(([path, html]) => [path, html.split('<pre class="diagram"').length - 1] as const)
       .filter(([, count]) => count > 0);
-    expect(counts.map(([path]) => path)).toContain('docs/concepts.html');
+    expect(counts.map(([path]) => path)).toContain('docs/internals/architecture.html');
     for (const [path, count] of counts) {
       const drawings = (await open(path)).locator('.diagram > svg');
       await expect.poll(() => drawings.count(), { message: path }).toBe(count);
@@ -91,7 +91,7 @@ describe('in a browser', () => {
   it.each([
     ['replace a node', '/docs/reference/members.html#replace-a-node'],
     ['kubernetes', '/deploy/helm/assent/#assent-on-kubernetes'],
-    ['幂等', '/README.zh-CN.html#使用须知'],
+    ['幂等', '/README.zh-CN.html#限制'],
   ])('the first result for "%s" is %s', async (query, link) => {
     const page = await open('');
     await page.getByRole('button', { name: 'Search' }).click();
