@@ -10,9 +10,14 @@ import {
 } from '../transaction/index.ts';
 import type { QueryContext } from './context.ts';
 
-export interface Summary {
-  readonly status: TransactionStatus;
+interface Sample {
+  readonly gid: string;
   readonly createdMs: number;
+}
+
+/** Describes one transaction, or several that are alike. Then the gid is that of the oldest. */
+export interface Summary extends Sample {
+  readonly status: TransactionStatus;
   /** The transaction's name. It is set only if the transaction is stuck, or can be. */
   readonly name: string | undefined;
   /**
@@ -24,6 +29,8 @@ export interface Summary {
   readonly ifHeld: readonly Blocker[];
   /** From this time on the summary may be stale, even if the transaction has not changed. */
   readonly validUntilMs: number;
+  /** Of several transactions: their number, and the oldest of them. */
+  readonly several?: { readonly count: number; readonly samples: readonly Sample[] };
 }
 
 interface StuckGroup {
@@ -42,7 +49,7 @@ interface StuckGroup {
   /** Some names of its transactions, the first in alphabetical order. */
   readonly names: string[];
   /** Sample transactions, the oldest first. */
-  readonly samples: { readonly gid: string; readonly createdMs: number }[];
+  readonly samples: Sample[];
 }
 
 /** Totals over the unfinished transactions, with the stuck ones grouped by service and error. */
@@ -70,14 +77,14 @@ const NONE: readonly Blocker[] = [];
 
 /** Returns undefined if the transaction has ended. */
 export function summaryOf(transaction: Transaction, nowMs: number): Summary | undefined {
-  const { status, createTimeMs } = transaction.state;
+  const { gid, status, createTimeMs } = transaction.state;
   if (isFinal(status)) return undefined;
   const possible = blockersOf(transaction, nowMs, () => true);
   const haveAllFailed = possible.every(({ errorKind }) => errorKind !== 'not_called');
   const seen = new Set<string>();
   const distinct = (all: readonly Blocker[]): readonly Blocker[] => {
-    const kept = all.filter(({ target, path, errorKind, thrownAt = '' }) => {
-      const key = `${errorKind} ${target} ${path} ${thrownAt}`;
+    const kept = all.filter((blocker) => {
+      const key = causeOf(blocker);
       const isNew = !seen.has(key);
       seen.add(key);
       return isNew;
@@ -93,11 +100,52 @@ export function summaryOf(transaction: Transaction, nowMs: number): Summary | un
   else if (possible.length === 0)
     validUntilMs = plannedActions(transaction, nowMs)?.waitUntilMs ?? validUntilMs;
   const name = possible.length === 0 ? undefined : nameOfTransaction(transaction.definition);
-  return { status, createdMs: createTimeMs, name, blockers, ifHeld, validUntilMs };
+  return { gid, status, createdMs: createTimeMs, name, blockers, ifHeld, validUntilMs };
+}
+
+function causeOf({ target, path, errorKind, thrownAt = '' }: Blocker): string {
+  return `${errorKind} ${target} ${path} ${thrownAt}`;
+}
+
+/** Merges the summaries of single transactions that have the same status, name and causes. */
+export function mergeAlike(summaries: Iterable<Summary>): readonly Summary[] {
+  const alike = new Map<string, [Summary, ...Summary[]]>();
+  for (const summary of summaries) {
+    const { status, name, blockers, ifHeld } = summary;
+    const key = JSON.stringify([status, name, blockers.map(causeOf), ifHeld.map(causeOf)]);
+    if (alike.get(key)?.push(summary) === undefined) alike.set(key, [summary]);
+  }
+  return [...alike.values()].map((all) => (all.length === 1 ? all[0] : merge(all)));
+}
+
+function merge(alike: [Summary, ...Summary[]]): Summary {
+  const [oldest] = alike.sort(byAge);
+  const mergeBlockers = (list: 'blockers' | 'ifHeld'): readonly Blocker[] =>
+    oldest[list].map((first, at) => {
+      const all = alike.map((summary) => summary[list][at] ?? first);
+      const nextTriesMs = all.flatMap(({ nextTryMs }) => nextTryMs ?? []);
+      return {
+        ...first,
+        sinceMs: Math.min(...all.map(({ sinceMs }) => sinceMs)),
+        attemptCount: Math.max(...all.map(({ attemptCount }) => attemptCount)),
+        nextTryMs: nextTriesMs.length === 0 ? undefined : Math.min(...nextTriesMs),
+      };
+    });
+  return {
+    ...oldest,
+    blockers: mergeBlockers('blockers'),
+    ifHeld: mergeBlockers('ifHeld'),
+    validUntilMs: Math.min(...alike.map(({ validUntilMs }) => validUntilMs)),
+    several: { count: alike.length, samples: alike.slice(0, SAMPLES_MAX) },
+  };
+}
+
+function byAge(a: Sample, b: Sample): number {
+  return a.createdMs - b.createdMs || (a.gid < b.gid ? -1 : 1);
 }
 
 export function tallyOf(
-  summaries: ReadonlyMap<string, Summary>,
+  summaries: Iterable<Summary>,
   { isThrottled, prefixesOf }: Pick<QueryContext, 'isThrottled' | 'prefixesOf'>,
 ): Tally {
   const byStatus = { prepared: 0, submitted: 0, aborting: 0, succeed: 0, failed: 0 };
@@ -105,22 +153,25 @@ export function tallyOf(
   let oldestMs = Number.POSITIVE_INFINITY;
   let oldestStuckMs = oldestMs;
   let stuckCount = 0;
-  for (const [gid, { status, createdMs, name, blockers, ifHeld }] of summaries) {
-    byStatus[status] += 1;
+  for (const summary of summaries) {
+    const { status, createdMs, name, blockers, ifHeld, several } = summary;
+    const { count, samples } = several ?? { count: 1, samples: [summary] };
+    byStatus[status] += count;
     oldestMs = Math.min(oldestMs, createdMs);
     const all =
-      ifHeld === NONE
+      ifHeld.length === 0
         ? blockers
         : blockers.concat(ifHeld.filter(({ target, path }) => isThrottled(target, path)));
     if (all.length === 0) continue;
-    stuckCount += 1;
+    stuckCount += count;
     oldestStuckMs = Math.min(oldestStuckMs, createdMs);
     const counted = all.length === 1 ? undefined : new Set<StuckGroup>();
     for (const blocker of all) {
       const group = groupOf(byTarget, blocker, prefixesOf);
       if (counted?.has(group) === true) continue;
       counted?.add(group);
-      add(group, blocker, gid, createdMs);
+      add(group, blocker, count);
+      for (const sample of samples) addSample(group, sample);
       if (name !== undefined) addName(group, name);
     }
   }
@@ -165,16 +216,18 @@ function groupOf(
   return group;
 }
 
-function add(group: StuckGroup, blocker: Blocker, gid: string, createdMs: number): void {
+function add(group: StuckGroup, blocker: Blocker, count: number): void {
   const { attemptCount, nextTryMs } = blocker;
-  const { samples } = group;
-  group.count += 1;
+  group.count += count;
   group.sinceMs = Math.min(group.sinceMs, blocker.sinceMs);
   group.attemptsMax = Math.max(group.attemptsMax, attemptCount);
   if (nextTryMs !== undefined) group.nextTryMs = Math.min(group.nextTryMs ?? nextTryMs, nextTryMs);
+}
+
+function addSample({ samples }: StuckGroup, { gid, createdMs }: Sample): void {
   if (createdMs > (samples[SAMPLES_MAX - 1]?.createdMs ?? createdMs)) return;
   samples.push({ gid, createdMs });
-  samples.sort((a, b) => a.createdMs - b.createdMs || (a.gid < b.gid ? -1 : 1)).splice(SAMPLES_MAX);
+  samples.sort(byAge).splice(SAMPLES_MAX);
 }
 
 function addName({ names }: StuckGroup, name: string): void {

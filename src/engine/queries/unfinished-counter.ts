@@ -35,6 +35,7 @@ import {
 } from './awake.ts';
 import type { QueryContext } from './context.ts';
 import { MANY_WORKFLOWS, type OpenWorkflows } from './open-workflows.ts';
+import { Summaries } from './summaries.ts';
 import { type Summary, summaryOf, type Tally, tallyOf } from './tally.ts';
 
 export interface UnfinishedCounterDeps {
@@ -79,7 +80,7 @@ const PACE = { workMs: 4, pauseMs: 2 };
 export class UnfinishedCounter {
   readonly #deps: UnfinishedCounterDeps;
   readonly #weightMax: number;
-  readonly #summaries = new Map<string, Summary>();
+  readonly #summaries = new Summaries();
   readonly #unread = new Set<string>();
   /** The unread workflows of the backlog, which are not in `#unread`. */
   readonly #backlog = new Set<string>();
@@ -153,16 +154,15 @@ export class UnfinishedCounter {
     await workflows.step();
     const oldestWorkflowMs = await workflows.oldestMs();
     const scans = this.#planScans(Math.floor(nowMs));
-    for (const [gid, { validUntilMs, blockers }] of this.#summaries)
-      if (validUntilMs <= nowMs)
-        this.changed(gid, this.#workflows.has(gid) && blockers.length === 0);
+    for (const { gid, blockers } of this.#summaries.expiredAt(nowMs))
+      this.changed(gid, this.#workflows.has(gid) && blockers.length === 0);
     await this.#catchUp(scans, untilMs);
     const isComplete =
       this.#unread.size + this.#backlog.size + scans.length + this.#backlogScans.length === 0 &&
       workflows.isComplete &&
       !this.#hasDropped &&
       !this.#hasDroppedAsleep;
-    const tally = tallyOf(this.#summaries, queryContext());
+    const tally = tallyOf(this.#summaries.merged(), queryContext());
     const unseen = Math.max(0, workflows.count - this.#workflows.size);
     return {
       ...tally,
@@ -244,16 +244,16 @@ export class UnfinishedCounter {
     const { gid, dueMs = 0 } = state;
     const isClear = summary.blockers.length + summary.ifHeld.length === 0;
     if (maySleep(state) && isClear && dueMs >= this.#horizonMs) return;
-    this.#keep(gid, summary, nowMs);
+    this.#keep(summary, nowMs);
     if (maySleep(state) && this.#summaries.has(gid)) this.#workflows.add(gid);
   }
 
-  #keep(gid: string, summary: Summary, nowMs: number): void {
-    const { blockers, ifHeld, validUntilMs } = summary;
+  #keep(summary: Summary, nowMs: number): void {
+    const { gid, blockers, ifHeld, validUntilMs } = summary;
     if (blockers.length + ifHeld.length === 0 && validUntilMs > nowMs + ASLEEP_MS_MIN) {
       if (this.#asleep.size >= ASLEEP_FACTOR * this.#weightMax) this.#hasDroppedAsleep = true;
       else {
-        this.#summaries.set(gid, summary);
+        this.#summaries.add(summary);
         this.#asleep.add(gid);
       }
       return;
@@ -262,14 +262,13 @@ export class UnfinishedCounter {
       this.#hasDropped = true;
       return;
     }
-    this.#summaries.set(gid, summary);
+    this.#summaries.add(summary);
     this.#weight += weightOf(summary);
   }
 
   #forget(gid: string): void {
-    const summary = this.#summaries.get(gid);
+    const summary = this.#summaries.remove(gid);
     if (summary === undefined) return;
-    this.#summaries.delete(gid);
     this.#workflows.delete(gid);
     if (!this.#asleep.delete(gid)) this.#weight -= weightOf(summary);
   }

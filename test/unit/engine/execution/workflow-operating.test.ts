@@ -82,12 +82,12 @@ it.each([true, false])('a trace is shown only with the texts (%s)', (texts) => {
 
 it('stuck workflows are grouped by where they have thrown', () => {
   const { node, start, send } = cluster();
-  const sketches = new Map<string, Summary>();
+  const sketches: Summary[] = [];
   for (const [gid, thrownAt] of Object.entries({ one: 'f', two: 'g', three: 'g' })) {
     start(gid, CODE);
     send(gid, 'r', 2, { ...THREW, trace: { stack: `at ${thrownAt}`, thrownAt } }, SUSPEND);
     const sketch = summaryOf(node.get(gid), node.nowMs);
-    if (sketch !== undefined) sketches.set(gid, sketch);
+    if (sketch !== undefined) sketches.push(sketch);
   }
   expect(tallyOf(sketches, { isThrottled: () => false }).groups).toMatchObject([
     { thrownAt: 'g', count: 2 },

@@ -307,7 +307,7 @@ describe('stuck transactions', () => {
     await node.clock.advance(100);
     const { nowMs } = node.clock;
     const all = node.called.map((gid) => node.committedNow(gid)!);
-    const sketches = new Map(all.map((one) => [one.definition.gid, summaryOf(one, nowMs)!]));
+    const sketches = all.map((one) => summaryOf(one, nowMs)!);
     expect(tallyOf(sketches, { isThrottled: () => false }).groups).toMatchObject([
       { target: S1, route: '/orders/*/pay', count: 3 },
       { target: S1, route: '/mail', count: 2 },
