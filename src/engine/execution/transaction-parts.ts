@@ -14,6 +14,8 @@
 //        result, and all nodes compute the same state.
 
 import {
+  type Decoded,
+  type DecodedParts,
   decodeDefinitionHead,
   decodePayloadPart,
   decodeProgressPart,
@@ -62,15 +64,7 @@ const COPY_REVISION = 2 ** 30;
 
 export type IsLarge = (definition: TransactionDefinition) => boolean;
 
-interface Decoded<T> {
-  readonly bytes: Uint8Array;
-  readonly value: T;
-}
-
-interface CacheEntry {
-  readonly definition: Decoded<TransactionDefinition>;
-  readonly rows: readonly Decoded<RowsPart>[];
-  readonly progress: readonly Decoded<ProgressPart>[];
+interface CacheEntry extends DecodedParts {
   readonly bytes: number;
 }
 

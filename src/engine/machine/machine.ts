@@ -50,6 +50,7 @@ import {
 import { createPatterns, type Patterns } from '../patterns/index.ts';
 import {
   DamagedRecordError,
+  type DecodedParts,
   IncompleteTransactionError,
   isLarge,
   type MutableState,
@@ -99,6 +100,11 @@ export class Machine {
   forget(): void {
     this.#deps.transactionCache.clear();
     forgetCaches(this.#deps);
+  }
+
+  /** What commands have decoded of a large transaction, so that readers need not decode it again. */
+  decodedPartsOf(gid: string): DecodedParts | undefined {
+    return this.#deps.partsCache.get(gid);
   }
 
   /** Executes commands one after the other, as those of the entry at `position`. */

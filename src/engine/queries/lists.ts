@@ -11,6 +11,7 @@ import type {
   TransactionReads,
 } from '../operations/index.ts';
 import {
+  type DecodedParts,
   type Key,
   listRanges,
   mergeListing,
@@ -29,18 +30,26 @@ import type { Transaction } from '../transaction/index.ts';
 import { readAbsence } from './absence.ts';
 import { retryableAfter } from './retryable.ts';
 
+type DecodedPartsOf = (gid: string) => DecodedParts | undefined;
+
 export class StateQueries implements TransactionReads {
   readonly #reader: () => StateReader;
   readonly #clock: Pick<Clock, 'monotonicMs' | 'after'>;
+  readonly #decodedPartsOf: DecodedPartsOf | undefined;
 
   /** The reader changes when a snapshot is installed, so it is fetched for each query. */
-  constructor(reader: () => StateReader, clock: Pick<Clock, 'monotonicMs' | 'after'>) {
+  constructor(
+    reader: () => StateReader,
+    clock: Pick<Clock, 'monotonicMs' | 'after'>,
+    decodedPartsOf?: DecodedPartsOf,
+  ) {
+    this.#decodedPartsOf = decodedPartsOf;
     this.#reader = reader;
     this.#clock = clock;
   }
 
   load(gid: string): Promise<Transaction | undefined> {
-    return readTransaction(this.#reader(), gid);
+    return readTransaction(this.#reader(), gid, 'withPayloads', this.#decodedPartsOf?.(gid));
   }
 
   remembered(gid: string): Promise<RememberedGid | undefined> {

@@ -25,6 +25,7 @@ import type { AppliedEntry, Command, CommandEntry } from '../commands/index.ts';
 import type { Machine } from '../machine/index.ts';
 import {
   type CopiedState,
+  type DecodedParts,
   IncompleteTransactionError,
   type Key,
   type MutableState,
@@ -114,6 +115,10 @@ export class LeaderExecution implements EntryBuilder<Command> {
   /** The state after all that this leader has executed, committed or not. */
   get state(): ReadableState {
     return this.#view;
+  }
+
+  decodedPartsOf(gid: string): DecodedParts | undefined {
+    return this.#machine.decodedPartsOf(gid);
   }
 
   /** The first entry of this node's own term has been applied (LE1). */

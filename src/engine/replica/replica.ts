@@ -390,7 +390,11 @@ export class LocalReplica {
       {
         consensus: this.#consensus(),
         forward,
-        reads: new StateQueries(() => this.store.reader, clock),
+        reads: new StateQueries(
+          () => this.store.reader,
+          clock,
+          (gid) => this.#execution.decodedPartsOf(gid),
+        ),
         clock,
         logTimeNowMs: () => this.raft.logTimeNowMs(),
         commitsEachResult: () => this.#config.scheduler.commitEachResult,

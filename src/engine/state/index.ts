@@ -167,6 +167,8 @@ export {
 export * from './pause-rules.ts';
 export * from './payments.ts';
 export {
+  type Decoded,
+  type DecodedParts,
   endedMs,
   endedMsOfState,
   readingOf,

@@ -8,6 +8,7 @@ import {
   type Payload,
   samePayload,
   type Transaction,
+  type TransactionDefinition,
   type TransactionStatus,
   withRows,
 } from '../transaction/index.ts';
@@ -24,12 +25,26 @@ import {
   INLINE_BYTES_MAX,
   isInParts,
   isLarge,
+  type ProgressPart,
   partCount,
+  type RowsPart,
 } from './parts-codec.ts';
 import { decodeState, decodeTransaction } from './record-codec.ts';
 import type { Key, MutableState } from './types.ts';
 
 export type WithPayloads = 'withPayloads' | 'withoutPayloads';
+
+export interface Decoded<T> {
+  readonly bytes: Uint8Array;
+  readonly value: T;
+}
+
+/** The parts of a large transaction as they were decoded earlier. Each may be outdated. */
+export interface DecodedParts {
+  readonly definition: Decoded<TransactionDefinition>;
+  readonly rows: readonly Decoded<RowsPart>[];
+  readonly progress: readonly Decoded<ProgressPart>[];
+}
 
 /** A generator that yields keys, gets their values, and returns the transaction in the end. */
 type ReadGenerator<T> = Generator<readonly Key[], T, readonly (Uint8Array | undefined)[]>;
@@ -37,11 +52,13 @@ type ReadGenerator<T> = Generator<readonly Key[], T, readonly (Uint8Array | unde
 /**
  * Returns undefined if there is no such transaction. `withoutPayloads` omits the payloads that are
  * stored out of line, because lists do not show them. The store performs the reads
- * (state-reader.ts).
+ * (state-reader.ts). A part is taken from `known` only if the store returns the byte array (the
+ * same object) that it was decoded from, so `known` never changes the result.
  */
 export function* readingOf(
   gid: string,
   payloads: WithPayloads,
+  known?: DecodedParts,
 ): ReadGenerator<Transaction | undefined> {
   let revisionBefore: number | undefined;
   let partialReadCount = 0;
@@ -74,7 +91,7 @@ export function* readingOf(
       continue;
     }
     if (small !== undefined) return small;
-    const joined = yield* joinParts(gid, definition, state);
+    const joined = yield* joinParts(gid, definition, state, known);
     const isEnough = joined === undefined || payloads === 'withoutPayloads';
     const read = isEnough ? joined : yield* joinPayloads(joined);
     if (yield* hasNewHead(gid, definition, state, joined)) {
@@ -155,18 +172,23 @@ function* joinParts(
   gid: string,
   definitionBytes: Uint8Array,
   stateBytes: Uint8Array,
+  known: DecodedParts | undefined,
 ): ReadGenerator<Transaction | undefined> {
   const head = decodeStateHead(stateBytes);
   const definitionHead = decodeDefinitionHead(definitionBytes);
   const steps = packSteps(definitionHead.steps);
   const parts = yield partKeys(gid, stateBytes);
+  // Rows refer to the steps in the definition's head.
+  const knownRows = known?.definition.bytes === definitionBytes ? known.rows : [];
   const rows = [];
   const progress = [];
   for (let at = 0; at + 1 < parts.length; at += 2) {
     const [rowsBytes, progressBytes] = [parts[at], parts[at + 1]];
     if (rowsBytes === undefined || progressBytes === undefined) return undefined;
-    rows.push(decodeRowsPart(rowsBytes, steps));
-    const read = decodeProgressPart(progressBytes, head.createTimeMs);
+    rows.push(decodedFrom(knownRows[at / 2], rowsBytes) ?? decodeRowsPart(rowsBytes, steps));
+    const read =
+      decodedFrom(known?.progress[at / 2], progressBytes) ??
+      decodeProgressPart(progressBytes, head.createTimeMs);
     if (read.revision > head.extent.revision) return undefined;
     progress.push(...read.branches);
   }
@@ -175,6 +197,10 @@ function* joinParts(
   const payloads = rows.flatMap((part) => part.payloads).slice(0, head.extent.payloads);
   const definition = withRows(definitionHead, branches, payloads);
   return { definition, state: head.stateWith(definition, progress) };
+}
+
+function decodedFrom<T>(known: Decoded<T> | undefined, bytes: Uint8Array): T | undefined {
+  return known?.bytes === bytes ? known.value : undefined;
 }
 
 /** Undefined: the transaction was deleted meanwhile. */

@@ -7,6 +7,7 @@ import { assertThat } from '../../raft/index.ts';
 import type { Pair } from '../history/index.ts';
 import {
   DamagedRecordError,
+  type DecodedParts,
   HISTORY_INDEXES,
   HISTORY_KEYS_FROM,
   historyKeyOfRecordKey,
@@ -175,8 +176,9 @@ export async function readTransaction(
   reader: Pick<StateReader, 'get'>,
   gid: string,
   payloads: WithPayloads = 'withPayloads',
+  known?: DecodedParts,
 ): Promise<Transaction | undefined> {
-  const reading = readingOf(gid, payloads);
+  const reading = readingOf(gid, payloads, known);
   let step = reading.next();
   while (step.done !== true) {
     step = reading.next(await Promise.all(step.value.map((key) => reader.get(key))));

@@ -219,6 +219,22 @@ describe('a transaction in parts', () => {
     120_000,
   );
 
+  test('is read without decoding the parts that the last command has left unchanged', async () => {
+    const replica = new Replica();
+    replica.submit(inputOf('saga', WIDE_STEPS));
+    const reader = { get: async (key: string) => replica.state.values.get(key) };
+    const last = 2 * WIDE_STEPS - 1;
+    replica.advance('g', 'submitted', [result(1, 'success')]);
+    replica.advance('g', 'submitted', [result(last, 'success')]);
+    const known = replica.machine.decodedPartsOf('g')!;
+
+    const read = await readTransaction(reader, 'g', 'withPayloads', known);
+    expect(read).toEqual(await readTransaction(reader, 'g'));
+    expect(read!.state.branches[last]!.status).toBe('succeed');
+    expect(read!.state.branches[1]).toBe(known.progress[0]!.value.branches[1]);
+    expect(read!.definition.branches[1]).toBe(known.rows[0]!.value.branches[1]);
+  });
+
   test('is read whole, however often it changes meanwhile', async () => {
     const replica = new Replica();
     replica.submit(inputOf('saga', WIDE_STEPS));

@@ -168,7 +168,7 @@ export class Replica {
   }
 
   find(gid: string): Transaction | undefined {
-    const reading = readingOf(gid, 'withPayloads');
+    const reading = readingOf(gid, 'withPayloads', this.machine.decodedPartsOf(gid));
     let step = reading.next();
     while (step.done !== true) {
       step = reading.next(step.value.map((key) => this.state.values.get(key)));
