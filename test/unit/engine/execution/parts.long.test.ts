@@ -5,6 +5,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Command, OperationRequest } from '../../../../src/engine/commands/index.ts';
 import { Machine } from '../../../../src/engine/machine/index.ts';
+import { StateQueries } from '../../../../src/engine/queries/index.ts';
 import { definitionKey, stateKey } from '../../../../src/engine/state/index.ts';
 import { readTransaction } from '../../../../src/engine/store/index.ts';
 import {
@@ -233,6 +234,20 @@ describe('a transaction in parts', () => {
     expect(read!.state.branches[last]!.status).toBe('succeed');
     expect(read!.state.branches[1]).toBe(known.progress[0]!.value.branches[1]);
     expect(read!.definition.branches[1]).toBe(known.rows[0]!.value.branches[1]);
+  });
+
+  test('is loaded by a query from the decoded parts after the first too', async () => {
+    const replica = new Replica();
+    replica.submit(inputOf('saga', WIDE_STEPS));
+    replica.advance('g', 'submitted', [result(1, 'success')]);
+    const reader = { get: async (key: string) => replica.state.get(key), range: async () => [] };
+    const clock = { monotonicMs: () => 0, after: () => assert.fail('a load waits for nothing') };
+    const decodedPartsOf = (gid: string) => replica.machine.decodedPartsOf(gid);
+
+    const read = await new StateQueries(() => reader, clock, decodedPartsOf).load('g');
+    const { rows, progress } = decodedPartsOf('g')!;
+    expect(read!.state.branches.at(-1)).toBe(progress[1]!.value.branches.at(-1));
+    expect(read!.definition.branches.at(-1)).toBe(rows[1]!.value.branches.at(-1));
   });
 
   test('is read whole, however often it changes meanwhile', async () => {

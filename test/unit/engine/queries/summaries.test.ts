@@ -82,3 +82,15 @@ it('a count merges few of the pages that have changed, and later counts merge th
   for (const count of counts)
     expect(tallyOf(count, context).byStatus.prepared).toBe(100 * (PAGE_LENGTH - 1));
 });
+
+it('a group has the names of all its transactions, which differ in nothing else', () => {
+  const summaries = new Summaries(PAGE_LENGTH);
+  const call = { row: 0, target: 'bank', path: '/pay', errorKind: 'timeout' };
+  const blockers = [{ ...call, attemptCount: 1, sinceMs: 0, nextTryMs: undefined }];
+  const stuck = { status: 'submitted', blockers, ifHeld: [], validUntilMs: 1 } as const;
+  for (const [at, name] of [undefined, 'refund', 'order', 'order'].entries())
+    summaries.add({ ...stuck, gid: `${at}`, createdMs: at, name });
+  expect(tallyOf(summaries.merged(), context).groups).toMatchObject([
+    { count: 4, names: ['order', 'refund'] },
+  ]);
+});
