@@ -153,6 +153,10 @@ describe('the nodes of Compose, in the image', () => {
 
   it('are alive but not ready while they wait for each other, and then found their cluster', async () => {
     expect(await liveness('node1')).toBe(1);
+    const readme = readFileSync(join(ROOT, 'deploy/compose/README.md'), 'utf8');
+    const [, program, words] = /--entrypoint (\S+) \$node ([^;]+);/.exec(readme)!;
+    for (const name of NODES)
+      expect(await runIn(name, [program!, ...words!.split(' ')]).ended).toMatchObject({ code: 0 });
     running.push(start('node1'), start('node2'));
     await expect.poll(() => liveness('node1'), SLOWLY).toBe(0);
     expect(await readiness('node1')).toBe(1);

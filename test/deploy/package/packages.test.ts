@@ -1,6 +1,7 @@
 // Both packages as others get them: packed, installed from their tarballs into an empty folder, and used.
 // It asks the npm registry for what the packages depend on.
 
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
   chmodSync,
@@ -251,6 +252,8 @@ describe('the package assent', () => {
       '--log.segmentBytes=8MiB',
     ];
     const options = { ...user, cwd: state, env: onlyPath(program) };
+    for (const at of machines.keys())
+      execFileSync('install', ['-D', '/dev/null', `data-${at}/bootstrap`], { ...user, cwd: state });
     const nodes = machines.map(({ flags }, at) =>
       start([...command, ...here, ...flags, `--node.dataDir=data-${at}`], options),
     );

@@ -59,7 +59,10 @@ describe('the systemd unit', () => {
   });
 
   it('gives the sample settings their folder, enough files, and the time to stop', () => {
-    const config = sample({ ASSENT_SECURITY__INSECURE_PEERS: 'true' });
+    const config = sample({
+      ASSENT_CLUSTER__SECRET: 's'.repeat(64),
+      ASSENT_SECURITY__INSECURE_PEERS: 'true',
+    });
     expect(config.node.dataDir).toBe(`/var/lib/${unitValue('StateDirectory')}/data`);
     expect(openFilesWarning(config, `Max open files ${unitValue('LimitNOFILE')}`)).toBeUndefined();
     const { drainDelayMs, handOverTimeoutMs, drainTimeoutMs } = config.shutdown;
