@@ -26,7 +26,7 @@ export interface Programs {
 interface Constant {
   /** Under dist/, in a build that is not bundled. */
   readonly file: string;
-  /** Its first group is what stands before the value. */
+  /** Its first group is what stands before the value. The bundler may break a line there. */
   readonly pattern: RegExp;
   readonly value: number;
 }
@@ -34,13 +34,13 @@ interface Constant {
 function constantsFor(retentionMs: number): readonly Constant[] {
   const field = (file: string, name: string, value: number): Constant => ({
     file: `engine/${file}/config.js`,
-    pattern: new RegExp(`\\b(${name}: ?)\\d[^,}]*`, 'g'),
+    pattern: new RegExp(`\\b(${name}:\\s*)\\d[^,}]*`, 'g'),
     value,
   });
   return [
     {
       file: 'engine/patterns/new-transaction.js',
-      pattern: /\b(RETENTION_MS_MIN ?= ?)DAY_MS\d*/g,
+      pattern: /\b(RETENTION_MS_MIN\s*=\s*)DAY_MS\d*/g,
       value: retentionMs,
     },
     {
