@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { ROOT } from '../../../support/pattern-pages.ts';
 import { Box } from '../box/box.ts';
-import { installClient, withoutFailure } from '../traffic/traffic.ts';
+import { grantAccess, installClient, withoutFailure } from '../traffic/traffic.ts';
 import { buildImage, CHECKOUT, dockerMachine } from './docker.ts';
 
 const UP = 'docker compose up --wait node1 node2 node3';
@@ -23,10 +23,16 @@ it('three nodes come up, run sagas, keep them over a restart, and heal a lost vo
     members: ids.map((id) => ({ id, role: 'voter', state: 'well' })),
   });
 
-  await run(/^\(umask.*?\.env\)/ms.exec(CHECKOUT.read('deploy/compose/README.md'))![0]);
+  const readme = CHECKOUT.read('deploy/compose/README.md');
+  await run(/^\(umask.*?\.env\)/ms.exec(readme)![0]);
+  // It creates the files that permit a bootstrap.
+  await run(/^for node in .*done$/m.exec(readme)![0]);
   await run(UP);
   // The client knows only the published ports of node1.
-  await withoutFailure(docker, '127.0.0.1', async () => {
+  const access = await grantAccess('127.0.0.1', (words) =>
+    run(`docker compose exec -T node1 assent ${words}`),
+  );
+  await withoutFailure(docker, access, async () => {
     await run(`docker compose restart node2; ${UP}`);
     await run(`docker compose rm --stop --force node3; docker volume rm assent_node3; ${UP}`);
   });

@@ -2,7 +2,7 @@
 
 import { expect, onTestFailed, onTestFinished } from 'vitest';
 import { type Outcome, quote } from '../box/shell.ts';
-import { withoutFailure } from '../traffic/traffic.ts';
+import { grantAccess, withoutFailure } from '../traffic/traffic.ts';
 import { DNS_TTL_SECONDS, HAS_DEFAULT_TIMES, type Kubernetes } from './kubernetes.ts';
 
 export const CHART = 'deploy/helm/assent';
@@ -123,7 +123,10 @@ export class Release {
     const client = this.#kubernetes.workers[0]!;
     // kube-proxy needs a moment to learn of the first ready pods.
     await expect.poll(() => client.run(`curl -fsS -m 2 ${host}:36789/readyz`)).toBe('ok');
-    await withoutFailure(client, host, work, killsNode);
+    const access = await grantAccess(host, (words) =>
+      this.run(`kubectl exec assent-0 -- assent ${words}`),
+    );
+    await withoutFailure(client, access, work, killsNode);
   }
 
   async #describe(): Promise<string> {

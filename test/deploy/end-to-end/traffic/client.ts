@@ -1,11 +1,11 @@
-// client.ts HOST OWN_ADDRESS PROTO: submits sagas to a cluster until its input ends, and never repeats a
-// request. It is also the service that the sagas call. At the end it prints a report.
+// client.ts HOST OWN_ADDRESS PROTO SERVICE_TOKEN VIEWER_TOKEN: submits sagas to a cluster until its input ends,
+// and never repeats a request. It is also the service that the sagas call. At the end it prints a report.
 
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
-import { credentials, Client as GrpcClient } from '@grpc/grpc-js';
+import { credentials, Client as GrpcClient, Metadata } from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
 import { Client as HttpClient } from 'undici';
 import type { GrpcMethod } from '../../../support/dtm-grpc.ts';
@@ -25,8 +25,10 @@ const FINISH_TIMEOUT_MS = 120_000;
 /** Of each protocol. The Service gives each to a random pod. */
 const LASTING_CONNECTIONS = 3;
 
-const [host = '', ownAddress = '', proto = ''] = process.argv.slice(2);
+const [host = '', ownAddress = '', proto = '', serviceToken = '', viewerToken = ''] =
+  process.argv.slice(2);
 const origin = `http://${host}:36789`;
+const authorization = `Bearer ${serviceToken}`;
 const accepted: string[] = [];
 const failures: string[] = [];
 /** A barrier drops a repeated call, which any election may cause. */
@@ -64,6 +66,7 @@ function overHttp(reset: boolean): Promise<void> {
     const { statusCode, body } = await client.request({
       method: 'POST',
       path: '/api/dtmsvr/submit',
+      headers: { authorization },
       body: JSON.stringify({ gid, trans_type: 'saga', steps, payloads: ['{}'] }),
       reset,
     });
@@ -85,11 +88,21 @@ function overGrpc(): Promise<void> {
     Steps: JSON.stringify(steps),
     BinPayloads: [Buffer.from('{}')],
   };
+  const metadata = new Metadata();
+  metadata.set('authorization', authorization);
   return repeat('gRPC', async (Gid) => {
     const options = { deadline: Date.now() + REQUEST_TIMEOUT_MS };
     const error = await new Promise<Error | null>((done) => {
       const saga = { Gid, ...rest };
-      client.makeUnaryRequest(path, requestSerialize, responseDeserialize, saga, options, done);
+      client.makeUnaryRequest(
+        path,
+        requestSerialize,
+        responseDeserialize,
+        saga,
+        metadata,
+        options,
+        done,
+      );
     });
     if (error !== null) throw error;
   });
@@ -97,10 +110,11 @@ function overGrpc(): Promise<void> {
 
 async function unfinished(): Promise<readonly string[]> {
   const succeeded = new Set<string>();
+  const headers = { authorization: `Bearer ${viewerToken}` };
   let position = '';
   do {
     const query = new URLSearchParams({ status: 'succeed', limit: '1000', position }).toString();
-    const page = (await (await fetch(`${origin}/api/dtmsvr/all?${query}`)).json()) as {
+    const page = (await (await fetch(`${origin}/api/dtmsvr/all?${query}`, { headers })).json()) as {
       transactions: { gid: string }[];
       next_position: string;
     };

@@ -6,7 +6,7 @@ import { build } from 'esbuild';
 import { expect } from 'vitest';
 import { ROOT } from '../../../support/pattern-pages.ts';
 import type { Machine } from '../box/machine.ts';
-import { firstLine, NODE } from '../box/shell.ts';
+import { firstLine, NODE, quote } from '../box/shell.ts';
 import type { Report } from './client.ts';
 
 const CUT = /other side closed|ECONNRESET|Connection dropped/;
@@ -25,18 +25,38 @@ export async function installClient(machine: Machine): Promise<void> {
   await machine.upload(join(ROOT, 'proto'), '/opt');
 }
 
+export interface Access {
+  /** An IP address. */
+  readonly host: string;
+  readonly serviceToken: string;
+  /** A service may not list the transactions. */
+  readonly viewerToken: string;
+}
+
+/** `assent` runs the CLI with these words, and resolves with its output. Call it once for a cluster. */
+export async function grantAccess(
+  host: string,
+  assent: (words: string) => Promise<string>,
+): Promise<Access> {
+  return {
+    host,
+    serviceToken: await assent('token create shop --role service'),
+    viewerToken: await assent('token create audit --role viewer'),
+  };
+}
+
 /**
- * Sends sagas to the IP address `host` during `work`. Every request must succeed, and every saga too.
+ * Sends sagas to a cluster during `work`. Every request must succeed, and every saga too.
  * `killsNode`: a request may fail if its connection is cut.
  */
 export async function withoutFailure(
   machine: Machine,
-  host: string,
+  { host, serviceToken, viewerToken }: Access,
   work: () => Promise<unknown>,
   killsNode = false,
 ): Promise<void> {
   const client = machine.spawn(
-    `exec ${NODE} /opt/client.mjs ${host} ${machine.address} /opt/proto/dtmgimp.proto`,
+    `exec ${NODE} /opt/client.mjs ${host} ${machine.address} /opt/proto/dtmgimp.proto ${quote(serviceToken)} ${quote(viewerToken)}`,
   );
   await firstLine(client);
   const output = text(client.stdout);
