@@ -4,7 +4,7 @@
 // checkout for the first stage. Docker itself builds the last stage.
 
 import { spawn } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ROOT } from '../../../support/pattern-pages.ts';
 import { BOX_ADDRESS, type Box } from '../box/box.ts';
@@ -12,12 +12,24 @@ import type { Machine } from '../box/machine.ts';
 import { NODE, TOOLS } from '../box/shell.ts';
 
 export const BASE_IMAGE = 'localhost/base';
+/** The package in an import, or in a call of what `createRequire` returns. */
+const IMPORTED_NAME = /(?<=(?:from |import[ (]|url\)\()')(?:@[\w.-]+\/)?\w[\w.-]*(?=['/])/g;
 
 export interface Build {
   /** It has `dist`. What it lacks is taken from the checkout. */
   readonly folder: string;
   /** Reads a file of its source. */
   readonly read: (path: string) => string;
+  /** Its image's packages. Default: those for production, which suffice only for a bundled build. */
+  readonly packages?: readonly string[];
+}
+
+interface LockedPackage {
+  readonly dev?: true;
+  readonly link?: true;
+  readonly dependencies?: object;
+  readonly optionalDependencies?: object;
+  readonly peerDependencies?: object;
 }
 
 export const CHECKOUT: Build = {
@@ -40,22 +52,49 @@ export async function dockerMachine(box: Box): Promise<Machine> {
   return machine;
 }
 
+function lockedPackages(build: Build): readonly (readonly [string, LockedPackage])[] {
+  const lock = JSON.parse(build.read('package-lock.json')) as {
+    packages: Record<string, LockedPackage>;
+  };
+  return Object.entries(lock.packages);
+}
+
 /** What `npm ci --omit=dev` would install. */
 function productionPackages(build: Build): readonly string[] {
-  const lock = JSON.parse(build.read('package-lock.json')) as {
-    packages: Record<string, { dev?: true; link?: true }>;
-  };
-  return Object.entries(lock.packages)
+  return lockedPackages(build)
     .filter(([path, { dev, link }]) => path.lastIndexOf('node_modules/') === 0 && !(dev ?? link))
     .map(([path]) => path)
     .filter((path) => existsSync(join(ROOT, path)));
 }
 
+/** The checkout's packages that a build of cluster/build.sh loads, because that build is not bundled. */
+export function importedPackages(folder: string): readonly string[] {
+  const dist = join(folder, 'dist');
+  const names = new Set(
+    readdirSync(dist, { recursive: true, encoding: 'utf8' })
+      .filter((file) => file.endsWith('.js'))
+      .flatMap((file) => readFileSync(join(dist, file), 'utf8').match(IMPORTED_NAME) ?? []),
+  );
+  const locked = lockedPackages(CHECKOUT).filter(([, { link }]) => link !== true);
+  const paths: string[] = [];
+  // The loop also visits the names that it adds.
+  for (const name of names) {
+    const own = `node_modules/${name}`;
+    for (const [path, one] of locked.filter(([other]) => `${other}/`.startsWith(`${own}/`))) {
+      if (path === own && existsSync(join(ROOT, own))) paths.push(own);
+      const needs = { ...one.dependencies, ...one.optionalDependencies, ...one.peerDependencies };
+      for (const needed of Object.keys(needs)) names.add(needed);
+    }
+  }
+  return paths;
+}
+
 export async function buildImage(docker: Machine, tag: string, build = CHECKOUT): Promise<void> {
   const dockerfile = build.read('Dockerfile');
   const lastStage = dockerfile.slice(dockerfile.lastIndexOf('\nFROM '));
+  const { packages = productionPackages(build) } = build;
   const copied = [...lastStage.matchAll(/(?<= \/src\/)\S+/g)]
-    .flatMap(([path]) => (path === 'node_modules' ? productionPackages(build) : path))
+    .flatMap(([path]) => (path === 'node_modules' ? packages : path))
     .flatMap((path) => ['-C', existsSync(join(build.folder, path)) ? build.folder : ROOT, path]);
   const tar = spawn('tar', ['-c', '--mode=u=rwX,go=rX', ...copied]);
   const context = await docker.run(

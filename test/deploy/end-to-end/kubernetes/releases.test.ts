@@ -6,7 +6,7 @@ import { beforeAll, expect, it } from 'vitest';
 import { ROOT } from '../../../support/pattern-pages.ts';
 import { commitOf, previousRelease } from '../../../support/releases.ts';
 import { SHARED } from '../box/shell.ts';
-import { CHECKOUT } from '../docker/docker.ts';
+import { CHECKOUT, importedPackages } from '../docker/docker.ts';
 import { Kubernetes } from './kubernetes.ts';
 import { CHART, Release, UPGRADE } from './release.ts';
 
@@ -98,8 +98,10 @@ it('the loss of all volumes bootstraps nothing, a backup is restored, and a new 
 it(`a release of ${OLD.version} is upgraded with its values under load`, async () => {
   const git = (...args: string[]) => execFileSync('git', args, { cwd: ROOT, encoding: 'utf8' });
   execFileSync(join(ROOT, 'cluster/build.sh'), [OLD.version]);
+  const folder = join(ROOT, '.releases', OLD.version);
   await kubernetes.addImage(`assent:${OLD.version}`, {
-    folder: join(ROOT, '.releases', OLD.version),
+    folder,
+    packages: importedPackages(folder),
     read: (path) => git('show', `${OLD.commit}:${path}`),
   });
   await kubernetes.run(
@@ -109,8 +111,10 @@ it(`a release of ${OLD.version} is upgraded with its values under load`, async (
   const release = await Release.prepare(kubernetes, 'upgraded');
   await release.run(`helm install assent old/${CHART} --values mine.yaml --set image.tag= --wait`);
   await release.underLoad(async () => {
+    // The first new pod would stop and ask for the trusted networks. The client has a token.
+    const values = 'image.tag=checkout,settings.security.trustedNetworks=none';
     await release.run(
-      `helm upgrade assent ${CHART} --reuse-values --set image.tag=checkout --wait --timeout 10m`,
+      `helm upgrade assent ${CHART} --reuse-values --set ${values} --wait --timeout 10m`,
     );
     await release.settled(3);
     await release.run('kubectl exec assent-0 -- assent upgrade finalize --yes');
