@@ -168,7 +168,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     name: 'releaseBeforePersist',
     level: 'replica',
     what: 'messages leave before the write that they speak of',
-    knownSeed: 1,
+    knownSeed: 2,
     edits: [
       {
         file: 'raft/node/persister.ts',

@@ -33,7 +33,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'deleteMergedFilesAtOnce',
     level: 'history',
     what: 'the inputs of a merge are deleted while the manifest still names them',
-    knownSeed: 1,
+    knownSeed: 2,
     edits: [
       {
         file: 'engine/history/compactor.ts',
@@ -111,7 +111,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'ignoreBlockChecksums',
     level: 'history',
     what: 'a damaged block of a history file is believed',
-    knownSeed: 1,
+    knownSeed: 9,
     edits: [
       {
         file: 'engine/history/block.ts',

@@ -20,7 +20,7 @@ export const INTEGRITY_MUTANTS: readonly Mutant[] = [
     name: 'backUpStaleValue',
     level: 'integrity',
     what: 'a stale value is copied into a backup',
-    knownSeed: 12,
+    knownSeed: 20,
     edits: [
       {
         file: 'engine/store/verifying-reader.ts',
@@ -33,7 +33,7 @@ export const INTEGRITY_MUTANTS: readonly Mutant[] = [
     name: 'skipBootIdCheck',
     level: 'integrity',
     what: 'a restored node uses a boot id for the second time',
-    knownSeed: 4,
+    knownSeed: 44,
     edits: [
       {
         file: 'engine/replica/start-check.ts',

@@ -7,7 +7,7 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
     name: 'removeSilentMember',
     level: 'managed',
     what: 'a declared member that is only unreachable is removed (plan.ts ML1)',
-    knownSeed: 12,
+    knownSeed: 21,
     edits: [
       {
         file: 'engine/members/plan.ts',
@@ -33,7 +33,7 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
     name: 'removeBeforeSuccessor',
     level: 'managed',
     what: 'a voter that has lost its data is removed before its successor has caught up (plan.ts ML2)',
-    knownSeed: 1,
+    knownSeed: 7,
     edits: [
       {
         file: 'engine/members/plan.ts',
@@ -46,7 +46,7 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
     name: 'shrinkBelowList',
     level: 'managed',
     what: 'dead members that are not declared are removed before their successors vote (plan.ts ML3)',
-    knownSeed: 3,
+    knownSeed: 1,
     edits: [
       {
         file: 'engine/members/plan.ts',
@@ -103,7 +103,7 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
     name: 'replaceAgainAndAgain',
     level: 'managed',
     what: 'a machine that keeps losing its disk is replaced without a pause (plan.ts ML6)',
-    knownSeed: 47,
+    knownSeed: 80,
     edits: [
       {
         file: 'engine/members/plan.ts',
@@ -129,7 +129,7 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
     name: 'stepByOldList',
     level: 'managed',
     what: 'a step goes on although another list was declared meanwhile (reconciler.ts RC1)',
-    knownSeed: 6,
+    knownSeed: 20,
     edits: [
       {
         file: 'engine/members/reconciler.ts',

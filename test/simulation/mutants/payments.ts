@@ -39,7 +39,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
   mutant(
     'believesEarlyLookup',
     'a lookup that finds nothing counts while the action is on its way',
-    16,
+    3,
     {
       file: 'engine/scheduler/keyed-calls.ts',
       replace: 'if (result.atMs >= settledMs) return result;',
@@ -92,7 +92,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
       by: '[row]',
     },
   ),
-  mutant('trustsRunsLastAttempt', 'a refused connection counts for the earlier attempts too', 30, {
+  mutant('trustsRunsLastAttempt', 'a refused connection counts for the earlier attempts too', 2, {
     file: 'engine/execution/typed-workflows/step-results.ts',
     replace: "keyStateOf(key).kind === 'issued'",
     by: 'event.isUnsent && key !== undefined',
@@ -117,7 +117,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
       by: 'waitedMs < 0',
     },
   ),
-  mutant('runRenewsKey', 'the lifetime of a key starts again with each run', 10, {
+  mutant('runRenewsKey', 'the lifetime of a key starts again with each run', 120, {
     file: 'engine/execution/typed-workflows/checkpoint.ts',
     replace: 'draft.change(row, asPossiblySent(progress));',
     by: 'draft.change(row, asPossiblySent({ ...progress, key: { ...progress.key, sinceMs: at.timeMs } }));',

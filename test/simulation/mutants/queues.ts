@@ -7,7 +7,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: 'lostCheckBackCommits',
     level: 'queues',
     what: 'a check-back without an answer counts as committed',
-    knownSeed: 10,
+    knownSeed: 4,
     edits: [
       {
         file: 'engine/queues/outcomes.ts',
@@ -20,7 +20,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: 'lostDeliveryStays',
     level: 'queues',
     what: 'a workflow whose delivery was lost is never delivered again',
-    knownSeed: 17,
+    knownSeed: 1,
     edits: [
       {
         file: 'engine/queues/dispatcher.ts',

@@ -20,7 +20,7 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
     name: 'lateResultChangesCompensation',
     level: 'results',
     what: "a former leader's result is given to a compensation that was already sent without it",
-    knownSeed: 1,
+    knownSeed: 19,
     edits: [
       {
         file: 'engine/execution/advance.ts',

@@ -125,7 +125,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     name: 'noLedgerCheck',
     level: 'replica',
     what: 'a state is opened although flushes are missing in it',
-    knownSeed: 54,
+    knownSeed: 14,
     edits: [
       {
         file: 'engine/store/audit.ts',

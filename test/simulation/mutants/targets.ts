@@ -33,7 +33,7 @@ export const TARGET_MUTANTS: readonly Mutant[] = [
     name: 'routeWithoutPathRules',
     level: 'targets',
     what: 'a route that exists already does not learn of the pause of its path',
-    knownSeed: 1,
+    knownSeed: 2,
     edits: [
       {
         file: 'engine/targets/route-table.ts',

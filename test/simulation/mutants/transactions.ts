@@ -356,7 +356,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     name: 'workflowRecordOverwritten',
     level: 'replica',
     what: 'the last result of a step stands, not the first',
-    knownSeed: 13,
+    knownSeed: 18,
     edits: [
       {
         file: 'engine/patterns/dtm-workflow-requests.ts',
