@@ -14,6 +14,11 @@ export const TARGET_MUTANTS: readonly Mutant[] = [
         replace: "  if (kind === 'timedOut' || because.kind === 'running') return undefined;\n",
         by: '',
       },
+      {
+        file: 'server/dtm/wait-reply.ts',
+        replace: "reply.kind === 'failure' && goesForward",
+        by: 'false',
+      },
     ],
   },
   {
