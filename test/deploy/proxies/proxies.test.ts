@@ -1,9 +1,12 @@
 // Both proxies before the same three nodes, on the machine of these, where a careless proxy would make admins.
 
 import { randomUUID } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { freshGid, NO_CALLS, SUCCESS_TEXT, saga } from '../../cluster/integration/lib/client.ts';
 import { FAILURE, Participant } from '../../cluster/integration/lib/participant.ts';
+import { ROOT } from '../../support/pattern-pages.ts';
 import { startService } from '../../support/scheduler-http.ts';
 import { type RealCluster, startCluster } from '../../unit/server/real-nodes.ts';
 import { PROXIES, type ProxyName, type RunningProxy, startProxy } from './proxies.ts';
@@ -49,6 +52,14 @@ function grpcSaga(action: string, payload = '{}'): object {
     TransOptions: { WaitResult: action !== '' },
   };
 }
+
+it('HAProxy keeps an idle connection for as long as the header that it passes on says', async () => {
+  const { headers } = await fetch(`${proxies.haproxy.url}/api/ping`);
+  const announced = /timeout=(\d+)/.exec(headers.get('keep-alive')!)![1];
+  const config = readFileSync(join(ROOT, 'deploy/proxies/haproxy.cfg'), 'utf8');
+  const kept = /timeout http-keep-alive (\d+)s/.exec(config)![1];
+  expect(Number(kept)).toBeGreaterThan(Number(announced));
+});
 
 describe.each(PROXIES)('%s', (name) => {
   it('passes sagas on over HTTP and gRPC, and brings back success and failure', {
