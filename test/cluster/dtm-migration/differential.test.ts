@@ -1,6 +1,7 @@
 // The same bytes go to a real dtm and to Assent. The responses, the calls that services get and the
 // final status must agree. What differs on purpose is in docs/internals/protocol.md §12.
 
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
@@ -16,6 +17,8 @@ const ANSWERS: Readonly<Record<string, readonly [number, string, object?]>> = {
   '/moved': [307, '', { location: Buffer.from('/扣款').toString('latin1') }],
 };
 const RESULT = '{"dtm_result":"SUCCESS"}';
+/** A node takes HTTP/1.0 for a sign of a proxy, so the client counts as remote. dtm ignores tokens. */
+const TOKEN = randomUUID();
 
 let calls: object[] = [];
 const service = createServer((request, response) => void serve(request, response));
@@ -36,6 +39,8 @@ beforeAll(async () => {
     deployDtm('boltdb', { UpdateBranchSync: 1 }),
     LocalCluster.create({ nodes: 1 }),
   ]);
+  cluster.nodes[0]!.settings['security.adminToken'] = TOKEN;
+  cluster.nodes[0]!.settings['egress.allow'] = '127.0.0.1';
   await cluster.startAll();
   await cluster.leader();
 });
@@ -44,12 +49,13 @@ afterAll(async () => {
   await Promise.all([dtm.destroy(), cluster.destroy()]);
 });
 
-/** Unescaped, as curl sends it. */
+/** The body is sent as it is, as curl does. */
 async function send(url: string, target: string, body?: string, type = 'application/json') {
   const socket = connect(Number(new URL(url).port), '127.0.0.1');
   const length = `Content-Type: ${type}\r\nContent-Length: ${Buffer.byteLength(body ?? '')}`;
   const line = `${body === undefined ? 'GET' : 'POST'} /api/dtmsvr/${target} HTTP/1.0`;
-  socket.write(`${line}\r\nHost: localhost\r\n${length}\r\n\r\n${body ?? ''}`);
+  const headers = `Host: localhost\r\nAuthorization: Bearer ${TOKEN}\r\n${length}`;
+  socket.write(`${line}\r\n${headers}\r\n\r\n${body ?? ''}`);
   const [head = '', content = ''] = (await text(socket)).split('\r\n\r\n');
   return { status: Number(head.split(' ')[1]), content };
 }
@@ -127,7 +133,7 @@ async function run(url: string, gid: string, requests: readonly Request[]) {
     responses.push([200, 409, 425].includes(status) ? `${status} ${result}` : 'error');
   }
   const status = async () => {
-    const { content } = await send(url, `query?gid=${gid}`);
+    const { content } = await send(url, `query?gid=${encodeURIComponent(gid)}`);
     const { transaction } = JSON.parse(content) as { transaction?: { status: string } | null };
     return transaction?.status ?? 'unknown';
   };
