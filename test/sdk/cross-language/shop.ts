@@ -12,8 +12,7 @@ const client = createClient({
 });
 const worker = client.worker({ callback: `${self}/callback`, workflows: [order] });
 const signature = {
-  keys: { file: 'callback-keys.json' },
-  workerKeys: { shop: { file: 'shop-public.json' } },
+  keys: { file: 'shop-keys.json' },
   audience: self,
   callers: 'any',
 } as const;

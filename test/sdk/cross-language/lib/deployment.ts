@@ -29,9 +29,8 @@ const COLUMNS = {
 
 const KEYS = `assent() { node '${ROOT}/dist/cli/main.js' signing-key "$@"; }
 assent create cluster-keys.json
-assent create shop-keys.json --worker shop
-assent public shop-keys.json > shop-public.json
-assent export cluster-keys.json --audience "http://127.0.0.1:$SHOP_PORT" > callback-keys.json
+audiences="http://127.0.0.1:$SHOP_PORT,$WALLET_URL,$INVENTORY_URL,$LOYALTY_URL"
+assent export cluster-keys.json --worker shop --audience "$audiences" > shop-keys.json
 assent export cluster-keys.json --audience "$WALLET_URL" > wallet-keys.json
 assent export cluster-keys.json --audience "$INVENTORY_URL" > inventory-keys.json
 assent export cluster-keys.json --audience "$LOYALTY_URL" > loyalty-keys.json`;

@@ -21,7 +21,6 @@ barrier = AsyncBarrier(create_async_engine(url))
 verifier = Verifier(
     audience=os.environ["LOYALTY_URL"],
     keys=Keys.from_file("loyalty-keys.json"),
-    worker_keys={"shop": Keys.from_file("shop-public.json")},
     callers="any",
 )
 steps = BranchRouter(verifier=verifier, barrier=barrier)
