@@ -1,10 +1,10 @@
 // Both packages as others get them: packed, installed from their tarballs into an empty folder, and used.
 // It asks the npm registry for what the packages depend on.
 
-import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
   chmodSync,
+  chownSync,
   copyFileSync,
   existsSync,
   mkdirSync,
@@ -252,8 +252,12 @@ describe('the package assent', () => {
       '--log.segmentBytes=8MiB',
     ];
     const options = { ...user, cwd: state, env: onlyPath(program) };
-    for (const at of machines.keys())
-      execFileSync('install', ['-D', '/dev/null', `data-${at}/bootstrap`], { ...user, cwd: state });
+    for (const at of machines.keys()) {
+      const data = join(state, `data-${at}`);
+      mkdirSync(data);
+      writeFileSync(join(data, 'bootstrap'), '');
+      if (user.uid !== undefined) chownSync(data, user.uid, user.gid);
+    }
     const nodes = machines.map(({ flags }, at) =>
       start([...command, ...here, ...flags, `--node.dataDir=data-${at}`], options),
     );
