@@ -1,13 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import Database from 'libsql';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import {
-  Branch,
-  barrierSchema,
-  branchFromQuery,
-  createWorkflow,
-  sqliteBarrier,
-} from '../../../src/client/index.ts';
+import { Branch, barrierSchema, createWorkflow, sqliteBarrier } from '../../../src/client/index.ts';
 import {
   type ExplorationError,
   explore,
@@ -205,15 +199,15 @@ describe('the failures', () => {
     const setup = (cluster: TestCluster) => {
       const bank = bankOn(cluster);
       const done = new Set<string>();
-      cluster.serve(ADD, async (request) => {
-        const { branchId } = branchFromQuery(request.url);
-        if (!done.has(branchId)) {
-          bank.insert(Number(await request.text()));
+      cluster.serve(
+        ADD,
+        handlerOf(async ({ branchId }, amount: number) => {
+          if (done.has(branchId)) return;
+          bank.insert(amount);
           await nextTurn();
           done.add(branchId);
-        }
-        return new Response();
-      });
+        }),
+      );
       return bank;
     };
     const allow = ({ kind }: { kind: FailureKind }) => kind !== 'refusal';

@@ -212,7 +212,8 @@ function ruleFor(ending: Ending) {
   const isPaid = stand.endsWith('paid') || isOfChild;
   const isCommitted = family === 'an earlier run pays' && stand === 'paid';
   const isHeld = cause === 'tryCancel' || isDeliberate || (hasOption && !isImmediate);
-  const isDropped = cause === 'tryCancel' || cause === 'exhausted';
+  // Attempts count again after a stopping point.
+  const isDropped = cause === 'tryCancel' || (cause === 'exhausted' && !isCommitted);
   // Its continue-as-new is a stopping point.
   const isReleased = !isDropped && family === 'an earlier run pays';
   const goesOn = isPaid && isHeld && !isReleased;
@@ -251,6 +252,16 @@ function expectedCalls(ending: Ending) {
   };
 }
 
+/** A cancellation that waits is listed only for the child that it waits for. */
+function isListedAsWaiting(ending: Ending): boolean {
+  const { cause, stand, family, target } = ending;
+  if (triggerOf(ending).isDeliberate !== true || ruleFor(ending).isCommitted) return false;
+  if (cause !== 'cancel') return true;
+  if (target === 'member') return family === 'a grandchild pays';
+  const isMemberRunning = FAMILIES[family].some((one) => one === stand);
+  return isMemberRunning || family === 'a child pays, and its sibling books';
+}
+
 function expectedProblems(ending: Ending) {
   const { cause, stand, target } = ending;
   const { isDeliberate } = triggerOf(ending);
@@ -259,7 +270,7 @@ function expectedProblems(ending: Ending) {
   const isExempt = isCommitted && (cause === 'failure' || cause === 'forceStop');
   const isLate = isHeld && !isDeliberate && cause !== 'tryCancel' && !(isReleased && isCommitted);
   return {
-    isOverdue: stand !== 'unsent' && (isLate || isChildAwaited),
+    isOverdue: stand !== 'unsent' && (isLate || isChildAwaited || isListedAsWaiting(ending)),
     isInterrupted: mayBePaid && !succeeds && !isCancelled && !isExempt,
   };
 }
