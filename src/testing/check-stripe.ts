@@ -90,7 +90,7 @@ async function problemOf(
   { steps, statuses }: Check,
   send: (request: Request) => Promise<Response>,
 ): Promise<string | undefined> {
-  const cluster = await startMemoryCluster({ patience: '5m' });
+  const cluster = await startMemoryCluster({ patience: '5m', withoutReceipts: [REFUSING] });
   const received: { readonly status: number; readonly text: string }[] = [];
   try {
     cluster.serve(REFUSING, () => new Response(null, { status: 409 }));

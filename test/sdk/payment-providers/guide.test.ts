@@ -139,7 +139,7 @@ it.each([
 describe('checkStripe', () => {
   const key = 'sk_test_12345';
 
-  it('passes, and leaves nothing paid', async () => {
+  it('passes, and leaves nothing paid', { tags: 'smoke' }, async () => {
     await stripe('DELETE', '/_config/data');
     const print = vi.fn();
     await expect.soft(checkStripe({ key, url: origins.keyed, print })).resolves.toBeUndefined();
