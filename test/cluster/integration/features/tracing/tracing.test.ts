@@ -180,7 +180,8 @@ it("a typed workflow's calls, code and children carry its context, also after a 
   const { traceId, headers } = newContext();
   const child = createWorkflow({
     name: 'child',
-    run: (flow) => flow.call('ship', { url: service.url('typed'), readOnly: true }),
+    run: (flow) =>
+      flow.call('ship', { url: service.url('typed'), readOnly: true, requireReceipt: false }),
   });
   const parent = createWorkflow({
     name: 'parent',
