@@ -36,6 +36,6 @@ describe('statements of docs/internals/protocol.md', () => {
     const upTo = (chapter: number, last: number): string[] =>
       Array.from({ length: last }, (_, at) => `${chapter}.${at + 1}`);
     const top = new Set([...STATEMENTS.keys()].map((number) => number.split('.', 2).join('.')));
-    expect([...top]).toEqual([...upTo(5, 12), ...upTo(11, 40), ...upTo(12, 53)]);
+    expect([...top]).toEqual([...upTo(5, 12), ...upTo(11, 40), ...upTo(12, 54)]);
   });
 });

@@ -190,4 +190,5 @@ export const STATEMENTS: ReadonlyMap<string, string> = new Map([
   ['12.51', 'the query of a registry URL narrows its instances'],
   ['12.52', 'a transaction that goes forward gets 425 under wait_result'],
   ['12.53', 'a step without the key action is rejected'],
+  ['12.54', 'a URL with raw UTF-8 is rejected'],
 ]);

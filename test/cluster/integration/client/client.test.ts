@@ -152,7 +152,7 @@ describe.each(['http', 'grpc'] as const)('the client over %s', (protocol) => {
       .runAfter(1, [0])
       .submit();
     const message: unknown = expect.stringContaining('/in answered 500');
-    await expect(goesOn).rejects.toMatchObject({ code: 'REFUSED', outcome: 'unknown', message });
+    await expect(goesOn).rejects.toMatchObject({ code: 'ONGOING', outcome: 'unknown', message });
     breaking.clear();
     await ended(gid, 'succeed');
   });

@@ -270,7 +270,7 @@ it('gives an operator the URL and the key of a call with an unknown outcome, and
   const [, key] = /The idempotency key is ([\da-f-]{36})\n/.exec(explained) ?? [];
   const shown = await cli(`txn show ${gid}`);
   expect(shown).toContain(`Idempotency key of charge action: ${key}\n`);
-  expect(shown).toMatch(/charge +action +retrying +\d+ +- /);
+  expect(shown).toMatch(/charge +action +unknown +\d+ +- /);
   await cli(`txn resolve ${gid} charge action --outcome refused --reason declined --yes`);
   await expect(handle.result()).rejects.toMatchObject({ kind: 'refused' });
 });

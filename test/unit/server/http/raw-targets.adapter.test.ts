@@ -8,7 +8,7 @@ const subscribe = (topic: string): Buffer =>
     `GET /api/dtmsvr/subscribe?topic=${topic}&url=http://a HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n`,
   );
 
-it('raw UTF-8 in a URL is rejected with the fix, which then works', async () => {
+it('12.54: raw UTF-8 in a URL is rejected with the fix, which then works', async () => {
   const { converse, coordinator } = await startHttpPort();
   const { statuses, text } = await converse([subscribe('订单1')]);
   expect([statuses, coordinator.requests]).toEqual([[400], []]);
