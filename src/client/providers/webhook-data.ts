@@ -17,7 +17,8 @@ export const STRIPE_WEBHOOKS: WebhookRules = {
   events: [
     { types: ['payment_intent.succeeded'], id: STRIPE_ID, result: 'success' },
     { types: ['payment_intent.canceled'], id: STRIPE_ID, result: 'failure' },
-    // It is about one attempt. Before a capture, that may be a declined card that another has replaced.
+    // This event reports one failed attempt. With manual capture, it may be about a declined card that
+    // another card has since replaced, so it counts only with automatic capture.
     {
       types: ['payment_intent.payment_failed'],
       when: { '/data/object/capture_method': ['automatic', 'automatic_async'] },

@@ -54,8 +54,9 @@ export async function watchedPrepare(
 }
 
 /**
- * Waits for the cluster if it may be down. The result tells of an outage that this wait has found,
- * or that a prepare has found later, as while the attempt was queued for its connection.
+ * Waits for the cluster if it may be down. The returned function gives the error of an outage, if
+ * this wait has found one. It also gives one that another prepare has found since, for example
+ * while the caller was waiting for its database connection.
  */
 export async function awaitCluster(
   context: Context,
@@ -66,7 +67,7 @@ export async function awaitCluster(
   const prepares = preparesOf(context);
   const [oldest] = prepares.open;
   const isSlow = oldest !== undefined && clock.nowMs() - oldest.sinceMs >= SLOW_MS;
-  // A query needs a quorum, but gRPC has none.
+  // A query is the better probe, because it needs a quorum. But the gRPC API has no query.
   const probe: Request<unknown> = (options) =>
     coordinator instanceof HttpCoordinator
       ? coordinator.query(gid, options)

@@ -131,7 +131,10 @@ type BareRequest =
       readonly gids: readonly string[];
       /** True: a gid that is unknown makes the whole operation an error. */
       readonly mustExist: boolean;
-      /** The node itself asks, for starts that its client may see. It is not sent on. */
+      /**
+       * The node itself makes this request, for pending starts that its client may see, so the
+       * client's permissions are not checked. The flag is not forwarded to the leader.
+       */
       readonly isOwn?: true;
     };
 

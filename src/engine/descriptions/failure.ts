@@ -41,7 +41,8 @@ function workflowFailure({ state }: Transaction): Failure {
 
 function plainFailure({ definition, state }: Transaction): Failure {
   const reason = state.rollbackReason;
-  // A client gives any other reason. It can only cancel a saga, but it runs the steps of the others.
+  // A reason that `KINDS` does not match comes from a client. The cluster runs a saga's steps, so the
+  // client has cancelled it. In the other patterns the client runs the steps, so one of them has failed.
   const byClient = state.type === 'saga' ? 'cancelled' : 'failed';
   const kind = KINDS.find(([pattern]) => pattern.test(reason))?.[1] ?? byClient;
   const isSagaStep = kind === 'refused' && state.type === 'saga';

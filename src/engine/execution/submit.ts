@@ -215,7 +215,7 @@ function submitPrepared(
   const { definition, state } = stored;
   const strict = defaults.strictResubmit;
   // The submit must state the prepared type, also with `strict` (docs/internals/protocol.md §12.12).
-  // Otherwise a 200 could be followed by other steps than the request's, or none.
+  // Otherwise the client would get a 200, although the cluster then runs other steps, or none.
   const differsIn = differingWork(input, definition);
   if (differsIn === 'trans_type' || (!strict && differsIn !== undefined)) {
     return cannotSubmit(stored, strict, differsIn);

@@ -110,7 +110,10 @@ export class Members {
     };
   }
 
-  /** A rejection means that nothing has changed, so one after a node was added is `unfinished`. */
+  /**
+   * `rejected` promises that nothing has changed. So if a node was added as a learner, and only the
+   * next step was rejected, the outcome is `unfinished`.
+   */
   async change(request: MembershipRequest, timeoutMs: number): Promise<MembershipOutcome> {
     const before = this.#deps.raft.members.view().current;
     const outcome = await this.#retryAtLeader(request, timeoutMs);

@@ -66,8 +66,9 @@ export class Intake {
   }
 
   /**
-   * Runs may pass other steps before the one that queues. Its line then shows a change late, and the
-   * limit would swing. So after a cut it stays near what that step's rate needs, by Little's law.
+   * A run may take other steps before it reaches the step that queues. A change of the limit then
+   * shows only late in that step's line, so the limit would oscillate. After a cut, the limit therefore
+   * stays near that step's rate times a run's time without queueing (Little's law).
    */
   #damped(limit: number, nowMs: number): number {
     const cut = this.#cut;

@@ -50,7 +50,10 @@ class LateSteps {
   /** The durations of those that fewer runs have not helped. */
   readonly unhelpedMs: number[] = [];
 
-  /** A shortcut breaks the sequence, but says nothing of how long the other steps take (LN4). */
+  /**
+   * For a step that took a shortcut, such as a cache hit. It ends the count of late steps in a row, but
+   * says nothing of how long the other steps take (LN4).
+   */
   interrupt(): void {
     this.#count = 0;
   }

@@ -59,8 +59,8 @@ const ROW_FIELDS = 4;
 /** Fields of the progress of a row that was registered, and to which nothing else has happened. */
 const REGISTERED_ROW_FIELDS = 2;
 /**
- * Stands for absent details before a later field, because a node of cluster version 19 cannot read nil
- * there. The space tells it from details that are empty.
+ * Written in place of absent details if a later field follows, because a node of cluster version 19
+ * cannot read nil there. The space distinguishes it from details that are present but empty.
  */
 const NO_DETAILS = '{ }';
 /** Marks a row that is never due. */

@@ -200,7 +200,7 @@ export interface Schedule {
   /** Absent: no run has ended under a leader that records them, so only the events tell. */
   readonly failures?: Failures;
   readonly triggerCount: number;
-  /** The last triggers, for the leaders of older releases (triggers.ts). */
+  /** The last triggers. In the data of older releases, they have no other record (triggers.ts). */
   readonly triggers: readonly { readonly requestId: string; readonly gid: string }[];
   readonly gaps: readonly Gap[];
   /** The newest first. */

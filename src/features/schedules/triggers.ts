@@ -16,7 +16,7 @@ import {
 import { type QueuedRun, restoreIndexOf, type Schedule, type ScheduleContext } from './schedule.ts';
 import { EXPIRED_PER_TRIGGER_MAX, hasElapsed, REPEAT_MS, recordDrop } from './trigger-ids.ts';
 
-/** Releases before 1.0.0-rc.2 know only the triggers in the schedule, and may lead again. */
+/** A schedule's record also has its last triggers. Data from before 1.0.0-rc.2 has them only there. */
 const IN_SCHEDULE_MAX = 8;
 
 interface Trigger {

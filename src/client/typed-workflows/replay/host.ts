@@ -15,7 +15,10 @@ export interface FlowHost extends Parent {
   readonly scheduledMs: number | undefined;
   /** What the function got as its input. */
   readonly input: unknown;
-  /** What the schema has made that input and its objects from, before the function could move them. */
+  /**
+   * For the input and each object in it, the raw value from which the schema has made it. This is
+   * noted before the function runs, because the function may rearrange those objects.
+   */
   readonly origins: ReadonlyMap<unknown, Origin> | undefined;
   /** False in a replay that only looks for steps. */
   isLive(): boolean;

@@ -171,8 +171,9 @@ function isPendingPayment({ kind, ...rest }: Outcome, { key }: Task): boolean {
 }
 
 /**
- * The cluster learns from every receipt of a call that its route sends receipts. Code's empty
- * receipt is worth its record only if a compensation, a poll or a pivot's repeat can follow.
+ * A call's receipt is always reported, because the cluster learns from it that the route sends
+ * receipts. A step in code has no route, so its empty receipt is reported only if a later call can
+ * need it: a compensation, the next poll of an ongoing step, or the repeat of a pivot.
  */
 function receiptFieldOf({ kind, receipt }: Reported, task: Task): { receipt: string } | undefined {
   const isUseful =

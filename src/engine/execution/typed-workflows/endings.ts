@@ -180,7 +180,8 @@ function pendingFactsOf(
   moment?: Moment,
 ): EndingFacts {
   const { pendingCancellation, mayFollowLostPivot } = workflow.state.lineage ?? {};
-  // Otherwise the old cluster had the same pending ending, and so decided it by the same pivot.
+  // Only an ending that is new since a restore can miss a pivot that the backup lacks. If the ending
+  // was already pending in the backup, the old cluster had it too, and decided it by the same pivot.
   const isNew = mayFollowLostPivot ?? (cause === 'parentRollback' || !pendingCancellation);
   return {
     ...factsOf(context, workflow, cause, moment),

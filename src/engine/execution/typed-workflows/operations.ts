@@ -114,7 +114,8 @@ export function changeTypedWorkflow(
   if (stored.definition.kind !== 'typedWorkflow') return failure(NOT_TYPED_WORKFLOW);
   if (isHeld(stored)) return HELD_ERROR;
   if (stored.state.gid === gid) return changeStored(context, stored, request);
-  // A worker asks for the lease before it cancels. It gets none, and its cancellation goes on.
+  // The gid was restarted. Before a cancellation, a worker asks for the lease in order to replay. It
+  // gets no lease on the successor, but a success, so that it still sends the cancellation.
   if ('checkpoint' in change) return success(stored);
   const signal = { ...change.signal, run: undefined };
   return changeStored(context, stored, { ...request, change: { signal } });

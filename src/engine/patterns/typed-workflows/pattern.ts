@@ -401,7 +401,8 @@ export function withReplayPlanned(
   const isRollbackNew = before.state.status === 'prepared' && state.status === 'aborting';
   if (!isRollbackNew || definition.kind !== 'typedWorkflow' || callbackProgress === undefined)
     return after;
-  // The original has run the cleanups, and no worker has agreed to run the workflow again.
+  // A restart's successor that no worker has run needs no replay to find its cleanups, because the
+  // original workflow has run them already.
   if (isSuccessor(after) && state.lease === undefined) return after;
   const compensated = new Set(compensatedRows(definition).map(([, step]) => step));
   const mayLackCompensation = definition.branches.some(
