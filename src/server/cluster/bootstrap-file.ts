@@ -32,7 +32,7 @@ export async function deleteBootstrapFile(config: Config, logger: Logger): Promi
     if (config.cluster.expect === 0) return;
     logger.warn(
       { error },
-      'cluster.bootstrapFile could not be deleted; delete it, or the loss of all data would bootstrap an empty cluster',
+      'cluster.bootstrapFile could not be deleted, so the loss of all data would bootstrap an empty cluster; before the next start, delete the file or set cluster.expect to 0 (the Job of the Helm chart does that)',
     );
   }
 }
