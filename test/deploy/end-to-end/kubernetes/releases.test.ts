@@ -1,6 +1,7 @@
 // Other ways to install, and the procedures of the chart's README.
 
 import { execFileSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import { ROOT } from '../../../support/pattern-pages.ts';
@@ -99,6 +100,9 @@ it(`a release of ${OLD.version} is upgraded with its values under load`, async (
   const git = (...args: string[]) => execFileSync('git', args, { cwd: ROOT, encoding: 'utf8' });
   execFileSync(join(ROOT, 'cluster/build.sh'), [OLD.version]);
   const folder = join(ROOT, '.releases', OLD.version);
+  // The release's bundler adds the shebang, which this build lacks.
+  const cli = join(folder, 'dist/cli/main.js');
+  writeFileSync(cli, readFileSync(cli, 'utf8').replace(/^(#!.*\n)?/, '#!/usr/bin/env node\n'));
   await kubernetes.addImage(`assent:${OLD.version}`, {
     folder,
     packages: importedPackages(folder),
