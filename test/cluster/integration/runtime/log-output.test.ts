@@ -54,11 +54,22 @@ it.each<[string, () => StdioOptions, ((node: OwnProcess) => void)?]>([
 });
 
 it('with a terminal that is not read, a node serves and counts', async () => {
-  // `script` copies from the terminal to its own stdout, which nobody reads. Its end hangs the terminal up.
+  // `script` copies from the terminal to its own stdout, which nobody reads.
+  const pidFile = join(temporaryFolder(), 'pid');
   const node = await startOwnProcess({
     stdio: ['pipe', 'pipe', 'ignore'],
     flags,
-    wrap: (command) => ['script', '-qec', `exec ${command.join(' ')}`, '/dev/null'],
+    wrap: (command) => [
+      'script',
+      '-qec',
+      `echo $$ > ${pidFile}; exec ${command.join(' ')}`,
+      '/dev/null',
+    ],
+  });
+  // The node would outlive `script`, and write to its folder while that is deleted.
+  onTestFinished(async () => {
+    process.kill(Number(readFileSync(pidFile, 'utf8')), 'SIGKILL');
+    await expect.poll(() => fetch(`${node.url}/livez`).catch(() => 'ended')).toBe('ended');
   });
   await serveUntilLinesAreDropped(node);
   expect((await fetch(`${node.url}/livez`)).status).toBe(200);
