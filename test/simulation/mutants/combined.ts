@@ -35,7 +35,7 @@ export const COMBINED_MUTANTS: readonly Mutant[] = [
     replace: 'recordSignal(context.table, awaitingCallback(created, at), signal, at)',
     by: '{ ...recordSignal(context.table, awaitingCallback(created, at), signal, at), after: awaitingCallback(created, at) }',
   }),
-  mutant('endSwallowsSignal', 'a signal-with-start succeeds for an ended workflow (SW2)', 5, {
+  mutant('endSwallowsSignal', 'a signal-with-start succeeds for an ended workflow (SW2)', 16, {
     file: 'engine/execution/typed-workflows/signal-with-start.ts',
     replace: 'if (isHeld(stored)) return HELD_ERROR;',
     by: "if (stored.state.status !== 'prepared') return { kind: 'success', gid: input.gid, status: stored.state.status, count: 0, waitResult: false };",
@@ -65,7 +65,7 @@ export const COMBINED_MUTANTS: readonly Mutant[] = [
     replace: ' || pending.has(row)',
     by: '',
   }),
-  mutant('rollbackOvertakesPivot', 'a rollback does not wait for a pivot in doubt (PV1)', 103, {
+  mutant('rollbackOvertakesPivot', 'a rollback does not wait for a pivot in doubt (PV1)', 2, {
     file: 'engine/patterns/typed-workflows/journal.ts',
     replace: 'const pivot = awaitedPivotRow(state);',
     by: 'const pivot = undefined;',

@@ -28,7 +28,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
     'state.branches[step]?.isCommitted === true ? [] : [row]',
     '[row]',
   ]),
-  mutant('commitInRollback', 13, 'a commit point is recorded after a cancellation', [
+  mutant('commitInRollback', 5, 'a commit point is recorded after a cancellation', [
     CHECKPOINT,
     IF_RUNNING,
     `return event.type === 'commit' || isRunning(draft.state) ? recordProgress`,
@@ -53,14 +53,14 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
     'if (wakes && !isWorkerFailing(stored)) draft.planCallback(at.timeMs);',
     '',
   ]),
-  mutant('suspendOverSignal', 7, 'a run is suspended although a signal came during its last step', [
+  mutant('suspendOverSignal', 8, 'a run is suspended although a signal came during its last step', [
     CHECKPOINT,
     "=== 'prepared') return !hasUnseenResults;",
     "=== 'prepared') return true;",
   ]),
   mutant(
     'timeoutBeatsSignal',
-    6,
+    7,
     'a wait times out although its signal was accepted',
     [
       JOURNAL,

@@ -95,7 +95,7 @@ export const FAMILY_MUTANTS: readonly Mutant[] = [
     ', ...unconsumedSignals(ended)]',
     ']',
   ]),
-  mutant('nextRunRepeatsSignal', 2, 'a repeated request gives the next run a signal again', [
+  mutant('nextRunRepeatsSignal', 1, 'a repeated request gives the next run a signal again', [
     CONTINUATION,
     'takenSignals: consumedSignalsOf(ended)',
     'takenSignals: []',

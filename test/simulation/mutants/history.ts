@@ -207,7 +207,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'lostFileHasNoGids',
     level: 'history',
     what: 'a gid of a lost history file is taken for a new one',
-    knownSeed: 51,
+    knownSeed: 17,
     edits: [
       {
         file: 'engine/history/history.ts',
@@ -220,7 +220,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'repairDropsGaps',
     level: 'history',
     what: 'a repair replaces a file although no peer has supplied its gap',
-    knownSeed: 9,
+    knownSeed: 1,
     edits: [
       {
         file: 'engine/history/repair.ts',
@@ -233,7 +233,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'damagedPeerSuppliesNothing',
     level: 'history',
     what: 'nodes that are damaged in different places wait for each other',
-    knownSeed: 43,
+    knownSeed: 142,
     edits: [
       {
         file: 'engine/replica/history-peers.ts',

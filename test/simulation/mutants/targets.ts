@@ -7,7 +7,7 @@ export const TARGET_MUTANTS: readonly Mutant[] = [
     name: 'failHeldWait',
     level: 'targets',
     what: 'a wait that runs out on a paused target is answered with FAILURE',
-    knownSeed: 24,
+    knownSeed: 50,
     edits: [
       {
         file: 'server/dtm/wait-reply.ts',

@@ -9,7 +9,7 @@ export const ERASURE_MUTANTS: readonly Mutant[] = [
     name: 'erasureLeavesNoTombstone',
     level: 'combined',
     what: 'an erased gid starts a new transaction',
-    knownSeed: 65,
+    knownSeed: 198,
     edits: [{ file, replace: '  writeErasedTombstone(state, transaction);\n', by: '' }],
   },
   {
