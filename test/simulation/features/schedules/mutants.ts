@@ -47,8 +47,13 @@ export const SCHEDULE_MUTANTS: readonly Mutant[] = [
     level: 'combined',
     what: 'cancel_other ends a run that has paid',
     knownSeed: 11,
+    // A plain cancellation would not do, because it also waits for the booking.
     edits: [
-      { file: 'features/schedules/runs.ts', replace: 'isAllOrNothing: true', by: 'strict: false' },
+      {
+        file: 'features/schedules/runs.ts',
+        replace: "kind: 'abort',",
+        by: "kind: 'forceStop', by: schedule.id, reason: rollbackReason,",
+      },
     ],
   },
   {
