@@ -151,7 +151,7 @@ export class Cluster {
   }
 }
 
-/** Converts the nodes' responses to the form that commands print, where each is an `body`. */
+/** Converts the nodes' responses to the form that commands print, where each is an `answer`. */
 export function reportsOf<T>(all: readonly NodeResult<T>[]) {
   return {
     nodes: all.map(({ endpoint, response, failure }) => ({

@@ -78,7 +78,7 @@ function gidsIn(texts: readonly string[]): string[] {
   return [...gids];
 }
 
-/** No gid has a tab, so the blanks around such a line are padding. */
+/** A gid cannot contain a tab, so a line with a tab is padded, and is trimmed. */
 function gidsInFile(path: string): string[] {
   return gidsIn([readTextFile(path)])
     .filter((line) => line.trim() !== '')
@@ -97,7 +97,8 @@ async function erasePreviewed(
   options: Options,
   { cluster }: Session,
 ): Promise<Erasure> {
-  // Not the roots: after an interruption, the user's own selection must still find the rest.
+  // Send the gids that the user selected, not the families' roots. They are erased last, so a
+  // repeat after an interruption still finds the rest of each family.
   const gids = preview.families.flatMap((one) => (one.obstacle === null ? one.selected : []));
   const families = new Map(preview.families.map((one) => [one.gid, { ...one, count: 0 }]));
   let result = { ...preview, count: 0 };

@@ -100,7 +100,8 @@ function showBackfill({ occurrences, index }: Backfill, view: View): Lines {
   return [
     view.table(occurrences, {
       scheduled: ({ scheduledMs }) => timeText(scheduledMs),
-      // Its gid is not found yet, which would read as "nothing will happen".
+      // Hide a pending occurrence's gid. A query would not find it yet, which suggests that it will
+      // never run.
       gid: ({ gid, state }) => (state === 'pending' ? null : gid),
       state: ({ state }) => state,
     }),

@@ -65,7 +65,7 @@ export function grpcSubject(path: string, frame: Buffer): Subject {
   }
 }
 
-/** Field 1 with a length, which is the gid in all requests. */
+/** The protobuf tag of the length-delimited field 1, which is the gid in every request. */
 const GID_TAG = 0x0a;
 
 /** The last occurrence counts. @throws if the message is malformed */
