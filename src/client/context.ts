@@ -163,8 +163,9 @@ export async function abortAfter(
 }
 
 /**
- * dtm states no outcome. `own` follows from the branches that this client knows.
- * Over HTTP, only the record shows the participants' branches, and a restore's doubt.
+ * What remains after a rollback. `stated` is the cluster's answer, which dtm never gives. `own`
+ * follows from the branches that this client knows. Over HTTP, only the transaction's record shows
+ * the branches that participants have added, and whether a restore has left the outcome in doubt.
  */
 export async function remainsOfRollback(
   { coordinator }: Context,

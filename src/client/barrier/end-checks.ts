@@ -33,7 +33,10 @@ interface RefusedCall {
   readonly store: () => Promise<void> | undefined;
 }
 
-/** A refusal after this call is outside the barrier, so it must block a delayed attempt's next call. */
+/**
+ * If the handler refuses after a pivot's barrier call, no row records that. So store the refusal
+ * under the next barrier id, which blocks the next call of a delayed attempt.
+ */
 export function watchPivot(branch: Branch, call: RowStore, own: BarrierRow): void {
   const next = Number(own.barrierId) + 1;
   branch.calls.checkAtEnd(async (failure) => {
@@ -42,7 +45,10 @@ export function watchPivot(branch: Branch, call: RowStore, own: BarrierRow): voi
   });
 }
 
-/** A fallback to a provider leaves no row of its own. The first request to decide this one wins. */
+/**
+ * Records how the handler goes on after a refusal, because a fallback to a provider leaves no
+ * barrier row. The first request to record this wins, and its reason is returned.
+ */
 async function decideSequel(call: RowStore, own: BarrierRow, reason: string): Promise<unknown> {
   const outcome = await call.storeRefusal(noteOf(own, 'on', reason));
   return outcome === 'stored' ? reason : outcome.found;
@@ -89,7 +95,8 @@ export function watchFallback(branch: Branch, call: RowStore, refused: RefusedCa
   branch.calls.checkAfterError((error) => {
     if (!refusal.isJoined || isFinal || isRepeat || isDeclared) return;
     warnOnce(STAYS_REFUSED);
-    // ONGOING would only be a warning for the operator, who alone can release the call.
+    // Only an operator can release the call, so report an error. ONGOING would show only as a
+    // warning.
     if (error instanceof OngoingError) throw new Error(`${STAYS_REFUSED}: ${error.message}`);
   });
 }

@@ -22,7 +22,8 @@ export function* noteIfCompensated(
   const undoing = undoingOpsOf(own.op).map((op) => ({ ...own, op }));
   if (typeof found !== 'string' || undoing.length === 0) return;
   let isCompensated = originOf(found) !== undefined;
-  // A stored refusal has the rows of its compensations from the start, so a note tells instead.
+  // Storing a refusal also inserts its compensations' rows, so those rows prove nothing. The note
+  // `undone` shows whether a compensation has really arrived.
   for (const row of found === REFUSED ? [noteOf(own, 'undone', '')] : undoing)
     isCompensated ||= (yield* wait(read(row))) !== undefined;
   if (!isCompensated) return;

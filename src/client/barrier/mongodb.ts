@@ -123,7 +123,7 @@ async function commit(session: MongoSession, deadlineMs: number): Promise<void> 
 }
 
 export class MongoBarrier<Session extends MongoSession> extends TransactionalBarrier<Session> {
-  /** A transaction that aborts may have read what a failover loses. @internal */
+  /** A transaction that aborts may have read writes that a failover later rolls back. @internal */
   readonly readsUnconfirmed = true;
   readonly #client: MongoConnection<Session>;
   readonly #collection: MongoCollection;

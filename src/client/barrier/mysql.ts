@@ -116,7 +116,10 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
     return guard.run(() => handler(guardMysql(this.connection, guard)));
   }
 
-  /** Sent ahead of a procedure. If that commits half of the work, no repeat takes it for all. */
+  /**
+   * Marks the call's row as incomplete before a stored procedure runs. If the procedure commits
+   * half of the work, a repeat then does not mistake the call for complete.
+   */
   #markIncomplete(): void {
     const id = this.#ownId;
     if (this.#own === undefined || id === undefined) return;

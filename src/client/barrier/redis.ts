@@ -122,7 +122,10 @@ export class RedisBarrier {
    * server.
    */
   #isCluster = false;
-  /** The requests that have found a record. Those of their later calls would be younger. */
+  /**
+   * The requests in which a barrier call has found its record. The records of their later calls are
+   * newer, so those cannot have expired either.
+   */
   readonly #unexpired = new WeakSet<Branch>();
 
   constructor(redis: RedisClient, options: RedisBarrierOptions = {}) {

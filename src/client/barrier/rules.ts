@@ -88,7 +88,8 @@ export interface OutboxRows {
   /** Its reason is the attempt's token. */
   readonly identity: BarrierRow;
   /**
-   * Only of a message. It keeps an id and a two-phase message with that gid from both committing.
+   * Set only for a message. This row keeps a message with an id and a two-phase message whose gid
+   * equals that id from both committing.
    */
   readonly fence: BarrierRow | undefined;
   /** Awaited before the call takes a connection. */

@@ -26,7 +26,10 @@ async function read(table: PlainStatements, row: BarrierRow): Promise<FoundRow |
   return { reason, transactionType, ageSeconds: Number(age) === -1 ? undefined : Number(age) };
 }
 
-/** The table's own database has a constant, so that the table can move with a dump. */
+/**
+ * Identifies the connection's database. The database that contains the table is always 'own', so
+ * that its rows stay valid if a dump is restored under another name.
+ */
 async function owner(table: PlainStatements): Promise<string> {
   const { dialect, name } = table;
   const [schema = '', bareName] = name.split('.');

@@ -9,7 +9,10 @@ const TOKENS_MAX = 100;
 /** Lets a client without successes find out that the overload has ended. */
 const TOKENS_PER_SECOND = 10;
 const TOKENS_PER_SUCCESS = 0.1;
-/** More than it has cost, so that a burst drains quickly once the cluster has room. */
+/**
+ * A retry costs one token. A successful retry earns more, so that waiting requests drain quickly
+ * once the cluster has capacity.
+ */
 const TOKENS_PER_SUCCESSFUL_RETRY = 1.5;
 
 export class RetryBudget {

@@ -12,8 +12,8 @@ import { isPromise } from './realms.ts';
 const LATE_MS_MAX = 60_000;
 
 /**
- * Copies of the client in one process share it, as when a library brings its own. Count the number
- * up if Attempt loses a public member.
+ * All copies of the client in a process share this key, as when a library bundles its own copy.
+ * Increment its number if `Attempt` loses a public member.
  */
 const SHARED = Symbol.for('assent.attempts.2');
 const shared = globalThis as { [SHARED]?: AsyncLocalStorage<Attempt | undefined> };

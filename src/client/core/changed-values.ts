@@ -50,8 +50,8 @@ export function originsOf(output: unknown, raw: unknown): ReadonlyMap<unknown, O
 }
 
 /**
- * The path at which `schema` would repeat a transform: it changes `passed` there, although that is
- * already what it makes of the origin. `passed` is plain JSON.
+ * The path at which `schema` would apply a transform twice: the value there in `passed` is already
+ * the schema's output for `raw`, and the schema would change it again. `passed` is plain JSON.
  */
 export function transformedAgain(
   schema: Schema,

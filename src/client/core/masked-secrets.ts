@@ -38,8 +38,9 @@ export function checkUnmasked(value: unknown, json: string, what: string): strin
 }
 
 /**
- * For a result that must be kept, whose other fields may be all that is used.
- * @throws UsageError if it is a secret as a whole.
+ * Replaces each masked secret in a step's result by a marker. The result must still be recorded,
+ * and the workflow may use only its other fields.
+ * @throws UsageError if the whole result is a secret.
  */
 export function withSecretsMarked(value: unknown, json: string): string {
   return MASK.test(json) ? checkUnmasked(value, json, 'it') : withSecrets(value, json, () => MARK);

@@ -46,7 +46,10 @@ export function outputOfExpired(schema: Schema, read: () => unknown): Output | u
   return followsClock(output?.value, again?.value, earlier?.value) ? undefined : output;
 }
 
-/** A part that differs at the same time too, such as a random id, does not count. */
+/**
+ * Whether a part of `value` depends on the clock. A part that also differs between two validations
+ * at the same time, such as a random id, does not count.
+ */
 function followsClock(value: unknown, again: unknown, earlier: unknown): boolean {
   if (isDeepStrictEqual(value, again)) return !isDeepStrictEqual(value, earlier);
   if (typeof value !== 'object' || value === null) return false;

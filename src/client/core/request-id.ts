@@ -11,7 +11,10 @@ const MISSING =
 
 export interface RequestId {
   readonly value: string;
-  /** Wraps the request that first stores the id. That gets the attempt whose repeat may send it again. */
+  /**
+   * Wraps the request that first stores the id in the cluster. `request` gets the current attempt,
+   * if a retry of that attempt may send the id again.
+   */
   send<T>(request: (attempt: Attempt | undefined) => Promise<T>): Promise<T>;
 }
 
@@ -33,7 +36,10 @@ export function requestId(given: string | undefined, random: () => string = newG
   return { value, send };
 }
 
-/** A job queue hands the async context of a call that has ended on to the jobs of other requests. */
+/**
+ * Whether code in this attempt must choose its own ids. An attempt that has ended does not count,
+ * because a job queue can pass its async context on to the jobs of other requests.
+ */
 function needsIds(attempt: Attempt): boolean {
   return attempt.kind === 'workflow' ? !attempt.isOver : !attempt.hasEnded;
 }

@@ -185,7 +185,8 @@ const stripe: ProviderRules = {
         inputs: { intent: '/id' },
         outcome: { path: '/status', success: ['canceled'] },
         alreadyUndone: [{ status: 400, path: STRIPE_INTENT_STATUS, values: ['canceled'] }],
-        // Somebody has captured it. The cluster leaves a capture that is a step to that step.
+        // If somebody has captured the payment, refund it. If a step has captured it, the cluster
+        // leaves the refund to that step's compensation.
         fallback: {
           when: [{ status: 400, path: STRIPE_INTENT_STATUS, values: ['succeeded'] }],
           ...STRIPE_REFUND,

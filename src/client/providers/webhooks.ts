@@ -42,7 +42,9 @@ interface PaymentEvent {
 const BODY_BYTES_MAX = 1024 * 1024;
 const CERTIFICATE_BYTES_MAX = 64 * 1024;
 const CERTIFICATES_MAX = 8;
-/** These two are the cluster's limits. No step has named a payment whose id is not such a name. */
+/**
+ * These two limits are the cluster's. No step can have a payment whose id does not match `NAME`.
+ */
 const EVENTS_PER_REQUEST = 32;
 const NAME = /^\w[\w.:=+@-]{0,127}$/;
 

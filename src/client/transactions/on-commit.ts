@@ -174,7 +174,8 @@ class OutboxAttempt<Connection, T, Content> {
       found: {},
     };
     this.#own = new Branch(row);
-    // The prepare runs in the barrier's function, but the position is one of the code around it.
+    // Take the positional gid now. It belongs to the calling code, but the prepare runs inside the
+    // barrier's function.
     this.#positionalGid = positionalGidFor(outgoing.id);
     // Without a handler, the attempt's row is the call's own.
     this.#pending = { row: options.branch && row, outbox: this.#rows };

@@ -35,7 +35,10 @@ export async function checkDurable(
   }
 }
 
-/** Spares the attempt the wait for its check-back. Throws if a restore may have lost it. */
+/**
+ * Submits the attempt that has committed, so that it need not wait for its check-back. Throws if a
+ * restore of the cluster may have lost that attempt.
+ */
 export async function resubmit(
   context: Context,
   id: string,

@@ -85,7 +85,7 @@ export interface TransactionRequest {
   readonly requestExtra?: Readonly<Record<string, string>>;
 }
 
-/** One that gets its gid later, as each run of a schedule does. */
+/** A transaction that gets its gid later, as each run of a schedule does. */
 export type NewTransaction = Omit<TransactionRequest, 'gid'>;
 
 export interface BranchRegistration {

@@ -21,7 +21,10 @@ export function needsReceipt(
   return requireReceipt ?? (readOnly !== true && requiresReceipt(rules, url));
 }
 
-/** Whether a read-only call needs a receipt, unless its result's schema tells it from a gateway's 200. */
+/**
+ * Whether a read-only call must prove that its response is the service's, and not a gateway's 200:
+ * by a receipt, or by matching the schema of its result.
+ */
 export function needsProof(
   { rules = {} }: Ruled,
   url: string,

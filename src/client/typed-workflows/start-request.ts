@@ -90,7 +90,10 @@ export function checkDestination({ callback, queue, serverless }: Destination): 
     throw new UsageError('a serverless worker cannot poll a queue, so it needs a callback');
 }
 
-/** For a workflow with a gid of its own. One that is derived is covered by its parent's. */
+/**
+ * The start request for a gid that is not derived from a parent's. The cluster must remember such a
+ * gid for long, whereas a derived gid can recur only with its parent's.
+ */
 export function rootStartRequest(
   ...[workflow, input, options]: Parameters<typeof startRequest>
 ): TransactionRequest {

@@ -168,7 +168,7 @@ export interface JournalRow {
 export interface OpenStep {
   readonly name: string;
   readonly attempts: number;
-  /** Those that were lost with a worker, by no fault of the step. */
+  /** The attempts that were lost with a worker, through no fault of the step. */
   readonly excused?: number | undefined;
   readonly retry_in_ms: number;
   readonly barrier_hints?: Readonly<Record<string, string>>;
@@ -221,7 +221,7 @@ export interface RunView {
   /** The function whose token came with the request goes on. The journal has only its new rows. */
   readonly resumed?: true;
   readonly input?: string;
-  /** Absent if the workflow began without the mark. It comes with `input`. */
+  /** The version of the defaults with which the workflow began, if any. It comes with `input`. */
   readonly defaults?: '1.0';
   /** It comes with `input`, from nodes that know version 20. */
   readonly cluster_version?: number;

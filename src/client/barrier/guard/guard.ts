@@ -19,7 +19,10 @@ const NO_OP = { postgres: 'SELECT WHERE false', mysql: 'DO 0' };
 export const { setImmediate: nextTurn } = globalThis;
 const callers = new AsyncLocalStorage<Guard>();
 
-/** After a success, the call lacks this statement. So it also warns, in case the error is ignored. */
+/**
+ * The error for a statement that comes after its call has ended. If the call has succeeded without
+ * the statement, this also warns, because the caller may ignore the error.
+ */
 export function lateStatementError(hasSucceeded: boolean): Error {
   const error = new UsageError(
     'the statement was not run: the barrier call or XA branch of this connection has ended. Await every statement within its function',
@@ -147,7 +150,8 @@ export class Guard {
       return 'ROLLBACK';
     }
     this.#depth -= 1;
-    // Their statements may be interleaved, so this also undoes work that counts as committed.
+    // Overlapping inner transactions may have interleaved their statements, so this rollback could
+    // also undo the work of one that has committed.
     if (this.#hasOverlap) {
       this.forbid('one of several open inner transactions rolled back. Run them one at a time');
     }

@@ -49,7 +49,8 @@ export function knexBarrier<Transaction>(
     transaction: (work, gate) =>
       knex.transaction(async (handle) => {
         const client = confine(handle, gate);
-        // Knex would release the connection even if the gate rejected their statements.
+        // Gate the methods, because Knex releases the connection even if their statement is
+        // rejected.
         wrap(handle, 'commit', (_, proceed) => gate('COMMIT', proceed));
         wrap(handle, 'rollback', (_, proceed) => gate('ROLLBACK', proceed));
         const connection = await client.acquireConnection();

@@ -107,7 +107,10 @@ function keyMismatch(
   return `step ${name} has begun ${keyed ? 'without' : 'with'} an idempotency key, and a retry with${keyed ? '' : 'out'} the key could do its work twice. Deploy the earlier code until the step has ended`;
 }
 
-/** Code always gets a key, so it keeps the kind with which it was recorded. */
+/**
+ * Whether the step stays keyed or unkeyed as it was recorded, whatever its options say now. That
+ * holds for a step in code.
+ */
 function keepsKind({ work }: Step): boolean {
   return typeof work?.action === 'function';
 }

@@ -176,7 +176,7 @@ export class CommitPoints {
       if (isDelivered || step === pivot.step) continue;
       if (
         mattersToRollback(step.begin) ||
-        // A branch that reads goes on to act on the result, which may be the pivot's debit.
+        // A parallel branch may act on what it reads, as by debiting what the pivot pays out.
         (step.begin.type === 'step' && step.begin.read_only) ||
         this.#stepsUpTo(step.name).some((name) => others.has(name))
       )

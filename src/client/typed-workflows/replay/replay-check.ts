@@ -38,9 +38,9 @@ export interface ReplayReport {
   /** Findings beyond the first 1,000. */
   readonly omittedCount: number;
   /**
-   * The first 1,000 patches that a workflow has taken, and that the code does not reach. They are no
-   * findings, because the code may have kept their new paths. It also has those
-   * that `changedSteps` lists and a workflow has not taken, so that it may be on their old path.
+   * The first 1,000 patches that a workflow has taken, and that the code does not reach. They are
+   * not findings, because the code may have kept their new paths. This also lists each patch in
+   * `changedSteps` that a workflow has not taken, because that workflow may be on the old path.
    */
   readonly unreachedPatches: readonly {
     readonly gid: string;

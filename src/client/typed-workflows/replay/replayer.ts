@@ -93,7 +93,10 @@ export class Replayer {
     return [...this.#requested.values()];
   }
 
-  /** The requested steps that are not begun or have no result, in that order. Cleanups are none. */
+  /**
+   * The requested steps that are not begun or have no result, in the order of their requests.
+   * Cleanups are left out.
+   */
   unfinished(): readonly RequestedStep[] {
     for (const one of this.#unfinished)
       if (one.isBegun && this.journal.results.has(one.step.name)) this.#unfinished.delete(one);
@@ -349,7 +352,11 @@ export class Replayer {
     return missedMarkers(this.workflow, this.#unreached(), (name) => this.find(name), before);
   }
 
-  /** Code has no fingerprint, so its repeat or its compensation would get the other path's values. */
+  /**
+   * Throws if the function has skipped a patch that is recorded before this step. No fingerprint
+   * shows what a step in code uses, so its retry or its compensation would silently get the values
+   * of the patch's other path.
+   */
   #checkPatchesBefore(step: JournalRow): void {
     const [missed] = this.missedMarkers(step);
     if (missed !== undefined) throw new NondeterminismError(this.gid, missedPatchMessage(missed));
@@ -419,7 +426,10 @@ export class Replayer {
     return [...this.#unreached()];
   }
 
-  /** Forgets the rows that it passes, so that no step costs a scan of the whole journal. */
+  /**
+   * Yields the recorded steps that the function has not requested. It drops the requested ones from
+   * `ahead`, so that later calls do not scan the whole journal.
+   */
   *#unreached(): Generator<JournalRow, void> {
     const { ahead } = this.journal;
     for (const [name, row] of ahead) {

@@ -44,7 +44,10 @@ export class UnreadSignals {
     if (this.#current !== undefined) this.#current.hasLedOn = true;
   }
 
-  /** The names of their waits. Undefined if there is nothing to tell. */
+  /**
+   * The names of the waits whose signals are unread. Undefined if no wait has taken a signal, or if
+   * races cannot be watched.
+   */
   names(): readonly string[] | undefined {
     const { races } = this;
     if (!races.isWatching || this.#taken.length === 0) return undefined;

@@ -44,7 +44,7 @@ export function childStep(
   if (typeof isOptional !== 'boolean') throw invalidOption('optional', 'true or false', isOptional);
   const gid = checkGid(options.gid ?? gidOfChild(parent, name));
   const fingerprint = fingerprintOf(parent.workflow, name, 'child', `${child.name} ${input}`);
-  // Another parent can name the same gid, so this parent's does not cover it.
+  // Another parent can choose the same explicit gid, so the cluster must remember that gid itself.
   const requestOf = options.gid === undefined ? startRequest : rootStartRequest;
   const start = transactionBody(requestOf(child, input, { ...options, gid }));
   return {

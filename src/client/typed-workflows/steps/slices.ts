@@ -173,7 +173,7 @@ export function resultsOfSlice(name: string, slice: Slice, values: unknown): unk
 export function sliceWorkflows(workflows: readonly Workflow[]): readonly Workflow[] {
   return [FAN_OUT, FAN_OUT_INDEPENDENT].map((name) => ({
     name,
-    // Items and results of workers in Go pass through here, and would change.
+    // A slice passes on the items and results of Go workers, whose numbers must not be rounded.
     inexactNumbers: 'throw',
     run: (flow: Flow, slice: Slice) => {
       const child = workflows.find((one) => one.name === slice.workflow);

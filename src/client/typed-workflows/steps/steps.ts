@@ -44,7 +44,10 @@ export interface HttpCall extends ResponseRule {
   readonly body: string;
   /** A repeat does no harm, so a success without a receipt does not park the call. */
   readonly isReadOnly?: boolean;
-  /** A read needs a receipt, unless its result's schema tells it from a gateway's 200. */
+  /**
+   * A read-only call needs a receipt, unless the schema of its result can tell the service's
+   * response from a gateway's 200.
+   */
   readonly needsProof?: boolean;
   readonly headers: Readonly<Record<string, string>> | undefined;
 }
@@ -71,7 +74,10 @@ export interface Step {
   readonly schema?: Schema | undefined;
   /** Undefined for a sleep, a wait, a child workflow and a cleanup that is a URL. */
   readonly work?: Work;
-  /** Why the call, or else its compensation, must not be recorded. One that is on record goes on. */
+  /**
+   * Why the call or its compensation must not be recorded. A call or compensation that is already
+   * recorded still runs, so that running workflows can finish.
+   */
   readonly unproven?: {
     readonly action: string | undefined;
     readonly compensation: string | undefined;

@@ -88,7 +88,9 @@ const JITTER = 0.1;
  * can get them too. The cluster omits them from `refused_by` for a retry.
  */
 const FIRST_ATTEMPT_ONLY_STATUSES = [400, 403, 404, 405, 410, 412, 421, 422];
-/** They decide how a provider reads a request, so a repeat has the recorded ones, or none. */
+/**
+ * These headers decide how a provider reads a request, so a retry sends only their recorded values.
+ */
 const API_VERSION_HEADERS = ['stripe-version', 'square-version'];
 const ONLY_FIRST_ATTEMPT =
   ', which refuses only a first attempt, and this may be a retry (if the provider has declined it, record that with "assent txn resolve")';

@@ -1,6 +1,7 @@
-// The idempotency key of a step in code. Without a provider, nothing asks whether a step without a
-// result has taken effect under its key, and a compensation that gets no result would leave the charge
-// standing. A crash leaves no record of who has read a key, so a step must say so beforehand. Pure.
+// The idempotency key of a step in code. Unless the step names a provider, a rollback does not find
+// out whether an attempt without a result has taken effect, so its compensation could miss a
+// charge. A crash leaves no record of whether the code has read its key, so a step must name its
+// provider beforehand. Pure.
 
 import { createHash } from 'node:crypto';
 import { UsageError } from '../../core/errors.ts';

@@ -14,7 +14,7 @@ export interface Suspended extends Resumption {
   readonly execution: Execution;
 }
 
-/** A replay is a small share of the time of a workflow that wakes more rarely. */
+/** A workflow that sleeps longer than `keptMsMax` spends little of its time on replays. */
 const BOUNDS = { countMax: 1_000, bytesMax: 64 * 1024 * 1024, keptMsMax: 30_000 };
 
 export class SuspendedFunctions {

@@ -444,7 +444,8 @@ export class Worker {
     const hasCapacity = this.#state === 'open' && this.#room() > 0;
     const id = hasCapacity ? this.#context.newRunId() : undefined;
     const requestedMs = this.#context.clock.nowMs();
-    // Taken first, so that it cannot expire between the request and a response without the journal.
+    // Take the suspended function out of the cache first. Otherwise it could expire during the
+    // request, whose response then lacks the journal that a replay needs.
     const kept = this.#suspended.take(gid);
     const request = send(id === undefined ? undefined : { run: id, resumes: kept?.token });
     if (id !== undefined) this.#leaseRequests.add(request);
