@@ -111,7 +111,8 @@ export const workflowEvent = named(
       ...idempotentCallFields,
       idempotency,
       ...refusalFields,
-      // It comes last: a client copies the action's options to it, and an error should name the action.
+      // The compensation is validated last. A client copies the action's options to it, and an
+      // error in those should name the action.
       compensation: compensation.optional(),
     }),
     event('pivot_step', 'A step that cannot be undone is about to run.', {
