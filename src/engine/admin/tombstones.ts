@@ -22,7 +22,10 @@ import {
 import { successorGidOf } from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 
-/** A `reusable` tombstone stops only keys, so a cluster without any does not keep it for years. */
+/**
+ * A `reusable` tombstone blocks only steps with idempotency keys. A cluster that has seen no such
+ * step keeps it for at most this long, instead of for years.
+ */
 const RETENTION_WITHOUT_KEYS_MS = 30 * 86_400_000;
 /** The end time of a tombstone is rounded down by less than this. */
 const PRECISION_MS = 1_000;

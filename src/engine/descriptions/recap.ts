@@ -130,6 +130,6 @@ function conclusionOf(transaction: Transaction, groups: readonly Group[]): strin
   const namesRemains = groups.some(({ kind }) =>
     ['not_undone', 'partly_undone', 'in_doubt'].includes(kind),
   );
-  // Such as the steps of earlier runs, or those that a client has not recorded.
+  // Steps may remain that the recap does not name: those of earlier runs, or unrecorded ones.
   return namesRemains ? '' : '; steps that are not listed here may remain';
 }

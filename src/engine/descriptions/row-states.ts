@@ -204,7 +204,7 @@ function childOf({ state, children }: Facts, row: number): AwaitedChild | undefi
   return children.get(state.branches[row]?.details?.child ?? '');
 }
 
-/** Of a child that was not read, it is known only that it has not ended. */
+/** A child whose record was not read is shown as running, because it has not ended. */
 function childStateOf(facts: Facts, row: number): RowState {
   const child = childOf(facts, row);
   if (child?.status === 'failed') return 'failed';
@@ -233,7 +233,7 @@ function isHeldByPivot({ state }: Facts, undoing: RowState | undefined): boolean
 function stepStateOf(facts: Facts, step: Step, own: RowState): RowState {
   const { state, undo } = step;
   if (undo.kind === 'child') return childStepStateOf(facts, step, undo, own);
-  // Why the step did not succeed says more than that its barrier is closed.
+  // Show a failed step as failed. Its compensation has only blocked late attempts at the barrier.
   const hasFailed = own === 'failed' || own === 'exhausted';
   if (state.kind === 'compensated') return hasFailed ? own : 'compensated';
   // A rollback repeats a step with an idempotency key before it compensates it.
@@ -244,7 +244,7 @@ function stepStateOf(facts: Facts, step: Step, own: RowState): RowState {
   return remainingStateOf(facts, step) ?? own;
 }
 
-/** For a step that no open compensation undoes. Undefined: nothing of it is left over. */
+/** The state of a step that no open compensation undoes. Undefined: the step leaves no effect. */
 function remainingStateOf(facts: Facts, { state, undo }: Step): RowState | undefined {
   const isSkippedByBarrier =
     'row' in undo && facts.state.branches[undo.row]?.details?.hasSkippedWork === true;

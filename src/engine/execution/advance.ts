@@ -80,7 +80,8 @@ export function advance(
   const start =
     preparedStartOf(definition) && command.results.find(({ row }) => isStartRow(definition, row));
   if (start === undefined) return record(context, stored, command);
-  // The scheduler only says that the start is due. Its result is found here (prepared-starts.ts).
+  // The scheduler only reports that the start is due. This command attempts the start, and so
+  // determines its result (prepared-starts.ts).
   const results = command.results.filter((result) => result !== start);
   const fault = record(context, stored, { ...command, results, decision: undefined });
   const message = fault === undefined ? context.table.load(command.gid) : undefined;

@@ -160,7 +160,7 @@ export function passKeyOn(context: KeyContext, key: string, lock: KeyLock): void
   const rest = lockOf(state, key) ?? lock;
   const next = table.loadIfIntact(holder);
   const isWaiting = next !== undefined && isQueued(next) && concurrencyKeyOf(next) === key;
-  // The later ones must not overtake a waiter whose records are lost.
+  // If the next waiter's records are lost, it keeps the key, so that no later waiter overtakes it.
   writeLock(state, key, rest, {
     ...rest,
     holder,

@@ -90,7 +90,10 @@ export function withReusedGid(created: Transaction): Transaction | OperationResu
   return steps.some(({ provider }) => isNewToService(provider)) ? REUSED_WITH_KEY : created;
 }
 
-/** Rejects a workflow's rows from `firstRow` on, if one has a key beside a reused gid (GR2). */
+/**
+ * Rejects a step with an idempotency key in a workflow or a child that has a reused gid (GR2). Of
+ * the workflow, only the rows from `firstRow` on are checked.
+ */
 export function rejectionIfReusedWithKey(
   workflow: Transaction,
   firstRow: number,

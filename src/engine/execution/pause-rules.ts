@@ -123,7 +123,7 @@ function withStepsFreed(
   const draft = new WorkflowDraft(stored, at);
   for (const [row, { retryAtMs = timeMs }] of freed) {
     draft.addDetails(row, { paused: undefined });
-    // The time shows a later pause that no worker has been granted the step.
+    // By this retry time, a later pause sees that no worker has been allowed to start the step.
     draft.change(row, { retryAtMs });
   }
   // A run learns of it at its next checkpoint, and a failing worker keeps its backoff.

@@ -184,7 +184,7 @@ function withExtensions(
   );
   const extensions: Extensions = { ...stored, ...Object.fromEntries(accepted) };
   if (extensions.steps === undefined) return { extensions, ...options };
-  // A step that was prepared as a pivot never runs without that.
+  // A step that was prepared as a pivot stays a pivot, whatever the submit says.
   const steps = extensions.steps.map((step, at) =>
     stored?.steps?.[at]?.isPivot ? { ...step, isPivot: true as const } : step,
   );

@@ -133,7 +133,8 @@ export class Sessions {
       ({ position }) => position >= lowestOpenSeq % CHUNK_SEQS,
     );
     this.#last = undefined;
-    // An empty chunk is stored only if one was, because `#chunkToChange` takes a later one for new.
+    // Store the chunk only if it exists already, because `#chunkToChange` assumes that a chunk
+    // beyond `highestSeq` is new.
     if (chunkOf(lowestOpenSeq) <= chunkOf(session.highestSeq))
       this.#chunks.set(key, { first, stored: NO_RESULTS, added });
   }

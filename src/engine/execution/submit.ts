@@ -188,7 +188,10 @@ function submitOf({ definition }: Transaction): typeof submitPrepared {
   return preparedStartOf(definition) === undefined ? submitPrepared : submitStart;
 }
 
-/** Starts in the same command, if it can. The submit's fields are compared, and override nothing. */
+/**
+ * Submits a prepared start, and starts its transaction in the same command if possible. The
+ * submit's fields are only compared with the stored ones.
+ */
 function submitStart(
   context: OperationContext,
   stored: Transaction,

@@ -232,7 +232,8 @@ export class TransactionTable {
     if (key === undefined || by.takesKey === true) return this.#save(before, after, by);
     const [state, timeMs, aheadOfWallMs] = [this.#state, this.#timeMs, this.#aheadOfWallMs];
     const marked = withQueueMark(state, before, after);
-    // A retry must not make it due, because nothing would move that time again.
+    // A retry must not make a transaction due while it waits for its concurrency key, because
+    // nothing would postpone it again.
     const saved = this.#save(before, marked, isHeldBack(marked) ? { ...by, dueMs: undefined } : by);
     updateKey({ state, table: this, term: this.#term, timeMs, aheadOfWallMs }, key, before, saved);
     return saved;
@@ -245,7 +246,8 @@ export class TransactionTable {
     const { writtenBytes } = this.#deps.budget;
     const stored = this.#store(before, saved);
     this.#deps.budget.wroteTransaction(writtenBytes);
-    // Also for an imported transaction. An earlier run's record has succeeded under a derived gid.
+    // An imported transaction gets a tombstone too. The record of a workflow's earlier run gets
+    // none, because it is only a copy under a derived gid.
     if (isFinal(saved.state.status) && saved.state.lineage?.runOf === undefined)
       writeTombstone(this.#state, this, saved);
     updatePaymentRecords(this.#context, before, saved);

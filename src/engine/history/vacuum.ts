@@ -32,7 +32,7 @@ export async function vacuumHistory(deps: VacuumDeps): Promise<boolean> {
   for (let pass = 0; pass < PASSES_MAX; pass += 1) {
     const plan = await planOf(deps, watermarkMs);
     if (history.hasRetired) history.requestFlush();
-    // The markers in the plan must be on disk before their records are not (history.ts).
+    // The erasure markers must be on disk before their records are removed from it (history.ts).
     if (!(await deps.flush())) return false;
     if (plan.size === 0) return history.damaged.length === 0;
     for (const [file, erased] of plan) if (!(await compactor.rewrite(file, erased))) return false;

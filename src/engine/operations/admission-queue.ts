@@ -59,7 +59,10 @@ const PER_TURN = { min: 4, first: 16, max: 64, maxWhileShedding: 32, decrease: 0
  * opens a new connection for its next request.
  */
 const TRIMMED_PER_TURN_MAX = 1_024;
-/** A retry storm: so many consecutive turns are this long and shed this much, at so low a limit. */
+/**
+ * A retry storm is `turns` consecutive turns that each last `turnMs` and shed `shedCount` requests,
+ * while the limit of admissions per turn is down to `perTurn`.
+ */
 const STORM = { turns: 12, turnMs: 3 * TURN_MS_TARGET, shedCount: 500, perTurn: 8 };
 /** How many time limits the backlog of a retry storm or of a new leader gets to drain. */
 const ABSORBED_LIMITS = 3;

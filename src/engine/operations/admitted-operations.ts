@@ -27,7 +27,10 @@ export interface AdmissionDeps {
 const WAIT_FRACTION = 0.8;
 /** A queued request holds a slot of its listener. The rest are for other tokens and accepted work. */
 const QUEUED_FRACTION = 0.75;
-/** A leader that sheds rejects early in a request's timeout. A later rejection means that the time was up. */
+/**
+ * A leader that sheds load rejects a request within this fraction of its timeout. A later rejection
+ * only means that the request has timed out in the queue.
+ */
 const SHED_REPLY_FRACTION = 0.2;
 const SHED: RejectedOutcome = {
   kind: 'rejected',
@@ -139,7 +142,10 @@ function newGidOf(request: OperationRequest): string | undefined {
   return canCreate ? request.transaction.gid : undefined;
 }
 
-/** A message's submit and a workflow's callback may follow a request that a follower has not applied yet. */
+/**
+ * Whether no earlier request can have created the transaction. A message's submit and a workflow's
+ * callback may follow a request that this follower has not applied yet.
+ */
 function isFirstRequest(request: OperationRequest): boolean {
   if (request.kind === 'submit') return request.transaction.type === 'saga';
   return request.kind !== 'prepareWorkflow';

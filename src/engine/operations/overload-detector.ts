@@ -14,14 +14,17 @@ export interface Queued {
 const WINDOW_MS = 200;
 /** A queue with more delay is a backlog. */
 const BACKLOG_DELAY_MS = 100;
-/** Fractions of the time limit. A shorter delay would not measure the rate. */
+/**
+ * When a backlog counts as an overload, in fractions of the time limit: its age, its delay and its
+ * time to drain. A shorter delay would be too short to measure the rate of admissions.
+ */
 const OVERLOAD = { duration: 3 / 8, delay: 1 / 8, drainTime: 3 / 4 };
 /**
  * Rejected clients retry after their backoff. So for this long after an overload, any backlog that
  * still grows is shed. Such a relapse never extends this time, or regular bursts would be rejected for ever.
  */
 const RELAPSE_WITHIN_MS = 30_000;
-/** A queue that sheds is as long as it can serve in `delayMs`. */
+/** While shedding, the queue is limited to the requests that can be served in `delayMs`. */
 const SHEDDING = { delayMs: 60, lengthMin: 64 };
 /** The overload has ended after this long without a rejection. */
 const CALM_MS = 2_000;
@@ -36,7 +39,10 @@ export class OverloadDetector {
   admittedCount = 0;
   #backlog = { ageMs: 0, peakLength: 0, isPresent: false, observedAtMs: 0 };
   #shedAtMs = Number.NEGATIVE_INFINITY;
-  /** Whether this node has found an overload, instead of a relapse or of the leader's rejection. */
+  /**
+   * Whether this node has measured an overload itself. False if it sheds only because of a relapse,
+   * or because the leader has rejected a request.
+   */
   #isConfirmed = false;
   #relapseUntilMs = Number.NEGATIVE_INFINITY;
   #absorbsUntilMs = Number.NEGATIVE_INFINITY;
@@ -113,7 +119,8 @@ export class OverloadDetector {
     if (nowMs < this.#absorbsUntilMs) return false;
     if (nowMs < this.#relapseUntilMs) return isGrowing || this.#hasShed;
     if (this.#backlog.ageMs < durationMs) return false;
-    // A queue that rejects requests cannot grow, and on a fast node it is full before it needs too long.
+    // A full queue counts as an overload. It rejects requests, so it cannot grow, and on a fast
+    // node it fills up before its drain time exceeds the threshold.
     if (this.#hasShed) return true;
     const drainMs = (length * delayMs) / (this.admittedCount - oldest.admittedBefore);
     return isGrowing && drainMs > OVERLOAD.drainTime * waitMsMax;

@@ -76,7 +76,10 @@ function rollbackOutcomeFor(transaction: Transaction, row: number): string | und
   return isCleanup && !rejectsHints(transaction, row, 0) ? outcomeOf(transaction) : undefined;
 }
 
-/** A handler validates the retry of an action as of that age, so that its payload cannot expire. */
+/**
+ * The least age that is sent as a hint. The retry of an action that needs a receipt gets any age,
+ * because its handler validates the payload as of that time, so that dates in it cannot expire.
+ */
 function leastAgeMs(transaction: Transaction, row: number): number {
   const isAction = transaction.definition.branches[row]?.op === 'action';
   const hasDefaults = defaultsOf(transaction) !== undefined;

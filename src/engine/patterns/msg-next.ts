@@ -70,7 +70,7 @@ export function checkBackAtMs({ definition, state }: Transaction): number {
   const { timeoutMs, gid } = definition;
   if (timeoutMs === undefined) throw new Error(`${gid} has no timeout`);
   const retryAtMs = state.branches[CALLBACK_ROW]?.retryAtMs;
-  // A request for the workflow that it starts does not wait for the timeout.
+  // A request for the workflow that this message starts can bring the check-back forward.
   if (retryAtMs !== undefined && preparedStartOf(definition) !== undefined) return retryAtMs;
   return Math.max(state.createTimeMs + timeoutMs, retryAtMs ?? 0);
 }

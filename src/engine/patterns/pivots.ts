@@ -185,6 +185,6 @@ function isCommittable(
     return state.kind === 'done' && join?.details?.isTold !== true;
   }
   if (state.kind !== 'in_doubt') return state.kind === 'done';
-  // It ran beside the pivot, and may be what paid for it.
+  // The step ran in parallel with the pivot, and may be the debit that funds it.
   return state.isOpen && status === 'aborting' && 'row' in undo;
 }

@@ -22,7 +22,8 @@ export function requiresReceipt(transaction: Transaction, row: number): boolean 
   if (ofStep !== undefined) return ofStep;
   const { extensions } = definition.options;
   if (extensions?.requiresReceipt !== true) return false;
-  // A listed value in the body proves a read as well. An earlier release has asked for no proof.
+  // A read-only call needs no receipt if its outcome rule checks a field of the body. Nor does it
+  // in a transaction of an earlier release, which lacks `hasStepRules`.
   const hasOtherProof = extensions.hasStepRules !== true || step?.outcome?.field !== undefined;
   if (step?.isReadOnly === true && defaultsOf(transaction) !== undefined && hasOtherProof)
     return false;

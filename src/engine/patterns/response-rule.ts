@@ -12,7 +12,10 @@ import {
 const STEP_RULE: OutcomeRule = { success: ['2xx'], readsStatedResult: true };
 const TYPES: readonly string[] = ['saga', 'msg', 'tcc'];
 
-/** Marks a new transaction, so that one of an earlier release keeps its reading. */
+/**
+ * Marks a new transaction with `hasStepRules`. The transactions that an earlier release has created
+ * lack the mark, and so keep dtm's rule.
+ */
 export function withStepRules(input: TransactionInput): TransactionInput {
   const { type, protocol, options } = input;
   const { extensions } = options;

@@ -76,7 +76,10 @@ export function withRollbackDeferred(
   return { definition, state: { ...state, updateTimeMs: timeMs, branches } };
 }
 
-/** PV4. It runs before the refusal is stored, except for one that preceded a restored pivot. */
+/**
+ * Reopens the steps that were refused after the pivot's success (PV4). This runs before a refusal
+ * is stored, unless the refusal came before the result of a restored pivot.
+ */
 export function withRefusalsRetried(transaction: Transaction, timeMs: number): Transaction {
   const { definition, state } = transaction;
   const isRefused = ({ status }: BranchProgress): boolean => status === 'failed';

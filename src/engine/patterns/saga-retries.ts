@@ -61,7 +61,8 @@ export function retriesOf(view: SagaView): {
   if (!hasRetryLimit(view.transaction)) return { retries: 0, exceeded: false };
   let count = endedWithoutResult(view.transaction);
   for (const { row, outcome, provider } of view.uncommittedResults) {
-    // Only its command shows whether a payment is pending, which does not count (payments.ts).
+    // A pending payment uses up no retries (payments.ts). Whether a provider's `ongoing` means such
+    // a payment is known only once the result is recorded.
     const isOngoing = outcome === 'ongoing' && provider === undefined;
     if (isFollowed(state.branches[row])) continue;
     if (isActionRow(row) && (isOngoing || outcome === 'unknown')) count += 1;

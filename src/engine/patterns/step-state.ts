@@ -158,7 +158,8 @@ function childStateOf(step: BranchProgress, join: BranchProgress | undefined): S
 /** Says whether an action without a key may have been called, although no attempt is on record. */
 function startRuleOf(transaction: Transaction): (row: number) => boolean {
   const { type, status, branches, forced } = transaction.state;
-  // A client or a worker runs the others' steps, as soon as they are recorded and not paused.
+  // In the other patterns, a client or a worker may start a step once it is recorded and not
+  // paused.
   if (type !== 'saga' && type !== 'msg')
     return (row) => branches[row]?.details?.paused !== 'beforeGrant';
   if (type === 'msg' && isQueued(transaction)) return () => false;

@@ -44,7 +44,10 @@ export interface PauseEffect {
   inDoubtCount: number;
   /** The transactions whose pivot has succeeded, and whose steps after it have not all run. */
   unbookedCount: number;
-  /** The others whose pivot was granted or may have been sent, so that they may yet be unbooked. */
+  /**
+   * The other transactions whose pivot was granted or may have been sent. If that pivot succeeds,
+   * the pause holds back the steps after it.
+   */
   payingCount: number;
   timeoutCount: number;
   firstTimeoutMs: number | undefined;

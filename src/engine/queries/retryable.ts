@@ -26,7 +26,8 @@ export async function retryableAfter(
   dueMs: number,
   countMax: number,
 ): Promise<readonly string[]> {
-  // What waits for a key or a signal without a deadline is due between these two, and is not read.
+  // The gap between these ranges skips the transactions that wait, without a deadline, for a
+  // concurrency key or a signal.
   const ranges = [
     [dueMs + 1, IDLE_DUE_MS],
     [Math.max(dueMs + 1, OPERATOR_DUE_MS), END_OF_TIME_MS],

@@ -6,7 +6,10 @@
 import { mergeAlike, type Summary } from './tally.ts';
 
 const PAGE_LENGTH = 256;
-/** For one count. Merging a page costs more than counting it once, and may not last. */
+/**
+ * The most pages that one count merges. Merging a page costs more than counting it once, and the
+ * page's next change undoes the merge.
+ */
 const MERGES_MAX = 16;
 
 interface Page {

@@ -89,7 +89,7 @@ export function summaryOf(transaction: Transaction, nowMs: number): Summary | un
       seen.add(key);
       return isNew;
     });
-    // The copy has no spare capacity, which counts with so many summaries.
+    // `slice` drops the array's spare capacity, which adds up over many summaries.
     return kept.length === 0 ? NONE : kept.slice();
   };
   const blockers = distinct(haveAllFailed ? possible : blockersOf(transaction, nowMs));

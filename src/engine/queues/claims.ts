@@ -49,7 +49,10 @@ export class Claims {
     this.delete(gid);
   }
 
-  /** Ends the claim, if its run had the lease, and counts that run's worker as one that rejects. */
+  /**
+   * If the claim's run had the lease, ends the claim, and records that its worker has rejected the
+   * workflow.
+   */
   rejected(gid: string): void {
     const worker = this.#workers.get(gid);
     const claim = worker?.load.claims.get(gid);

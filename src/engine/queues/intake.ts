@@ -9,11 +9,17 @@ export const STARTING_LINE = '';
 const LINES_MAX = 32;
 const OTHER_STEPS = '*';
 const CUT_HOLDS_MS = 1_000;
-/** Longer runs get no ceiling after a cut, which would keep them out for twice their duration. */
+/**
+ * After a cut (a lowering of the limit), runs that take longer than this get no ceiling, because it
+ * would hold back new runs for twice their duration.
+ */
 const CEILING_RUN_MS_MAX = 5_000;
 const IDLE_MS_MAX = 60_000;
 
-/** The line that was last too long, with its rate and its fit at that time. */
+/**
+ * The last lowering of the limit: the step's line that was too long, with its rate and its `fit`
+ * (step-line.ts) at that time.
+ */
 interface Cut {
   readonly line: StepLine;
   readonly atMs: number;
@@ -51,7 +57,9 @@ export class Intake {
     return this.count === 0 && nowMs - this.#usedAtMs >= IDLE_MS_MAX;
   }
 
-  /** Call it at intervals, which let new runs reach the step at which they wait. */
+  /**
+   * Adjusts the limit. Call it at intervals long enough for new runs to reach the step that queues.
+   */
   adjust(nowMs: number): void {
     if (this.count === 0) return;
     let limit = Math.max(this.#limit, 2 * this.count);

@@ -40,12 +40,13 @@ export interface Place {
   readonly sinceMs: number;
 }
 
-/** The steps that were late since the last ordinary one that was not. */
+/** The steps that were late in a row. A step of ordinary length that is on time ends the series. */
 class LateSteps {
   #count = 0;
   #fit = 0;
-  /** The one that has begun beside the most runs, and the length of the longest line. */
+  /** The late step that began while the worker had the most runs. */
   #busiest = { runCount: 0, durationMs: 0, endMs: 0 };
+  /** The greatest length of the line when one of these steps began. */
   lengthMax = 0;
   /** The durations of those that fewer runs have not helped. */
   readonly unhelpedMs: number[] = [];
@@ -170,7 +171,8 @@ export class StepLine {
     const { length } = this;
     if (length === 0 || (this.#isStep && this.baseMs >= SLOW_MS)) return Number.POSITIVE_INFINITY;
     if (this.#isStep && nowMs >= Math.max(this.#growsAtMs, this.#shared.endedAtMs + SILENCE_MS)) {
-      // A step that has been quick grows slowly, because its database may only be stalled (LN2).
+      // If the step has been quick before, `fit` grows slowly: its database may only be stalled
+      // (LN2).
       const added = this.#baseMs === undefined ? length : RUNS_INITIAL;
       this.#fit = Math.max(this.#fit, length + added);
       this.#growsAtMs = nowMs + SILENCE_MS;

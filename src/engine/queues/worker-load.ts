@@ -7,7 +7,10 @@ import { Intake, STARTING_LINE } from './intake.ts';
 import type { Place } from './step-line.ts';
 import type { Audience } from './wait-list.ts';
 
-/** The square root of a full worker's runs, which finds a culprit among them soonest. */
+/**
+ * The size of a group of workflows that are suspected of crashing workers. The square root of a
+ * full worker's runs finds the culprit in the fewest crashes.
+ */
 const GROUP_SIZE = 32;
 const STARTING = { key: STARTING_LINE, row: -1 };
 /** The steps of a loop, such as `pay:7` or `item-7`, share a line. */

@@ -262,7 +262,8 @@ function aborted(
     reason,
     compensate: compensationsOfAnyLeader(stored),
   };
-  // The keys show whether the old cluster may have sent the pivot. It may have had the submit too.
+  // The old cluster may have received the submit, and sent the pivot. So treat the saga as
+  // submitted, and update its idempotency keys, which show whether the pivot may have been sent.
   const submitted = status === 'prepared' ? decide(stored, { to: 'submitted' }, timeMs) : stored;
   const current = withKeysUpdated(state, submitted, timeMs);
   return decide(current, withAllStepsCompensated(state, stored, decision), timeMs);

@@ -15,7 +15,10 @@ interface Deps {
   readonly admin: Pick<Admin, 'state' | 'propose'>;
 }
 
-/** `intervalMs` must exceed the timeout of operations, because each look closes those of the last. */
+/**
+ * `intervalMs` must exceed the timeout of operations, because each pass closes the operations that
+ * the previous pass has seen.
+ */
 export function quotesTask({ store, admin }: Deps, intervalMs: number): LeaderTask {
   return {
     runsInQuarantine: true,

@@ -10,7 +10,7 @@ import type { Leader, LeaderTask, RunningTask } from './leader-tasks.ts';
 const BATCHES_PER_SECOND = 10;
 const BATCH_SIZE_MAX = 100;
 const RETRY_DELAY_MS = 1_000;
-/** After a batch that has found only the gaps of transactions that have ended. */
+/** The delay after a batch that has only skipped the queue positions of ended transactions. */
 const GAP_DELAY_MS = 10;
 
 export const resumeTask: LeaderTask = { start };

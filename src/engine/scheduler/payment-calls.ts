@@ -83,7 +83,8 @@ export function withProviderResult(
   const isNeeded =
     isOwn && (isFollowed(progress) || (follow && paymentIdsIn(follow, response)) !== undefined);
   const named = isNeeded ? { ...provider, response } : provider;
-  // A success would let the next compensation start before this result is committed.
+  // While the compensation has a further part, report `ongoing`. A success would let the next
+  // compensation start before this result is committed.
   return outcome === 'success' && hasNextPart(transaction, row)
     ? { ...short, outcome: 'ongoing', provider: { ...named, isPartDone: true } }
     : { ...short, provider: named };

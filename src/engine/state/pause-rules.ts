@@ -33,7 +33,10 @@ export interface Resume extends PauseRule {
 
 export const PAUSE_RULES = new Catalog<PauseRule>('pause-rules', 1_000);
 export const RESUMES = new Catalog<Resume>('pause-resumes', 1_000);
-/** The list of a catalog's names is one document, which every new rule writes again. */
+/**
+ * Bounds the total length of the selectors. They are stored in one document, the catalog's list of
+ * names, which every new rule rewrites.
+ */
 export const SELECTOR_CHARS_MAX = 128 * 1_024;
 
 const RULE_NAMES_KEY = catalogKey(PAUSE_RULES.name);
@@ -75,7 +78,9 @@ export class RuleIndex {
   }
 }
 
-/** By the stored bytes, because the leader looks the rules up before every call. */
+/**
+ * Caches the index by the stored bytes, because the leader looks up the rules before every call.
+ */
 const indexes = new WeakMap<Uint8Array, RuleIndex | null>();
 
 /** Undefined: no rule is in force. */

@@ -76,7 +76,9 @@ const NAMED: ExpiryQueue = {
   journal: new Journal('payments', 10_000_000),
   retentionMs: 180 * DAY_MS,
 };
-/** Payments that no step has named: it lacks the response so far, or they are not Assent's. */
+/**
+ * Payments that no step has named: the step has no response yet, or the payment is not Assent's.
+ */
 const UNNAMED: ExpiryQueue = {
   journal: new Journal('unnamed-payments', 1_000_000),
   retentionMs: 14 * DAY_MS,
@@ -86,7 +88,10 @@ const KEY_BYTES = 16;
 export const PAYMENT_PROBLEMS_PER_GID_MAX = 1_000;
 const NO_RECORD: PaymentRecord = { steps: [], reports: [] };
 
-/** An id can identify a person, and the key outlasts an erasure in its expiry queue. */
+/**
+ * Hashes the id, because it can identify a person, and the expiry queue keeps the key even after an
+ * erasure.
+ */
 function recordKey(provider: string, id: string): Key {
   const hash = sha256(utf8ToBytes(`${provider}\x00${id}`));
   return PAYMENT_RECORDS.gte + bytesToHex(hash.subarray(0, KEY_BYTES));

@@ -429,7 +429,10 @@ type ProgressFields = readonly [
   string?,
 ];
 
-/** From cluster version 20, a followed payment has its call apart, which many keys share. */
+/**
+ * From cluster version 20, a key whose call has `follow` stores that call as a separate text,
+ * because many keys have the same call (transaction/shared-json.ts).
+ */
 type PackedKey = string | readonly [call: string, rest: string];
 
 function packKey(key: IdempotencyKey): PackedKey {

@@ -158,7 +158,7 @@ export function revokeCopyQuarantine(state: MutableState): boolean {
   const { beforeCopy: before, timeMs = 0, times = [] } = restorePointOf(state) ?? {};
   if (before === undefined) return false;
   const earlier = times.filter((one) => one < timeMs);
-  // A list that has dropped times stays full, because only that shows it.
+  // A full list is not shortened, because only its length shows that older times were dropped.
   if (earlier.length <= 1) state.delete(RESTORE_TIMES_KEY);
   else if (times.length < RESTORE_TIMES_MAX) writeDocument(state, RESTORE_TIMES_KEY, earlier);
   if (before === null) state.delete(RESTORE_POINT_KEY);

@@ -118,7 +118,7 @@ export function rememberedIn(bytes: Uint8Array | undefined): RememberedGid | und
   return ending === 'reusable' ? undefined : { ending, ...rest };
 }
 
-/** For a gid that has no transaction. While it has one, the transaction counts. */
+/** Call it only for a gid without a stored transaction, which would take precedence. */
 export function readRemembered(
   reader: Pick<StateReader, 'get'>,
   gid: string,

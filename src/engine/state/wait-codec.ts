@@ -53,7 +53,7 @@ export function inferredWaitReason(
   if (storedDueMs === OPERATOR_DUE_MS) return 'resolution';
   const parkedRow = branches.find(({ retryAtMs }) => retryAtMs === NEVER_MS);
   const last = parkedRow && lastAttempt(parkedRow);
-  // With a near time, other work is due, such as a rollback.
+  // If the stored due time is near, other work such as a rollback is due, so this is no wait.
   return isInferredNeverDue(storedDueMs, last) ? last?.parkedFor : undefined;
 }
 
@@ -82,7 +82,7 @@ export function encodedRetryAtMs({ parkedFor, atMs, retryAtMs }: Attempt): numbe
   return parkedFor === undefined ? retryAtMs : atMs + PARKED_CALL_DELAY_MS;
 }
 
-/** Takes the distant time from a decoded attempt that has parked its call. */
+/** If a decoded attempt has parked its call, replaces its distant retry time by the reason. */
 export function withParkingDecoded<T extends Attempt>(attempt: T, stored: CallWait | undefined): T {
   const parkedFor = stored ?? inferredCallWait(attempt);
   return parkedFor === undefined ? attempt : { ...attempt, retryAtMs: undefined, parkedFor };

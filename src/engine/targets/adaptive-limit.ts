@@ -256,7 +256,11 @@ export class AdaptiveLimit {
     if (this.#baseline.calls < BASELINE_CALLS) this.#baseline = sumOf(this.#baseline, sample);
   }
 
-  /** Single successes prove a limit only against bursts: a service that sheds load has them too. */
+  /**
+   * Whether the errors have returned at a concurrency that has worked. Single successes show that
+   * it works only if the errors come in bursts, because a service that sheds load has successes
+   * too.
+   */
   #isRecurrence({ isBurst }: Sample): boolean {
     if (this.#limit <= this.#clean) return true;
     const isProbe = this.#step > 0 || this.#capacity === UNLIMITED;
@@ -340,7 +344,8 @@ export class AdaptiveLimit {
     if (proven < limitBefore) this.#limit = limitOf(HEADROOM * proven);
     else if (suspect.isBurst) this.#limit = plateau.limit;
     else this.#limit = Math.min(plateau.limit, limitOf((lower + limitBefore) / 2));
-    // The errors may just have ended. So a plateau takes a collapse, or a second better trial.
+    // The errors may have ended by chance. So set a plateau only after a collapse, or after a
+    // second trial that was better.
     this.#plateau = hasCollapsed(trial) || this.#capacity !== UNLIMITED ? plateau : NO_PLATEAU;
     this.#proven = new RecentMax();
     this.#searchFrom(this.#limit);

@@ -195,7 +195,10 @@ export class RouteQueue<Target> {
       this.backlog.add(gid);
   }
 
-  /** For a limit that was lifted without a success: all at once, the retries would flood the node. */
+  /**
+   * Paces the queued retries after their limit was lifted without a success. Started all at once,
+   * they would flood the node.
+   */
   #release(pacedMax: number): void {
     if (this.backlog.size + this.limitQueue.size >= pacedMax) return;
     this.moveLimitQueueToBacklog();

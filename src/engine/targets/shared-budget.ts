@@ -185,7 +185,10 @@ function halfRateDebtMs({ halfRateArrivalMs, intervalMs }: Gate, nowMs: number):
   return Math.min(Math.max(0, halfRateArrivalMs - nowMs), BURST_MS + 2 * intervalMs);
 }
 
-/** Nested limits of one follow the outermost, or each side could wait for the other's turn. */
+/**
+ * If nested path prefixes each have a concurrency of one, the outermost decides whose turn it is.
+ * Otherwise the steps and the cluster's calls could wait for each other.
+ */
 function isStepsTurn({ gates }: Route): boolean {
   return gates.find(({ rules }) => rules.limits.concurrency === 1)?.isStepsTurn === true;
 }

@@ -25,7 +25,10 @@ export const BAD_ANSWER: AttemptError = { kind: 'bad_answer', delivery: 'sent' }
 /** Older records have only this text to show a lost run, so it must not change. */
 export const LOST_LEASE_DETAIL =
   'lost its lease: the worker crashed, blocked its thread, or could not reach the cluster';
-/** It makes the error `lease_lost`, which nodes of every release know, a `crashes_worker`. */
+/**
+ * An attempt with this text is shown as `crashes_worker`. Its stored error kind is `lease_lost`,
+ * which nodes of every release know.
+ */
 export const CRASHES_WORKER_DETAIL =
   'lost its lease again, although it ran apart from the other workflows that had lost theirs: it crashes or blocks its worker';
 

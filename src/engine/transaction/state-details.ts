@@ -42,7 +42,7 @@ interface EndingDetails {
   readonly isEndingImmediate?: true | undefined;
   /** It has failed and is listed, so it does not expire. Since cluster version 20. */
   readonly awaitsAcknowledgement?: true | undefined;
-  /** Its program has cancelled it, but something else may cause its rollback, or has. */
+  /** Its program has cancelled it, but its rollback has, or may get, another cause. */
   readonly hasIgnoredCancellation?: true | undefined;
   /** An operator has restarted it (typed-workflows/restart.ts). Since cluster version 20. */
   readonly isRestarted?: true | undefined;
@@ -54,7 +54,7 @@ export interface GidReuseDetails {
   readonly hasUsedKeys?: true | undefined;
   /** Barriers may know the gid of this workflow, or of a relative, from an earlier workflow. */
   readonly hasReusedGid?: true | undefined;
-  /** That holds for its own gid, so a barrier's record of its step may be the earlier workflow's. */
+  /** Its own gid is reused, so a barrier's record of its step may be the earlier workflow's. */
   readonly sharesBarrierRows?: true | undefined;
 }
 
@@ -72,7 +72,10 @@ interface RestoreDetails {
 export interface SignalDetails {
   /** How many signals of each name the earlier runs have rejected. */
   readonly rejectedSignals?: SignalCounts | undefined;
-  /** How many they have taken, but not read. Nodes before 0.23 keep this, but ignore it. */
+  /**
+   * How many signals of each name the earlier runs have taken, but not read. Nodes before 0.23 keep
+   * this field, but ignore it.
+   */
   readonly unreadSignals?: SignalCounts | undefined;
 }
 

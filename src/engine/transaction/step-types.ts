@@ -40,14 +40,17 @@ export interface ProviderCall {
   readonly lookup?: Lookup | undefined;
   /** The errors that count as a compensation's success. */
   readonly alreadyUndone?: readonly ProviderRefusal[] | undefined;
-  /** The key replaces its placeholder in the payload. Older calls keep their bytes without it. */
+  /**
+   * The key replaces its placeholder in the payload. Calls that were stored without this flag keep
+   * the placeholder, so that their bytes never change.
+   */
   readonly isKeyInBody?: true | undefined;
   /** A node that does not know these two ignores them, and leaves more calls to an operator. */
   readonly unlistedErrors?: UnlistedErrors | undefined;
   readonly undoneIf?: UndoneIf | undefined;
   /** These three need cluster version 20. */
   readonly follow?: Follow | undefined;
-  /** Fields of a compensation, by the JSON Pointer of the action's value that calls for them. */
+  /** Fields that are added to a compensation if the action has a value at their JSON Pointer. */
   readonly implied?: Readonly<Record<string, StepValues>> | undefined;
   readonly fallback?: Fallback | undefined;
   /** These four are for workflows. `inputs`: JSON Pointers into the result of the action. */

@@ -90,7 +90,7 @@ export interface Extensions {
   readonly continuation?: Continuation;
   /** How long the gid and the outcome are remembered after the end. */
   readonly gidRetentionMs?: number;
-  /** It is remembered for at least this long, and then as if it had no gid retention. */
+  /** The gid is remembered for at least this long. After that, the default retention applies. */
   readonly gidRetentionMsMin?: number;
   readonly concurrencyKey?: string;
   readonly isRefusedIfHeld?: true;

@@ -49,7 +49,10 @@ interface Tracked {
   readonly problem: 'overdue' | 'rejected' | undefined;
 }
 
-/** Besides a step and its compensation, others name an id only if a provider replays a payment. */
+/**
+ * The most steps that a payment's record lists. Usually a step and its compensation name a payment.
+ * Others do so only if the provider returns the same payment again.
+ */
 const STEPS_MAX = 8;
 
 export function appliesTo({ gidPrefix = '' }: PaymentReport, gid: string): boolean {
@@ -152,7 +155,10 @@ function idsUndoneByOthers(transaction: Transaction, row: number): readonly stri
   return (action?.status === 'succeed' ? action.key?.payment?.ids : undefined) ?? [];
 }
 
-/** Whether a call has just ended against what a webhook has said, so that money may remain. */
+/**
+ * Whether a call has just ended with a result that contradicts an earlier webhook, so that the
+ * payer may still be charged.
+ */
 export function hasNewDifference(
   state: ReadableState,
   before: Transaction | undefined,

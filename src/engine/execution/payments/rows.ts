@@ -107,8 +107,8 @@ export function decidePayment(
 }
 
 /**
- * The leader then asks `undoneIf`, or parks the call, because the provider may still retry it by
- * itself.
+ * Records that the provider has rejected the compensation. The leader then sends the lookup
+ * `undoneIf`, or parks the call, because the provider may still retry the compensation by itself.
  */
 export function rejectCompensation(draft: WorkflowDraft, row: number, rejection: string): void {
   changePayment(draft, row, { rejection });

@@ -23,7 +23,10 @@ import {
   type PaymentName,
 } from './records.ts';
 
-/** Senders with a gid prefix have this many for each payment, so that they cannot crowd others out. */
+/**
+ * Once a payment has this many reports, a sender with a gid prefix adds none that affects no step.
+ * So such senders cannot crowd out the others.
+ */
 const PREFIXED_REPORTS_MAX = 12;
 const TYPED_REPORTS_MAX = 16;
 
@@ -72,7 +75,10 @@ function addReport(context: OperationContext, name: PaymentName, report: Payment
   }
 }
 
-/** So the outcome of the step's transaction, and of its ancestors, is no longer `none`. */
+/**
+ * Records that a provider contradicts a step, so that neither the step's transaction nor its
+ * ancestors report the outcome `none`.
+ */
 function markDifference({ state, table }: OperationContext, gid: string): void {
   const stored = table.loadIfIntact(gid);
   const remembered = stored === undefined ? rememberedIn(tombstoneIn(state, gid)) : undefined;

@@ -59,7 +59,10 @@ export function awaitsForceStop(table: Loader, workflow: Transaction): boolean {
   return ended?.state.forced !== undefined;
 }
 
-/** The workflow, and then each of these ancestors without the pivots of the one before. */
+/**
+ * The workflow, followed by its ancestors. Each ancestor's state omits the pivots of its child in
+ * this list, so that no pivot counts twice.
+ */
 export function familyOf(
   workflow: Transaction,
   ancestors: readonly Transaction[],

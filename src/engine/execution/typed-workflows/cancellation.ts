@@ -107,7 +107,10 @@ export function timedOut(context: EndingContext, stored: Transaction, reason: st
   return withReplayPlanned(stored, after, context);
 }
 
-/** The refusal of a relative's pivot does not change the child, so its pending ending polls. */
+/**
+ * Schedules another check of a child's pending ending that waits for a relative's pivot. A refusal
+ * of that pivot does not change the child, so nothing else would trigger the check.
+ */
 export function withRecheckPlanned(context: EndingContext, child: Transaction): Transaction {
   const { parent, recheckMs } = child.state.lineage ?? {};
   if (parent === undefined || recheckMs !== undefined || !lastingEndingOf(child)) return child;

@@ -38,13 +38,14 @@ export function recordFailure(
   if (awaitsForceStop(context.table, draft.transaction)) return undefined;
   const row = exhaustedRowOf(draft, reason);
   const pending = lastingEndingOf(draft.transaction);
-  // The function has only passed on what the pending ending did to its child.
+  // The function has failed only because the pending ending stopped its child, so that ending is
+  // the cause.
   if (row === undefined && pending !== undefined && draft.state.lineage?.hasEndedChild === true) {
     draft.adopt(withVerdict(context, draft.transaction, pending, 'end'));
     return undefined;
   }
   const cause = row === undefined ? 'failure' : 'exhausted';
-  // A pivot that was never sent is given up where an ending would stop before it.
+  // If the exhausted step is a pivot that was never sent, decide as if it were about to begin.
   const step = draft.progressOf(row ?? -1);
   const isUnsent = isPivot(step) && !pivotsOf(draft.state).isInDoubt;
   draft.adopt(

@@ -124,7 +124,10 @@ function noteForceStop({ state }: WorkflowDraft, child: Transaction): void {
   if (isStoppedHalfway(child)) state.lineage = { ...state.lineage, hasStoppedChild: true };
 }
 
-/** Once the parent has as many as a response shows, each further child adds one at most. */
+/**
+ * Records the child's remaining effects in its join row. Once the parent has as many effects as a
+ * response can list, each further child adds at most one entry.
+ */
 function recordEffects(draft: WorkflowDraft, join: number, child: Transaction): void {
   const count = draft.state.branches.reduce(
     (sum, { details }, row) => sum + (row === join ? 0 : (details?.effects?.length ?? 0)),

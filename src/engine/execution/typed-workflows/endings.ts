@@ -56,7 +56,10 @@ export interface EndingContext {
   readonly isUnfinalized?: boolean | undefined;
 }
 
-/** The causes for which somebody has decided about a restored workflow, or about its parent. */
+/**
+ * These causes end a restored workflow although the old cluster may have passed a pivot, because
+ * somebody has explicitly ended the workflow or its parent.
+ */
 const DESPITE_RESTORE: readonly EndingCause[] = ['abort', 'parentAbort', 'parentCancel'];
 
 function factsOf(
@@ -68,7 +71,8 @@ function factsOf(
   let ancestors: readonly Transaction[] | undefined;
   const affected = (): readonly Transaction[] => {
     ancestors ??= runningAncestorsOf(table, workflow);
-    // An ancestor's timeout or rollback must not cost an independent item its payout.
+    // For an ancestor's timeout or rollback, the pivots of all ancestors count, even above a
+    // fan-out's independent item. Otherwise that item could be stopped before its payout.
     const isFromAbove =
       cause === 'parentRollback' ||
       (cause === 'timeout' && workflow.state.lineage?.hasTimedOut !== true);
@@ -82,7 +86,7 @@ function factsOf(
     hasReturned: workflow.state.lineage?.hasReturned === true,
     isAtStoppingPoint() {
       const family = familyOf(workflow, affected());
-      // No later stopping point would come, because the step has no result.
+      // An exhausted step gets no result, so the workflow would never reach another stopping point.
       if (cause === 'exhausted' && isPastStoppingPoint(family)) return true;
       return isAtStoppingPoint(family, moment, isDeliberate(cause));
     },
@@ -103,7 +107,10 @@ export function withEnding(
     : withVerdict(context, workflow, ending, verdict);
 }
 
-/** For an ancestor that rolls back whatever the pivots of this workflow's relatives are. */
+/**
+ * Like `withEnding`, but ignores the pivots of the workflow's relatives. Use it when an ancestor
+ * rolls back regardless of those.
+ */
 export function withEndingAlone(
   context: EndingContext,
   workflow: Transaction,
@@ -256,7 +263,8 @@ export function beforePivot(context: EndingContext, workflow: Transaction): Tran
   const running = ended === undefined ? ancestors : ancestors.slice(0, at);
   let current = workflow;
   if (ended !== undefined) {
-    // A deliberate act further up may not have reached the nearest rollback yet.
+    // A cancellation or an abort of a higher ancestor may not have reached the nearest ancestor
+    // that is rolling back, so take the strongest ending.
     const strongest = ancestors
       .filter((one) => isRollback(one.state.status))
       .map(endingForChildren)
@@ -274,8 +282,9 @@ export function beforePivot(context: EndingContext, workflow: Transaction): Tran
 }
 
 /**
- * A deliberate act on a workflow that is rolling back already. The rollback may be waiting for its
- * running children, so they are notified again if this act would end them sooner.
+ * Applies a cancellation, an abort or a force stop to a workflow that is rolling back already. The
+ * rollback may be waiting for its running children, so they are notified again if the new ending
+ * would stop them sooner.
  */
 export function withRollbackEscalated(
   workflow: Transaction,

@@ -44,7 +44,7 @@ export function recordLostRun(draft: WorkflowDraft, stored: Transaction): void {
   const { transaction } = draft;
   const { definition, state } = transaction;
   const lostRuns = lossesWithHolder(stored, draft.at.timeMs);
-  // Only a queue isolates a workflow, so only there is it named.
+  // Only a queue can run a workflow in isolation, so only there is it blamed for the crashes.
   const isNamed = lostRuns.isCulprit === true && isOnQueue(stored);
   const lost = {
     outcome: 'unknown',

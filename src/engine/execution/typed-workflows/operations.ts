@@ -43,8 +43,10 @@ import { recordSignal } from './signal.ts';
 import { signalWithStart } from './signal-with-start.ts';
 import { withTargetRulesApplied } from './target-rules.ts';
 
-/** Clients match this text, which has the protocol's name for a typed workflow. */
-/** Nodes derive the subcode OTHER_WORKFLOW from its first words, also those of an earlier release. */
+/**
+ * Clients match this text. Nodes, also those of an earlier release, derive the subcode
+ * OTHER_WORKFLOW from its first words.
+ */
 export const NOT_TYPED_WORKFLOW =
   'this workflow is unknown: its gid belongs to a transaction that is not a typed workflow';
 
@@ -107,7 +109,8 @@ export function changeTypedWorkflow(
   request: ChangeWorkflow,
 ): OperationResult {
   const { gid, change } = request;
-  // A run is bound to its gid, so what goes on to a successor takes no lease there.
+  // A run's checkpoint applies only to its own gid. Other requests go on to the successor of a
+  // restarted workflow, and take no lease there.
   const isOfRun = 'checkpoint' in change && change.checkpoint.isReplayOnly !== true;
   const stored = isOfRun ? load(context, gid) : loadLatest(context, gid);
   if (stored === undefined) return resultIfAbsent(context, request);
@@ -161,7 +164,8 @@ function resultIfAbsent(
   const planned = findPlanned?.(state, gid);
   if (planned === undefined) return rejectionIfRemembered(state, gid) ?? unknownGid(gid);
   if (planned.definition.kind !== 'typedWorkflow') return failure(NOT_TYPED_WORKFLOW);
-  // A worker asks for the lease before it cancels. It gets none, and must not retry until the start.
+  // A worker asks for the lease before it cancels. It gets a success without a lease, because an
+  // error would make it retry until the workflow starts.
   return 'checkpoint' in change ? success(planned) : NOT_STARTED;
 }
 

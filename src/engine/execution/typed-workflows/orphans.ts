@@ -67,7 +67,7 @@ function orphanBatch({ table, state }: Context, pending: PendingOrphans): void {
     // After their retention, both gids may belong to a new family.
     if (lineage?.parent?.gid !== pending.parent || createTimeMs > pending.stoppedMs) continue;
     if (status === 'prepared') table.save(child, withDetails(child, { isOrphan: true }));
-    // Its rollback goes on, but no longer waits for descendants that have paid.
+    // The child's rollback goes on, but stops waiting for descendants that have passed a pivot.
     const escalated =
       status === 'aborting'
         ? withRollbackEscalated(child, { cause: 'forceStop', isImmediate: true })

@@ -59,7 +59,10 @@ function mayHaveFallenBack(stored: ReadableState, workflow: Transaction): boolea
   );
 }
 
-/** A function that has failed by itself has repeated the old cluster's steps on its way there. */
+/**
+ * Whether steps that only the old cluster took may remain. If the function has failed by itself, it
+ * is taken to have repeated those steps before it failed.
+ */
 export function mayLeaveLostSteps({ state }: Transaction): boolean {
   return state.lineage?.mayLackSteps === true && !/^(failed|refused): /.test(state.rollbackReason);
 }

@@ -60,7 +60,8 @@ function interruptionOf(workflow: Transaction): Cause {
   const maySkipBooking = hasUncommitted || isInDoubt || isRightAfterPivot(workflow);
   if (state.forced !== undefined) return maySkipBooking ? 'forceStop' : undefined;
   if (endedBy === 'cancel' || endedBy === 'parentCancel') {
-    // The stopping point was a child's, so this function may have had its booking still ahead.
+    // The cancellation took effect at a child's stopping point, so this workflow may not have run
+    // the steps that follow its own pivot.
     const isCutShort = state.branches.some((row) => isPivot(row) && awaitsCommit(state, row));
     return state.lineage?.hasEndedChild === true && isCutShort ? 'failure' : undefined;
   }

@@ -63,7 +63,9 @@ function isolationAfter({ count, isCulprit }: LostRuns): Isolation {
   return count >= LOSSES_UNTIL.group ? 'group' : 'recovering';
 }
 
-/** For a workflow that is due, so that a lease which it still has is expired. */
+/**
+ * Call it only for a workflow that is due. A lease that it still has then belongs to a lost run.
+ */
 export function isolationOfNextRun(workflow: Transaction): Isolation | undefined {
   const isLost = leaseHolder(workflow) !== undefined;
   const losses = isLost ? lossesWithHolder(workflow, 0) : recordedLosses(workflow);

@@ -132,7 +132,10 @@ function standaloneCalls(transaction: Transaction): readonly number[] {
   return standaloneCompensations(transaction, 'compensate').concat(followedSteps(transaction));
 }
 
-/** A rollback follows all that it undoes at once, because each can be cancelled only for a while. */
+/**
+ * The steps whose pending payments the cluster looks up. A rollback attends to all the payments
+ * that it must undo at once, because each can be cancelled only for a limited time.
+ */
 function followedSteps({ definition, state }: Transaction): readonly number[] {
   const { status, branches } = state;
   if (!branches.some(isPendingAtProvider)) return [];
@@ -265,7 +268,7 @@ function waitText(transaction: Transaction, nowMs: number): string {
   const timers = openTimers(transaction);
   const [first] = timers;
   if (first === undefined || state.status !== 'prepared') return 'its next attempt';
-  // A sleep that has lost a race stays open, so it must not hide the signal or the child.
+  // A sleep that has lost a `Promise.race` stays open, so also name the awaited signal or child.
   const event = first.op === 'sleep' ? timers.find(({ op }) => op !== 'sleep') : undefined;
   return event === undefined ? timerText(first) : `${timerText(event)} or ${timerText(first)}`;
 }

@@ -18,7 +18,10 @@ export function lastingEndingOf(workflow: Transaction): Ending | undefined {
   return pending?.cause === 'exhausted' || pending?.cause === 'tryCancel' ? undefined : pending;
 }
 
-/** What the running children must wait with, so that each stops at a stopping point of its own. */
+/**
+ * The cause of the pending ending that is passed on to the running children, so that each child
+ * stops at its own stopping point.
+ */
 export function pendingCauseForChildren(workflow: Transaction): EndingCause | undefined {
   const cause = lastingEndingOf(workflow)?.cause;
   return cause === undefined || cause === 'timeout' ? cause : causeBelow(cause);

@@ -11,7 +11,7 @@ import { hasBegun, isWorkerFailing, leaseHolder } from './journal.ts';
 /** What a run has just reported: that it is about to begin a pivot, or has begun a sleep or a wait. */
 export type Moment = 'pivot' | 'timer';
 
-/** `family` has the workflow, and then its running ancestors without the rows of the one before. */
+/** `family` is the workflow, followed by its running ancestors, as `familyOf` returns them. */
 export function isAtStoppingPoint(
   family: readonly [Transaction, ...Transaction[]],
   moment: Moment | undefined,
@@ -26,7 +26,7 @@ export function isAtStoppingPoint(
   return (hasContinued || isAtTimer) && areCommitted;
 }
 
-/** Whether a stopping point has followed every pivot, so that no open step is a booking. */
+/** Whether a stopping point has followed every pivot, so that no open step belongs to a pivot. */
 export function isPastStoppingPoint(family: readonly Transaction[]): boolean {
   const last = family.map((one) => lastLandmarkOf(one, true)).find((one) => one !== undefined);
   return last !== 'pivot' && family.every(({ state }) => isCommitted(state));

@@ -43,8 +43,8 @@ function nameOfSlot(slot: string): string {
 }
 
 /**
- * Closing a signal takes its queue wait by wait, and the function gets the values only when a wait
- * finds its slot empty. These are the slots of a closing that has not got so far.
+ * The slots whose signals an unfinished closing has collected. Closing a repeatable signal takes
+ * the queued signals one wait at a time, and the function gets them only when a wait finds no more.
  */
 function slotsBeingCollected({ definition, state }: Transaction): ReadonlySet<string> {
   const slots = new Set<string>();

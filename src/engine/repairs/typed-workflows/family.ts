@@ -93,7 +93,8 @@ function withMembers(
   risk: string | undefined,
   partial: readonly string[],
 ): PlannedRepair {
-  // A rollback that has begun since the preview may have undone relatives which that showed as kept.
+  // Hash the failed relatives too. A rollback that began after the preview may have undone
+  // relatives that the preview showed as kept.
   const hashed = failedGids.length > 0 && {
     hashedFields: [...(plan.hashedFields ?? []), failedGids],
   };
