@@ -47,7 +47,8 @@ export async function deleteUnusedParts(
     .map(({ name }) => name)
     .filter((name) => name.endsWith(`.age${MANIFEST_SUFFIX}`) && !manifests.has(name));
   for (const name of [...(await unusedParts(context, files, backups)), ...orphans]) {
-    // Fails under a later leader, who writes parts before the backup that names them.
+    // This commit fails if another node leads by now. That leader may have written parts whose
+    // backup does not exist yet, and those must not be deleted.
     await context.record({});
     await context.destination.remove(name);
   }

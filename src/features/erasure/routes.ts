@@ -15,7 +15,9 @@ import { checkMissingGids, labelsIn } from './selector.ts';
 type Input = CheckedInputOf<'POST /v1/erasures'>;
 
 const SEARCH_PAGE = 500;
-/** A label is found by the index, so this is reached only among transactions from before it. */
+/**
+ * The search index finds a label directly, so only transactions older than it need this many pages.
+ */
 const SEARCH_PAGES_MAX = 2_000;
 
 export function erasureHandlers() {

@@ -170,7 +170,7 @@ function store(
   const isUnchanged =
     stored !== undefined &&
     isSame([{ ...stored, ...declared }, template], [stored, templateOf(state, id)]);
-  // It is never taken back, or the gid of a trigger would depend on which worker has started last.
+  // `hasStableGids` is never cleared, or a trigger's gid would depend on which worker started last.
   const marked = hasStableGids && !stored?.hasStableGids ? { hasStableGids } : undefined;
   if (isUnchanged) {
     if (marked !== undefined) saveSchedule(state, id, { ...stored, ...marked });
@@ -256,7 +256,10 @@ function newSchedule(
   };
 }
 
-/** Moves the cursor to the present. Clocks that were ahead may have taken it and `skip` with them. */
+/**
+ * Moves the cursor to the present. Clocks that ran ahead may have left the cursor and `skip` in the
+ * future.
+ */
 function restartedNow(context: ScheduleContext, schedule: Schedule): Schedule {
   const nowMs = wallMsOf(context);
   const { skip } = schedule;
@@ -271,8 +274,8 @@ function restartedNow(context: ScheduleContext, schedule: Schedule): Schedule {
 }
 
 /**
- * Gives up the old times. If one was due, or may have been, that leaves a gap (advance.ts).
- * Otherwise the leader lets a new time take the place of the next (transition.ts).
+ * Drops the schedule's old times. An occurrence that was due, or may have been, is recorded as a
+ * gap (advance.ts). Otherwise the leader replaces the next occurrence by a new one (transition.ts).
  */
 function retimed(context: ScheduleContext, schedule: Schedule): Schedule {
   const nowMs = wallMsOf(context);
@@ -424,7 +427,8 @@ export const backfillSchedule = operation<Backfill, readonly BackfillState[]>(
     const schedule = withoutRestoredRuns(context, stored);
     if (!isSame(spec, schedule.spec))
       return reject('NOT_POSSIBLE', 'the times of the schedule have just changed; try again');
-    // A gap of earlier times can hold a new time whose period has had its run.
+    // A gap that was recorded under earlier times may contain a new time whose period has already
+    // had its run.
     const doubtMs = Math.max(restoredMsOf(context), schedule.changedMs, otherRulesMs);
     const added: QueuedRun[] = [];
     const states = times.slice(0, -1).map((scheduledMs, at): BackfillState => {

@@ -25,7 +25,8 @@ export const placeholderOf: FindPlanned = (state, gid) => {
   const schedule = scheduleOfRun(state, gid);
   const queued = schedule?.queue.find((one) => gidOfQueued(schedule.id, one) === gid);
   if (schedule === undefined || queued === undefined) return undefined;
-  // These never start, and a cancellation could not say that they have done nothing.
+  // A run that was queued before a restore, or whose gid is remembered, never starts. It gets no
+  // placeholder, because a cancellation could not promise that it has done nothing.
   if (queued.index <= restoreIndexOf(state) || tombstoneIn(state, gid) !== undefined)
     return undefined;
   const input = inputOfRun(state, schedule, gid, { plannedBy: schedule.id });

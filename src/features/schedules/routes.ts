@@ -42,7 +42,10 @@ import { presentOf } from './task.ts';
 import { detailsOf, unreadableText } from './views.ts';
 import { otherRulesMsOf } from './zone-rules.ts';
 
-/** Begins the id of a trigger that only the retries of one call repeat. Its gid has its time. */
+/**
+ * The prefix of a random trigger id, which only the retries of one call repeat. The gid of such a
+ * trigger contains its time, instead of a hash of the id.
+ */
 const RANDOM = 'assent-random:';
 const HASH_LENGTH = 24;
 
@@ -99,7 +102,10 @@ export const scheduleHandlers = {
   },
 } satisfies Partial<Handlers>;
 
-/** It precedes the command, after which the leader acts on the new times at once. @throws ApiError */
+/**
+ * Call it before the command, because the leader then acts on the new times at once.
+ * @throws ApiError
+ */
 function previewOf(
   stored: ReadableState,
   input: CheckedInputOf<'POST /v1/schedules/{id}'>,

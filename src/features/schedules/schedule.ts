@@ -398,8 +398,9 @@ export function restoreIndexOf(state: ReadableState): number {
 }
 
 /**
- * The old cluster may have paused, changed or deleted a schedule from its backup (advance.ts).
- * This is not stored as a pause, because releasing moved directories takes their restore point back.
+ * The old cluster may have paused, changed or deleted a schedule after the backup (advance.ts).
+ * This is derived instead of stored, because confirming that the data directories were only moved
+ * removes their restore point.
  */
 export function isPausedByRestore(schedule: Schedule, restoreIndex: number): boolean {
   return (schedule.restoreIndex ?? 0) < restoreIndex;

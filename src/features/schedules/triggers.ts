@@ -83,7 +83,8 @@ export function forgetTriggers(
   for (const { gid, hash } of dropped) {
     if (gid !== undefined && hash !== undefined) recordDrop(state, { id, hash }, gid);
   }
-  // The cluster that a backup came from may have started the others, whose repeats would get new gids.
+  // Keep the keys of the runs that were queued before a restore. The old cluster may have started
+  // those, and without its key a repeat would get a new gid.
   const restoreIndex = restoreIndexOf(state);
   const runs = dropped.filter(({ index }) => index > restoreIndex);
   for (const { gid, requestId } of runs) {

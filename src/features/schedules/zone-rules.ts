@@ -42,8 +42,8 @@ export function shiftOf({ spec, nextMs, nextLocal }: Schedule): number {
 }
 
 /**
- * The end of the last gap that does not end at an occurrence by this node's rules, or 0. By them, it
- * may hold the occurrence that has ended it with a run.
+ * The end of the last gap that does not end at an occurrence by this node's time zone rules, or 0.
+ * Such a gap was recorded under other rules, so it may now contain an occurrence that has run.
  */
 export function otherRulesMsOf({ spec, gaps }: Schedule): number {
   if (offsetsOfSpec(spec) === undefined) return 0;
