@@ -12,7 +12,10 @@ interface Origin {
   readonly hasJoinedClosed?: true;
 }
 
-/** Undefined: the data is from a node that was never open, or the settings name its clients. */
+/**
+ * Undefined: the node has never served other machines without credentials, or its settings say
+ * which clients it serves.
+ */
 export function formerlyOpenProblem(
   { security, listen }: Config,
   { version = 1, hasJoinedClosed }: Origin,

@@ -25,7 +25,7 @@ export function validated<Schema extends z.ZodType>(
 const PARSING = { error: () => '' };
 
 function problemOf(issues: readonly z.core.$ZodIssue[], root: unknown, rootPath: string): string {
-  // A misspelt field also causes the issue that the right one is missing.
+  // Prefer the unknown key, because a misspelt field is also reported as a missing one.
   const issue = issues.find(({ code }) => code === 'unrecognized_keys') ?? issues[0];
   if (issue === undefined) return `${rootPath} is invalid`;
   let [path, value] = [rootPath, root];

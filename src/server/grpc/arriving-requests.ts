@@ -69,7 +69,7 @@ export class ArrivingRequests implements Observer {
   readonly #host: ArrivalHost;
   /** By stream id. */
   readonly #requests = new Map<number, ArrivingRequest>();
-  /** The request whose headers have passed last, until its call has begun. */
+  /** The request whose headers were relayed last, until its call has begun. */
   #newest: ArrivingRequest | undefined;
   /** That request too, while it is incomplete and not watched. Most never are. */
   #unwatched: ArrivingRequest | undefined;

@@ -51,7 +51,10 @@ export interface PortDeps {
   readonly rejected: (status: CallStatus) => void;
 }
 
-/** A connection may have this many calls more than the port lets wait. Its client queues the rest. */
+/**
+ * A connection's stream limit is this much above the port's limit of waiting calls. The client
+ * queues any further calls.
+ */
 const STREAMS_MAX = 500;
 /**
  * nghttp2 fails a connection at its 1,000th stream reset in a burst. So after this many, the client

@@ -131,8 +131,8 @@ function resultReply(result: OperationResult): Reply {
       // A repeated request was rejected, but its transaction exists. The reply has no code, because
       // the codes for invalid requests all tell clients that nothing was recorded.
       if (result.code === ACCEPTED_BEFORE) return errorReply(undefined, result.message);
-      // The result has the code OVERLOADED, which nodes of every release answer with 503. No load is
-      // to blame, and every released SDK retries STARTING too.
+      // The result has the code OVERLOADED only because nodes of every release respond to that with
+      // 503. Load is not the cause, so report STARTING, which every released SDK retries too.
       if (result.message === RUN_NOT_STARTED)
         return errorReply('STARTING', result.message, RETRY_LATER);
       if (

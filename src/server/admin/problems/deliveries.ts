@@ -1,4 +1,5 @@
-// The open alerts that `alerts.webHook` has not taken. A warning, because no alert could report it.
+// The open alerts that could not be delivered to `alerts.webHook`. This is only a warning, because
+// an alert about it could not be delivered either.
 
 import { countText, type ProblemSource, reportOf } from './source.ts';
 

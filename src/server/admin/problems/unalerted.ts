@@ -12,7 +12,9 @@ import type { ProblemSource, Report } from './source.ts';
 const DEGRADED_MS_MIN = 60_000;
 /** Counting reads the unfinished transactions, so it is rarer than the other checks. */
 const COUNT_INTERVAL_MS = 60_000;
-/** Nobody waits for this count, so a large backlog is read over several of them. */
+/**
+ * The time limit of one count. No client waits for it, so a large backlog may take several counts.
+ */
 const COUNT_MS_MAX = 1_500;
 
 function openAlertsOf({ alerts }: LocalReplica): readonly Alert[] {

@@ -220,7 +220,7 @@ async function readTypedWorkflow(
   if (found.kind !== 'success') return found;
   const { value } = found;
   if (value === undefined) {
-    // No view, because an older SDK would take a success without its result for `undefined`.
+    // Return no view, because an older SDK would read a success without a result as `undefined`.
     const result = outcome.remembered ? rememberedResult(outcome.remembered) : unknownGid(gid);
     return operationReply({ kind: 'applied', result }, gid) as Reply<never>;
   }

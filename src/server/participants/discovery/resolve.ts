@@ -104,9 +104,9 @@ export async function resolveTarget(
 }
 
 /**
- * Makes the second address family a mere fallback, as other HTTP clients do. With them, nobody
- * would have noticed if another process listens there, or if the service rejects this machine's
- * address of that family.
+ * Makes the second address family only a fallback, as other HTTP clients do. An operator who uses
+ * those would not notice that another process listens on that family, or that the service rejects
+ * this machine's address in it.
  */
 function byFamily(resolvedAddresses: readonly ResolvedAddress[]): readonly ResolvedAddress[] {
   const family = isIP(resolvedAddresses[0]?.address ?? '');

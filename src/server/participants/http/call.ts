@@ -415,7 +415,8 @@ export class HttpCall implements RoutedCall, QueuedCall {
     );
     const host = virtualHostIn(this.headers);
     if (rejection !== undefined || host === undefined) return rejection;
-    // A gateway routes by Host, so it must pass the policy both alone and with this address.
+    // A gateway routes by the Host header, so that host must pass the egress policy too: by itself,
+    // and with the address that is dialled.
     const named = new URL(url.origin);
     named.host = host;
     const asDialled = new URL(`${url.protocol}//${named.hostname}:${resolved.port}`);

@@ -238,7 +238,8 @@ function requestMaker(
     method,
     path: proxy === undefined ? path : origin + path,
     headers: forProxy.length === 0 ? headers : forProxy.concat(headers),
-    // undici would write a list of chunks later than it asks whether it may.
+    // Pass one buffer. undici would write a list of chunks only some time after `onRequestStart`,
+    // which is the last check that the request may be sent.
     body: body === null || body instanceof Uint8Array ? body : Buffer.concat(body),
     // Without these, a Host header or a DELETE with a body would cost the connection.
     servername: hostname,
