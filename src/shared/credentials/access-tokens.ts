@@ -77,8 +77,9 @@ const INTERVAL_MS_MIN = 1_000;
 /** After a 429 without Retry-After. */
 const THROTTLED_WAIT_MS = 30_000;
 /**
- * The longest time between two replacements. A route that has accepted the token points to a
- * revocation. Any other may reject every token, and must not use up the issuer's quota.
+ * The longest time between two replacements of a token. A rejection by a route that has accepted
+ * the token suggests a revocation. Any other route may reject every token, and must not use up the
+ * issuer's quota.
  */
 const BACKOFF_MS_MAX = { revoked: 30_000, neverAccepted: 900_000 };
 /** A token that lasts this long before its first rejection ends the backoff. */

@@ -1,6 +1,8 @@
 // What the cluster and the client both decide about receipts (docs/internals/protocol.md §10.7). Pure.
 
-/** The response header in which a handler says what it gave itself, whatever a middleware made of that. */
+/**
+ * The response header with the handler's own result, in case middleware has changed the response.
+ */
 export const VERDICT_HEADER = 'assent-verdict';
 
 export type HandlerVerdict = 'success' | 'refusal' | 'ongoing' | 'error';
@@ -28,7 +30,10 @@ export const WITHOUT_RECEIPTS_CHARS_MAX = 256;
 
 export const URL_PREFIX_RULE = 'each with a host, and without whitespace, commas or *';
 
-/** A bare scheme would cover every service, and a pattern or a list none. gRPC has no scheme. */
+/**
+ * Rejects a bare scheme, which would match every service, and a pattern or a list, which would
+ * match none. A scheme is optional, because gRPC URLs have none.
+ */
 export function isUrlPrefix(value: unknown): value is string {
   return typeof value === 'string' && !/^(?:[a-z][a-z0-9+.-]*:\/*)?$|^\/|[\s,*]/i.test(value);
 }

@@ -34,7 +34,7 @@ export interface Jwk {
   readonly sub?: string;
   /** The only origin whose calls a derived HS256 key verifies. */
   readonly aud?: string;
-  /** In a derived key, the name in which a program that holds it signs its own calls to `aud`. */
+  /** In a derived key, the caller's name under which its holder signs its own calls to `aud`. */
   readonly iss?: string;
 }
 
