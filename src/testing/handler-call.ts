@@ -93,7 +93,7 @@ export class HandlerCall {
         throw new Error(
           `the ${role} still responds with ${status} after ${attempt} attempts: ${body}`,
         );
-      // A failure on purpose is retried at once, while the transactions that it began are open.
+      // Retry an injected failure at once, while the transactions that the handler began are open.
       if (attempt > 1 || failsAt === undefined) await this.#cluster.skip('1m');
     }
   }

@@ -81,7 +81,8 @@ export class VirtualProcess implements ClientDeps {
         if (!hasCrashed()) reject(isError(error) ? error : new Error(String(error)));
       };
       const aborted = (): void => {
-        // Only its worker ends a poll. Its timeout would fire whenever a skip has made it late.
+        // Only the worker's own abort ends a poll. The poll's timeout is ignored, because any time
+        // skip could trigger it.
         const isByWorker = (signal?.reason as Error | undefined)?.name === 'AbortError';
         if (isByWorker || !isPoll(sent)) failed(signal?.reason);
       };
