@@ -113,7 +113,8 @@ func (o TxOptions) checkOnCommit() error {
 	return nil
 }
 
-// notPrepared has no doubt: whatever has become of the request, the local transaction rolls back.
+// notPrepared reports a failed prepare. Its outcome is certain: whatever has become of the request, the local
+// transaction rolls back.
 func notPrepared(ctx context.Context, id, route string, err error) error {
 	var cause *Error
 	if !errors.As(err, &cause) {

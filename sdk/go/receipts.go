@@ -16,7 +16,7 @@ const (
 	provenRoutesMax         = 1024
 )
 
-// A bare scheme would cover every service, and a pattern or a list none. gRPC has no scheme.
+// A bare scheme would match every service, and a pattern or a list none. A scheme is optional, as gRPC URLs have none.
 var invalidPrefix = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9+.-]*:/*)?$|^/|[\s\v\pZ,*]`)
 
 func checkPrefixes(prefixes []string) error {

@@ -10,7 +10,8 @@ const (
 	// Lets a client without successes find out that the overload has ended.
 	retryTokensPerSecond  = 10
 	retryTokensPerSuccess = 0.1
-	// More than it has cost, so that a burst drains quickly once the cluster has room.
+	// A successful retry earns more than its token, so that waiting requests drain quickly once the cluster has
+	// capacity.
 	retryTokensPerSuccessfulRetry = 1.5
 	// The mean wait after an overload, which is what the nodes ask for with Retry-After.
 	overloadPause = time.Second

@@ -43,7 +43,7 @@ func (c *checker) checkOverlaps() error {
 func (c *checker) checkOverlap(ops pair) error {
 	first, commits, isPossible := c.runSerially(ops)
 	second, _, isAlsoPossible := c.runSerially(pair{ops[1], ops[0]})
-	// As when the payload has an id that two gids cannot share.
+	// The calls cannot both succeed even in turn, as when the payload has an id that two gids cannot share.
 	if !isPossible || !isAlsoPossible {
 		return nil
 	}

@@ -129,7 +129,8 @@ func (a *attempt) findEarlier(ctx context.Context, t table, s session, exists fu
 	return true, errors.Join(err, t.checkComplete(*r, token))
 }
 
-// taken returns the error that rolls back. In a branch it is no refusal, and a skipped debit is no success.
+// taken returns the error that rolls back the local transaction because the id is in use. In a branch, that error is
+// neither a refusal nor a success, so that a skipped debit does not count as done.
 func (a *attempt) taken() error {
 	a.isTaken = true
 	return fmt.Errorf("barrier: another transaction has committed with the id %s, so this call was not run", a.identity.gid)

@@ -101,7 +101,7 @@ type job[Tx any] struct {
 
 func (b *Barrier[Tx]) transact(ctx context.Context, work job[Tx]) error {
 	scope, number := core.ScopeFrom(ctx), 1
-	// A number does not pass into a branch that is started under this one.
+	// A number from Nth applies only to its own branch, and not to a branch that is started within it.
 	if given, ok := ctx.Value(numberKey{}).(numbered); ok && given.scope == scope {
 		number = given.number
 	}
@@ -282,7 +282,8 @@ func (b *Barrier[Tx]) CheckBackHandler(options ...assent.HandlerOption) http.Han
 	return handler.NewVoid(func(ctx context.Context, _ any) error { return b.CheckBack(ctx) }, options...)
 }
 
-// checkBack is brief for the cluster, whose check-backs of one long transaction could otherwise take the whole pool.
+// checkBack waits only briefly for a lock if isBrief is set. The cluster's check-backs of one long transaction could
+// otherwise take the whole pool.
 func (b *Barrier[Tx]) checkBack(ctx context.Context, of row, isBrief bool) error {
 	r := row{transType: of.transType, gid: of.gid, branchID: "00", op: opMsg, barrierID: "01", reason: opRollback}
 	err := b.alone(ctx, func(s session) error {

@@ -45,7 +45,7 @@ type refusedCall[Tx any] struct {
 	isFinal bool
 }
 
-// sequel records whether the first request to decide it went on after the refusal.
+// sequel is the row that records whether the function went on after the refusal. The first request to write it wins.
 func (c refusedCall[Tx]) sequel(reason string) row { return slot{own: c.own}.note("on", reason) }
 
 func (c refusedCall[Tx]) declaration() row { return slot{own: c.own}.note("fallback", "declared") }

@@ -21,7 +21,8 @@ func (b *Barrier[Tx]) noteIfCompensated(ctx context.Context, s session, own row,
 		undoing.op = op
 		records = append(records, undoing)
 	}
-	// A stored refusal has the rows of its compensations from the start, so a note tells instead.
+	// Storing a refusal also inserts its compensations' rows, so those rows prove nothing. A note shows whether a
+	// compensation has really arrived.
 	if reason == reasonRefused && records != nil {
 		records = []row{undoneNote(own)}
 	}

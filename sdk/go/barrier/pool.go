@@ -12,7 +12,7 @@ import (
 	"assent.example/assent/internal/core"
 )
 
-// The sizes of a pool that are no count. Unlimited is the default of database/sql.
+// The special values of a pool's size. Unlimited is the default of database/sql.
 const (
 	sizeUnlimited = 0
 	sizeUnknown   = -1
@@ -52,7 +52,7 @@ func (b *Barrier[Tx]) protectPool(pool any) {
 func admitting[Tx any](size int, begin func(context.Context) (Tx, session, error)) func(context.Context) (Tx, session, error) {
 	slots := make(chan struct{}, size)
 	return func(ctx context.Context) (tx Tx, s session, err error) {
-		// The call around it keeps its slot, so a backlog of such calls would wait for each other.
+		// A nested call takes no slot. The outer call keeps its own, so a backlog of nested calls would deadlock.
 		if scope := core.ScopeFrom(ctx); scope != nil && scope.IsInNestedBarrier() {
 			return begin(ctx)
 		}

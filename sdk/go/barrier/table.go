@@ -161,8 +161,8 @@ func (t table) readIfPresent(ctx context.Context, s session, r row) (string, err
 	return t.read(ctx, s, r, "COALESCE(MAX(reason), '')")
 }
 
-// owner identifies the connection's database on MySQL, if others may share the table. The table's own database has a
-// constant, so that the table can move with a dump.
+// owner identifies the connection's database on MySQL, if others may share the table. The database that contains the
+// table has a fixed name here, so that its rows stay valid if a dump is restored under another name.
 func (t table) owner(ctx context.Context, s session) (string, error) {
 	schema, _, hasSchema := strings.Cut(t.name, ".")
 	if !t.isMySQL || !hasSchema {

@@ -189,7 +189,8 @@ func (a *attempt) runCode(ctx context.Context, ended chan<- outcome) {
 		source = w.compensate.source
 		err = w.compensate.run(own, a.result)
 	}
-	// A replay skips code that has a result, and would go on without what the SDK has kept it from doing.
+	// Fail the attempt if a goroutine has misused the flow (strays.go). Once a result is recorded, a replay skips the
+	// code, and the work that the SDK has blocked would never be done.
 	if stray := endWatch(); stray != nil {
 		err = stray
 	}
@@ -197,7 +198,7 @@ func (a *attempt) runCode(ctx context.Context, ended chan<- outcome) {
 	if misuse := core.ScopeFrom(ctx).End(); misuse != nil && err == nil {
 		err = usagef("%v", misuse)
 	}
-	// What is joined with the refusal of a step without an effect cannot hide one.
+	// A read-only step has no effect, so its refusal counts even if other errors are joined with it.
 	if a.step.begin.ReadOnly && isMixedRefusal(err) {
 		err = assent.Fail("%w", err)
 	}

@@ -192,14 +192,15 @@ func (r *run) eventsOf(end *ending) []*event {
 	return []*event{{Type: "fail", Reason: end.reason}, r.suspension()}
 }
 
-// suspension keeps a rollback that has begun meanwhile from taking this run for its replay.
+// suspension builds a suspend event. A rollback may have begun meanwhile, so Unchecked tells the cluster if this run
+// has not checked for compensations that a deploy has added.
 func (r *run) suspension() *event {
 	return &event{Type: "suspend", Unchecked: r.execution.mayLackCompensation()}
 }
 
 func (r *run) checkpoint(events []*event, holdsTimers bool) error {
 	known := r.view.Run.Rows
-	// For a run that has seen nothing, the cluster ends no timer ahead of a signal.
+	// Reporting zero known rows keeps the cluster from firing a timer ahead of a signal.
 	if holdsTimers {
 		known = 0
 	}
@@ -221,7 +222,7 @@ func (r *run) recoverFrom(rejection error, events []*event) (*view, error) {
 	isAlone := count == 1
 	var kept []*event
 	for _, end := range events {
-		// The result of a wait is none: a replay takes its signal again.
+		// The result of a wait is not kept, because a replay takes its signal again.
 		_, isOpen := r.open[end.Name]
 		if end.isResult() && isOpen && isAlone {
 			kept = append(kept, substituteFor(end, rejection))

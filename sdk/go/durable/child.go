@@ -44,7 +44,7 @@ func (e *execution) recordedStep(name string) (copied *row) {
 
 func childStep(child *definition, input string, s *settings, decode decoder) *step {
 	newRequest := newStartRequest
-	// Another parent can name the same gid, so this parent's does not cover it.
+	// Another parent can choose the same explicit gid, so the cluster must remember that gid itself.
 	if s.gid != "" {
 		newRequest = newRememberedRequest
 	}

@@ -139,7 +139,7 @@ func rollbackReason(err error) string {
 	var refused *RefusedError
 	var exhausted *ExhaustedError
 	text := err.Error()
-	// The cluster finds the step's name at the start, so what the function has wrapped around it follows.
+	// The cluster reads the step's name from the start of the reason, so the function's own context goes after it.
 	if errors.As(err, &refused) {
 		kind, text = KindRefused, withContext(refused, text)
 	} else if errors.As(err, &exhausted) {

@@ -30,7 +30,8 @@ func (f *Flow) checkGoroutine(what string) error {
 	return err
 }
 
-// inside is for a call that has no error to return. A made-up value could reach a payment.
+// inside runs a method that cannot return an error. On the wrong goroutine it ends that goroutine, because a made-up
+// return value could reach a payment.
 func (f *Flow) inside(what string, call func(*execution)) {
 	if f.checkGoroutine(what) != nil {
 		runtime.Goexit()

@@ -131,7 +131,7 @@ func (j *journal) dropPending(name string) {
 func (j *journal) clone() *journal {
 	var rows []*row
 	for _, step := range j.steps {
-		// Whether a compensation can be added is no question of the order of steps.
+		// The copy checks only the order of the steps, so it leaves out whether they have compensations.
 		rows = append(rows, &row{Op: step.Op, Name: step.Name, Status: step.Status, Data: step.Data})
 	}
 	for _, result := range j.resultOrder {

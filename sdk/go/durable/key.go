@@ -1,8 +1,8 @@
 package durable
 
-// The idempotency key of code. Without the rules of a provider, nothing asks whether a step without a result has
-// taken effect under its key, and a compensation that gets no result would leave the charge standing. A crash leaves
-// no record of who took a key, so a step must say so beforehand.
+// The idempotency key of a step in code. Without the rules of a provider, a rollback does not find out whether an
+// attempt without a result has taken effect, so its compensation could miss a charge. A crash leaves no record of
+// whether the code has read its key, so a step must declare that beforehand.
 
 import (
 	"context"
@@ -40,7 +40,8 @@ func (a *attempt) mayMissCharge() bool {
 	return a.key == nil && a.step.op == opAction && a.step.work.compensate != nil
 }
 
-// checkDoubt is for a compensation that has returned. A barrier does not help, because it knows only its database.
+// checkDoubt fails a compensation that has returned although its step may have charged a provider without a recorded
+// result. A barrier does not help, because it knows only its own database.
 func (a *attempt) checkDoubt() error {
 	if a.isInDoubt && a.mayMissCharge() && a.step.work.usesKey {
 		return usagef("%s", uncheckedDoubt)

@@ -10,8 +10,8 @@ import (
 	"unicode/utf16"
 )
 
-// What this file makes is stored, so its form never changes. Lengths count UTF-16 code units, as in
-// the other SDKs.
+// The names that this file derives are stored, so their forms never change. Lengths count UTF-16 code units, as in the
+// other SDKs.
 const (
 	hashBytes        = 16
 	readableCharsMax = 25

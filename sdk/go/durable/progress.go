@@ -34,7 +34,7 @@ func NewProgress[T any]() Progress[T] { return Progress[T]{} }
 func (Progress[T]) Set(flow *Flow, value T) {
 	e := flow.e
 	if !e.co.isCurrent() {
-		// Unlike other strays, this leaves no work undone, so the attempt counts.
+		// Unlike other uses of the flow from a wrong goroutine, this leaves no work undone, so the attempt counts.
 		err := usagef("the progress is set outside the goroutine of the workflow's function, as in the code of a step. Set it after the step")
 		if e.stray.CompareAndSwap(nil, &err) {
 			e.onStray(err)

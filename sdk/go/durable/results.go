@@ -69,7 +69,7 @@ func parseFailure(data string) (f stepFailure) {
 	return f
 }
 
-// shortened stands for a result that the cluster has rejected. It is nil if the result is no longer.
+// shortened replaces a result that the cluster has rejected. It returns nil if the result is already that short.
 func shortened(result *event, why string) *event {
 	if len(result.Data) <= len(unrecordedPrefix)+shortBytesMax {
 		return nil

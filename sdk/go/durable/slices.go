@@ -19,7 +19,7 @@ import (
 
 const (
 	fanOutName = "assent.fanOut"
-	// An older worker does not know it, and so cannot take its items for dependent ones.
+	// An older worker does not know this name, and so cannot mistake independent items for dependent ones.
 	fanOutIndependentName = "assent.fanOutIndependent"
 	concurrencyMax        = childrenMax
 	// A child takes three rows of 2,000, and each change of one costs time in proportion to them.

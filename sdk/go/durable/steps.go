@@ -51,7 +51,7 @@ type step struct {
 	hasOwnResult bool
 	// checkStable is set for code.
 	checkStable func(text string) error
-	// These say why the call, or its compensation, must not be recorded. One that is on record goes on.
+	// These say why the call, or its compensation, must not be recorded. A call that is already recorded still runs.
 	unproven, unprovenCompensation error
 
 	promise     *promise
@@ -139,7 +139,7 @@ func codeStep[T any](e *execution, name string, code func(context.Context) (T, e
 	}, s.markEffect(begin, "")
 }
 
-// placeholderAsKey is as in the cluster, which does not see the payload of a call without a key.
+// placeholderAsKey repeats a check of the cluster, which does not see the payload of a call without a key.
 var placeholderAsKey = regexp.MustCompile(`(?i)(?:key|id|token|nonce|ref|reference|number|no)"\s*:\s*"[^"]*\{idempotency_key\}`)
 
 func callStep[T any](e *execution, target string, payload any, effect effect, options []CallOption) (*step, error) {

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// The bounds of the functions that a worker keeps. A replay is a small share of the time of a workflow that wakes
-// more rarely.
+// The bounds of the functions that a worker keeps. A workflow that sleeps longer than suspendedTimeMax spends little of
+// its time on replays.
 const (
 	suspendedCountMax = 1000
 	suspendedBytesMax = 64 << 20

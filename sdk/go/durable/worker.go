@@ -266,7 +266,8 @@ func (w *Worker) resumeBy(r *run, send func(*run) (*view, error)) (*view, *run, 
 		v, err := send(nil)
 		return v, nil, err
 	}
-	// Taken first, so that it cannot expire before a response that lacks the journal.
+	// Take the suspended function out of the cache first. Otherwise it could expire during the request, whose response
+	// then lacks the journal that a replay needs.
 	r.kept = w.suspended.take(r.gid)
 	askedAt := time.Now()
 	v, err := send(r)

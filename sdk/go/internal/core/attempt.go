@@ -27,7 +27,7 @@ type attempt struct {
 type place struct {
 	barrier  int
 	isNested bool
-	// claimed counts the gids by position that starts here have used as their own.
+	// claimed counts the positional gids (origin.go) that the starts at this place have used as their own gid.
 	claimed int
 }
 

@@ -138,7 +138,7 @@ func (s *Scope) settle(err error) error {
 		return err
 	}
 	maps.DeleteFunc(failed, func(_ BarrierKey, call FailedBarrier) bool { return call.Refusal == nil || call.HasFallback })
-	// Also if the caller has given up, as its repeat is on the way.
+	// Store the refusals even if the caller has given up, because it will repeat the call.
 	ctx, cancel := context.WithTimeout(context.Background(), settleTimeout)
 	defer cancel()
 	if verdict == Failure {
@@ -146,7 +146,7 @@ func (s *Scope) settle(err error) error {
 	}
 	for key, call := range failed {
 		if verdict != Success {
-			// Ongoing would only be a warning for the operator, who alone can release the call.
+			// Only an operator can release the call, so report an error. Ongoing would show only as a warning.
 			if s.warnIfStuck(key) && verdict == Ongoing {
 				return fmt.Errorf("%s: %v", staysRefused, err)
 			}

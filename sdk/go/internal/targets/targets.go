@@ -30,7 +30,8 @@ var (
 	validPrefix = regexp.MustCompile(`^(?:/[\w.~:@=+,-]+)*/?$`)
 	validHeader = regexp.MustCompile(`^[\w.-]{1,128}$`)
 	word        = regexp.MustCompile(`(?i)^[a-z][a-z\d]*(?:-[a-z\d]+)*$`)
-	// The caller sets these, or they say what the body is. With one key, all charges would be one.
+	// The SDK sets these headers, or they describe the body. A fixed idempotency key would make a provider treat all
+	// charges as the same one.
 	reservedHeader = regexp.MustCompile(`(?i)^(?:(?:assent|dtm|grpc|proxy|content)-.*|.*-bin|user-agent|accept-encoding|http2-settings|dapr-app-id|idempotency-key|connection|expect|host|keep-alive|te|trailer|transfer-encoding|upgrade)$`)
 )
 
