@@ -34,7 +34,7 @@ class Attempt:
     purpose: Purpose = Purpose.CALL
     barrier: object = None
     gid_prefixes: set[str] = field(default_factory=set)
-    """Its gid with its branch id, and its derived gids. Any request may extend the gid alone."""
+    """The call's gid with its branch id, and its derived gids. The bare gid is too general."""
     is_open: bool = True
     has_committed: bool = False
     """Its function has committed with the barrier, or has succeeded without one."""
@@ -84,7 +84,8 @@ class Attempt:
 
 @contextmanager
 def setting(variable: ContextVar[T], value: T) -> Iterator[None]:
-    # Not by a token, because a framework may end a block in a copy of its context.
+    # Restore the value without `reset(token)`, which fails if a framework ends the block in a copy
+    # of the context.
     before = variable.get()
     variable.set(value)
     try:

@@ -302,7 +302,7 @@ class Cluster:
 
     async def _await_retry(self, tried: int, was_shed: bool, latest: Deadline) -> bool:
         if was_shed:
-            # It waits even before the next endpoint, which has the same leader.
+            # After an overload, wait even before the next endpoint, which has the same leader.
             while await pause(self.io, random.uniform(0.5, 1.5), within=latest.left):
                 if self._budget.take():
                     return True

@@ -104,7 +104,7 @@ class Call:
 
 
 class _InvalidPayloadError(Exception):
-    """No refusal: usually the two sides are of different versions, and a retry succeeds later."""
+    """An invalid payload is retried, because usually the two sides differ only in version."""
 
 
 class Handler:
@@ -189,7 +189,8 @@ class Handler:
                         await pending
                 except Exception:
                     _log.exception("an on_commit callback has failed after %s", branch)
-        # Also without a barrier, so that one in the compensation fails instead of skipping it.
+        # Send a receipt even without a barrier. If the compensation has a barrier, it then fails,
+        # instead of skipping the undo because it finds no record.
         return Response.success(result).with_receipt(True)
 
     def _core_for(self, attempt: Attempt, injected: Mapping[str, object]) -> Core[Any] | None:
@@ -302,7 +303,7 @@ class Handler:
         attempt.on_result(result)
         text = _json.encode(result, keeps_order=True)
         if is_read:
-            # The barrier stores it for an ActionResult, and an error still undoes the work.
+            # The barrier stores the result for an ActionResult. An error here still rolls back.
             _values.check_response(result, text, self._returns, f"{name}()")
         return text
 

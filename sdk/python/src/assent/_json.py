@@ -199,7 +199,7 @@ def _was_future(problem: ErrorDetails, as_of: datetime) -> bool:
 
 
 def has_set(value: object) -> bool:
-    """Whether the value's JSON has a list whose order means nothing, and may differ each time."""
+    """Whether the value contains a set, whose order in JSON may differ each time."""
     members: Iterable[object]
     if isinstance(value, BaseModel):
         members = (*vars(value).values(), value.model_extra, *_computed(value))

@@ -44,7 +44,7 @@ class Loaded:
         except SQLAlchemyError:
             _log.warning("the session's objects stay expired after a repeat", exc_info=True)
         finally:
-            # It frees the connection, and neither expires objects nor runs a commit's listeners.
+            # close() frees the connection, and neither expires objects nor runs commit listeners.
             transaction.close()
 
 

@@ -122,7 +122,8 @@ class Sending(Generic[S, T]):
             await self._transact(core)
         except IdTakenError as taken:
             if follows_new_call:
-                # That call may itself have taken the id, so its attempt must not be submitted.
+                # The earlier call in this transaction may itself have taken the id, so the attempt
+                # that has the id must not be submitted.
                 raise UsageError(
                     f"the id {self._claim.key} is taken, but an earlier call in this transaction"
                     " was new, so nothing in this block commits. Use each id once, and give calls"
@@ -206,7 +207,7 @@ class Sending(Generic[S, T]):
         try:
             await self._claim.insert(rows)
         except IdTakenError:
-            # The code around this call has run, so skipping only a part would be no repeat.
+            # The enclosing code has already run, so this call cannot be skipped as a repeat.
             scope.local.watch.fail(
                 f"another transaction has committed with the id {self._claim.key}, so this one"
                 " cannot. In a handler, use call.derive_gid(name)"

@@ -18,7 +18,8 @@ NO_RECEIPT_FIXES = (
 )
 
 _PREFIXES_MAX, _PREFIX_CHARS_MAX = 32, 256
-# A bare scheme would cover every service, and a pattern or a list none. gRPC has no scheme.
+# A bare scheme would match every service, and a pattern or a list none. A scheme is optional,
+# because gRPC URLs have none.
 _INVALID_PREFIX = re.compile(r"^([A-Za-z][A-Za-z0-9+.-]*:/*)?$|^/|[\s,*]")
 
 

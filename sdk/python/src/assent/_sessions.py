@@ -182,7 +182,8 @@ class OwnTransaction(Transaction[S]):
         super()._flush()
 
     def _commit(self) -> None:
-        # First, so that a failure in between repeats their writes instead of losing them.
+        # Commit the other sessions first. A failure before the barrier's commit then repeats their
+        # writes, instead of losing them.
         for other in self._others:
             if other.in_transaction():
                 other.commit()
@@ -233,7 +234,8 @@ class HostTransaction(Transaction[S]):
             return
         session.flush()
         if len(session.dispatch.before_commit) > 1:
-            # If one has swallowed an SQL error, PostgreSQL's COMMIT would roll back in silence.
+            # If a listener has swallowed an SQL error, PostgreSQL's COMMIT would silently roll
+            # back. This statement raises instead.
             self._connection.exec_driver_sql("SELECT 1")
         if session.bind is self._connection and not self._connection.in_nested_transaction():
             # The session may leave the commit to us, but its listeners must see the rows.

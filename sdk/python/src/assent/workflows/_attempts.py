@@ -156,7 +156,8 @@ class StepAttempt:
         try:
             with context.running(), in_trace_of(self.trace):
                 try:
-                    # Also without a barrier, so that an added one does not skip the undo.
+                    # Report a receipt even without a barrier, so that a barrier which a deploy adds
+                    # to the compensation does not skip the undo.
                     return self._success(await code.run(invocation), ID)
                 except Exception as error:
                     return await self._after(error, code, branch)

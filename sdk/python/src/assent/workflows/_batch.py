@@ -14,7 +14,7 @@ _BYTES_MAX = 256 << 10
 
 
 class Batch:
-    """What does not fit waits for the next one, so a request's limit is none of the workflow."""
+    """The events of one checkpoint. The rest wait, so request limits do not limit a workflow."""
 
     def __init__(self, limit: int = EVENTS_MAX) -> None:
         self.events: list[Object] = []

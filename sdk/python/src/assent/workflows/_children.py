@@ -94,7 +94,7 @@ def input_of(workflow: Workflow[Any, Any, Any], value: object, *, has_begun: boo
 def fingerprint_of(
     value: object, content: Callable[[Omit], str], exact: str, recorded: Row | None
 ) -> str:
-    """It outlasts a new field, as a step's does. Other SDKs hash the `exact` input."""
+    """A child's fingerprint, which survives a new field. Other SDKs hash the `exact` input."""
     own = Fingerprint.parse(_fingerprints.fingerprint_of("child", value, content, is_keyed=False))
     other = Fingerprint.of("child", exact, is_keyed=False)
     # The function may change the value later, so the comparison is made now.

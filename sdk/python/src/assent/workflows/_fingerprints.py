@@ -33,7 +33,7 @@ Omit = dict[Any, Any] | None
 _ZERO = re.compile(r"0(\.0+)?")
 _LAST_MAX = 16
 _TRIES_MAX = 256 + _LAST_MAX
-"""That is each combination of 8 fields, and the last few of any number."""
+"""Enough for every combination of 8 new fields, plus the last `_LAST_MAX` of any number."""
 _EMPTY_MAX = 50
 """The cluster stores 128 bytes."""
 _LISTS_EMPTY = "e"

@@ -58,7 +58,7 @@ class Host:
     checkpoints: threading.Semaphore = field(default_factory=lambda: threading.Semaphore(96))
     """Bounds the requests in flight, each of which takes a connection."""
     lease_requests: threading.Semaphore = field(default_factory=lambda: threading.Semaphore(32))
-    """They wait longer for a node that hangs, and must not keep a run from renewing its lease."""
+    """Bounded separately: they wait longer for a hung node, and must not delay lease renewals."""
     on_room: Callable[[], None] = lambda: None
     has_room: Callable[[], bool] = lambda: True
 

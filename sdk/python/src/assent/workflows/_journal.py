@@ -117,7 +117,7 @@ class Journal:
         copy.input, copy.generation, copy.signals = self.input, self.generation, self.signals
         copy.start_ms, copy.accepted_ms = self.start_ms, self.accepted_ms
         copy.scheduled_ms, copy.markers = self.scheduled_ms, self.markers
-        # Whether a compensation can be added is no question of the order of steps.
+        # The copy checks only the order of steps, so it omits whether they have compensations.
         copy.steps = {name: replace(row, has_compensation=None) for name, row in self.steps.items()}
         latest_ms = max(self.latest_ms, self.start_ms)
         for name, row in self.results.items():

@@ -72,7 +72,7 @@ class Poller:
         with self._lock:
             self._is_leaving.set()
             self._seq += 1
-            # It has the highest number, or a later poll would register the worker again.
+            # This last poll needs the highest `seq`, or a late one would register the worker again.
             request = self._request | {"seq": self._seq, "room": 0, "leaving": True}
         self._has_room.set()
         with suppress(ClusterError):

@@ -96,7 +96,8 @@ class Run:
 
     def take_lease(self, address: str) -> bool:
         """Return False if another run has it."""
-        # Taken first, so that it cannot expire before a response that lacks the journal.
+        # Take the suspended function out of the cache first. Otherwise it could expire during the
+        # request, whose response then lacks the journal that a replay needs.
         self._kept = self._host.suspended.take(self._gid)
         asked = {
             "workflow": self._definition.name,
@@ -162,7 +163,7 @@ class Run:
         timer_ms = None if holds_timers else run.get("timer_in_ms")
         # A timer that is overdue goes before any step that would start now.
         if events or self._must_checkpoint or timer_ms == 0 or self._asked.seconds > lease / 2:
-            # For a run that has seen nothing, the cluster ends no timer ahead of a signal.
+            # Reporting zero known rows keeps the cluster from firing a timer ahead of a signal.
             self._checkpoint(events, 0 if holds_timers else run["rows"])
             return
         self._start_attempts(run.get("compensation"))
@@ -405,7 +406,7 @@ class Run:
         return [{"type": "error", **described(error)}]
 
     def _suspension(self) -> Object:
-        """A rollback that has begun meanwhile must not take this run for its replay."""
+        """With `unchecked`, a rollback that has begun meanwhile still asks for its own replay."""
         return {"type": "suspend", "unchecked": self._execution.changes.may_lack_compensation()}
 
     def _checkpoint(self, events: list[Object], known: int) -> None:

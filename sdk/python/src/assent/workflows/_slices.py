@@ -21,7 +21,7 @@ from ._flow import Flow
 from ._tasks import Promise, Task, Verbatim
 
 _RESULTS_BYTES_MAX = (4 << 20) - (64 << 10)
-"""It leaves room for the rest of the request that reports them."""
+"""This limit leaves room for the rest of the request that reports the results."""
 _REASON_CHARS_MAX = 200
 
 
