@@ -116,7 +116,10 @@ final class Coordinator {
     }
   }
 
-  /** For a TCC or a message with local effects. Only a rollback tells that those will not stand. */
+  /**
+   * Submits a TCC or a message whose local effects exist already. Any failure but a 409 leaves
+   * their outcome unknown.
+   */
   void submitPrepared(ObjectNode body) {
     try {
       submit(body);

@@ -11,7 +11,7 @@ final class Prepares {
 
   private final Map<String, Long> beganByGid = new ConcurrentHashMap<>();
 
-  /** Stands for the last prepare, if that has not reached the cluster. */
+  /** A marker that is set if the last prepare has not reached the cluster. */
   private volatile Object failure;
 
   void begin(String gid) {

@@ -8,7 +8,7 @@ final class RetryBudget {
   private static final double PER_SECOND = 10;
   private static final double PER_SUCCESS = 0.1;
 
-  /** More than it has cost, so that a burst drains quickly once the cluster has room. */
+  /** A successful retry earns more than its token, so that waiting requests drain quickly. */
   private static final double PER_SUCCESSFUL_RETRY = 1.5;
 
   private double spent;

@@ -225,7 +225,7 @@ public final class Barrier {
     return result;
   }
 
-  /** An empty compensation inserts its own row too, so that row alone tells. */
+  /** Checks the compensation's own row, which even an empty compensation inserts. */
   private static boolean isCompensated(BarrierTable rows, Branch branch) {
     return Branch.ORIGINS.entrySet().stream()
         .filter(undoing -> undoing.getValue().equals(branch.op()))

@@ -104,8 +104,9 @@ final class BarrierTable {
   }
 
   /**
-   * Identifies the connection's database on MySQL, if others may share the table. The table's own
-   * database has a constant, so that the table can move with a dump.
+   * Identifies the connection's database on MySQL, if others may share the table. The database that
+   * contains the table has a fixed name here, so that its rows stay valid if a dump is restored
+   * under another name.
    */
   Optional<String> owner() {
     if (!isMysql || !name.contains(".")) {

@@ -206,8 +206,8 @@ public final class Handlers {
   }
 
   /**
-   * A wrapped refusal is none, because the wrapper may stand for more, such as another thread's
-   * work.
+   * A wrapped refusal does not count, because the wrapper may also stand for other work, such as
+   * another thread's.
    */
   static boolean isRefusal(Throwable e) {
     return (e instanceof RefusalException || e instanceof RolledBackException)

@@ -225,7 +225,7 @@ public final class Outbox<T> {
     }
   }
 
-  /** An exception of the commit does not settle it, because the response may have been lost. */
+  /** Asks the barrier, because a commit that has thrown may only have lost its response. */
   private boolean hasCommitted(Exception cause) {
     try {
       if (barrier.checkBackBriefly(Branch.ofMessage(attemptGid))) {

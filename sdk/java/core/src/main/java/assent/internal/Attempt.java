@@ -22,7 +22,7 @@ public final class Attempt {
   /** It is null outside tests. */
   public final Probe probe;
 
-  /** Its gid with its branch id, and its derived gids. Any request may extend the gid alone. */
+  /** The call's gid with its branch id, and its derived gids. The bare gid is too general. */
   public final Set<String> gidPrefixes = ConcurrentHashMap.newKeySet();
 
   public Attempt(boolean hasBarrier, Map<String, String> traceHeaders, Probe probe) {

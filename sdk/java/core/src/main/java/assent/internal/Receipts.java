@@ -13,7 +13,10 @@ public final class Receipts {
   private static final int PREFIXES_MAX = 32;
   private static final int PREFIX_CHARS_MAX = 256;
 
-  /** A bare scheme would cover every service, and a pattern or a list none. gRPC has no scheme. */
+  /**
+   * A bare scheme would match every service, and a pattern or a list none. A scheme is optional,
+   * because gRPC URLs have none.
+   */
   private static final Pattern INVALID_PREFIX =
       Pattern.compile("(?U)^([A-Za-z][A-Za-z0-9+.-]*:/*)?$|^/|[\\s,*]");
 
