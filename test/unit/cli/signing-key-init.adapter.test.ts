@@ -1,6 +1,14 @@
 // assent signing-key init, with the programs and the nodes that read its two files.
 
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
@@ -89,4 +97,25 @@ it('says why a public key, or an export without a name, cannot sign', async () =
   await run('create cluster-keys.json --algorithm EdDSA');
   expect((await run(`init shop --audience ${SHOP}`)).stderr).toContain('HS256');
   expect(existsSync('shop-keys.json')).toBe(false);
+});
+
+it('exports the keys of every origin in the audience', async () => {
+  await run(`init shop --audience ${SHOP},${BANK}`);
+  await run(`init bank --audience ${BANK}`);
+  const signature = signedByProgram('shop-keys.json', BANK);
+  expect(await callersAt(BANK, 'bank-keys.json', signature)).toEqual(['shop']);
+});
+
+it('rejects a name that only begins like that of a token, and creates no file', async () => {
+  expect((await run(`init shop/../bank --audience ${SHOP}`)).code).toBe(2);
+  expect(readdirSync('.')).toEqual([]);
+});
+
+it.each([
+  ["are a worker's own", ['create keys.json --worker bank --algorithm HS256']],
+  ['are changing to EdDSA', ['create keys.json', 'rotate keys.json --algorithm EdDSA']],
+])('exports nothing for a program from keys that %s', async (_, lines) => {
+  for (const line of lines) expect((await run(line)).code).toBe(0);
+  const { stdout, stderr } = await run(`export keys.json --worker shop --audience ${SHOP}`);
+  expect([stdout, stderr]).toEqual(['', expect.stringContaining('NOT_POSSIBLE')]);
 });

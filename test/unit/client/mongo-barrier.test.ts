@@ -2,7 +2,7 @@
 // against a real server in test/sdk/databases where there is one.
 
 import { beforeEach, describe, expect, it } from 'vitest';
-import { Branch, FailureError, mongoBarrier } from '../../../src/client/index.ts';
+import { Branch, branchFromQuery, FailureError, mongoBarrier } from '../../../src/client/index.ts';
 import { MemoryMongo, type MemorySession } from './lib/memory-mongo.ts';
 
 function branch(op: string, gid = 'g1'): Branch {
@@ -118,6 +118,15 @@ describe('the barrier on MongoDB', () => {
     await expect(late).rejects.toMatchObject({ code: 'DUPLICATE' });
     await expect(barrier.queryPrepared(branch('msg'))).rejects.toBeInstanceOf(FailureError);
     expect(mongo.balance('a')).toBe(0);
+  });
+
+  it('OI5: neither answers nor records a check-back for another database', async () => {
+    const query = { gid: 'g1', trans_type: 'msg', branch_id: '00', op: 'msg' };
+    const checkBack = (id: string) =>
+      barrier.queryPrepared(branchFromQuery({ ...query, barrier_db: id }));
+    await expect(checkBack('other')).rejects.toThrow('has run in the database other');
+    expect(await barrier.call(branch('msg'), add(-30))).toMatchObject({ kind: 'done' });
+    await expect(checkBack(await barrier.databaseId())).resolves.toBeUndefined();
   });
 
   it('makes the unique index of the four ids', async () => {

@@ -160,6 +160,21 @@ it("a start on commit names its workflow's queue for the check-back, unless it h
   ).rejects.toThrow(/is not among the barriers of this worker/);
 });
 
+it.each([
+  ['http://shop/check?tenant=7', 'http://shop/check?tenant=7&barrier_db='],
+  ['http://shop/check#top', 'http://shop/check?barrier_db='],
+])("OI5: the database's id is a parameter of its own in %s", async (checkBack, prefix) => {
+  const cluster = acceptingCluster();
+  const barrier = barrierNamed();
+  await cluster.client
+    .msg()
+    .add(MAIL)
+    .sendOnCommit({ id: 'm', barrier, checkBack }, () => undefined);
+  expect(cluster.sent('prepare')).toMatchObject([
+    { body: { query_prepared: `${prefix}${barrier.databaseId()}` } },
+  ]);
+});
+
 it('rejects a check-back whose barrier is ambiguous or written by hand', async () => {
   const { client, shop } = new ScriptedCluster();
   const barrier = barrierNamed('orders');
@@ -207,6 +222,22 @@ it('polls once its database has a table, and says why it cannot before', async (
   database.exec(barrierSchema('sqlite').join(';'));
   await cluster.clock.advance(6_000);
   expect(cluster.sent('pollQueue')).not.toEqual([]);
+});
+
+it('answers for its other databases while one is down, and reports that one', async () => {
+  const cluster = acceptingCluster();
+  const up = barrierNamed();
+  const down = {
+    databaseId: () => Promise.reject(new Error('connection refused')),
+    queryPrepared: () => undefined,
+  };
+  const address = `db:${up.databaseId()}`;
+  cluster.client.worker({ ...cluster.shop, barriers: [down, up] });
+  const poll = await cluster.poll('barriers');
+  expect(poll.body['barriers']).toEqual([address]);
+  await poll.respond({ work: [{ id: 'a', gid: 'm', barrier: address }] });
+  expect(cluster.answers).toMatchObject([{ id: 'a', outcome: 'not_committed' }]);
+  expect(cluster.hidden).toHaveLength(1);
 });
 
 it('a barrier of any kind has its name', () => {
