@@ -37,7 +37,7 @@ export function outcomeOfTimeout(delivery: Delivery, nowMs: number): CallOutcome
 /** Undefined: the workflow is to be delivered again shortly. */
 export function outcomeOfAnswer(
   delivery: Delivery,
-  { outcome, detail }: Answer,
+  { outcome, detail, isUndelivered }: Answer,
   durationMs: number,
 ): CallOutcome | undefined {
   if (outcome === 'error') {
@@ -46,6 +46,7 @@ export function outcomeOfAnswer(
     return { kind: 'unknown', reason, detail: `${reason}: ${detail}`, error, durationMs };
   }
   if (!isCheckBack(delivery)) return undefined;
+  if (isUndelivered === true) return NOT_DELIVERED;
   if (outcome === 'busy') return { kind: 'ongoing', detail, durationMs };
   return outcome === 'committed'
     ? { kind: 'success', detail, durationMs, receipt: RECEIPT }

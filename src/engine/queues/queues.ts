@@ -134,9 +134,9 @@ export class Queues {
 
   /** Spares the work of a disconnected worker the wait for its delivery's timeout. */
   async #giveBack(poll: Poll, work: readonly WorkItem[], actor: Actor): Promise<void> {
-    const answers = work
-      .filter(({ kind }) => kind === 'workflow')
-      .map(({ id, gid }) => ({ id, gid, outcome: 'busy', detail: '' }) as const);
+    const answers = work.map(
+      ({ id, gid }) => ({ id, gid, outcome: 'busy', detail: '', isUndelivered: true }) as const,
+    );
     await this.answer(poll.queue, answers, actor);
   }
 

@@ -53,6 +53,8 @@ export interface Answer {
   readonly gid: string;
   readonly outcome: AnswerOutcome;
   readonly detail: string;
+  /** Set by a node, whose worker has disconnected before it got the item. */
+  readonly isUndelivered?: true;
 }
 
 /** The due work of one type. */

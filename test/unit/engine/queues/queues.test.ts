@@ -70,6 +70,22 @@ it('the work of a poll whose connection has died reaches another worker within a
   expect(live.work).toMatchObject([{ gid: 'g' }]);
 });
 
+it('so does its check-back, which counts no attempt and decides nothing', async () => {
+  const node = new QueueLeader();
+  node.prepare('m', 'db');
+  await node.clock.advance(36_000);
+  let isGone = false;
+  const dead = queuesOf(node).poll({ ...POLL, barriers: ['db'], room: 100 }, APP, () => isGone);
+  isGone = true;
+  await node.clock.advance(20);
+  expect(await dead).toMatchObject({ work: [{ gid: 'm' }] });
+  const before = node.committedNow('m');
+  const live = node.poll({ worker: 'live', barriers: ['db'] });
+  await node.clock.advance(900);
+  expect(live.work).toMatchObject([{ gid: 'm', kind: 'checkBack' }]);
+  expect([node.statusOf('m'), node.committedNow('m')]).toEqual(['prepared', before]);
+});
+
 it('a node that shuts down ends its open polls', async () => {
   const node = new QueueLeader();
   const queues = queuesOf(node);
