@@ -2,6 +2,7 @@
 // such as libsql. There is one synchronous connection, so the handler must be synchronous too, or
 // other statements would join its transaction.
 
+import { types } from 'node:util';
 import type { Branch } from '../branches/branch.ts';
 import { asAttempt } from '../core/attempt.ts';
 import { UsageError } from '../core/errors.ts';
@@ -90,6 +91,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
    * so a redelivered request must make its calls in the same order.
    */
   call<T>(branch: Branch, business: (database: Database) => T): BarrierResult<T> {
+    checkFunctionFor(this, business);
     return this.#transact(branch, (why) =>
       why === undefined
         ? { kind: 'done', value: checkSynchronous(business(this.#database)) }
@@ -103,6 +105,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
    * whose action never ran returns undefined.
    */
   remember<T>(branch: Branch, business: (database: Database) => T): T {
+    checkFunctionFor(this, business);
     return this.#transact(branch, (why, { own }) => {
       if (why !== undefined) return this.#storedResult(own) as T;
       const text = resultText(checkSynchronous(business(this.#database)));
@@ -117,6 +120,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
     branch: Branch,
     business: (database: Database, result: Result) => unknown,
   ): BarrierResult<unknown> {
+    checkFunctionFor(this, business);
     return this.#transact(branch, (why, { origin }) => {
       const action = rowToUndo(branch, origin);
       if (why !== undefined) return { kind: 'skipped', why };
@@ -279,10 +283,17 @@ function rollBack(database: SqliteDatabase): void {
   if (database.inTransaction) database.exec('ROLLBACK');
 }
 
+const NOT_SYNCHRONOUS = 'the handler of a SQLite barrier must not return a promise';
+
+/** An async function must not even begin, because its writes after an `await` would commit alone. */
+export function checkFunctionFor(barrier: unknown, business: unknown): void {
+  if (barrier instanceof SqliteBarrier && types.isAsyncFunction(business))
+    throw new UsageError(NOT_SYNCHRONOUS);
+}
+
 function checkSynchronous<T>(value: T): T {
-  if (typeof value === 'object' && value !== null && 'then' in value) {
-    throw new UsageError('the handler of a SQLite barrier must not return a promise');
-  }
+  if (typeof value === 'object' && value !== null && 'then' in value)
+    throw new UsageError(NOT_SYNCHRONOUS);
   return value;
 }
 

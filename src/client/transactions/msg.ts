@@ -3,6 +3,7 @@
 // Source: docs/internals/protocol.md §10.4, §5.8.
 
 import type { BarrierResult } from '../barrier/rules.ts';
+import { checkFunctionFor } from '../barrier/sqlite.ts';
 import {
   type Context,
   newTransaction,
@@ -171,6 +172,7 @@ export class Msg {
         throw new UsageError('sendOnCommit takes the option id, so its message must have no gid');
       checkString(id, 'id', 'a non-empty string');
       checkOnCommit(own);
+      checkFunctionFor(options.barrier, business);
       const draft = new Draft<Msg>(this, {
         sizeOf: (message) => message.#steps.length,
         copy: () => {

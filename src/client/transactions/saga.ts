@@ -2,6 +2,7 @@
 //
 // Source: docs/internals/protocol.md §10.4, §5.7; `orders` and `concurrent` travel in custom_data (§1.3).
 
+import { checkFunctionFor } from '../barrier/sqlite.ts';
 import {
   type Context,
   newTransaction,
@@ -167,6 +168,7 @@ export class Saga {
       const { gid } = own;
       if (typeof gid !== 'string') throw new UsageError('startOnCommit needs a saga with a gid');
       checkOnCommit(own);
+      checkFunctionFor(options.barrier, business);
       const draft = new Draft<Saga>(this, {
         sizeOf: (saga) => saga.#steps.length + saga.#orders.size,
         copy: () => {

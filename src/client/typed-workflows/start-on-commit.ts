@@ -1,6 +1,6 @@
 // Starts a typed workflow if, and only if, a local transaction commits.
 
-import { SqliteBarrier, type SqliteDatabase } from '../barrier/sqlite.ts';
+import { checkFunctionFor, SqliteBarrier, type SqliteDatabase } from '../barrier/sqlite.ts';
 import type { Context } from '../context.ts';
 import { checkFields } from '../core/arguments.ts';
 import { UsageError } from '../core/errors.ts';
@@ -59,6 +59,7 @@ export async function startWorkflowOnCommit<Connection, Result, Declared extends
   checkWorkflow(workflow);
   checkDestination(options);
   checkOnCommit(concurrencyOptionsOf(options));
+  checkFunctionFor(options.barrier, save);
   const isSqlite = options.barrier instanceof SqliteBarrier;
   if (isSqlite !== 'input' in options)
     throw new UsageError(

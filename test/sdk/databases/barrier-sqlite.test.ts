@@ -97,6 +97,21 @@ it('takes the row back when the business fails, or tries to wait', () => {
   expect(balance()).toBe(70);
 });
 
+it.each(['call', 'remember', 'undo'] as const)(
+  '%s does not begin an async function, whose later writes would commit alone',
+  (method) => {
+    barrier.remember(branch('action'), () => 'debited');
+    let hasBegun = false;
+    const business = async () => {
+      hasBegun = true;
+      await Promise.resolve();
+    };
+    const run = () => barrier[method](branch('compensate'), business);
+    expect(run).toThrow('must not return a promise');
+    expect(hasBegun).toBe(false);
+  },
+);
+
 it('refuses to join a transaction that is open', () => {
   database.exec('BEGIN');
   expect(() => barrier.call(branch('action'), add(-30))).toThrow('open already');

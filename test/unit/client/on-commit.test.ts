@@ -162,6 +162,26 @@ it('OM3: on SQLite, a workflow starts once with the option input, and its handle
   expect(await counts()).toEqual([1, 0]);
 });
 
+it('on SQLite, an async function does not begin, because its later writes would commit alone', async () => {
+  const { cluster, barrier, options, save, counts } = await shop();
+  const { client } = cluster;
+  const order = createWorkflow({ name: 'order', input: typed<number>(), async run() {} });
+  const worker = client.worker({ callback: 'http://app/callback', workflows: [order] });
+  const saveLater = async () => {
+    await Promise.resolve();
+    save();
+    return 1;
+  };
+  const saga = client.saga({ gid: 's' }).add({ ...MAIL, compensate: MAIL.action });
+  for (const send of [
+    () => client.msg().add(MAIL).sendOnCommit(options, saveLater),
+    () => saga.startOnCommit({ barrier, checkBack }, saveLater),
+    () => worker.startOnCommit(order, { gid: 'o', barrier, checkBack, input: 1 }, saveLater),
+  ])
+    await expect(cluster.run<unknown>(send())).rejects.toThrow('must not return a promise');
+  expect(await counts()).toEqual([0, 0]);
+});
+
 it('rejects a call in the function of a barrier, whose rollback would not take it back', async () => {
   const { cluster, counts } = await shop();
   const barrier = mongoBarrier(new MemoryMongo());
